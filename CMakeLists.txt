@@ -58,12 +58,13 @@ set_source_files_properties(actors/http/server.cpp PROPERTIES SKIP_UNITY_BUILD_I
 paxtor_library(core DIR libpaxtor/base libpaxtor/paxos libpaxtor/registry libpaxtor/session
                LINK nlohmann_json::nlohmann_json PRIVATE_LINK OpenSSL::Crypto)
 paxtor_library(storage DIR libpaxtor/storage LINK paxtor_core PRIVATE_LINK SQLite::SQLite3)
-# Beside net: what guardians need of the network, without CAF.
-paxtor_library(guardian DIR net/guardian LINK paxtor_core OpenSSL::SSL)
+# Below net: the transport, and the guardian process, which uses it too. No CAF.
+paxtor_library(transport DIR net/transport net/guardian LINK paxtor_core OpenSSL::SSL Threads::Threads
+               PRIVATE_LINK libuv::uv)
 # Floors 3 and 4: CAF.
 paxtor_library(actors DIR net net/caf actors/api actors/agent actors/guardian actors/http actors/roles CAF
-               LINK paxtor_guardian paxtor_storage
-               PRIVATE_LINK spdlog::spdlog libuv::uv httplib::httplib prometheus-cpp::core)
+               LINK paxtor_transport paxtor_storage
+               PRIVATE_LINK spdlog::spdlog httplib::httplib prometheus-cpp::core)
 # Where a program that was linked with an installed Paxtor finds its guardian.
 target_compile_definitions(paxtor_actors PRIVATE "PAXTOR_BINDIR=\"${CMAKE_INSTALL_FULL_BINDIR}\"")
 paxtor_assets(paxtor_actors "${PROJECT_SOURCE_DIR}/actors/http/page" "d3.js=${PAXTOR_D3}")

@@ -17,21 +17,13 @@
 #include <sys/socket.h>
 #include <unistd.h>
 
-#include "net/endpoint.hpp"
-#include "net/guardian/descriptors.hpp"
-#include "net/guardian/link.hpp"
 #include "net/log.hpp"
-#include "net/quiet_thread.hpp"
+#include "net/transport/descriptors.hpp"
+#include "net/transport/endpoint.hpp"
+#include "net/transport/link.hpp"
+#include "net/transport/quiet_thread.hpp"
 
 namespace paxtor::net {
-
-using guardian::above_standard;
-using guardian::guardian_preamble;
-using guardian::node_preamble;
-using guardian::ourselves;
-using guardian::prepare;
-using guardian::users_preamble;
-using guardian::welcome;
 
 namespace {
 
@@ -63,8 +55,7 @@ void warn_of_port(std::uint16_t port) {
 
 } // namespace
 
-connector::connector(std::uint64_t self, std::unique_ptr<guardian::certificates> tls,
-                     events callbacks)
+connector::connector(std::uint64_t self, std::unique_ptr<certificates> tls, events callbacks)
     : self_(self), tls_(std::move(tls)), events_(std::move(callbacks)) {
   bell_ = channel{above_standard(::eventfd(0, EFD_CLOEXEC | EFD_NONBLOCK))};
   reserve_ = channel{above_standard(::open("/dev/null", O_RDONLY | O_CLOEXEC))};
@@ -107,11 +98,10 @@ SSL_CTX* connector::context() {
   return result;
 }
 
-guardian::handshake::securing connector::securing() {
+handshake::securing connector::securing() {
   if (!tls_)
     return nullptr;
-  return
-    [this](int fd, bool accepted) { return guardian::make_tls_session(context(), fd, accepted); };
+  return [this](int fd, bool accepted) { return make_tls_session(context(), fd, accepted); };
 }
 
 bool connector::listen(const endpoint& where, std::atomic<std::uint16_t>& port, std::string& why) {
@@ -264,24 +254,24 @@ char connector::judge(std::string_view what, std::uint64_t caller, std::string& 
   // With none it would pass for a connection that this node has made.
   if (caller == 0) {
     why = "a caller says no id";
-    return guardian::unknown;
+    return unknown;
   }
   if (what == guardian_preamble && !guardians_) {
     why = "a guardian called, but this node is no voter";
-    return guardian::no_voter;
+    return no_voter;
   }
-  if (what == guardian_preamble && caller > guardian::most_guardian_id) {
+  if (what == guardian_preamble && caller > most_guardian_id) {
     why = "a guardian called with the id of a node";
-    return guardian::unknown;
+    return unknown;
   }
   if (what == node_preamble && caller == self_)
     return ourselves;
   // It may come before its ticket: then it comes again.
-  return what == users_preamble && !events_.is_expected(caller) ? guardian::unknown : welcome;
+  return what == users_preamble && !events_.is_expected(caller) ? unknown : welcome;
 }
 
 bool connector::attend(greeting& one, short events, clock::time_point now) {
-  using outcome = guardian::handshake::outcome;
+  using outcome = handshake::outcome;
   // It has waited for too long, and calls again: what TLS costs is for those who are still there.
   if (tls_ && one.is_stranger() && !one.begun && (events & POLLRDHUP) != 0) {
     events_.turned_away("a caller from " + one.host + " was gone before its turn came");

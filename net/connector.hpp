@@ -3,7 +3,7 @@
 /// \file
 /// One thread that listens, connects, and does what has to be done on a socket before anybody else
 /// may see it: the TLS handshake, and our preamble, which says what the connection is
-/// for (guardian/link.hpp). Everything has a deadline. CAF's own calls connect blockingly, one
+/// for (transport/link.hpp). Everything has a deadline. CAF's own calls connect blockingly, one
 /// after the other, so that one host that drops packets would stop the links to all others for two
 /// minutes; and a stranger's bytes can crash its parser.
 
@@ -21,11 +21,11 @@
 #include <vector>
 
 #include "libpaxtor/base/ids.hpp"
-#include "net/connection.hpp"
-#include "net/endpoint.hpp"
-#include "net/guardian/handshake.hpp"
-#include "net/guardian/link.hpp"
-#include "net/guardian/tls.hpp"
+#include "net/transport/connection.hpp"
+#include "net/transport/endpoint.hpp"
+#include "net/transport/handshake.hpp"
+#include "net/transport/link.hpp"
+#include "net/transport/tls.hpp"
 
 namespace paxtor::net {
 
@@ -41,8 +41,6 @@ inline constexpr std::chrono::milliseconds silent_since_begun{1000};
 
 /// How long one address of a host is tried alone, before the next is tried beside it (RFC 8305).
 inline constexpr std::chrono::milliseconds next_address_after{250};
-
-using guardian::handshake_timeout;
 
 class connector {
 public:
@@ -60,7 +58,7 @@ public:
   };
 
   /// `tls` may be null: plain TCP. `self` is this node's id: what the preamble carries.
-  connector(std::uint64_t self, std::unique_ptr<guardian::certificates> tls, events callbacks);
+  connector(std::uint64_t self, std::unique_ptr<certificates> tls, events callbacks);
 
   /// Stops the thread and closes everything.
   ~connector();
@@ -90,7 +88,7 @@ private:
   using call_key = std::pair<std::string_view, std::uint64_t>;
 
   struct greeting {
-    guardian::handshake steps;
+    handshake steps;
     /// Of a call; the id is 0 if it was accepted.
     call_key key{};
     std::string host{}; ///< of a stranger, without its port
@@ -144,7 +142,7 @@ private:
   bool attend(greeting& one, short events, clock::time_point now);
   /// REQUIRES: there is TLS. Says what is to be said of the certificate.
   [[nodiscard]] SSL_CTX* context();
-  [[nodiscard]] guardian::handshake::securing securing();
+  [[nodiscard]] handshake::securing securing();
   /// The answer to a preamble. `why`: it is turned away.
   [[nodiscard]] char judge(std::string_view what, std::uint64_t caller, std::string& why) const;
   static void ring(const channel& bell);
@@ -152,7 +150,7 @@ private:
   [[nodiscard]] int wait_ms(clock::time_point now) const;
 
   std::uint64_t self_;
-  std::unique_ptr<guardian::certificates> tls_;
+  std::unique_ptr<certificates> tls_;
   events events_;
   channel listener_;
   channel bell_;

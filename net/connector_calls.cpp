@@ -6,13 +6,9 @@
 #include <sys/socket.h>
 
 #include "net/connector.hpp"
-#include "net/guardian/link.hpp"
+#include "net/transport/link.hpp"
 
 namespace paxtor::net {
-
-using guardian::errno_text;
-using guardian::open_socket;
-using guardian::prepare;
 
 void connector::dial(std::uint64_t id, std::string_view what, std::uint64_t caller, endpoint where,
                      std::chrono::milliseconds timeout) {

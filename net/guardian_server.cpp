@@ -29,8 +29,8 @@ guardian_server::guardian_server(std::shared_ptr<peer_table> peers, std::string 
     : peers_(std::move(peers)), node_name_(std::move(node_name)), most_(most) {}
 
 void guardian_server::adopt(transport& by, channel socket, node_id guardian) {
-  auto link = std::make_shared<connection>(std::move(socket), guardian.value,
-                                           guardian::max_guardian_frame, max_answers_waiting);
+  auto link = std::make_shared<connection>(std::move(socket), guardian.value, max_guardian_frame,
+                                           max_answers_waiting);
   {
     std::lock_guard guard{mutex_};
     // What is turned away is closed here; its guardian tries again, later.

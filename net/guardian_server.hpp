@@ -1,7 +1,7 @@
 #pragma once
 
 /// \file
-/// A voter's side of guardians' links (guardian/link.hpp). They come from the connector after TLS
+/// A voter's side of guardians' links (transport/link.hpp). They come from the connector after TLS
 /// and preamble; a guardian says one kind of frame and hears another.
 
 #include <cstddef>
@@ -14,7 +14,7 @@
 #include "libpaxtor/base/ids.hpp"
 #include "net/log.hpp"
 #include "net/peer_table.hpp"
-#include "net/transport.hpp"
+#include "net/transport/transport.hpp"
 
 namespace paxtor::net {
 

@@ -7,7 +7,7 @@
 
 #include "libpaxtor/base/digest.hpp"
 #include "libpaxtor/base/text.hpp"
-#include "net/guardian/link.hpp"
+#include "net/transport/link.hpp"
 
 namespace paxtor::net {
 
@@ -23,7 +23,7 @@ std::vector<std::string> sorted(std::vector<std::string> names) {
 }
 
 /// Of a node's id. The others are of its name, and not all 0.
-constexpr std::uint64_t random_bits = guardian::most_guardian_id;
+constexpr std::uint64_t random_bits = most_guardian_id;
 
 std::uint64_t name_bits(const std::string& node_name) {
   std::uint64_t result = 0;

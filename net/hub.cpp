@@ -12,24 +12,24 @@
 
 namespace paxtor::net {
 
-caf::error check_tls(const guardian::tls_files& files) {
+caf::error check_tls(const tls_files& files) {
   std::string why;
-  if (files.empty() || guardian::make_tls_context(files, why))
+  if (files.empty() || make_tls_context(files, why))
     return {};
   return make_error(errc::cannot_open, why);
 }
 
 caf::actor spawn_hub(caf::actor_system& sys, std::shared_ptr<peer_table> peers,
                      hub_options options) {
-  std::unique_ptr<guardian::certificates> tls;
+  std::unique_ptr<certificates> tls;
   if (!options.tls.empty()) {
     std::string why;
-    auto context = guardian::make_tls_context(options.tls, why);
+    auto context = make_tls_context(options.tls, why);
     if (!context) {
       log(level::error, why);
       return {};
     }
-    tls = std::make_unique<guardian::certificates>(options.tls, std::move(context));
+    tls = std::make_unique<certificates>(options.tls, std::move(context));
   }
   return spawn_own_thread<hub_actor>(sys, std::move(peers), std::move(options), std::move(tls),
                                      broker_of(sys));

@@ -20,8 +20,8 @@
 
 #include "libpaxtor/session/frame.hpp"
 #include "net/caf/settle.hpp"
-#include "net/endpoint.hpp"
 #include "net/peer_table.hpp"
+#include "net/transport/endpoint.hpp"
 
 namespace paxtor::net {
 
@@ -54,7 +54,7 @@ struct hub_options {
   /// Until the other side takes a call.
   std::chrono::milliseconds dial_timeout{1000};
   /// Certificates; empty: plain TCP.
-  guardian::tls_files tls;
+  tls_files tls;
   /// With TLS: a node speaks only under names that its certificate has.
   bool check_names = true;
   /// Linked nodes at once, and as many guardians; voters are let in beyond.
@@ -139,7 +139,7 @@ inline constexpr std::chrono::seconds hello_timeout{3};
                                    hub_options options);
 
 /// ERRORS: errc::cannot_open: says which file cannot be used, and why.
-[[nodiscard]] caf::error check_tls(const guardian::tls_files& files);
+[[nodiscard]] caf::error check_tls(const tls_files& files);
 
 /// Opens the port, so that join can fail with cannot_open at once. `hub` serves it from now on.
 /// Returns the port. ERRORS: errc::cannot_open: address in use, not an address of this machine.

@@ -73,7 +73,7 @@ private:
     if (what.empty())
       post(call_atom::value, from->admitted().value);
     else if (what.size() == sizeof(std::uint64_t))
-      wires_->expect(from->admitted(), guardian::id_in(what));
+      wires_->expect(from->admitted(), id_in(what));
     else
       from->cut("it sent a ticket that is none");
   }
@@ -93,7 +93,7 @@ private:
 } // namespace
 
 hub_actor::hub_actor(caf::actor_config& cfg, std::shared_ptr<peer_table> peers, hub_options options,
-                     std::unique_ptr<guardian::certificates> tls, caf::actor broker)
+                     std::unique_ptr<certificates> tls, caf::actor broker)
     : own_actor(cfg),
       peers_(std::move(peers)),
       options_(std::move(options)),
@@ -108,7 +108,7 @@ hub_actor::hub_actor(caf::actor_config& cfg, std::shared_ptr<peer_table> peers, 
   };
   connector::events events;
   events.dialed = [this, post](std::uint64_t id, std::string_view what, channel socket) {
-    if (what == guardian::users_preamble) {
+    if (what == users_preamble) {
       auto made = make_wire(home_system(), wires_, std::move(socket), paxtor::node_id{id});
       post(wired_atom::value, id, std::move(made.scribe), made.id);
     } else {
@@ -116,13 +116,13 @@ hub_actor::hub_actor(caf::actor_config& cfg, std::shared_ptr<peer_table> peers, 
     }
   };
   events.dial_failed = [post](std::uint64_t id, std::string_view what, std::string why) {
-    if (what == guardian::users_preamble)
+    if (what == users_preamble)
       post(unwired_atom::value, id, std::move(why));
     else
       post(dial_failed_atom::value, id, std::move(why));
   };
   events.reached_self = [post](std::uint64_t id, std::string_view what) {
-    if (what == guardian::users_preamble)
+    if (what == users_preamble)
       post(unwired_atom::value, id, std::string{"it is this node itself"});
     else
       post(reached_self_atom::value, id);
@@ -131,9 +131,9 @@ hub_actor::hub_actor(caf::actor_config& cfg, std::shared_ptr<peer_table> peers, 
     return wires->expected(ticket).valid();
   };
   events.accepted = [this, me, post](channel socket, std::string_view what, std::uint64_t caller) {
-    if (what == guardian::guardian_preamble) {
+    if (what == guardian_preamble) {
       guardians_->adopt(*transport_, std::move(socket), paxtor::node_id{caller});
-    } else if (what == guardian::users_preamble) {
+    } else if (what == users_preamble) {
       auto made = make_wire(home_system(), wires_, std::move(socket), wires_->expected(caller));
       // What CAF's own doorman does with a new connection.
       caf::anon_send(broker_, caf::publish_atom_v, std::move(made.scribe), port_.load(),
@@ -156,7 +156,7 @@ hub_actor::hub_actor(caf::actor_config& cfg, std::shared_ptr<peer_table> peers, 
     this, broker_, peers_, wires_, options_.dial_timeout,
     user_wires::services{
       [this](paxtor::node_id who, std::uint64_t ticket, const endpoint& where) {
-        connector_->dial(who.value, guardian::users_preamble, ticket, where, options_.dial_timeout);
+        connector_->dial(who.value, users_preamble, ticket, where, options_.dial_timeout);
       },
       [this](paxtor::node_id who) {
         if (const auto one = links_.find(who); one != links_.end())

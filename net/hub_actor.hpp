@@ -16,13 +16,15 @@
 #include <caf/response_promise.hpp>
 #include <caf/result.hpp>
 
+#include <paxtor/message_type.hpp>
+
 #include "libpaxtor/base/random.hpp"
 #include "net/caf/own_actor.hpp"
 #include "net/connector.hpp"
 #include "net/guardian_server.hpp"
 #include "net/hub.hpp"
 #include "net/log.hpp"
-#include "net/transport.hpp"
+#include "net/transport/transport.hpp"
 #include "net/user_wires.hpp"
 
 namespace paxtor::net {
@@ -35,7 +37,7 @@ namespace paxtor::net {
 class hub_actor : public own_actor {
 public:
   hub_actor(caf::actor_config& cfg, std::shared_ptr<peer_table> peers, hub_options options,
-            std::unique_ptr<guardian::certificates> tls, caf::actor broker);
+            std::unique_ptr<certificates> tls, caf::actor broker);
 
   caf::behavior make_behavior() override;
   void on_exit() override;
@@ -205,3 +207,5 @@ private:
 };
 
 } // namespace paxtor::net
+
+PAXTOR_MESSAGE_TYPE(paxtor::net::connection_ptr)

@@ -2,7 +2,6 @@
 
 #include <algorithm>
 #include <iterator>
-#include <set>
 #include <utility>
 
 #include "net/hub_actor.hpp"
@@ -86,7 +85,7 @@ void hub_actor::follow_voters() {
       continue;
     auto& all = wanted[who.name];
     if (auto where = parse_endpoint(who.address))
-      all.push_back(std::move(*where));
+      all.push_back(*where);
     for (const auto& one : options_.targets)
       if (one.name == who.name && (all.empty() || all.front() != one.address))
         all.push_back(one.address);
@@ -122,8 +121,7 @@ void hub_actor::follow_voters() {
 void hub_actor::try_target(std::uint64_t id, target& one) {
   one.state = phase::dialing;
   one.link = nullptr;
-  connector_->dial(id, guardian::node_preamble, options_.self.node.value, one.address,
-                   options_.dial_timeout);
+  connector_->dial(id, node_preamble, options_.self.node.value, one.address, options_.dial_timeout);
 }
 
 void hub_actor::on_dialed(std::uint64_t id, const connection_ptr& by) {

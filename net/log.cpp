@@ -22,7 +22,7 @@
 #include <unistd.h>
 
 #include "libpaxtor/base/text.hpp"
-#include "net/quiet_thread.hpp"
+#include "net/transport/quiet_thread.hpp"
 
 namespace paxtor::net {
 

@@ -12,7 +12,7 @@
 #include <span>
 
 #include "libpaxtor/base/time.hpp"
-#include "net/guardian/link.hpp"
+#include "net/transport/link.hpp"
 
 namespace paxtor::net {
 
@@ -94,10 +94,10 @@ using sizes = histogram<size_bounds>;
 
 /// By mailbox, of frames. Any thread.
 struct traffic {
-  std::array<shared_counter, guardian::mailboxes> frames;
-  std::array<shared_counter, guardian::mailboxes> bytes;
+  std::array<shared_counter, mailbox_count> frames;
+  std::array<shared_counter, mailbox_count> bytes;
 
-  void add(guardian::mailbox to, std::size_t size) noexcept {
+  void add(mailbox to, std::size_t size) noexcept {
     frames[static_cast<std::size_t>(to)].add();
     bytes[static_cast<std::size_t>(to)].add(size);
   }

@@ -22,8 +22,8 @@
 #include "libpaxtor/base/ids.hpp"
 #include "libpaxtor/paxos/messages.hpp"
 #include "libpaxtor/session/frame.hpp"
-#include "net/connection.hpp"
 #include "net/metrics.hpp"
+#include "net/transport/connection.hpp"
 
 namespace paxtor::net {
 
@@ -34,7 +34,7 @@ inline constexpr std::size_t max_routes = 4096;
 /// role. The agent gets each voter_frame; acceptor, proposer and learner each paxos_frame to their
 /// role, and the proposer each node_frame too.
 struct mailboxes {
-  std::array<caf::strong_actor_ptr, guardian::mailboxes> all;
+  std::array<caf::strong_actor_ptr, mailbox_count> all;
   /// Gives handles of singletons: by CAF's own messages, so no frame is for it.
   caf::strong_actor_ptr host;
 

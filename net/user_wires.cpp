@@ -54,7 +54,7 @@ void user_wires::want(node_id who, const endpoint& where, const caf::response_pr
 
 void user_wires::dial(node_id who, way& one) {
   if (const auto peer = peers_->find(who); peer && peer->link)
-    peer->link->send(mailbox::users, guardian::words_of({}, one.ticket));
+    peer->link->send(mailbox::users, words_of({}, one.ticket));
   hub_.dial(who, one.ticket, one.where);
 }
 

@@ -17,8 +17,8 @@
 
 #include "libpaxtor/base/random.hpp"
 #include "net/caf/wire.hpp"
-#include "net/endpoint.hpp"
 #include "net/peer_table.hpp"
+#include "net/transport/endpoint.hpp"
 
 namespace paxtor::net {
 

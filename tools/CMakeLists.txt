@@ -19,7 +19,7 @@ set_source_files_properties(main.cpp PROPERTIES SKIP_PRECOMPILE_HEADERS ON
                             COMPILE_DEFINITIONS "PAXTOR_VERSION=\"${PROJECT_VERSION}\"")
 
 # The guardian is a program of its own: it stays small because it holds no CAF.
-paxtor_program(paxtor_guardian_program PURE SOURCES guardian_main.cpp LINK paxtor_guardian)
+paxtor_program(paxtor_guardian_program PURE SOURCES guardian_main.cpp LINK paxtor_transport)
 set_target_properties(paxtor_guardian_program PROPERTIES OUTPUT_NAME paxtor-guardian)
 set_property(SOURCE guardian_main.cpp PROPERTY COMPILE_DEFINITIONS "PAXTOR_VERSION=\"${PROJECT_VERSION}\"")
 add_dependencies(paxtor_program paxtor_guardian_program)

@@ -7,9 +7,9 @@
 #include <sys/socket.h>
 #include <sys/stat.h>
 
-#include "net/guardian/descriptors.hpp"
 #include "net/guardian/orders.hpp"
 #include "net/guardian/process.hpp"
+#include "net/transport/descriptors.hpp"
 
 namespace {
 
@@ -32,7 +32,7 @@ bool is_socket(int fd) {
 
 int main(int argc, char** argv) {
   // Before any socket is opened: it must get no number that a line is written to.
-  paxtor::guardian::fill_standard_descriptors();
+  paxtor::net::fill_standard_descriptors();
   const std::string_view asked = argc > 1 ? argv[argc - 1] : "";
   if (asked == "--help" || asked == "-h") {
     std::printf(help, PAXTOR_VERSION);

@@ -3,11 +3,11 @@
 #include <sys/resource.h>
 #include <unistd.h>
 
-#include "net/guardian/descriptors.hpp"
+#include "net/transport/descriptors.hpp"
 
 namespace paxtor::tools {
 
-inherited::inherited() : closed_(guardian::fill_standard_descriptors()) {
+inherited::inherited() : closed_(net::fill_standard_descriptors()) {
   nice_ = getpriority(PRIO_PROCESS, 0);
   sigemptyset(&ignored_);
   for (int number = 1; number < NSIG; ++number) {

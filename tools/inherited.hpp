@@ -12,7 +12,7 @@ namespace paxtor::tools {
 class inherited {
 public:
   /// The first call remembers what this process was started with and makes the process fit for
-  /// itself: 0 to 2 are open (net/guardian/descriptors.hpp), SIGCHLD is not ignored, because
+  /// itself: 0 to 2 are open (net/transport/descriptors.hpp), SIGCHLD is not ignored, because
   /// waitpid(2) tells nothing about children of a process that ignores it, and SIGXFSZ is, so that
   /// a file that may not grow (ulimit -f) is an error with a line. `main` calls it before anything
   /// else.

@@ -15,8 +15,8 @@
 #include "actors/agent/specs.hpp"
 #include "libpaxtor/base/json.hpp"
 #include "net/caf/arguments.hpp"
-#include "net/endpoint.hpp"
 #include "net/hub.hpp"
+#include "net/transport/endpoint.hpp"
 
 namespace paxtor::actors {
 
@@ -207,7 +207,7 @@ caf::result<caf::message> agent_actor::voters(time_point now, const detail::vote
   if (!address.empty()) {
     auto where = net::parse_endpoint(address);
     if (!where)
-      return invalid("the address of " + node + ": " + describe(where.error()));
+      return invalid("the address of " + node + ": " + where.why());
     if (where->port == 0)
       return invalid("the address " + address + " has port 0: others need one they know");
     wish.address = to_string(*where);

@@ -16,8 +16,8 @@
 
 #include "actors/agent/boot_clock.hpp"
 #include "libpaxtor/base/canary.hpp"
-#include "net/guardian/descriptors.hpp"
-#include "net/quiet_thread.hpp"
+#include "net/transport/descriptors.hpp"
+#include "net/transport/quiet_thread.hpp"
 
 namespace paxtor::actors {
 
@@ -28,9 +28,9 @@ constexpr std::int64_t never = std::numeric_limits<std::int64_t>::max();
 } // namespace
 
 watchdog::watchdog(std::string node) : node_(std::move(node)), due_ns_(never), wake_ns_(never) {
-  timer_ = guardian::above_standard(::timerfd_create(CLOCK_BOOTTIME, TFD_CLOEXEC | TFD_NONBLOCK));
-  wakeup_ = guardian::above_standard(::eventfd(0, EFD_CLOEXEC | EFD_NONBLOCK));
-  speaking_ = guardian::above_standard(::eventfd(0, EFD_CLOEXEC | EFD_NONBLOCK));
+  timer_ = net::above_standard(::timerfd_create(CLOCK_BOOTTIME, TFD_CLOEXEC | TFD_NONBLOCK));
+  wakeup_ = net::above_standard(::eventfd(0, EFD_CLOEXEC | EFD_NONBLOCK));
+  speaking_ = net::above_standard(::eventfd(0, EFD_CLOEXEC | EFD_NONBLOCK));
   const auto close_all = [this] {
     for (const auto fd : {timer_, wakeup_, speaking_})
       ::close(fd);

@@ -24,7 +24,7 @@
 #include "libpaxtor/base/digest.hpp"
 #include "libpaxtor/base/json.hpp"
 #include "libpaxtor/storage/side_note.hpp"
-#include "net/quiet_thread.hpp"
+#include "net/transport/quiet_thread.hpp"
 
 namespace paxtor::actors {
 
@@ -363,11 +363,11 @@ void data_dir::run() {
   }
 }
 
-caf::expected<guardian::channel> visit_data_dir(const std::string& path) {
+caf::expected<net::channel> visit_data_dir(const std::string& path) {
   std::error_code problem;
   if (!std::filesystem::is_directory(path, problem))
     return cannot(path + " is no directory" + (problem ? ": " + problem.message() : ""));
-  guardian::channel lock{::open((path + lock_name).c_str(), O_RDONLY | O_CLOEXEC)};
+  net::channel lock{::open((path + lock_name).c_str(), O_RDONLY | O_CLOEXEC)};
   if (lock.fd() < 0 && errno != ENOENT)
     return cannot(path + lock_name + " cannot be read: " + system_says());
   if (lock.fd() >= 0 && ::flock(lock.fd(), LOCK_SH | LOCK_NB) != 0)

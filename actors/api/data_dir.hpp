@@ -24,7 +24,7 @@
 #include <caf/expected.hpp>
 
 #include "libpaxtor/base/ids.hpp"
-#include "net/guardian/channel.hpp"
+#include "net/transport/channel.hpp"
 
 namespace paxtor::actors {
 
@@ -106,6 +106,6 @@ private:
 /// returns is open. Makes and changes nothing; several may look at once. No descriptor: no node has
 /// ever used it, so it has no lock.
 /// ERRORS: cannot_open: there is no such directory, or which process has it.
-[[nodiscard]] caf::expected<guardian::channel> visit_data_dir(const std::string& path);
+[[nodiscard]] caf::expected<net::channel> visit_data_dir(const std::string& path);
 
 } // namespace paxtor::actors

@@ -19,8 +19,8 @@
 #include "libpaxtor/paxos/bounds.hpp"
 #include "libpaxtor/registry/commands.hpp"
 #include "libpaxtor/session/lease_options.hpp"
-#include "net/endpoint.hpp"
 #include "net/log.hpp"
+#include "net/transport/endpoint.hpp"
 
 namespace paxtor::actors {
 
@@ -68,7 +68,7 @@ std::string address_fault(const std::string& text) {
   if (text.empty())
     return {};
   const auto where = net::parse_endpoint(text);
-  return where ? std::string{} : where.error().context().get_as<std::string>(0);
+  return where.why();
 }
 
 /// NAME=SOMETHING.

@@ -144,11 +144,11 @@ caf::error check_file(const char* option, const std::string& path) {
 caf::error check_names(const plan& what) {
   const auto& options = what.options;
   std::string ignored;
-  const auto context = guardian::make_tls_context(what.tls, ignored);
+  const auto context = net::make_tls_context(what.tls, ignored);
   // What is wrong with the files themselves is told when they are used.
   if (!context || !options.tls_names)
     return {};
-  const auto may = net::may_speak_as(guardian::names_in(SSL_CTX_get0_certificate(context.get())),
+  const auto may = net::may_speak_as(net::names_in(SSL_CTX_get0_certificate(context.get())),
                                      options.cluster, options.name);
   if (may == net::allowed::yes || (may == net::allowed::as_client && !what.keeps_log()))
     return {};

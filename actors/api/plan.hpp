@@ -15,8 +15,8 @@
 
 #include "libpaxtor/paxos/config.hpp"
 #include "libpaxtor/session/lease_options.hpp"
-#include "net/endpoint.hpp"
-#include "net/guardian/tls.hpp"
+#include "net/transport/endpoint.hpp"
+#include "net/transport/tls.hpp"
 
 namespace paxtor::actors {
 
@@ -33,7 +33,7 @@ struct plan {
   bool is_voter = false;
   /// It has no vote yet, and wants the log; or its data directory has a store.
   bool is_standby = false;
-  guardian::tls_files tls;
+  net::tls_files tls;
   std::optional<net::endpoint> listen;
   std::optional<net::endpoint> advertise;
   /// Of the HTTP door, if there is one.

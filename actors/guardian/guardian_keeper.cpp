@@ -16,11 +16,11 @@
 
 #include "libpaxtor/base/codec.hpp"
 #include "libpaxtor/base/digest.hpp"
-#include "net/endpoint.hpp"
-#include "net/guardian/channel.hpp"
-#include "net/guardian/descriptors.hpp"
 #include "net/guardian/ward.hpp"
-#include "net/quiet_thread.hpp"
+#include "net/transport/channel.hpp"
+#include "net/transport/descriptors.hpp"
+#include "net/transport/endpoint.hpp"
+#include "net/transport/quiet_thread.hpp"
 
 namespace paxtor::actors {
 
@@ -55,7 +55,7 @@ std::string absolute(const std::string& file) {
 /// How the keeper's thread is woken, and what the resolver said last: it may answer when the keeper
 /// has gone.
 struct guardian_keeper::inbox {
-  guardian::channel bell{guardian::above_standard(::eventfd(0, EFD_CLOEXEC | EFD_NONBLOCK))};
+  net::channel bell{net::above_standard(::eventfd(0, EFD_CLOEXEC | EFD_NONBLOCK))};
   std::mutex mutex;
   /// Addresses in numbers, by host.
   std::map<std::string, std::vector<std::string>> numbers;

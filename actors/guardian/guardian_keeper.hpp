@@ -34,7 +34,7 @@ struct guardian_setup {
   std::string program;
   /// All voters but this node.
   std::vector<plan::voter> voters;
-  guardian::tls_files tls;
+  net::tls_files tls;
   /// As node_options::guardian_awaits.
   std::vector<int> awaits;
 };

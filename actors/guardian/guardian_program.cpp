@@ -18,9 +18,9 @@
 
 #include <paxtor/config.hpp>
 
-#include "net/guardian/descriptors.hpp"
 #include "net/guardian/orders.hpp"
 #include "net/guardian/ward.hpp"
+#include "net/transport/descriptors.hpp"
 
 namespace paxtor::actors {
 
@@ -141,7 +141,7 @@ std::unique_ptr<guardian_child> guardian_child::start(const std::string& program
     return nullptr;
   }
   for (auto& end : ends)
-    end = guardian::above_standard(end);
+    end = net::above_standard(end);
   spawn_plan plan;
   auto problem = plan.arrange(ends[1]);
   pid_t pid = -1;

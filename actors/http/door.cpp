@@ -14,8 +14,8 @@
 #include "actors/http/assets.hpp"
 #include "actors/http/metrics_page.hpp"
 #include "libpaxtor/base/json.hpp"
-#include "net/endpoint.hpp"
-#include "net/guardian/tls.hpp"
+#include "net/transport/endpoint.hpp"
+#include "net/transport/tls.hpp"
 
 namespace paxtor::http {
 
@@ -62,10 +62,10 @@ caf::expected<std::unique_ptr<door>> door::open(caf::actor_system& sys, const ac
   options.host = what.http->host;
   std::string why;
   if (!what.tls.empty()) {
-    auto context = guardian::make_tls_context(what.tls, why);
+    auto context = net::make_tls_context(what.tls, why);
     if (!context)
       return make_error(errc::cannot_open, "paxtor.http: " + why);
-    options.tls = std::make_unique<guardian::certificates>(what.tls, std::move(context));
+    options.tls = std::make_unique<net::certificates>(what.tls, std::move(context));
   }
   auto where = *what.http;
   options.listener = net::open_listener(where, where.port, why);

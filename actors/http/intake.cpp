@@ -15,15 +15,15 @@
 
 #include "actors/http/exchange.hpp"
 #include "actors/http/request_head.hpp"
-#include "net/endpoint.hpp"
-#include "net/guardian/descriptors.hpp"
 #include "net/log.hpp"
-#include "net/quiet_thread.hpp"
+#include "net/transport/descriptors.hpp"
+#include "net/transport/endpoint.hpp"
+#include "net/transport/quiet_thread.hpp"
 
 namespace paxtor::http {
 
-using guardian::tls_io;
-using guardian::tls_step;
+using net::tls_io;
+using net::tls_step;
 
 namespace {
 
@@ -64,7 +64,7 @@ bool has_name(X509* certificate, const std::string& host) {
 } // namespace
 
 intake::intake(intake_options options) : options_(std::move(options)) {
-  bell_ = guardian::channel{guardian::above_standard(::eventfd(0, EFD_CLOEXEC | EFD_NONBLOCK))};
+  bell_ = net::channel{net::above_standard(::eventfd(0, EFD_CLOEXEC | EFD_NONBLOCK))};
   if (bell_.fd() < 0)
     throw std::system_error{errno, std::generic_category(), "no descriptor is left for HTTP"};
   thread_ = net::quiet_thread([this] {
@@ -116,18 +116,18 @@ void intake::run() {
 void intake::accept_some(clock::time_point now) {
   // Then the others have their turn.
   for (std::size_t i = 0; i < max_clients; ++i) {
-    const auto fd = guardian::above_standard(
+    const auto fd = net::above_standard(
       ::accept4(options_.listener.fd(), nullptr, nullptr, SOCK_CLOEXEC | SOCK_NONBLOCK));
     if (fd < 0 && (errno == EMFILE || errno == ENFILE || errno == ENOBUFS || errno == ENOMEM))
       accept_from_ = now + accept_pause;
     if (fd < 0)
       return;
-    guardian::prepare(fd);
+    net::prepare(fd);
     ::setsockopt(fd, SOL_SOCKET, SO_SNDBUF, &unread_bytes, sizeof(unread_bytes));
-    client made{guardian::channel{fd}, now + head_patience};
+    client made{net::channel{fd}, now + head_patience};
     if (options_.tls) {
       std::string news;
-      made.by.tls = guardian::make_tls_session(options_.tls->context(news), fd, true);
+      made.by.tls = net::make_tls_session(options_.tls->context(news), fd, true);
       made.greets = true;
       if (!news.empty())
         net::log(net::level::warn, news);
@@ -143,7 +143,7 @@ void intake::accept_some(clock::time_point now) {
 bool intake::advance(client& one) {
   if (one.greets) {
     std::string ignored;
-    const auto step = guardian::tls_handshake(one.by.tls.get(), ignored);
+    const auto step = net::tls_handshake(one.by.tls.get(), ignored);
     one.wants_write = step == tls_step::want_write;
     if (step != tls_step::done)
       return step == tls_step::failed;

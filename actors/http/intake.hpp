@@ -14,8 +14,8 @@
 #include <vector>
 
 #include "actors/http/exchange.hpp"
-#include "net/guardian/channel.hpp"
-#include "net/guardian/tls.hpp"
+#include "net/transport/channel.hpp"
+#include "net/transport/tls.hpp"
 
 namespace paxtor::http {
 
@@ -27,16 +27,16 @@ inline constexpr std::chrono::seconds head_patience{5};
 
 /// A request that may be answered, and the connection that it came by.
 struct arrival {
-  guardian::channel by;
+  net::channel by;
   std::string head;
 };
 
 struct intake_options {
-  guardian::channel listener;
+  net::channel listener;
   /// Where it listens, as it was told: one of the names that clients may use.
   std::string host;
   /// Null: plain HTTP. Else clients need a certificate of the same CA.
-  std::unique_ptr<guardian::certificates> tls;
+  std::unique_ptr<net::certificates> tls;
   /// On the intake's thread: must not block. False: there is no room, and `what` is as it was.
   std::function<bool(arrival& what)> take;
 };
@@ -56,7 +56,7 @@ private:
 
   /// A connection before its request, or after it was refused.
   struct client {
-    guardian::channel by;
+    net::channel by;
     clock::time_point until;
     bool greets = false;      ///< TLS is not agreed yet
     bool wants_write = false; ///< while it greets
@@ -76,7 +76,7 @@ private:
   void say(client& one, const reply& what);
 
   intake_options options_;
-  guardian::channel bell_;
+  net::channel bell_;
   std::atomic<bool> stopping_ = false;
   /// In the order in which they came.
   std::vector<client> clients_;

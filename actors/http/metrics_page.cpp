@@ -25,7 +25,7 @@ using prometheus::MetricType;
 
 constexpr double ns_per_second = 1e9;
 
-/// Mailboxes that frames are sent to, by the number of guardian::mailbox.
+/// Mailboxes that frames are sent to, by the number of net::mailbox.
 constexpr std::string_view mailboxes[] = {"none",     "hub",     "agent", "acceptor",
                                           "proposer", "learner", "users"};
 

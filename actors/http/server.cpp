@@ -21,7 +21,7 @@ namespace paxtor::http {
 
 namespace {
 
-using guardian::tls_io;
+using net::tls_io;
 using std::chrono::milliseconds;
 using clock = std::chrono::steady_clock;
 

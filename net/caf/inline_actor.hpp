@@ -10,7 +10,7 @@
 
 #include "net/caf/own_actor.hpp"
 #include "net/caf/parking_unit.hpp"
-#include "net/transport.hpp"
+#include "net/transport/transport.hpp"
 
 namespace paxtor::net {
 

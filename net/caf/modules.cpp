@@ -12,7 +12,7 @@
 
 #include "libpaxtor/base/canary.hpp"
 #include "net/caf/broker.hpp"
-#include "net/guardian/descriptors.hpp"
+#include "net/transport/descriptors.hpp"
 
 #if CAF_VERSION_MAJOR >= 1
 #include <caf/detail/actor_system_access.hpp>
@@ -48,7 +48,7 @@ void set_scheduler(caf::actor_system_config& cfg, const std::string& policy) {
 void load_middleman(caf::actor_system_config& cfg) {
   // CAF sends pointers to itself through a pipe. Made on a closed descriptor 1, that pipe would get
   // what the program prints, and CAF read it as pointers.
-  (void)guardian::fill_standard_descriptors();
+  (void)fill_standard_descriptors();
 #if CAF_VERSION_MAJOR >= 1
   caf::core::init_global_meta_objects();
   caf::io::middleman::init_global_meta_objects();

@@ -18,7 +18,6 @@ namespace paxtor::net {
 namespace {
 
 namespace nw = caf::io::network;
-using guardian::tls_session;
 
 /// The wire's place in the table: gone before the socket is closed.
 class ticket {
@@ -64,7 +63,7 @@ public:
 
   nw::rw_state read_some(std::size_t& moved, nw::native_socket, void* buffer, std::size_t size) {
     block_sigpipe();
-    return state_of(guardian::tls_read(session_.get(), buffer, size, moved), moved);
+    return state_of(tls_read(session_.get(), buffer, size, moved), moved);
   }
 
   nw::rw_state write_some(std::size_t& moved, nw::native_socket, const void* buffer,
@@ -73,7 +72,7 @@ public:
     moved = 0;
     if (size == 0)
       return nw::rw_state::indeterminate;
-    return state_of(guardian::tls_write(session_.get(), buffer, size, moved), moved);
+    return state_of(tls_write(session_.get(), buffer, size, moved), moved);
   }
 
   bool must_read_more(nw::native_socket, std::size_t threshold) {

@@ -15,7 +15,7 @@
 #include <caf/io/scribe.hpp>
 
 #include "libpaxtor/base/ids.hpp"
-#include "net/connection.hpp"
+#include "net/transport/connection.hpp"
 
 namespace paxtor::net {
 

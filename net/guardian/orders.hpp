@@ -10,7 +10,7 @@
 #include <vector>
 
 #include "libpaxtor/base/ids.hpp"
-#include "net/guardian/tls.hpp"
+#include "net/transport/tls.hpp"
 
 namespace paxtor::guardian {
 
@@ -40,7 +40,7 @@ struct ward_order {
   node_id node;
   std::string secret;
   std::vector<voter_address> voters;
-  tls_files tls;
+  net::tls_files tls;
   /// Only the guardian can prove what frees the node's strict locks (F5).
   bool strict = false;
 

@@ -37,7 +37,7 @@ constexpr unsigned longest_sleep = 60'000;
 class process {
 public:
   explicit process(int socket) : orders_(socket), random_(random_number()) {
-    id_ = node_id{1 + random_.below(most_guardian_id)};
+    id_ = node_id{1 + random_.below(net::most_guardian_id)};
   }
 
   int run();
@@ -67,7 +67,7 @@ private:
   bool unproven_ = false;    ///< an awaited one closed without saying so
   ward_order ward_;
   bool known_ = false;
-  std::shared_ptr<certificates> tls_;
+  std::shared_ptr<net::certificates> tls_;
   generator random_;
   node_id id_;
   std::vector<voter_link> links_;
@@ -208,9 +208,9 @@ void process::take(std::string_view packet, const std::vector<int>& descriptors)
     ward_fd_ = descriptors.front();
     awaited_.assign(descriptors.begin() + 1, descriptors.end());
     std::string why;
-    auto context = ward_.tls.empty() ? nullptr : make_tls_context(ward_.tls, why);
+    auto context = ward_.tls.empty() ? nullptr : net::make_tls_context(ward_.tls, why);
     if (context) {
-      tls_ = std::make_shared<certificates>(ward_.tls, std::move(context));
+      tls_ = std::make_shared<net::certificates>(ward_.tls, std::move(context));
     } else if (!ward_.tls.empty()) {
       // Without links it can prove nothing; the node starts another one, later.
       tell(why, true);

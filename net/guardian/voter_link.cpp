@@ -17,8 +17,8 @@ constexpr std::chrono::milliseconds hurried_max{250};
 
 } // namespace
 
-voter_link::voter_link(voter_address where, std::uint64_t own_id, std::shared_ptr<certificates> tls,
-                       generator random)
+voter_link::voter_link(voter_address where, std::uint64_t own_id,
+                       std::shared_ptr<net::certificates> tls, generator random)
     : where_(std::move(where)), own_id_(own_id), tls_(std::move(tls)), random_(random) {}
 
 pollfd voter_link::wants() const {
@@ -44,7 +44,7 @@ void voter_link::fail(clock::time_point now, const std::string& why) {
   socket_ = {};
   greeting_.reset();
   unsent_.clear();
-  heard_ = frame_reader{};
+  heard_ = net::frame_reader{};
   asked_at_.reset();
   refused_since_.reset();
   failed_ = true;
@@ -86,22 +86,22 @@ void voter_link::dial(clock::time_point now) {
   if (::getaddrinfo(host.c_str(), std::to_string(where_.port).c_str(), &hints, &list) != 0)
     return fail(now, "'" + host + "' is no address in numbers");
   const std::unique_ptr<addrinfo, decltype(&::freeaddrinfo)> found{list, ::freeaddrinfo};
-  channel socket{open_socket(found->ai_family)};
+  net::channel socket{net::open_socket(found->ai_family)};
   if (socket.fd() < 0)
-    return fail(now, "cannot open a socket: " + errno_text(errno));
+    return fail(now, "cannot open a socket: " + net::errno_text(errno));
   // The kernel's own timers see a host that is gone; this process sleeps.
-  prepare(socket.fd());
+  net::prepare(socket.fd());
   if (::connect(socket.fd(), found->ai_addr, found->ai_addrlen) != 0 && errno != EINPROGRESS)
-    return cannot_connect(now, errno, "cannot connect to " + host + ": " + errno_text(errno));
-  handshake::securing secure;
+    return cannot_connect(now, errno, "cannot connect to " + host + ": " + net::errno_text(errno));
+  net::handshake::securing secure;
   if (tls_)
     secure = [tls = tls_](int fd, bool accepted) {
       // The node beside it says what is to be said of certificates.
       std::string news;
-      return make_tls_session(tls->context(news), fd, accepted);
+      return net::make_tls_session(tls->context(news), fd, accepted);
     };
   greeting_.emplace(std::move(socket), host + " port " + std::to_string(where_.port),
-                    std::move(secure), guardian_preamble, own_id_, now + dial_timeout);
+                    std::move(secure), net::guardian_preamble, own_id_, now + dial_timeout);
 }
 
 void voter_link::look(clock::time_point now, bool ready) {
@@ -120,11 +120,11 @@ void voter_link::look(clock::time_point now, bool ready) {
 
 void voter_link::greet(clock::time_point now, bool ready) {
   switch (greeting_->go_on(now, ready)) {
-    case handshake::outcome::waits:
+    case net::handshake::outcome::waits:
       if (greeting_->taken())
         refused_since_.reset();
       return;
-    case handshake::outcome::done:
+    case net::handshake::outcome::done:
       socket_ = greeting_->take();
       greeting_.reset();
       // A voter that has too many guardians takes the link, and closes it at once.
@@ -132,7 +132,7 @@ void voter_link::greet(clock::time_point now, bool ready) {
       refused_since_.reset();
       problem_.clear();
       return;
-    case handshake::outcome::over:
+    case net::handshake::outcome::over:
       // `fail` ends the handshake, and its text.
       cannot_connect(now, greeting_->not_taken(), std::string{greeting_->why()});
   }
@@ -142,9 +142,9 @@ void voter_link::flush(clock::time_point now) {
   while (!unsent_.empty()) {
     std::size_t sent = 0;
     const auto outcome = socket_.transmit(unsent_.data(), unsent_.size(), sent);
-    if (outcome == tls_io::closed)
+    if (outcome == net::tls_io::closed)
       return fail(now, "the link was closed");
-    if (outcome == tls_io::again)
+    if (outcome == net::tls_io::again)
       break;
     unsent_.erase(0, sent);
   }
@@ -155,12 +155,12 @@ void voter_link::listen(clock::time_point now) {
   for (;;) {
     std::size_t got = 0;
     const auto outcome = socket_.receive(buffer, sizeof(buffer), got);
-    if (outcome == tls_io::closed)
+    if (outcome == net::tls_io::closed)
       return fail(now, "the link was closed");
-    if (outcome == tls_io::again)
+    if (outcome == net::tls_io::again)
       return;
     heard_.add({buffer, got});
-    if (heard_.size() > 2 * max_guardian_frame)
+    if (heard_.size() > 2 * net::max_guardian_frame)
       return fail(now, "it says more than it was asked");
   }
 }
@@ -171,24 +171,24 @@ void voter_link::say(const std::string& frame) {
     return fail(now, "no answer in time");
   if (!linked() || !unsent_.empty())
     return;
-  unsent_ = framed(mailbox::proposer, frame);
+  unsent_ = net::framed(net::mailbox::proposer, frame);
   asked_at_ = asked_at_.value_or(now);
   flush(now);
 }
 
 std::optional<std::string> voter_link::hear() {
-  auto to = mailbox::none;
+  auto to = net::mailbox::none;
   std::string frame;
   switch (heard_.next(to, frame)) {
-    case frame_reader::outcome::frame:
+    case net::frame_reader::outcome::frame:
       asked_at_.reset();
       return frame;
-    case frame_reader::outcome::none:
+    case net::frame_reader::outcome::none:
       return std::nullopt;
-    case frame_reader::outcome::too_long:
+    case net::frame_reader::outcome::too_long:
       fail(clock::now(), "it sent a frame that is too long");
       return std::nullopt;
-    case frame_reader::outcome::for_nobody:
+    case net::frame_reader::outcome::for_nobody:
       fail(clock::now(), "it sent a frame for a mailbox that there is not");
       return std::nullopt;
   }

@@ -16,11 +16,11 @@
 #include <poll.h>
 
 #include "libpaxtor/base/random.hpp"
-#include "net/guardian/channel.hpp"
-#include "net/guardian/handshake.hpp"
-#include "net/guardian/link.hpp"
 #include "net/guardian/orders.hpp"
-#include "net/guardian/tls.hpp"
+#include "net/transport/channel.hpp"
+#include "net/transport/handshake.hpp"
+#include "net/transport/link.hpp"
+#include "net/transport/tls.hpp"
 
 namespace paxtor::guardian {
 
@@ -35,7 +35,7 @@ inline constexpr std::chrono::milliseconds redial_max{5000};
 class voter_link {
 public:
   /// `own_id`: the guardian's. `tls` may be null: plain TCP.
-  voter_link(voter_address where, std::uint64_t own_id, std::shared_ptr<certificates> tls,
+  voter_link(voter_address where, std::uint64_t own_id, std::shared_ptr<net::certificates> tls,
              generator random);
 
   [[nodiscard]] const voter_address& where() const { return where_; }
@@ -78,13 +78,13 @@ private:
 
   voter_address where_;
   std::uint64_t own_id_;
-  std::shared_ptr<certificates> tls_;
+  std::shared_ptr<net::certificates> tls_;
   generator random_;
-  std::optional<handshake> greeting_;
+  std::optional<net::handshake> greeting_;
   /// Of the link.
-  channel socket_;
+  net::channel socket_;
   std::string unsent_;
-  frame_reader heard_;
+  net::frame_reader heard_;
   clock::time_point hurries_until_{};
   std::chrono::milliseconds backoff_{0};
   /// Of the next attempt. While it is linked: from when on the link has lasted.

@@ -11,11 +11,11 @@
 
 #include <stdlib.h>
 
-#include "net/guardian/tls.hpp"
+#include "net/transport/tls.hpp"
 
 namespace paxtor::test {
 
-using guardian::tls_files;
+using net::tls_files;
 
 /// A CA and a certificate of it, made with the openssl program in a folder that goes away. Throws
 /// std::runtime_error if that cannot be.

@@ -12,8 +12,8 @@
 
 #include <nlohmann/json.hpp>
 
-#include "net/guardian/link.hpp"
 #include "net/guardian/voter_link.hpp"
+#include "net/transport/link.hpp"
 #include "test/actors/net_help.hpp"
 
 namespace guardian_link_test {
@@ -42,7 +42,7 @@ session::node_frame certificate(node_id from = me) {
 }
 
 std::string framed(const session::frame& what) {
-  return guardian::framed(guardian::mailbox::proposer, session::encode_frame(what));
+  return net::framed(net::mailbox::proposer, session::encode_frame(what));
 }
 
 /// A guardian's end, byte by byte.
@@ -67,18 +67,18 @@ public:
   }
 
   /// The voter's one byte; 0: it hung up.
-  char greet(std::string_view preamble = guardian::guardian_preamble, node_id id = me) {
-    say(guardian::words_of(preamble, id.value));
+  char greet(std::string_view preamble = net::guardian_preamble, node_id id = me) {
+    say(net::words_of(preamble, id.value));
     char verdict = 0;
     return ::recv(fd_, &verdict, 1, 0) == 1 ? verdict : '\0';
   }
 
   /// The next frame; an empty one if the voter hung up.
   std::string hear() {
-    auto to = guardian::mailbox::none;
+    auto to = net::mailbox::none;
     std::string frame;
     std::array<char, 4096> buffer{};
-    while (reader_.next(to, frame) != guardian::frame_reader::outcome::frame) {
+    while (reader_.next(to, frame) != net::frame_reader::outcome::frame) {
       const auto got = ::recv(fd_, buffer.data(), buffer.size(), 0);
       if (got <= 0)
         return {};
@@ -96,7 +96,7 @@ public:
 
 private:
   int fd_;
-  guardian::frame_reader reader_;
+  net::frame_reader reader_;
 };
 
 /// Listens once its hub runs: before that a certificate has nowhere to go, and is dropped.
@@ -117,7 +117,7 @@ TEST_CASE("guardian link: its certificate goes to the proposer, and answers come
   const auto port = opened(a);
   {
     caller guardian{port};
-    REQUIRE(guardian.greet() == guardian::welcome);
+    REQUIRE(guardian.greet() == net::welcome);
     guardian.say(framed(certificate()));
     REQUIRE(eventually([&] { return a.frames->count("frame") == 1; }));
     session::frame passed_on;
@@ -157,9 +157,9 @@ TEST_CASE(
   caller newer{port};
   {
     caller older{port};
-    REQUIRE(older.greet() == guardian::welcome);
+    REQUIRE(older.greet() == net::welcome);
     REQUIRE(eventually([&] { return status_of(a)["guardians"] == 1; }));
-    REQUIRE(newer.greet() == guardian::welcome);
+    REQUIRE(newer.greet() == net::welcome);
     REQUIRE(eventually([&] { return status_of(a)["guardians"] == 2; }));
   }
   REQUIRE(eventually([&] { return status_of(a)["guardians"] == 1; }));
@@ -168,7 +168,7 @@ TEST_CASE(
   linked_node b{hello_of("b", 2), {{"a", at(port)}}};
   REQUIRE(eventually([&] { return a.linked_with(2); }));
   caller impostor{port};
-  REQUIRE(impostor.greet(guardian::guardian_preamble, node_id{2}) == guardian::welcome);
+  REQUIRE(impostor.greet(net::guardian_preamble, node_id{2}) == net::welcome);
   REQUIRE(eventually([&] { return status_of(a)["guardians"] == 2; }));
   CHECK(a.peers->to_node(node_id{2}, verdict_for(node_id{2})));
   CHECK(eventually([&] { return b.frames->count("frame") == 1; }));
@@ -198,14 +198,14 @@ TEST_CASE(
     framed(certificate(node_id{78})),
     framed(voter_hello()),
     framed(session::voter_frame{formed, voter_id{1}, me, session::certified{}}),
-    guardian::framed(guardian::mailbox::proposer, "no frame at all"),
-    guardian::framed(guardian::mailbox::proposer, ""),
+    net::framed(net::mailbox::proposer, "no frame at all"),
+    net::framed(net::mailbox::proposer, ""),
     too_long,
     std::string(64, '\xff'),
   };
   for (const auto& bytes : bad) {
     caller guardian{port};
-    REQUIRE(guardian.greet() == guardian::welcome);
+    REQUIRE(guardian.greet() == net::welcome);
     guardian.say(bytes);
     CHECK(guardian.cut());
   }
@@ -217,16 +217,16 @@ TEST_CASE(
 }
 
 TEST_CASE("a frame for a mailbox that there is not costs its connection, and no memory") {
-  const auto stray = guardian::framed(static_cast<guardian::mailbox>(200), "x");
-  guardian::frame_reader reader;
+  const auto stray = net::framed(static_cast<net::mailbox>(200), "x");
+  net::frame_reader reader;
   reader.add(stray);
-  auto to = guardian::mailbox::none;
+  auto to = net::mailbox::none;
   std::string frame;
-  CHECK(reader.next(to, frame) == guardian::frame_reader::outcome::for_nobody);
+  CHECK(reader.next(to, frame) == net::frame_reader::outcome::for_nobody);
 
   linked_node a{voter_hello()};
   caller stranger{opened(a)};
-  REQUIRE(stranger.greet(guardian::node_preamble) == guardian::welcome);
+  REQUIRE(stranger.greet(net::node_preamble) == net::welcome);
   stranger.say(stray);
   CHECK(stranger.cut());
 }
@@ -234,7 +234,7 @@ TEST_CASE("a frame for a mailbox that there is not costs its connection, and no 
 TEST_CASE("guardian link: in pieces, and one behind the other") {
   linked_node a{voter_hello()};
   caller guardian{opened(a)};
-  REQUIRE(guardian.greet() == guardian::welcome);
+  REQUIRE(guardian.greet() == net::welcome);
   const auto bytes = framed(certificate()) + framed(certificate());
   for (const auto byte : bytes)
     guardian.say({byte});
@@ -244,16 +244,16 @@ TEST_CASE("guardian link: in pieces, and one behind the other") {
 TEST_CASE("guardian link: a node that is no voter, or none any more, turns it away") {
   linked_node client{hello_of("c", 3)};
   caller at_client{opened(client)};
-  CHECK(at_client.greet() == guardian::no_voter);
+  CHECK(at_client.greet() == net::no_voter);
   CHECK(at_client.cut());
   linked_node a{voter_hello()};
   const auto port = opened(a);
   caller guardian{port};
-  REQUIRE(guardian.greet() == guardian::welcome);
+  REQUIRE(guardian.greet() == net::welcome);
   caf::anon_send(a.hub, net::outsider_atom::value);
   CHECK(guardian.cut());
   caller late{port};
-  CHECK(late.greet() == guardian::no_voter);
+  CHECK(late.greet() == net::no_voter);
 }
 
 namespace {
@@ -271,12 +271,12 @@ std::string turn(guardian::voter_link& link) {
 }
 
 guardian::voter_link link_to(std::uint16_t port, const tls_files& tls = {}) {
-  std::shared_ptr<guardian::certificates> shown;
+  std::shared_ptr<net::certificates> shown;
   std::string why;
   if (!tls.certificate.empty()) {
-    auto context = guardian::make_tls_context(tls, why);
+    auto context = net::make_tls_context(tls, why);
     REQUIRE_MESSAGE(context, why);
-    shown = std::make_shared<guardian::certificates>(tls, std::move(context));
+    shown = std::make_shared<net::certificates>(tls, std::move(context));
   }
   return {{"a", {"127.0.0.1"}, port}, me.value, shown, generator{1}};
 }

@@ -24,7 +24,7 @@
 #include "libpaxtor/storage/memory_store.hpp"
 #include "net/caf/version.hpp"
 #include "net/connector.hpp"
-#include "net/guardian/link.hpp"
+#include "net/transport/link.hpp"
 #include "test/actors/net_help.hpp"
 
 namespace net_edges_test {
@@ -98,12 +98,12 @@ int new_socket() {
 int silent_caller(std::uint16_t port, std::uint64_t node) {
   const auto fd = new_socket();
   connect_to(fd, port);
-  const auto words = guardian::words_of(guardian::node_preamble, node);
+  const auto words = net::words_of(net::node_preamble, node);
   REQUIRE(::send(fd, words.data(), words.size(), MSG_NOSIGNAL)
           == static_cast<ssize_t>(words.size()));
   char verdict = 0;
   REQUIRE(::recv(fd, &verdict, 1, 0) == 1);
-  REQUIRE(verdict == guardian::welcome);
+  REQUIRE(verdict == net::welcome);
   return fd;
 }
 
@@ -188,7 +188,7 @@ TEST_CASE("edges: silent connections that take every place cost no processor tim
 TEST_CASE("edges: whoever has begun a handshake gets to its end, though many more come") {
   linked_node a{hello_of("a", 1)};
   const auto port = a.listen();
-  const auto words = guardian::words_of(guardian::node_preamble, 2);
+  const auto words = net::words_of(net::node_preamble, 2);
   const auto half = words.size() / 2;
   const auto first = new_socket();
   connect_to(first, port);
@@ -203,7 +203,7 @@ TEST_CASE("edges: whoever has begun a handshake gets to its end, though many mor
           == static_cast<ssize_t>(words.size() - half));
   char verdict = 0;
   CHECK(::recv(first, &verdict, 1, 0) == 1);
-  CHECK(verdict == guardian::welcome);
+  CHECK(verdict == net::welcome);
   ::close(first);
   for (auto fd : others)
     ::close(fd);

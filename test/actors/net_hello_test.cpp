@@ -2,8 +2,8 @@
 
 #include <doctest/doctest.h>
 
-#include "net/endpoint.hpp"
 #include "net/hello.hpp"
+#include "net/transport/endpoint.hpp"
 
 namespace net_hello_test {
 

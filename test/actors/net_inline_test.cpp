@@ -12,7 +12,7 @@
 
 #include "net/caf/inline_actor.hpp"
 #include "net/caf/version.hpp"
-#include "net/transport.hpp"
+#include "net/transport/transport.hpp"
 #include "test/actors/net_help.hpp"
 
 namespace net_inline_test {

@@ -160,9 +160,9 @@ TEST_CASE("tls: a certificate that ends soon is warned of, once") {
     const authority ca{days};
     const auto files = ca.files();
     std::string news;
-    auto context = guardian::make_tls_context(files, news);
+    auto context = net::make_tls_context(files, news);
     REQUIRE_MESSAGE(context, news);
-    guardian::certificates shown{files, std::move(context)};
+    net::certificates shown{files, std::move(context)};
     CHECK(shown.context(news) != nullptr);
     std::string again;
     CHECK(shown.context(again) != nullptr);

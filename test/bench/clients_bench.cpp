@@ -21,9 +21,9 @@
 #include "libpaxtor/session/agent.hpp"
 #include "libpaxtor/session/frame.hpp"
 #include "net/connector.hpp"
-#include "net/guardian/link.hpp"
 #include "net/hub.hpp"
-#include "net/transport.hpp"
+#include "net/transport/link.hpp"
+#include "net/transport/transport.hpp"
 
 namespace paxtor {
 
@@ -40,7 +40,7 @@ struct settings {
   std::size_t joins = 100; ///< a second
   unsigned seconds = 60;
   double ttl = 3;
-  guardian::tls_files tls;
+  net::tls_files tls;
 };
 
 // -- what the links' threads bring ----------------------------------------------------------------
@@ -127,13 +127,13 @@ public:
       addresses_.push_back(*where);
     }
     leases_.ttl = std::chrono::duration_cast<duration>(std::chrono::duration<double>{how_.ttl});
-    std::unique_ptr<guardian::certificates> tls;
+    std::unique_ptr<net::certificates> tls;
     if (!how_.tls.empty()) {
       std::string why;
-      auto context = guardian::make_tls_context(how_.tls, why);
+      auto context = net::make_tls_context(how_.tls, why);
       if (!context)
         throw std::runtime_error{why};
-      tls = std::make_unique<guardian::certificates>(how_.tls, std::move(context));
+      tls = std::make_unique<net::certificates>(how_.tls, std::move(context));
     }
     net::connector::events told;
     told.dialed = [in = inbox_](std::uint64_t id, std::string_view, net::channel socket) {
@@ -302,8 +302,8 @@ private:
       if (way.at == link::phase::waiting && now >= way.next) {
         way.at = link::phase::dialing;
         // Accepted ones have 0.
-        connector_->dial(one.place * addresses_.size() + i + 1, guardian::node_preamble,
-                         one.id.value, addresses_[i], hub_.dial_timeout);
+        connector_->dial(one.place * addresses_.size() + i + 1, net::node_preamble, one.id.value,
+                         addresses_[i], hub_.dial_timeout);
       } else if (way.at == link::phase::greeting && now >= way.next) {
         ++calls_failed_;
         lose(one, way, now);

@@ -16,9 +16,9 @@
 #include <unistd.h>
 
 #include "libpaxtor/session/frame.hpp"
-#include "net/guardian/link.hpp"
 #include "net/guardian/orders.hpp"
-#include "net/guardian/tls.hpp"
+#include "net/transport/link.hpp"
+#include "net/transport/tls.hpp"
 
 namespace paxtor::test {
 
@@ -27,7 +27,7 @@ class fake_voter {
 public:
   enum class manner { silent, not_leading, certifies };
 
-  explicit fake_voter(manner how, guardian::tls_context tls = {})
+  explicit fake_voter(manner how, net::tls_context tls = {})
       : how_(how),
         tls_(std::move(tls)),
         listener_(::socket(AF_INET, SOCK_STREAM | SOCK_CLOEXEC, 0)) {
@@ -73,7 +73,7 @@ private:
     while (!stop_) {
       std::size_t got = 0;
       if (tls != nullptr) {
-        if (guardian::tls_read(tls, to, size, got) == guardian::tls_io::closed)
+        if (net::tls_read(tls, to, size, got) == net::tls_io::closed)
           return 0;
       } else if (const auto n = ::recv(fd, to, size, MSG_DONTWAIT); n == 0) {
         return 0;
@@ -90,13 +90,13 @@ private:
   void write_all(int fd, SSL* tls, const std::string& bytes) const {
     std::size_t sent = 0;
     if (tls != nullptr)
-      (void)guardian::tls_write(tls, bytes.data(), bytes.size(), sent);
+      (void)net::tls_write(tls, bytes.data(), bytes.size(), sent);
     else
       (void)::send(fd, bytes.data(), bytes.size(), MSG_NOSIGNAL);
   }
 
   void run() {
-    guardian::block_sigpipe();
+    net::block_sigpipe();
     while (wait_for(listener_)) {
       const auto fd = ::accept4(listener_, nullptr, nullptr, SOCK_CLOEXEC | SOCK_NONBLOCK);
       if (fd < 0)
@@ -107,33 +107,33 @@ private:
   }
 
   void serve(int fd) {
-    guardian::tls_session session;
+    net::tls_session session;
     if (tls_) {
-      session = guardian::make_tls_session(tls_.get(), fd, true);
+      session = net::make_tls_session(tls_.get(), fd, true);
       std::string why;
       for (;;) {
-        const auto step = guardian::tls_handshake(session.get(), why);
-        if (step == guardian::tls_step::done)
+        const auto step = net::tls_handshake(session.get(), why);
+        if (step == net::tls_step::done)
           break;
-        if (step == guardian::tls_step::failed || !wait_for(fd))
+        if (step == net::tls_step::failed || !wait_for(fd))
           return;
       }
     }
     char buffer[4096];
     std::string words;
-    while (words.size() < guardian::words_bytes) {
-      const auto got = read_some(fd, session.get(), buffer, guardian::words_bytes - words.size());
+    while (words.size() < net::words_bytes) {
+      const auto got = read_some(fd, session.get(), buffer, net::words_bytes - words.size());
       if (got == 0)
         return;
       words.append(buffer, got);
     }
-    write_all(fd, session.get(), std::string(1, guardian::welcome));
-    guardian::frame_reader reader;
+    write_all(fd, session.get(), std::string(1, net::welcome));
+    net::frame_reader reader;
     while (const auto got = read_some(fd, session.get(), buffer, sizeof(buffer))) {
       reader.add({buffer, got});
-      auto to = guardian::mailbox::none;
+      auto to = net::mailbox::none;
       std::string bytes;
-      while (reader.next(to, bytes) == guardian::frame_reader::outcome::frame)
+      while (reader.next(to, bytes) == net::frame_reader::outcome::frame)
         reply(fd, session.get(), bytes);
     }
   }
@@ -160,11 +160,11 @@ private:
         answer.what = session::certified{proof.node, {}, 1, {}};
         break;
     }
-    write_all(fd, tls, guardian::framed(guardian::mailbox::agent, session::encode_frame(answer)));
+    write_all(fd, tls, net::framed(net::mailbox::agent, session::encode_frame(answer)));
   }
 
   std::atomic<manner> how_;
-  guardian::tls_context tls_;
+  net::tls_context tls_;
   int listener_;
   std::uint16_t port_ = 0;
   std::atomic<bool> stop_ = false;

@@ -17,8 +17,8 @@
 #include "actors/guardian/guardian_program.hpp"
 #include "libpaxtor/base/codec.hpp"
 #include "net/guardian/orders.hpp"
-#include "net/guardian/tls.hpp"
 #include "net/guardian/ward.hpp"
+#include "net/transport/tls.hpp"
 #include "test/actors/authority.hpp"
 #include "test/cluster/fake_voter.hpp"
 #include "test/cluster/support.hpp"
@@ -28,6 +28,7 @@ namespace guardian_process_test {
 
 using namespace paxtor::test;
 namespace guardian = paxtor::guardian;
+namespace net = paxtor::net;
 using paxtor::actors::guardian_child;
 
 namespace {
@@ -41,7 +42,7 @@ using manner = fake_voter::manner;
 class watched {
 public:
   explicit watched(const std::vector<guardian::voter_address>& voters,
-                   const std::vector<int>& awaits = {}, const guardian::tls_files& tls = {},
+                   const std::vector<int>& awaits = {}, const net::tls_files& tls = {},
                    const words& command = {"sleep", "1000"})
       : ward_(std::make_unique<process>(command)) {
     std::string why;
@@ -123,12 +124,12 @@ TEST_CASE("guardian: small, and asleep while nothing happens, with TLS and witho
   for (const auto secure : {false, true}) {
     CAPTURE(secure);
     std::string why;
-    const auto context = secure ? guardian::make_tls_context(files, why) : nullptr;
+    const auto context = secure ? net::make_tls_context(files, why) : nullptr;
     fake_voter a{manner::certifies, context};
     fake_voter b{manner::certifies, context};
     fake_voter c{manner::certifies, context};
     watched one{
-      {a.address("a"), b.address("b"), c.address("c")}, {}, secure ? files : guardian::tls_files{}};
+      {a.address("a"), b.address("b"), c.address("c")}, {}, secure ? files : net::tls_files{}};
     one.wait_linked(3);
     const auto pid = one.child().pid();
     MESSAGE(resident_kib(pid) << " KiB resident");

@@ -8,7 +8,7 @@
 #include <sys/eventfd.h>
 #include <unistd.h>
 
-#include "net/guardian/descriptors.hpp"
+#include "net/transport/descriptors.hpp"
 #include "test/cluster/support.hpp"
 
 namespace inherited_test {
@@ -178,12 +178,12 @@ TEST_CASE("inherited: 0 to 2 closed at the start: no socket or pipe of ours gets
 TEST_CASE("inherited: in a library, descriptors are moved to 3 and above") {
   const int kept = fcntl(STDIN_FILENO, F_DUPFD_CLOEXEC, 10);
   close(STDIN_FILENO);
-  const int bell = paxtor::guardian::above_standard(eventfd(0, EFD_CLOEXEC));
+  const int bell = paxtor::net::above_standard(eventfd(0, EFD_CLOEXEC));
   CHECK(bell >= 3);
   CHECK(fcntl(STDIN_FILENO, F_GETFD) < 0);
   CHECK((fcntl(bell, F_GETFD) & FD_CLOEXEC) != 0);
-  CHECK(paxtor::guardian::above_standard(bell) == bell);
-  CHECK(paxtor::guardian::above_standard(-1) == -1);
+  CHECK(paxtor::net::above_standard(bell) == bell);
+  CHECK(paxtor::net::above_standard(-1) == -1);
   close(bell);
   if (kept >= 0) {
     dup2(kept, STDIN_FILENO);

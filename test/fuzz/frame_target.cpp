@@ -5,7 +5,7 @@
 #include <vector>
 
 #include "libpaxtor/session/frame.hpp"
-#include "net/guardian/link.hpp"
+#include "net/transport/link.hpp"
 #include "test/fuzz/fuzz.hpp"
 
 namespace paxtor::fuzz {
@@ -25,23 +25,23 @@ bool round_trip(std::string_view bytes) {
   return true;
 }
 
-using read_frames = std::vector<std::pair<guardian::mailbox, std::string>>;
+using read_frames = std::vector<std::pair<net::mailbox, std::string>>;
 
 /// What a link reads if its bytes come in pieces of this size.
 read_frames read_link(std::string_view bytes, std::size_t piece) {
   read_frames result;
-  guardian::frame_reader reader;
+  net::frame_reader reader;
   for (std::size_t at = 0; at < bytes.size(); at += piece) {
     reader.add(bytes.substr(at, piece));
     for (;;) {
-      auto to = guardian::mailbox::none;
+      auto to = net::mailbox::none;
       std::string frame;
       const auto outcome = reader.next(to, frame);
-      if (outcome == guardian::frame_reader::outcome::none)
+      if (outcome == net::frame_reader::outcome::none)
         break;
-      if (outcome != guardian::frame_reader::outcome::frame)
+      if (outcome != net::frame_reader::outcome::frame)
         return result;
-      fuzz::require(to <= guardian::mailbox::users, "a frame is for a mailbox that there is");
+      fuzz::require(to <= net::mailbox::users, "a frame is for a mailbox that there is");
       result.emplace_back(to, std::move(frame));
     }
     fuzz::require(reader.size() <= bytes.size(), "a link keeps no more than it was sent");
@@ -53,12 +53,12 @@ void read_as_link(std::string_view bytes) {
   const auto at_once = read_link(bytes, bytes.size() + 1);
   fuzz::require(at_once == read_link(bytes, 1) && at_once == read_link(bytes, 7),
                 "the same frames are read however the bytes come");
-  if (bytes.size() > guardian::max_guardian_frame)
+  if (bytes.size() > net::max_guardian_frame)
     return;
-  auto stream = guardian::framed(guardian::mailbox::agent, bytes);
+  auto stream = net::framed(net::mailbox::agent, bytes);
   stream += bytes;
   const auto read = read_link(stream, 16);
-  fuzz::require(!read.empty() && read.front().first == guardian::mailbox::agent
+  fuzz::require(!read.empty() && read.front().first == net::mailbox::agent
                   && read.front().second == bytes,
                 "what was framed is read");
 }

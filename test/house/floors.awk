@@ -1,13 +1,14 @@
 # Reads C++ sources; prints violations of the rules of floors, purity and the public API.
 
 BEGIN {
-  low = " base paxos registry session storage guardian netcaf net api caf "
+  low = " base paxos registry session storage transport guardian netcaf net api caf "
   may["base"] = " base "
   may["paxos"] = " base paxos "
   may["registry"] = " base registry "
   may["storage"] = " base paxos registry storage "
   may["session"] = " base paxos registry session "
-  may["guardian"] = " base registry session guardian "
+  may["transport"] = " base transport "
+  may["guardian"] = " base registry session transport guardian "
   may["netcaf"] = low "cafio "
   may["net"] = low
   may["actors"] = low "actors "
@@ -80,6 +81,7 @@ floor in pure {
 # Public headers of plain values are a floor below all: what the registry answers is what users read.
 function floor_of(path) {
   if (path ~ /(^|\/)paxtor\/(options|reports)\.hpp$/) return "values"
+  if (path ~ /^net\/transport\//) return "transport"
   if (path ~ /^net\/guardian\//) return "guardian"
   if (path ~ /^net\/caf\//) return "netcaf"
   if (path ~ /^libpaxtor\/include\//) return "api"

@@ -6,9 +6,9 @@
 #include <cstddef>
 #include <string>
 
-#include "net/guardian/tls.hpp"
+#include "net/transport/tls.hpp"
 
-namespace paxtor::guardian {
+namespace paxtor::net {
 
 [[nodiscard]] std::string errno_text(int code);
 
@@ -46,4 +46,4 @@ private:
   int fd_ = -1;
 };
 
-} // namespace paxtor::guardian
+} // namespace paxtor::net

@@ -12,7 +12,7 @@
 
 #include <openssl/ssl.h>
 
-namespace paxtor::guardian {
+namespace paxtor::net {
 
 using tls_context = std::shared_ptr<SSL_CTX>;
 
@@ -93,4 +93,4 @@ private:
 /// Whole days until the certificate of this context ends; negative: it has ended.
 [[nodiscard]] int days_left(SSL_CTX* context);
 
-} // namespace paxtor::guardian
+} // namespace paxtor::net

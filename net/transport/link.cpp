@@ -1,8 +1,8 @@
-#include "net/guardian/link.hpp"
+#include "net/transport/link.hpp"
 
 #include <utility>
 
-namespace paxtor::guardian {
+namespace paxtor::net {
 
 namespace {
 
@@ -62,7 +62,7 @@ auto frame_reader::next(mailbox& to, std::string& frame) -> outcome {
   if (left.size() < head_bytes + size)
     return outcome::none;
   const auto number = static_cast<unsigned char>(left[head_bytes - 1]);
-  if (number >= mailboxes)
+  if (number >= mailbox_count)
     return outcome::for_nobody;
   to = static_cast<mailbox>(number);
   frame = left.substr(head_bytes, size);
@@ -70,4 +70,4 @@ auto frame_reader::next(mailbox& to, std::string& frame) -> outcome {
   return outcome::frame;
 }
 
-} // namespace paxtor::guardian
+} // namespace paxtor::net

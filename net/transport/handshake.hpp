@@ -13,10 +13,10 @@
 
 #include <poll.h>
 
-#include "net/guardian/channel.hpp"
-#include "net/guardian/tls.hpp"
+#include "net/transport/channel.hpp"
+#include "net/transport/tls.hpp"
 
-namespace paxtor::guardian {
+namespace paxtor::net {
 
 /// Of one connection, for either side. Never blocks; the owner polls, and looks at `due`.
 class handshake {
@@ -88,4 +88,4 @@ private:
   char verdict_ = 0;
 };
 
-} // namespace paxtor::guardian
+} // namespace paxtor::net

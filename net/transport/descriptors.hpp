@@ -5,7 +5,7 @@
 /// closed; the kernel then gives their numbers to the next socket, and whoever writes a line to
 /// "stderr" writes it into that socket.
 
-namespace paxtor::guardian {
+namespace paxtor::net {
 
 /// Opens /dev/null on each of 0 to 2 that is closed. Returns which were, as bits 1 << number. Call
 /// it before anything else is opened. Reading 0 then gives the end of file; writing to 1 fails
@@ -18,4 +18,4 @@ unsigned fill_standard_descriptors();
 /// have left these closed.
 [[nodiscard]] int above_standard(int fd);
 
-} // namespace paxtor::guardian
+} // namespace paxtor::net

@@ -1,4 +1,4 @@
-#include "net/connection.hpp"
+#include "net/transport/connection.hpp"
 
 #include <utility>
 
@@ -15,7 +15,7 @@ constexpr int max_reads = 16;
 connection::connection(channel socket, std::uint64_t peer, std::size_t most,
                        std::size_t most_unsent)
     : peer_(peer),
-      names_(socket.tls ? std::optional{guardian::names_of_peer(socket.tls.get())} : std::nullopt),
+      names_(socket.tls ? std::optional{names_of_peer(socket.tls.get())} : std::nullopt),
       most_unsent_(most_unsent),
       heard_at_(clock::now().time_since_epoch()),
       reader_(most),
@@ -57,7 +57,7 @@ bool connection::send(mailbox to, std::string_view frame) {
       return false;
     sent_at_ = clock::now().time_since_epoch();
     const auto idle = unsent_.empty();
-    guardian::append_framed(unsent_, to, frame);
+    append_framed(unsent_, to, frame);
     if (unsent_.size() - sent_ > most_unsent_) {
       why_ = "it does not take what it is sent";
       cut_ = true;
@@ -117,17 +117,17 @@ auto connection::read(receiver& who) -> look {
     std::string frame;
     for (auto more = true; more && !paused_ && !cut_;) {
       switch (reader_.next(to, frame)) {
-        case guardian::frame_reader::outcome::frame:
+        case frame_reader::outcome::frame:
           if (to != mailbox::none)
             who.heard(shared_from_this(), to, std::move(frame));
           break;
-        case guardian::frame_reader::outcome::none:
+        case frame_reader::outcome::none:
           more = false;
           break;
-        case guardian::frame_reader::outcome::too_long:
+        case frame_reader::outcome::too_long:
           cut("it sent a frame that is too long");
           break;
-        case guardian::frame_reader::outcome::for_nobody:
+        case frame_reader::outcome::for_nobody:
           cut("it sent a frame for a mailbox that there is not");
           break;
       }

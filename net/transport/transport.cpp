@@ -1,4 +1,4 @@
-#include "net/transport.hpp"
+#include "net/transport/transport.hpp"
 
 #include <mutex>
 #include <stdexcept>
@@ -9,7 +9,7 @@
 #include <pthread.h>
 #include <uv.h>
 
-#include "net/quiet_thread.hpp"
+#include "net/transport/quiet_thread.hpp"
 
 namespace paxtor::net {
 

@@ -1,4 +1,4 @@
-#include "net/guardian/tls.hpp"
+#include "net/transport/tls.hpp"
 
 #include <algorithm>
 #include <climits>
@@ -10,7 +10,7 @@
 #include <openssl/x509v3.h>
 #include <sys/stat.h>
 
-namespace paxtor::guardian {
+namespace paxtor::net {
 
 namespace {
 
@@ -261,4 +261,4 @@ int days_left(SSL_CTX* context) {
   return seconds < 0 ? days - 1 : days;
 }
 
-} // namespace paxtor::guardian
+} // namespace paxtor::net

@@ -1,11 +1,11 @@
-#include "net/guardian/descriptors.hpp"
+#include "net/transport/descriptors.hpp"
 
 #include <cerrno>
 
 #include <fcntl.h>
 #include <unistd.h>
 
-namespace paxtor::guardian {
+namespace paxtor::net {
 
 unsigned fill_standard_descriptors() {
   unsigned closed = 0;
@@ -30,4 +30,4 @@ int above_standard(int fd) {
   return moved;
 }
 
-} // namespace paxtor::guardian
+} // namespace paxtor::net

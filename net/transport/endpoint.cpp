@@ -1,4 +1,4 @@
-#include "net/endpoint.hpp"
+#include "net/transport/endpoint.hpp"
 
 #include <algorithm>
 #include <array>
@@ -15,13 +15,9 @@
 #include <netinet/in.h>
 #include <sys/socket.h>
 
-#include "net/caf/version.hpp"
-#include "net/quiet_thread.hpp"
+#include "net/transport/quiet_thread.hpp"
 
 namespace paxtor::net {
-
-using guardian::channel;
-using guardian::errno_text;
 
 namespace {
 
@@ -66,12 +62,12 @@ std::optional<address_bytes> address_in(const std::string& host) {
 
 } // namespace
 
-caf::expected<endpoint> parse_endpoint(const std::string& text) {
+result<endpoint> parse_endpoint(const std::string& text) {
   auto wrong = [&text](std::string_view what) {
-    return make_error(errc::invalid, "'" + text + "' is not an address: " + std::string{what});
+    return problem{"'" + text + "' is not an address: " + std::string{what}};
   };
   if (text.size() > 300)
-    return make_error(errc::invalid, "an address of more than 300 characters: write HOST:PORT");
+    return problem{"an address of more than 300 characters: write HOST:PORT"};
   endpoint result;
   std::string_view rest{text};
   if (rest.starts_with('[')) {
@@ -183,7 +179,7 @@ channel open_listener(const endpoint& where, std::uint16_t& port, std::string& w
   const auto found = look_up(where, AI_PASSIVE);
   why = found.why;
   for (auto* one = found.list.get(); one != nullptr; one = one->ai_next) {
-    channel socket{guardian::open_socket(one->ai_family)};
+    channel socket{open_socket(one->ai_family)};
     if (socket.fd() < 0) {
       why = errno_text(errno);
       continue;

@@ -1,4 +1,4 @@
-#include "net/guardian/channel.hpp"
+#include "net/transport/channel.hpp"
 
 #include <cerrno>
 #include <cstring>
@@ -9,9 +9,9 @@
 #include <sys/socket.h>
 #include <unistd.h>
 
-#include "net/guardian/descriptors.hpp"
+#include "net/transport/descriptors.hpp"
 
-namespace paxtor::guardian {
+namespace paxtor::net {
 
 namespace {
 
@@ -93,4 +93,4 @@ tls_io channel::transmit(const void* buffer, std::size_t size, std::size_t& move
              : outcome_of(::send(fd_, buffer, size, MSG_NOSIGNAL), moved);
 }
 
-} // namespace paxtor::guardian
+} // namespace paxtor::net

@@ -8,7 +8,7 @@
 #include <memory>
 #include <thread>
 
-#include "net/connection.hpp"
+#include "net/transport/connection.hpp"
 
 namespace paxtor::net {
 

@@ -16,7 +16,7 @@
 
 #include "libpaxtor/base/codec.hpp"
 
-namespace paxtor::guardian {
+namespace paxtor::net {
 
 /// A port scanner or a browser says none of these; another version of the links has another number.
 inline constexpr std::string_view any_preamble = "PAXTOR";
@@ -46,7 +46,7 @@ inline constexpr char unknown = '?';   ///< users' messages: with a ticket that 
 /// is to make one, for it cannot be called.
 enum class mailbox : std::uint8_t { none, hub, agent, acceptor, proposer, learner, users };
 
-inline constexpr std::size_t mailboxes = static_cast<std::size_t>(mailbox::users) + 1;
+inline constexpr std::size_t mailbox_count = static_cast<std::size_t>(mailbox::users) + 1;
 
 /// How long both sides may take for a handshake, from when they are connected: a voter may have a
 /// thousand others to listen to first.
@@ -79,4 +79,4 @@ private:
   std::size_t taken_ = 0;
 };
 
-} // namespace paxtor::guardian
+} // namespace paxtor::net

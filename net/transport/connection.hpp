@@ -14,18 +14,11 @@
 #include <string_view>
 #include <vector>
 
-#include <paxtor/message_type.hpp>
-
 #include "libpaxtor/base/ids.hpp"
-#include "net/guardian/channel.hpp"
-#include "net/guardian/link.hpp"
+#include "net/transport/channel.hpp"
+#include "net/transport/link.hpp"
 
 namespace paxtor::net {
-
-using guardian::block_sigpipe;
-using guardian::channel;
-using guardian::mailbox;
-using guardian::tls_io;
 
 /// Bytes that wait for one slow peer. More: the connection is cut, for loss is what the protocol
 /// expects, and memory is not.
@@ -59,7 +52,7 @@ public:
   /// `socket`: its handshake is done. `peer`: the id that the other side said in its preamble; 0:
   /// this side has called. `most`: the longest frame that it may send, and `most_unsent`: see
   /// max_unsent_bytes.
-  connection(channel socket, std::uint64_t peer, std::size_t most = guardian::max_node_frame,
+  connection(channel socket, std::uint64_t peer, std::size_t most = max_node_frame,
              std::size_t most_unsent = max_unsent_bytes);
 
   [[nodiscard]] std::uint64_t peer() const { return peer_; }
@@ -112,7 +105,7 @@ private:
   } admitted_;
   std::atomic<bool> cut_ = false;
   std::atomic<clock::duration> sent_at_{clock::duration::zero()};
-  guardian::frame_reader reader_;
+  frame_reader reader_;
 
   std::mutex mutex_;
   channel socket_;
@@ -123,5 +116,3 @@ private:
 };
 
 } // namespace paxtor::net
-
-PAXTOR_MESSAGE_TYPE(paxtor::net::connection_ptr)

@@ -10,9 +10,8 @@
 
 #include <netdb.h>
 
-#include <caf/expected.hpp>
-
-#include "net/guardian/channel.hpp"
+#include "libpaxtor/base/result.hpp"
+#include "net/transport/channel.hpp"
 
 namespace paxtor::net {
 
@@ -24,8 +23,7 @@ struct endpoint {
   bool operator==(const endpoint&) const = default;
 };
 
-/// ERRORS: errc::invalid with what to do.
-[[nodiscard]] caf::expected<endpoint> parse_endpoint(const std::string& text);
+[[nodiscard]] result<endpoint> parse_endpoint(const std::string& text);
 
 [[nodiscard]] std::string to_string(const endpoint& what);
 
@@ -57,7 +55,6 @@ void look_up_apart(const endpoint& where, std::function<void(addresses)> found);
 
 /// Listens there; never blocks afterwards. `port`: the one that it got, if `where` has port 0. No
 /// socket (fd() < 0): `why` says what to do.
-[[nodiscard]] guardian::channel open_listener(const endpoint& where, std::uint16_t& port,
-                                              std::string& why);
+[[nodiscard]] channel open_listener(const endpoint& where, std::uint16_t& port, std::string& why);
 
 } // namespace paxtor::net

@@ -1,4 +1,4 @@
-#include "net/guardian/handshake.hpp"
+#include "net/transport/handshake.hpp"
 
 #include <algorithm>
 #include <cerrno>
@@ -6,9 +6,9 @@
 
 #include <sys/socket.h>
 
-#include "net/guardian/link.hpp"
+#include "net/transport/link.hpp"
 
-namespace paxtor::guardian {
+namespace paxtor::net {
 
 handshake::handshake(channel socket, std::string where, securing secure, std::string_view preamble,
                      std::uint64_t id, clock::time_point due)
@@ -177,4 +177,4 @@ auto handshake::hear_answer() -> outcome {
   }
 }
 
-} // namespace paxtor::guardian
+} // namespace paxtor::net
