@@ -24,12 +24,11 @@ caf::actor spawn_hub(caf::actor_system& sys, std::shared_ptr<peer_table> peers,
   std::unique_ptr<certificates> tls;
   if (!options.tls.empty()) {
     std::string why;
-    auto context = make_tls_context(options.tls, why);
-    if (!context) {
+    tls = certificates::open(options.tls, why);
+    if (!tls) {
       log(level::error, why);
       return {};
     }
-    tls = std::make_unique<certificates>(options.tls, std::move(context));
   }
   return spawn_own_thread<hub_actor>(sys, std::move(peers), std::move(options), std::move(tls),
                                      broker_of(sys));

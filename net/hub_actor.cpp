@@ -37,6 +37,13 @@ constexpr std::chrono::seconds look_again{5};
 /// A node that has no cluster, or one that cannot go on, for longer says why.
 constexpr std::chrono::seconds hindered_for{2};
 
+/// `hub` is weak: another thread must not keep the hub, nor end it (see keep_ and on_exit).
+template <class... Ts>
+void post_to(const caf::actor_addr& hub, Ts&&... xs) {
+  if (auto alive = caf::actor_cast<caf::actor>(hub))
+    caf::anon_send(alive, std::forward<Ts>(xs)...);
+}
+
 /// Takes frames of nodes to their mailboxes; only the hub's own go by way of the hub.
 class frame_router final : public receiver {
 public:
@@ -51,7 +58,7 @@ public:
       // What follows a hello waits until it is judged.
       if (!known)
         from->pause();
-      post(frame_atom::value, from, std::move(frame));
+      post_to(hub_, frame_atom::value, from, std::move(frame));
     } else if (!known) {
       from->cut("it did not say hello first");
     } else if (to == mailbox::users) {
@@ -65,28 +72,21 @@ public:
   }
 
   void closed(const connection_ptr& from, const std::string& why) override {
-    post(closed_atom::value, from, why);
+    post_to(hub_, closed_atom::value, from, why);
   }
 
 private:
   void hear_of_wire(const connection_ptr& from, const std::string& what) {
     if (what.empty())
-      post(call_atom::value, from->admitted().value);
+      post_to(hub_, call_atom::value, from->admitted().value);
     else if (what.size() == sizeof(std::uint64_t))
       wires_->expect(from->admitted(), id_in(what));
     else
       from->cut("it sent a ticket that is none");
   }
 
-  template <class... Ts>
-  void post(Ts&&... xs) const {
-    if (auto hub = caf::actor_cast<caf::actor>(hub_))
-      caf::anon_send(hub, std::forward<Ts>(xs)...);
-  }
-
   std::shared_ptr<peer_table> peers_;
   std::shared_ptr<wire_table> wires_;
-  /// Weak: this must not keep the hub, nor end it on another thread.
   caf::actor_addr hub_;
 };
 
@@ -100,37 +100,12 @@ hub_actor::hub_actor(caf::actor_config& cfg, std::shared_ptr<peer_table> peers, 
       log_(options_.self.node_name),
       broker_(std::move(broker)),
       random_((std::uint64_t{std::random_device{}()} << 32) ^ options_.self.node.value) {
-  // Weak: the connector must not keep the hub, nor end it on its thread (see keep_ and on_exit).
-  auto me = address();
-  auto post = [me](auto&&... xs) {
-    if (auto hub = caf::actor_cast<caf::actor>(me))
-      caf::anon_send(hub, std::forward<decltype(xs)>(xs)...);
-  };
+  const auto me = address();
   connector::events events;
-  events.dialed = [this, post](std::uint64_t id, std::string_view what, channel socket) {
-    if (what == users_preamble) {
-      auto made = make_wire(home_system(), wires_, std::move(socket), paxtor::node_id{id});
-      post(wired_atom::value, id, std::move(made.scribe), made.id);
-    } else {
-      post(dialed_atom::value, id, std::make_shared<connection>(std::move(socket), 0));
-    }
-  };
-  events.dial_failed = [post](std::uint64_t id, std::string_view what, std::string why) {
-    if (what == users_preamble)
-      post(unwired_atom::value, id, std::move(why));
-    else
-      post(dial_failed_atom::value, id, std::move(why));
-  };
-  events.reached_self = [post](std::uint64_t id, std::string_view what) {
-    if (what == users_preamble)
-      post(unwired_atom::value, id, std::string{"it is this node itself"});
-    else
-      post(reached_self_atom::value, id);
-  };
   events.is_expected = [wires = wires_](std::uint64_t ticket) {
     return wires->expected(ticket).valid();
   };
-  events.accepted = [this, me, post](channel socket, std::string_view what, std::uint64_t caller) {
+  events.accepted = [this, me](channel socket, std::string_view what, std::uint64_t caller) {
     if (what == guardian_preamble) {
       guardians_->adopt(*transport_, std::move(socket), paxtor::node_id{caller});
     } else if (what == users_preamble) {
@@ -139,13 +114,15 @@ hub_actor::hub_actor(caf::actor_config& cfg, std::shared_ptr<peer_table> peers, 
       caf::anon_send(broker_, caf::publish_atom_v, std::move(made.scribe), port_.load(),
                      caf::actor_cast<caf::strong_actor_ptr>(me), std::set<std::string>{});
     } else if (strangers_at_door_ >= max_ungreeted) {
-      post(turned_away_atom::value, "too many connections have not said hello yet");
+      post_to(me, turned_away_atom::value, "too many connections have not said hello yet");
     } else {
       ++strangers_at_door_;
-      post(accepted_atom::value, std::make_shared<connection>(std::move(socket), caller));
+      post_to(me, accepted_atom::value, std::make_shared<connection>(std::move(socket), caller));
     }
   };
-  events.turned_away = [post](std::string why) { post(turned_away_atom::value, std::move(why)); };
+  events.turned_away = [me](std::string why) {
+    post_to(me, turned_away_atom::value, std::move(why));
+  };
   transport_ = std::make_unique<transport>();
   router_ = std::make_shared<frame_router>(peers_, wires_, me);
   guardians_ =
@@ -154,19 +131,17 @@ hub_actor::hub_actor(caf::actor_config& cfg, std::shared_ptr<peer_table> peers, 
     std::make_unique<connector>(options_.self.node.value, std::move(tls), std::move(events));
   users_ = std::make_unique<user_wires>(
     this, broker_, peers_, wires_, options_.dial_timeout,
-    user_wires::services{
-      [this](paxtor::node_id who, std::uint64_t ticket, const endpoint& where) {
-        connector_->dial(who.value, users_preamble, ticket, where, options_.dial_timeout);
-      },
-      [this](paxtor::node_id who) {
-        if (const auto one = links_.find(who); one != links_.end())
-          tell(caf::make_message(link_up_atom::value, session::encode_frame(one->second.hello)),
-               false);
-      },
-      [this](paxtor::node_id who) {
-        finish(who);
-        drop_link(who, "the connection for users' messages was lost", true);
-      }});
+    user_wires::services{std::bind_front(&hub_actor::dial_wire, this),
+                         [this](paxtor::node_id who) {
+                           if (const auto one = links_.find(who); one != links_.end())
+                             tell(caf::make_message(link_up_atom::value,
+                                                    session::encode_frame(one->second.hello)),
+                                  false);
+                         },
+                         [this](paxtor::node_id who) {
+                           finish(who);
+                           drop_link(who, "the connection for users' messages was lost", true);
+                         }});
   connector_->admit_guardians(options_.self.voter.valid());
   for (const auto& one : options_.targets)
     if (!one.name.empty())
@@ -174,6 +149,32 @@ hub_actor::hub_actor(caf::actor_config& cfg, std::shared_ptr<peer_table> peers, 
   const auto& initial = options_.self.initial_voters;
   if (std::find(initial.begin(), initial.end(), options_.self.node_name) != initial.end())
     given_.push_back(options_.self.node_name);
+}
+
+void hub_actor::dial_wire(paxtor::node_id node, std::uint64_t ticket, const endpoint& where) {
+  const connector::call wanted{where, users_preamble, ticket, options_.dial_timeout};
+  connector_->dial(wanted, [this, me = address(), node](dial_result result) {
+    if (result.socket.fd() < 0)
+      return post_to(me, unwired_atom::value, node.value, std::move(result.why));
+    auto made = make_wire(home_system(), wires_, std::move(result.socket), node);
+    post_to(me, wired_atom::value, node.value, std::move(made.scribe), made.id);
+  });
+}
+
+void hub_actor::try_target(std::uint64_t id, target& one) {
+  one.state = phase::dialing;
+  one.link = nullptr;
+  const connector::call wanted{one.address, node_preamble, options_.self.node.value,
+                               options_.dial_timeout, one.first_address};
+  connector_->dial(wanted, [me = address(), id](dial_result result) {
+    if (result.socket.fd() >= 0)
+      post_to(me, dialed_atom::value, id,
+              std::make_shared<connection>(std::move(result.socket), 0));
+    else if (result.reached_self)
+      post_to(me, reached_self_atom::value, id);
+    else
+      post_to(me, dial_failed_atom::value, id, std::move(result.why));
+  });
 }
 
 bool hub_actor::takes_from_afar(const caf::mailbox_element& what) const {

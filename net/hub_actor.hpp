@@ -62,6 +62,7 @@ private:
     /// The log and this node's settings may name two: they take turns until one answers.
     std::optional<endpoint> other;
     std::string other_problem;
+    std::size_t first_address = 0; ///< as in connector::call
     phase state = phase::waiting;
     clock::time_point next_try;
     std::chrono::milliseconds backoff{0};
@@ -144,13 +145,17 @@ private:
   void tell_outcome(target& one);
   /// Stays connected with those that vote, and with no others for their sake.
   void follow_voters();
-  void try_target(std::uint64_t id, target& one);
   void on_dialed(std::uint64_t id, const connection_ptr& by);
   void retry(target& one, const std::string& why);
   /// The next try goes to its other address, if it has one.
   static void take_turns(target& one);
   void retry_soon(target& one);
   [[nodiscard]] clock::duration jitter(std::chrono::milliseconds base);
+
+  // -- hub_actor.cpp ------------------------------------------------------------------------------
+  void try_target(std::uint64_t id, target& one);
+  /// Makes a connection for users' messages.
+  void dial_wire(paxtor::node_id node, std::uint64_t ticket, const endpoint& where);
   void tick();
   void arm();
   void look_at_links(clock::time_point now);

@@ -118,12 +118,6 @@ void hub_actor::follow_voters() {
   arm();
 }
 
-void hub_actor::try_target(std::uint64_t id, target& one) {
-  one.state = phase::dialing;
-  one.link = nullptr;
-  connector_->dial(id, node_preamble, options_.self.node.value, one.address, options_.dial_timeout);
-}
-
 void hub_actor::on_dialed(std::uint64_t id, const connection_ptr& by) {
   const auto i = targets_.find(id);
   // Meanwhile the other side may have connected to us: then the new connection goes.
@@ -157,6 +151,10 @@ void hub_actor::retry(target& one, const std::string& why) {
     if (!one.name.empty())
       tell(caf::make_message(no_link_atom::value, one.name, why), false);
   }
+  // Another node may have answered, at another address of the same host name. By chance, as the
+  // resolver may rotate them too.
+  if (one.state == phase::greeting)
+    one.first_address = random_.next();
   one.state = phase::waiting;
   if (one.link)
     std::exchange(one.link, nullptr)->cut(why);

@@ -37,11 +37,8 @@ constexpr std::chrono::seconds look_up_every{5};
 
 std::vector<std::string> numbers_of(const net::addresses& found) {
   std::set<std::string> result;
-  char text[NI_MAXHOST];
-  for (const auto* one = found.list.get(); one != nullptr; one = one->ai_next)
-    if (::getnameinfo(one->ai_addr, one->ai_addrlen, text, sizeof(text), nullptr, 0, NI_NUMERICHOST)
-        == 0)
-      result.insert(text);
+  for (const auto& one : found.all)
+    result.insert(one.host());
   return {result.begin(), result.end()};
 }
 

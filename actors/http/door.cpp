@@ -62,10 +62,9 @@ caf::expected<std::unique_ptr<door>> door::open(caf::actor_system& sys, const ac
   options.host = what.http->host;
   std::string why;
   if (!what.tls.empty()) {
-    auto context = net::make_tls_context(what.tls, why);
-    if (!context)
+    options.tls = net::certificates::open(what.tls, why);
+    if (!options.tls)
       return make_error(errc::cannot_open, "paxtor.http: " + why);
-    options.tls = std::make_unique<net::certificates>(what.tls, std::move(context));
   }
   auto where = *what.http;
   options.listener = net::open_listener(where, where.port, why);

@@ -2,23 +2,16 @@
 
 #include <algorithm>
 #include <cerrno>
-#include <system_error>
 #include <utility>
 
-#include <netdb.h>
 #include <openssl/x509v3.h>
-#include <poll.h>
-#include <pthread.h>
-#include <sys/eventfd.h>
 #include <sys/socket.h>
-#include <unistd.h>
 
 #include "actors/http/exchange.hpp"
 #include "actors/http/request_head.hpp"
 #include "net/log.hpp"
 #include "net/transport/descriptors.hpp"
 #include "net/transport/endpoint.hpp"
-#include "net/transport/quiet_thread.hpp"
 
 namespace paxtor::http {
 
@@ -40,17 +33,9 @@ constexpr std::chrono::milliseconds accept_pause{100};
 
 /// The address of this machine that the client has called.
 std::string called_address(int fd) {
-  sockaddr_storage here{};
-  socklen_t size = sizeof(here);
-  char text[NI_MAXHOST] = "";
-  if (::getsockname(fd, reinterpret_cast<sockaddr*>(&here), &size) != 0
-      || ::getnameinfo(reinterpret_cast<sockaddr*>(&here), size, text, sizeof(text), nullptr, 0,
-                       NI_NUMERICHOST)
-           != 0)
-    return {};
   constexpr std::string_view mapped = "::ffff:";
-  const std::string_view all{text};
-  return std::string{all.starts_with(mapped) ? all.substr(mapped.size()) : all};
+  const auto host = net::local_address(fd).host();
+  return host.starts_with(mapped) ? host.substr(mapped.size()) : host;
 }
 
 bool has_name(X509* certificate, const std::string& host) {
@@ -64,79 +49,62 @@ bool has_name(X509* certificate, const std::string& host) {
 } // namespace
 
 intake::intake(intake_options options) : options_(std::move(options)) {
-  bell_ = net::channel{net::above_standard(::eventfd(0, EFD_CLOEXEC | EFD_NONBLOCK))};
-  if (bell_.fd() < 0)
-    throw std::system_error{errno, std::generic_category(), "no descriptor is left for HTTP"};
-  thread_ = net::quiet_thread([this] {
-    ::pthread_setname_np(::pthread_self(), "paxtor.http");
-    run();
+  loop_.post([this] {
+    incoming_.emplace(loop_, options_.listener.fd(), [this] { accept_some(); });
+    pause_.emplace(loop_, [this] { incoming_->wait_for({.read = true}); });
   });
+  loop_.start("paxtor.http");
 }
 
 intake::~intake() {
-  stopping_ = true;
-  const std::uint64_t one = 1;
-  [[maybe_unused]] const auto written = ::write(bell_.fd(), &one, sizeof(one));
-  thread_.join();
+  loop_.stop([this] {
+    clients_.clear();
+    incoming_.reset();
+    pause_.reset();
+  });
 }
 
-int intake::wait_ms(clock::time_point now) const {
-  auto first = accept_from_ > now ? accept_from_ : clock::time_point::max();
-  for (const auto& one : clients_)
-    first = std::min(first, one.until);
-  if (first == clock::time_point::max())
-    return -1;
-  return static_cast<int>(
-    std::max<std::int64_t>(std::chrono::ceil<std::chrono::milliseconds>(first - now).count(), 0));
-}
-
-void intake::run() {
-  std::vector<pollfd> waits;
-  while (!stopping_) {
-    const auto accepts = clock::now() >= accept_from_;
-    waits.clear();
-    waits.push_back({bell_.fd(), POLLIN, 0});
-    waits.push_back({accepts ? options_.listener.fd() : -1, POLLIN, 0});
-    for (const auto& one : clients_)
-      waits.push_back({one.by.fd(), static_cast<short>(one.wants_write ? POLLOUT : POLLIN), 0});
-    ::poll(waits.data(), waits.size(), wait_ms(clock::now()));
-    const auto now = clock::now();
-    std::vector<client> still;
-    for (std::size_t i = 0; i < clients_.size(); ++i) {
-      const auto over = waits[2 + i].revents != 0 && advance(clients_[i]);
-      if (!over && now < clients_[i].until)
-        still.push_back(std::move(clients_[i]));
-    }
-    clients_ = std::move(still);
-    if (waits[1].revents != 0)
-      accept_some(now);
+void intake::serve(std::list<client>::iterator one) {
+  if (advance(*one)) {
+    clients_.erase(one);
+    return;
   }
+  if (!one->socket)
+    one->socket.emplace(loop_, one->by.fd(), [this, one] { serve(one); });
+  one->socket->wait_for({.read = !one->wants_write, .write = one->wants_write});
 }
 
-void intake::accept_some(clock::time_point now) {
+void intake::accept_some() {
   // Then the others have their turn.
   for (std::size_t i = 0; i < max_clients; ++i) {
     const auto fd = net::above_standard(
       ::accept4(options_.listener.fd(), nullptr, nullptr, SOCK_CLOEXEC | SOCK_NONBLOCK));
-    if (fd < 0 && (errno == EMFILE || errno == ENFILE || errno == ENOBUFS || errno == ENOMEM))
-      accept_from_ = now + accept_pause;
+    if (fd < 0 && (errno == EMFILE || errno == ENFILE || errno == ENOBUFS || errno == ENOMEM)) {
+      incoming_->wait_for({});
+      pause_->set(clock::now() + accept_pause);
+    }
     if (fd < 0)
       return;
     net::prepare(fd);
     ::setsockopt(fd, SOL_SOCKET, SO_SNDBUF, &unread_bytes, sizeof(unread_bytes));
-    client made{net::channel{fd}, now + head_patience};
+    net::channel socket{fd};
     if (options_.tls) {
       std::string news;
-      made.by.tls = net::make_tls_session(options_.tls->context(news), fd, true);
-      made.greets = true;
+      socket.tls = net::make_tls_session(options_.tls->context(news), fd, true);
       if (!news.empty())
         net::log(net::level::warn, news);
-      if (!made.by.tls)
+      if (!socket.tls)
         continue;
     }
     if (clients_.size() >= max_clients)
-      clients_.erase(clients_.begin());
-    clients_.push_back(std::move(made));
+      clients_.pop_front();
+    const auto made = clients_.emplace(clients_.end());
+    made->greets = socket.tls != nullptr;
+    made->by = std::move(socket);
+    made->deadline.emplace(loop_, [this, made] { clients_.erase(made); });
+    made->deadline->set(clock::now() + head_patience);
+    // At once: the next flood may come before the loop has looked at it.
+    serve(made);
   }
 }
 
@@ -186,6 +154,8 @@ bool intake::judge(client& one) {
                               "name that its certificate has"));
     return false;
   }
+  // Another thread may close the socket from here on.
+  one.socket.reset();
   arrival what{std::move(one.by), head.text};
   if (options_.take(what))
     return true;
@@ -223,7 +193,7 @@ void intake::say(client& one, const reply& what) {
     ::SSL_shutdown(one.by.tls.get());
   ::shutdown(one.by.fd(), SHUT_WR);
   one.leaves = true;
-  one.until = clock::now() + leave_patience;
+  one.deadline->set(clock::now() + leave_patience);
 }
 
 } // namespace paxtor::http

@@ -4,17 +4,17 @@
 /// What clients can do to a node over HTTP ends here: one thread accepts connections and reads the
 /// heads of requests, so that none of them costs more than a descriptor and some memory.
 
-#include <atomic>
 #include <chrono>
 #include <cstddef>
 #include <functional>
+#include <list>
 #include <memory>
+#include <optional>
 #include <string>
-#include <thread>
-#include <vector>
 
 #include "actors/http/exchange.hpp"
 #include "net/transport/channel.hpp"
+#include "net/transport/event_loop.hpp"
 #include "net/transport/tls.hpp"
 
 namespace paxtor::http {
@@ -57,7 +57,8 @@ private:
   /// A connection before its request, or after it was refused.
   struct client {
     net::channel by;
-    clock::time_point until;
+    std::optional<net::watcher> socket;
+    std::optional<net::timer> deadline;
     bool greets = false;      ///< TLS is not agreed yet
     bool wants_write = false; ///< while it greets
     bool leaves = false;      ///< answered: what it still sends is thrown away
@@ -65,9 +66,8 @@ private:
     std::size_t thrown_away = 0;
   };
 
-  void run();
-  [[nodiscard]] int wait_ms(clock::time_point now) const;
-  void accept_some(clock::time_point now);
+  void accept_some();
+  void serve(std::list<client>::iterator one);
   /// True: it is over, or somebody else's.
   [[nodiscard]] bool advance(client& one);
   [[nodiscard]] bool judge(client& one);
@@ -76,13 +76,12 @@ private:
   void say(client& one, const reply& what);
 
   intake_options options_;
-  net::channel bell_;
-  std::atomic<bool> stopping_ = false;
+  net::event_loop loop_;
+  std::optional<net::watcher> incoming_;
+  /// Runs while the process has no descriptors left.
+  std::optional<net::timer> pause_;
   /// In the order in which they came.
-  std::vector<client> clients_;
-  /// There are no descriptors left: nobody is let in before.
-  clock::time_point accept_from_;
-  std::thread thread_;
+  std::list<client> clients_;
 };
 
 } // namespace paxtor::http

@@ -3,13 +3,14 @@
 #include <algorithm>
 #include <csignal>
 #include <cstring>
+#include <list>
 #include <optional>
 #include <random>
+#include <span>
 #include <string>
 #include <utility>
 #include <vector>
 
-#include <fcntl.h>
 #include <poll.h>
 #include <sys/prctl.h>
 #include <sys/socket.h>
@@ -31,79 +32,97 @@ std::uint64_t random_number() {
   return (std::uint64_t{source()} << 32) | source();
 }
 
-/// In ms.
-constexpr unsigned longest_sleep = 60'000;
+/// A guardian that goes on for a day shows the kernel at least so often that it does not hang.
+constexpr std::chrono::seconds longest_sleep{60};
+
+/// A descriptor that the guardian waits for.
+struct input {
+  input(net::event_loop& loop, int fd, const net::task& on_ready)
+      : owned(fd), ready(loop, fd, on_ready) {}
+
+  net::channel owned;
+  net::watcher ready;
+};
 
 class process {
 public:
-  explicit process(int socket) : orders_(socket), random_(random_number()) {
-    id_ = node_id{1 + random_.below(net::most_guardian_id)};
-  }
+  explicit process(int socket);
 
-  int run();
+  void run() { net_.loop.run(); }
 
 private:
-  void wait(clock::time_point now);
-  [[nodiscard]] int patience(clock::time_point now) const;
-  void hear_voters();
+  /// Once the ward has ended: certifies that, or gives up.
+  void go_on();
+  void on_link(const voter_link& link, const std::string& problem);
   [[nodiscard]] std::size_t linked() const;
-  [[nodiscard]] clock::time_point give_up_at() const;
   [[nodiscard]] bool nobody_left(clock::time_point now) const;
   void take_orders();
   void take(std::string_view packet, const std::vector<int>& descriptors);
   void set_voters(const std::vector<voter_address>& voters);
-  void look_at_awaited(std::size_t i);
+  void look_at_awaited(int fd);
   void ward_ended();
-  [[nodiscard]] bool nothing_awaited() const;
-  void certify(clock::time_point now);
+  [[nodiscard]] std::string certificate() const;
   /// True if it says that nothing of the ward is left in the cluster.
   [[nodiscard]] bool settles(const std::string& bytes) const;
   void tell(std::string line, bool warn = false);
-  void tell_links();
+  void quit() { net_.loop.quit(); }
+  [[nodiscard]] bool knows_ward() const { return !ward_.secret.empty(); }
 
-  int orders_;
-  int ward_fd_ = -1;
-  std::vector<int> awaited_; ///< -1: has said that it is over
-  bool unproven_ = false;    ///< an awaited one closed without saying so
+  link_context net_;
+  generator random_{random_number()};
+  std::optional<input> orders_;
+  std::optional<input> ward_fd_;
+  std::list<input> awaited_; ///< those that have not said yet that it is over
+  bool unproven_ = false;    ///< one of them closed without saying so
   ward_order ward_;
-  bool known_ = false;
-  std::shared_ptr<net::certificates> tls_;
-  generator random_;
-  node_id id_;
-  std::vector<voter_link> links_;
-  std::size_t told_linked_ = 0;
-  std::size_t asked_ = 0;
+  std::list<voter_link> links_;
 
-  bool done_ = false;
   std::optional<clock::time_point> ended_at_;
   std::string how_;
-  std::string certificate_;
+  /// Between two sendings of the certificate; zero: it has not been sent.
   std::chrono::milliseconds pause_{0};
-  clock::time_point next_send_{};
+  net::timer again_{net_.loop, [this] { go_on(); }};
 };
 
-int process::run() {
-  while (!done_) {
-    wait(clock::now());
-    const auto now = clock::now();
-    hear_voters();
-    if (ended_at_ && (unproven_ || now >= give_up_at() || (!ward_.strict && nobody_left(now))))
-      return 0;
-    if (ended_at_ && ward_.strict)
-      ::alarm(longest_sleep / 1000 + 5);
-    // I39
-    if (ended_at_ && nothing_awaited())
-      certify(now);
-    else
-      tell_links();
-  }
-  return 0;
+process::process(int socket) {
+  net_.own_id = 1 + random_.below(net::most_guardian_id);
+  net_.changed = std::bind_front(&process::on_link, this);
+  net_.heard = [this](const std::string& frame) {
+    if (pause_.count() > 0 && settles(frame))
+      quit();
+  };
+  orders_.emplace(net_.loop, socket, [this] { take_orders(); });
 }
 
-void process::hear_voters() {
+void process::go_on() {
+  if (!ended_at_)
+    return;
+  const auto now = clock::now();
+  const auto give_up_at =
+    *ended_at_ + (ward_.strict ? clock::duration{give_up_strict_after} : give_up_after);
+  if (unproven_ || now >= give_up_at || (!ward_.strict && nobody_left(now)))
+    return quit();
+  if (ward_.strict)
+    ::alarm(longest_sleep.count() + 5);
+  // I39
+  if (!awaited_.empty())
+    return again_.set(std::min(give_up_at, now + longest_sleep));
+  // A voter that does not lead passes it on, so any will do. All are asked, for any may be dead.
+  const auto frame = certificate();
   for (auto& one : links_)
-    while (auto frame = one.hear())
-      done_ = done_ || (!certificate_.empty() && settles(*frame));
+    one.say(frame);
+  pause_ = std::clamp(pause_ * 3 / 2, resend_min, resend_max);
+  again_.set(std::min(give_up_at, now + pause_));
+}
+
+void process::on_link(const voter_link& link, const std::string& problem) {
+  const auto& where = link.where();
+  // Also without a line: the node looks the voter's name up again.
+  tell(problem.empty() ? problem
+                       : "no link with voter " + where.name + " (" + join_text(where.hosts, ", ")
+                           + " port " + std::to_string(where.port) + "): " + problem);
+  if (link.linked() || !awaited_.empty())
+    go_on();
 }
 
 std::size_t process::linked() const {
@@ -111,56 +130,11 @@ std::size_t process::linked() const {
     std::count_if(links_.begin(), links_.end(), [](const auto& one) { return one.linked(); }));
 }
 
-clock::time_point process::give_up_at() const {
-  return *ended_at_ + (ward_.strict ? clock::duration{give_up_strict_after} : give_up_after);
-}
-
 bool process::nobody_left(clock::time_point now) const {
   return std::all_of(links_.begin(), links_.end(), [this, now](const auto& one) {
     const auto since = one.refused_since();
     return since && now - std::max(*since, *ended_at_) >= refused_for;
   });
-}
-
-int process::patience(clock::time_point now) const {
-  std::optional<clock::time_point> first;
-  const auto at_latest = [&first](clock::time_point at) {
-    first = first ? std::min(*first, at) : at;
-  };
-  for (const auto& one : links_)
-    if (auto due = one.due())
-      at_latest(*due);
-  if (ended_at_)
-    at_latest(give_up_at());
-  if (!certificate_.empty())
-    at_latest(next_send_);
-  if (!first)
-    return -1;
-  const auto left = std::chrono::ceil<std::chrono::milliseconds>(*first - now).count();
-  return static_cast<int>(std::clamp<std::int64_t>(left, 0, longest_sleep));
-}
-
-void process::wait(clock::time_point now) {
-  // Descriptors of -1 are passed over by poll.
-  std::vector<pollfd> all{{orders_, POLLIN, 0}, {ended_at_ ? -1 : ward_fd_, POLLIN, 0}};
-  for (const auto fd : awaited_)
-    all.push_back({fd, POLLIN, 0});
-  const auto first_link = all.size();
-  for (const auto& one : links_)
-    all.push_back(one.wants());
-  if (::poll(all.data(), all.size(), patience(now)) < 0)
-    return;
-  now = clock::now();
-  if (all[1].revents != 0)
-    ward_ended();
-  for (std::size_t i = 0; i < awaited_.size(); ++i)
-    if (all[2 + i].revents != 0)
-      look_at_awaited(i);
-  // Links before orders, which may change how many there are.
-  for (std::size_t i = 0; i < links_.size(); ++i)
-    links_[i].look(now, all[first_link + i].revents != 0);
-  if (all[0].revents != 0)
-    take_orders();
 }
 
 void process::take_orders() {
@@ -172,13 +146,14 @@ void process::take_orders() {
   message.msg_iovlen = 1;
   message.msg_control = control;
   message.msg_controllen = sizeof(control);
-  const auto size = ::recvmsg(orders_, &message, MSG_CMSG_CLOEXEC | MSG_DONTWAIT);
+  const auto size = ::recvmsg(orders_->owned.fd(), &message, MSG_CMSG_CLOEXEC | MSG_DONTWAIT);
   if (size < 0 && (errno == EAGAIN || errno == EINTR))
     return;
   if (size <= 0) {
     // The node has let go of us, or has ended: its pidfd says which. Without one there is no ward.
-    ::close(std::exchange(orders_, -1));
-    done_ = !known_;
+    orders_.reset();
+    if (!knows_ward())
+      quit();
     return;
   }
   std::vector<int> descriptors;
@@ -193,29 +168,29 @@ void process::take_orders() {
 }
 
 void process::take(std::string_view packet, const std::vector<int>& descriptors) {
-  if (packet == bye) {
-    done_ = true;
-    return;
-  }
+  if (packet == bye)
+    return quit();
   ward_order order;
-  if (!decode(packet, order) || order.secret.empty() || (!known_ && descriptors.empty())) {
-    done_ = !known_;
+  if (!decode(packet, order) || order.secret.empty() || (!knows_ward() && descriptors.empty())) {
+    if (!knows_ward())
+      quit();
     return;
   }
+  const auto first = !knows_ward();
   ward_ = std::move(order);
-  if (!known_) {
-    known_ = true;
-    ward_fd_ = descriptors.front();
-    awaited_.assign(descriptors.begin() + 1, descriptors.end());
+  if (first) {
+    ward_fd_.emplace(net_.loop, descriptors.front(), [this] { ward_ended(); });
+    for (const auto fd : std::span{descriptors}.subspan(1))
+      // A file cannot be waited for: it is always ready.
+      if (!awaited_.emplace_back(net_.loop, fd, [this, fd] { look_at_awaited(fd); }).ready.valid())
+        look_at_awaited(fd);
     std::string why;
-    auto context = ward_.tls.empty() ? nullptr : net::make_tls_context(ward_.tls, why);
-    if (context) {
-      tls_ = std::make_shared<net::certificates>(ward_.tls, std::move(context));
-    } else if (!ward_.tls.empty()) {
+    if (!ward_.tls.empty())
+      net_.tls = net::certificates::open(ward_.tls, why);
+    if (!ward_.tls.empty() && !net_.tls) {
       // Without links it can prove nothing; the node starts another one, later.
       tell(why, true);
-      done_ = true;
-      return;
+      return quit();
     }
   }
   set_voters(ward_.voters);
@@ -225,7 +200,7 @@ void process::take(std::string_view packet, const std::vector<int>& descriptors)
 }
 
 void process::set_voters(const std::vector<voter_address>& voters) {
-  std::vector<voter_link> next;
+  std::list<voter_link> next;
   for (const auto& wanted : voters) {
     // Each look-up may find other addresses of a host: that is no reason to leave one that serves.
     const auto same = std::find_if(links_.begin(), links_.end(), [&](const auto& one) {
@@ -234,64 +209,58 @@ void process::set_voters(const std::vector<voter_address>& voters) {
              || (one.linked() && known.name == wanted.name && known.port == wanted.port);
     });
     if (same != links_.end()) {
-      next.push_back(std::move(*same));
+      next.splice(next.end(), links_, same);
       next.back().is_at(wanted);
     } else
-      next.emplace_back(wanted, id_.value, tls_, random_.fork());
+      next.emplace_back(net_, wanted, random_.fork());
     if (ended_at_)
-      next.back().hurry(clock::now());
+      next.back().hurry();
   }
   links_.swap(next);
+  if (std::ranges::any_of(next, &voter_link::linked))
+    tell({});
 }
 
-void process::look_at_awaited(std::size_t i) {
+void process::look_at_awaited(int fd) {
   char byte = 0;
-  const auto got = ::read(awaited_[i], &byte, 1);
-  if (got < 0)
+  const auto got = ::read(fd, &byte, 1);
+  if (got < 0 && (errno == EAGAIN || errno == EINTR))
     return;
-  ::close(std::exchange(awaited_[i], -1));
-  if (got == 1)
-    return;
-  unproven_ = true; // I39
-  tell("what this node's end has to wait for is gone without a word: if the node dies, the ttl "
-       "decides",
-       true);
+  awaited_.remove_if([fd](const auto& one) { return one.owned.fd() == fd; });
+  if (got != 1) {
+    unproven_ = true; // I39
+    tell("what this node's end has to wait for is gone without a word: if the node dies, the ttl "
+         "decides",
+         true);
+  }
+  go_on();
 }
 
 void process::ward_ended() {
+  // I39: libuv may call back for a descriptor that is not ready.
+  if (!ward_fd_->owned.has(POLLIN))
+    return;
   // I40: whatever is wrong with this process.
   ::alarm(5);
+  // Its last orders count: it may have said that it has strict locks.
+  while (orders_ && orders_->owned.has(POLLIN))
+    take_orders();
   ended_at_ = clock::now();
-  how_ = how_it_ended(ward_fd_);
+  how_ = how_it_ended(ward_fd_->owned.fd());
+  ward_fd_.reset();
   for (auto& one : links_)
-    one.hurry(*ended_at_);
+    one.hurry();
+  go_on();
 }
 
-bool process::nothing_awaited() const {
-  return std::all_of(awaited_.begin(), awaited_.end(), [](int fd) { return fd < 0; });
-}
-
-void process::certify(clock::time_point now) {
-  if (certificate_.empty()) {
-    registry::certify_end proof;
-    proof.node = ward_.node;
-    proof.proof = registry::end_reason::process_died;
-    proof.secret = ward_.secret;
-    proof.detail = how_;
-    certificate_ = session::encode_frame(
-      session::node_frame{cluster_id{}, id_, voter_id{}, session::certify{std::move(proof)}});
-  }
-  const auto due = now >= next_send_;
-  if (!due && linked() <= asked_)
-    return;
-  // Who does not lead passes it on, so any voter will do; all are asked, for any may be dead.
-  for (auto& one : links_)
-    one.say(certificate_);
-  asked_ = linked();
-  if (!due)
-    return;
-  pause_ = std::clamp(pause_ * 3 / 2, resend_min, resend_max);
-  next_send_ = now + pause_;
+std::string process::certificate() const {
+  registry::certify_end proof;
+  proof.node = ward_.node;
+  proof.proof = registry::end_reason::process_died;
+  proof.secret = ward_.secret;
+  proof.detail = how_;
+  return session::encode_frame(session::node_frame{cluster_id{}, node_id{net_.own_id}, voter_id{},
+                                                   session::certify{std::move(proof)}});
 }
 
 bool process::settles(const std::string& bytes) const {
@@ -299,7 +268,7 @@ bool process::settles(const std::string& bytes) const {
   if (session::decode_frame(bytes, decoded) != session::frame_error::none)
     return false;
   const auto* answer = std::get_if<session::voter_frame>(&decoded);
-  if (answer == nullptr || answer->to != id_)
+  if (answer == nullptr || answer->to.value != net_.own_id)
     return false;
   const auto* verdict = std::get_if<session::certified>(&answer->what);
   // Also if the cluster refuses it: it would again.
@@ -309,26 +278,8 @@ bool process::settles(const std::string& bytes) const {
 void process::tell(std::string line, bool warn) {
   const auto bytes = encode(report{linked(), links_.size(), std::move(line), warn});
   // A node that does not read has other worries; nothing here waits for it.
-  if (orders_ >= 0)
-    (void)::send(orders_, bytes.data(), bytes.size(), MSG_DONTWAIT | MSG_NOSIGNAL);
-}
-
-void process::tell_links() {
-  auto news = linked() != told_linked_;
-  told_linked_ = linked();
-  for (auto& one : links_) {
-    std::string why;
-    // Each one is told, with or without a line: the node looks the voter's name up again.
-    if (!one.take_failure(why))
-      continue;
-    tell(why.empty()
-           ? why
-           : "no link with voter " + one.where().name + " (" + join_text(one.where().hosts, ", ")
-               + " port " + std::to_string(one.where().port) + "): " + why);
-    news = false;
-  }
-  if (news)
-    tell({});
+  if (orders_)
+    (void)::send(orders_->owned.fd(), bytes.data(), bytes.size(), MSG_DONTWAIT | MSG_NOSIGNAL);
 }
 
 } // namespace
@@ -342,7 +293,8 @@ int run(int order_socket) {
   ::sigprocmask(SIG_SETMASK, &all, nullptr);
   std::signal(SIGALRM, SIG_DFL);
   ::prctl(PR_SET_NAME, "paxtor-guardian");
-  return process{order_socket}.run();
+  process{order_socket}.run();
+  return 0;
 }
 
 } // namespace paxtor::guardian

@@ -6,6 +6,7 @@
 
 #include <netinet/in.h>
 #include <netinet/tcp.h>
+#include <poll.h>
 #include <sys/socket.h>
 #include <unistd.h>
 
@@ -81,6 +82,11 @@ channel::~channel() {
 
 int channel::release() {
   return std::exchange(fd_, -1);
+}
+
+bool channel::has(short events) const {
+  pollfd asked{fd_, events, 0};
+  return ::poll(&asked, 1, 0) > 0;
 }
 
 tls_io channel::receive(void* buffer, std::size_t size, std::size_t& moved, std::string* why) {

@@ -1,7 +1,7 @@
 #pragma once
 
 /// \file
-/// TCP connections that never block, plain or TLS: for net/ too.
+/// TCP connections that never block, plain or TLS.
 
 #include <cstddef>
 #include <string>
@@ -34,6 +34,8 @@ public:
 
   [[nodiscard]] int fd() const { return fd_; }
   [[nodiscard]] int release();
+  /// Whether poll reports one of these events, an error or the end, now.
+  [[nodiscard]] bool has(short events) const;
 
   /// `why`: as in tls_read.
   [[nodiscard]] tls_io receive(void* buffer, std::size_t size, std::size_t& moved,

@@ -50,26 +50,21 @@ bool connection::flush() {
 }
 
 bool connection::send(mailbox to, std::string_view frame) {
-  std::shared_ptr<bell> attention;
-  {
-    std::lock_guard guard{mutex_};
-    if (socket_.fd() < 0 || cut_)
-      return false;
-    sent_at_ = clock::now().time_since_epoch();
-    const auto idle = unsent_.empty();
-    append_framed(unsent_, to, frame);
-    if (unsent_.size() - sent_ > most_unsent_) {
-      why_ = "it does not take what it is sent";
-      cut_ = true;
-    } else if (idle && !flush()) {
-      cut_ = true;
-    }
-    // What waits already is looked after.
-    if (cut_ || (idle && !unsent_.empty()))
-      attention = bell_;
+  std::lock_guard guard{mutex_};
+  if (socket_.fd() < 0 || cut_)
+    return false;
+  sent_at_ = clock::now().time_since_epoch();
+  const auto idle = unsent_.empty();
+  append_framed(unsent_, to, frame);
+  if (unsent_.size() - sent_ > most_unsent_) {
+    why_ = "it does not take what it is sent";
+    cut_ = true;
+  } else if (idle && !flush()) {
+    cut_ = true;
   }
-  if (attention)
-    attention->ring(shared_from_this());
+  // What waits already is looked after.
+  if (cut_ || (idle && !unsent_.empty()))
+    wake_transport_();
   return !cut_;
 }
 
@@ -83,30 +78,20 @@ std::size_t connection::unsent() {
 }
 
 void connection::cut(const std::string& why) {
-  std::shared_ptr<bell> attention;
-  {
-    std::lock_guard guard{mutex_};
-    if (cut_.exchange(true))
-      return;
-    why_ = why;
-    attention = bell_;
-  }
-  if (attention)
-    attention->ring(shared_from_this());
+  std::lock_guard guard{mutex_};
+  if (cut_.exchange(true))
+    return;
+  why_ = why;
+  wake_transport_();
 }
 
 void connection::admit(node_id who, voter_id voter) {
-  std::shared_ptr<bell> attention;
-  {
-    std::lock_guard guard{mutex_};
-    admitted_.voter = voter.value;
-    admitted_.node = who.value;
-    if (!paused_.exchange(false))
-      return;
-    attention = bell_;
-  }
-  if (attention)
-    attention->ring(shared_from_this());
+  std::lock_guard guard{mutex_};
+  admitted_.voter = voter.value;
+  admitted_.node = who.value;
+  if (!paused_.exchange(false))
+    return;
+  wake_transport_();
 }
 
 auto connection::read(receiver& who) -> look {
@@ -171,7 +156,7 @@ void connection::close() {
   socket_ = channel{};
   unsent_ = {};
   sent_ = 0;
-  bell_ = nullptr;
+  wake_transport_ = [] {};
 }
 
 } // namespace paxtor::net

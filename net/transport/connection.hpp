@@ -7,6 +7,7 @@
 #include <chrono>
 #include <cstddef>
 #include <cstdint>
+#include <functional>
 #include <memory>
 #include <mutex>
 #include <optional>
@@ -41,13 +42,6 @@ public:
 class connection : public std::enable_shared_from_this<connection> {
 public:
   using clock = std::chrono::steady_clock;
-
-  /// Connections that want something of their transport, which `ring` wakes.
-  class bell {
-  public:
-    virtual ~bell() = default;
-    virtual void ring(connection_ptr who) = 0;
-  };
 
   /// `socket`: its handshake is done. `peer`: the id that the other side said in its preamble; 0:
   /// this side has called. `most`: the longest frame that it may send, and `most_unsent`: see
@@ -112,7 +106,8 @@ private:
   std::string unsent_;
   std::size_t sent_ = 0;
   std::string why_;
-  std::shared_ptr<bell> bell_;
+  /// Has the transport serve this connection soon. Only the transport's thread changes it.
+  std::function<void()> wake_transport_ = [] {};
 };
 
 } // namespace paxtor::net

@@ -45,15 +45,15 @@ bool is_v4(const address_bytes& address) {
 
 /// None: it is a name. Asks nobody.
 std::optional<address_bytes> address_in(const std::string& host) {
-  const auto found = look_up({host, 0}, AI_NUMERICHOST).list;
-  if (!found)
+  const auto found = look_up({host, 0}, AI_NUMERICHOST).all;
+  if (found.empty())
     return std::nullopt;
   address_bytes result{};
-  if (found->ai_family == AF_INET6) {
-    const auto& v6 = reinterpret_cast<const sockaddr_in6*>(found->ai_addr)->sin6_addr;
+  if (found.front().bytes.ss_family == AF_INET6) {
+    const auto& v6 = reinterpret_cast<const sockaddr_in6*>(found.front().get())->sin6_addr;
     std::memcpy(result.data(), &v6, result.size());
   } else {
-    const auto& v4 = reinterpret_cast<const sockaddr_in*>(found->ai_addr)->sin_addr;
+    const auto& v4 = reinterpret_cast<const sockaddr_in*>(found.front().get())->sin_addr;
     result[10] = result[11] = 0xff;
     std::memcpy(result.data() + 12, &v4, sizeof(v4));
   }
@@ -137,6 +137,23 @@ bool differ(const endpoint& one, const endpoint& other) {
   return here && there && *here != *there;
 }
 
+std::string socket_address::host() const {
+  char text[NI_MAXHOST] = "";
+  return ::getnameinfo(get(), size, text, sizeof(text), nullptr, 0, NI_NUMERICHOST) == 0 ? text
+                                                                                         : "";
+}
+
+std::uint16_t socket_address::port() const {
+  return ntohs(bytes.ss_family == AF_INET6 ? reinterpret_cast<const sockaddr_in6*>(get())->sin6_port
+                                           : reinterpret_cast<const sockaddr_in*>(get())->sin_port);
+}
+
+socket_address local_address(int fd) {
+  socket_address result;
+  ::getsockname(fd, result.get(), &result.size);
+  return result;
+}
+
 addresses look_up(const endpoint& where, int flags) {
   addrinfo hints{};
   hints.ai_socktype = SOCK_STREAM;
@@ -144,16 +161,20 @@ addresses look_up(const endpoint& where, int flags) {
   addrinfo* found = nullptr;
   const auto code =
     ::getaddrinfo(where.host.c_str(), std::to_string(where.port).c_str(), &hints, &found);
-  addresses result;
   if (code != 0)
-    result.why = "cannot resolve '" + where.host + "': " + ::gai_strerror(code);
-  else
-    result.list.reset(found);
+    return {{}, "cannot resolve '" + where.host + "': " + ::gai_strerror(code)};
+  addresses result;
+  for (const auto* one = found; one != nullptr; one = one->ai_next) {
+    auto& copy = result.all.emplace_back();
+    copy.size = one->ai_addrlen;
+    std::memcpy(&copy.bytes, one->ai_addr, one->ai_addrlen);
+  }
+  ::freeaddrinfo(found);
   return result;
 }
 
 void look_up_apart(const endpoint& where, std::function<void(addresses)> found) {
-  if (auto numbers = look_up(where, AI_NUMERICHOST); numbers.list) {
+  if (auto numbers = look_up(where, AI_NUMERICHOST); !numbers.all.empty()) {
     found(std::move(numbers));
     return;
   }
@@ -178,14 +199,13 @@ void look_up_apart(const endpoint& where, std::function<void(addresses)> found) 
 channel open_listener(const endpoint& where, std::uint16_t& port, std::string& why) {
   const auto found = look_up(where, AI_PASSIVE);
   why = found.why;
-  for (auto* one = found.list.get(); one != nullptr; one = one->ai_next) {
-    channel socket{open_socket(one->ai_family)};
+  for (const auto& one : found.all) {
+    channel socket{open_socket(one.bytes.ss_family)};
     if (socket.fd() < 0) {
       why = errno_text(errno);
       continue;
     }
-    if (::bind(socket.fd(), one->ai_addr, one->ai_addrlen) != 0
-        || ::listen(socket.fd(), SOMAXCONN) != 0) {
+    if (::bind(socket.fd(), one.get(), one.size) != 0 || ::listen(socket.fd(), SOMAXCONN) != 0) {
       const auto code = errno;
       why = "cannot listen on " + to_string(where) + ": " + errno_text(code);
       if (code == EADDRINUSE)
@@ -196,11 +216,7 @@ channel open_listener(const endpoint& where, std::uint16_t& port, std::string& w
         why += "; choose a port from 1024 on";
       continue;
     }
-    sockaddr_storage bound{};
-    socklen_t size = sizeof(bound);
-    ::getsockname(socket.fd(), reinterpret_cast<sockaddr*>(&bound), &size);
-    port = ntohs(bound.ss_family == AF_INET6 ? reinterpret_cast<sockaddr_in6&>(bound).sin6_port
-                                             : reinterpret_cast<sockaddr_in&>(bound).sin_port);
+    port = local_address(socket.fd()).port();
     return socket;
   }
   return {};

@@ -5,8 +5,8 @@
 
 #include <cstdint>
 #include <functional>
-#include <memory>
 #include <string>
+#include <vector>
 
 #include <netdb.h>
 
@@ -37,9 +37,24 @@ struct endpoint {
 /// name may stand for any.
 [[nodiscard]] bool differ(const endpoint& one, const endpoint& other);
 
+/// An address and a port, as the kernel takes and gives them.
+struct socket_address {
+  sockaddr_storage bytes{};
+  socklen_t size = sizeof(bytes);
+
+  [[nodiscard]] sockaddr* get() { return reinterpret_cast<sockaddr*>(&bytes); }
+  [[nodiscard]] const sockaddr* get() const { return reinterpret_cast<const sockaddr*>(&bytes); }
+  /// In numbers; empty if it is no address.
+  [[nodiscard]] std::string host() const;
+  [[nodiscard]] std::uint16_t port() const;
+};
+
+/// This side's address of a socket.
+[[nodiscard]] socket_address local_address(int fd);
+
 /// What a host name stands for.
 struct addresses {
-  std::unique_ptr<addrinfo, decltype(&::freeaddrinfo)> list{nullptr, ::freeaddrinfo};
+  std::vector<socket_address> all;
   /// Why there are none.
   std::string why;
 };

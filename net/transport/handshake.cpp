@@ -4,33 +4,38 @@
 #include <cerrno>
 #include <utility>
 
+#include <poll.h>
 #include <sys/socket.h>
 
 #include "net/transport/link.hpp"
 
 namespace paxtor::net {
 
-handshake::handshake(channel socket, std::string where, securing secure, std::string_view preamble,
-                     std::uint64_t id, clock::time_point due)
+handshake::handshake(event_loop& loop, channel socket, std::string where, securing secure,
+                     finishing done)
     : socket_(std::move(socket)),
       where_(std::move(where)),
       secure_(std::move(secure)),
-      at_(phase::connecting),
-      due_(due),
-      wants_to_write_(true),
-      preamble_(preamble),
-      id_(id) {}
+      done_(std::move(done)),
+      watcher_(std::in_place, loop, socket_.fd(), [this] { on_ready(); }),
+      deadline_(loop, [this] { on_deadline(); }) {}
 
-handshake::handshake(channel socket, std::string where, securing secure, judging judge)
-    : socket_(std::move(socket)),
-      where_(std::move(where)),
-      secure_(std::move(secure)),
-      judge_(std::move(judge)),
-      at_(phase::securing),
-      due_(clock::now() + handshake_timeout) {}
+void handshake::call(std::string_view preamble, std::uint64_t id, clock::time_point due) {
+  preamble_ = preamble;
+  id_ = id;
+  progress_.wants_to_write = true;
+  watcher_->wait_for({.write = true});
+  deadline_.set(due);
+}
 
-pollfd handshake::wants() const {
-  return {socket_.fd(), static_cast<short>(wants_to_write_ ? POLLOUT : POLLIN), 0};
+void handshake::answer(judging judge) {
+  judge_ = std::move(judge);
+  progress_.at = phase::securing;
+  deadline_.set(clock::now() + handshake_timeout);
+}
+
+bool handshake::ready() const {
+  return socket_.has(progress_.wants_to_write ? POLLOUT : POLLIN);
 }
 
 auto handshake::end(std::string why) -> outcome {
@@ -39,30 +44,48 @@ auto handshake::end(std::string why) -> outcome {
 }
 
 void handshake::begin(phase next, std::string words) {
-  at_ = next;
+  progress_.at = next;
   words_ = std::move(words);
   moved_ = 0;
 }
 
-auto handshake::go_on(clock::time_point now, bool ready) -> outcome {
-  const auto result = ready ? take_steps(now) : outcome::waits;
-  if (result != outcome::waits || now < due_)
-    return result;
-  return end(at_ == phase::connecting
-               ? "no answer from " + where_ + ": is the host up, and the port open for this one?"
-               : where_ + " did not finish its handshake in time");
+void handshake::on_ready() {
+  // It has waited for too long, and calls again. TLS costs time that other callers need.
+  if (judge_ && secure_ && !progress_.begun && socket_.has(POLLRDHUP))
+    return finish(end(where_ + " was gone before its turn came"));
+  if (const auto step = take_steps(); step != outcome::waits)
+    return finish(step);
+  progress_.begun = true;
+  progress_.served_at = clock::now();
+  watcher_->wait_for({.read = !progress_.wants_to_write, .write = progress_.wants_to_write});
 }
 
-auto handshake::take_steps(clock::time_point now) -> outcome {
+void handshake::on_deadline() {
+  // This process may have stood still while the other side answered.
+  if (!taken())
+    return ready() ? on_ready()
+                   : finish(end("no answer from " + where_
+                                + ": is the host up, and the port open for this one?"));
+  const auto step = progress_.begun || !secure_ ? take_steps() : outcome::waits;
+  finish(step == outcome::waits ? end(where_ + " did not finish its handshake in time") : step);
+}
+
+void handshake::finish(outcome how) {
+  watcher_.reset();
+  deadline_.cancel();
+  std::exchange(done_, nullptr)(*this, how == outcome::done);
+}
+
+auto handshake::take_steps() -> outcome {
   for (;;) {
     auto step = outcome::done;
-    switch (at_) {
+    switch (progress_.at) {
       case phase::connecting:
         if (!connected())
           return outcome::over;
         // Its kernel took it. If a thousand others call as well, its turn comes later.
-        due_ = now + handshake_timeout;
-        at_ = phase::securing;
+        deadline_.set(clock::now() + handshake_timeout);
+        progress_.at = phase::securing;
         break;
       case phase::securing: {
         const auto accepted = judge_ != nullptr;
@@ -76,7 +99,7 @@ auto handshake::take_steps(clock::time_point now) -> outcome {
           return end("no TLS with " + where_ + ": "
                      + (why.empty() ? "OpenSSL cannot make a session" : why));
         if (tls != tls_step::done) {
-          wants_to_write_ = tls == tls_step::want_write;
+          progress_.wants_to_write = tls == tls_step::want_write;
           return outcome::waits;
         }
         if (accepted)
@@ -117,7 +140,7 @@ bool handshake::connected() {
 }
 
 auto handshake::move_words(bool out) -> outcome {
-  wants_to_write_ = out;
+  progress_.wants_to_write = out;
   auto* const at = words_.data() + moved_;
   const auto left = words_.size() - moved_;
   std::size_t moved = 0;

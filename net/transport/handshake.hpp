@@ -8,17 +8,17 @@
 #include <cstddef>
 #include <cstdint>
 #include <functional>
+#include <optional>
 #include <string>
 #include <string_view>
 
-#include <poll.h>
-
 #include "net/transport/channel.hpp"
+#include "net/transport/event_loop.hpp"
 #include "net/transport/tls.hpp"
 
 namespace paxtor::net {
 
-/// Of one connection, for either side. Never blocks; the owner polls, and looks at `due`.
+/// Of one connection, for either side. Lives on the loop's thread, and never blocks.
 class handshake {
 public:
   using clock = std::chrono::steady_clock;
@@ -28,23 +28,26 @@ public:
   using judging =
     std::function<char(std::string_view preamble, std::uint64_t id, std::string& why)>;
 
-  /// Of a call to `where` that `connect` has begun. `due`: until the other side takes it.
-  handshake(channel socket, std::string where, securing secure, std::string_view preamble,
-            std::uint64_t id, clock::time_point due);
-  /// Of one that was accepted.
-  handshake(channel socket, std::string where, securing secure, judging judge);
+  /// The loop calls it once. It may destroy the handshake.
+  using finishing = std::function<void(handshake&, bool ok)>;
 
-  enum class outcome : std::uint8_t { waits, done, over };
+  /// `where`: the other side, as error texts name it. `call` or `answer` must follow at once.
+  handshake(event_loop& loop, channel socket, std::string where, securing secure, finishing done);
 
-  /// Does what can be done now. `ready`: the socket has something to say. That is heard also by who
-  /// comes too late to look.
-  [[nodiscard]] outcome go_on(clock::time_point now, bool ready);
+  /// On a socket whose `connect` has begun. `due`: until the other side takes the call.
+  void call(std::string_view preamble, std::uint64_t id, clock::time_point due);
+  /// On a socket that was accepted.
+  void answer(judging judge);
 
-  [[nodiscard]] pollfd wants() const;
-  [[nodiscard]] clock::time_point due() const { return due_; }
+  /// Whether the next step could be taken now.
+  [[nodiscard]] bool ready() const;
+  /// Whether the other side has said anything.
+  [[nodiscard]] bool begun() const { return progress_.begun; }
+  /// When this side last did something: since then it waits for the other.
+  [[nodiscard]] clock::time_point served_at() const { return progress_.served_at; }
 
   /// The other side has taken the call.
-  [[nodiscard]] bool taken() const { return at_ != phase::connecting; }
+  [[nodiscard]] bool taken() const { return progress_.at != phase::connecting; }
 
   /// If it is over: why, as a line. Empty: that is nothing to be told.
   [[nodiscard]] const std::string& why() const { return why_; }
@@ -63,7 +66,12 @@ public:
 private:
   enum class phase : std::uint8_t { connecting, securing, asking, answered, listening, answering };
 
-  [[nodiscard]] outcome take_steps(clock::time_point now);
+  enum class outcome : std::uint8_t { waits, done, over };
+
+  void on_ready();
+  void on_deadline();
+  void finish(outcome how);
+  [[nodiscard]] outcome take_steps();
   [[nodiscard]] outcome end(std::string why);
   [[nodiscard]] bool connected();
   /// Moves the rest of `words_`. Not done: it waits, or is over.
@@ -76,9 +84,15 @@ private:
   std::string where_;
   securing secure_;
   judging judge_;
-  phase at_;
-  clock::time_point due_;
-  bool wants_to_write_ = false;
+  finishing done_;
+  std::optional<watcher> watcher_;
+  timer deadline_;
+  struct {
+    phase at = phase::connecting;
+    bool begun = false;
+    bool wants_to_write = false;
+    clock::time_point served_at = clock::now();
+  } progress_;
   std::string words_;
   std::size_t moved_ = 0;
   std::string_view preamble_;

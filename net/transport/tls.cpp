@@ -201,8 +201,14 @@ void block_sigpipe() {
   done = true;
 }
 
-certificates::certificates(tls_files files, tls_context now)
-    : files_(std::move(files)), context_(std::move(now)), seen_(stamps()) {}
+std::unique_ptr<certificates> certificates::open(tls_files files, std::string& why) {
+  std::unique_ptr<certificates> result{new certificates};
+  result->files_ = std::move(files);
+  // Before they are read: a file that is renewed in between is read again.
+  result->seen_ = result->stamps();
+  result->context_ = make_tls_context(result->files_, why);
+  return result->context_ ? std::move(result) : nullptr;
+}
 
 std::string certificates::stamps() const {
   std::string result;

@@ -67,8 +67,8 @@ inline constexpr int warn_days = 14;
 /// most are today. Connections that are open keep theirs. For one thread.
 class certificates {
 public:
-  /// `now`: of these files.
-  certificates(tls_files files, tls_context now);
+  /// Null with `why`, as make_tls_context.
+  [[nodiscard]] static std::unique_ptr<certificates> open(tls_files files, std::string& why);
 
   /// Reads the files anew if they have changed: looks at most once a second. If they cannot be
   /// used, as while they are being written, the context stays what it was. `news`: a line for the
@@ -77,6 +77,8 @@ public:
 
 private:
   using clock = std::chrono::steady_clock;
+
+  certificates() = default;
 
   /// Which files these are, and when they were written.
   [[nodiscard]] std::string stamps() const;

@@ -1,41 +1,50 @@
 #pragma once
 
 /// \file
-/// The thread that carries frames between this node and others, and between a voter and guardians.
+/// Carries frames between nodes, and between voters and guardians.
 
-#include <cstddef>
 #include <map>
 #include <memory>
-#include <thread>
+#include <optional>
 
 #include "net/transport/connection.hpp"
+#include "net/transport/event_loop.hpp"
 
 namespace paxtor::net {
 
-/// One thread with libuv's loop. CAF has no part in it, so nothing that users send delays a frame
-/// (F6), and a frame costs no more than TCP does.
+/// Reads connections, and writes what their sockets did not take at once. CAF has no part in it, so
+/// nothing that users send delays a frame (F6), and a frame costs no more than TCP does.
 class transport {
 public:
+  /// Starts a thread of its own.
   transport();
-  /// As stop.
-  ~transport();
-  transport(const transport&) = delete;
-  transport& operator=(const transport&) = delete;
+  /// Uses the caller's loop. REQUIRES: the loop does not run after this object is destroyed.
+  explicit transport(event_loop& loop) : loop_(loop) {}
+  ~transport() { stop(); }
 
-  /// Carries `one` from now on. Any thread. `who` is told all that it brings.
-  void adopt(const connection_ptr& one, std::shared_ptr<receiver> who);
+  /// Carries `link` from now on, and tells `to` all that it brings. Any thread.
+  void adopt(connection_ptr link, std::shared_ptr<receiver> to);
 
-  /// Closes all connections and ends the thread. Idempotent.
+  /// Closes all connections, and ends the thread if it has one. Idempotent.
   void stop();
 
-  /// Whether the calling thread brings frames: any transport's.
+  /// Whether the calling thread is the own thread of a transport.
   [[nodiscard]] static bool is_here();
 
 private:
-  class loop;
+  struct carried {
+    connection_ptr link;
+    std::shared_ptr<receiver> to;
+    std::optional<watcher> socket;
+  };
 
-  std::shared_ptr<loop> loop_;
-  std::thread thread_;
+  /// Does what can be done now, then waits for the rest.
+  void serve(carried& one);
+  void close(carried& one);
+
+  std::optional<event_loop> own_loop_;
+  event_loop& loop_;
+  std::map<const connection*, carried> carried_;
 };
 
 } // namespace paxtor::net

@@ -258,28 +258,39 @@ TEST_CASE("guardian link: a node that is no voter, or none any more, turns it aw
 
 namespace {
 
-/// Turns a link until it is linked, or has failed.
-std::string turn(guardian::voter_link& link) {
-  const auto end = std::chrono::steady_clock::now() + 10s;
-  std::string why;
-  while (!link.linked() && !link.take_failure(why) && std::chrono::steady_clock::now() < end) {
-    auto wants = link.wants();
-    ::poll(&wants, 1, 5);
-    link.look(guardian::clock::now(), wants.revents != 0);
+/// A guardian's link, with a loop that runs only during `turn`.
+struct own_link {
+  explicit own_link(std::uint16_t port, const tls_files& tls = {})
+      : link(context, {"a", {"127.0.0.1"}, port}, generator{1}) {
+    context.own_id = me.value;
+    if (!tls.empty()) {
+      context.tls = net::certificates::open(tls, news);
+      REQUIRE_MESSAGE(context.tls, news);
+    }
+    context.changed = [this](const auto&, const std::string& problem) { stop_with(problem); };
+    context.heard = [this](const std::string&) { stop_with("a frame"); };
   }
-  return why;
-}
 
-guardian::voter_link link_to(std::uint16_t port, const tls_files& tls = {}) {
-  std::shared_ptr<net::certificates> shown;
-  std::string why;
-  if (!tls.certificate.empty()) {
-    auto context = net::make_tls_context(tls, why);
-    REQUIRE_MESSAGE(context, why);
-    shown = std::make_shared<net::certificates>(tls, std::move(context));
+  /// Runs until the link is up, has failed or has brought a frame. Returns what it told.
+  std::string turn() {
+    net::timer patience{context.loop, [this] {
+                          FAIL_CHECK("nothing happens");
+                          stop_with({});
+                        }};
+    patience.set(guardian::clock::now() + 10s);
+    context.loop.run();
+    return news;
   }
-  return {{"a", {"127.0.0.1"}, port}, me.value, shown, generator{1}};
-}
+
+  void stop_with(std::string what) {
+    news = std::move(what);
+    context.loop.quit();
+  }
+
+  guardian::link_context context;
+  guardian::voter_link link;
+  std::string news;
+};
 
 } // namespace
 
@@ -288,23 +299,20 @@ TEST_CASE("guardian link: over TLS with a certificate of the CA, and not without
   authority other;
   linked_node a{voter_hello(), {}, ca.files()};
   const auto port = opened(a);
-  auto link = link_to(port, ca.files());
-  CHECK(turn(link).empty());
-  REQUIRE(link.linked());
-  link.say(session::encode_frame(certificate()));
+  own_link good{port, ca.files()};
+  CHECK(good.turn().empty());
+  REQUIRE(good.link.linked());
+  good.link.say(session::encode_frame(certificate()));
   CHECK(eventually([&] { return a.frames->count("frame") == 1; }));
   CHECK(a.peers->to_node(me, verdict_for(me)));
-  CHECK(eventually([&] {
-    link.look(guardian::clock::now(), true);
-    return link.hear().has_value();
-  }));
-  auto plain = link_to(port);
-  CHECK_FALSE(turn(plain).empty());
-  CHECK_FALSE(plain.linked());
+  CHECK(good.turn() == "a frame");
+  own_link plain{port};
+  CHECK_FALSE(plain.turn().empty());
+  CHECK_FALSE(plain.link.linked());
   // TLS 1.3 tells a client only after its handshake that its certificate was refused.
-  auto foreign = link_to(port, other.files());
-  CHECK_FALSE(turn(foreign).empty());
-  CHECK_FALSE(foreign.linked());
+  own_link foreign{port, other.files()};
+  CHECK_FALSE(foreign.turn().empty());
+  CHECK_FALSE(foreign.link.linked());
   CHECK(status_of(a)["guardians"] == 1);
 }
 
@@ -313,29 +321,25 @@ TEST_CASE("guardian link: comes back after a break, and says once why it cannot"
   {
     linked_node a{voter_hello()};
     port = opened(a);
-    auto link = link_to(port);
-    CHECK(turn(link).empty());
-    CHECK_FALSE(link.due());
+    own_link first{port};
+    CHECK(first.turn().empty());
+    CHECK(first.link.linked());
     a.stop();
-    CHECK(eventually([&] {
-      link.look(guardian::clock::now(), true);
-      return !link.linked();
-    }));
-    std::string why;
-    CHECK(link.take_failure(why));
-    CHECK(why == "the link was closed");
-    CHECK(turn(link).find("refused") != std::string::npos);
+    CHECK(first.turn() == "the link was closed");
+    CHECK(first.turn().find("refused") != std::string::npos);
     // The same again is no news.
-    CHECK(turn(link).empty());
-    CHECK_FALSE(link.linked());
+    CHECK(first.turn().empty());
+    CHECK_FALSE(first.link.linked());
   }
-  auto link = link_to(port);
-  CHECK_FALSE(turn(link).empty());
+  own_link second{port};
+  CHECK_FALSE(second.turn().empty());
+  CHECK(second.link.refused_since());
   linked_node again{voter_hello()};
   again.listen(port);
-  link.hurry(guardian::clock::now());
-  CHECK(turn(link).empty());
-  CHECK(link.linked());
+  second.link.hurry();
+  CHECK(second.turn().empty());
+  CHECK(second.link.linked());
+  CHECK_FALSE(second.link.refused_since());
 }
 
 } // namespace guardian_link_test

@@ -14,6 +14,7 @@
 #include <dlfcn.h>
 #include <netdb.h>
 #include <netinet/in.h>
+#include <poll.h>
 #include <sys/resource.h>
 #include <sys/socket.h>
 #include <unistd.h>
@@ -209,6 +210,31 @@ TEST_CASE("edges: whoever has begun a handshake gets to its end, though many mor
     ::close(fd);
 }
 
+TEST_CASE("edges: a host whose callers send a byte now and then keeps no other host out") {
+  linked_node a{hello_of("a", 1)};
+  const auto port = a.listen();
+  std::vector<net::channel> slow;
+  for (std::size_t i = 0; i < 2 * net::max_in_handshake + 20; ++i) {
+    const auto fd = slow.emplace_back(new_socket()).fd();
+    const auto from = loopback(0, INADDR_LOOPBACK + 1);
+    REQUIRE(::bind(fd, reinterpret_cast<const sockaddr*>(&from), sizeof(from)) == 0);
+    connect_to(fd, port);
+    ::send(fd, "P", 1, MSG_NOSIGNAL);
+  }
+  const net::channel other{new_socket()};
+  connect_to(other.fd(), port);
+  const auto words = net::words_of(net::node_preamble, 2);
+  ::send(other.fd(), words.data(), words.size(), MSG_NOSIGNAL);
+  // The deadline is what is tested: in the queue's order its turn would come after 6 s.
+  pollfd answered{other.fd(), POLLIN, 0};
+  for (std::size_t i = 1; i <= 10 && ::poll(&answered, 1, 500) == 0; ++i)
+    for (const auto& one : slow)
+      ::send(one.fd(), &words[i], 1, MSG_NOSIGNAL);
+  char verdict = 0;
+  CHECK(::recv(other.fd(), &verdict, 1, MSG_DONTWAIT) == 1);
+  CHECK(verdict == net::welcome);
+}
+
 TEST_CASE("edges: a host of whose addresses only the second is a node's") {
   linked_node b{hello_of("b", 2)};
   const auto port = b.listen();
@@ -219,8 +245,12 @@ TEST_CASE("edges: a host of whose addresses only the second is a node's") {
     REQUIRE(::bind(other, reinterpret_cast<const sockaddr*>(&here), sizeof(here)) == 0);
     REQUIRE(::listen(other, 8) == 0);
   }
+  linked_node c{hello_of("c", 3)};
+  SUBCASE("another node listens there") {
+    REQUIRE(net::listen(c.system(), c.hub, {"127.0.0.2", port}));
+  }
   linked_node a{hello_of("a", 1), {{"b", {two_addresses, port}}}};
-  CHECK(eventually([&] { return a.linked_with(2); }));
+  CHECK(eventually([&] { return a.linked_with(2); }, 60s));
   ::close(other);
 }
 

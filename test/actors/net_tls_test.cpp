@@ -160,12 +160,11 @@ TEST_CASE("tls: a certificate that ends soon is warned of, once") {
     const authority ca{days};
     const auto files = ca.files();
     std::string news;
-    auto context = net::make_tls_context(files, news);
-    REQUIRE_MESSAGE(context, news);
-    net::certificates shown{files, std::move(context)};
-    CHECK(shown.context(news) != nullptr);
+    const auto shown = net::certificates::open(files, news);
+    REQUIRE_MESSAGE(shown, news);
+    CHECK(shown->context(news) != nullptr);
     std::string again;
-    CHECK(shown.context(again) != nullptr);
+    CHECK(shown->context(again) != nullptr);
     CHECK(again.empty());
     return news;
   };

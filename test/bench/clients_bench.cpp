@@ -130,19 +130,11 @@ public:
     std::unique_ptr<net::certificates> tls;
     if (!how_.tls.empty()) {
       std::string why;
-      auto context = net::make_tls_context(how_.tls, why);
-      if (!context)
+      tls = net::certificates::open(how_.tls, why);
+      if (!tls)
         throw std::runtime_error{why};
-      tls = std::make_unique<net::certificates>(how_.tls, std::move(context));
     }
-    net::connector::events told;
-    told.dialed = [in = inbox_](std::uint64_t id, std::string_view, net::channel socket) {
-      in->post(dialed{id - 1, std::make_shared<net::connection>(std::move(socket), 0)});
-    };
-    told.dial_failed = [in = inbox_](std::uint64_t id, std::string_view, const std::string&) {
-      in->post(dialed{id - 1, nullptr});
-    };
-    connector_ = std::make_unique<net::connector>(1, std::move(tls), std::move(told));
+    connector_ = std::make_unique<net::connector>(1, std::move(tls), net::connector::events{});
   }
 
   void run() {
@@ -301,9 +293,13 @@ private:
       const auto silence = net::connection::clock::now();
       if (way.at == link::phase::waiting && now >= way.next) {
         way.at = link::phase::dialing;
-        // Accepted ones have 0.
-        connector_->dial(one.place * addresses_.size() + i + 1, net::node_preamble, one.id.value,
-                         addresses_[i], hub_.dial_timeout);
+        connector_->dial(
+          {addresses_[i], net::node_preamble, one.id.value, hub_.dial_timeout},
+          [in = inbox_, id = one.place * addresses_.size() + i](net::dial_result result) {
+            in->post(dialed{id, result.socket.fd() < 0 ? nullptr
+                                                       : std::make_shared<net::connection>(
+                                                         std::move(result.socket), 0)});
+          });
       } else if (way.at == link::phase::greeting && now >= way.next) {
         ++calls_failed_;
         lose(one, way, now);

@@ -19,8 +19,8 @@ BEGIN {
   # An actor with a handler for each message
   excused["hub_actor"] = excused["agent_actor"] = excused["host_actor"] = excused["role_actor"] = 1
   excused["supervisor_actor"] = excused["guardian_keeper"] = excused["instance"] = 1
-  # Owns the parts of a process or a link, and ends them in their order
-  excused["node"] = excused["process"] = excused["voter_link"] = excused["guard_process"] = excused["connector"] = 1
+  # Owns the parts of a process, and ends them in their order
+  excused["node"] = excused["guard_process"] = 1
 }
 
 FNR == 1 {

@@ -4,6 +4,7 @@
 #include <cstdio>
 #include <cstdlib>
 #include <ctime>
+#include <string_view>
 
 #include <dlfcn.h>
 #include <execinfo.h>
@@ -18,7 +19,7 @@
 
 namespace {
 
-/// The transport's, or CAF's: nobody else calls epoll_wait.
+/// The transport's, or CAF's.
 thread_local bool is_io_thread = false;
 
 template <class Function>
@@ -65,7 +66,11 @@ mode_t mode_in(int flags, va_list rest) {
 
 extern "C" int epoll_wait(int fd, epoll_event* events, int most, int timeout) {
   static const auto real = next<decltype(epoll_wait)>("epoll_wait");
-  is_io_thread = true;
+  // These loops carry no frames of a node. They read certificates.
+  char name[16] = "";
+  pthread_getname_np(pthread_self(), name, sizeof(name));
+  const std::string_view own{name};
+  is_io_thread = own != "paxtor.connect" && own != "paxtor.http" && own != "paxtor-guardian";
   // As the program and its libraries find it: for the test of this file.
   if (std::getenv("PAXTOR_TEST_WAITS") != nullptr)
     reinterpret_cast<decltype(&fsync)>(dlsym(RTLD_DEFAULT, "fsync"))(STDERR_FILENO);
