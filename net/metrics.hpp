@@ -152,6 +152,7 @@ struct metrics {
   /// Written by whoever writes to the store.
   struct alignas(64) {
     times sync;
+    gauge waited; ///< nanoseconds that the write under way has taken; the learner looks
   } disk;
 
   /// Written by the transport, and by whoever sends.

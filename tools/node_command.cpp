@@ -52,7 +52,7 @@ bool is_stored(client& node) {
     const auto now = ask_cluster<voter_set>(node, patience, [&](caf::event_based_actor* self) {
       return node.api().voters(self, {.deadline = patience});
     });
-    return now.stored_by > now.voters.size() / 2;
+    return now.is_stored();
   } catch (const failure&) {
     return false;
   }

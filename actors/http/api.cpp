@@ -287,6 +287,24 @@ reply api::at_a_glance(const std::string&, const request&) {
     });
 }
 
+reply api::once_voters_are_stored(const reply& yes) {
+  if (!voters_stored_)
+    (void)ask<voter_set>(
+      // Probes wait for a second by default.
+      [this](auto& self) {
+        return door_.voters(self, {.deadline = std::chrono::milliseconds{800}});
+      },
+      [&](const voter_set& now) {
+        if (now.is_stored())
+          voters_stored_ = true;
+        return yes;
+      });
+  return voters_stored_
+           ? yes
+           : refusal(503, "no leader has said yet that more than half of the voters have stored "
+                          "who votes: restart no other voter; 'paxtor members' shows it");
+}
+
 reply api::members(const std::string&, const request&) {
   json result;
   auto voters =

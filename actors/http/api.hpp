@@ -38,6 +38,10 @@ public:
   /// `path`: behind "/api/v1/". Answers are the structs of <paxtor/reports.hpp> as JSON.
   [[nodiscard]] reply answer(std::string_view path, const request& what);
 
+  /// `yes` if more than half of the voters have stored that they are the voters (L6), else a
+  /// refusal. Asks the leader until that has been so once.
+  [[nodiscard]] reply once_voters_are_stored(const reply& yes);
+
 private:
   /// `rest`: of the path, behind the page's name.
   using page = reply (api::*)(const std::string& rest, const request& what);
@@ -69,6 +73,7 @@ private:
   const cluster door_;
   const std::string cluster_name_;
   std::counting_semaphore<max_questions> questions_{max_questions};
+  std::atomic<bool> voters_stored_ = false;
   /// Streams may outlive this.
   std::shared_ptr<std::atomic<int>> streams_ = std::make_shared<std::atomic<int>>(0);
 };

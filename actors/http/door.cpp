@@ -13,6 +13,7 @@
 #include "actors/api/node.hpp"
 #include "actors/http/assets.hpp"
 #include "actors/http/metrics_page.hpp"
+#include "actors/roles/disk_watch.hpp"
 #include "libpaxtor/base/json.hpp"
 #include "net/transport/endpoint.hpp"
 #include "net/transport/tls.hpp"
@@ -128,19 +129,28 @@ reply door::metrics() const {
 }
 
 reply door::ready(bool lease_only) const {
-  std::lock_guard guard{mutex_};
+  std::unique_lock guard{mutex_};
   if (node_ && node_->leaving())
     return refusal(503, "this node has left the cluster: start it again");
   const auto left = node_ ? node_->lease().left_ns() : 0;
   if (left <= 0)
     return refusal(503, "this node has no lease: it reaches no leader that more than half of the "
                         "voters follow; its log says what it waits for");
+  const reply yes{200, "application/json",
+                  json_text({{"ready", true}, {"lease_left_ms", left / 1'000'000}}) + "\n"};
+  const auto& peers = node_->numbers().peers;
+  if (lease_only || !peers.self().voter.valid())
+    return yes;
   // Whoever restarts voters one by one must not take the next one now.
-  if (!lease_only && node_->numbers().peers.self().awaits_vote())
+  if (std::chrono::nanoseconds{peers.numbers().disk.waited.value()} >= actors::disk_stalls_after)
+    return refusal(
+      503, "this voter's disk does not answer, so it casts no vote: look at the system's log");
+  if (peers.self().awaits_vote())
     return refusal(503, "this voter's log is new, and it has no vote yet: the leader gives it one "
                         "when it has caught up; 'paxtor members' shows it");
-  return {200, "application/json",
-          json_text({{"ready", true}, {"lease_left_ms", left / 1'000'000}}) + "\n"};
+  const auto asked = api_;
+  guard.unlock();
+  return asked->once_voters_are_stored(yes);
 }
 
 } // namespace paxtor::http

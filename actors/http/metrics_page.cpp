@@ -221,6 +221,9 @@ void add_log(page& to, const net::metrics& from) {
 void add_disk(page& to, const net::metrics& from) {
   to.show("paxtor_sync_seconds", "Until what a voter writes to its data directory is on the disk",
           from.disk.sync, ns_per_second);
+  to.show("paxtor_disk_stall_seconds",
+          "How long the write that is under way has taken, to half a second; 0: none hangs",
+          static_cast<double>(from.disk.waited.value()) / ns_per_second);
   // Of the whole process, by the kernel.
   std::ifstream io{"/proc/self/io"};
   std::string what;

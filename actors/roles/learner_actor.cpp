@@ -11,7 +11,9 @@
 #include <caf/send.hpp>
 
 #include "actors/agent/boot_clock.hpp"
+#include "actors/roles/store_access.hpp"
 #include "libpaxtor/base/json.hpp"
+#include "libpaxtor/base/text.hpp"
 
 namespace paxtor::actors {
 
@@ -78,7 +80,11 @@ void ends_teller::tell(const std::vector<registry::session_event>& events, net::
 
 learner_actor::learner_actor(caf::actor_config& cfg, role_setup setup, paxos::timing times,
                              paxos::limits bounds)
-    : role_actor(cfg, setup), times_(times), bounds_(bounds), ends_(setup.node_name) {}
+    : role_actor(cfg, setup),
+      times_(times),
+      bounds_(bounds),
+      ends_(setup.node_name),
+      disk_(count_every) {}
 
 bool learner_actor::is_little_work(const net::content& what) const {
   if (!works_inline_)
@@ -131,6 +137,7 @@ void learner_actor::tick() {
   applier_->tick(now);
   if (now >= count_at_) {
     count();
+    watch_disk();
     count_at_ = now + count_every;
   }
 }
@@ -192,6 +199,27 @@ void learner_actor::count() const {
   to.locks.set(static_cast<std::int64_t>(all.locks));
   to.waiters.set(static_cast<std::int64_t>(all.waiters));
   to.names.set(static_cast<std::int64_t>(all.names));
+}
+
+void learner_actor::watch_disk() {
+  const auto& store = *setup().store;
+  const auto news = disk_.look(store.under_way(), applier_->get_learner().decided_upto());
+  setup().peers->numbers().disk.waited.set(std::chrono::nanoseconds{disk_.waited()}.count());
+  const net::logger log{setup().node_name};
+  switch (news) {
+    case disk_watch::news::none:
+      return;
+    case disk_watch::news::stalled:
+      return log.error(
+        "the disk does not answer, so this voter casts no vote: look at the system's log",
+        {{"store", store.describe()}, {"waited_ms", disk_.waited().count()}});
+    case disk_watch::news::recovered:
+      return log.warn("the disk answers again", {{"store", store.describe()}});
+    case disk_watch::news::lost:
+      net::die("the store of node " + setup().node_name,
+               store.describe() + ": the disk has not answered for " + duration_text(disk_.waited())
+                 + ", and the other voters go on; repair the disk, then start the node again");
+  }
 }
 
 std::string learner_actor::status() const {

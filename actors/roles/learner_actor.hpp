@@ -6,6 +6,7 @@
 #include <utility>
 #include <vector>
 
+#include "actors/roles/disk_watch.hpp"
 #include "actors/roles/role_actor.hpp"
 #include "libpaxtor/registry/effects.hpp"
 #include "libpaxtor/session/applier.hpp"
@@ -62,11 +63,14 @@ protected:
 private:
   void carry_out(session::applier_output out);
   void count() const;
+  /// Here, because this actor has a tick and never waits for the disk.
+  void watch_disk();
 
   paxos::timing times_;
   paxos::limits bounds_;
   std::optional<session::applier> applier_;
   ends_teller ends_;
+  disk_watch disk_;
   std::uint64_t snapshots_ = 0;
   time_point count_at_{};
   /// It sits beside the leader, and no snapshot is near.

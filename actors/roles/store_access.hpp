@@ -1,5 +1,7 @@
 #pragma once
 
+#include <atomic>
+#include <cstdint>
 #include <memory>
 #include <mutex>
 #include <string>
@@ -18,35 +20,50 @@ public:
   explicit store_access(std::unique_ptr<storage::store> store) : store_(std::move(store)) {}
 
   [[nodiscard]] storage::loaded load() {
-    std::lock_guard guard{mutex_};
+    const operation one{*this};
     return store_->load();
   }
 
   [[nodiscard]] storage::result append(const std::vector<paxos::write>& writes) {
-    std::lock_guard guard{mutex_};
+    const operation one{*this};
     return store_->append(writes);
   }
 
   [[nodiscard]] storage::part_written write_part(const paxos::write_snapshot& what) {
-    std::lock_guard guard{mutex_};
+    const operation one{*this};
     return store_->write_part(what);
   }
 
   [[nodiscard]] storage::result remember(const std::vector<paxos::known_opening>& known) {
-    std::lock_guard guard{mutex_};
+    const operation one{*this};
     return store_->remember(known);
   }
 
   void condemn(const std::string& why) {
-    std::lock_guard guard{mutex_};
+    const operation one{*this};
     store_->condemn(why);
   }
 
   [[nodiscard]] paxos::openings_note openings() const { return store_->openings(); }
   [[nodiscard]] bool in_place() const { return store_->volatile_store(); }
   [[nodiscard]] const std::string& describe() const { return store_->describe(); }
+  /// The number of the operation that is under way; 0: none. Never waits.
+  [[nodiscard]] std::uint64_t under_way() const { return under_way_; }
 
 private:
+  /// Has the store to itself.
+  struct operation {
+    explicit operation(store_access& store) : of(store), guard(store.mutex_) {
+      of.under_way_ = ++of.operations_;
+    }
+    ~operation() { of.under_way_ = 0; }
+
+    store_access& of;
+    std::lock_guard<std::mutex> guard;
+  };
+
+  std::uint64_t operations_ = 0;
+  std::atomic<std::uint64_t> under_way_ = 0;
   std::mutex mutex_;
   std::unique_ptr<storage::store> store_;
 };

@@ -10,6 +10,7 @@
 #include <thread>
 #include <vector>
 
+#include "actors/roles/disk_watch.hpp"
 #include "actors/roles/storage_actor.hpp"
 #include "net/caf/version.hpp"
 #include "test/actors/caf_help.hpp"
@@ -88,6 +89,30 @@ struct noting_storage {
 };
 
 } // namespace
+
+TEST_CASE("storage: a disk that hangs is lost only when the others have gone on for a minute") {
+  using news = actors::disk_watch::news;
+  actors::disk_watch watch{1s};
+  const auto quiet_for = [&](int looks, std::uint64_t write, slot decided) {
+    while (looks-- > 0)
+      REQUIRE(watch.look(write, decided) == news::none);
+  };
+  quiet_for(100, 0, slot{1});
+  // Slow, and always busy.
+  for (std::uint64_t write = 1; write <= 30; ++write)
+    quiet_for(5, write, slot{write});
+  CHECK(watch.look(30, slot{31}) == news::stalled);
+  // The others' disks hang too.
+  quiet_for(1000, 30, slot{31});
+  quiet_for(59, 30, slot{32});
+  SUBCASE("it stays so") {
+    CHECK(watch.look(30, slot{32}) == news::lost);
+  }
+  SUBCASE("it answers") {
+    CHECK(watch.look(31, slot{32}) == news::recovered);
+    CHECK(watch.waited() == 0s);
+  }
+}
 
 TEST_CASE("storage: whoever writes while a snapshot is written waits for one part of it") {
   noting_storage all;

@@ -90,6 +90,38 @@ TEST_CASE("disk: it fills up, its voter stops with the file and the cause, the o
   check_others(nodes, "again");
 }
 
+TEST_CASE("disk: it hangs, its voter says so and is not ready, the others go on") {
+  const scratch place;
+  kept_nodes nodes;
+  nodes.running["a"]->signal(SIGTERM);
+  REQUIRE(nodes.running["a"]->wait(in_time) == 0);
+  const auto port = std::to_string(paxtor::tools::free_ports(1).front());
+  nodes.begin("a", {},
+              {"LD_PRELOAD=" PAXTOR_FAILING_DISK, "PAXTOR_TEST_HUNG_DISK=" + place.file("hung"),
+               "PAXTOR_HTTP=127.0.0.1:" + port});
+  nodes.wait_ready("a");
+  const auto readyz_says = [&](const std::string& text) {
+    const auto* const get = R"(exec 3<>/dev/tcp/127.0.0.1/$0; sleep 0.1
+      printf 'GET /readyz HTTP/1.1\r\nHost: localhost\r\n\r\n' >&3; cat <&3)";
+    return eventually(in_time, [&] {
+      return contains(process{{"bash", "-c", get, port}}.read_all(in_time), text);
+    });
+  };
+  CHECK(readyz_says("\"ready\":true"));
+  const auto hung = place.write("hung", "");
+  check_others(nodes, "others");
+  CHECK(readyz_says("disk does not answer"));
+  fs::remove(hung);
+  CHECK(readyz_says("\"ready\":true"));
+  nodes.running["b"]->kill_now();
+  check_others(nodes, "again");
+  nodes.running["a"]->signal(SIGTERM);
+  const auto said = nodes.running["a"]->read_errors(in_time);
+  CHECK(contains(said, "the disk does not answer"));
+  CHECK(contains(said, nodes.dir("a") + "/voter.db"));
+  CHECK(contains(said, "the disk answers again"));
+}
+
 TEST_CASE("disk: a sync fails, its voter stops with the file and the cause, the others go on") {
   const scratch place;
   kept_nodes nodes;

@@ -1,4 +1,4 @@
-// A disk whose syncs fail on command: README.md.
+// A disk whose syncs fail or hang on command: README.md.
 
 #include <cerrno>
 #include <cstdio>
@@ -12,8 +12,8 @@ namespace {
 
 using sync_function = int (*)(int);
 
-bool fails(int fd) {
-  const char* switched_on = std::getenv("PAXTOR_TEST_BAD_DISK");
+bool has_fault(const char* variable, int fd) {
+  const char* switched_on = std::getenv(variable);
   if (switched_on == nullptr || access(switched_on, F_OK) != 0)
     return false;
   char link[64];
@@ -27,7 +27,9 @@ bool fails(int fd) {
 }
 
 int pass_on(const char* name, int fd) {
-  if (fails(fd)) {
+  while (has_fault("PAXTOR_TEST_HUNG_DISK", fd))
+    usleep(10'000);
+  if (has_fault("PAXTOR_TEST_BAD_DISK", fd)) {
     errno = EIO;
     return -1;
   }

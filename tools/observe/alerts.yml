@@ -86,6 +86,14 @@ groups:
           action: >-
             Look for what else writes to that disk, and move the data directory to one that is local and fast. If the voter
             leads, stop it in good order meanwhile: another will lead.
+      - alert: PaxtorDiskStalled
+        expr: paxtor_disk_stall_seconds >= 5
+        labels: {severity: critical}
+        annotations:
+          summary: The disk of voter {{ $labels.instance }} does not answer. The voter casts no vote.
+          action: >-
+            Restart no other voter. Look at the system's log of that machine. If the others go on, the voter ends its process
+            after a minute.
       - alert: PaxtorOldWaiter
         expr: paxtor_oldest_request_seconds > 600
         labels: {severity: warning}

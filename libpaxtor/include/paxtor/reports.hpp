@@ -311,6 +311,8 @@ struct voter_set {
   std::uint64_t since = 0;        ///< the log slot that made these the voters
   std::uint64_t stored_by = 0;    ///< voters whose snapshot covers that slot
   std::string changing_to;        ///< the voters that are being decided, as "a, b, c"
+  /// More than half of the voters have stored that they are the voters: one may be restarted.
+  [[nodiscard]] bool is_stored() const { return stored_by > voters.size() / 2; }
   bool operator==(const voter_set&) const = default;
   void fields(auto& archive) {
     archive(state, why, voters, standbys, decided_upto, since, stored_by, changing_to);
