@@ -25,10 +25,19 @@ namespace {
 
 using nlohmann::json;
 
+/// Where `load` keeps node_options::guardian_awaits. It is no option: only code has descriptors.
+constexpr const char* awaits_key = "paxtor-guardian-awaits";
+
 void add_options(caf::actor_system_config& cfg) {
   const node_options usual;
-  for (const auto& one : actors::all_options())
+  std::vector<std::string> names;
+  for (const auto& one : actors::all_options()) {
     net::add_option(cfg, "paxtor", one.dashed(), one.explain(usual), one.is_flag());
+    names.push_back(one.dashed());
+  }
+  // CAF's --help shows the global options alone. This one is only there to be shown.
+  net::add_option(cfg, "global", "paxtor.OPTION",
+                  "one of " + join_text(names, ", ") + "; --long-help explains them", false);
 }
 
 /// What CAF has read, as the table wants it.
@@ -88,6 +97,8 @@ void load(caf::actor_system_config& cfg, const node_options& defaults) {
     caf::put(cfg.content, "paxtor." + one.dashed(),
              value.is_string() ? value.get<std::string>() : value.dump());
   }
+  if (!defaults.guardian_awaits.empty())
+    cfg.content[detail::awaits_key] = caf::config_value{defaults.guardian_awaits};
 }
 
 caf::expected<node_options> options_of(const caf::actor_system_config& cfg) {
@@ -95,6 +106,8 @@ caf::expected<node_options> options_of(const caf::actor_system_config& cfg) {
   const caf::config_value::dictionary none;
   const auto* values = &none;
   const auto& all = caf::content(cfg);
+  if (const auto awaits = all.find(detail::awaits_key); awaits != all.end())
+    detail::json_of(awaits->second).get_to(result.guardian_awaits);
   if (const auto group = all.find("paxtor"); group != all.end()) {
     values = caf::get_if<caf::config_value::dictionary>(&group->second);
     if (values == nullptr)

@@ -59,6 +59,21 @@ bool has(const std::string& text, const std::string& part) {
 
 } // namespace
 
+TEST_CASE("load keeps the descriptors that the guardian has to wait for") {
+  caf::actor_system_config cfg;
+  paxtor::load(cfg, {.guardian_awaits = {7, 12}});
+  const auto options = paxtor::options_of(cfg);
+  REQUIRE(options);
+  CHECK(options->guardian_awaits == std::vector<int>{7, 12});
+}
+
+TEST_CASE("a program's short help names the options") {
+  const parsed cfg;
+  const auto text = cfg.custom_options().help_text(true);
+  has(text, "--paxtor.OPTION");
+  has(text, "data-dir");
+}
+
 TEST_CASE("options from the command line and from a file") {
   const auto plain =
     read({"--paxtor.voters=a=127.0.0.1:1,b=[::1]:2", "--paxtor.ttl=1s", "--paxtor.capacity=7",

@@ -21,7 +21,8 @@ namespace paxtor {
 /// (middleman.workers=0: see the README of net/). Call it in your config's constructor.
 void load(caf::actor_system_config& cfg);
 
-/// As `load`, with other defaults than node_options{}: members that differ from it.
+/// As `load`, with other defaults than node_options{}: members that differ from it. A member
+/// that has its usual value counts as not given, so the environment may still set it. To pin such a value, use `cfg.set("paxtor.insecure", false)`.
 void load(caf::actor_system_config& cfg, const node_options& defaults);
 
 /// The options as parsed. ERRORS: errc::invalid, with the option and what to do.

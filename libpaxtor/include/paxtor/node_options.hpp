@@ -77,7 +77,7 @@ struct node_options {
   /// For owners that run child processes, which may outlive this one: descriptors of pipes, each
   /// with its write end in a process that writes one byte when everything that the owner started
   /// is gone for certain. The guardian reports nothing before that, and never if one is closed
-  /// without that byte. At most 16; not an option of CAF. They stay the caller's, open until the
+  /// without that byte. At most 16; only code can set it. They stay the caller's, open until the
   /// node has left.
   std::vector<int> guardian_awaits{};
   /// trace, debug, info, warn, error or off; to stderr.
