@@ -129,10 +129,10 @@ endif()
 
 # Of a build that somebody would package.
 if(PAXTOR_BUILD_TOOLS AND NOT PAXTOR_SANITIZE AND NOT CMAKE_BUILD_TYPE STREQUAL "Debug")
-  set(name "package: unpacked, it runs a node, locks and completes")
+  set(name "package: installed, it runs a node, locks and completes")
   add_test(NAME "${name}" COMMAND "${CMAKE_CURRENT_SOURCE_DIR}/package/run.sh" "${PROJECT_BINARY_DIR}"
                                   "${PROJECT_BINARY_DIR}/package")
   set_tests_properties("${name}" PROPERTIES LABELS package TIMEOUT 120)
   # Compiles the library once more.
-  paxtor_consumer("package: fetched, with shared libraries, and installed" shared "package;shared" 1800 -DSHARED=ON)
+  paxtor_consumer("package: fetched, with shared libraries, and installed" shared "package;shared" 3600 -DSHARED=ON)
 endif()

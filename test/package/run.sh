@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# Makes the Debian packages of the build BUILD, unpacks them below WORK, and uses what is there as a user would.
+# Makes the Debian packages of the build BUILD, installs them into an empty root below WORK, and uses what is there as a user would.
 # Usage: run.sh BUILD WORK
 set -euo pipefail
 shopt -s inherit_errexit
@@ -12,7 +12,17 @@ unset "${!PAXTOR_@}"
 rm -rf "$work"
 mkdir -p "$root"
 cpack --config "$build/CPackConfig.cmake" -B "$work" &>"$work/cpack.log" || fail "cpack: $(cat "$work/cpack.log")"
-for package in "$work"/*.deb; do dpkg-deb -x "$package" "$root"; done
+# The empty root has no libraries: this machine's packages must be what ours depend on.
+for package in "$work"/*.deb; do
+  dpkg-checkbuilddeps -d "$(dpkg-deb -f "$package" Depends | sed 's/, paxtor (.*//')" /dev/null ||
+    fail "$package depends on what it was not built with"
+done
+dpkg_in_root() {
+  PATH=$PATH:/usr/sbin:/sbin dpkg --root "$root" --log /dev/null --path-include '*' \
+    --force-depends,not-root,script-chrootless "$@" &>"$work/dpkg.log" || fail "dpkg $1: $(cat "$work/dpkg.log")"
+}
+mkdir -p "$root/var/lib/dpkg"
+dpkg_in_root --install "$work"/*.deb
 PATH=$root/usr/bin:$PATH
 [[ $(command -v paxtor) == "$root/usr/bin/paxtor" ]] || fail "the package has no program"
 
@@ -73,3 +83,10 @@ if command -v systemd-analyze >/dev/null; then
   said=$(systemd-analyze verify --man=no "$work/paxtor@a.service" 2>&1 | grep -F paxtor@ || true)
   [[ -z $said ]] || fail "$said"
 fi
+
+# The settings outlive the program, and nothing outlives a purge.
+dpkg_in_root --remove libpaxtor-dev paxtor
+[[ -f $root/etc/paxtor/paxtor.json && ! -e $root/usr/bin/paxtor ]] || fail "the removal took the wrong files"
+dpkg_in_root --purge paxtor
+left=$(find "$root" -type f -not -path '*/var/lib/dpkg/*')
+[[ -z $left ]] || fail "left after the purge: $left"
