@@ -20,6 +20,9 @@ add_dependencies(paxtor-storm paxtor_program paxtor_guardian_program)
 
 paxtor_program(paxtor-storm-tests SOURCES ${tests} $<TARGET_OBJECTS:paxtor-test-main>
                LINK paxtor_storm doctest::doctest)
+foreach(target IN ITEMS paxtor_storm paxtor-storm paxtor-storm-tests)
+  paxtor_quickly_compiled(${target})
+endforeach()
 add_custom_target(paxtor-storms DEPENDS paxtor-storm paxtor-storm-tests)
 
 add_test(NAME storm.judges COMMAND paxtor-storm-tests)
@@ -34,6 +37,7 @@ function(paxtor_storm_test name status timeout)
   set_tests_properties(${name} PROPERTIES LABELS storm TIMEOUT ${timeout} RUN_SERIAL TRUE)
 endfunction()
 
+# A storm lasts as long as it is told to, on any machine: the time-outs are for its last calm.
 paxtor_storm_test(storm.minutes 0 900 --seconds 180)
 # The harness finds what it is there for.
 paxtor_storm_test(storm.canary.outlive 1 300 --seed 3 --seconds 30 --plant outlive --quiet)

@@ -16,6 +16,7 @@
 #include "test/processes/steady_load.hpp"
 #include "test/storm/probe.hpp"
 #include "test/storm/singleton.hpp"
+#include "test/storm/trials.hpp"
 #include "tools/client.hpp"
 #include "tools/exit_status.hpp"
 
@@ -78,9 +79,13 @@ private:
       load_->stop();
       callers_->stop();
     }
-    if (op == "probe")
-      return probe(node_, order);
-    return counts();
+    if (op != "probe")
+      return counts();
+    auto result = probe(node_, order);
+    if (result["failed"].empty())
+      result["failed"] = run_trials(node_, args_.records + ".gate",
+                                    std::chrono::milliseconds{order["patience_ms"].get<int>()});
+    return result;
   }
 
   void begin(std::uint64_t first_entry) {
@@ -136,8 +141,10 @@ int run_worker(const worker_args& args) {
   if (!tools::stamp_until_death(args.stamp, stalls))
     return tools::complain(args.stamp + ": " + std::strerror(errno), tools::exit_unavailable);
   caf::error problem;
-  const auto node =
-    tools::client::join(options, problem, [&](auto& config) { add_singleton_type(config, write); });
+  const auto node = tools::client::join(options, problem, [&](auto& config) {
+    add_singleton_type(config, write);
+    add_trial_type(config);
+  });
   if (!node)
     return tools::complain("cannot join: " + tools::why_not_joined(problem),
                            tools::exit_unavailable);

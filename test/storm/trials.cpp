@@ -1,0 +1,186 @@
+#include "test/storm/trials.hpp"
+
+#include <filesystem>
+#include <fstream>
+#include <stdexcept>
+#include <thread>
+
+#include <caf/all.hpp>
+
+#include "test/storm/singleton.hpp"
+#include "tools/guard.hpp"
+
+namespace paxtor::storm {
+
+namespace {
+
+using namespace std::chrono_literals;
+using crash_atom = paxtor::detail::atom<"crash">;
+using retire_atom = paxtor::detail::atom<"retire">;
+
+/// They stay, so the faults of the next unrest move hundreds at once.
+constexpr int crowd_size = 1000;
+
+/// Its constructor waits for as long as the file `gate` exists.
+class trial_singleton final : public caf::event_based_actor {
+public:
+  trial_singleton(caf::actor_config& cfg, const std::string& gate) : caf::event_based_actor(cfg) {
+    while (std::filesystem::exists(gate))
+      std::this_thread::sleep_for(5ms);
+  }
+
+  caf::behavior make_behavior() override {
+    return {
+      [this](call_atom) {
+        return caf::result<std::int64_t, int>{born_.count(), ++calls_};
+      },
+      [this](crash_atom) { quit(caf::make_error(caf::sec::runtime_error)); },
+      [this](retire_atom) { quit(); },
+    };
+  }
+
+private:
+  std::chrono::nanoseconds born_ = tools::boot_now();
+  int calls_ = 0;
+};
+
+/// Each trial throws std::runtime_error if it fails.
+class trials {
+public:
+  trials(tools::client& node, std::string gate, std::chrono::milliseconds patience)
+      : node_(node), gate_(std::move(gate)), deadline_(tools::boot_now() + patience) {}
+
+  void crowd_answers() {
+    std::vector<caf::actor> all;
+    for (int i = 0; i < crowd_size; ++i)
+      all.push_back(handle("crowd-" + std::to_string(i)));
+    // All at once.
+    for (const auto& one : all)
+      caf::anon_send(one, call_atom::value);
+    for (const auto& one : all)
+      call(one);
+  }
+
+  void next_message_starts_anew() {
+    const auto whom = handle(fresh_name());
+    for (int i = 0; i < 5; ++i)
+      crash(whom);
+    caf::anon_send(whom, retire_atom::value);
+  }
+
+  void restarts_back_off() {
+    const name_options how{.restart_on_failure = true, .min_backoff = 50ms};
+    const auto whom = handle(fresh_name(), {}, how);
+    for (auto least = how.min_backoff; least <= 4 * how.min_backoff; least *= 2) {
+      const auto pause = crash(whom);
+      if (pause < least)
+        throw std::runtime_error{"it was started again after " + std::to_string(pause / 1ms)
+                                 + " ms, not " + std::to_string(least / 1ms)};
+      // Its host may have lost its session meanwhile: the next one counts anew.
+      if (pause > 1s)
+        break;
+    }
+    caf::anon_send(whom, retire_atom::value);
+  }
+
+  void slow_constructor_holds_up_nobody() {
+    std::ofstream{gate_}.flush();
+    const auto slow = handle(fresh_name(), gate_);
+    {
+      caf::scoped_actor gone{node_.system()};
+      (void)gone->request(slow, caf::infinite, call_atom::value);
+    }
+    // So many that some get the slow one's host.
+    for (int i = 0; i < 20; ++i) {
+      const auto quick = handle(fresh_name());
+      call(quick);
+      caf::anon_send(quick, retire_atom::value);
+    }
+    std::filesystem::remove(gate_);
+    if (call(slow).calls != 1)
+      throw std::runtime_error{"it got a request whose sender had ended while it waited"};
+    caf::anon_send(slow, retire_atom::value);
+  }
+
+private:
+  struct answer {
+    std::chrono::nanoseconds born{};
+    int calls = 0;
+  };
+
+  [[nodiscard]] std::string fresh_name() const {
+    return gate_ + "-" + std::to_string(tools::boot_now().count());
+  }
+
+  [[nodiscard]] caf::actor handle(const std::string& name, const std::string& gate = {},
+                                  const name_options& how = {}) {
+    return node_.api().name(name, "trial", caf::make_message(gate), how);
+  }
+
+  /// Asks again only after the errors of a request that ends with its singleton or its link.
+  answer call(const caf::actor& whom) {
+    answer result;
+    caf::scoped_actor self{node_.system()};
+    while (result.calls == 0) {
+      const auto left =
+        std::chrono::duration_cast<std::chrono::milliseconds>(deadline_ - tools::boot_now());
+      if (left <= 0ms)
+        throw std::runtime_error{"no answer in time"};
+      caf::error problem;
+      self->request(whom, left, call_atom::value)
+        .receive(
+          [&](std::int64_t born, int calls) {
+            result = {std::chrono::nanoseconds{born}, calls};
+          },
+          [&](caf::error& why) { problem = std::move(why); });
+      if (problem && code_of(problem) != errc::outcome_unknown
+          && code_of(problem) != errc::not_delivered)
+        throw std::runtime_error{paxtor::describe(problem)};
+    }
+    return result;
+  }
+
+  /// Returns the time from the order to crash until the next life began.
+  std::chrono::nanoseconds crash(const caf::actor& whom) {
+    const auto before = call(whom).born;
+    const auto ordered = tools::boot_now();
+    auto born = before;
+    // The order may be lost with a link.
+    while (born == before) {
+      caf::anon_send(whom, crash_atom::value);
+      born = call(whom).born;
+    }
+    return born - ordered;
+  }
+
+  tools::client& node_;
+  std::string gate_;
+  std::chrono::nanoseconds deadline_;
+};
+
+} // namespace
+
+void add_trial_type(caf::actor_system_config& config) {
+  paxtor::add_actor_type<trial_singleton, std::string>(config, "trial");
+}
+
+std::vector<std::string> run_trials(tools::client& node, const std::string& gate,
+                                    std::chrono::milliseconds patience) {
+  trials all{node, gate, patience};
+  std::vector<std::string> failed;
+  for (const auto& [name, trial] :
+       {std::pair{"many singletons", &trials::crowd_answers},
+        {"a singleton that crashes", &trials::next_message_starts_anew},
+        {"a singleton that is restarted", &trials::restarts_back_off},
+        {"a slow constructor", &trials::slow_constructor_holds_up_nobody}}) {
+    try {
+      (all.*trial)();
+    } catch (const std::runtime_error& problem) {
+      failed.push_back(std::string{name} + ": " + problem.what());
+    }
+  }
+  std::filesystem::remove(gate);
+  return failed;
+}
+
+} // namespace paxtor::storm
