@@ -72,11 +72,17 @@ TEST_CASE("a singleton that moves costs three log entries at most, however many 
   nodes cluster{1};
   auto& a = cluster[0];
   auto& x = cluster.add("x");
-  auto& user = cluster.add("user", false);
-  std::vector<caf::actor> handles;
-  for (int i = 0; i < 1000; ++i)
-    handles.push_back(user.api.name("n" + std::to_string(i), "counter"));
-  REQUIRE(ask_all(user, handles) == handles.size());
+  std::map<node*, std::vector<caf::actor>> handles;
+  for (const auto* name : {"u1", "u2", "u3", "u4"}) {
+    auto& user = cluster.add(name, false);
+    for (int i = 0; i < 1000; ++i)
+      handles[&user].push_back(user.api.name("n" + std::to_string(i), "counter"));
+  }
+  const auto all_answer = [&] {
+    return std::ranges::all_of(
+      handles, [](const auto& of) { return ask_all(*of.first, of.second) == of.second.size(); });
+  };
+  REQUIRE(all_answer());
   const auto moving = x.api.counters()["host"]["singletons"].get<std::size_t>();
   REQUIRE(moving > 100);
   const auto there = last_entry(a);
@@ -89,7 +95,7 @@ TEST_CASE("a singleton that moves costs three log entries at most, however many 
     x.stop();
   }
   // What was sent before this node heard that the link had ended may come back.
-  CHECK(eventually([&] { return ask_all(user, handles) == handles.size(); }));
+  CHECK(eventually(all_answer));
   CHECK(last_entry(a) - there <= entries_each * moving + 50);
 }
 

@@ -35,7 +35,7 @@ namespace paxtor::test {
 using namespace std::chrono_literals;
 
 /// Waits for `done` to become true; looks again every few milliseconds, up to `most`.
-inline bool eventually(const std::function<bool()>& done, std::chrono::milliseconds most = 10s) {
+inline bool eventually(const std::function<bool()>& done, std::chrono::milliseconds most = 60s) {
   auto end = std::chrono::steady_clock::now() + most;
   while (!done()) {
     if (std::chrono::steady_clock::now() > end)

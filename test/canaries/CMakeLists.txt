@@ -9,6 +9,8 @@ add_library(paxtor_canary_actors OBJECT EXCLUDE_FROM_ALL
 target_link_libraries(paxtor_canary_actors PRIVATE paxtor_canary paxtor_actors paxtor_options)
 target_link_options(paxtor_canary_actors INTERFACE -Wl,--allow-multiple-definition)
 paxtor_precompiled(paxtor_canary_actors CAF)
+paxtor_unity(paxtor_canary_actors)
+paxtor_quickly_compiled(paxtor_canary_actors)
 
 paxtor_canary_program(paxtor-sim-canaries paxtor-sim paxtor_canary_floors)
 paxtor_canary_program(paxtor-unit-canaries paxtor-unit-tests paxtor_canary_floors)

@@ -78,7 +78,7 @@ TEST_CASE("guard: kills at the deadline, unless a later one is told") {
   child.keep_until(boot_now() + 600ms);
   CHECK(run_until(child, kind::all_gone).value == 1);
   CHECK(seconds_since(start_time) >= 0.6);
-  CHECK(seconds_since(start_time) < 3);
+  CHECK(seconds_since(start_time) < 3); // A timer takes no longer on a slow machine.
 }
 
 TEST_CASE("guard: forwards signals, to a stopped command too") {

@@ -139,7 +139,7 @@ TEST_CASE("keeper: names of voters that were not found, or have moved, are looke
   later = false;
   const auto keeper = keeper_of(voter, {name});
   keeper->start(paxtor::node_id{5});
-  REQUIRE(eventually(10s, [&] { return keeper->status()["started"] == 1; }));
+  REQUIRE(eventually(in_time, [&] { return keeper->status()["started"] == 1; }));
   CHECK(keeper->status()["linked"] == 0);
   later = true;
   // It is looked up every 5 s.

@@ -228,7 +228,7 @@ TEST_CASE("guardian: never outlives its ward by more than 5 s") {
   one.ward().kill_now();
   CHECK(one.ended(10s) == exited_well);
   CHECK(seconds_since(start) >= 4.0);
-  CHECK(seconds_since(start) <= 5.0);
+  CHECK(seconds_since(start) <= 5.0); // I40: the bound is what is tested.
   ::close(mute);
 }
 

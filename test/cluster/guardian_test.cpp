@@ -126,6 +126,7 @@ TEST_CASE("guardian: killed with its node, or switched off, the ttl decides") {
     kill(one.guardian, SIGKILL);
     const auto took = one.granted_after(start);
     CHECK(took > silence);
+    // The bound is what is tested: one ttl of 3 s, not two.
     CHECK(took < 6);
     CHECK(end_before(nodes)["reason"] == "expired");
   }
@@ -378,7 +379,7 @@ TEST_CASE("guardian: a cut that resets all connections frees nothing before the 
   REQUIRE(hosts.reject());
   // The owner is stopped at the fence, before anybody else can have the lock (F1).
   CHECK(answer(*holder, 1, in_time).contains("ended"));
-  CHECK(seconds_since(start) < 3.0);
+  CHECK(seconds_since(start) < 3.0); // The ttl: the bound is what is tested.
   CHECK(answer(*waiter, 2, 0ms).is_null());
   CHECK(answer(*waiter, 2, in_time).contains("token"));
   CHECK(seconds_since(start) > silence);

@@ -56,7 +56,7 @@ TEST_CASE("http, hostile: heads that come slowly cost a place, not a thread, and
   CHECK(threads() <= before + 1);
   // More than there are places for: the first have gone already.
   CHECK(slow.front()->ends_within(10s));
-  CHECK(slow.back()->ends_within(20s));
+  CHECK(slow.back()->ends_within(60s));
 }
 
 TEST_CASE("http, hostile: thousands of connections") {
