@@ -72,7 +72,7 @@ auto peer_table::way_to(const peer* who, mailbox to) const -> way {
 }
 
 template <class Find>
-bool peer_table::send(Find way_there, const caf::message& wrapped) const {
+bool peer_table::send(Find way_there, const caf::message& wrapped, leaves when) const {
   way how;
   {
     std::lock_guard guard{mutex_};
@@ -85,7 +85,7 @@ bool peer_table::send(Find way_there, const caf::message& wrapped) const {
   }
   if (how.link) {
     const auto& bytes = wrapped.get_as<std::string>(1);
-    if (how.link->send(how.to, bytes)) {
+    if (how.link->send(how.to, bytes, when)) {
       numbers_.net.sent.add(how.to, bytes.size());
       return true;
     }
@@ -114,7 +114,7 @@ peer_table::way peer_table::linked_way(node_id to) const {
   return {nullptr, guardian != guardians_.end() ? guardian->second : nullptr, mailbox::agent};
 }
 
-bool peer_table::to_node(node_id to, const caf::message& wrapped) const {
+bool peer_table::to_node(node_id to, const caf::message& wrapped, leaves when) const {
   return send(
     [&] {
       auto how = linked_way(to);
@@ -123,7 +123,7 @@ bool peer_table::to_node(node_id to, const caf::message& wrapped) const {
           how = way_to(lookup(route->second), mailbox::hub);
       return how;
     },
-    wrapped);
+    wrapped, when);
 }
 
 bool peer_table::to_linked(node_id to, const caf::message& wrapped) const {

@@ -75,7 +75,7 @@ public:
 
   /// A frame to a node's agent: directly if linked, else through the voter that relayed its last
   /// message (that voter's hub passes it on). False if there is neither.
-  bool to_node(node_id to, const caf::message& wrapped) const;
+  bool to_node(node_id to, const caf::message& wrapped, leaves when = leaves::now) const;
 
   /// As to_node, but only if it is linked with this very node: a relay never relays to a relay.
   bool to_linked(node_id to, const caf::message& wrapped) const;
@@ -135,7 +135,8 @@ private:
   [[nodiscard]] way way_to(const peer* who, mailbox to) const;
   [[nodiscard]] way linked_way(node_id to) const;
   template <class Find>
-  [[nodiscard]] bool send(Find way_there, const caf::message& wrapped) const;
+  [[nodiscard]] bool send(Find way_there, const caf::message& wrapped,
+                          leaves when = leaves::now) const;
   [[nodiscard]] const peer* lookup(node_id node) const;
   [[nodiscard]] const peer* lookup(voter_id voter) const;
 

@@ -12,7 +12,8 @@ namespace paxtor::actors {
 
 /// A write that takes so long counts as a stall: the voter logs it, and is not ready.
 inline constexpr std::chrono::seconds disk_stalls_after{5};
-/// The voter ends its process when the others have gone on without it for so long: what it cannot write would fill its memory. If they stand still too, it stays, and so do all leases.
+/// The voter ends its process when the others have gone on without it for so long: what it cannot
+/// write would fill its memory. If they stand still too, it stays, and so do all leases.
 inline constexpr std::chrono::seconds disk_is_lost_after{60};
 
 /// Counts looks, not the clock: a process that was frozen during a write has no stalled disk.

@@ -162,11 +162,10 @@ void learner_actor::flush() {
 }
 
 void learner_actor::carry_out(session::applier_output out) {
+  // First those who wait.
+  send_to_nodes(std::move(out.to_nodes));
   send_out(std::move(out.send));
   write(std::move(out.writes));
-  // First those who wait.
-  for (auto& answer : out.to_nodes)
-    send_to_node(answer.node, std::move(answer.what));
   for (const auto& note : out.notes)
     ends_.tell(note.events, setup().peers->numbers());
   if (!out.notes.empty())

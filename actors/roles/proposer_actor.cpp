@@ -102,8 +102,7 @@ void proposer_actor::flush() {
   for (auto& news : out.news)
     caf::anon_send(others().learner, std::move(news));
   send_out(std::move(out.send));
-  for (auto& answer : out.to_nodes)
-    send_to_node(answer.node, std::move(answer.what));
+  send_to_nodes(std::move(out.to_nodes));
   for (auto& report : out.to_voters)
     send_to_voter(report.voter,
                   {cluster(), setup().peers->self().node, voter_id{}, std::move(report.what)});

@@ -33,20 +33,17 @@ const caf::actor& outbox::own(paxos::role role) const {
 void outbox::send(std::vector<paxos::outgoing> all) const {
   for (auto& one : all) {
     const auto local = std::erase(one.to, self_) > 0;
-    // The own disk has the longest way, the own memory the shortest.
-    const auto own_first = local && own_.storage;
-    if (own_first)
-      caf::anon_send(own(one.to_role), own_message{one.what});
+    // The others first: a majority needs one of them, and the own disk's thread may take this core.
     if (!one.to.empty()) {
       // Encoded once: without `to` the bytes are the same for all.
       session::paxos_frame frame{cluster_, self_, one.to.size() == 1 ? one.to.front() : voter_id{},
-                                 one.to_role, local && !own_first ? one.what : std::move(one.what)};
+                                 one.to_role, local ? one.what : std::move(one.what)};
       auto wrapped =
         net::peer_table::wrap(session::encode_frame(std::move(frame), peers_->version_for(one.to)));
       for (auto to : one.to)
         peers_->to_voter(to, one.to_role, wrapped);
     }
-    if (local && !own_first)
+    if (local)
       caf::anon_send(own(one.to_role), own_message{std::move(one.what)});
   }
 }
@@ -191,11 +188,19 @@ void role_actor::drop(const char* what) {
                std::string{name()} + " dropped " + what, {{"node", setup_.node_name}});
 }
 
-void role_actor::send_to_node(node_id node, session::voter_message what) {
+void role_actor::send_to_nodes(std::vector<session::to_node> all) {
+  for (std::size_t i = 0; i < all.size(); ++i) {
+    const auto more = i + 1 < all.size() && all[i + 1].node == all[i].node;
+    send_to_node(all[i].node, std::move(all[i].what),
+                 more ? net::leaves::with_next : net::leaves::now);
+  }
+}
+
+void role_actor::send_to_node(node_id node, session::voter_message what, net::leaves when) {
   auto bytes =
     session::encode_frame(session::voter_frame{cluster_, setup_.self, node, std::move(what)},
                           setup_.peers->version_for(node));
-  setup_.peers->to_node(node, net::peer_table::wrap(std::move(bytes)));
+  setup_.peers->to_node(node, net::peer_table::wrap(std::move(bytes)), when);
 }
 
 void role_actor::write(std::vector<paxos::write> writes) {

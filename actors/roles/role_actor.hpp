@@ -96,7 +96,9 @@ protected:
 
   // -- for the role -------------------------------------------------------------------------------
   void send_out(std::vector<paxos::outgoing> all) { outbox_.send(std::move(all)); }
-  void send_to_node(node_id node, session::voter_message what);
+  /// Neighbours for the same node leave together: a hand-off has an answer and a grant.
+  void send_to_nodes(std::vector<session::to_node> all);
+  void send_to_node(node_id node, session::voter_message what, net::leaves when = net::leaves::now);
   /// Calls `persisted`, now or later.
   void write(std::vector<paxos::write> writes);
   void drop(const char* what);

@@ -142,6 +142,7 @@ template <class T>
     std::string bytes;
     void write(const char* data, std::size_t size) { bytes.append(data, size); }
   } out;
+  out.bytes.reserve(120); // A command, a vote or a grant: one allocation, not three.
   msgpack::packer<sink> packer{out};
   packer.pack(value);
   return std::move(out.bytes);

@@ -1,5 +1,6 @@
 #include "libpaxtor/base/digest.hpp"
 
+#define OPENSSL_SUPPRESS_DEPRECATED
 #include <openssl/sha.h>
 
 namespace paxtor {
@@ -14,7 +15,15 @@ constexpr std::string_view hex_digits = "0123456789abcdef";
 
 std::string sha256(std::string_view bytes) {
   unsigned char result[SHA256_DIGEST_LENGTH];
+#ifndef OPENSSL_NO_DEPRECATED_3_0
+  // SHA256() looks its algorithm up by name each time, which costs more than a row's digest does.
+  SHA256_CTX state;
+  SHA256_Init(&state);
+  SHA256_Update(&state, bytes.data(), bytes.size());
+  SHA256_Final(result, &state);
+#else
   SHA256(reinterpret_cast<const unsigned char*>(bytes.data()), bytes.size(), result);
+#endif
   return {reinterpret_cast<const char*>(result), sizeof(result)};
 }
 

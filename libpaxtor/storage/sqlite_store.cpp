@@ -378,20 +378,35 @@ loaded sqlite_store::load() {
 }
 
 template <class Body>
-result sqlite_store::as_a_whole(Body body) {
+result sqlite_store::unless_failed(Body body) {
   if (!db_->problem.empty())
     return {db_->problem};
   try {
-    transaction all{db_->tables->db()};
     body();
-    all.commit();
     return {};
   } catch (const db_error& error) {
     return db_->fail(error);
   }
 }
 
+template <class Body>
+result sqlite_store::as_a_whole(Body body) {
+  return unless_failed([&] {
+    transaction all{db_->tables->db()};
+    body();
+    all.commit();
+  });
+}
+
 result sqlite_store::append(const std::vector<paxos::write>& writes) {
+  // A lock that comes alone waits for one row. One statement is a transaction by itself, and as
+  // durable: BEGIN and COMMIT would be two more.
+  if (writes.size() == 1 && writes.front().ops.size() == 1)
+    if (const auto* row = std::get_if<paxos::write_accepted>(&writes.front().ops.front()))
+      return unless_failed([&] {
+        db_->carry_out(*row);
+        db_->tables->db().move_log();
+      });
   return as_a_whole([&] {
     for (const auto& write : writes)
       for (const auto& op : write.ops)

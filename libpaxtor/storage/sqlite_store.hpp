@@ -81,6 +81,9 @@ private:
 
   template <class Body>
   [[nodiscard]] result as_a_whole(Body body);
+  /// I51: runs `body` unless the store has failed, and keeps the error that it throws.
+  template <class Body>
+  [[nodiscard]] result unless_failed(Body body);
 
   std::unique_ptr<database> db_;
   std::string describe_;

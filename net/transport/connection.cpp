@@ -9,6 +9,8 @@ namespace {
 /// Read at once. Who sends more than `max_reads` times as much lets others go first.
 constexpr std::size_t read_bytes = std::size_t{64} << 10;
 constexpr int max_reads = 16;
+/// Frames that have so many bytes together wait for no further one.
+constexpr std::size_t gathered_bytes = std::size_t{16} << 10;
 
 } // namespace
 
@@ -24,46 +26,48 @@ connection::connection(channel socket, std::uint64_t peer, std::size_t most,
 bool connection::flush() {
   if (socket_.tls)
     block_sigpipe();
-  while (sent_ < unsent_.size()) {
+  while (out_.sent < out_.bytes.size()) {
     std::size_t moved = 0;
-    switch (socket_.transmit(unsent_.data() + sent_, unsent_.size() - sent_, moved)) {
+    switch (socket_.transmit(out_.bytes.data() + out_.sent, out_.bytes.size() - out_.sent, moved)) {
       case tls_io::moved:
-        sent_ += moved;
+        out_.sent += moved;
         break;
       case tls_io::again:
         // A peer that is always a little behind: what it has taken need not be kept.
-        if (sent_ > unsent_.size() / 2) {
-          unsent_.erase(0, sent_);
-          sent_ = 0;
+        if (out_.sent > out_.bytes.size() / 2) {
+          out_.bytes.erase(0, out_.sent);
+          out_.sent = 0;
         }
+        out_.blocked = true;
         return true;
       case tls_io::closed:
         return false;
     }
   }
   // Keeps the memory of what is small: there is a frame every few microseconds.
-  if (unsent_.capacity() > read_bytes)
-    std::string{}.swap(unsent_);
-  unsent_.clear();
-  sent_ = 0;
+  if (out_.bytes.capacity() > read_bytes)
+    std::string{}.swap(out_.bytes);
+  out_.blocked = false;
+  out_.bytes.clear();
+  out_.sent = 0;
   return true;
 }
 
-bool connection::send(mailbox to, std::string_view frame) {
+bool connection::send(mailbox to, std::string_view frame, leaves when) {
   std::lock_guard guard{mutex_};
   if (socket_.fd() < 0 || cut_)
     return false;
   sent_at_ = clock::now().time_since_epoch();
-  const auto idle = unsent_.empty();
-  append_framed(unsent_, to, frame);
-  if (unsent_.size() - sent_ > most_unsent_) {
+  append_framed(out_.bytes, to, frame);
+  if (out_.bytes.size() - out_.sent > most_unsent_) {
     why_ = "it does not take what it is sent";
     cut_ = true;
-  } else if (idle && !flush()) {
+  } else if (out_.blocked || (when == leaves::with_next && out_.bytes.size() < gathered_bytes)) {
+    return true;
+  } else if (!flush()) {
     cut_ = true;
   }
-  // What waits already is looked after.
-  if (cut_ || (idle && !unsent_.empty()))
+  if (cut_ || out_.blocked)
     wake_transport_();
   return !cut_;
 }
@@ -74,7 +78,7 @@ bool connection::ping(clock::time_point silent_since) {
 
 std::size_t connection::unsent() {
   std::lock_guard guard{mutex_};
-  return unsent_.size() - sent_;
+  return out_.bytes.size() - out_.sent;
 }
 
 void connection::cut(const std::string& why) {
@@ -144,9 +148,9 @@ auto connection::read(receiver& who) -> look {
 
 bool connection::wants_to_write() {
   std::lock_guard guard{mutex_};
-  if (!unsent_.empty() && !flush())
+  if (!out_.bytes.empty() && !flush())
     cut_ = true;
-  return !unsent_.empty();
+  return !out_.bytes.empty();
 }
 
 void connection::close() {
@@ -154,8 +158,7 @@ void connection::close() {
   cut_ = true;
   (void)flush();
   socket_ = channel{};
-  unsent_ = {};
-  sent_ = 0;
+  out_ = {};
   wake_transport_ = [] {};
 }
 

@@ -25,6 +25,10 @@ namespace paxtor::net {
 /// expects, and memory is not.
 inline constexpr std::size_t max_unsent_bytes = std::size_t{64} << 20;
 
+/// A small frame that leaves `with_next` waits for the next one on its connection, which the sender
+/// must send at once. Both then cost one system call, and one wake-up of the other side.
+enum class leaves : std::uint8_t { now, with_next };
+
 class connection;
 using connection_ptr = std::shared_ptr<connection>;
 
@@ -54,7 +58,7 @@ public:
   [[nodiscard]] const std::optional<std::vector<std::string>>& names() const { return names_; }
 
   /// False: it is closed, or too much waits: then it is cut.
-  bool send(mailbox to, std::string_view frame);
+  bool send(mailbox to, std::string_view frame, leaves when = leaves::now);
   /// Says that this side lives, if it has sent nothing since then.
   bool ping(clock::time_point silent_since = clock::time_point::max());
 
@@ -103,8 +107,12 @@ private:
 
   std::mutex mutex_;
   channel socket_;
-  std::string unsent_;
-  std::size_t sent_ = 0;
+  struct {
+    std::string bytes;
+    std::size_t sent = 0;
+    /// The socket took no more: the transport waits until it does.
+    bool blocked = false;
+  } out_;
   std::string why_;
   /// Has the transport serve this connection soon. Only the transport's thread changes it.
   std::function<void()> wake_transport_ = [] {};
