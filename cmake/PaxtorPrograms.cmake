@@ -22,11 +22,11 @@ function(paxtor_program name)
   endif()
 endfunction()
 
-# paxtor_tests(NAME DIR folder [CAF] [SERIAL] LINK targets...): one doctest program of all files in
-# the folder; each test case is a CTest test of its own, labelled with the folder's name. SERIAL: its times mean
-# something, so nothing else runs beside it. Folders without a main.cpp get that of unit/.
+# paxtor_tests(NAME DIR folder [CAF] LINK targets...): one doctest program of all files in
+# the folder; each test case is a CTest test of its own, labelled with the folder's name. Folders
+# without a main.cpp get that of unit/.
 function(paxtor_tests name)
-  cmake_parse_arguments(ARG "CAF;SERIAL" "DIR" "LINK" ${ARGN})
+  cmake_parse_arguments(ARG "CAF" "DIR" "LINK" ${ARGN})
   file(GLOB sources CONFIGURE_DEPENDS "${CMAKE_CURRENT_SOURCE_DIR}/${ARG_DIR}/*.cpp")
   if(NOT sources)
     return()
@@ -52,8 +52,5 @@ function(paxtor_tests name)
   endif()
   # A name that doctest's filter does not match would run nothing and pass: that is a failure here.
   set(properties LABELS ${ARG_DIR} TIMEOUT ${timeout} FAIL_REGULAR_EXPRESSION "test cases: +0 ")
-  if(ARG_SERIAL)
-    list(APPEND properties RUN_SERIAL TRUE)
-  endif()
   doctest_discover_tests(${name} TEST_PREFIX "${ARG_DIR}: " PROPERTIES ${properties})
 endfunction()

@@ -28,13 +28,13 @@ if(PAXTOR_UNITY)
   set_property(SOURCE actors/main.cpp PROPERTY SKIP_UNITY_BUILD_INCLUSION ON)
 endif()
 
-paxtor_tests(paxtor-http-tests DIR http CAF SERIAL LINK paxtor_actors httplib::httplib)
+paxtor_tests(paxtor-http-tests DIR http CAF LINK paxtor_actors httplib::httplib)
 target_sources(paxtor-http-tests PRIVATE actors/nodes.cpp)
 target_compile_definitions(paxtor-http-tests PRIVATE "PAXTOR_ROOT=\"${PROJECT_SOURCE_DIR}\"")
 set_source_files_properties(http/tls_test.cpp PROPERTIES SKIP_UNITY_BUILD_INCLUSION ON)
 
 if(PAXTOR_BUILD_TOOLS)
-  paxtor_tests(paxtor-cluster-tests DIR cluster SERIAL LINK paxtor_processes)
+  paxtor_tests(paxtor-cluster-tests DIR cluster LINK paxtor_processes)
   target_compile_definitions(paxtor-cluster-tests PRIVATE PAXTOR_BENCH="$<TARGET_FILE:paxtor-bench>"
     PAXTOR_PROGRAM="$<TARGET_FILE:paxtor_program>" PAXTOR_GUARDIAN="$<TARGET_FILE:paxtor_guardian_program>")
   # paxtor-bench as it would be with the next version of frames: the same objects but for one. It lies beside the first,
@@ -57,7 +57,7 @@ if(PAXTOR_BUILD_TOOLS)
     add_dependencies(paxtor-cluster-tests ${library})
   endforeach()
 
-  paxtor_tests(paxtor-edge-tests DIR edge SERIAL LINK paxtor_processes)
+  paxtor_tests(paxtor-edge-tests DIR edge LINK paxtor_processes)
   target_sources(paxtor-edge-tests PRIVATE cluster/support.cpp)
   target_compile_definitions(paxtor-edge-tests PRIVATE PAXTOR_BENCH="$<TARGET_FILE:paxtor-bench>"
     PAXTOR_PROGRAM="$<TARGET_FILE:paxtor_program>" PAXTOR_GUARDIAN="$<TARGET_FILE:paxtor_guardian_program>")
