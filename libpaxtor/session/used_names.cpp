@@ -96,6 +96,7 @@ void used_names::resolve(const resolve_request& what) {
 
 void used_names::ask(const term& name, use& one) {
   one.asked = true;
+  one.syncs_when_asked = syncs_;
   io_.commands.push(registry::resolve{{}, name, one.spec});
 }
 
@@ -156,13 +157,15 @@ void used_names::answered(const registry::resolve& was, const registry::answer& 
   if (known == nullptr)
     return; // Forgotten meanwhile; the registry has been told.
   auto& one = *known;
-  one.asked = false;
+  const bool current = std::exchange(one.asked, false) && one.syncs_when_asked == syncs_;
   one.sure = false;
   switch (what.code) {
     case registry::status::located:
       one.watched = true;
-      if (!what.where.empty())
-        is_at(one, what.where.front());
+      if (what.where.empty())
+        return;
+      is_at(one, what.where.front());
+      one.sure = current && one.where == what.where.front();
       return;
     case registry::status::starting:
       one.watched = true;

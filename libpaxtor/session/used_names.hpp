@@ -72,7 +72,8 @@ private:
     bool watched = false;
     /// A resolve of it is on its way, or was answered `starting`: there will be news.
     bool asked = false;
-    /// News has told where it is (R4). An answer to a resolve may have been overtaken by the news.
+    /// News will tell when it is not at `where` any more (R4). Not so after an answer that a sync
+    /// may have overtaken: a sync tells of an end only by not naming it.
     bool sure = false;
     /// Somebody waits for a name_moved.
     bool suspect = false;
@@ -85,6 +86,7 @@ private:
     // What it is up to date with.
     std::uint64_t losses = 0;
     std::uint64_t syncs = 0;
+    std::uint64_t syncs_when_asked = 0;
   };
 
   /// Up to date; null: no handle uses the name.

@@ -86,6 +86,7 @@ TEST_CASE("a singleton that moves costs three log entries at most, however many 
   const auto moving = x.api.counters()["host"]["singletons"].get<std::size_t>();
   REQUIRE(moving > 100);
   const auto there = last_entry(a);
+  auto most = entries_each;
   SUBCASE("its node is drained") {
     caf::scoped_actor self{*a.sys};
     REQUIRE(wait<paxtor::drain_report>(paxtor::admin{a.api}.drain(self, "x")).ok());
@@ -93,10 +94,12 @@ TEST_CASE("a singleton that moves costs three log entries at most, however many 
   }
   SUBCASE("its node leaves") {
     x.stop();
+    // They end, and do not move: each further node that uses one asks for it anew.
+    most += handles.size() - 1;
   }
   // What was sent before this node heard that the link had ended may come back.
   CHECK(eventually(all_answer));
-  CHECK(last_entry(a) - there <= entries_each * moving + 50);
+  CHECK(last_entry(a) - there <= most * moving + 50);
 }
 
 TEST_CASE("a constructor that waits holds up nobody, and is named") {

@@ -174,6 +174,35 @@ TEST_CASE(
   CHECK_FALSE(x.notices<name_moved>(0).back().failed);
 }
 
+TEST_CASE("nodes that found a singleton running do not ask the log while its host is dead") {
+  constexpr std::size_t users = 4;
+  world x{users};
+  const auto host = x.add("host", {"counter"});
+  x.join_all();
+  // The first one is told by news, the others by the answer to their resolve.
+  for (std::size_t i = 0; i < users; ++i) {
+    const auto id = x.at(i).resolve(x.now, key("apple"), counter());
+    x.settle();
+    start_all(x);
+    REQUIRE(x.ended<located>(i, id));
+  }
+  const auto heir = x.add("heir", {"counter"});
+  x.join_all();
+  const auto dead = x.at(host).session();
+  x.members[host].cut = true;
+  for (int round = 0; round < 3; ++round) {
+    for (std::size_t i = 0; i < users; ++i)
+      x.at(i).suspect(x.now, key("apple"));
+    x.run(600ms);
+  }
+  x.expire(dead);
+  x.settle();
+  start_all(x);
+  for (std::size_t i = 0; i < users; ++i)
+    CHECK(x.notices<name_moved>(i).back().where.value().node == node_of(heir));
+  CHECK(x.logged<registry::resolve>() == users);
+}
+
 TEST_CASE("a start order is carried out once, however often it comes") {
   world x{1, {}, {"counter"}};
   x.join_all();
