@@ -138,7 +138,7 @@ reply door::ready(bool lease_only) const {
                         "voters follow; its log says what it waits for");
   const reply yes{200, "application/json",
                   json_text({{"ready", true}, {"lease_left_ms", left / 1'000'000}}) + "\n"};
-  const auto& peers = node_->numbers().peers;
+  auto& peers = node_->numbers().peers;
   if (lease_only || !peers.self().voter.valid())
     return yes;
   // Whoever restarts voters one by one must not take the next one now.

@@ -17,6 +17,7 @@ namespace {
 
 struct parsed : caf::actor_system_config {
   parsed() { paxtor::load(*this); }
+  [[nodiscard]] std::string short_help() const { return custom_options_.help_text(true); }
 };
 
 /// `group`: what a config file says of Paxtor.
@@ -69,7 +70,7 @@ TEST_CASE("load keeps the descriptors that the guardian has to wait for") {
 
 TEST_CASE("a program's short help names the options") {
   const parsed cfg;
-  const auto text = cfg.custom_options().help_text(true);
+  const auto text = cfg.short_help();
   has(text, "--paxtor.OPTION");
   has(text, "data-dir");
 }

@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# Makes the Debian packages of the build BUILD, installs them into an empty root below WORK, and uses what is there as a user would.
+# Makes the Debian packages of the build BUILD, installs them into an empty root below WORK, and uses them.
 # Usage: run.sh BUILD WORK
 set -euo pipefail
 shopt -s inherit_errexit

@@ -16,8 +16,8 @@ namespace paxtor::storm {
 
 void add_trial_type(caf::actor_system_config& config);
 
-/// Blocks. Returns a line for each trial that failed. `gate`: a path of this worker's own, which all
-/// workers see. `patience`: for all trials together.
+/// Blocks. Returns a line for each trial that failed. `gate`: a path of this worker's own, which
+/// all workers see. `patience`: for all trials together.
 [[nodiscard]] std::vector<std::string> run_trials(tools::client& node, const std::string& gate,
                                                   std::chrono::milliseconds patience);
 

@@ -22,7 +22,8 @@ namespace paxtor {
 void load(caf::actor_system_config& cfg);
 
 /// As `load`, with other defaults than node_options{}: members that differ from it. A member
-/// that has its usual value counts as not given, so the environment may still set it. To pin such a value, use `cfg.set("paxtor.insecure", false)`.
+/// that has its usual value counts as not given, so the environment may still set it. To pin such
+/// a value, use `cfg.set("paxtor.insecure", false)`.
 void load(caf::actor_system_config& cfg, const node_options& defaults);
 
 /// The options as parsed. ERRORS: errc::invalid, with the option and what to do.
