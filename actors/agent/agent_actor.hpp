@@ -16,7 +16,7 @@
 #include <caf/message_handler.hpp>
 #include <caf/response_promise.hpp>
 
-#include <paxtor/requests.hpp>
+#include <paxtor/detail/requests.hpp>
 
 #include "actors/agent/host_links.hpp"
 #include "actors/agent/lease_view.hpp"

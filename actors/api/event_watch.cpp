@@ -9,9 +9,9 @@
 #include <caf/event_based_actor.hpp>
 #include <caf/exit_reason.hpp>
 
+#include <paxtor/detail/requests.hpp>
 #include <paxtor/error.hpp>
 #include <paxtor/message_type.hpp>
-#include <paxtor/requests.hpp>
 
 namespace paxtor::detail {
 

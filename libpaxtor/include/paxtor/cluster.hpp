@@ -22,12 +22,12 @@
 #include <nlohmann/json_fwd.hpp>
 
 #include <paxtor/config.hpp>
+#include <paxtor/detail/requests.hpp>
 #include <paxtor/error.hpp>
 #include <paxtor/grant.hpp>
 #include <paxtor/key.hpp>
 #include <paxtor/options.hpp>
 #include <paxtor/reports.hpp>
-#include <paxtor/requests.hpp>
 
 namespace paxtor {
 
