@@ -126,7 +126,7 @@ allowed may_speak_as(const std::vector<std::string>& names, const std::string& c
       const auto any = path == cluster + "/*" || path == "*/*";
       found = whole ? allowed::yes : any ? allowed::as_client : allowed::no;
     } else if (one == node || one.substr(0, one.find('.')) == node) {
-      found = allowed::yes;
+      found = allowed::as_listed;
     }
     result = std::max(result, found);
   }

@@ -18,12 +18,20 @@ enum class verdict : std::uint8_t { link, refuse, ourselves };
 [[nodiscard]] verdict judge(const session::hello_frame& mine, const session::hello_frame& theirs,
                             std::string& why);
 
-/// `as_client`: under any name, but not as a voter.
-enum class allowed : std::uint8_t { no, as_client, yes };
+/// Each allows more than the one before. `as_client`: not as a voter or standby. `as_listed`: also
+/// as a voter, if the voters' list has this name. `yes`: also as a standby.
+enum class allowed : std::uint8_t { no, as_client, as_listed, yes };
+
+/// What a node's certificate must allow. `listed`: the voters' list has its name. A standby needs
+/// most: others believe it as they believe a voter, and no operator has named it.
+[[nodiscard]] constexpr allowed needed_by(bool keeps_log, bool listed) {
+  return listed ? allowed::as_listed : keeps_log ? allowed::yes : allowed::as_client;
+}
 
 /// Whether a certificate with these subjectAltNames may speak as this node of this cluster. Each is
 /// a URI, "paxtor://CLUSTER/NODE" ("*" for any cluster; "*" for any node that does not vote), or a
-/// DNS name, whose first part or whole is the node's name.
+/// DNS name, whose first part or whole is the node's name. A DNS name makes no standby: a
+/// company's CA gives one to every host.
 [[nodiscard]] allowed may_speak_as(const std::vector<std::string>& names,
                                    const std::string& cluster, const std::string& node);
 

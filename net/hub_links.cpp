@@ -172,10 +172,13 @@ bool hub_actor::is_certified(const connection_ptr& from, const session::hello_fr
   if (!from->names() || !options_.check_names)
     return true;
   // Nor does a client take a voter's name, with which it could take its id.
-  const auto votes = hello.voter.valid() || names_voter(hello.node_name);
-  const auto may = may_speak_as(*from->names(), hello.cluster_name, hello.node_name);
-  if (may == allowed::yes || (may == allowed::as_client && !votes))
+  auto needed = needed_by(hello.voter.valid(), names_voter(hello.node_name));
+  // A voter that was removed goes on as a standby.
+  if (std::ranges::find(given_, hello.node_name) != given_.end())
+    needed = std::min(needed, allowed::as_listed);
+  if (may_speak_as(*from->names(), hello.cluster_name, hello.node_name) >= needed)
     return true;
+  const auto votes = needed != allowed::as_client;
   const auto why =
     "the certificate of " + std::string{votes ? "voter '" : "node '"} + hello.node_name
     + "' does not have that name: " + remedy(hello.cluster_name, hello.node_name, votes);

@@ -223,6 +223,9 @@ caf::expected<std::uint16_t> node::start_hub(const session::hello_frame& hello) 
   options.listener = agent_;
   options.tls = plan_.tls;
   options.check_names = plan_.options.tls_names;
+  if (!plan_.tls.empty() && !options.check_names && plan_.listen)
+    log_.warn(
+      "tls-names is off: anyone with a certificate of the CA can pose as any node or voter");
   options.max_links = max_links();
   if (voter_) {
     options.boxes[net::mailbox::acceptor] =

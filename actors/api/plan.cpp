@@ -150,7 +150,7 @@ caf::error check_names(const plan& what) {
     return {};
   const auto may = net::may_speak_as(net::names_in(SSL_CTX_get0_certificate(context.get())),
                                      options.cluster, options.name);
-  if (may == net::allowed::yes || (may == net::allowed::as_client && !what.keeps_log()))
+  if (may >= net::needed_by(what.keeps_log(), what.is_voter))
     return {};
   return wrong("the certificate " + options.tls_certificate + " does not have this node's name, '"
                + options.name

@@ -100,12 +100,9 @@ tls_context make_tls_context(const tls_files& files, std::string& why) {
     why = "cannot use the CA's certificate " + files.ca + ": " + last_tls_error();
     return nullptr;
   }
-  SSL_CTX_set_min_proto_version(ctx, TLS1_2_VERSION);
+  SSL_CTX_set_min_proto_version(ctx, TLS1_3_VERSION);
   // Both sides show a certificate of the CA; names in certificates are not compared with addresses.
   SSL_CTX_set_verify(ctx, SSL_VERIFY_PEER | SSL_VERIFY_FAIL_IF_NO_PEER_CERT, nullptr);
-  // Asked for one while it writes, a session would want to read, and poll would go on saying that
-  // it can write.
-  SSL_CTX_set_options(ctx, SSL_OP_NO_RENEGOTIATION);
   SSL_CTX_set_session_cache_mode(ctx, SSL_SESS_CACHE_OFF);
   SSL_CTX_set_num_tickets(ctx, 0);
   SSL_CTX_set_mode(ctx, SSL_MODE_ENABLE_PARTIAL_WRITE | SSL_MODE_ACCEPT_MOVING_WRITE_BUFFER);

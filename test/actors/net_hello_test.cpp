@@ -116,7 +116,10 @@ TEST_CASE("certificates: as whom one may speak") {
     return may_speak_as(names, "shop", "db1");
   };
   for (const auto* one : {"paxtor://shop/db1", "paxtor://*/db1", "db1", "db1.example.org"})
-    CHECK_MESSAGE(may({one}) == allowed::yes, one);
+    CHECK_MESSAGE(
+      may({one})
+        == (std::string_view{one}.starts_with("paxtor:") ? allowed::yes : allowed::as_listed),
+      one);
   for (const auto* one : {"paxtor://shop/*", "paxtor://*/*"})
     CHECK_MESSAGE(may({one}) == allowed::as_client, one);
   for (const auto* one :
@@ -124,7 +127,7 @@ TEST_CASE("certificates: as whom one may speak") {
         "https://shop/db1", "*", "*.example.org", "db11.example.org"})
     CHECK_MESSAGE(may({one}) == allowed::no, one);
   CHECK(may({}) == allowed::no);
-  CHECK(may({"other", "paxtor://shop/*", "db1"}) == allowed::yes);
+  CHECK(may({"other", "paxtor://shop/*", "db1"}) == allowed::as_listed);
 }
 
 TEST_CASE("endpoint: what people write") {

@@ -204,6 +204,18 @@ TEST_CASE("tls: a node speaks only under the names of its certificate") {
   CHECK(eventually([&] { return trusting.linked_with(3); }));
 }
 
+TEST_CASE("tls: a host's DNS name makes a voter only of a node in the voters' list") {
+  const authority ca;
+  auto hello = hello_of("www", 3);
+  hello.voter = voter_id{33};
+  linked_node a{hello_of("a", 1), {}, ca.files()};
+  linked_node www{hello, {{"a", at(a.listen())}}, ca.files()};
+  CHECK(eventually([&] { return a.notes->has("refused", "URI:paxtor://"); }));
+  CHECK_FALSE(a.linked_with(3));
+  linked_node b{hello_of("b", 2), {{"www", at(www.listen())}}, ca.files()};
+  CHECK(eventually([&] { return b.linked_with(3); }));
+}
+
 TEST_CASE("plain: who does not speak our protocol never reaches CAF") {
   linked_node a{hello_of("a", 1)};
   auto port = a.listen();
