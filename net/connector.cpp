@@ -11,7 +11,7 @@ namespace paxtor::net {
 namespace {
 
 /// The end of a certificate is warned of also in a cluster to which nobody comes.
-constexpr std::chrono::hours check_certificate_every{1};
+constexpr std::chrono::minutes check_certificate_every{1};
 
 /// Once the node is away, its port may go to any program that calls somebody.
 void warn_of_port(std::uint16_t port) {
@@ -19,7 +19,7 @@ void warn_of_port(std::uint16_t port) {
   unsigned first = 0;
   unsigned last = 0;
   if (range >> first >> last && port >= first && port <= last)
-    log(level::info,
+    log(level::warn,
         "port " + std::to_string(port)
           + " is among those that this host gives to outgoing "
             "connections ("
@@ -32,10 +32,10 @@ void warn_of_port(std::uint16_t port) {
 
 connector::connector(std::uint64_t self, std::unique_ptr<certificates> tls, events callbacks)
     : self_(self), tls_(std::move(tls)), events_(std::move(callbacks)) {
-  if (tls_)
+  if (tls_ && events_.certificate_lasts)
     loop_.post([this] {
       certificate_check_.emplace(loop_, [this] {
-        context();
+        events_.certificate_lasts(time_left(context()));
         certificate_check_->set(timer::clock::now() + check_certificate_every);
       });
       certificate_check_->set(timer::clock::now());

@@ -30,6 +30,8 @@ public:
     /// Whether users' messages may come with this ticket.
     std::function<bool(std::uint64_t ticket)> is_expected;
     std::function<void(std::string why)> turned_away;
+    /// How long the certificate in use is still valid: told at the start, and then every minute.
+    std::function<void(std::chrono::seconds left)> certificate_lasts;
   };
 
   /// `self`: this node's id. `tls` may be null: plain TCP.
@@ -63,7 +65,7 @@ public:
 private:
   void start_dialer(const call& wanted, const std::function<void(dial_result)>& done);
   /// Logs what is new about the certificate. REQUIRES: there is TLS.
-  SSL_CTX* context();
+  [[nodiscard]] SSL_CTX* context();
   [[nodiscard]] handshake::securing securing();
   /// The answer to a preamble. `why`: it is turned away.
   [[nodiscard]] char judge(std::string_view what, std::uint64_t caller, std::string& why) const;

@@ -1,5 +1,6 @@
 #include "net/hub.hpp"
 
+#include <thread>
 #include <utility>
 
 #include <caf/actor_cast.hpp>
@@ -34,8 +35,17 @@ caf::actor spawn_hub(caf::actor_system& sys, std::shared_ptr<peer_table> peers,
                                      broker_of(sys));
 }
 
-caf::expected<std::uint16_t> listen(caf::actor_system&, const caf::actor& hub,
-                                    const endpoint& where) {
+void wait_for_port(const endpoint& where, std::chrono::milliseconds patience) {
+  if (where.port == 0 || !is_taken_by_a_call(where))
+    return;
+  log(level::warn, "another connection of this host has the port: waiting until it ends",
+      {{"listen", to_string(where)}, {"at_most_ms", patience.count()}});
+  for (constexpr std::chrono::milliseconds pause{100};
+       patience >= pause && is_taken_by_a_call(where); patience -= pause)
+    std::this_thread::sleep_for(pause);
+}
+
+caf::expected<std::uint16_t> listen(const caf::actor& hub, const endpoint& where) {
   auto inside = dynamic_cast<hub_actor*>(caf::actor_cast<caf::abstract_actor*>(hub));
   if (inside == nullptr)
     return make_error(errc::cannot_open, "there is no hub to listen with");

@@ -141,10 +141,12 @@ inline constexpr std::chrono::seconds hello_timeout{3};
 /// ERRORS: errc::cannot_open: says which file cannot be used, and why.
 [[nodiscard]] caf::error check_tls(const tls_files& files);
 
+/// Waits while an outgoing connection of this host has the port, for `patience` at most.
+void wait_for_port(const endpoint& where, std::chrono::milliseconds patience);
+
 /// Opens the port, so that join can fail with cannot_open at once. `hub` serves it from now on.
 /// Returns the port. ERRORS: errc::cannot_open: address in use, not an address of this machine.
-[[nodiscard]] caf::expected<std::uint16_t> listen(caf::actor_system& sys, const caf::actor& hub,
-                                                  const endpoint& where);
+[[nodiscard]] caf::expected<std::uint16_t> listen(const caf::actor& hub, const endpoint& where);
 
 } // namespace paxtor::net
 

@@ -123,6 +123,9 @@ hub_actor::hub_actor(caf::actor_config& cfg, std::shared_ptr<peer_table> peers, 
   events.turned_away = [me](std::string why) {
     post_to(me, turned_away_atom::value, std::move(why));
   };
+  events.certificate_lasts = [peers = peers_](std::chrono::seconds left) {
+    peers->numbers().net.certificate_ends.set(std::time(nullptr) + left.count());
+  };
   transport_ = std::make_unique<transport>();
   router_ = std::make_shared<frame_router>(peers_, wires_, me);
   guardians_ =

@@ -9,6 +9,8 @@
 #include <atomic>
 #include <cstddef>
 #include <cstdint>
+#include <ctime>
+#include <optional>
 #include <span>
 
 #include "libpaxtor/base/time.hpp"
@@ -161,8 +163,16 @@ struct metrics {
     traffic received;
     counter links_made;
     counter links_lost;
-    counter forged; ///< frames that spoke for another node, and were dropped
+    counter forged;         ///< frames that spoke for another node, and were dropped
+    gauge certificate_ends; ///< seconds since 1970; 0: plain TCP
   } net;
+
+  /// Until this node's certificate ends; negative: it has. None: plain TCP.
+  [[nodiscard]] std::optional<std::chrono::seconds> certificate_left() const {
+    const auto ends = net.certificate_ends.value();
+    return ends == 0 ? std::nullopt
+                     : std::optional{std::chrono::seconds{ends - std::time(nullptr)}};
+  }
 };
 
 } // namespace paxtor::net

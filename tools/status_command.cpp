@@ -5,6 +5,7 @@
 
 #include <CLI/CLI.hpp>
 
+#include "net/transport/tls.hpp"
 #include "tools/commands.hpp"
 #include "tools/exit_status.hpp"
 #include "tools/query.hpp"
@@ -44,6 +45,7 @@ int run_status(const query_args& args, std::chrono::milliseconds patience) {
                 {"leader", local.leader.empty() ? json(nullptr) : json(local.leader)},
                 {"voters", voters},
                 {"members", nodes},
+                {"certificate_left_ms", json(local)["certificate_left_ms"]},
                 {"counts", counts}});
     return exit_ok;
   }
@@ -61,6 +63,11 @@ int run_status(const query_args& args, std::chrono::milliseconds patience) {
   row("entries", std::to_string(counts.entries));
   row("log", "at index " + std::to_string(counts.last_index) + ", epoch "
                + std::to_string(counts.round) + "." + std::to_string(counts.leader));
+  if (local.certificate_left) {
+    const auto days = std::chrono::floor<std::chrono::days>(*local.certificate_left).count();
+    row("tls", node->options().tls_certificate + " ends in " + std::to_string(days) + " days"
+                 + (days < net::warn_days ? ": renew it" : ""));
+  }
   flush_output();
   return exit_ok;
 }

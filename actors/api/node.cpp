@@ -242,12 +242,14 @@ caf::expected<std::uint16_t> node::start_hub(const session::hello_frame& hello) 
   }
   if (!plan_.listen)
     return std::uint16_t{0};
-  return net::listen(*sys_, hub_, *plan_.listen);
+  return net::listen(hub_, *plan_.listen);
 }
 
 caf::error node::start(net::parking_unit* unit, const std::function<void()>& started) {
   if (auto problem = net::check_tls(plan_.tls))
     return problem;
+  if (plan_.listen)
+    net::wait_for_port(*plan_.listen, plan_.options.join_timeout);
   try {
     dog_ = std::make_shared<watchdog>(plan_.options.name);
   } catch (const std::exception& ex) {

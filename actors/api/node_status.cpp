@@ -34,6 +34,7 @@ node_status node::status() const {
   result.http = plan_.options.http;
   if (std::lock_guard guard{mutex_}; voter_)
     result.store = voter_->store;
+  result.certificate_left = peers_->numbers().certificate_left();
   if (guardian_)
     result.guardian_pid = guardian_->pid();
   return result;

@@ -284,6 +284,8 @@ void to_json(json& out, const node_status& what) {
          {"requests_waiting", what.requests_waiting},
          {"dropped_messages", what.dropped_messages},
          {"lost_messages", what.lost_messages},
+         {"certificate_left_ms",
+          what.certificate_left ? json(what.certificate_left->count()) : json(nullptr)},
          {"guardian_pid", what.guardian_pid ? json(*what.guardian_pid) : json(nullptr)}};
 }
 

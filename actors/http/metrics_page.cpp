@@ -1,5 +1,6 @@
 #include "actors/http/metrics_page.hpp"
 
+#include <cmath>
 #include <cstdint>
 #include <fstream>
 #include <limits>
@@ -176,6 +177,10 @@ void add_links(page& to, net::peer_table& peers) {
   to.count("paxtor_frames_forged_total",
            "Frames that spoke for another node than the one that sent them, and were dropped",
            net.forged);
+  const auto left = peers.numbers().certificate_left();
+  to.show("paxtor_certificate_left_seconds",
+          "Until this node's TLS certificate ends; +Inf: it has none",
+          left ? static_cast<double>(left->count()) : HUGE_VAL);
   const auto voters = peers.self().voters.voters.members;
   if (voters.empty())
     return;

@@ -13,6 +13,7 @@
 
 #include <arpa/inet.h>
 #include <netinet/in.h>
+#include <poll.h>
 #include <sys/socket.h>
 
 #include "net/transport/quiet_thread.hpp"
@@ -194,6 +195,17 @@ void look_up_apart(const endpoint& where, std::function<void(addresses)> found) 
   }
   --apart;
   found(std::move(none));
+}
+
+bool is_taken_by_a_call(const endpoint& where) {
+  return std::ranges::any_of(look_up(where, AI_PASSIVE).all, [](const socket_address& one) {
+    const channel probe{open_socket(one.bytes.ss_family)};
+    if (::bind(probe.fd(), one.get(), one.size) == 0 || errno != EADDRINUSE)
+      return false;
+    (void)::connect(probe.fd(), one.get(), one.size);
+    pollfd outcome{probe.fd(), POLLOUT, 0};
+    return ::poll(&outcome, 1, 100) > 0 && (outcome.revents & (POLLERR | POLLHUP)) != 0;
+  });
 }
 
 channel open_listener(const endpoint& where, std::uint16_t& port, std::string& why) {

@@ -68,6 +68,10 @@ struct addresses {
 /// what it needs.
 void look_up_apart(const endpoint& where, std::function<void(addresses)> found);
 
+/// Whether the port is taken though nobody listens there. Then an outgoing connection of this host
+/// has it, and gives it back when it has ended. Blocks for the look-up, and for 0.1 s at most.
+[[nodiscard]] bool is_taken_by_a_call(const endpoint& where);
+
 /// Listens there; never blocks afterwards. `port`: the one that it got, if `where` has port 0. No
 /// socket (fd() < 0): `why` says what to do.
 [[nodiscard]] channel open_listener(const endpoint& where, std::uint16_t& port, std::string& why);

@@ -255,13 +255,17 @@ std::string certificates::warning() {
          + ". Renew the file: it is read anew by itself";
 }
 
-int days_left(SSL_CTX* context) {
+std::chrono::seconds time_left(SSL_CTX* context) {
   const auto* own = SSL_CTX_get0_certificate(context);
   int days = 0;
   int seconds = 0;
   if (own == nullptr || ASN1_TIME_diff(&days, &seconds, nullptr, X509_get0_notAfter(own)) != 1)
-    return 0;
-  return seconds < 0 ? days - 1 : days;
+    return {};
+  return std::chrono::days{days} + std::chrono::seconds{seconds};
+}
+
+int days_left(SSL_CTX* context) {
+  return static_cast<int>(std::chrono::floor<std::chrono::days>(time_left(context)).count());
 }
 
 } // namespace paxtor::net

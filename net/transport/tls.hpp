@@ -94,5 +94,6 @@ private:
 
 /// Whole days until the certificate of this context ends; negative: it has ended.
 [[nodiscard]] int days_left(SSL_CTX* context);
+[[nodiscard]] std::chrono::seconds time_left(SSL_CTX* context);
 
 } // namespace paxtor::net

@@ -247,7 +247,7 @@ TEST_CASE("edges: a host of whose addresses only the second is a node's") {
   }
   linked_node c{hello_of("c", 3)};
   SUBCASE("another node listens there") {
-    REQUIRE(net::listen(c.system(), c.hub, {"127.0.0.2", port}));
+    REQUIRE(net::listen(c.hub, {"127.0.0.2", port}));
   }
   linked_node a{hello_of("a", 1), {{"b", {two_addresses, port}}}};
   CHECK(eventually([&] { return a.linked_with(2); }, 60s));

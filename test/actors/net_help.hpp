@@ -149,7 +149,7 @@ public:
   ~linked_node() { stop(); }
 
   std::uint16_t listen(std::uint16_t port = 0) {
-    auto opened = net::listen(*system_, hub, at(port));
+    auto opened = net::listen(hub, at(port));
     REQUIRE_MESSAGE(opened, paxtor::describe(opened.error()));
     return *opened;
   }

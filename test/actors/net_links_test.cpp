@@ -207,11 +207,11 @@ TEST_CASE("links: an address in use is an error that says what to do") {
   linked_node a{hello_of("a", 1)};
   auto port = a.listen();
   linked_node b{hello_of("b", 2)};
-  auto opened = net::listen(b.system(), b.hub, at(port));
+  auto opened = net::listen(b.hub, at(port));
   REQUIRE_FALSE(opened);
   CHECK(code_of(opened.error()) == errc::cannot_open);
   CHECK(paxtor::describe(opened.error()).find("another port") != std::string::npos);
-  auto elsewhere = net::listen(b.system(), b.hub, {"192.0.2.1", 0});
+  auto elsewhere = net::listen(b.hub, {"192.0.2.1", 0});
   REQUIRE_FALSE(elsewhere);
   CHECK(paxtor::describe(elsewhere.error()).find("address of this machine") != std::string::npos);
 }

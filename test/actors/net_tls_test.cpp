@@ -173,6 +173,15 @@ TEST_CASE("tls: a certificate that ends soon is warned of, once") {
   CHECK(news_of(60).empty());
 }
 
+TEST_CASE("tls: a node knows how long its certificate lasts") {
+  const authority ca{5};
+  const linked_node a{hello_of("a", 1), {}, ca.files()};
+  const auto& numbers = a.peers->numbers();
+  REQUIRE(eventually([&] { return numbers.certificate_left().has_value(); }));
+  CHECK(std::chrono::round<std::chrono::hours>(*numbers.certificate_left()).count() == 5 * 24);
+  CHECK_FALSE(linked_node{hello_of("b", 2)}.peers->numbers().certificate_left());
+}
+
 TEST_CASE("tls: a node speaks only under the names of its certificate") {
   const authority ca;
   linked_node a{hello_of("a", 1), {}, ca.files()};

@@ -70,7 +70,7 @@ public:
     options.listener = listener_;
     options.voter = handles_.supervisor;
     hub_ = net::spawn_hub(*system_, peers, std::move(options));
-    auto opened = net::listen(*system_, hub_, at(ports.at(name)));
+    auto opened = net::listen(hub_, at(ports.at(name)));
     REQUIRE_MESSAGE(opened, paxtor::describe(opened.error()));
   }
 

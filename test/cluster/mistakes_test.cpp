@@ -193,14 +193,28 @@ TEST_CASE("mistakes: an address in use") {
   address.sin_port = htons(port);
   address.sin_addr.s_addr = htonl(INADDR_LOOPBACK);
   REQUIRE(bind(taken, reinterpret_cast<const sockaddr*>(&address), sizeof address) == 0);
-  REQUIRE(listen(taken, 1) == 0);
   const auto where = "127.0.0.1:" + std::to_string(port);
-  const auto result = mark.run({"node", "--name", "a", "--voters", "a=" + where, "--memory"});
-  CHECK(result.status == 69);
-  CHECK(contains(result.err, where));
-  CHECK_FALSE(contains(result.err, "session"));
-  check_last_line(result);
-  close(taken);
+  const words node{"node", "--name", "a", "--voters", "a=" + where, "--memory"};
+  SUBCASE("nobody listens there, as at the port of an outgoing connection: the node waits") {
+    const auto waits = mark.start_under({"sh", "-c", "exec \"$@\" 2>&1", "sh"}, node);
+    const auto says = [&](const std::string& text) {
+      return eventually(in_time,
+                        [&] { return contains(waits->read_line(100ms).value_or(""), text); });
+    };
+    CHECK(says("waiting until it ends"));
+    close(taken);
+    CHECK(says("ready: node a"));
+  }
+  SUBCASE("a program listens there") {
+    REQUIRE(listen(taken, 1) == 0);
+    const auto result = mark.run(node);
+    CHECK_FALSE(contains(result.err, "waiting"));
+    CHECK(result.status == 69);
+    CHECK(contains(result.err, where));
+    CHECK_FALSE(contains(result.err, "session"));
+    check_last_line(result);
+    close(taken);
+  }
 }
 
 TEST_CASE("mistakes: a certificate file that is missing") {

@@ -94,6 +94,13 @@ groups:
           action: >-
             Restart no other voter. Look at the system's log of that machine. If the others go on, the voter ends its process
             after a minute.
+      - alert: PaxtorCertificateEnds
+        expr: paxtor_certificate_left_seconds < 14 * 86400
+        labels: {severity: warning}
+        annotations:
+          summary: The certificate of node {{ $labels.instance }} ends within 14 days. After that, it can make no new link.
+          action: >-
+            Renew the file: the node reads it within a minute. If certificates are short-lived on purpose, lower the threshold.
       - alert: PaxtorOldWaiter
         expr: paxtor_oldest_request_seconds > 600
         labels: {severity: warning}

@@ -295,6 +295,8 @@ struct node_status {
   std::uint64_t lost_messages = 0;    ///< to singletons whose node ended
   /// The process that tells the cluster when this one has died.
   std::optional<std::int64_t> guardian_pid{};
+  /// Until the TLS certificate that it uses ends; negative: it has ended. None: plain TCP.
+  std::optional<std::chrono::milliseconds> certificate_left{};
   bool operator==(const node_status&) const = default;
 };
 
