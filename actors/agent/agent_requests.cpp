@@ -113,8 +113,6 @@ caf::result<caf::message> agent_actor::lock(time_point now, const detail::lock_r
   keys.reserve(what.keys.size());
   for (const auto& text : what.keys)
     keys.push_back(term::from_canonical(text));
-  std::sort(keys.begin(), keys.end());
-  keys.erase(std::unique(keys.begin(), keys.end()), keys.end());
   const auto owner = watch_sender();
   if (!owner)
     return invalid(
@@ -141,7 +139,8 @@ caf::result<caf::message> agent_actor::whereis(time_point now,
     return invalid("what it is made of cannot be read");
   auto name = term::from_canonical(what.name);
   resolver_->glanced_at(now, name);
-  return wait_for(agent_->resolve(now, std::move(name), std::move(spec)));
+  return wait_for(
+    agent_->resolve(now, std::move(name), std::move(spec), deadline_at(now, what.deadline)));
 }
 
 caf::result<caf::message> agent_actor::put(time_point now, const detail::put_request& what) {

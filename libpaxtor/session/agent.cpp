@@ -39,9 +39,10 @@ void agent::owner_exited(time_point now, local_actor_id actor, std::string reaso
   cycle_.owner_ended(actor, std::move(reason));
 }
 
-request_id agent::resolve(time_point now, term name, registry::singleton_spec spec) {
+request_id agent::resolve(time_point now, term name, registry::singleton_spec spec,
+                          std::optional<time_point> deadline) {
   begin(now);
-  return requests_.admit(resolve_request{std::move(name), std::move(spec)});
+  return requests_.admit(resolve_request{std::move(name), std::move(spec), deadline});
 }
 
 bool agent::forget(time_point now, const term& name) {

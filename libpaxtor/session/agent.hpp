@@ -50,7 +50,8 @@ public:
   request_id acquire(time_point now, local_actor_id actor, std::vector<term> keys,
                      acquire_options options);
   void owner_exited(time_point now, local_actor_id actor, std::string reason);
-  request_id resolve(time_point now, term name, registry::singleton_spec spec);
+  request_id resolve(time_point now, term name, registry::singleton_spec spec,
+                     std::optional<time_point> deadline = {});
   /// No handle of this node uses the name any more. False: a request still waits for it, so nothing
   /// is forgotten.
   bool forget(time_point now, const term& name);

@@ -48,7 +48,6 @@ std::optional<time_point> deadline_of(const request& what) {
                       [](const acquire_request& x) {
                         return x.withdrawing ? std::optional{x.give_up} : x.options.deadline;
                       },
-                      [](const resolve_request&) { return std::optional<time_point>{}; },
                       [](const auto& x) { return x.deadline; },
                     },
                     what);

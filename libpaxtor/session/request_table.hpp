@@ -33,6 +33,7 @@ struct acquire_request {
 struct resolve_request {
   term name;
   registry::singleton_spec spec;
+  std::optional<time_point> deadline{};
 };
 
 struct put_request {

@@ -117,6 +117,11 @@ TEST_CASE("a constructor that waits holds up nobody, and is named") {
     quick.push_back(a.api.name("quick-" + std::to_string(i), "counter"));
   CHECK(ask_all(a, quick) == quick.size());
   CHECK(eventually([&] { return a.api.counters()["host"]["slow_starts"].size() == slow.size(); }));
+  caf::scoped_actor self{*a.sys};
+  CHECK(
+    wait<paxtor::whereabouts>(a.api.whereis(self, "slow-0", "gated", {}, {}, {.deadline = 50ms}))
+      .code
+    == paxtor::errc::timed_out);
   // Also who comes when they have waited for long.
   CHECK(ask_all(a, {a.api.name("late", "counter")}) == 1);
   gate_open = true;

@@ -115,12 +115,15 @@ public:
   }
 
   /// Where the singleton lives; starts it if needed. Answers `whereabouts`.
-  /// ERRORS: no_host, type_mismatch, start_failed, not_joined, invalid.
+  /// ERRORS: no_host, type_mismatch, start_failed, not_joined, invalid; timed_out at the deadline,
+  /// after which the singleton may still start.
   template <class Self>
   auto whereis(Self&& self, const key& k, const std::string& type, const caf::message& args = {},
-               const name_options& options = {}) const {
+               const name_options& options = {}, const ask_options& wait = {}) const {
     auto& sys = detail::self_pointer(self)->home_system();
-    return ask(self, detail::make_whereis_request(sys, k, type, args, options));
+    auto request = detail::make_whereis_request(sys, k, type, args, options);
+    request.deadline = wait.deadline;
+    return ask(self, std::move(request));
   }
 
   /// Put-once: answers a `document` with the value that was chosen first, this one or an earlier

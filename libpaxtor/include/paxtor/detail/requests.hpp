@@ -43,6 +43,7 @@ struct whereis_request {
   std::string name;
   std::string problem;
   std::string spec;
+  std::optional<std::chrono::milliseconds> deadline{};
 };
 
 struct put_request {
