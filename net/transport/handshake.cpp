@@ -1,6 +1,5 @@
 #include "net/transport/handshake.hpp"
 
-#include <algorithm>
 #include <cerrno>
 #include <utility>
 
@@ -160,11 +159,8 @@ auto handshake::hear_caller() -> outcome {
   const auto step = move_words(false);
   if (step == outcome::over)
     return step;
-  const auto heard = std::string_view{words_}.substr(0, std::min(moved_, node_preamble.size()));
-  preamble_ = {};
-  for (const auto known : {node_preamble, guardian_preamble, users_preamble})
-    if (known.starts_with(heard))
-      preamble_ = known;
+  const auto heard = std::string_view{words_}.substr(0, moved_);
+  preamble_ = preamble_in(heard);
   // Wrong already in the first bytes: nobody waits for the rest.
   if (preamble_.empty())
     return end(

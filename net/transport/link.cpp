@@ -28,6 +28,13 @@ std::string words_of(std::string_view preamble, std::uint64_t id) {
   return std::string{preamble} + little_endian(id, 8);
 }
 
+std::string_view preamble_in(std::string_view heard) {
+  for (const auto known : {node_preamble, guardian_preamble, users_preamble})
+    if (known.starts_with(heard.substr(0, known.size())))
+      return known;
+  return {};
+}
+
 std::uint64_t id_in(std::string_view words) {
   return from_little_endian(words.substr(words.size() - 8));
 }

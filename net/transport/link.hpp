@@ -38,6 +38,8 @@ inline constexpr char unknown = '?';   ///< users' messages: with a ticket that 
 
 /// Preamble and id, as the caller says them.
 [[nodiscard]] std::string words_of(std::string_view preamble, std::uint64_t id);
+/// The preamble that the first bytes of a caller are, or may still become. Empty: none.
+[[nodiscard]] std::string_view preamble_in(std::string_view heard);
 /// The id in such words. REQUIRES: words_bytes of them.
 [[nodiscard]] std::uint64_t id_in(std::string_view words);
 

@@ -235,6 +235,23 @@ TEST_CASE("edges: a host whose callers send a byte now and then keeps no other h
   CHECK(verdict == net::welcome);
 }
 
+TEST_CASE("edges: a build with older links is turned away with a line that says what to do") {
+  net::event_loop loop;
+  std::string why;
+  std::uint16_t port = 0;
+  net::listener::events told;
+  told.turned_away = [&](std::string line) {
+    why = std::move(line);
+    loop.quit();
+  };
+  net::listener ours{loop, net::open_listener(at(0), port, why), {}, nullptr, told};
+  const net::channel old{new_socket()};
+  connect_to(old.fd(), port);
+  ::send(old.fd(), "PAXTOR\x01\n", 8, MSG_NOSIGNAL);
+  loop.run();
+  CHECK_MESSAGE(why.ends_with("run the same release on all nodes"), why);
+}
+
 TEST_CASE("edges: a host of whose addresses only the second is a node's") {
   linked_node b{hello_of("b", 2)};
   const auto port = b.listen();

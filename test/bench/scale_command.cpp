@@ -58,7 +58,7 @@ std::string number(const json& row, const char* field, const char* format) {
 }
 
 void print(const char* part, const json& rows) {
-  table out{{">N", "WHAT", ">TOOK", ">EACH", ">GROWTH", ">LAST 10TH", ">OTHERS P50", ">P99",
+  table out{{">N", "WHAT", ">TOOK", ">EACH", ">GROWTH", ">LAST 10TH", ">OTHERS P50", ">P99", ">MAX",
              ">LEASE", ">ELECTIONS", ">LOG", ">VOTER", ">PROCESS"}};
   const auto time_of = [](const json& us) { return show_micros(us.get<double>()); };
   for (const auto& row : rows) {
@@ -69,9 +69,9 @@ void print(const char* part, const json& rows) {
                                         : "",
              row.contains("each_us") ? time_of(row["each_us"]) : "", number(row, "growth", "%.2f"),
              number(row, "last_tenth_rate", "%.2f"), time_of(row["others"]["p50_us"]),
-             time_of(row["others"]["p99_us"]), number(row, "lease_left_least_ms", "%.0f ms"),
-             number(row, "elections", "%.0f"), number(row, "entries_each", "%.1f"),
-             number(row, "voter_bytes_each", "%.0f B"),
+             time_of(row["others"]["p99_us"]), time_of(row["others"]["max_us"]),
+             number(row, "lease_left_least_ms", "%.0f ms"), number(row, "elections", "%.0f"),
+             number(row, "entries_each", "%.1f"), number(row, "voter_bytes_each", "%.0f B"),
              number(row, "process_bytes_each", "%.0f B")});
   }
   std::cout << '\n' << style{STDOUT_FILENO}.bold(part) << '\n';

@@ -130,9 +130,9 @@ void scale_run::step(const std::string& what, pid_t whose, const std::function<v
     if (whose != 0)
       row["process_bytes_each"] = each(after.process_bytes, before.process_bytes, count);
   }
-  // Against the second, for in the first one links are made.
+  // Against the first.
   if (tenths.size() == 10 && tenths[9] > tenths[8])
-    row["last_tenth_rate"] = (tenths[1] - tenths[0]) / (tenths[9] - tenths[8]);
+    row["last_tenth_rate"] = tenths[0] / (tenths[9] - tenths[8]);
   rows_.push_back(row);
   if (!why.empty())
     throw std::runtime_error(what + ": stopped at " + std::to_string(count) + " of "

@@ -49,6 +49,19 @@ read_frames read_link(std::string_view bytes, std::size_t piece) {
   return result;
 }
 
+void read_as_preamble(std::string_view bytes) {
+  const auto words = bytes.substr(0, net::words_bytes);
+  const auto preamble = net::preamble_in(words);
+  if (preamble.empty())
+    return;
+  for (std::size_t size = 0; size < words.size(); ++size)
+    fuzz::require(!net::preamble_in(words.substr(0, size)).empty(),
+                  "a caller is let in however its bytes come");
+  fuzz::require(words.size() < net::words_bytes
+                  || net::words_of(preamble, net::id_in(words)) == words,
+                "only what a caller of ours says is let in");
+}
+
 void read_as_link(std::string_view bytes) {
   const auto at_once = read_link(bytes, bytes.size() + 1);
   fuzz::require(at_once == read_link(bytes, 1) && at_once == read_link(bytes, 7),
@@ -67,6 +80,8 @@ void read_as_link(std::string_view bytes) {
 
 extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size) {
   const std::string_view bytes{reinterpret_cast<const char*>(data), size};
+  read_as_preamble(bytes);
+  read_as_preamble(std::string{net::any_preamble}.append(bytes));
   read_as_link(bytes);
   session::frame what;
   if (session::decode_frame(bytes, what) == session::frame_error::none) {

@@ -23,6 +23,7 @@ constexpr std::array<shape, fault_kinds> shapes{{
   {fault_kind::one_way, "one way", 10, milliseconds{200}, milliseconds{8000}},
   {fault_kind::split, "split", 6, milliseconds{200}, milliseconds{6000}},
   {fault_kind::loss, "loss", 8, milliseconds{1000}, milliseconds{6000}},
+  {fault_kind::black_hole, "black hole", 5, milliseconds{1000}, milliseconds{6000}},
   {fault_kind::delay, "delay", 8, milliseconds{1000}, milliseconds{6000}},
   {fault_kind::pause, "pause", 18, milliseconds{100}, milliseconds{10'000}},
   {fault_kind::kill, "kill", 16, milliseconds{0}, milliseconds{3000}},
@@ -88,6 +89,11 @@ public:
       case fault_kind::loss:
         one.who = {anybody()};
         one.amount = static_cast<unsigned>(random_.between(5, 40));
+        return true;
+      case fault_kind::black_hole:
+        one.who = {anybody()};
+        // Calls are taken, and signs of life pass.
+        one.amount = static_cast<unsigned>(random_.between(120, 600));
         return true;
       case fault_kind::delay:
         one.who = {of([](const machine& m) { return m.relayed; })};
@@ -200,6 +206,8 @@ std::string describe(const fault& one) {
     result += (one.kind == fault_kind::one_way ? " -> " : " ") + one.other;
   if (one.kind == fault_kind::loss)
     result += " " + std::to_string(one.amount) + " %";
+  else if (one.kind == fault_kind::black_hole)
+    result += " above " + std::to_string(one.amount) + " bytes";
   else if (one.kind == fault_kind::delay)
     result += " up to " + std::to_string(one.amount) + " ms";
   else if (one.kind == fault_kind::hog)

@@ -36,22 +36,23 @@ struct machine {
 [[nodiscard]] std::vector<machine> draw_machines(generator& random, int voters, int workers);
 
 enum class fault_kind : std::uint8_t {
-  isolate, ///< `who` from all others
-  cut,     ///< `who` from `other`, both ways
-  one_way, ///< nothing arrives from `who` at `other`
-  split,   ///< all of `who` from all the others
-  loss,    ///< `amount` percent of the packets from and to `who`
-  delay,   ///< up to `amount` milliseconds on each way of the connections that `who` opened
-  pause,   ///< SIGSTOP
-  kill,    ///< SIGKILL, and a new start after `lasts`
-  leave,   ///< SIGTERM, and a new start after `lasts`
-  lose,    ///< SIGKILL, and a new start without its store after `lasts`; one at most
-  restore, ///< after `lasts` SIGKILL, and a new start with an old copy of its store put back
-  fill,    ///< the disk of `who` is full
-  hog,     ///< `amount` processes that do nothing but burn CPU
+  isolate,    ///< `who` from all others
+  cut,        ///< `who` from `other`, both ways
+  one_way,    ///< nothing arrives from `who` at `other`
+  split,      ///< all of `who` from all the others
+  loss,       ///< `amount` percent of the packets from and to `who`
+  black_hole, ///< packets to `who` that have more than `amount` bytes
+  delay,      ///< up to `amount` milliseconds on each way of the connections that `who` opened
+  pause,      ///< SIGSTOP
+  kill,       ///< SIGKILL, and a new start after `lasts`
+  leave,      ///< SIGTERM, and a new start after `lasts`
+  lose,       ///< SIGKILL, and a new start without its store after `lasts`; one at most
+  restore,    ///< after `lasts` SIGKILL, and a new start with an old copy of its store put back
+  fill,       ///< the disk of `who` is full
+  hog,        ///< `amount` processes that do nothing but burn CPU
 };
 
-inline constexpr std::size_t fault_kinds = 13;
+inline constexpr std::size_t fault_kinds = 14;
 
 [[nodiscard]] const char* name_of(fault_kind kind);
 

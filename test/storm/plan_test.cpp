@@ -126,6 +126,17 @@ TEST_CASE("wires: cuts in one way and both, of one and many") {
   CHECK(all.pass("v1", "v2"));
 }
 
+TEST_CASE("wires: a black hole takes large packets, for as long as it lasts") {
+  auto hole = make(fault_kind::black_hole, {"v1"});
+  hole.amount = 200;
+  wires all{five()};
+  all.set({hole});
+  CHECK(has(all.rules(five()[0]), "-m length ! --length :200 -j DROP"));
+  CHECK_FALSE(has(all.rules(five()[1]), "DROP"));
+  all.set({});
+  CHECK_FALSE(has(all.rules(five()[0]), "DROP"));
+}
+
 TEST_CASE("wires: rejecting, silence that hides it, and loss") {
   auto loud = make(fault_kind::one_way, {"v1"}, "v2");
   loud.reject = true;

@@ -8,6 +8,7 @@ namespace paxtor::storm {
 void wires::set(const std::vector<fault>& active) {
   blocked_.clear();
   loss_.clear();
+  longest_.clear();
   for (const auto& one : active) {
     switch (one.kind) {
       case fault_kind::isolate:
@@ -30,6 +31,9 @@ void wires::set(const std::vector<fault>& active) {
         break;
       case fault_kind::loss:
         loss_[one.who.front()] = std::max(loss_[one.who.front()], one.amount);
+        break;
+      case fault_kind::black_hole:
+        longest_[one.who.front()] = one.amount;
         break;
       default:
         break;
@@ -63,6 +67,9 @@ std::string wires::rules(const machine& at) const {
       result += std::string{"-A "} + way + " -m statistic --mode random --probability " + share
                 + " -j DROP\n";
   }
+  if (const auto found = longest_.find(at.name); found != longest_.end())
+    result +=
+      "-A INPUT ! -i lo -m length ! --length :" + std::to_string(found->second) + " -j DROP\n";
   return result + "COMMIT\n";
 }
 

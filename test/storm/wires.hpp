@@ -44,6 +44,8 @@ private:
   std::map<std::pair<std::string, std::string>, bool> blocked_;
   /// Percent.
   std::map<std::string, unsigned> loss_;
+  /// The most bytes of a packet that arrives.
+  std::map<std::string, unsigned> longest_;
 };
 
 } // namespace paxtor::storm

@@ -169,6 +169,25 @@ std::vector<term> key(const char* text) {
 
 } // namespace
 
+TEST_CASE("a follower relays a request once, and answers also one that was relayed to it") {
+  paxos::recovered state;
+  state.self = voter_id{1};
+  const voter_id leader{2};
+  paxos::configuration voters;
+  voters.members = {{state.self, "a"}, {leader, "b"}, {voter_id{3}, "c"}};
+  const time_point now{1h};
+  leader_side follower{state, voters, timing_for(3s), {}, {}, generator{1}, now};
+  follower.step(now, state.self, paxos::observed{ballot{1, leader}, {}});
+  (void)follower.take_output();
+  for (const auto relay : {voter_id{}, voter_id{3}}) {
+    follower.step(now, node_frame{cluster_id{7}, node_id{100}, relay, renew{}});
+    const auto out = follower.take_output();
+    CHECK(out.relays.size() == (relay.valid() ? 0 : 1));
+    REQUIRE(out.to_nodes.size() == 1);
+    CHECK(std::get<not_leading>(out.to_nodes.front().what).leader == leader);
+  }
+}
+
 TEST_CASE("a voter alone serves a node") {
   cluster x{1, 1};
   REQUIRE(x.until([&] { return x.at(0).session().valid(); }));
