@@ -6,7 +6,7 @@ BEGIN {
   max_functions = 25
 
   # Larger for a reason: options and reports, one field for each thing that there is to say
-  excused["node_options"] = excused["inspection"] = excused["singleton_report"] = 1
+  excused["node_options"] = excused["inspection"] = excused["singleton_report"] = excused["node_status"] = 1
   # The public API: a function for each thing that may be asked
   excused["cluster"] = 1
   # A role of Paxos, or what is decided beside it: its rules share all of its state, and are read together
