@@ -169,7 +169,7 @@ on. held: what one more lock costs beside those that are held. keys: what a lock
 costs. clients: processes join.
 
 EACH is what one of the N took, or the median of one lock. GROWTH: the same against the smallest
-N, so 1 is linear. LAST 10TH: the rate of the last tenth against the second. OTHERS: what locks
+N, so 1 is linear. LAST 10TH: the rate of the last tenth against the first. OTHERS: what locks
 on a key that nobody else wants waited meanwhile. LEASE: the least that any node had left since
 the cluster began. LOG: entries for each. VOTER, PROCESS: memory for each, of the largest voter
 and of the process that has them. Status 1: something was stopped.

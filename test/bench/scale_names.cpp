@@ -21,50 +21,54 @@ using nlohmann::json;
 struct asking {
   /// So many names at a time; the others when these have answered.
   std::size_t at_once;
-  /// After this time it is asked again, then after twice as long, and so on. The requests before
-  /// wait in the handle meanwhile, so none answers later for that.
-  milliseconds patience;
   /// The node that shall not answer any more.
   std::string gone{};
 };
 
 /// A client that starts its singletons.
-const asking one_after_the_other{1000, milliseconds{10'000}};
+const asking one_after_the_other{1000};
 
-/// Clients that used all of them when the host was killed. What was under way to it then may never
-/// be answered.
-const asking all_at_once{~std::size_t{0}, milliseconds{50}, "first"};
+/// Clients that used all of them when the host was killed.
+const asking all_at_once{~std::size_t{0}, "first"};
 
 /// Asks each of the names until it has answered.
 class roll_call {
 public:
   roll_call(client& from, const std::vector<caf::actor>& names, const asking& how)
-      : shared_(std::make_shared<shared>(names, how)),
-        caller_(from.system().spawn(caller, shared_)) {}
-  ~roll_call() { caf::anon_send_exit(caller_, caf::exit_reason::user_shutdown); }
+      : shared_(std::make_shared<shared>(names, how)) {
+    for (std::size_t i = 0; i < std::min(how.at_once, names.size()); i += each_caller)
+      callers_.push_back(from.system().spawn(caller, shared_));
+  }
+  ~roll_call() {
+    for (const auto& one : callers_)
+      caf::anon_send_exit(one, caf::exit_reason::user_shutdown);
+  }
   roll_call(const roll_call&) = delete;
   roll_call& operator=(const roll_call&) = delete;
 
   [[nodiscard]] std::uint64_t answered() const { return shared_->answered; }
 
 private:
+  /// Open requests of one actor. CAF searches them one by one for each answer: with all in one
+  /// actor, that search would be what is measured.
+  static constexpr std::size_t each_caller = 250;
+
   struct shared {
     shared(const std::vector<caf::actor>& all, asking what) : names(all), how(std::move(what)) {}
 
     const std::vector<caf::actor> names;
     const asking how;
-    std::size_t next = 0;
+    std::atomic<std::size_t> next{0};
     std::atomic<std::uint64_t> answered{0};
   };
   using shared_ptr = std::shared_ptr<shared>;
 
-  static void ask(caf::event_based_actor* self, const shared_ptr& all, std::size_t number,
-                  milliseconds patience) {
+  static void ask(caf::event_based_actor* self, const shared_ptr& all, std::size_t number) {
     const auto again = [=] {
       self->delayed_send(self, milliseconds{10}, ping_atom::value,
-                         static_cast<std::int64_t>(number), 2 * patience.count());
+                         static_cast<std::int64_t>(number));
     };
-    self->request(all->names[number], patience, get_atom::value)
+    self->request(all->names[number], caf::infinite, get_atom::value)
       .then(
         [=](std::int64_t, const std::string& node) {
           if (node == all->how.gone) {
@@ -78,20 +82,19 @@ private:
   }
 
   static void ask_next(caf::event_based_actor* self, const shared_ptr& all) {
-    if (all->next < all->names.size())
-      ask(self, all, all->next++, all->how.patience);
+    if (const auto number = all->next++; number < all->names.size())
+      ask(self, all, number);
   }
 
   static caf::behavior caller(caf::event_based_actor* self, const shared_ptr& all) {
-    for (std::size_t i = 0; i < std::min(all->how.at_once, all->names.size()); ++i)
+    for (std::size_t i = 0; i < each_caller; ++i)
       ask_next(self, all);
-    return {[=](ping_atom, std::int64_t number, std::int64_t patience_ms) {
-      ask(self, all, static_cast<std::size_t>(number), milliseconds{patience_ms});
-    }};
+    return {
+      [=](ping_atom, std::int64_t number) { ask(self, all, static_cast<std::size_t>(number)); }};
   }
 
   shared_ptr shared_;
-  caf::actor caller_;
+  std::vector<caf::actor> callers_;
 };
 
 /// Has the label that the singletons want: they run here, and not on voters.
