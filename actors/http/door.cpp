@@ -139,15 +139,18 @@ reply door::ready(bool lease_only) const {
   const reply yes{200, "application/json",
                   json_text({{"ready", true}, {"lease_left_ms", left / 1'000'000}}) + "\n"};
   auto& peers = node_->numbers().peers;
-  if (lease_only || !peers.self().voter.valid())
+  const auto self = peers.self();
+  if (lease_only || !self.voter.valid())
     return yes;
   // Whoever restarts voters one by one must not take the next one now.
   if (std::chrono::nanoseconds{peers.numbers().disk.waited.value()} >= actors::disk_stalls_after)
     return refusal(
       503, "this voter's disk does not answer, so it casts no vote: look at the system's log");
-  if (peers.self().awaits_vote())
+  if (self.awaits_vote())
     return refusal(503, "this voter's log is new, and it has no vote yet: the leader gives it one "
                         "when it has caught up; 'paxtor members' shows it");
+  if (!self.voters.voters.contains(self.voter))
+    return yes; // a standby
   const auto asked = api_;
   guard.unlock();
   return asked->once_voters_are_stored(yes);

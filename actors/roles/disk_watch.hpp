@@ -5,6 +5,7 @@
 
 #include <chrono>
 #include <cstdint>
+#include <utility>
 
 #include "libpaxtor/base/ids.hpp"
 
@@ -29,13 +30,16 @@ public:
     const auto was_stalled = waited_ >= disk_stalls_after;
     waited_ = write != 0 && write == write_ ? waited_ + every_ : std::chrono::milliseconds{0};
     write_ = write;
-    if (waited_ < disk_stalls_after)
+    const auto others_go_on = std::exchange(decided_upto_, decided_upto) != decided_upto;
+    if (waited_ < disk_stalls_after) {
+      left_behind_ = {};
       return was_stalled ? news::recovered : news::none;
-    if (!was_stalled || decided_upto == stalled_at_) {
-      stalled_at_ = decided_upto;
-      lost_at_ = waited_ + disk_is_lost_after;
     }
-    return !was_stalled ? news::stalled : waited_ >= lost_at_ ? news::lost : news::none;
+    if (!was_stalled)
+      return news::stalled;
+    if (others_go_on)
+      left_behind_ += every_;
+    return left_behind_ >= disk_is_lost_after ? news::lost : news::none;
   }
 
   /// How long the write under way has taken, at least.
@@ -44,9 +48,10 @@ public:
 private:
   std::chrono::milliseconds every_;
   std::chrono::milliseconds waited_{0};
-  std::chrono::milliseconds lost_at_{0};
+  /// The part of it in which the others have decided something.
+  std::chrono::milliseconds left_behind_{0};
   std::uint64_t write_ = 0;
-  slot stalled_at_;
+  slot decided_upto_;
 };
 
 } // namespace paxtor::actors

@@ -147,7 +147,8 @@ void process::take_orders() {
   message.msg_control = control;
   message.msg_controllen = sizeof(control);
   const auto size = ::recvmsg(orders_->owned.fd(), &message, MSG_CMSG_CLOEXEC | MSG_DONTWAIT);
-  if (size < 0 && (errno == EAGAIN || errno == EINTR))
+  // ECONNRESET comes once, before the last orders of a node that has not read all reports.
+  if (size < 0 && (errno == EAGAIN || errno == EINTR || errno == ECONNRESET))
     return;
   if (size <= 0) {
     // The node has let go of us, or has ended: its pidfd says which. Without one there is no ward.

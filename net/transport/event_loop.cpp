@@ -1,13 +1,18 @@
 #include "net/transport/event_loop.hpp"
 
 #include <algorithm>
+#include <array>
+#include <cerrno>
 #include <stdexcept>
 #include <string>
 #include <utility>
 
 #include <pthread.h>
+#include <sys/eventfd.h>
 #include <uv.h>
 
+#include "net/transport/channel.hpp"
+#include "net/transport/descriptors.hpp"
 #include "net/transport/quiet_thread.hpp"
 
 namespace paxtor::net {
@@ -16,6 +21,15 @@ namespace {
 
 [[noreturn]] void throw_no_loop(int code) {
   throw std::runtime_error{std::string{"no event loop can be made: "} + uv_strerror(code)};
+}
+
+/// libuv aborts if its first loop gets too few descriptors, or if it closes one of 0 to 2.
+void check_descriptors() {
+  fill_standard_descriptors();
+  std::array<channel, 3> needed;
+  for (auto& one : needed)
+    if ((one = channel{::eventfd(0, EFD_CLOEXEC)}).fd() < 0)
+      throw_no_loop(uv_translate_sys_error(errno));
 }
 
 /// libuv calls it back no more, and frees it at the end of the loop's turn.
@@ -38,6 +52,7 @@ void task_queue::post(task work) {
 
 event_loop::event_loop()
     : uv_(std::make_unique<uv_loop_t>()), bell_(std::make_unique<uv_async_t>()) {
+  check_descriptors();
   if (const auto code = uv_loop_init(uv_.get()); code < 0)
     throw_no_loop(code);
   const auto rung = [](uv_async_t* bell) { static_cast<event_loop*>(bell->data)->run_tasks(); };

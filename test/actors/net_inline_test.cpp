@@ -157,6 +157,27 @@ TEST_CASE("inline: a small frame of another node is handled where it arrives, al
   CHECK(notes->lines[2].by == notes->lines[1].by);
 }
 
+TEST_CASE("connection: a small frame may leave with the next one, but few wait at a time") {
+  std::array<int, 2> ends{};
+  REQUIRE(::socketpair(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC | SOCK_NONBLOCK, 0, ends.data()) == 0);
+  net::connection near{net::channel{ends[0]}, 0};
+  net::channel far{ends[1]};
+  const auto arrived = [&far] {
+    std::string bytes(100'000, '\0');
+    std::size_t size = 0;
+    (void)far.receive(bytes.data(), bytes.size(), size);
+    return bytes.substr(0, size);
+  };
+  const auto to = net::mailbox::agent;
+  near.send(to, "answer", net::leaves::with_next);
+  CHECK(arrived().empty());
+  near.send(to, "grant");
+  CHECK(arrived() == net::framed(to, "answer") + net::framed(to, "grant"));
+  for (int i = 0; i < 20; ++i)
+    near.send(to, std::string(1000, 'g'), net::leaves::with_next);
+  CHECK_FALSE(arrived().empty());
+}
+
 TEST_CASE("inline: what turns out to be much work is gone on with on the own thread") {
   two_ends both;
   auto notes = std::make_shared<diary>();

@@ -102,14 +102,15 @@ TEST_CASE("storage: a disk that hangs is lost only when the others have gone on 
   for (std::uint64_t write = 1; write <= 30; ++write)
     quiet_for(5, write, slot{write});
   CHECK(watch.look(30, slot{31}) == news::stalled);
-  // The others' disks hang too.
-  quiet_for(1000, 30, slot{31});
-  quiet_for(59, 30, slot{32});
-  SUBCASE("it stays so") {
-    CHECK(watch.look(30, slot{32}) == news::lost);
+  for (std::uint64_t i = 1; i <= 59; ++i)
+    quiet_for(1, 30, slot{31 + i});
+  // Another voter is lost: the leases need this one.
+  quiet_for(1000, 30, slot{90});
+  SUBCASE("the others go on again") {
+    CHECK(watch.look(30, slot{91}) == news::lost);
   }
   SUBCASE("it answers") {
-    CHECK(watch.look(31, slot{32}) == news::recovered);
+    CHECK(watch.look(31, slot{91}) == news::recovered);
     CHECK(watch.waited() == 0s);
   }
 }

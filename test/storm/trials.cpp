@@ -4,6 +4,7 @@
 #include <fstream>
 #include <stdexcept>
 #include <thread>
+#include <vector>
 
 #include <caf/all.hpp>
 
@@ -44,7 +45,7 @@ private:
   int calls_ = 0;
 };
 
-/// Each trial throws std::runtime_error if it fails.
+/// A trial throws std::runtime_error if it gets no answer, std::logic_error if it gets a wrong one.
 class trials {
 public:
   trials(tools::client& node, std::string gate, std::chrono::milliseconds patience)
@@ -74,8 +75,8 @@ public:
     for (auto least = how.min_backoff; least <= 4 * how.min_backoff; least *= 2) {
       const auto pause = crash(whom);
       if (pause < least)
-        throw std::runtime_error{"it was started again after " + std::to_string(pause / 1ms)
-                                 + " ms, not " + std::to_string(least / 1ms)};
+        throw std::logic_error{"it was started again after " + std::to_string(pause / 1ms)
+                               + " ms, not " + std::to_string(least / 1ms)};
       // Its host may have lost its session meanwhile: the next one counts anew.
       if (pause > 1s)
         break;
@@ -98,7 +99,7 @@ public:
     }
     std::filesystem::remove(gate_);
     if (call(slow).calls != 1)
-      throw std::runtime_error{"it got a request whose sender had ended while it waited"};
+      throw std::logic_error{"it got a request whose sender had ended while it waited"};
     caf::anon_send(slow, retire_atom::value);
   }
 
@@ -164,10 +165,9 @@ void add_trial_type(caf::actor_system_config& config) {
   paxtor::add_actor_type<trial_singleton, std::string>(config, "trial");
 }
 
-std::vector<std::string> run_trials(tools::client& node, const std::string& gate,
-                                    std::chrono::milliseconds patience) {
+void run_trials(tools::client& node, const std::string& gate, std::chrono::milliseconds patience,
+                nlohmann::json& report) {
   trials all{node, gate, patience};
-  std::vector<std::string> failed;
   for (const auto& [name, trial] :
        {std::pair{"many singletons", &trials::crowd_answers},
         {"a singleton that crashes", &trials::next_message_starts_anew},
@@ -176,11 +176,12 @@ std::vector<std::string> run_trials(tools::client& node, const std::string& gate
     try {
       (all.*trial)();
     } catch (const std::runtime_error& problem) {
-      failed.push_back(std::string{name} + ": " + problem.what());
+      report["failed"].push_back(std::string{name} + ": " + problem.what());
+    } catch (const std::logic_error& problem) {
+      report["wrong"].push_back(std::string{name} + ": " + problem.what());
     }
   }
   std::filesystem::remove(gate);
-  return failed;
 }
 
 } // namespace paxtor::storm

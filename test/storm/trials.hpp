@@ -6,9 +6,9 @@
 
 #include <chrono>
 #include <string>
-#include <vector>
 
 #include <caf/actor_system_config.hpp>
+#include <nlohmann/json.hpp>
 
 #include "tools/client.hpp"
 
@@ -16,9 +16,9 @@ namespace paxtor::storm {
 
 void add_trial_type(caf::actor_system_config& config);
 
-/// Blocks. Returns a line for each trial that failed. `gate`: a path of this worker's own, which
-/// all workers see. `patience`: for all trials together.
-[[nodiscard]] std::vector<std::string> run_trials(tools::client& node, const std::string& gate,
-                                                  std::chrono::milliseconds patience);
+/// Blocks. Adds a line for each trial that fails to `report`, which `probe` has made. `gate`: a
+/// path of this worker's own, which all workers see. `patience`: for all trials together.
+void run_trials(tools::client& node, const std::string& gate, std::chrono::milliseconds patience,
+                nlohmann::json& report);
 
 } // namespace paxtor::storm

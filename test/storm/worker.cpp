@@ -83,8 +83,8 @@ private:
       return counts();
     auto result = probe(node_, order);
     if (result["failed"].empty())
-      result["failed"] = run_trials(node_, args_.records + ".gate",
-                                    std::chrono::milliseconds{order["patience_ms"].get<int>()});
+      run_trials(node_, args_.records + ".gate",
+                 std::chrono::milliseconds{order["patience_ms"].get<int>()}, result);
     return result;
   }
 

@@ -78,7 +78,7 @@ struct node_options {
   /// with its write end in a process that writes one byte when everything that the owner started
   /// is gone for certain. The guardian reports nothing before that, and never if one is closed
   /// without that byte. At most 16; only code can set it. They stay the caller's, open until the
-  /// node has left.
+  /// node has left. The guardian makes them non-blocking.
   std::vector<int> guardian_awaits{};
   /// trace, debug, info, warn, error or off; to stderr.
   std::string log_level = "warn";
