@@ -15,8 +15,7 @@ bool refuse(std::string& why, const char* text) {
   return false;
 }
 
-// -- canonical JSON: nearly all keys are plain strings or integers, which need no parser
-// -----------
+// -- canonical JSON: nearly all keys are plain strings, integers or lists of them ----------------
 
 bool is_plain_string(std::string_view text) {
   if (text.size() < 2 || text.front() != '"' || text.back() != '"')
@@ -30,6 +29,23 @@ bool is_plain_integer(std::string_view text) {
   if (text.empty() || text.size() > 18 || text.front() == '0')
     return text == "0";
   return std::all_of(text.begin(), text.end(), [](char c) { return c >= '0' && c <= '9'; });
+}
+
+bool is_plain(std::string_view text) {
+  return is_plain_string(text) || is_plain_integer(text);
+}
+
+/// As ["invoice",7]. One with a comma in a string is left to the parser.
+bool is_plain_list(std::string_view text) {
+  if (!text.starts_with('[') || !text.ends_with(']'))
+    return false;
+  auto rest = text.substr(1, text.size() - 2);
+  for (auto comma = rest.find(','); comma != rest.npos; comma = rest.find(',')) {
+    if (!is_plain(rest.substr(0, comma)))
+      return false;
+    rest.remove_prefix(comma + 1);
+  }
+  return is_plain(rest);
 }
 
 /// Before the parser sees it: its output is as deep as its input.
@@ -58,7 +74,7 @@ bool is_too_deep(std::string_view text) {
 bool is_canonical(std::string_view text, std::size_t most) {
   if (text.size() > most)
     return false;
-  if (is_plain_string(text) || is_plain_integer(text))
+  if (is_plain(text) || is_plain_list(text))
     return true;
   if (text.empty() || is_too_deep(text))
     return false;

@@ -19,6 +19,23 @@ origin number(std::uint64_t n, std::uint64_t done_below = 1) {
 
 } // namespace
 
+TEST_CASE("keys that are checked without a parser are judged as the parser judges them") {
+  // All lists with up to five of these characters in them.
+  constexpr std::string_view letters = "\",01a ]";
+  std::vector<std::string> inner{""};
+  for (std::size_t i = 0; inner[i].size() < 5; ++i)
+    for (const auto letter : letters)
+      inner.push_back(inner[i] + letter);
+  for (const auto& one : inner) {
+    const auto text = "[" + one + "]";
+    const auto parsed = nlohmann::json::parse(text, nullptr, false);
+    const registry::forget command{{session_id{1}, seq{1}, seq{1}}, term::from_canonical(text)};
+    std::string why;
+    REQUIRE_MESSAGE(
+      registry::validate(command, why) == (!parsed.is_discarded() && parsed.dump() == text), text);
+  }
+}
+
 TEST_CASE("a window knows what is new, repeated, too low and too high") {
   window w;
   CHECK(w.judge(number(1)) == window::verdict::fresh);
