@@ -240,6 +240,7 @@ TEST_CASE("edges: a build with older links is turned away with a line that says 
   std::string why;
   std::uint16_t port = 0;
   net::listener::events told;
+  told.judge = [](auto, auto, auto&) { return net::welcome; };
   told.turned_away = [&](std::string line) {
     why = std::move(line);
     loop.quit();

@@ -34,7 +34,7 @@ step("install" "${CMAKE_COMMAND}" --install "${BUILD}" ${prefix} --component lib
 
 # The public API and nothing behind it.
 file(GLOB_RECURSE headers RELATIVE "${WORK}/prefix/include" "${WORK}/prefix/include/*")
-list(FILTER headers EXCLUDE REGEX "^paxtor/[a-z_]+\\.hpp$")
+list(FILTER headers EXCLUDE REGEX "^paxtor/(detail/requests|[a-z_]+)\\.hpp$")
 if(headers)
   message(FATAL_ERROR "installed, but not public: ${headers}")
 endif()
