@@ -26,7 +26,7 @@ namespace {
 using nlohmann::json;
 
 /// Where `load` keeps node_options::guardian_awaits. It is no option: only code has descriptors.
-constexpr const char* awaits_key = "paxtor-guardian-awaits";
+constexpr char awaits_key[] = "paxtor-guardian-awaits";
 
 void add_options(caf::actor_system_config& cfg) {
   const node_options usual;

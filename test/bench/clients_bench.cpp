@@ -21,6 +21,7 @@
 #include "libpaxtor/session/agent.hpp"
 #include "libpaxtor/session/frame.hpp"
 #include "net/connector.hpp"
+#include "net/hello.hpp"
 #include "net/hub.hpp"
 #include "net/transport/link.hpp"
 #include "net/transport/transport.hpp"
@@ -165,8 +166,8 @@ public:
 private:
   void join(time_point now) {
     session::node_info info;
-    info.id = random_.make_id<node_id>();
     info.name = "crowd-" + std::to_string(members_.size()) + "-" + std::to_string(random_.next());
+    info.id = net::make_node_id(info.name, random_.next());
     members_.push_back(
       std::make_unique<member>(members_.size(), info, leases_, random_, addresses_.size()));
     auto& one = *members_.back();
