@@ -3,12 +3,26 @@
 #include <cerrno>
 #include <utility>
 
+#include <netinet/in.h>
+#include <netinet/tcp.h>
 #include <poll.h>
 #include <sys/socket.h>
 
 #include "net/transport/link.hpp"
 
 namespace paxtor::net {
+
+namespace {
+
+/// By the kernel, so with the time in the listener's queue.
+std::chrono::milliseconds since_last_bytes(const channel& socket) {
+  tcp_info info{};
+  socklen_t size = sizeof(info);
+  ::getsockopt(socket.fd(), IPPROTO_TCP, TCP_INFO, &info, &size);
+  return std::chrono::milliseconds{info.tcpi_last_data_recv};
+}
+
+} // namespace
 
 handshake::handshake(event_loop& loop, channel socket, std::string where, securing secure,
                      finishing done)
@@ -49,9 +63,10 @@ void handshake::begin(phase next, std::string words) {
 }
 
 void handshake::on_ready() {
-  // It has waited for too long, and calls again. TLS costs time that other callers need.
-  if (judge_ && secure_ && !progress_.begun && socket_.has(POLLRDHUP))
-    return finish(end(where_ + " was gone before its turn came"));
+  // TLS costs time that other callers need. One that has gone, or is about to give up, calls again.
+  if (judge_ && secure_ && !progress_.begun
+      && (socket_.has(POLLRDHUP) || since_last_bytes(socket_) > handshake_timeout / 2.0))
+    return finish(end(where_ + " had gone, or waited too long for its turn"));
   if (const auto step = take_steps(); step != outcome::waits)
     return finish(step);
   progress_.begun = true;

@@ -27,8 +27,10 @@ channel listener::open_reserve() {
 }
 
 void listener::accept_some() {
-  // Then the handshakes have their turn.
-  for (std::size_t i = 0; i < max_in_handshake && socket_.has(POLLIN); ++i) {
+  // Then the handshakes under way have their turn. On a busy machine, hundreds that begin together
+  // would all miss their deadline.
+  constexpr std::size_t at_once = 4;
+  for (std::size_t i = 0; i < at_once && socket_.has(POLLIN); ++i) {
     std::optional<place> silent;
     std::optional<place> greedy;
     if (count_ >= max_in_handshake) {

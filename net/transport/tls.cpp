@@ -103,6 +103,12 @@ tls_context make_tls_context(const tls_files& files, std::string& why) {
   SSL_CTX_set_min_proto_version(ctx, TLS1_3_VERSION);
   // Both sides show a certificate of the CA; names in certificates are not compared with addresses.
   SSL_CTX_set_verify(ctx, SSL_VERIFY_PEER | SSL_VERIFY_FAIL_IF_NO_PEER_CERT, nullptr);
+  // Else OpenSSL builds and verifies the own chain in each handshake, and sends the root along,
+  // which the other side has. What is wrong with the chain is for that side to say.
+  SSL_CTX_build_cert_chain(ctx, SSL_BUILD_CHAIN_FLAG_UNTRUSTED | SSL_BUILD_CHAIN_FLAG_NO_ROOT
+                                  | SSL_BUILD_CHAIN_FLAG_IGNORE_ERROR
+                                  | SSL_BUILD_CHAIN_FLAG_CLEAR_ERROR);
+  SSL_CTX_set_mode(ctx, SSL_MODE_NO_AUTO_CHAIN);
   SSL_CTX_set_session_cache_mode(ctx, SSL_SESS_CACHE_OFF);
   SSL_CTX_set_num_tickets(ctx, 0);
   SSL_CTX_set_mode(ctx, SSL_MODE_ENABLE_PARTIAL_WRITE | SSL_MODE_ACCEPT_MOVING_WRITE_BUFFER);

@@ -253,6 +253,32 @@ TEST_CASE("edges: a build with older links is turned away with a line that says 
   CHECK_MESSAGE(why.ends_with("run the same release on all nodes"), why);
 }
 
+TEST_CASE("edges: TLS is not begun with a caller that is about to give up") {
+  net::event_loop loop;
+  std::string why;
+  std::uint16_t port = 0;
+  auto sessions = 0;
+  net::listener::events told;
+  told.judge = [](auto, auto, auto&) { return net::welcome; };
+  told.turned_away = [&](const std::string&) { loop.quit(); };
+  const auto secure = [&](int, bool) {
+    ++sessions;
+    return net::tls_session{};
+  };
+  net::listener ours{loop, net::open_listener(at(0), port, why), {}, secure, told};
+  const auto call = [&](std::chrono::milliseconds in_queue) {
+    const net::channel caller{new_socket()};
+    connect_to(caller.fd(), port);
+    ::send(caller.fd(), "hello", 5, MSG_NOSIGNAL);
+    std::this_thread::sleep_for(in_queue);
+    loop.run();
+  };
+  call(2s);
+  CHECK(sessions == 0);
+  call(0s);
+  CHECK(sessions == 1);
+}
+
 TEST_CASE("edges: a host of whose addresses only the second is a node's") {
   linked_node b{hello_of("b", 2)};
   const auto port = b.listen();
