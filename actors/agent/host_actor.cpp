@@ -42,7 +42,9 @@ caf::behavior host_actor::make_behavior() {
     [this](const registry::start_singleton& order) { start(order); },
     [this](const registry::hand_over& order) { hand_over(order); },
     [this](const stop_singletons& order) { stop(order); },
-    [this](no_starts_atom) { give_up_starts(); },
+    [this](no_starts_atom) {
+      give_up_starts("its node lost its session, or leaves, before it was started");
+    },
     [this](ask_atom, std::uint64_t number, const std::string& name, std::uint64_t grant) {
       asked({current_sender(), number}, term::from_canonical(name), token{grant});
     },

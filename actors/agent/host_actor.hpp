@@ -160,7 +160,7 @@ private:
   void employ(registry::start_singleton order);
   /// One more starter. False: no thread is left.
   bool hire();
-  void give_up_starts();
+  void give_up_starts(const std::string& why);
   void made(const caf::actor& by, const made_singleton& what);
   void adopt(const made_singleton& what, const registry::singleton_spec& spec);
   /// Looks whether starters get on, as long as one works.

@@ -148,9 +148,8 @@ bool host_actor::hire() {
   }
 }
 
-void host_actor::give_up_starts() {
+void host_actor::give_up_starts(const std::string& why) {
   for (const auto& order : std::exchange(orders_, {})) {
-    const std::string why = "its node lost its session, or leaves, before it was started";
     ordered_.erase({order.name, order.grant});
     if (const auto* again = find(order.name, order.grant))
       forget(again->id, true, why);
@@ -217,6 +216,10 @@ void host_actor::look_at_starters() {
     orders_.pop_front();
     employ(std::move(next));
   }
+  // R8: no constructor will return and free a thread.
+  if (starters_.empty())
+    give_up_starts("its node can start no thread: raise its limit of processes (ulimit -u, "
+                   "pids.max, TasksMax=) or of memory (ulimit -v)");
   auto working = !orders_.empty();
   for (auto& one : starters_) {
     working = working || one.order;

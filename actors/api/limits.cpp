@@ -62,18 +62,28 @@ caf::error check_limits(std::size_t threads_needed) {
     return too_little("open " + std::to_string(files.rlim_cur) + " files", descriptors_needed,
                       "raise it with 'ulimit -n " + std::to_string(descriptors_needed)
                         + "' or LimitNOFILE=");
+  rlimit addresses{};
+  const auto limits_addresses =
+    getrlimit(RLIMIT_AS, &addresses) == 0 && addresses.rlim_cur != RLIM_INFINITY;
   std::promise<void> looked;
   std::vector<std::thread> threads;
   caf::error problem;
   try {
-    for (const auto over = looked.get_future().share(); threads.size() < threads_needed;)
-      threads.emplace_back([over] {
+    for (const auto over = looked.get_future().share(); threads.size() < threads_needed;) {
+      std::promise<void> has_memory;
+      const auto begun = has_memory.get_future();
+      threads.emplace_back([over, told = std::move(has_memory)]() mutable {
         // The first piece of memory makes an arena, 64 MiB of addresses, which later threads take
         // over. Made only then it could take the room for their stacks.
         void* volatile piece = std::malloc(1);
         std::free(piece);
+        told.set_value();
         over.wait();
       });
+      // On a busy machine all stacks would be there before the first arena, and seem to fit.
+      if (limits_addresses)
+        begun.wait();
+    }
   } catch (const std::exception&) {
     // std::system_error, or no memory for what a thread begins with.
     problem = too_little("start " + std::to_string(threads.size()) + " threads", threads_needed,

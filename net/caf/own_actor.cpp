@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <string>
+#include <system_error>
 #include <typeinfo>
 #include <utility>
 
@@ -48,6 +49,15 @@ from_afar::~from_afar() {
 own_actor::own_actor(caf::actor_config& cfg) : caf::event_based_actor(cfg) {}
 
 own_actor::~own_actor() = default;
+
+void own_actor::launch(executor* unit, bool lazy, bool hide) {
+  try {
+    caf::event_based_actor::launch(unit, lazy, hide);
+  } catch (const std::system_error&) {
+    on_exit();
+    throw;
+  }
+}
 
 bool own_actor::takes_from_afar(const caf::mailbox_element&) const {
   return false;

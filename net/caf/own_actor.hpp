@@ -46,6 +46,10 @@ public:
   explicit own_actor(caf::actor_config& cfg);
   ~own_actor() override;
 
+  /// CAF never frees an actor that gets no thread. Then this calls `on_exit`, or the actors that it
+  /// knows would keep the system from ending.
+  void launch(executor* unit, bool lazy, bool hide) override;
+
   using caf::event_based_actor::enqueue;
   enqueued enqueue(caf::mailbox_element_ptr what, executor* unit) final {
     post(std::move(what), unit);
