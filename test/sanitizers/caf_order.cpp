@@ -138,6 +138,18 @@ PAXTOR_UNSEEN bool finalize(void* self) {
   return result;
 }
 
+// caf::blocking_actor::cleanup(error&&, execution_unit*): the same, for a scoped actor.
+#define PAXTOR_CLEANUP "_ZN3caf14blocking_actor7cleanupEONS_5errorEPNS_14execution_unitE"
+bool cleanup(void* self, void* reason, void* unit) __asm__(PAXTOR_CLEANUP);
+PAXTOR_UNSEEN bool cleanup(void* self, void* reason, void* unit) {
+  static auto* const go_on = next(&cleanup, PAXTOR_CLEANUP);
+  auto* const outer = ending;
+  ending = self;
+  const bool result = go_on(self, reason, unit);
+  ending = outer;
+  return result;
+}
+
 // caf::memory_managed::request_deletion(bool) const: a mailbox's elements, which nobody counts
 // references to.
 #define PAXTOR_DELETION "_ZNK3caf14memory_managed16request_deletionEb"
