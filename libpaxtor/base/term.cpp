@@ -2,6 +2,8 @@
 
 #include <cmath>
 
+#include <nlohmann/json.hpp>
+
 #include "libpaxtor/base/exact_json.hpp"
 
 namespace paxtor {
@@ -82,6 +84,10 @@ result<term> term::from_user(std::string_view text) {
     return problem{"the key is empty; name what is to be locked, as in stock/42"};
   const auto value = parse_typed_json(text, max_term_depth);
   return value ? from_json(*value) : result<term>{problem{value.why()}};
+}
+
+nlohmann::json term::to_json() const {
+  return nlohmann::json::parse(text_);
 }
 
 } // namespace paxtor

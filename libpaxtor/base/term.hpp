@@ -9,7 +9,7 @@
 #include <string>
 #include <string_view>
 
-#include <nlohmann/json.hpp>
+#include <nlohmann/json_fwd.hpp>
 
 #include "libpaxtor/base/result.hpp"
 
@@ -51,7 +51,7 @@ public:
   /// The canonical form.
   [[nodiscard]] const std::string& text() const { return text_; }
 
-  [[nodiscard]] nlohmann::json to_json() const { return nlohmann::json::parse(text_); }
+  [[nodiscard]] nlohmann::json to_json() const;
 
   auto operator<=>(const term&) const = default;
 

@@ -3,6 +3,8 @@
 #include <algorithm>
 #include <type_traits>
 
+#include <nlohmann/json.hpp>
+
 #include "libpaxtor/base/codec.hpp"
 #include "libpaxtor/base/digest.hpp"
 

@@ -4,6 +4,8 @@
 #include <algorithm>
 #include <type_traits>
 
+#include <nlohmann/json.hpp>
+
 #include "libpaxtor/base/json.hpp"
 #include "libpaxtor/registry/machine_impl.hpp"
 

@@ -2,7 +2,9 @@
 // as itself.
 
 #include "libpaxtor/base/term.hpp"
+
 #include "test/fuzz/fuzz.hpp"
+#include <nlohmann/json.hpp>
 
 namespace paxtor::fuzz {
 

@@ -1,5 +1,7 @@
 #include <ctime>
 
+#include <nlohmann/json.hpp>
+
 #include "libpaxtor/registry/wait_graph.hpp"
 #include "test/unit/registry_fixture.hpp"
 

@@ -1,5 +1,7 @@
 #include "libpaxtor/registry/window.hpp"
 
+#include <nlohmann/json.hpp>
+
 #include "libpaxtor/registry/image.hpp"
 #include "test/unit/registry_fixture.hpp"
 

@@ -6,6 +6,8 @@
 #include <string>
 #include <vector>
 
+#include <nlohmann/json.hpp>
+
 #include "libpaxtor/base/random.hpp"
 #include "libpaxtor/base/term.hpp"
 
