@@ -5,7 +5,7 @@ target_compile_definitions(paxtor_canary PUBLIC PAXTOR_CANARIES)
 target_include_directories(paxtor_canary PRIVATE "${PROJECT_SOURCE_DIR}")
 target_link_libraries(paxtor_canary PRIVATE paxtor_options)
 
-# The pure floors once more, for all canary programs.
+# The pure floors once more, in one compilation.
 set(paxtor_canary_sources)
 foreach(floor IN ITEMS base paxos registry session)
   file(GLOB sources CONFIGURE_DEPENDS "${PROJECT_SOURCE_DIR}/libpaxtor/${floor}/*.cpp")
@@ -13,15 +13,9 @@ foreach(floor IN ITEMS base paxos registry session)
 endforeach()
 add_library(paxtor_canary_floors OBJECT EXCLUDE_FROM_ALL ${paxtor_canary_sources})
 target_link_libraries(paxtor_canary_floors PRIVATE paxtor_canary paxtor_core OpenSSL::Crypto paxtor_options)
-paxtor_precompiled(paxtor_canary_floors PURE)
+if(PAXTOR_FUZZ)
+  paxtor_precompiled(paxtor_canary_floors PURE)
+else()
+  paxtor_precompiled(paxtor_canary_floors CAF) # test/canaries adds a few files
+endif()
 set_target_properties(paxtor_canary_floors PROPERTIES UNITY_BUILD ON UNITY_BUILD_BATCH_SIZE 0)
-
-# paxtor_canary_program(NAME PROGRAM OBJECTS): the objects of PROGRAM, linked with the library OBJECTS in the place of
-# the product's own.
-function(paxtor_canary_program name program objects)
-  get_target_property(others ${program} SOURCES)
-  list(FILTER others INCLUDE REGEX "^\\$<TARGET_OBJECTS:")
-  get_target_property(libraries ${program} LINK_LIBRARIES)
-  add_executable(${name} EXCLUDE_FROM_ALL $<TARGET_OBJECTS:${program}> ${others})
-  target_link_libraries(${name} PRIVATE ${objects} ${libraries})
-endfunction()

@@ -17,7 +17,7 @@
 #include "libpaxtor/base/check.hpp"
 #include "net/log.hpp"
 
-namespace log_test {
+namespace logger_test {
 
 using namespace paxtor;
 using namespace std::chrono_literals;
@@ -202,4 +202,4 @@ TEST_CASE("a process that must not go on says why, on stderr and in the log") {
   CHECK(words.find("paxtor: broken invariant I0: 1 + 1 == 3 (") != words.npos);
 }
 
-} // namespace log_test
+} // namespace logger_test

@@ -1,31 +1,27 @@
-# Canaries: README.md. One program for each set of tests, and a CTest test for each row of the table.
-find_package(CLI11 REQUIRED)
+# Canaries: README.md. One program, and a CTest test for each row of the table.
 
-# What needs CAF takes long to compile, so only the files that ask: the linker takes the first definition.
-add_library(paxtor_canary_actors OBJECT EXCLUDE_FROM_ALL
-  "${PROJECT_SOURCE_DIR}/actors/api/node.cpp" "${PROJECT_SOURCE_DIR}/actors/agent/watchdog.cpp"
-  "${PROJECT_SOURCE_DIR}/net/caf/remote_requests.cpp" "${PROJECT_SOURCE_DIR}/net/caf/modules.cpp"
-  "${PROJECT_SOURCE_DIR}/net/caf/broker.cpp")
-target_link_libraries(paxtor_canary_actors PRIVATE paxtor_canary paxtor_actors paxtor_options)
-target_link_options(paxtor_canary_actors INTERFACE -Wl,--allow-multiple-definition)
-paxtor_precompiled(paxtor_canary_actors CAF)
-paxtor_unity(paxtor_canary_actors)
-paxtor_quickly_compiled(paxtor_canary_actors)
+# Of what needs CAF, only the files that ask for a canary: the linker takes the first definition.
+foreach(file IN ITEMS actors/api/node actors/agent/watchdog net/caf/remote_requests net/caf/modules net/caf/broker)
+  target_sources(paxtor_canary_floors PRIVATE "${PROJECT_SOURCE_DIR}/${file}.cpp")
+endforeach()
+target_link_libraries(paxtor_canary_floors PRIVATE paxtor_actors)
 
-paxtor_canary_program(paxtor-sim-canaries paxtor-sim paxtor_canary_floors)
-paxtor_canary_program(paxtor-unit-canaries paxtor-unit-tests paxtor_canary_floors)
-paxtor_canary_program(paxtor-actors-canaries paxtor-actor-tests paxtor_canary_actors)
-paxtor_canary_program(paxtor-scope-canaries paxtor-scope paxtor_canary_floors)
-add_custom_target(paxtor-canaries)
-add_dependencies(paxtor-canaries paxtor-sim-canaries paxtor-unit-canaries paxtor-actors-canaries paxtor-scope-canaries)
+add_executable(paxtor-canaries EXCLUDE_FROM_ALL main.cpp)
+foreach(program IN ITEMS paxtor-unit-tests paxtor-actor-tests paxtor-scope)
+  target_sources(paxtor-canaries PRIVATE "$<FILTER:$<TARGET_OBJECTS:${program}>,EXCLUDE,/main[.]cpp[.]o$>")
+endforeach()
+target_link_libraries(paxtor-canaries PRIVATE paxtor_canary_floors paxtor_sim paxtor_actors SQLite::SQLite3
+                      doctest::doctest paxtor_options)
+target_link_options(paxtor-canaries PRIVATE -Wl,--allow-multiple-definition)
+paxtor_quickly_compiled(paxtor-canaries)
 
-# paxtor_canary_test(PROGRAM RULE STATUS ARGUMENTS): PROGRAM with this rule taken out must end with STATUS.
+# paxtor_canary_test(PROGRAM RULE STATUS ARGUMENTS): `paxtor-canaries PROGRAM` without this rule must end with STATUS.
 function(paxtor_canary_test program rule status arguments)
   string(TOLOWER "${program}.canary.${rule}" name)
   string(REPLACE "_" "-" name "${name}")
   add_test(NAME ${name}
            COMMAND "${CMAKE_COMMAND}" -DEXPECTED=${status}
-                   "-DCOMMAND=$<TARGET_FILE:paxtor-${program}-canaries> ${arguments}"
+                   "-DCOMMAND=$<TARGET_FILE:paxtor-canaries> ${program} ${arguments}"
                    -P "${PROJECT_SOURCE_DIR}/test/sim/expect_exit.cmake")
   set_tests_properties(${name} PROPERTIES LABELS canary TIMEOUT 300 ENVIRONMENT "PAXTOR_CANARY=${rule}")
 endfunction()
@@ -43,7 +39,7 @@ foreach(row IN LISTS rows)
   string(REPLACE "`" "" knobs "${CMAKE_MATCH_3}")
   set(status "${CMAKE_MATCH_4}")
   if(finder MATCHES "^(unit|actors): (.+)$")
-    paxtor_canary_test(${CMAKE_MATCH_1} ${rule} ${status} "'-tc=${CMAKE_MATCH_2}'")
+    paxtor_canary_test(tests ${rule} ${status} "'-tc=${CMAKE_MATCH_2}'")
     continue()
   endif()
   # Goes on to the first finding of the right kind: what is stuck may come before the harm.
@@ -58,11 +54,11 @@ endforeach()
 paxtor_canary_test(scope ACCEPTOR_FORGETS_PROMISE 1 "--crashes 0 --commands 0")
 
 # The minimiser needs a finding: this one comes early.
-add_test(NAME sim.minimise COMMAND "${PROJECT_SOURCE_DIR}/test/sim/minimise.sh" $<TARGET_FILE:paxtor-sim-canaries>)
+add_test(NAME sim.minimise COMMAND "${PROJECT_SOURCE_DIR}/test/sim/minimise.sh" $<TARGET_FILE:paxtor-canaries>)
 set_tests_properties(sim.minimise PROPERTIES LABELS canary TIMEOUT 300
                      ENVIRONMENT "PAXTOR_CANARY=ACCEPTOR_FORGETS_PROMISE")
 
 # A name that nothing asks for is told.
-add_test(NAME sim.canary-misspelt COMMAND paxtor-sim-canaries --seeds 1)
+add_test(NAME sim.canary-misspelt COMMAND paxtor-canaries sim --seeds 1)
 set_tests_properties(sim.canary-misspelt PROPERTIES LABELS canary TIMEOUT 60 ENVIRONMENT "PAXTOR_CANARY=NO_SUCH_RULE"
                      PASS_REGULAR_EXPRESSION "PAXTOR_CANARY=NO_SUCH_RULE: no code that ran here")

@@ -3,6 +3,8 @@ find_package(CLI11 REQUIRED)
 file(GLOB scope_sources CONFIGURE_DEPENDS *.cpp)
 paxtor_program(paxtor-scope PURE SOURCES ${scope_sources} LINK paxtor_core CLI11::CLI11)
 paxtor_quickly_compiled(paxtor-scope)
+# The canaries link all but this.
+set_property(SOURCE main.cpp PROPERTY SKIP_UNITY_BUILD_INCLUSION ON)
 
 if(PAXTOR_SANITIZE)
   return()

@@ -23,11 +23,11 @@ list(FILTER tests INCLUDE REGEX "_test\\.cpp$")
 list(FILTER sources EXCLUDE REGEX "(_test|/main)\\.cpp$")
 
 add_library(paxtor_sim STATIC ${sources})
-target_link_libraries(paxtor_sim PUBLIC paxtor_ground PRIVATE paxtor_canary paxtor_options)
+target_link_libraries(paxtor_sim PUBLIC paxtor_ground PRIVATE paxtor_canary CLI11::CLI11 paxtor_options)
 paxtor_precompiled(paxtor_sim PURE)
 paxtor_unity(paxtor_sim)
 
-paxtor_program(paxtor-sim PURE SOURCES main.cpp LINK paxtor_sim CLI11::CLI11)
+paxtor_program(paxtor-sim PURE SOURCES main.cpp LINK paxtor_sim)
 
 paxtor_program(paxtor-sim-tests PURE SOURCES ${tests} $<TARGET_OBJECTS:paxtor-test-main>
                LINK paxtor_sim doctest::doctest)

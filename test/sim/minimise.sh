@@ -11,7 +11,7 @@ fail() {
 
 # The command of the finding on stdin, without the program.
 replay_of() {
-  sed -n 's/^ *replay: [^ ]* //p' | tail -1
+  sed -n 's/^ *replay: [^ ]* sim //p' | tail -1
 }
 
 rule_of() {
@@ -22,12 +22,12 @@ number_after() { # OPTION COMMAND: the number behind this option
   sed -n "s/.*$1 \([0-9]*\).*/\1/p" <<<"$2"
 }
 
-found=$("$canary" --seeds 1-200 --expect 1 --lines 0 --progress 0 2>&1 || true)
+found=$("$canary" sim --seeds 1-200 --expect 1 --lines 0 --progress 0 2>&1 || true)
 first=$(replay_of <<<"$found")
 rule=$(rule_of <<<"$found")
 [ -n "$first" ] || fail "the canary finds nothing: $found"
 
-small=$("$canary" --minimise "$(number_after --replay "$first")" --lines 3) && fail "it ends with status 0"
+small=$("$canary" sim --minimise "$(number_after --replay "$first")" --lines 3) && fail "it ends with status 0"
 command=$(replay_of <<<"$small")
 [ -n "$command" ] || fail "it prints no command: $small"
 steps=$(number_after --steps "$command")
@@ -36,6 +36,6 @@ before=$(number_after --steps "$first")
 [ "$(rule_of <<<"$small")" = "$rule" ] || fail "another rule than '$rule': $small"
 
 # shellcheck disable=SC2086
-again=$("$canary" $command 2>&1 >/dev/null) && fail "'$command' finds nothing"
+again=$("$canary" sim $command 2>&1 >/dev/null) && fail "'$command' finds nothing"
 [ "$(rule_of <<<"$again")" = "$rule" ] || fail "'$command' finds another rule than '$rule': $again"
 echo "$rule: $before steps become $command"

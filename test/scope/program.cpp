@@ -1,5 +1,7 @@
 // paxtor-scope: explores all that can happen within small bounds. README.md says what that means.
 
+#include "test/scope/program.hpp"
+
 #include <chrono>
 #include <exception>
 #include <iostream>
@@ -48,7 +50,7 @@ int report(const result& found, const world& all, bool leases, double seconds) {
 
 } // namespace
 
-int main(int argc, char** argv) {
+int paxtor::scope::run_program(int argc, char** argv) {
   bounds limits;
   std::size_t most = 50'000'000;
   CLI::App app{"Explores all interleavings of three voters' steps within bounds, with the real "
