@@ -33,7 +33,11 @@ PAXTOR_NOT_SANITIZED const char* __tsan_default_suppressions() {
   return "race:^caf::scheduler::worker<\n"
          "race:^caf::scheduler::coordinator<\n"
          "race:^caf::detail::double_ended_queue<caf::resumable>::\n"
-         "race:closedir$\n";
+         "race:closedir$\n"
+         // libuv closes what it made with these unseen, by a bare system call.
+         "race:interceptor_epoll_create1$\n"
+         "race:interceptor_eventfd$\n"
+         "race:interceptor_pipe2$\n";
 }
 
 } // extern "C"

@@ -4,6 +4,7 @@
 /// and questions unread: no report. Nor is there one from `probe handover` (ThreadSanitizer only),
 /// where threads take turns at one actor before each has returned from its run. Each other word
 /// plants a bug that must be reported: race (two actors write one variable), leak, overflow.
+/// `probe descriptors` plants none: a thread gets the numbers that a closed event loop had.
 
 #include <atomic>
 #include <cstring>
@@ -13,6 +14,8 @@
 #include <vector>
 
 #include <caf/all.hpp>
+#include <sys/socket.h>
+#include <uv.h>
 
 #ifdef __SANITIZE_THREAD__
 /// Of caf_order.cpp.
@@ -144,6 +147,22 @@ void race() {
     caf::anon_send(sys.spawn<caf::detached>(writer), go_atom::value);
 }
 
+void descriptors() {
+  // Relaxed: only the kernel orders the two uses of a number.
+  std::atomic<bool> closed{false};
+  std::thread other{[&closed] {
+    while (!closed.load(std::memory_order_relaxed))
+      std::this_thread::yield();
+    for (int i = 0; i < 8; ++i)
+      (void)::socket(AF_INET, SOCK_STREAM, 0);
+  }};
+  uv_loop_t loop;
+  uv_loop_init(&loop);
+  uv_loop_close(&loop);
+  closed.store(true, std::memory_order_relaxed);
+  other.join();
+}
+
 } // namespace
 
 int main(int argc, char** argv) {
@@ -156,6 +175,8 @@ int main(int argc, char** argv) {
   } else if (what == "handover") {
     handover();
 #endif
+  } else if (what == "descriptors") {
+    descriptors();
   } else if (what == "race") {
     race();
   } else if (what == "leak") {
