@@ -1,6 +1,12 @@
 #include "actors/roles/snapshot_actor.hpp"
 
 #include <exception>
+#include <functional>
+#include <future>
+#include <system_error>
+#include <tuple>
+
+#include <unistd.h>
 
 #include "libpaxtor/session/replay.hpp"
 #include "net/caf/version.hpp"
@@ -9,15 +15,43 @@
 
 namespace paxtor::actors {
 
+namespace {
+
+/// On a busy core such a thread gets a fifth of what another gets.
+constexpr int niceness = 7;
+
+/// Waits for `work`. It runs on a new thread, because none may take its priority back.
+void at_low_priority(const std::function<void()>& work) {
+  std::future<void> done;
+  try {
+    done = std::async(std::launch::async, [&] {
+      std::ignore = ::nice(niceness); // Linux: of this thread alone
+      work();
+    });
+  } catch (const std::system_error&) {
+    return work(); // No thread is left.
+  }
+  done.get();
+}
+
+} // namespace
+
 caf::behavior snapshot_actor::make_behavior() {
   set_exception_handler(
     [](std::exception_ptr& problem) -> caf::error { net::die("paxtor.snapshots", problem); });
   set_error_handler([](caf::error&) {});
-  // Its thread is no nicer than the others: on a busy machine it would fall behind for ever, since
-  // the longer a snapshot takes the longer is the log that the next one must go through.
   return {
     [this](const snapshot_order& order) {
-      auto image = session::make_image(*order.task, [this] { return net::mailbox_drained(this); });
+      std::optional<blob> image;
+      const auto make = [&] {
+        image = session::make_image(*order.task, [this] { return net::mailbox_drained(this); });
+      };
+      // Locks come first. But not always: on a busy machine snapshots would fall behind for ever,
+      // since the longer one takes, the longer is the log that the next must go through.
+      if (order.task->urgent)
+        make();
+      else
+        at_low_priority(make);
       if (image)
         send(caf::actor_cast<caf::actor>(current_sender()),
              snapshot_image{order.task->upto, std::move(*image)});

@@ -356,9 +356,9 @@ void learner::install(time_point now, write_snapshot image) {
 
 snapshot_task learner::begin_snapshot() {
   making_ = write_snapshot{decided_upto_, last_index_, voters_, {}, changed_at_};
-  entries_since_ = 0;
-  bytes_since_ = 0;
   snapshot_task task{source_.newest(), {}, decided_upto_, last_index_};
+  task.urgent = changed_at_ > source_.upto() || log_has_grown(200);
+  entries_since_ = bytes_since_ = 0;
   const auto first = source_.upto().next();
   // I10: so all that is behind the snapshot before is still here.
   PAXTOR_CHECK("I10", log_first_ <= first && first <= decided_upto_.next());
@@ -463,13 +463,13 @@ void learner::send(voter_id to, role to_role, message what) {
   out_.send.push_back(outgoing{{to}, to_role, std::move(what)});
 }
 
-bool learner::snapshot_near() const {
-  return entries_since_ >= bounds_.snapshot_entries / 10 * 9
-         || bytes_since_ >= bounds_.snapshot_bytes / 10 * 9;
+bool learner::log_has_grown(std::uint64_t percent) const {
+  return entries_since_ >= bounds_.snapshot_entries * percent / 100
+         || bytes_since_ >= bounds_.snapshot_bytes * percent / 100;
 }
 
 bool learner::snapshot_due() const {
-  if (entries_since_ >= bounds_.snapshot_entries || bytes_since_ >= bounds_.snapshot_bytes)
+  if (log_has_grown(100))
     return true;
   // L6: a change of the voters is complete once a majority of them has stored an image that covers
   // it: what only those before them had accepted is not needed from then on.

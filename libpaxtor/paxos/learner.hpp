@@ -70,7 +70,7 @@ public:
                                                        : &log_[where.value - log_first_.value];
   }
   /// Within a tenth of the bound at which `want_snapshot` comes, and with it a long call.
-  [[nodiscard]] bool snapshot_near() const;
+  [[nodiscard]] bool snapshot_near() const { return log_has_grown(90); }
   [[nodiscard]] std::uint64_t dropped() const { return dropped_; }
 
 private:
@@ -97,6 +97,8 @@ private:
   [[nodiscard]] pending* find(time_point now, slot where);
   [[nodiscard]] bool settled(pending& front) const;
   [[nodiscard]] bool snapshot_due() const;
+  /// Since the last snapshot began, by this share of what makes the next one due.
+  [[nodiscard]] bool log_has_grown(std::uint64_t percent) const;
   void advance(time_point now);
   void hand_out(batch value);
   void install(time_point now, write_snapshot image);

@@ -112,6 +112,8 @@ struct snapshot_task {
   std::vector<batch> since;
   slot upto;
   index last;
+  /// A change of the voters waits for it, or the log has grown to twice its usual length.
+  bool urgent = false;
 };
 
 struct learner_output {

@@ -223,8 +223,8 @@ struct drain {
 /// began with another number would make another state of the same log.
 inline constexpr std::uint64_t reaped_at_first = 500;
 
-/// S5: one entry takes away `most` of each at most, from here on. This one goes on with an end that
-/// left more than that. Whoever leads proposes it while something is left.
+/// S5: one entry takes away `most` of each at most, from here on. This one goes on with an end or a
+/// drain that left more than that. Whoever leads proposes it while something is left.
 struct reap {
   std::uint64_t most = reaped_at_first;
   void fields(auto& archive) { archive(most); }

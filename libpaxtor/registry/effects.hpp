@@ -87,8 +87,7 @@ struct start_singleton {
 };
 
 /// A name that this session resolved now lives at `where`. While it is started (again) elsewhere
-/// nothing is said: this, or name_gone, follows. A sync names only those that run, so for one that
-/// is starting a session resolves again, which is answered from state.
+/// nothing is said: this, or name_gone, follows.
 struct name_located {
   location where;
   void fields(auto& archive) { archive(where); }
@@ -112,8 +111,16 @@ struct hand_over {
   void fields(auto& archive) { archive(name, grant); }
 };
 
+/// Only in a sync: a name that this session resolved is being started, or moves. name_located or
+/// name_gone follows, so the session need not ask the log.
+struct name_pending {
+  term name;
+  void fields(auto& archive) { archive(name); }
+};
+
 /// Append only.
-using effect = std::variant<lock_granted, start_singleton, name_located, name_gone, hand_over>;
+using effect =
+  std::variant<lock_granted, start_singleton, name_located, name_gone, hand_over, name_pending>;
 
 /// The effects of one command in the order in which things happened; `machine` sorts by session,
 /// one effects_for each.

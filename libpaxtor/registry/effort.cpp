@@ -12,8 +12,14 @@ std::uint64_t effort(const query& what) {
   return std::visit(
     [](const auto& x) -> std::uint64_t {
       using type = std::decay_t<decltype(x)>;
-      if constexpr (std::is_same_v<type, query_events> || std::is_same_v<type, query_history>)
+      if constexpr (std::is_same_v<type, query_events>)
         return 1; // Who keeps the past has a thread of its own.
+      // These may walk a whole queue, or all sessions.
+      else if constexpr (
+        std::is_same_v<
+          type,
+          query_why> || std::is_same_v<type, query_history> || std::is_same_v<type, query_counts>)
+        return max_listed;
       // What does not fit is looked at, too.
       else if constexpr (requires { x.prefix; })
         return max_listed;
@@ -47,18 +53,28 @@ std::uint64_t machine::effort(const command& what) const {
   } else if (const auto* y = std::get_if<owner_exited>(&what)) {
     const owner_id ended{y->owner_session, y->actor};
     const auto most = impl_->held.reaped_at_once();
-    result +=
-      std::min(impl_->held.wanted_of(ended), most) + std::min(impl_->entries.count(ended), most);
+    const auto has = std::max(impl_->held.wanted_of(ended), impl_->held.held_by(ended, most));
+    result += std::min(has, most) + std::min(impl_->entries.count(ended), most);
+  } else if (const auto* w = std::get_if<withdraw>(&what)) {
+    // If it waits no more, its grant is looked for among its owner's.
+    result += impl_->held.held_by({w->from.session, w->actor}, reaped_at_first);
+  } else if (std::holds_alternative<resolve>(what) || std::holds_alternative<started>(what)
+             || std::holds_alternative<start_failed>(what)
+             || std::holds_alternative<singleton_exited>(what)) {
+    // Each session may be a host to consider, or a watcher to tell.
+    result += who.all().size() / 4;
   } else if (const auto* a = std::get_if<acquire>(&what)) {
     // Who has something already may close a cycle: it is looked for among all who wait.
     if (impl_->held.wanted_of({a->from.session, a->actor}) > 0)
       result += std::min<std::uint64_t>(impl_->held.waiting(), max_cycle_steps);
   } else if (const auto* z = std::get_if<reap>(&what)) {
-    // Of locks, singletons and entries.
-    result += has_to_reap() ? 3 * z->most : 0;
+    // Of locks, singletons and entries, and of drains.
+    result += has_to_reap() ? 4 * z->most : 0;
   } else if (const auto* u = std::get_if<drain>(&what)) {
     if (const auto* whose = who.find_named(u->node))
       result += whose->load();
+    // A drain that is taken back makes room for what stays on other drained nodes.
+    result += !u->on || impl_->singletons.to_sweep() > 0 ? impl_->held.reaped_at_once() : 0;
   } else if (std::holds_alternative<open_session>(what)) {
     // What stays on drained nodes for want of another may move to the new one.
     for (auto id : who.drained())

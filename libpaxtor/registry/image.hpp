@@ -12,7 +12,7 @@
 namespace paxtor::registry {
 
 /// Raised whenever the bytes change their meaning. It is part of each image; others are not read.
-inline constexpr std::uint64_t image_version = 7;
+inline constexpr std::uint64_t image_version = 8;
 
 /// Whether this is an image of this version at all.
 [[nodiscard]] bool is_image(std::string_view bytes);

@@ -104,6 +104,8 @@ public:
   /// How many locks of this owner somebody waits for, and in how many queues somebody stands behind
   /// it.
   [[nodiscard]] std::uint64_t wanted_of(owner_id who) const;
+  /// How many keys it holds, counted up to `most`.
+  [[nodiscard]] std::uint64_t held_by(owner_id who, std::uint64_t most) const;
   [[nodiscard]] std::uint64_t held() const { return held_; }
   [[nodiscard]] std::uint64_t waiting() const { return waiting_; }
   [[nodiscard]] std::size_t owners() const { return owners_.size(); }

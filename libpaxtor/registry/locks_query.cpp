@@ -92,6 +92,14 @@ std::uint64_t locks::wanted_of(owner_id who) const {
   return me != owners_.end() ? me->second.contended + me->second.followed : 0;
 }
 
+std::uint64_t locks::held_by(owner_id who, std::uint64_t most) const {
+  std::uint64_t result = 0;
+  if (const auto me = owners_.find(who); me != owners_.end())
+    for (auto key = me->second.held; key != locks_.end() && result < most; key = key->second.next)
+      ++result;
+  return result;
+}
+
 const lock* locks::find(const term& key) const {
   auto pos = locks_.find(key.text());
   return pos != locks_.end() ? &pos->second : nullptr;

@@ -187,6 +187,8 @@ std::optional<effects_for> machine::sync(session_id session, index watermark) co
   for (const auto& [what, since] : to->watching) {
     if (impl_->singletons.can_be_told(what->second))
       result.effects.emplace_back(name_located{impl_->singletons.where(what->first, what->second)});
+    else
+      result.effects.emplace_back(name_pending{what->first});
   }
   return result;
 }
@@ -218,7 +220,7 @@ std::uint64_t machine::waiting() const {
 }
 
 bool machine::has_to_reap() const {
-  return impl_->next_to_reap().valid();
+  return impl_->next_to_reap().valid() || impl_->singletons.to_sweep() > 0;
 }
 
 std::uint64_t machine::reaped_at_once() const {

@@ -180,7 +180,7 @@ public:
   [[nodiscard]] ballot epoch() const;
   /// Acquires that wait for a lock.
   [[nodiscard]] std::uint64_t waiting() const;
-  /// S5: an end left more than one entry frees; `reap` goes on with it.
+  /// S5: an end, or a drain, left more than one entry does; `reap` goes on with it.
   [[nodiscard]] bool has_to_reap() const;
   [[nodiscard]] std::uint64_t reaped_at_once() const;
 

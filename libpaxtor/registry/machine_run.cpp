@@ -32,7 +32,8 @@ void machine::impl::run(index at, const open_session& what, outcome& out) {
       opened->at = events.now();
       events.add(event_kind::node_joined, *opened);
       out.events.emplace_back(session_opened{opened->id, opened->node, opened->name});
-      singletons.offer(at, *opened, effects);
+      singletons.offer(*opened);
+      singletons.sweep(at, held.reaped_at_once(), effects);
     }
   }
   out.answers.push_back({session_id{}, what.node, std::move(reply)});
@@ -174,6 +175,7 @@ void machine::impl::run(index at, const reap& what, outcome& out) {
     who.note_reaped(next, at);
   note_grants(notes, effects);
   forget_if_over(next);
+  singletons.sweep(at, what.most, effects);
   out.events.emplace_back(reaped{});
   send(at, effects, out);
 }
@@ -325,7 +327,8 @@ void machine::impl::run(index at, session&, const drain& what, answer& reply, ef
     reply.detail = no_such_node(what.node);
     return;
   }
-  singletons.drain(at, *whose, what.on, out);
+  singletons.drain(*whose, what.on);
+  singletons.sweep(at, held.reaped_at_once(), out);
   reply.value = describe_drain(*whose);
 }
 

@@ -87,7 +87,7 @@ void names::gone(name_it what, bool failed, const std::string& reason, effect_li
     watcher->watching.erase(what);
     out.add(id, name_gone{what->first, what->second.grant, failed, reason});
   }
-  stop_moving(what);
+  vacate(what);
   if (auto* host = sessions_.find(what->second.host))
     host->hosted.erase(what);
   bytes_ -= bytes_of(*what);
@@ -166,6 +166,7 @@ status names::started(index at, session& from, const registry::started& what, ef
   if (x.actor.valid()) // after a sync the host says it again
     return x.actor == what.actor ? status::ok : status::not_owner;
   x.actor = what.actor;
+  ++from.of_hosted.started;
   x.lost_starts = 0;
   events_.add(event_kind::singleton_started, pos->first, x);
   if (from.drained && try_to_move(at, pos, out))
@@ -345,6 +346,8 @@ bool names::load(image_reader& in) {
       return false;
     bytes_ += bytes_of(*pos);
     host->hosted.insert(pos);
+    host->of_hosted.started += x.actor.valid() ? 1 : 0;
+    host->of_hosted.moving += x.moving.valid() ? 1 : 0;
     if (!host->open)
       to_reap_.insert(host->id);
     if (next != nullptr)

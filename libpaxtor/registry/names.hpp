@@ -54,11 +54,15 @@ public:
   [[nodiscard]] const std::set<session_id>& to_reap() const { return to_reap_; }
 
   // -- names_moves.cpp ---------------------------------------------------------------------------
-  /// An operator wants `whose` empty (or not any more): what runs there and can be hosted elsewhere
-  /// begins to move. With `on` false nothing more begins to; what moves already goes on.
-  void drain(index at, session& whose, bool on, effect_list& out);
-  /// A session has opened: what stayed on drained nodes for want of a host may move there.
-  void offer(index at, session& fresh, effect_list& out);
+  /// An operator wants `whose` empty (or not any more): `sweep` moves what can be hosted elsewhere.
+  /// With `on` false nothing more begins to move; what moves already goes on.
+  void drain(session& whose, bool on);
+  /// It takes singletons from now on: `sweep` may move there what stayed on drained nodes.
+  void offer(const session& fresh);
+  /// Looks for a host for at most `most` singletons of drained nodes; for one of each at least.
+  void sweep(index at, std::uint64_t most, effect_list& out);
+  /// How many drained nodes wait for that.
+  [[nodiscard]] std::uint64_t to_sweep() const;
 
   [[nodiscard]] const singleton* find(const term& name) const;
   [[nodiscard]] const name_map& all() const { return all_; }
@@ -89,8 +93,8 @@ private:
   void begin_to_move(index at, name_it what, session& next, effect_list& out);
   /// What moves to `whose`, which can take it no more, goes elsewhere.
   void turn_away(session& whose);
-  /// It does not move any more: the room kept for it is free.
-  void stop_moving(name_it what);
+  /// Its life on its host is over: it is counted there no more, and no room is kept for it.
+  void vacate(name_it what);
   void start_at(index at, name_it what, session& host, effect_list& out);
   [[nodiscard]] const char* audit_moves() const;
 

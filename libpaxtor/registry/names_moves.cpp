@@ -12,7 +12,7 @@
 namespace paxtor::registry {
 
 void names::start_at(index at, name_it what, session& host, effect_list& out) {
-  stop_moving(what);
+  vacate(what);
   auto& x = what->second;
   x.host = host.id;
   x.grant = token{at.value};
@@ -22,8 +22,12 @@ void names::start_at(index at, name_it what, session& host, effect_list& out) {
   out.add(host.id, start_singleton{what->first, x.grant, x.spec});
 }
 
-void names::stop_moving(name_it what) {
+void names::vacate(name_it what) {
   auto& x = what->second;
+  if (auto* host = sessions_.find_open(x.host)) {
+    host->of_hosted.started -= x.actor.valid() ? 1 : 0;
+    host->of_hosted.moving -= x.moving.valid() ? 1 : 0;
+  }
   if (auto* next = sessions_.find_open(x.next))
     next->incoming.erase(what);
   x.next = {};
@@ -47,6 +51,7 @@ void names::begin_to_move(index at, name_it what, session& next, effect_list& ou
   auto& x = what->second;
   PAXTOR_CHECK("I55", x.actor.valid() && !x.moving.valid() && next.id != x.host && !next.drained);
   x.moving = at;
+  ++sessions_.find(x.host)->of_hosted.moving;
   x.next = next.id;
   next.incoming.insert(what);
   out.add(x.host, hand_over{what->first, x.grant});
@@ -59,34 +64,68 @@ void names::turn_away(session& whose) {
   whose.incoming.clear();
 }
 
-void names::drain(index at, session& whose, bool on, effect_list& out) {
+void names::drain(session& whose, bool on) {
+  const bool before = whose.drained;
   sessions_.drain(whose, on);
   if (!on)
-    return;
+    return offer(whose);
   turn_away(whose);
-  for (auto what : whose.hosted)
-    try_to_move(at, what, out);
+  // Who waits for a drain asks again and again.
+  if (whose.sweep.left == 0 && !whose.hosted.empty())
+    whose.sweep = {whose.hosted.size(), {}, before};
 }
 
-void names::offer(index at, session& fresh, effect_list& out) {
+void names::offer(const session& fresh) {
   if (fresh.drained || fresh.types.empty())
     return;
   for (auto id : sessions_.drained()) {
+    auto& whose = *sessions_.find(id);
+    // Once round from where it is: nodes that come and go must not keep it from the last names.
+    if (!whose.hosted.empty())
+      whose.sweep = {whose.hosted.size(), std::move(whose.sweep.after), false};
+  }
+}
+
+void names::sweep(index at, std::uint64_t most, effect_list& out) {
+  const auto nodes = to_sweep();
+  if (nodes == 0)
+    return;
+  const auto share = std::max<std::uint64_t>(1, most / nodes);
+  for (auto id : sessions_.drained()) {
     auto* whose = sessions_.find_open(id);
     PAXTOR_CHECK("I55", whose != nullptr);
-    for (auto what : whose->hosted) {
-      const auto& x = what->second;
-      // The others had no host before, so this one or none.
-      if (x.actor.valid() && !x.moving.valid() && can_host(fresh, x.spec))
-        begin_to_move(at, what, fresh, out);
+    auto& walk = whose->sweep;
+    const auto& all = whose->hosted;
+    walk.left = std::min<std::uint64_t>(walk.left, all.size());
+    auto pos = walk.after ? all.upper_bound(*walk.after) : all.begin();
+    for (auto steps = std::min(share, walk.left); steps > 0; --steps, --walk.left, ++pos) {
+      if (pos == all.end())
+        pos = all.begin();
+      try_to_move(at, *pos, out);
+      walk.after = (*pos)->first;
     }
+    if (walk.left == 0)
+      walk = {};
   }
+}
+
+std::uint64_t names::to_sweep() const {
+  return static_cast<std::uint64_t>(std::ranges::count_if(
+    sessions_.drained(), [this](auto id) { return sessions_.find(id)->sweep.left > 0; }));
 }
 
 const char* names::audit_moves() const {
   std::size_t incoming = 0;
-  for (const auto& [id, who] : sessions_.all())
+  for (const auto& [id, who] : sessions_.all()) {
     incoming += who.incoming.size();
+    session::tally counted;
+    for (auto what : who.hosted) {
+      counted.started += what->second.actor.valid() ? 1 : 0;
+      counted.moving += what->second.moving.valid() ? 1 : 0;
+    }
+    if (who.open && counted != who.of_hosted)
+      return "I55";
+  }
   for (auto pos = all_.begin(); pos != all_.end(); ++pos) {
     const auto& x = pos->second;
     if (!x.moving.valid()) {

@@ -122,14 +122,14 @@ std::string machine::impl::describe_drain(const session& whose) const {
   result.session = whose.id.value;
   result.drained = whose.drained;
   result.singletons = whose.hosted.size();
+  const bool searched = whose.drained && (whose.sweep.left == 0 || whose.sweep.repeated);
+  result.moving = whose.of_hosted.moving;
+  result.staying = searched ? whose.of_hosted.started - result.moving : 0;
   for (auto what : whose.hosted) {
-    const auto& x = what->second;
-    const bool moves = x.moving.valid();
-    const bool stays = whose.drained && x.actor.valid() && !moves;
-    result.moving += moves ? 1 : 0;
-    result.staying += stays ? 1 : 0;
     if (result.left.size() >= max_waiting_shown)
-      continue;
+      break;
+    const auto& x = what->second;
+    const bool stays = searched && x.actor.valid() && !x.moving.valid();
     const auto* next = who.find_open(x.next);
     result.left.push_back({brief(what->first.text()), x.spec.type, state_of(x),
                            next != nullptr ? next->name : std::string{}, stays});

@@ -95,6 +95,8 @@ session* sessions::open(index at, const open_session& what, answer& reply, bool&
 void sessions::drain(session& who, bool on) {
   PAXTOR_CHECK("I13", who.open);
   who.drained = on;
+  if (!on)
+    who.sweep = {};
   if (on)
     drained_.insert(who.id);
   else
@@ -258,7 +260,12 @@ void save_one(image_writer& out, const session& x) {
     out.text(value);
   }
   out.number(x.capacity);
-  out.number(x.drained ? 1 : 0);
+  out.number(x.sweep.left > 0 ? 2 : x.drained ? 1 : 0);
+  if (x.sweep.left > 0) {
+    out.number(x.sweep.left);
+    out.text(x.sweep.after ? x.sweep.after->text() : std::string{});
+    out.number(x.sweep.repeated ? 1 : 0);
+  }
   out.id(x.last_effect);
   x.applied.save(out);
   out.number(x.ended_owners.by_seq().size());
@@ -300,7 +307,16 @@ bool load_one(image_reader& in, session& x) {
       return false;
   }
   x.capacity = in.number();
-  x.drained = in.number_upto(1) == 1;
+  const auto drained = in.number_upto(2);
+  x.drained = drained > 0;
+  if (drained == 2) {
+    x.sweep.left = in.number();
+    if (const auto after = in.text(max_term_bytes); !after.empty())
+      x.sweep.after = term::from_canonical(std::string{after});
+    x.sweep.repeated = in.number_upto(1) == 1;
+    if (x.sweep.left == 0)
+      return false;
+  }
   x.last_effect = in.id<index>();
   if (!in.ok() || !x.applied.load(in))
     return false;

@@ -7,6 +7,7 @@
 #include <cstdint>
 #include <deque>
 #include <map>
+#include <optional>
 #include <set>
 #include <string>
 #include <string_view>
@@ -31,6 +32,17 @@ inline constexpr std::size_t max_sessions = 65536;
 /// opens a session that nobody renews: it expires after one ttl.
 inline constexpr std::size_t max_ended_remembered = 1024;
 
+/// A walk through the singletons of a drained node, in the order of their names, that looks for a
+/// host for each. It may take several entries.
+struct drain_sweep {
+  /// How many it has yet to look at; 0: none is under way.
+  std::uint64_t left = 0;
+  /// It goes on behind this name, and then from the first; none: it begins with the first.
+  std::optional<term> after;
+  /// The one before it found no host for them, and no node has come since.
+  bool repeated = false;
+};
+
 struct session {
   session_id id;
   node_id node;
@@ -53,8 +65,15 @@ struct session {
   tombstones<local_actor_id> ended_owners;
   tombstones<term> forgotten;
   std::set<name_it, by_name> hosted;
+  /// How many of those have started, and how many of these move. Open sessions only.
+  struct tally {
+    std::uint64_t started = 0;
+    std::uint64_t moving = 0;
+    bool operator==(const tally&) const = default;
+  } of_hosted;
   /// An operator wants it empty of singletons: it gets no new ones. Open sessions only.
   bool drained = false;
+  drain_sweep sweep;
   /// Singletons that move here, once they have ended where they are. They count for capacity.
   std::set<name_it, by_name> incoming;
   /// The names it resolved, with the seq of the latest resolve.

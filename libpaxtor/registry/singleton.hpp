@@ -43,6 +43,9 @@ using name_it = name_map::iterator;
 /// Orders references to names by the name, never by address: replicas must agree on every order.
 struct by_name {
   bool operator()(const name_it& x, const name_it& y) const { return x->first < y->first; }
+  bool operator()(const name_it& x, const term& y) const { return x->first < y; }
+  bool operator()(const term& x, const name_it& y) const { return x < y->first; }
+  using is_transparent = void;
 };
 
 } // namespace paxtor::registry

@@ -168,6 +168,7 @@ void agent_inbox::carry_out(const registry::effect& what) {
                [&](const registry::name_located& x) { all_.names.located(x.where); },
                [&](const registry::name_gone& x) { all_.names.gone(x); },
                [&](const registry::hand_over& x) { all_.hosted.hand_over(x); },
+               [](const registry::name_pending&) {}, // It is listed: that is all it says.
              },
              what);
 }

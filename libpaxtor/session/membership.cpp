@@ -384,7 +384,7 @@ void membership::step(time_point now, node_id from, const change_voters& what) {
 // L5, L6: a store that was lost comes back as a new voter under its old node's name, by itself once
 // a majority has agreed. The old one may live on somewhere: nothing rests on that it does not. So
 // does a voter that was started at another address: who asks the log where it is must find it.
-void membership::replace_lost() {
+void membership::replace_lost_or_moved() {
   if (!state_.leading || !settled_ || pending_ || now_ - leading_since_ <= alive_within_)
     return;
   judging_since_ = leading_since_;
@@ -408,7 +408,7 @@ void membership::tick(time_point now) {
   std::erase_if(known_, [this](const auto& one) {
     return now_ - one.second.heard > forget_after * alive_within_ && !voters_.contains(one.first);
   });
-  replace_lost();
+  replace_lost_or_moved();
   if (state_.leading || now < report_at_)
     return;
   report_at_ = now + report_every_;

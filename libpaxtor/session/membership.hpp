@@ -107,7 +107,7 @@ private:
   /// As `next` if it may be proposed now.
   [[nodiscard]] ruling propose(paxos::configuration next) const;
   [[nodiscard]] ruling in_force(std::string why) const;
-  void replace_lost();
+  void replace_lost_or_moved();
   void put_forward(paxos::configuration next);
 
   [[nodiscard]] const paxos::member* member(const std::string& name) const;

@@ -45,10 +45,12 @@ void name_resolver::wanted(time_point now, const proxy_ptr& proxy) {
     one = &names_[proxy->name()].emplace_back(use{proxy, ++last_use_});
   switch (one->at) {
     case step::idle:
-      resolve(now, *one);
+      // Old news must not start a singleton that has served what waited, and has ended.
+      if (proxy->waiting() > 0)
+        resolve(now, *one);
       return;
     case step::direct:
-      // Its target has ended; `lost` is behind this in the mailbox.
+      // Its target has ended; `lost` comes behind this.
     case step::resolving:
     case step::suspect:
       return;

@@ -90,6 +90,9 @@ auto effect_cursor::look_at_part(const registry::effects_for& what,
     if (const auto* located = std::get_if<registry::name_located>(&x);
         located != nullptr && used(located->where.name))
       names_.insert(located->where.name);
+    else if (const auto* pending = std::get_if<registry::name_pending>(&x);
+             pending != nullptr && used(pending->name))
+      names_.insert(pending->name);
   return verdict::take;
 }
 

@@ -49,7 +49,7 @@ bool used_names::refresh(const term& name, use& one) {
   }
   if (std::exchange(one.syncs, syncs_) == syncs_)
     return false;
-  // R4: a sync holds all names that this session resolved and that run; the others are gone. What
+  // R4: a sync holds all names that this session resolved; the others are gone. What
   // was started after the sync was made may be missing in it.
   const bool older = !one.where || one.where->grant.value <= synced_upto_.value;
   if (!one.watched || !older || (!one.where && !one.asked) || listed_.count(name) != 0)
@@ -172,8 +172,11 @@ void used_names::answered(const registry::resolve& was, const registry::answer& 
       // Unless the news has overtaken this answer, it follows.
       if (what.grant > one.gone) {
         one.asked = !one.where || one.suspect;
-        // R4: a sync that overtook this answer may have covered the news, by not naming it.
-        if (one.asked && what.grant.value <= session_.seen.watermark().value) {
+        // R4: a sync that overtook this answer may have covered the news, by not naming it. And a
+        // part of one brings it before the watermark moves.
+        const bool covered = what.grant.value <= session_.seen.watermark().value
+                             || (one.where && one.where->grant >= what.grant);
+        if (one.asked && !current && covered) {
           one.asked = false;
           look_later(was.name, one);
         }

@@ -4,7 +4,7 @@ namespace paxtor::session {
 
 // No release has spoken the versions before.
 version_range own_versions() {
-  return {4, 4};
+  return {5, 5};
 }
 
 void finish_frame(std::uint8_t, std::size_t, std::string&) {}

@@ -88,10 +88,9 @@ std::shared_ptr<remote_requests::open_requests> remote_requests::open_of_link() 
 bool remote_requests::remember(caf::mailbox_element& what, caf::actor_control_block* to,
                                requests& stale) {
   std::lock_guard guard{open_->mutex};
-  auto [at, fresh] = open_->all.try_emplace(key_of(what));
-  if (!fresh)
+  if (!open_->all.add(key_of(what), {what.sender, to, what.mid, what.stages, clock::now(), this}))
     return false;
-  at->second = {what.sender, to, what.mid, std::exchange(what.stages, {}), clock::now(), this};
+  what.stages.clear();
   what.stages.emplace_back(ctrl());
   stale = take_stale(*open_);
   return true;
@@ -102,15 +101,15 @@ void remote_requests::answered(const caf::actor_control_block*, caf::message_id)
 void remote_requests::take(caf::mailbox_element_ptr answer, executor* context) {
   if (answer->mid.is_response())
     return host_answered();
-  requests::node_type found;
+  std::optional<request> found;
   {
     std::lock_guard guard{open_->mutex};
-    found = open_->all.extract(key_of(*answer));
+    found = open_->all.answered(key_of(*answer));
   }
   // Empty: answered before, or nothing that was ever asked.
-  if (found.empty())
+  if (!found)
     return;
-  auto& one = found.mapped();
+  auto& one = *found;
   answer->mid = one.id;
   answer->stages = std::move(one.behind);
   hand_back(std::move(answer), std::move(one.asked), context);
@@ -133,7 +132,7 @@ bool remote_requests::remember(caf::mailbox_element& what, caf::actor_control_bl
                                requests& stale) {
   std::lock_guard guard{open_->mutex};
   const request made{what.sender, to, what.mid, {}, clock::now(), this};
-  if (!open_->all.try_emplace(key_of(what), made).second)
+  if (!open_->all.add(key_of(what), made))
     return false;
   stale = take_stale(*open_);
   return true;
@@ -141,9 +140,9 @@ bool remote_requests::remember(caf::mailbox_element& what, caf::actor_control_bl
 
 void remote_requests::answered(const caf::actor_control_block* caller, caf::message_id id) {
   const auto open = open_of_link();
-  requests::node_type found; // Destroyed when the mutex is free.
+  std::optional<request> found; // Destroyed when the mutex is free.
   std::lock_guard guard{open->mutex};
-  found = open->all.extract({caller, id.request_id().integer_value()});
+  found = open->all.answered({caller, id.request_id().integer_value()});
 }
 
 void remote_requests::take(caf::mailbox_element_ptr answer, executor*) {
@@ -160,19 +159,11 @@ void remote_requests::answer_unknown(request one, executor* context) {
 #endif
 
 auto remote_requests::take_stale(open_requests& from) -> requests {
-  requests result;
-  if (from.all.size() < from.look_at)
-    return result;
-  const auto long_ago = clock::now() - answers_after_end;
-  for (auto i = from.all.begin(); i != from.all.end();) {
-    const auto here = i++;
-    const auto& one = here->second;
-    if (has_ended(one.caller.get()) || (one.since < long_ago && has_ended(one.asked.get()))
-        || was_answered_elsewhere(one.caller, one.since))
-      result.insert(from.all.extract(here));
-  }
-  from.look_at = std::max(min_look_at, 2 * from.all.size());
-  return result;
+  return from.all.take_stale([](const request& one) {
+    return has_ended(one.caller.get())
+           || (has_ended(one.asked.get()) && clock::now() - one.since > answers_after_end)
+           || was_answered_elsewhere(one.caller, one.since);
+  });
 }
 
 void remote_requests::give_up(requests which) {
@@ -181,7 +172,7 @@ void remote_requests::give_up(requests which) {
   // CAF says on its I/O thread that a link has ended. Leases pass there, so others do the work.
   home_system().spawn<caf::hidden>(
     [all = std::make_shared<requests>(std::move(which))](caf::event_based_actor* self) {
-      for (auto& [who, one] : *all)
+      for (auto& one : *all)
         answer_unknown(std::move(one), self->context());
     });
 }
@@ -198,10 +189,15 @@ void remote_requests::host_answered() {
 void remote_requests::ask_host() {
   // CAF keeps the order of what goes over one link.
   asked_for_ = sent_;
-  auto& timer = home_system().clock();
-  timer.schedule_message(
-    timer.now() + ask_after, host_,
-    make_element(ctrl(), caf::make_message_id(1), caf::make_message(caf::get_atom_v)));
+  // To set a timer may wait for the thread of CAF's clock. That thread delivers delayed messages:
+  // it may be this one, or wait for our mutex.
+  home_system().spawn<caf::hidden>(
+    [host = host_, asker = caf::strong_actor_ptr{ctrl()}](caf::event_based_actor* self) {
+      auto& timer = self->system().clock();
+      timer.schedule_message(
+        timer.now() + ask_after, host,
+        make_element(asker, caf::make_message_id(1), caf::make_message(caf::get_atom_v)));
+    });
 }
 
 std::uint64_t remote_requests::end() {
@@ -214,9 +210,7 @@ std::uint64_t remote_requests::end() {
     broker_ = nullptr;
     lost = sent_ - arrived_;
     std::lock_guard all{open_->mutex};
-    for (auto i = open_->all.begin(); i != open_->all.end();)
-      if (const auto here = i++; here->second.by == this)
-        left.insert(left.end(), open_->all.extract(here));
+    left = open_->all.link_ended(this);
   }
   give_up(std::move(left));
   cleanup(caf::exit_reason::remote_link_unreachable, nullptr);

@@ -6,15 +6,16 @@
 #include <chrono>
 #include <cstddef>
 #include <cstdint>
-#include <map>
 #include <memory>
 #include <mutex>
 #include <utility>
+#include <vector>
 
 #include <caf/actor.hpp>
 #include <caf/actor_control_block.hpp>
 #include <caf/mailbox_element.hpp>
 
+#include "libpaxtor/session/open_requests.hpp"
 #include "net/caf/passive_actor.hpp"
 
 namespace paxtor::net {
@@ -61,20 +62,18 @@ private:
     caf::message_id id;
     stages behind;
     clock::time_point since;
-    const remote_requests* by;
+    const remote_requests* link;
   };
   /// Who asked, and its number for that.
   using key = std::pair<const caf::actor_control_block*, std::uint64_t>;
-  using requests = std::map<key, request>;
+  using requests = std::vector<request>;
 
   [[nodiscard]] static key key_of(const caf::mailbox_element& what) {
     return {what.sender.get(), what.mid.request_id().integer_value()};
   }
-  static constexpr std::size_t min_look_at = 1024;
   struct open_requests {
     std::mutex mutex;
-    requests all;
-    std::size_t look_at = min_look_at;
+    session::open_requests<key, request> all;
   };
   /// When there are twice as many as last time: those whose caller has ended, and those that are
   /// long open though the singleton has ended. CAF answers what comes too late for it, but not by

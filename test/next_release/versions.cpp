@@ -1,6 +1,6 @@
 // In place of libpaxtor/session/versions.cpp in a build that stands for the next release, for the
-// test of a rolling upgrade. Its version 5 has four bytes behind each frame's struct, a sum over
-// it, which version 4 refuses to read.
+// test of a rolling upgrade. Its version 6 has four bytes behind each frame's struct, a sum over
+// it, which version 5 refuses to read.
 
 #include "libpaxtor/session/versions.hpp"
 
@@ -23,16 +23,16 @@ std::string sum_of(std::string_view body) {
 } // namespace
 
 version_range own_versions() {
-  return {4, 5};
+  return {5, 6};
 }
 
 void finish_frame(std::uint8_t version, std::size_t header_bytes, std::string& frame) {
-  if (version >= 5)
+  if (version >= 6)
     frame += sum_of(std::string_view{frame}.substr(header_bytes));
 }
 
 bool open_frame(std::uint8_t version, std::string_view& body) {
-  if (version < 5)
+  if (version < 6)
     return true;
   if (body.size() < sum_bytes)
     return false;

@@ -37,6 +37,7 @@ std::string describe(const registry::effect& what) {
                       [](const registry::name_gone& x) {
                         return "gone " + x.name.text() + " token " + to_string(x.grant);
                       },
+                      [](const registry::name_pending& x) { return "pending " + x.name.text(); },
                       [](const registry::hand_over& x) {
                         return "hand over " + x.name.text() + " token " + to_string(x.grant);
                       },

@@ -112,6 +112,9 @@ void election_trial::deaf_leader() {
     const auto* now = leader();
     if (all_.judge.closed() || (now != nullptr && now != deaf))
       return heal();
+    // A watchdog has ended a voter meanwhile, without which the others are no majority.
+    if (deaf->alive() && others(*deaf).empty())
+      return heal();
   }
   stuck(deaf->name() + " leads and hears nobody, and nobody replaced it within "
         + std::to_string(timeouts) + " election timeouts and their writes");

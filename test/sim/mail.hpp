@@ -22,7 +22,9 @@ struct letter {
     fetch,      ///< give me its handle
     given,      ///< here it is
     not_given,  ///< it does not run here, or moves
-    message,    ///< for the singleton
+    message,    ///< a request for the singleton
+    answer,     ///< to a message
+    no_answer,  ///< the singleton has ended, or has dropped its promise
     let_go,     ///< send it nothing more
     let_gone,   ///< nothing more of this node is under way
     link_ended, ///< all before has arrived, and nothing more comes over this link

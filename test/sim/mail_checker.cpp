@@ -14,6 +14,7 @@ std::string name_of(std::uint64_t message, std::uint64_t handle) {
 
 std::uint64_t mail_checker::sent(std::uint64_t handle) {
   open_.emplace(++next_, handle);
+  unanswered_.insert(next_);
   return next_;
 }
 
@@ -50,6 +51,24 @@ verdict mail_checker::refused(std::uint64_t message, const std::string& why) {
                          + "), but it has been handled, refused or lost before");
   ended_[message] = {i->second, end::refused};
   open_.erase(i);
+  return sender_hears(message);
+}
+
+verdict mail_checker::answered(std::uint64_t message) {
+  const auto was = ended_.find(message);
+  if (was == ended_.end() || was->second.second != end::handled)
+    return wrong(rule, "message " + std::to_string(message) + " is answered, but was not handled");
+  return sender_hears(message);
+}
+
+verdict mail_checker::outcome_unknown(std::uint64_t message) {
+  ++unknown_;
+  return sender_hears(message);
+}
+
+verdict mail_checker::sender_hears(std::uint64_t message) {
+  if (unanswered_.erase(message) == 0)
+    return wrong(rule, "message " + std::to_string(message) + " gets a second answer");
   return {};
 }
 

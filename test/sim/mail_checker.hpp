@@ -2,6 +2,7 @@
 
 #include <cstdint>
 #include <map>
+#include <set>
 #include <string>
 #include <utility>
 
@@ -15,6 +16,8 @@ namespace paxtor::sim {
 /// life of a singleton is handled in the order in which it was sent. A move in good order loses
 /// none and leaves none behind, so that order holds across it. (Not across the end of a node: a
 /// frozen one handles what had reached it when it thaws.)
+///
+/// R8: each is a request, and its sender hears exactly once what became of it.
 class mail_checker {
 public:
   /// `handle`: which handle sends it. Returns the message's number.
@@ -29,6 +32,15 @@ public:
   /// A link or the singleton ended, or its sender: nobody knows.
   void lost(std::uint64_t message);
 
+  /// The sender gets the singleton's answer.
+  [[nodiscard]] verdict answered(std::uint64_t message);
+  /// The sender is told that nobody knows.
+  [[nodiscard]] verdict outcome_unknown(std::uint64_t message);
+  /// Nobody waits for its answer any more.
+  void sender_ended(std::uint64_t message) { unanswered_.erase(message); }
+  /// Those whose sender still waits.
+  [[nodiscard]] const std::set<std::uint64_t>& unanswered() const { return unanswered_; }
+
   /// It came to a node from which the singleton had moved in good order.
   [[nodiscard]] verdict missed(std::uint64_t message, const std::string& where) const;
 
@@ -38,10 +50,14 @@ public:
   [[nodiscard]] std::string one_under_way() const;
   [[nodiscard]] std::uint64_t handled_count() const { return handled_; }
   [[nodiscard]] std::uint64_t refused_count() const { return refused_; }
+  [[nodiscard]] std::uint64_t unknown_count() const { return unknown_; }
 
 private:
   enum class end : std::uint8_t { handled, refused, lost };
 
+  [[nodiscard]] verdict sender_hears(std::uint64_t message);
+
+  std::set<std::uint64_t> unanswered_;
   std::map<std::uint64_t, std::uint64_t> open_; ///< by message: its handle
   /// How messages ended that may still come to somebody.
   std::map<std::uint64_t, std::pair<std::uint64_t, end>> ended_;
@@ -50,6 +66,7 @@ private:
   std::uint64_t next_ = 0;
   std::uint64_t handled_ = 0;
   std::uint64_t refused_ = 0;
+  std::uint64_t unknown_ = 0;
 };
 
 } // namespace paxtor::sim

@@ -56,6 +56,20 @@ TEST_CASE("mail checker: what had reached a frozen node may be handled late, by 
   CHECK(!check.handled(one, token{5}, "the frozen one"));
 }
 
+TEST_CASE("mail checker: a sender waits until it hears, and hears once") {
+  mail_checker check;
+  auto one = check.sent(1);
+  auto two = check.sent(1);
+  CHECK(check.answered(one));
+  CHECK(!check.handled(one, token{5}, "s"));
+  check.lost(two);
+  CHECK(check.unanswered().size() == 2);
+  CHECK(!check.outcome_unknown(one));
+  CHECK(check.answered(one));
+  check.sender_ended(two);
+  CHECK(check.unanswered().empty());
+}
+
 TEST_CASE("mail: in order, and the end of a link is heard behind what has arrived") {
   small_net all{small_net::quick()};
   auto& net = all.net;

@@ -7,6 +7,7 @@
 #include <variant>
 #include <vector>
 
+#include "libpaxtor/base/canary.hpp"
 #include "test/sim/describe.hpp"
 #include "test/sim/process.hpp"
 
@@ -70,8 +71,10 @@ public:
   /// Also of a program that has ended while its process stays for the last checks.
   void process_ended() {
     over_ = true;
-    for (auto message : std::exchange(waiting_, {}))
+    for (auto message : std::exchange(waiting_, {})) {
       owner_.all_.letters.lost(message);
+      owner_.all_.letters.sender_ended(message);
+    }
   }
 
   [[nodiscard]] const term& name() const override { return name_; }
@@ -105,6 +108,7 @@ private:
   }
 
   void pass_on(std::uint64_t message) {
+    (void)owner_.open_.add(message, {message, to_->host});
     owner_.all_.post.send(owner_.home_.number(), to_->host,
                           {letter::kind::message, name_, to_->grant, message}, to_->link);
   }
@@ -246,6 +250,13 @@ void name_user::receive(process_number from, const letter& what) {
         names.given(now, what.message, {},
                     [&](session::name_proxy& one) { static_cast<proxy&>(one).connect(to); });
       });
+    case letter::kind::answer:
+    case letter::kind::no_answer:
+      if (open_.answered(what.message))
+        all_.judge.hear(what.what == letter::kind::answer
+                          ? all_.letters.answered(what.message)
+                          : all_.letters.outcome_unknown(what.message));
+      return;
     case letter::kind::fetch:
     case letter::kind::message:
     case letter::kind::let_gone:
@@ -256,6 +267,9 @@ void name_user::receive(process_number from, const letter& what) {
 void name_user::link_ended(process_number peer) {
   for (const auto& [which, one] : proxies_)
     one->link_ended(peer);
+  if (!canary("OPEN_REQUESTS_STAY"))
+    for (const auto& one : open_.link_ended(peer))
+      all_.judge.hear(all_.letters.outcome_unknown(one.message));
   const auto known = asked_.extract(peer);
   if (known.empty())
     return;
@@ -269,6 +283,8 @@ void name_user::process_ended() {
   for (const auto& [which, one] : proxies_)
     one->process_ended();
   proxies_.clear();
+  for (const auto& one : open_.take_if([](const request&) { return true; }))
+    all_.letters.sender_ended(one.message);
 }
 
 } // namespace paxtor::sim

@@ -9,6 +9,7 @@
 
 #include "libpaxtor/base/random.hpp"
 #include "libpaxtor/session/name_resolver.hpp"
+#include "libpaxtor/session/open_requests.hpp"
 #include "test/sim/mail.hpp"
 #include "test/sim/sim_context.hpp"
 
@@ -40,6 +41,10 @@ public:
 
 private:
   class proxy;
+  struct request {
+    std::uint64_t message = 0;
+    process_number link = 0;
+  };
   using key = std::pair<term, std::string>;
 
   /// Calls the resolver, and lets the agent's outputs go.
@@ -62,6 +67,7 @@ private:
   node_side& node_;
   generator random_;
   session::name_resolver resolver_;
+  session::open_requests<std::uint64_t, request> open_;
   std::map<key, std::shared_ptr<proxy>> proxies_;
   /// Nodes whose hosts were asked, by where they are.
   std::map<process_number, std::set<node_id>> asked_;

@@ -149,6 +149,7 @@ verdict registry_checker::effect_of(index at, const registry::effects_for& to,
                       },
                       [&](const registry::name_located& x) { return names_.located(x.where); },
                       [](const registry::name_gone&) { return verdict{}; },
+                      [](const registry::name_pending&) { return verdict{}; },
                       [&](const registry::hand_over& x) {
                         names_.moves(x.name);
                         return verdict{};

@@ -104,7 +104,7 @@ void singleton_host::receive(process_number from, const letter& what) {
                              what.grant, what.message});
     }
     case letter::kind::message:
-      return take_message(what);
+      return take_message(from, what);
     case letter::kind::let_gone:
       if (x != nullptr && x->move.release(from))
         end_if_let_go(what.name, what.grant);
@@ -116,15 +116,25 @@ void singleton_host::receive(process_number from, const letter& what) {
   }
 }
 
-void singleton_host::take_message(const letter& what) {
+void singleton_host::take_message(process_number from, const letter& what) {
   const auto about =
     home_.name() + " singleton " + what.name.text() + " token " + to_string(what.grant);
-  if (const auto* x = find(what.name, what.grant); x != nullptr && x->actor.valid())
+  const auto* x = find(what.name, what.grant);
+  const bool runs = x != nullptr && x->actor.valid();
+  if (runs)
     all_.judge.hear(all_.letters.handled(what.message, what.grant, about));
   else if (moved_away_.contains({what.name, what.grant}))
     all_.judge.hear(all_.letters.missed(what.message, about));
   else
     all_.letters.lost(what.message);
+  // Some take so long that the singleton ends first, or that the answer goes by the next link.
+  const auto takes = runs && random_.chance(25) ? draw_around(random_, all_.how.hold) : 0us;
+  home_.later(takes, [this, from, what, keeps_promise = runs && random_.chance(95)] {
+    const bool answers = keeps_promise && find(what.name, what.grant) != nullptr;
+    all_.post.send(home_.number(), from,
+                   {answers ? letter::kind::answer : letter::kind::no_answer, what.name, what.grant,
+                    what.message});
+  });
 }
 
 void singleton_host::link_ended(process_number peer) {

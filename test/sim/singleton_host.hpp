@@ -46,7 +46,7 @@ private:
 
   void spawn(const term& name, token grant);
   void link_ended(process_number peer);
-  void take_message(const letter& what);
+  void take_message(process_number from, const letter& what);
   void end_if_let_go(const term& name, token grant);
   void kill(const term& name, token grant);
   void end(const term& name, token grant, bool failed, const char* why);

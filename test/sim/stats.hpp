@@ -35,6 +35,7 @@ struct stats {
   std::uint64_t answers_checked = 0;
   std::uint64_t deadlocks = 0;
   std::uint64_t messages_to_names = 0;
+  std::uint64_t outcomes_unknown = 0;
   std::uint64_t refused_by_names = 0;
 
   /// Calls `f(name, number)` for each.
@@ -69,6 +70,7 @@ struct stats {
     f("answers_checked", self.answers_checked);
     f("deadlocks", self.deadlocks);
     f("messages_to_names", self.messages_to_names);
+    f("outcomes_unknown", self.outcomes_unknown);
     f("refused_by_names", self.refused_by_names);
   }
 };

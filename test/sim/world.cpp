@@ -184,6 +184,9 @@ std::string world::missing_progress() {
   if (all_.letters.under_way() != 0)
     return std::to_string(all_.letters.under_way()) + " messages to names have no outcome, such as "
            + all_.letters.one_under_way();
+  if (const auto& open = all_.letters.unanswered(); !open.empty())
+    return std::to_string(open.size()) + " requests to names have no answer, such as message "
+           + std::to_string(*open.begin());
   auto sessions = missing_sessions(state);
   if (!sessions.empty())
     return sessions;
@@ -290,6 +293,7 @@ void world::count() {
   c.entries_judged = all_.log.judged().applied_count();
   c.answers_checked = all_.log.judged().reads().checked();
   c.messages_to_names = all_.letters.handled_count();
+  c.outcomes_unknown = all_.letters.unknown_count();
   c.refused_by_names = all_.letters.refused_count();
   c.deadlocks = all_.log.judged().deadlocks();
 }

@@ -91,6 +91,7 @@ TEST_CASE("world: runs do what they are for") {
   CHECK(all.answers_checked > 100);
   CHECK(all.deadlocks > 5);
   CHECK(all.messages_to_names > 100);
+  CHECK(all.outcomes_unknown > 10);
   CHECK(all.refused_by_names > 5);
   CHECK(all.messages_lost > 100);
 }

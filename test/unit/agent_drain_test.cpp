@@ -82,7 +82,7 @@ TEST_CASE("a singleton is handed over once, ends, and is found where it went") {
   CHECK(x.drain("a").singletons == 0);
 }
 
-TEST_CASE("while it moves the agent asks less and less often where it is") {
+TEST_CASE("while it moves the agent asks the log once at most, and waits for the news") {
   drain_world x;
   x.drain("a");
   auto before = x.logged<registry::resolve>();
@@ -93,9 +93,7 @@ TEST_CASE("while it moves the agent asks less and less often where it is") {
   x.at(x.user).suspect(x.now, key("apple"));
   x.at(x.user).resolve(x.now, key("apple"), counter());
   x.run(30s);
-  auto asked = x.logged<registry::resolve>() - before;
-  CHECK(asked > 3);
-  CHECK(asked < 40);
+  CHECK(x.logged<registry::resolve>() == before + 1);
 }
 
 TEST_CASE("R4: an order to hand over that was lost comes with the next sync") {

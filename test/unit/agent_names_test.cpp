@@ -203,6 +203,19 @@ TEST_CASE("nodes that found a singleton running do not ask the log while its hos
   CHECK(x.logged<registry::resolve>() == users);
 }
 
+TEST_CASE("a sync while a singleton is started does not make its users ask the log again") {
+  world x{1, {}, {"counter"}};
+  x.join_all();
+  x.members[0].lose_effects = true;
+  const auto id = x.at(0).resolve(x.now, key("apple"), counter());
+  x.settle();
+  x.members[0].lose_effects = false;
+  x.run(2s);
+  start_all(x);
+  CHECK(x.ended<located>(0, id));
+  CHECK(x.logged<registry::resolve>() == 1);
+}
+
 TEST_CASE("a start order is carried out once, however often it comes") {
   world x{1, {}, {"counter"}};
   x.join_all();

@@ -132,7 +132,7 @@ TEST_CASE(
   x.settle();
   auto session = x.at(0).session();
   auto all = split(*x.machine.sync(session, index{session.value}), index{1'000'000}, 100);
-  REQUIRE(all.size() == 2);
+  REQUIRE(all.size() == 4); // Of each the order, and that it is pending.
   x.at(0).step(x.now, voter_id{1}, all[0]);
   x.settle();
   REQUIRE(x.notices<registry::start_singleton>(0).size() == 1);
@@ -234,6 +234,19 @@ TEST_CASE("R4: a sync that overtook the answer to a resolve says nothing about i
     auto before = resolves();
     x.run(300ms);
     CHECK(resolves() == before);
+  }
+  SUBCASE("starting, when a part of a sync has brought the news already") {
+    sync.parts = 2;
+    sync.effects = {registry::name_located{
+      {key("apple"), token{400}, session, node_of(0), "n0", "", local_actor_id{7}, "counter"}}};
+    x.at(0).step(x.now, voter_id{1}, sync);
+    x.settle();
+    REQUIRE(x.ended<located>(0, id));
+    x.at(0).suspect(x.now, key("apple"));
+    answer(1, registry::status::starting, token{400});
+    auto before = resolves();
+    x.run(300ms);
+    CHECK(resolves() > before);
   }
   SUBCASE("located: a sync made before the resolve does not end that life for good") {
     answer(1, registry::status::located, token{400});

@@ -251,6 +251,16 @@ TEST_CASE("a snapshot that is installed makes void what is being made") {
   CHECK(out.want_snapshot->since.size() == 12);
 }
 
+TEST_CASE("a snapshot is urgent once the log has twice its usual length") {
+  limits bounds;
+  bounds.snapshot_entries = 10;
+  for (const auto entries : {19U, 20U}) {
+    auto x = make(a, bounds);
+    teach(x, entries);
+    CHECK(x.take_output().want_snapshot.value().urgent == (entries == 20));
+  }
+}
+
 TEST_CASE("a learner far behind takes a snapshot in chunks, over loss and repetition") {
   limits bounds;
   bounds.snapshot_entries = 10;

@@ -136,6 +136,13 @@ private:
 
 } // namespace
 
+TEST_CASE("news that messages wait starts nothing when none waits any more") {
+  fixture f;
+  f.names->wanted(f.x.now, f.one);
+  f.run(100ms);
+  CHECK(f.x.notices<registry::start_singleton>(1).empty());
+}
+
 TEST_CASE("a name's first message has it started, fetched and connected") {
   fixture f;
   f.send();

@@ -129,6 +129,60 @@ TEST_CASE("a drained node's singleton ends there before it is started elsewhere"
   CHECK(w.end(old) == status::not_owner);
 }
 
+TEST_CASE("a large drain goes in slices, and says that something stays only when it has seen all") {
+  drain_world w;
+  w.apply(reap{2});
+  const auto a = w.join("a", {"counter"});
+  const auto client = w.join("client");
+  for (int i = 0; i < 7; ++i)
+    w.run(client, "n" + std::to_string(i));
+  const auto go_on = [&] {
+    for (int entries = 0; w.reg.has_to_reap(); ++entries) {
+      REQUIRE(entries < 4);
+      REQUIRE(w.reg.restore(w.reg.image()));
+      w.apply(reap{2});
+      CHECK(w.orders<hand_over>().size() <= 2);
+    }
+  };
+  CHECK(w.drain(client, "a").staying == 0);
+  go_on();
+  // This begins another sweep: b joins in the middle of it.
+  CHECK(w.drain(client, "a").staying == 7);
+  w.join("b", {"counter"});
+  CHECK(w.orders<hand_over>().size() == 2);
+  SUBCASE("all move, also those that the sweep had passed") {
+    CHECK(w.drain(client, "a").staying == 0);
+    go_on();
+    CHECK(w.told_of<hand_over>(a).size() == 7);
+  }
+  SUBCASE("taken back, it moves no more") {
+    CHECK(w.drain(client, "a", false).moving == 2);
+    CHECK_FALSE(w.reg.has_to_reap());
+  }
+  SUBCASE("its node ends") {
+    w.apply(close_session{a, end_reason::left, {}});
+    go_on();
+    CHECK(w.member("b")->singletons == 7);
+  }
+}
+
+TEST_CASE("drained nodes share a slice, and a node that is drained no more is offered to them") {
+  drain_world w;
+  const auto a = w.join("a", {"counter"}, 5);
+  const auto b = w.join("b", {"counter"}, 5);
+  const auto c = w.join("c", {"counter"});
+  w.drain(c, "c");
+  for (int i = 0; i < 10; ++i)
+    w.run(c, "n" + std::to_string(i));
+  CHECK(w.drain(c, "a").staying == 5);
+  CHECK(w.drain(c, "b").staying == 5);
+  w.apply(reap{2});
+  w.drain(c, "c", false);
+  CHECK(w.told_of<hand_over>(a).size() == 1);
+  CHECK(w.told_of<hand_over>(b).size() == 1);
+  CHECK(w.drain(c, "a").staying == 0);
+}
+
 TEST_CASE("a drained node gets no new singletons, until that is taken back") {
   drain_world w;
   w.join("a", {"counter"});
@@ -351,7 +405,7 @@ TEST_CASE("R4: a sync has the orders to hand over, and names no place that is be
   REQUIRE(sync->effects.size() == 1);
   CHECK(std::get<hand_over>(sync->effects[0]).grant == old.second.grant);
   CHECK(w.reg.sync(a, w.at)->effects.empty());
-  CHECK(w.reg.sync(client, paxtor::index{1})->effects.empty());
+  CHECK(registry::test::only_pending(*w.reg.sync(client, paxtor::index{1})) == 1);
 }
 
 TEST_CASE("an image keeps drains and moves") {

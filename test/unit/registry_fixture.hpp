@@ -23,6 +23,13 @@ inline term key(const std::string& text) {
   return *result;
 }
 
+/// How many names a sync tells as pending. It must tell nothing else.
+inline std::size_t only_pending(const effects_for& sync) {
+  for (const auto& one : sync.effects)
+    CHECK(std::holds_alternative<name_pending>(one));
+  return sync.effects.size();
+}
+
 struct world {
   machine reg;
   index at{0};

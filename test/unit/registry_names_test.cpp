@@ -164,7 +164,7 @@ TEST_CASE("the end of a host places its singletons again in the same entry") {
   auto sync = w.reg.sync(b, paxtor::index{b.value});
   REQUIRE(sync);
   CHECK(std::holds_alternative<start_singleton>(sync->effects.at(0)));
-  CHECK(w.reg.sync(client, paxtor::index{0})->effects.empty());
+  CHECK(registry::test::only_pending(*w.reg.sync(client, paxtor::index{0})) == 1);
   w.report(again, 6);
   CHECK(w.told_of<name_located>(client).size() == 2);
   CHECK(w.reg.sync(b, paxtor::index{b.value})->effects.empty());

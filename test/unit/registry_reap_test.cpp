@@ -241,7 +241,7 @@ TEST_CASE("S5: the singletons of a large host live nowhere from its end on, and 
         == status::type_mismatch);
   const auto synced = w.reg.sync(w.b, paxtor::index{0});
   REQUIRE(synced);
-  CHECK(synced->effects.empty());
+  CHECK(registry::test::only_pending(*synced) == 8);
   CHECK(w.query(query_members{}).members.back().singletons == 3);
   // Whoever was their host has no say any more.
   CHECK(w.ask(close_session{host, end_reason::left, ""}).code == status::no_session);
@@ -277,6 +277,7 @@ TEST_CASE("S5: a singleton that moved keeps its room when its host ends before i
   const auto host = host_many(w, 5);
   const auto next = w.join("next", {"t"}, 5);
   REQUIRE(w.ask(drain{w.from(w.b), "host", true}).code == status::ok);
+  w.reap_all(); // The drain takes two entries.
   w.ask(close_session{host, end_reason::left, ""});
   // Full, though only three have arrived.
   CHECK(w.told_of<start_singleton>(next).size() == 3);
@@ -397,11 +398,18 @@ TEST_CASE("effort: what a small command frees, places and lists is known before"
   CHECK(w.reg.effort(drain{w.from(b), "a", true}) == 41);
   CHECK(w.reg.effort(reap{}) == 1);
   w.apply(reap{10});
+  // What stayed on other drained nodes may move to it.
+  CHECK(w.reg.effort(drain{w.from(b), "a", false}) == 51);
   CHECK(w.reg.effort(close_session{a, end_reason::left, ""}) == 31);
   w.apply(close_session{a, end_reason::left, ""});
-  CHECK(w.reg.effort(reap{10}) == 31);
+  CHECK(w.reg.effort(reap{10}) == 41);
   CHECK(effort(query_members{50}) == 50);
-  CHECK(effort(query_why{key("x")}) == 1);
+  CHECK(effort(query_why{key("x")}) == max_listed);
+  CHECK(effort(query_name{key("x")}) == 1);
+  // Keys that nobody else wants are work, too.
+  w.lock(b, 99, {"p", "q", "r"});
+  CHECK(w.reg.effort(owner_exited{w.from(b), b, local_actor_id{99}, ""}) == 4);
+  CHECK(w.reg.effort(withdraw{w.from(b), local_actor_id{99}, seq{1}}) == 4);
 }
 
 } // namespace registry_reap_test
