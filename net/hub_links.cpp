@@ -138,8 +138,8 @@ void hub_actor::on_hello(const connection_ptr& from, session::hello_frame hello)
   if (links_.size() >= options_.max_links && known == links_.end()
       && !(hello.voter.valid() && names_voter(hello.node_name))) {
     why = "node '" + options_.self.node_name + "' is linked with "
-          + std::to_string(options_.max_links)
-          + " nodes, and takes no more: it takes up to 4096 if it may open more files (ulimit -n)";
+          + std::to_string(options_.max_links) + " nodes, and takes no more: it takes up to "
+          + std::to_string(hub_options{}.max_links) + " if it may open more files (ulimit -n)";
     from->send(mailbox::hub, session::encode_frame(session::refuse_frame{why}));
     tell_refused(why);
     from->cut("too many nodes are linked");

@@ -186,17 +186,16 @@ caf::message_handler agent_actor::local() {
       inputs_ = 0;
       flush(boot_now());
     },
-    [this](name_wanted_atom, const std::shared_ptr<proxy_state>& proxy) {
+    [this](proxy_news_atom) {
       input turn{this};
-      resolver_->wanted(turn.now, proxy);
-    },
-    [this](name_lost_atom, const std::shared_ptr<proxy_state>& proxy) {
-      input turn{this};
-      resolver_->lost(turn.now, proxy);
-    },
-    [this](name_idle_atom, const std::shared_ptr<proxy_state>& proxy) {
-      input turn{this};
-      resolver_->idle(turn.now, proxy);
+      for (const auto& [what, proxy] : setup_.names->take_news()) {
+        if (what == proxy_news::kind::wanted)
+          resolver_->wanted(turn.now, proxy);
+        else if (what == proxy_news::kind::lost)
+          resolver_->lost(turn.now, proxy);
+        else
+          resolver_->idle(turn.now, proxy);
+      }
     },
     [this](const singleton_started& what) {
       input turn{this};
@@ -220,6 +219,7 @@ caf::message_handler agent_actor::local() {
       send(host_, no_starts_atom::value);
       agent_->leave(turn.now);
     },
+    [this](const slow_starts& what) { slow_starts_ = what.names; },
     [this](own_status_atom) { return status(); },
     [this](net::status_atom) { return counters(); },
     [this](quit_atom) { end(); },

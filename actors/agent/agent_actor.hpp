@@ -181,6 +181,7 @@ private:
   /// F4: proofs that are brought at the start.
   std::map<session::request_id, node_id> proving_;
   std::map<caf::actor_id, owner> owners_;
+  std::vector<std::string> slow_starts_;
 
   unsigned inputs_ = 0;
   bool flushing_ = false;

@@ -15,6 +15,7 @@
 #include "actors/agent/specs.hpp"
 #include "libpaxtor/base/json.hpp"
 #include "net/caf/arguments.hpp"
+#include "net/caf/version.hpp"
 #include "net/hub.hpp"
 #include "net/transport/endpoint.hpp"
 
@@ -92,7 +93,7 @@ std::optional<local_actor_id> agent_actor::watch_sender() {
   // Once for each: its end says `owner_exited`, whatever it holds by then.
   const auto address = caf::actor_cast<caf::actor_addr>(sender);
   if (owners_.emplace(id, owner{address}).second)
-    monitor(address);
+    net::monitor_exit(this->address(), sender);
   return local_actor_id{id};
 }
 

@@ -33,6 +33,7 @@ node_status agent_actor::status() const {
   result.lease.left_least = duration_cast<milliseconds>(agent_->least_left());
   result.lease.fences = fences_;
   result.requests_waiting = waiting_.size();
+  result.slow_starts = slow_starts_;
   result.dropped_messages = setup_.names->dropped();
   result.lost_messages = setup_.names->lost();
   return result;

@@ -40,9 +40,9 @@ void host_actor::asked(const question& what, const term& name, token grant) {
     return give_nothing(what);
   if (users_.try_emplace(address).second)
     monitor(address);
-  if (found->actor)
+  if (found->actor && !net::has_ended(found->actor.get()))
     give(*found, what);
-  else // It is started again soon: to ask again and again would bring nothing sooner.
+  else // It is started again or forgotten soon: to ask again and again would bring nothing sooner.
     found->asked.push_back(what);
 }
 

@@ -65,7 +65,7 @@ void host_actor::revive(instance& one, const made_singleton& what) {
   one.interface = what.interface;
   one.since = clock::now();
   later_ids_.emplace(one.actor->id(), one.id);
-  monitor(one.actor);
+  net::monitor_exit(address(), one.actor);
   log_.info("singleton started again", {{"name", one.name.text()},
                                         {"actor", one.actor->id()},
                                         {"token", one.grant.value},

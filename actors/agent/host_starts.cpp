@@ -205,7 +205,7 @@ void host_actor::adopt(const made_singleton& what, const registry::singleton_spe
   const auto fresh = instances_.emplace(id, std::move(one)).second;
   const auto only = by_name_.emplace(life{what.name, what.grant}, id).second;
   PAXTOR_CHECK("I34", fresh && only);
-  monitor(what.actor);
+  net::monitor_exit(address(), what.actor);
 }
 
 void host_actor::look_at_starters() {
@@ -221,32 +221,25 @@ void host_actor::look_at_starters() {
     give_up_starts("its node can start no thread: raise its limit of processes (ulimit -u, "
                    "pids.max, TasksMax=) or of memory (ulimit -v)");
   auto working = !orders_.empty();
+  slow_starts slow;
   for (auto& one : starters_) {
     working = working || one.order;
-    if (!one.order || one.told || now - one.since < slow_start)
+    if (!one.order || now - one.since < slow_start)
       continue;
-    one.told = true;
+    slow.names.push_back(one.order->name.text());
+    if (std::exchange(one.told, true))
+      continue;
     log_.warn("a singleton's constructor takes long; if the node loses its lease meanwhile, the "
               "process ends: let it wait in messages instead",
               {{"name", one.order->name.text()}, {"type", one.order->spec.type}});
   }
+  send(agent_, std::move(slow));
   if (working && !std::exchange(looking_, true))
     delayed_send(this, look_every, look_atom::value);
 }
 
 std::string host_actor::status() const {
-  const auto now = clock::now();
-  nlohmann::json result;
-  result["singletons"] = instances_.size();
-  result["starts_waiting"] = orders_.size();
-  result["slow_starts"] = nlohmann::json::array();
-  for (const auto& one : starters_)
-    if (one.order && now - one.since >= slow_start)
-      result["slow_starts"].push_back(
-        {{"name", one.order->name.text()},
-         {"type", one.order->spec.type},
-         {"ms", std::chrono::duration_cast<std::chrono::milliseconds>(now - one.since).count()}});
-  return json_text(result);
+  return json_text({{"singletons", instances_.size()}, {"starts_waiting", orders_.size()}});
 }
 
 } // namespace paxtor::actors

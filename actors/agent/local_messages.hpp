@@ -43,6 +43,9 @@ struct singleton_failed {
   token grant;
   std::string error;
 };
+struct slow_starts {
+  std::vector<std::string> names;
+};
 struct singleton_ended {
   term name;
   token grant;
@@ -75,6 +78,7 @@ PAXTOR_MESSAGE_TYPE(paxtor::actors::begin)
 PAXTOR_MESSAGE_TYPE(paxtor::actors::stop_singletons)
 PAXTOR_MESSAGE_TYPE(paxtor::actors::singleton_started)
 PAXTOR_MESSAGE_TYPE(paxtor::actors::singleton_failed)
+PAXTOR_MESSAGE_TYPE(paxtor::actors::slow_starts)
 PAXTOR_MESSAGE_TYPE(paxtor::actors::singleton_ended)
 PAXTOR_MESSAGE_TYPE(paxtor::registry::start_singleton)
 PAXTOR_MESSAGE_TYPE(paxtor::registry::hand_over)

@@ -52,13 +52,36 @@ caf::strong_actor_ptr name_table::handle(const term& name, const registry::singl
 }
 
 void name_table::resolver(caf::actor who) {
+  std::deque<proxy_news> unheard; // Destroyed when the mutex is free.
   std::lock_guard guard{resolver_mutex_};
   resolver_ = std::move(who);
+  unheard.swap(news_);
 }
 
-caf::actor name_table::current_resolver() const {
-  std::lock_guard guard{resolver_mutex_};
-  return resolver_;
+void name_table::tell(proxy_news what) {
+  std::unique_lock guard{resolver_mutex_};
+  if (!resolver_)
+    return;
+  const auto to_wake = news_.empty() ? resolver_ : caf::actor{};
+  news_.push_back(std::move(what));
+  guard.unlock();
+  if (to_wake)
+    caf::anon_send(to_wake, proxy_news_atom::value);
+}
+
+std::vector<proxy_news> name_table::take_news() {
+  // CAF shares an actor between urgent messages and others by their number, not by their cost: with
+  // more, the answers to renewals would fall behind.
+  constexpr std::size_t most = 8;
+  std::vector<proxy_news> result;
+  std::unique_lock guard{resolver_mutex_};
+  for (; !news_.empty() && result.size() < most; news_.pop_front())
+    result.push_back(std::move(news_.front()));
+  const auto to_wake = news_.empty() ? caf::actor{} : resolver_;
+  guard.unlock();
+  if (to_wake)
+    caf::anon_send(to_wake, proxy_news_atom::value);
+  return result;
 }
 
 bool name_table::retire(const std::shared_ptr<proxy_state>& proxy) {

@@ -5,6 +5,7 @@
 
 #include <atomic>
 #include <cstdint>
+#include <deque>
 #include <map>
 #include <memory>
 #include <mutex>
@@ -24,11 +25,26 @@
 
 namespace paxtor::actors {
 
+/// For the name resolver: what became of a proxy.
+struct proxy_news {
+  enum class kind : std::uint8_t {
+    wanted, ///< messages wait
+    lost,   ///< its target ended, or cannot be reached
+    idle,   ///< its last handle is gone
+  } what;
+  std::shared_ptr<proxy_state> proxy;
+};
+
+/// To the resolver's actor: call name_table::take_news.
+using proxy_news_atom = detail::atom<"pxProxies">;
+
 /// Thread-safe. Shared by the node, its session agent and all proxies; lives as long as the last
 /// handle.
 class name_table : public std::enable_shared_from_this<name_table> {
 public:
   explicit name_table(caf::actor_system& sys) : sys_(sys) {}
+
+  [[nodiscard]] caf::actor_system& system() const { return sys_; }
 
   /// The handle for this name, type, arguments and interface: the one that exists, or a new one.
   [[nodiscard]] caf::strong_actor_ptr handle(const term& name, const registry::singleton_spec& spec,
@@ -43,11 +59,11 @@ public:
   /// This node leaves: every handle refuses messages with `why` and ends; so do those made later.
   void close(const caf::error& why);
 
-  template <class Atom>
-  void tell(Atom what, const std::shared_ptr<proxy_state>& proxy) {
-    if (auto to = current_resolver())
-      caf::anon_send(to, what, proxy);
-  }
+  /// News waits here, not in the resolver's mailbox: there the node's locks would stand behind that
+  /// of all singletons of a host that has died.
+  void tell(proxy_news what);
+  /// The oldest few. If more is left, the resolver gets another proxy_news_atom.
+  [[nodiscard]] std::vector<proxy_news> take_news();
 
   /// The remote_requests by which handles reach singletons of another node, as long as this link
   /// lasts; null for this node. `host`: that node's host actor.
@@ -68,7 +84,6 @@ private:
 
   [[nodiscard]] static proxy_key key_of(const term& name, const registry::singleton_spec& spec,
                                         const std::set<std::string>& interface);
-  [[nodiscard]] caf::actor current_resolver() const;
   void link_ended(const caf::actor_control_block* host);
 
   caf::actor_system& sys_;
@@ -83,8 +98,7 @@ private:
   /// A mutex of its own: proxies tell the resolver while they hold theirs.
   mutable std::mutex resolver_mutex_;
   caf::actor resolver_;
+  std::deque<proxy_news> news_;
 };
 
 } // namespace paxtor::actors
-
-PAXTOR_MESSAGE_TYPE(std::shared_ptr<paxtor::actors::proxy_state>)

@@ -34,10 +34,15 @@ proxy_state::proxy_state(term name, registry::singleton_spec spec, std::set<std:
 
 proxy_state::~proxy_state() = default;
 
-void proxy_state::bounce(caf::mailbox_element_ptr what, const caf::error& why,
+void proxy_state::discard(messages dropped) {
+  if (!dropped.empty())
+    net::destroy_elsewhere(table_->system(), std::make_shared<messages>(std::move(dropped)));
+}
+
+void proxy_state::bounce(caf::mailbox_element& what, const caf::error& why,
                          net::executor* context) {
-  if (what->sender && what->mid.is_request())
-    net::refuse(*what, why, context);
+  if (what.sender && what.mid.is_request())
+    net::refuse(what, why, context);
   else
     table_->count_dropped();
 }
@@ -78,30 +83,35 @@ void proxy_state::wait_or_refuse(caf::mailbox_element_ptr what, net::executor* c
       waiting_.push_back(std::move(what));
       table_->count_waited();
       if (!std::exchange(asked_, true))
-        table_->tell(name_wanted_atom::value, shared_from_this());
+        table_->tell({proxy_news::kind::wanted, shared_from_this()});
       return;
     }
   }
-  bounce(std::move(what), why, context);
+  bounce(*what, why, context);
 }
 
 void proxy_state::connect(const caf::strong_actor_ptr& target, caf::strong_actor_ptr by) {
   if (!target)
     return;
   disconnect();
+  messages dropped;
   {
     std::lock_guard guard{mutex_};
     if (closed_)
       return;
     held_ = target;
     by_ = std::move(by);
-    asked_ = false;
     // I32: what waits goes first; who sends now stands at the mutex until the way is direct. What
     // cannot go, as the link is down again, waits on: the target's end is told below.
-    while (!waiting_.empty() && pass_waiting(target.get(), waiting_.front()))
+    while (!waiting_.empty() && pass_waiting(target.get(), waiting_.front())) {
+      if (waiting_.front())
+        dropped.push_back(std::move(waiting_.front()));
       waiting_.pop_front();
+    }
+    asked_ = false;
     target_.store(target.get());
   }
+  discard(std::move(dropped));
   // Called at once if the target has ended already. No handle is kept alive by a singleton, nor the
   // other way round.
   auto* raw = target.get();
@@ -115,7 +125,7 @@ void proxy_state::target_ended(caf::actor_control_block* which) {
   // Not disconnect(): this thread may be inside the target itself. held_ keeps it valid for those
   // who are.
   if (target_.compare_exchange_strong(which, nullptr))
-    table_->tell(name_lost_atom::value, shared_from_this());
+    table_->tell({proxy_news::kind::lost, shared_from_this()});
 }
 
 void proxy_state::disconnect() {
@@ -145,14 +155,18 @@ bool proxy_state::retire() {
 }
 
 void proxy_state::refuse(const caf::error& why) {
-  std::deque<caf::mailbox_element_ptr> refused;
+  messages refused;
   {
     std::lock_guard guard{mutex_};
     refused.swap(waiting_);
     asked_ = false;
   }
-  for (auto& what : refused)
-    bounce(std::move(what), why, nullptr);
+  for (auto& what : refused) {
+    auto sender = what->sender; // The answer takes it along, and this may be its last reference.
+    bounce(*what, why, nullptr);
+    what->sender = std::move(sender);
+  }
+  discard(std::move(refused));
 }
 
 void proxy_state::close(const caf::error& why) {
@@ -166,7 +180,7 @@ void proxy_state::close(const caf::error& why) {
 
 void proxy_state::released() {
   if (users.fetch_sub(1) == 1)
-    table_->tell(name_idle_atom::value, shared_from_this());
+    table_->tell({proxy_news::kind::idle, shared_from_this()});
 }
 
 std::size_t proxy_state::waiting() const {

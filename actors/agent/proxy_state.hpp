@@ -98,6 +98,10 @@ public:
   caf::weak_actor_ptr handle;
 
 private:
+  using messages = std::deque<caf::mailbox_element_ptr>;
+
+  /// F6: they may hold the last reference to a user's object or actor.
+  void discard(messages dropped);
   void refuse(const caf::error& why);
   /// False: it has ended, or the link to its node is down, and `what` is as it was.
   [[nodiscard]] bool pass_to(caf::actor_control_block* to, caf::mailbox_element_ptr& what,
@@ -111,10 +115,11 @@ private:
   }
   [[nodiscard]] bool pass_by_link(caf::actor_control_block* to, caf::mailbox_element_ptr& what,
                                   net::executor* context);
-  /// The same for what has waited. A request whose sender has ended meanwhile is dropped.
+  /// The same for what has waited. A request whose sender has ended meanwhile counts as
+  /// passed, and stays in `what`.
   [[nodiscard]] bool pass_waiting(caf::actor_control_block* to, caf::mailbox_element_ptr& what);
   void wait_or_refuse(caf::mailbox_element_ptr what, net::executor* context);
-  void bounce(caf::mailbox_element_ptr what, const caf::error& why, net::executor* context);
+  void bounce(caf::mailbox_element& what, const caf::error& why, net::executor* context);
   /// The singleton ended, or the link to it: called by its thread, perhaps while somebody is
   /// inside.
   void target_ended(caf::actor_control_block* which);
@@ -130,16 +135,13 @@ private:
   /// How it is reached; changed only while there is no target and nobody inside.
   caf::strong_actor_ptr by_;
 
-  mutable std::mutex mutex_;
+  /// Recursive: a target that is just ending destroys the message that it gets, and a destructor
+  /// may send to this name.
+  mutable std::recursive_mutex mutex_;
   caf::strong_actor_ptr held_;
-  std::deque<caf::mailbox_element_ptr> waiting_;
+  messages waiting_;
   bool asked_ = false;
   caf::error closed_;
 };
-
-/// To the name resolver: what became of a proxy.
-using name_wanted_atom = detail::atom<"pxWanted">; ///< messages wait
-using name_lost_atom = detail::atom<"pxLost">;     ///< its target ended, or cannot be reached
-using name_idle_atom = detail::atom<"pxIdle">;     ///< its last handle is gone
 
 } // namespace paxtor::actors

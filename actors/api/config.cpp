@@ -127,7 +127,7 @@ caf::expected<node_options> options_of(const caf::actor_system_config& cfg) {
     const auto* const known = actors::find_option(member);
     if (known == nullptr || known->dashed() != name)
       return make_error(errc::invalid, "there is no option paxtor." + name + ": "
-                                         + actors::suggest_option(member));
+                                         + actors::suggest_option(name, true));
     if (auto why = known->read(detail::json_of(value), result); !why.empty())
       return make_error(errc::invalid, "paxtor." + name + ": " + why);
   }

@@ -356,10 +356,10 @@ const option* find_option(std::string_view name) {
   return found == std::end(table) ? nullptr : found;
 }
 
-std::string suggest_option(std::string_view typed) {
+std::string suggest_option(std::string_view typed, bool dashed) {
   std::vector<std::string> names;
   for (const auto& one : table)
-    names.emplace_back(one.name);
+    names.push_back(dashed ? one.dashed() : std::string{one.name});
   const auto near = nearest(typed, names);
   return near.empty() ? "there are: " + join_text(names, ", ") : "did you mean \"" + near + "\"?";
 }

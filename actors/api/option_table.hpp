@@ -73,7 +73,8 @@ struct option {
 /// Null if there is none of that name.
 [[nodiscard]] const option* find_option(std::string_view name);
 
-/// What somebody may have meant who wrote a name that does not exist.
-[[nodiscard]] std::string suggest_option(std::string_view typed);
+/// What somebody may have meant who wrote a name that does not exist. `dashed`: where names
+/// are written as flags are.
+[[nodiscard]] std::string suggest_option(std::string_view typed, bool dashed = false);
 
 } // namespace paxtor::actors

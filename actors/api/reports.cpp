@@ -287,6 +287,9 @@ void to_json(json& out, const node_status& what) {
          {"certificate_left_ms",
           what.certificate_left ? json(what.certificate_left->count()) : json(nullptr)},
          {"guardian_pid", what.guardian_pid ? json(*what.guardian_pid) : json(nullptr)}};
+  auto& slow = out["slow_starts"] = json::array();
+  for (const auto& name : what.slow_starts)
+    slow.push_back(json::parse(name, nullptr, false));
 }
 
 void to_json(json& out, const voter_set& what) {

@@ -264,7 +264,9 @@ reply api::at_a_glance(const std::string&, const request&) {
   auto voters = ask<voter_set>(
     [&](auto& self) {
       // A question too, to this node's actors.
-      result["cluster_id"] = std::to_string(door_.status().cluster_id);
+      const json own = door_.status();
+      result["cluster_id"] = own["cluster_id"];
+      result["slow_starts"] = own["slow_starts"];
       return door_.voters(self, {.deadline = question_patience});
     },
     [&](const voter_set& all) {

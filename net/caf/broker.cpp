@@ -26,6 +26,7 @@
 #include "net/caf/own_actor.hpp"
 #include "net/caf/remote_requests.hpp"
 #include "net/caf/user_content.hpp"
+#include "net/caf/version.hpp"
 #include "net/caf/wire.hpp"
 #include "net/log.hpp"
 
@@ -40,8 +41,10 @@ constexpr std::size_t max_known_nodes = 16384;
 
 #if CAF_VERSION_MAJOR < 1
 constexpr auto name_of_broker = caf::atom("BASP");
+constexpr auto name_of_spawn_server = caf::atom("SpawnServ");
 #else
 constexpr auto name_of_broker = "BASP";
+constexpr auto name_of_spawn_server = "SpawnServ";
 #endif
 
 template <class... Ts>
@@ -256,17 +259,15 @@ private:
     auto content = read_content(source, behind, one);
     if (!one.why.empty()) {
       one.refuse(refused_, context());
-    } else if (header.has(basp::header::named_receiver_flag) && !content.empty()
-               && content.match_element<caf::spawn_atom>(0)) {
+    } else if (is_spawn_server(one.to)
+               && !content.match_elements<caf::sys_atom, caf::get_atom, std::string>()) {
       refused_.log(level::warn, "a peer that would start an actor here by itself was not heeded");
     } else if (!is_link(content, one.to)) {
 #if CAF_VERSION_MAJOR < 1
-      // CAF takes what has the number of a stream's message for one, without a look at it: any
-      // other content, or none, would end the process.
-      if (one.id.category() == caf::message_id::downstream_message_category
-          && !content.match_elements<caf::downstream_msg>()
-          && !content.match_elements<caf::upstream_msg>())
-        one.id = one.id.with_category(caf::message_id::normal_message_category);
+      // CAF gives these a stream's number, which an answer would keep: so they are no requests.
+      if (content.match_elements<caf::downstream_msg>()
+          || content.match_elements<caf::upstream_msg>())
+        one.id = caf::make_message_id();
 #endif
       const from_afar mark{one.to};
       one.to->enqueue(make_element(one.from, one.id, std::move(content), std::move(behind)),
@@ -276,9 +277,10 @@ private:
 
   [[nodiscard]] static caf::message_id id_of(const basp::header& header) {
 #if CAF_VERSION_MAJOR < 1
-    // As CAF's own reader: this leaves no number of an upstream message. CAF would take any content
-    // for one, and end the process.
-    return caf::make_message_id(header.operation_data);
+    // CAF takes what has the number of a stream's message for one, without a look at it: any other
+    // content, or none, would end the process.
+    return caf::message_id{header.operation_data}.with_category(
+      caf::message_id::normal_message_category);
 #else
     return caf::message_id{header.operation_data};
 #endif
@@ -293,8 +295,17 @@ private:
 #else
     if (header.dest_actor == basp::header::config_server_id)
       return actors.get("ConfigServ");
-    return header.dest_actor == basp::header::spawn_server_id ? actors.get("SpawnServ") : handle{};
+    return header.dest_actor == basp::header::spawn_server_id ? actors.get(name_of_spawn_server)
+                                                              : handle{};
 #endif
+  }
+
+  /// It would start any registered type, a singleton's too. Honest peers only ask who it is.
+  [[nodiscard]] bool is_spawn_server(const handle& who) {
+    if (spawn_server_ == 0)
+      if (const auto server = system().registry().get(name_of_spawn_server))
+        spawn_server_ = server->id();
+    return who->id() == spawn_server_;
   }
 
   /// Proxies tell each other of links so. True: it was that, and is done.
@@ -307,11 +318,10 @@ private:
       refused_.log(level::warn, "a peer that would link two actors of this node was not heeded");
       return true;
     }
-    auto* const proxy = static_cast<caf::actor_proxy*>(with->get());
     if (link)
-      proxy->link_to(to->address());
+      link_proxy(with, to);
     else
-      proxy->unlink_from(to->address());
+      static_cast<caf::actor_proxy*>(with->get())->unlink_from(to->address());
     return true;
   }
 
@@ -340,6 +350,7 @@ private:
   }
 
   caf::behavior theirs_;
+  caf::actor_id spawn_server_ = 0;
   bool holds_ = false;
   log_limiter refused_;
 };

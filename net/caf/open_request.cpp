@@ -121,6 +121,8 @@ struct free_blocks {
 };
 constinit thread_local free_blocks free_here{};
 constexpr std::size_t max_free_blocks = 64;
+/// A full list, on its way from a thread that answers to one that asks.
+constinit std::atomic<request_block*> handed_over{nullptr};
 
 /// Frees them when the thread ends.
 struct block_sweeper {
@@ -136,12 +138,20 @@ struct block_sweeper {
 thread_local block_sweeper sweeper;
 
 request_block* request_block::take(const caf::actor_control_block& to) {
+  if (free_here.first == nullptr && !free_here.closed) {
+    sweeper.begin();
+    free_here.first = handed_over.exchange(nullptr);
+    free_here.count = free_here.first != nullptr ? max_free_blocks : 0;
+  }
   auto* one = free_here.first;
-  if (one == nullptr || !one->fits(to))
-    return new request_block(to);
-  free_here.first = one->next;
-  --free_here.count;
-  return one;
+  if (one != nullptr) {
+    free_here.first = one->next;
+    --free_here.count;
+    if (one->fits(to))
+      return one;
+    delete one;
+  }
+  return new request_block(to);
 }
 
 void request_block::unused(caf::actor_control_block* which) {
@@ -150,6 +160,12 @@ void request_block::unused(caf::actor_control_block* which) {
                 && CAF_CACHE_LINE_SIZE % alignof(open_request) == 0);
   auto* one = reinterpret_cast<request_block*>(which);
   PAXTOR_CHECK("I59", !one->request.open());
+  if (request_block* none = nullptr;
+      !free_here.closed && free_here.count == max_free_blocks
+      && handed_over.compare_exchange_strong(none, free_here.first)) {
+    free_here.first = nullptr;
+    free_here.count = 0;
+  }
   if (free_here.closed || free_here.count >= max_free_blocks || one->request.registered()) {
     delete one;
     return;

@@ -77,8 +77,10 @@ bool drain_broker(caf::actor_system& sys, clock::time_point until) {
 void note_own_thread(const caf::actor& who) {
   roll::name name{&who.home_system(), who.id()};
   the_roll()->add(name);
-  // What is attached first is called last: when this runs, all others who watch have their message.
-  who->attach_functor([all = the_roll(), name] { all->remove(name); });
+  // CAF destroys what is attached last of all: those who watch have their message, and `on_exit`
+  // has closed the actor's files.
+  std::shared_ptr<void> at_last{nullptr, [all = the_roll(), name](void*) { all->remove(name); }};
+  who->attach_functor([at_last = std::move(at_last)] {});
 }
 
 bool settle(caf::actor_system& sys, std::chrono::milliseconds most) {

@@ -6,6 +6,7 @@
 
 #include <cstdint>
 #include <functional>
+#include <memory>
 #include <string>
 #include <system_error>
 #include <utility>
@@ -67,6 +68,9 @@ inline void kill(const caf::strong_actor_ptr& who) {
   return who->get()->getf(caf::abstract_actor::is_terminated_flag);
 }
 
+/// A thread of the scheduler lets go of `what`, whose destructor runs a user's code (F6).
+void destroy_elsewhere(caf::actor_system& sys, std::shared_ptr<void> what);
+
 /// A user's actor, as long as something of ours needs it. The last reference to an actor runs its
 /// destructor, which may take any time: so if it has ended, a thread of the scheduler lets go of it
 /// (F6).
@@ -85,11 +89,21 @@ private:
   caf::strong_actor_ptr who_;
 };
 
+/// `watcher` gets a down_msg when `who`, an actor of this process, has ended and its `on_exit` has
+/// returned. A plain monitor of CAF 1.x tells before `on_exit`, while the actor's state lives.
+/// So does this one if `who` is ending already.
+void monitor_exit(const caf::actor_addr& watcher, const caf::strong_actor_ptr& who);
+
 /// Calls `fn` when `who` ends, on any thread, or at once if it has. `key` says who wants to know.
 void watch_end(const caf::strong_actor_ptr& who, const void* key, std::function<void()> fn);
 
 /// Takes that back: else an actor that lives long remembers all who ever watched it.
 void forget_end(const caf::strong_actor_ptr& who, const void* key);
+
+/// Links `proxy` with `local`, as the proxy's actor has asked. If `local` has ended, nothing
+/// happens: the other node monitors it. CAF's `link_to` would send the proxy an exit message then,
+/// while it holds a mutex that the proxy needs for that message.
+void link_proxy(const caf::strong_actor_ptr& proxy, const caf::strong_actor_ptr& local);
 
 /// True if nothing waits in the mailbox of the actor that runs now: the moment to let gathered
 /// output go.

@@ -86,7 +86,6 @@ TEST_CASE("a singleton that moves costs three log entries at most, however many 
   const auto moving = x.api.counters()["host"]["singletons"].get<std::size_t>();
   REQUIRE(moving > 100);
   const auto there = last_entry(a);
-  auto most = entries_each;
   SUBCASE("its node is drained") {
     caf::scoped_actor self{*a.sys};
     REQUIRE(wait<paxtor::drain_report>(paxtor::admin{a.api}.drain(self, "x")).ok());
@@ -94,12 +93,10 @@ TEST_CASE("a singleton that moves costs three log entries at most, however many 
   }
   SUBCASE("its node leaves") {
     x.stop();
-    // They end, and do not move: each further node that uses one asks for it anew.
-    most += handles.size() - 1;
   }
   // What was sent before this node heard that the link had ended may come back.
   CHECK(eventually(all_answer));
-  CHECK(last_entry(a) - there <= most * moving + 50);
+  CHECK(last_entry(a) - there <= entries_each * moving + 50);
 }
 
 TEST_CASE("a constructor that waits holds up nobody, and is named") {
@@ -116,7 +113,9 @@ TEST_CASE("a constructor that waits holds up nobody, and is named") {
   for (int i = 0; i < 100; ++i)
     quick.push_back(a.api.name("quick-" + std::to_string(i), "counter"));
   CHECK(ask_all(a, quick) == quick.size());
-  CHECK(eventually([&] { return a.api.counters()["host"]["slow_starts"].size() == slow.size(); }));
+  CHECK(eventually([&] { return a.api.status().slow_starts.size() == slow.size(); }));
+  const nlohmann::json named = nlohmann::json(a.api.status())["slow_starts"];
+  CHECK(std::count(named.begin(), named.end(), "slow-3") == 1);
   caf::scoped_actor self{*a.sys};
   CHECK(
     wait<paxtor::whereabouts>(a.api.whereis(self, "slow-0", "gated", {}, {}, {.deadline = 50ms}))
@@ -126,7 +125,7 @@ TEST_CASE("a constructor that waits holds up nobody, and is named") {
   CHECK(ask_all(a, {a.api.name("late", "counter")}) == 1);
   gate_open = true;
   CHECK(ask_all(a, slow) == slow.size());
-  CHECK(a.api.counters()["host"]["slow_starts"].empty());
+  CHECK(eventually([&] { return a.api.status().slow_starts.empty(); }));
 }
 
 } // namespace many_names_test

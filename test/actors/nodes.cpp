@@ -4,9 +4,6 @@
 #include <filesystem>
 #include <mutex>
 
-#include <arpa/inet.h>
-#include <netinet/in.h>
-#include <sys/socket.h>
 #include <unistd.h>
 
 #include <paxtor/message_type.hpp>
@@ -15,25 +12,6 @@ PAXTOR_MESSAGE_TYPE(std::shared_ptr<const paxtor::keys>)
 PAXTOR_MESSAGE_TYPE(paxtor::lock_options)
 
 namespace test {
-
-std::vector<std::uint16_t> free_ports(std::size_t count) {
-  std::vector<std::uint16_t> result;
-  std::vector<int> open;
-  for (std::size_t i = 0; i < count; ++i) {
-    const auto fd = ::socket(AF_INET, SOCK_STREAM, 0);
-    sockaddr_in where{};
-    where.sin_family = AF_INET;
-    where.sin_addr.s_addr = htonl(INADDR_LOOPBACK);
-    socklen_t size = sizeof(where);
-    REQUIRE(::bind(fd, reinterpret_cast<sockaddr*>(&where), size) == 0);
-    REQUIRE(::getsockname(fd, reinterpret_cast<sockaddr*>(&where), &size) == 0);
-    result.push_back(ntohs(where.sin_port));
-    open.push_back(fd);
-  }
-  for (auto fd : open)
-    ::close(fd);
-  return result;
-}
 
 paxtor::node_options nodes::options(std::size_t voter) const {
   paxtor::node_options result;
@@ -134,12 +112,13 @@ std::size_t threads() {
 }
 
 std::size_t sockets() {
-  return count_in("/proc/self/fd", [](const auto& entry) {
+  const auto all = count_in("/proc/self/fd", [](const auto& entry) {
     std::error_code ignored;
     const auto target = std::filesystem::read_symlink(entry.path(), ignored).string();
     return target.starts_with("socket:") || target.starts_with("anon_inode:")
            || target.starts_with("pipe:");
   });
+  return all - paxtor::tools::port_reservations.size();
 }
 
 struct owner::state {

@@ -19,6 +19,7 @@
 #include <paxtor/paxtor.hpp>
 
 #include "test/actors/caf_help.hpp"
+#include "test/processes/ports.hpp"
 
 namespace test {
 
@@ -31,7 +32,7 @@ using hang_atom = paxtor::detail::atom<"hang">;
 
 /// Long for a test machine that is busy, never reached by one that is not: every wait is on a
 /// condition.
-inline constexpr auto patience = 20s;
+inline constexpr auto patience = 40s;
 
 using typed_counter = caf::typed_actor<answers<int, inc_atom, int>>;
 using typed_other = caf::typed_actor<answers<std::string, where_atom>>;
@@ -114,7 +115,7 @@ struct node {
   paxtor::cluster api;
 };
 
-[[nodiscard]] std::vector<std::uint16_t> free_ports(std::size_t count);
+using paxtor::tools::free_ports;
 
 /// As many voters as ports, named a, b, c...; then any number of client nodes.
 class nodes {

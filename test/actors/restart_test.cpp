@@ -87,16 +87,17 @@ TEST_CASE("singletons that wait for their next start keep no other one of their 
   starts.clear();
   std::vector<caf::actor> broken;
   for (std::size_t i = 0; i < 200; ++i) {
-    broken.push_back(user.api.name("glass" + std::to_string(i), "fragile", {}, pauses(60s, 60s)));
+    broken.push_back(user.api.name("glass" + std::to_string(i), "fragile", {}, pauses(120s, 120s)));
     REQUIRE(increment(user, broken.back()).ok());
     caf::anon_send(broken.back(), stop_atom::value);
   }
-  const auto paused = [&] {
-    caf::scoped_actor self{*user.sys};
-    const auto last = wait<paxtor::lock_report>(user.api.why(self, "glass199")).value.singleton;
-    return last && last->failures && last->failures->in_a_row == 1;
-  };
-  REQUIRE(eventually(paused));
+  caf::scoped_actor looker{*user.sys};
+  for (std::size_t i = 0; i < broken.size(); ++i)
+    REQUIRE(eventually([&] {
+      const auto name = "glass" + std::to_string(i);
+      const auto one = wait<paxtor::lock_report>(user.api.why(looker, name)).value.singleton;
+      return one && one->failures && one->failures->in_a_row == 1;
+    }));
   // All of them are asked for again, and are not there.
   std::atomic<int> answered = 0;
   std::atomic<bool> asked = false;

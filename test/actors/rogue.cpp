@@ -144,6 +144,17 @@ void rogue::tell_anything(std::uint64_t seed, std::size_t count, caf::actor_id u
     });
 }
 
+caf::actor rogue::victim(caf::actor_id number) const {
+  return inside_->all.at(number - 1);
+}
+
+void rogue::request_as(caf::actor_id from, const caf::message& what) {
+  for (const auto& one : inside_->all)
+    one->enqueue(paxtor::net::make_element(caf::actor_cast<caf::strong_actor_ptr>(victim(from)),
+                                           caf::make_message_id(1), what),
+                 nullptr);
+}
+
 bool rogue::is_cut_by(std::uint8_t kind, std::uint32_t length) {
   const auto& peers = inside_->peer.peers;
   const auto host = peers->all().front().host;

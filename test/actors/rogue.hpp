@@ -37,6 +37,12 @@ public:
   /// `users`: from this number on actors are users', which have to look after themselves.
   void tell_anything(std::uint64_t seed, std::size_t count, caf::actor_id users);
 
+  /// Sends one request from actor number `from` of the voter to each that it can reach there.
+  void request_as(caf::actor_id from, const caf::message& what);
+
+  /// A handle of the voter's actor with this number.
+  [[nodiscard]] caf::actor victim(caf::actor_id number) const;
+
   /// Writes the beginning of a message, for CAF's own parser, and nothing behind it. Whether the
   /// voter closes that connection.
   [[nodiscard]] bool is_cut_by(std::uint8_t kind, std::uint32_t length);

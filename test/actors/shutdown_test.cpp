@@ -151,6 +151,8 @@ TEST_CASE("loading the middleman twice does no harm") {
   CHECK(eventually([&] { return sockets() <= files; }));
 }
 
+// UndefinedBehaviorSanitizer opens a pipe to check an object, and calls it invalid if it gets none.
+#if !defined(PAXTOR_SANITIZED) || defined(__SANITIZE_THREAD__)
 TEST_CASE("a node that has too few descriptors left says so, and its system ends") {
   rlimit before{};
   REQUIRE(::getrlimit(RLIMIT_NOFILE, &before) == 0);
@@ -180,6 +182,7 @@ TEST_CASE("a node that has too few descriptors left says so, and its system ends
   }
   CHECK(refused > 0);
 }
+#endif
 
 TEST_CASE("a cluster that was never joined answers with errors") {
   caf::actor_system_config cfg;

@@ -1,70 +1,14 @@
-#include <atomic>
-#include <memory>
-#include <string>
+#include <functional>
 #include <thread>
-#include <vector>
 
-#include <caf/all.hpp>
-#include <doctest/doctest.h>
-#include <paxtor/error.hpp>
-#include <paxtor/message_type.hpp>
-
-#include "actors/agent/name_table.hpp"
-#include "actors/agent/singleton_proxy.hpp"
 #include "net/caf/remote_requests.hpp"
-#include "test/actors/caf_help.hpp"
-#include "test/actors/seen.hpp"
+#include "test/actors/proxy_help.hpp"
 
-#if CAF_VERSION_MAJOR >= 1
-PAXTOR_TYPE_NUMBER(std::vector<int>)
-#endif
+PAXTOR_MESSAGE_TYPE(std::shared_ptr<void>)
 
 namespace singleton_proxy_test {
 
-using namespace paxtor;
-using namespace ::test;
-
 namespace {
-
-using put_atom = paxtor::detail::atom<"put">;
-
-/// Notes what it gets, by sender.
-struct sink_state {
-  std::vector<std::pair<int, int>> got;
-};
-
-caf::behavior sink(caf::stateful_actor<sink_state>* self, std::shared_ptr<std::atomic<int>> count) {
-  return {
-    [=](put_atom, int sender, int number) {
-      state_of(self).got.emplace_back(sender, number);
-      ++*count;
-    },
-    [=](caf::get_atom) {
-      std::vector<int> flat;
-      for (const auto& [sender, number] : state_of(self).got) {
-        flat.push_back(sender);
-        flat.push_back(number);
-      }
-      return flat;
-    },
-  };
-}
-
-/// Stands in for the name resolver: notes what proxies tell.
-struct keeper_notes {
-  std::atomic<int> wanted{0};
-  std::atomic<int> lost{0};
-  std::atomic<int> idle{0};
-};
-
-caf::behavior keeper(caf::event_based_actor*, std::shared_ptr<keeper_notes> notes) {
-  using actors::proxy_state;
-  return {
-    [=](actors::name_wanted_atom, const std::shared_ptr<proxy_state>&) { ++notes->wanted; },
-    [=](actors::name_lost_atom, const std::shared_ptr<proxy_state>&) { ++notes->lost; },
-    [=](actors::name_idle_atom, const std::shared_ptr<proxy_state>&) { ++notes->idle; },
-  };
-}
 
 /// Whoever sends to it stays inside until it may go on.
 struct slow_target final : net::passive_actor {
@@ -82,54 +26,39 @@ struct slow_target final : net::passive_actor {
   std::atomic<bool> go_on{false};
 };
 
-struct fixture {
-  caf::actor_system_config cfg;
-  caf::actor_system sys{cfg};
-  std::shared_ptr<keeper_notes> notes = std::make_shared<keeper_notes>();
-  std::shared_ptr<actors::name_table> table = std::make_shared<actors::name_table>(sys);
-  std::shared_ptr<std::atomic<int>> count = std::make_shared<std::atomic<int>>(0);
-  std::vector<caf::actor> made;
-  caf::actor keeping;
+/// Calls a function on the sender's thread, and drops the message there.
+struct callback final : net::passive_actor {
+  callback(caf::actor_config& cfg, std::function<void()> what)
+      : net::passive_actor(cfg), fn(std::move(what)) {}
 
-  fixture() {
-    keeping = sys.spawn(keeper, notes);
-    table->resolver(keeping);
-  }
+  void take(caf::mailbox_element_ptr, net::executor*) override { fn(); }
+  const char* name() const override { return "test.callback"; }
 
-  ~fixture() {
-    table->close(make_error(errc::not_joined));
-    for (const auto& one : made)
-      caf::anon_send_exit(one, caf::exit_reason::kill);
-  }
-
-  caf::actor spawn_sink() {
-    made.push_back(sys.spawn(sink, count));
-    return made.back();
-  }
-
-  caf::actor handle(const std::string& name = "\"apple\"",
-                    const std::set<std::string>& interface = {}) {
-    registry::singleton_spec spec;
-    spec.type = "sink";
-    return caf::actor_cast<caf::actor>(table->handle(term::from_canonical(name), spec, interface));
-  }
-
-  /// The proxy behind a handle: what the resolver is told of.
-  std::shared_ptr<actors::proxy_state> proxy_of(const caf::actor& handle) {
-    return static_cast<actors::singleton_proxy*>(caf::actor_cast<caf::abstract_actor*>(handle))
-      ->proxy();
-  }
-
-  std::vector<int> got(const caf::actor& from) {
-    caf::scoped_actor self{sys};
-    std::vector<int> result;
-    self->request(from, caf::infinite, caf::get_atom_v)
-      .receive([&](const std::vector<int>& all) { result = all; }, [](const caf::error&) {});
-    return result;
-  }
+  std::function<void()> fn;
 };
 
+/// Content of a message, with `fn` as its destructor.
+std::shared_ptr<void> when_destroyed(std::function<void()> fn) {
+  return {nullptr, [fn = std::move(fn)](void*) { fn(); }};
+}
+
 } // namespace
+
+TEST_CASE("the news of many handles holds up nothing else in the agent's mailbox") {
+  fixture all;
+  caf::scoped_actor agent{all.sys};
+  all.table->resolver(caf::actor{agent});
+  constexpr std::size_t many = 1000;
+  for (std::size_t i = 0; i < many; ++i)
+    all.handle(std::to_string(i));
+  agent->send(agent, 1);
+  std::size_t heard = 0;
+  auto before_other = many;
+  while (heard < many)
+    agent->receive([&](actors::proxy_news_atom) { heard += all.table->take_news().size(); },
+                   [&](int) { before_other = heard; });
+  CHECK(before_other < many / 4);
+}
 
 TEST_CASE("a handle that is made when the node has left refuses at once") {
   fixture f;
@@ -238,9 +167,7 @@ TEST_CASE("disconnect waits for a sender that is inside the old target (I33)") {
   fixture f;
   const auto handle = f.handle();
   const auto proxy = f.proxy_of(handle);
-  caf::actor_config cfg;
-  const auto target = caf::make_actor<slow_target, caf::strong_actor_ptr>(
-    f.sys.next_actor_id(), f.sys.node(), &f.sys, cfg);
+  const auto target = f.make<slow_target>();
   auto* slow = static_cast<slow_target*>(target->get());
   proxy->connect(target);
   std::thread sender{[&] { caf::anon_send(handle, put_atom::value, 0, 0); }};
@@ -324,14 +251,68 @@ TEST_CASE("a request whose sender has ended while it waited is dropped and count
   CHECK(f.table->dropped() == 1);
 }
 
+TEST_CASE("handle: the destructor of a dropped message does not run on the agent's thread (F6)") {
+  std::atomic<std::thread::id> thread;
+  fixture f;
+  const auto handle = f.handle();
+  {
+    caf::scoped_actor gone{f.sys};
+    (void)gone->request(handle, caf::infinite,
+                        when_destroyed([&] { thread = std::this_thread::get_id(); }));
+  }
+  SUBCASE("its sender has ended") {
+    f.proxy_of(handle)->connect(caf::actor_cast<caf::strong_actor_ptr>(f.spawn_sink()));
+  }
+  SUBCASE("it is refused") {
+    f.proxy_of(handle)->refuse(session::failure::no_host, "none");
+  }
+  CHECK(until([&] { return thread != std::thread::id{}; }));
+  CHECK((thread != std::this_thread::get_id()));
+}
+
+TEST_CASE("handle: the destructor of a message that the target drops may send to the same name") {
+  fixture f;
+  const auto handle = f.handle();
+  const auto proxy = f.proxy_of(handle);
+  caf::anon_send(handle, when_destroyed([&] { caf::anon_send(handle, 1); }));
+  proxy->connect(f.make<callback>([&] { ++*f.count; }));
+  CHECK(*f.count == 2);
+  // The handle still asks when it needs a target again.
+  proxy->disconnect();
+  caf::anon_send(handle, 2);
+  CHECK(until([&] { return f.notes->wanted == 2; }));
+}
+
+TEST_CASE(
+  "handle: a delayed message to another node passes while the queue of CAF's clock is full") {
+  fixture f;
+  const auto handle = f.handle();
+  const auto nobody = f.make<callback>([] {});
+  const auto link = f.make<net::remote_requests>(nobody);
+  f.proxy_of(handle)->connect(caf::actor_cast<caf::strong_actor_ptr>(f.spawn_sink()), link);
+  const auto set_timer = [&](const caf::strong_actor_ptr& whose) {
+    f.sys.clock().schedule_message(
+      f.sys.clock().now(), whose,
+      net::make_element(nullptr, caf::make_message_id(), caf::make_message(1)));
+  };
+  std::atomic<bool> sent = false;
+  set_timer(f.make<callback>([&] {
+    // Only this thread empties the queue, and whoever finds it full waits.
+    constexpr int capacity = 63;
+    for (int i = 0; i < capacity; ++i)
+      set_timer(nobody);
+    caf::anon_send(handle, put_atom::value, 0, 0);
+    sent = true;
+  }));
+  CHECK(until([&] { return sent && *f.count == 1; }));
+  static_cast<net::remote_requests*>(link->get())->end();
+}
+
 TEST_CASE("messages that are no requests are lost until their host says that it has them") {
   fixture f;
   const auto target = caf::actor_cast<caf::strong_actor_ptr>(f.spawn_sink());
   const auto requests = [&](const caf::actor& host) {
-    caf::actor_config cfg;
-    return caf::make_actor<net::remote_requests, caf::strong_actor_ptr>(
-      f.sys.next_actor_id(), f.sys.node(), &f.sys, cfg,
-      caf::actor_cast<caf::strong_actor_ptr>(host));
+    return f.make<net::remote_requests>(caf::actor_cast<caf::strong_actor_ptr>(host));
   };
   const auto send = [&](const caf::strong_actor_ptr& by, int count) {
     auto taken = true;

@@ -1,7 +1,9 @@
 // Whoever is linked can send any message of CAF's to any actor that it can name: nothing changes.
 
+#include <set>
 #include <string>
 
+#include "net/caf/passive_actor.hpp"
 #include "test/actors/nodes.hpp"
 #include "test/actors/rogue.hpp"
 
@@ -29,6 +31,36 @@ caf::actor with_number(caf::actor_system& sys, caf::actor_id number) {
       return made;
     caf::anon_send_exit(made, caf::exit_reason::user_shutdown);
   }
+}
+
+/// When it returns, CAF's spawn server on the peer's victim has handled all that the peer sent.
+bool spawn_server_answers(rogue& peer, caf::actor_id number) {
+  caf::scoped_actor self{peer.system()};
+  auto answered = false;
+  self->request(peer.victim(number), patience, caf::sys_atom_v, caf::get_atom_v, "info")
+    .receive([&](caf::ok_atom, const std::string&, const caf::strong_actor_ptr&,
+                 const std::string&) { answered = true; },
+             [](const caf::error&) {});
+  return answered;
+}
+
+std::atomic<int> intruders = 0;
+
+struct intruder : caf::event_based_actor {
+  explicit intruder(caf::actor_config& cfg) : caf::event_based_actor(cfg) { ++intruders; }
+};
+
+const auto registered = [] {
+  more_types().push_back(
+    [](caf::actor_system_config& cfg) { paxtor::add_actor_type<intruder>(cfg, "intruder"); });
+  return true;
+}();
+
+/// The number of CAF's spawn server, by which peers reach it once it has answered one of them.
+caf::actor_id expose_spawn_server(node& of) {
+  const auto server = of.sys->spawn_serv();
+  of.sys->registry().put(server->id(), server);
+  return server->id();
 }
 
 } // namespace
@@ -100,6 +132,48 @@ TEST_CASE("strangers: whatever a peer says, to whomever, nothing changes") {
   holder.end();
   CHECK(wait<paxtor::grant>(x.api.lock(other, "gold")).ok());
 }
+
+TEST_CASE("strangers: a peer cannot start a singleton's type through CAF's spawn server") {
+  nodes cluster{1};
+  const auto server = expose_spawn_server(cluster[0]);
+  rogue peer{cluster.options(0)};
+  caf::anon_send(peer.victim(server), caf::spawn_atom_v, "intruder", caf::make_message(),
+                 std::set<std::string>{});
+  REQUIRE(spawn_server_answers(peer, server));
+  CHECK(intruders == 0);
+}
+
+#if CAF_VERSION_MAJOR < 1
+TEST_CASE("strangers: no error goes into a stream's queue, where CAF would misread it") {
+  nodes cluster{1};
+  auto& sys = *cluster[0].sys;
+  struct witness : paxtor::net::passive_actor {
+    using passive_actor::passive_actor;
+    void take(caf::mailbox_element_ptr what, paxtor::net::executor*) override {
+      if (what->content().match_elements<caf::error>())
+        ++(what->mid.is_stream_message() ? in_streams : others);
+    }
+    std::atomic<int> in_streams = 0;
+    std::atomic<int> others = 0;
+  };
+  caf::actor_config cfg;
+  const auto sender =
+    caf::make_actor<witness, caf::strong_actor_ptr>(sys.next_actor_id(), sys.node(), &sys, cfg);
+  sys.registry().put(sender->id(), sender);
+  const auto server = expose_spawn_server(cluster[0]);
+  rogue peer{cluster.options(0)};
+  const auto address = peer.victim(server).address();
+  peer.request_as(sender->id(),
+                  caf::make_message(caf::upstream_msg{{1, 1}, address, caf::upstream_msg::drop{}}));
+  peer.request_as(sender->id(), caf::make_message(caf::downstream_msg{
+                                  {1, 1}, address, caf::downstream_msg::close{}}));
+  REQUIRE(spawn_server_answers(peer, server));
+  const auto& errors = static_cast<witness&>(*sender->get());
+  CHECK(errors.others > 0);
+  CHECK(errors.in_streams == 0);
+  sys.registry().erase(sender->id());
+}
+#endif
 
 TEST_CASE("strangers: what a peer announces to CAF costs its own connection, and no memory") {
   nodes cluster{1};

@@ -21,6 +21,7 @@
 #include "libpaxtor/session/frame.hpp"
 #include "libpaxtor/storage/memory_store.hpp"
 #include "test/actors/net_help.hpp"
+#include "test/processes/ports.hpp"
 
 namespace paxtor::test {
 
@@ -137,12 +138,8 @@ private:
 /// Ports that are free now.
 inline std::map<std::string, std::uint16_t> free_ports(const std::vector<std::string>& names) {
   std::map<std::string, std::uint16_t> result;
-  std::vector<std::unique_ptr<linked_node>> holders;
-  for (const auto& name : names) {
-    holders.push_back(
-      std::make_unique<linked_node>(hello_of("port-" + name, 900 + holders.size())));
-    result[name] = holders.back()->listen();
-  }
+  for (const auto& name : names)
+    result[name] = tools::free_ports(1).front();
   return result;
 }
 

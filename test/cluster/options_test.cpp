@@ -275,6 +275,12 @@ TEST_CASE("options: in a program of CAF a variable counts least") {
   ::unsetenv("PAXTOR_CLUSTER");
 }
 
+TEST_CASE("options: the hint for a wrong key in CAF's file is a key that works there") {
+  for (const std::string key : {"data_dir", "data-dri"})
+    CHECK(from_caf({}, key + "=\"x\"\n", {}).why
+          == "there is no option paxtor." + key + ": did you mean \"data-dir\"?");
+}
+
 TEST_CASE("options: nothing given, nothing changed") {
   CHECK(from_caf({}, {}, {}).options == node_options{});
   CHECK(from_program({}).options == given());

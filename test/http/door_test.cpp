@@ -42,6 +42,7 @@ TEST_CASE("http: the cluster, its nodes, locks, names and entries") {
     [&] { return get(a.port, "/api/v1/cluster").json().at("counts").at("waiters") == 1; }));
   const auto cluster = get(a.port, "/api/v1/cluster").json();
   CHECK(cluster.at("leader") == "a");
+  CHECK(cluster.at("slow_starts").empty());
   CHECK(cluster.at("cluster") == "paxtor");
   CHECK(cluster.at("voters").at(0).at("name") == "a");
   CHECK(cluster.at("counts").at("locks") == 1);

@@ -25,7 +25,8 @@
 
 namespace paxtor::storm {
 
-namespace {
+// Named, because relay::gate has fields of these types.
+inline namespace relay_parts {
 
 using clock = std::chrono::steady_clock;
 
@@ -138,7 +139,7 @@ void reset(const descriptor& socket) {
   setsockopt(socket.get(), SOL_SOCKET, SO_LINGER, &hard, sizeof hard);
 }
 
-} // namespace
+} // namespace relay_parts
 
 /// The relay of one machine.
 struct relay::gate {

@@ -13,6 +13,23 @@
 
 namespace paxtor::storm {
 
+/// No node can read it.
+struct unknown_type {
+  int what = 0;
+};
+
+#if CAF_VERSION_MAJOR < 1
+auto inspect(auto& archive, unknown_type& x) {
+  return archive(x.what);
+}
+#else
+} // namespace paxtor::storm
+
+PAXTOR_MESSAGE_TYPE(paxtor::storm::unknown_type)
+
+namespace paxtor::storm {
+#endif
+
 namespace {
 
 using namespace std::chrono_literals;
@@ -36,6 +53,7 @@ public:
         return caf::result<std::int64_t, int>{born_.count(), ++calls_};
       },
       [this](crash_atom) { quit(caf::make_error(caf::sec::runtime_error)); },
+      [](unknown_type x) { return x.what; },
       [this](retire_atom) { quit(); },
     };
   }
@@ -86,6 +104,7 @@ public:
 
   void slow_constructor_holds_up_nobody() {
     std::ofstream{gate_}.flush();
+    const auto before = node_.api().status();
     const auto slow = handle(fresh_name(), gate_);
     {
       caf::scoped_actor gone{node_.system()};
@@ -100,7 +119,25 @@ public:
     std::filesystem::remove(gate_);
     if (call(slow).calls != 1)
       throw std::logic_error{"it got a request whose sender had ended while it waited"};
+    if (const auto now = node_.api().status();
+        now.joined && now.dropped_messages == before.dropped_messages)
+      throw std::logic_error{"the request that was dropped is not counted"};
     caf::anon_send(slow, retire_atom::value);
+  }
+
+  void unknown_type_is_named() {
+    caf::scoped_actor self{node_.system()};
+    // So many that some live on other nodes.
+    for (int i = 0; i < 10; ++i) {
+      const auto whom = handle("crowd-" + std::to_string(i));
+      caf::error problem;
+      self->request(whom, left(), unknown_type{})
+        .receive([](int) {}, [&](caf::error& why) { problem = std::move(why); });
+      // One that lives here answers.
+      if (problem && code_of(problem) != errc::outcome_unknown
+          && paxtor::describe(problem).find("unknown_type") == std::string::npos)
+        throw std::runtime_error{paxtor::describe(problem)};
+    }
   }
 
 private:
@@ -118,17 +155,21 @@ private:
     return node_.api().name(name, "trial", caf::make_message(gate), how);
   }
 
+  [[nodiscard]] std::chrono::milliseconds left() const {
+    const auto result =
+      std::chrono::floor<std::chrono::milliseconds>(deadline_ - tools::boot_now());
+    if (result <= 0ms)
+      throw std::runtime_error{"no answer in time"};
+    return result;
+  }
+
   /// Asks again only after the errors of a request that ends with its singleton or its link.
   answer call(const caf::actor& whom) {
     answer result;
     caf::scoped_actor self{node_.system()};
     while (result.calls == 0) {
-      const auto left =
-        std::chrono::duration_cast<std::chrono::milliseconds>(deadline_ - tools::boot_now());
-      if (left <= 0ms)
-        throw std::runtime_error{"no answer in time"};
       caf::error problem;
-      self->request(whom, left, call_atom::value)
+      self->request(whom, left(), call_atom::value)
         .receive(
           [&](std::int64_t born, int calls) {
             result = {std::chrono::nanoseconds{born}, calls};
@@ -170,6 +211,7 @@ void run_trials(tools::client& node, const std::string& gate, std::chrono::milli
   trials all{node, gate, patience};
   for (const auto& [name, trial] :
        {std::pair{"many singletons", &trials::crowd_answers},
+        {"a message of an unknown type", &trials::unknown_type_is_named},
         {"a singleton that crashes", &trials::next_message_starts_anew},
         {"a singleton that is restarted", &trials::restarts_back_off},
         {"a slow constructor", &trials::slow_constructor_holds_up_nobody}}) {

@@ -19,8 +19,8 @@ const overview = repeat(
       get('members'),
     ]);
     // All voters began anew: what is here is of another cluster.
-    // A node that starts again tells 0 until it knows.
-    if (told.cluster_id !== '0') {
+    // A node that starts again tells null until it knows.
+    if (told.cluster_id !== null) {
       if (life !== null && told.cluster_id !== life) location.reload();
       life = told.cluster_id;
     }

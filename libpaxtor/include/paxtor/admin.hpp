@@ -22,7 +22,7 @@ public:
   /// each that another node can host moves there: messages wait at their senders, it ends behind
   /// the last that it got, and starts anew. No message is lost, no two lives overlap, and each
   /// sender's order is kept. Answers at once, with a `drain_report` of what is left: ask again
-  /// until `singletons` is 0. `staying` of them have no other host, and run on. Locks do not move:
+  /// until `singletons` is 0. `staying` of them found no other host, and run on. Locks do not move:
   /// their owners are the node's own actors. Holds as long as the node's process lives, or until it
   /// is undone.
   /// ERRORS: outcome_unknown.

@@ -39,7 +39,7 @@ struct name_options {
   /// Choose the host with the fewest singletons instead of by hashing the name.
   bool fewest = false;
   /// What happens when the singleton ends with an error. Default: the next message starts a new
-  /// one.
+  /// one. Either way, a request that reaches the old one while it ends gets not_delivered.
   bool restart_on_failure = false;
   /// With restart_on_failure: its host starts it again after this pause, by its own clock. The
   /// pause doubles with each failure up to `max_backoff`, and is short again once it has run for

@@ -291,8 +291,11 @@ struct node_status {
   std::vector<std::string> voters;
   lease_status lease;
   std::uint64_t requests_waiting = 0; ///< of its actors, for an answer of the cluster
-  std::uint64_t dropped_messages = 0; ///< to singletons: beyond the bound, or sent by nobody
-  std::uint64_t lost_messages = 0;    ///< to singletons whose node ended
+  /// Singletons whose constructor has run here for more than a second: their keys, as JSON.
+  std::vector<std::string> slow_starts;
+  /// To singletons: plain messages that were refused, and requests whose sender ended meanwhile.
+  std::uint64_t dropped_messages = 0;
+  std::uint64_t lost_messages = 0; ///< to singletons whose node ended
   /// The process that tells the cluster when this one has died.
   std::optional<std::int64_t> guardian_pid{};
   /// Until the TLS certificate that it uses ends; negative: it has ended. None: plain TCP.

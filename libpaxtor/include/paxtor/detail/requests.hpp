@@ -180,13 +180,14 @@ caf::behavior lock_worker(caf::event_based_actor* self,
   using answer = std::invoke_result_t<Fn&, const grant&>;
   // Nobody waits for the answer any more: give up the place in the queue.
   self->set_down_handler([self](const caf::down_msg&) { self->quit(); });
-  // CAF calls last what was attached first: the node hears of this end, and then its caller may ask
-  // for the same lock.
+  // CAF destroys last what was attached first: the node hears of this end, and then its caller may
+  // ask for the same lock.
   auto last_word = std::make_shared<std::function<void()>>();
-  self->attach_functor([last_word] {
+  const auto say = [last_word](void*) {
     if (*last_word)
       (*last_word)();
-  });
+  };
+  self->attach_functor([at_last = std::shared_ptr<void>{nullptr, say}] {});
   return {
     [=](run_atom) {
       const auto caller = caf::actor_cast<caf::actor_addr>(self->current_sender());
