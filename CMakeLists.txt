@@ -88,7 +88,7 @@ if(PAXTOR_BUILD_TOOLS)
   endif()
   if(TARGET paxtor-bench)
     install(PROGRAMS $<TARGET_FILE:paxtor-bench> $<TARGET_FILE:paxtor-demo>
-            DESTINATION ${CMAKE_INSTALL_BINDIR} COMPONENT bench OPTIONAL)
+            DESTINATION ${CMAKE_INSTALL_BINDIR} COMPONENT bench OPTIONAL EXCLUDE_FROM_ALL)
   endif()
 endif()
 if(PAXTOR_BUILD_EXAMPLES)

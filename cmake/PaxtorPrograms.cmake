@@ -45,7 +45,7 @@ function(paxtor_tests name)
   endif()
   paxtor_program(${name} ${kind} SOURCES ${sources} LINK ${ARG_LINK} doctest::doctest)
   paxtor_quickly_compiled(${name})
-  # For what hangs. The slowest takes 20 s on an idle machine, and should hold on one that is ten times slower.
+  # For what hangs. The slowest takes 35 s on an idle machine, and should hold on one that is ten times slower.
   set(timeout 600)
   if(PAXTOR_SANITIZE)
     set(timeout 3000)

@@ -3,11 +3,18 @@
 /// \file
 /// The commands of `paxtor`.
 
+#include <string>
+
+#include <caf/fwd.hpp>
+
 #include "tools/command_line.hpp"
 
 namespace paxtor::tools {
 
-void add_node_command(CLI::App& app, command_line& line);
+/// Registers the actor types that the node with this name hosts.
+using type_adder = void (*)(caf::actor_system_config& config, const std::string& node);
+
+void add_node_command(CLI::App& app, command_line& line, type_adder add_types = nullptr);
 void add_lock_command(CLI::App& app, command_line& line);
 void add_status_command(CLI::App& app, command_line& line);
 void add_members_command(CLI::App& app, command_line& line);

@@ -127,8 +127,8 @@ What no other node can host stays and runs on (status 1, and its name on stderr)
 Locks do not move: their owners are the node's own actors, and the locks are free once the
 node has left.
 
-Example, to restart a node:
-  paxtor drain a && systemctl restart paxtor@a)");
+Example, to restart a program that hosts singletons:
+  paxtor drain shop-1 && systemctl restart shop)");
 }
 
 } // namespace paxtor::tools

@@ -37,12 +37,4 @@ void inherited::restore() const {
   setpriority(PRIO_PROCESS, 0, nice_);
 }
 
-void default_signals() {
-  for (int number = 1; number < NSIG; ++number)
-    std::signal(number, SIG_DFL);
-  sigset_t none;
-  sigemptyset(&none);
-  sigprocmask(SIG_SETMASK, &none, nullptr);
-}
-
 } // namespace paxtor::tools

@@ -34,8 +34,4 @@ private:
   int nice_ = 0;
 };
 
-/// In a child, before exec: every signal has its default action, none is blocked.
-/// Async-signal-safe.
-void default_signals();
-
 } // namespace paxtor::tools

@@ -16,7 +16,7 @@
 
 #include <CLI/CLI.hpp>
 
-#include "tools/actor_types.hpp"
+#include "libpaxtor/registry/commands.hpp"
 #include "tools/client.hpp"
 #include "tools/commands.hpp"
 #include "tools/exit_status.hpp"
@@ -31,8 +31,6 @@
 namespace paxtor::tools {
 
 namespace {
-
-constexpr std::size_t most_keys = 64;
 
 struct lock_args {
   settings given;
@@ -81,7 +79,7 @@ caf::behavior owner(caf::event_based_actor* self, const std::shared_ptr<holding>
         shared->answered(err);
         self->quit();
       });
-  return {[](inc_atom) {}};
+  return {[](caf::ok_atom) {}};
 }
 
 /// Waits for the grant or a signal. Returns the signal, or 0.
@@ -307,8 +305,8 @@ Example:
   sub->callback([args, sub, &line] {
     args->keys = other_words(*sub);
     args->keys.insert(args->keys.begin(), args->first_key);
-    if (args->keys.size() > most_keys)
-      throw CLI::ArgumentMismatch("at most " + std::to_string(most_keys)
+    if (args->keys.size() > registry::max_keys_per_acquire)
+      throw CLI::ArgumentMismatch("at most " + std::to_string(registry::max_keys_per_acquire)
                                   + " keys are locked at once, here are "
                                   + std::to_string(args->keys.size()));
     line.chosen = [args, &line] { return run_lock(*args, line); };

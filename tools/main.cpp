@@ -17,10 +17,11 @@ Exit status: 0 done; 1 failed, stderr says how; 64 wrong usage; 69 cannot join;
 128+n ended by signal n.)";
 
 void add_commands(CLI::App& app, command_line& line) {
-  for (auto add : {add_node_command, add_lock_command, add_status_command, add_members_command,
-                   add_whereis_command, add_entry_commands, add_why_command, add_list_commands,
-                   add_top_command, add_watch_command, add_history_command, add_release_command,
-                   add_drain_command, add_store_command, add_bench_commands, add_guard_command})
+  add_node_command(app, line);
+  for (auto add : {add_lock_command, add_status_command, add_members_command, add_whereis_command,
+                   add_entry_commands, add_why_command, add_list_commands, add_top_command,
+                   add_watch_command, add_history_command, add_release_command, add_drain_command,
+                   add_store_command, add_bench_commands, add_guard_command})
     add(app, line);
 }
 

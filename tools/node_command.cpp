@@ -15,7 +15,6 @@
 
 #include "actors/api/data_dir.hpp"
 #include "actors/api/limits.hpp"
-#include "tools/actor_types.hpp"
 #include "tools/client.hpp"
 #include "tools/commands.hpp"
 #include "tools/exit_status.hpp"
@@ -106,7 +105,7 @@ private:
   bool had_terminal_ = terminal{}.found();
 };
 
-int run_node(const settings& given) {
+int run_node(const settings& given, type_adder add_types) {
   const auto found = given.resolve(stay::node, usual_options(stay::node));
   if (!found)
     return complain(found.why(), exit_usage);
@@ -128,7 +127,10 @@ int run_node(const settings& given) {
     caf::error problem;
     if (isatty(STDERR_FILENO) != 0)
       complain("node " + options.name + " joins (" + join_text(options.voters, ", ") + ") ...", 0);
-    node = client::join(options, problem, [&](auto& config) { add_types(config, options.name); });
+    node = client::join(options, problem, [&](auto& config) {
+      if (add_types != nullptr)
+        add_types(config, options.name);
+    });
     if (!node)
       return complain("node " + options.name + " cannot join: " + why_not_joined(problem),
                       code_of(problem) == errc::timed_out ? exit_unavailable : status_of(problem));
@@ -162,7 +164,7 @@ int run_node(const settings& given) {
 
 } // namespace
 
-void add_node_command(CLI::App& app, command_line& line) {
+void add_node_command(CLI::App& app, command_line& line, type_adder add_types) {
   auto given = std::make_shared<settings>();
   auto* sub =
     app.add_subcommand("node", "Run a node until SIGTERM or Ctrl-C; it leaves in good order");
@@ -171,8 +173,8 @@ void add_node_command(CLI::App& app, command_line& line) {
 --standby one that can become a voter ('paxtor members add'). A voter listens at its address
 in --voters unless --listen is given, and keeps the cluster's log in --data-dir, a directory
 of its own. With --memory it keeps it in memory instead: to try something, for a cluster of
-such voters is lost when more than half of them are started again at once. A node hosts the
-actor types "counter" and "echo". Each flag has a variable (--join-timeout:
+such voters is lost when more than half of them are started again at once. Singletons run in
+your own programs, which join as client nodes. Each flag has a variable (--join-timeout:
 PAXTOR_JOIN_TIMEOUT) and a key in the --config file ("join_timeout"); flags win over
 variables, variables over the file. One line on stdout says when the node is ready. A voter's
 comes when its vote counts: then the next voter may be restarted. A guardian (a small process
@@ -182,7 +184,7 @@ dead node held is granted to others after the ttl.
 Example:
   paxtor node --name a --data-dir data/a \
     --voters a=127.0.0.1:4801,b=127.0.0.1:4802,c=127.0.0.1:4803)");
-  sub->callback([given, &line] { line.chosen = [given] { return run_node(*given); }; });
+  sub->callback([=, &line] { line.chosen = [=] { return run_node(*given, add_types); }; });
 }
 
 } // namespace paxtor::tools

@@ -11,10 +11,6 @@
 
 namespace paxtor::tools {
 
-std::string show_micros(double number) {
-  return show_duration(std::chrono::microseconds{static_cast<std::int64_t>(number)});
-}
-
 std::string show_duration(std::chrono::microseconds time) {
   const auto us = static_cast<double>(time.count());
   char text[32];

@@ -25,9 +25,6 @@ using paxtor::trimmed;
 /// "350 ms", "3.2 s", "4 min 12 s", "2 d 3 h": for people.
 [[nodiscard]] std::string show_duration(std::chrono::microseconds time);
 
-/// The same of a number of microseconds, as JSON has it.
-[[nodiscard]] std::string show_micros(double number);
-
 /// Columns that UTF-8 `text` takes in a terminal, escape sequences left out.
 [[nodiscard]] std::size_t columns(std::string_view text);
 

@@ -15,7 +15,7 @@ namespace {
 
 struct whereis_args : query_args {
   std::string name;
-  std::string type = "counter";
+  std::string type;
 };
 
 int run_whereis(const whereis_args& args, std::chrono::milliseconds patience) {
@@ -46,7 +46,9 @@ void add_whereis_command(CLI::App& app, command_line& line) {
   const auto [sub, args] = add_query(
     app, line, "whereis", "Say where a singleton lives; starts it if needed", run_whereis);
   sub->add_option("NAME", args->name, typed_help)->required();
-  sub->add_option("--type", args->type, "the actor type")->type_name("TYPE")->capture_default_str();
+  sub->add_option("--type", args->type, "the actor type, as your program registers it")
+    ->type_name("TYPE")
+    ->required();
   add_query_flags(*sub, *args);
   sub->footer("Example:\n  paxtor whereis apple --type counter");
 }

@@ -73,16 +73,18 @@ void print_waiting(const lock_report& answer) {
 }
 
 void print_singleton(const singleton_report& name) {
-  std::cout << "As a name it is " << to_string(name.state) << " on node " << printable(name.node)
-            << ", a " << printable(name.type)
+  const bool paused = name.failures && name.failures->restart_in;
+  std::cout << "As a name it is " << (paused ? "waiting for a restart" : to_string(name.state))
+            << " on node " << printable(name.node) << ", a " << printable(name.type)
             << (name.note.empty() ? "" : " (" + printable(name.note) + ")") << show_since(name.at)
             << ", token " << name.token << ".\n";
   if (!name.unreachable.empty())
     std::cout << "  That node cannot be reached from here: " << printable(name.unreachable)
               << ". Is the address right that it advertises?\n";
   if (const auto& told = name.failures; told && told->in_a_row > 0)
-    std::cout << "  It has failed " << told->in_a_row << " times in a row ("
-              << printable(told->last) << "); "
+    std::cout << "  It has failed "
+              << (told->in_a_row == 1 ? "once" : std::to_string(told->in_a_row) + " times in a row")
+              << " (" << printable(told->last) << "); "
               << (told->restart_in ? "it is started again in " + show(told->restart_in)
                                    : std::string{"it runs again"})
               << ".\n";

@@ -13,6 +13,8 @@ paxtor_quickly_compiled(paxtor_processes)
 file(GLOB demo CONFIGURE_DEPENDS ../demo/*.cpp)
 file(GLOB bench CONFIGURE_DEPENDS *.cpp)
 list(FILTER bench EXCLUDE REGEX "_bench\\.cpp$")
+# `paxtor-bench node`
+list(APPEND bench ../../tools/node_command.cpp ../../tools/query.cpp ../../tools/terminal.cpp)
 foreach(name IN ITEMS demo bench)
   paxtor_program(paxtor-${name} SOURCES ${${name}} LINK paxtor_processes)
   target_compile_definitions(paxtor-${name} PRIVATE PAXTOR_VERSION="${PROJECT_VERSION}")

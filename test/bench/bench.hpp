@@ -11,12 +11,18 @@
 
 #include <nlohmann/json.hpp>
 
+#include "test/processes/actor_types.hpp"
 #include "test/processes/process.hpp"
 #include "test/processes/test_cluster.hpp"
-#include "tools/actor_types.hpp"
 #include "tools/client.hpp"
+#include "tools/text.hpp"
 
 namespace paxtor::tools {
+
+/// show_duration of a number of microseconds, as JSON has it.
+[[nodiscard]] inline std::string show_micros(double number) {
+  return show_duration(std::chrono::microseconds{static_cast<std::int64_t>(number)});
+}
 
 /// Times in microseconds.
 class samples {

@@ -137,7 +137,7 @@ int run_bench(const bench_args& args) {
   }
   if (wanted("names")) {
     result["names"]["on another node"] = bench_name(*here.node, "echo", 500, time);
-    result["names"]["in this process"] = bench_name(*here.node, "local-echo", 20'000, time);
+    result["names"]["in this process"] = bench_name(*here.node, "local-echo", 2'000, time);
     if (text)
       print_names(result["names"]);
   }
@@ -205,7 +205,7 @@ int run_keys(const bench_args& args) {
   const clean_end clean;
   place here;
   int status = exit_ok;
-  if (!find_place(args.given, args.store, here, status))
+  if (!find_place(args.given, args.store, here, status, {"--history", "off"}))
     return status;
   const bool text = !args.given.json;
   if (text) {
@@ -257,6 +257,7 @@ void add_bench_keys(CLI::App& bench, const std::shared_ptr<bench_args>& args, co
   keys->add_flag("--json", args->given.json, "print JSON");
   keys->footer(
     R"(Nothing is kept of a key that is free, so the memory must not grow with the number of keys.
+The voters run with --history off: a history grows until it has its size.
 
 Example:
   paxtor bench keys --count 10000000)");

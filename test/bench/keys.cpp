@@ -126,9 +126,9 @@ json bench_keys(client& node, test_cluster& voters, const keys_options& how, con
   // From the first half on: until then logs and allocators fill up to their bounds.
   std::uint64_t middle = 0;
   std::uint64_t peak = 0;
-  for (const auto& row : rows) {
-    auto& highest = row["keys"].get<std::uint64_t>() * 2 <= how.keys ? middle : peak;
-    highest = std::max(highest, largest(row));
+  for (std::size_t i = 0; i < rows.size(); ++i) {
+    auto& highest = 2 * i < rows.size() ? middle : peak;
+    highest = std::max(highest, largest(rows[i]));
   }
   json result{{"keys", how.keys},
               {"in_flight", how.in_flight},

@@ -3,7 +3,9 @@
 #include <CLI/CLI.hpp>
 
 #include "test/bench/commands.hpp"
+#include "test/processes/actor_types.hpp"
 #include "test/processes/demo_node_command.hpp"
+#include "tools/commands.hpp"
 
 int main(int argc, char** argv) {
   using namespace paxtor::tools;
@@ -12,6 +14,7 @@ int main(int argc, char** argv) {
                       [](CLI::App& app, command_line& line) {
                         add_measurements(app, line);
                         add_demo_node_command(app, line);
+                        add_node_command(app, line, add_types);
                       }},
                      argc, argv);
 }

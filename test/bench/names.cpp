@@ -54,6 +54,8 @@ nlohmann::json bench_name(client& node, const std::string& type, int block,
     await<caf::actor>(node.system(), std::chrono::seconds{10}, [&](caf::event_based_actor* self) {
       return self->request(named, std::chrono::seconds{10}, self_atom::value);
     });
+  if (!direct && type == "echo" && code_of(direct.error()) == errc::no_host)
+    return {{"error", "needs a host: start 'paxtor-bench node --listen HOST:0'"}};
   if (!direct)
     return {{"error", describe(direct.error())}};
   samples by_name;

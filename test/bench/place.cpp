@@ -8,7 +8,7 @@
 #include <CLI/CLI.hpp>
 
 #include "actors/api/option_table.hpp"
-#include "tools/actor_types.hpp"
+#include "test/processes/actor_types.hpp"
 #include "tools/descendants.hpp"
 #include "tools/exit_status.hpp"
 #include "tools/signals.hpp"
@@ -41,7 +41,8 @@ std::string bench_store::describe() const {
   return result;
 }
 
-bool find_place(const settings& given, const bench_store& store, place& out, int& status) {
+bool find_place(const settings& given, const bench_store& store, place& out, int& status,
+                const std::vector<std::string>& voter_flags) {
   node_options usual;
   usual.name = unique_name("bench");
   usual.log_level = "off";
@@ -58,8 +59,8 @@ bool find_place(const settings& given, const bench_store& store, place& out, int
     ::unsetenv("PAXTOR_CONFIG");
     for (const auto& one : actors::all_options())
       ::unsetenv(one.variable().c_str());
-    out.own = std::make_unique<test_cluster>(std::vector<std::string>{"a", "b", "c"},
-                                             std::vector<std::string>{}, -1, store.under());
+    out.own = std::make_unique<test_cluster>(std::vector<std::string>{"a", "b", "c"}, voter_flags,
+                                             -1, store.under());
     flags.flags["voters"] = split(out.own->voters(), ',');
     out.where = "3 voter processes and this client process, all on this machine";
     out.store = store.describe();

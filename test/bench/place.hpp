@@ -5,6 +5,7 @@
 
 #include <memory>
 #include <string>
+#include <vector>
 
 #include "test/processes/test_cluster.hpp"
 #include "tools/client.hpp"
@@ -42,8 +43,10 @@ struct place {
   std::string store;
 };
 
-/// False: `status` is what to exit with, and stderr has the reason.
-bool find_place(const settings& given, const bench_store& store, place& out, int& status);
+/// False: `status` is what to exit with, and stderr has the reason. `voter_flags`: for the voters
+/// that it starts.
+bool find_place(const settings& given, const bench_store& store, place& out, int& status,
+                const std::vector<std::string>& voter_flags = {});
 
 /// "2 cores, Linux 6.1".
 [[nodiscard]] std::string this_machine();

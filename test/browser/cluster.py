@@ -54,7 +54,8 @@ class Cluster:
         self.wait_until_ready()
 
     def start_node(self, name):
-        command = [self.program, "node", "--name", name, "--listen", self.address[name],
+        # `paxtor node` with actor types, so that there are singletons to show.
+        command = [f"{self.program}-bench", "node", "--name", name, "--listen", self.address[name],
                    "--data-dir", f"{self.folder.name}/{name}", "--http", self.doors[name]]
         self.nodes[name] = self._start(command, name)
 

@@ -103,7 +103,7 @@ TEST_CASE("bench: what it cannot use is said in one line") {
 
 TEST_CASE("bench: a voter keeps nothing of keys that are free (R6)") {
   const marked mark;
-  constexpr int count = 400'000;
+  constexpr int count = 600'000;
   const auto result =
     mark.run({"bench", "keys", "--count", std::to_string(count), "--json"}, {}, 5 * in_time);
   REQUIRE_MESSAGE(result.status == 0, result.err);

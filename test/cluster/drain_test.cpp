@@ -80,7 +80,7 @@ private:
 } // namespace
 
 TEST_CASE("drain: nothing is left on the node, and what lived there lives elsewhere") {
-  three_nodes nodes;
+  three_hosts nodes;
   const auto client = nodes.client("client");
   std::map<std::string, std::string> before;
   std::set<std::string> used;
@@ -119,7 +119,7 @@ TEST_CASE("drain: nothing is left on the node, and what lived there lives elsewh
 }
 
 TEST_CASE("drain: increments go on through it, and none is lost or refused") {
-  three_nodes nodes;
+  three_hosts nodes;
   const auto client = nodes.client("client");
   int id = 0;
   const auto increment = [&] {
@@ -133,7 +133,7 @@ TEST_CASE("drain: increments go on through it, and none is lost or refused") {
   std::vector<nlohmann::json> all{first};
   std::optional<int> status;
   bool moved = false;
-  for (int i = 0; i < 4000 && !(status && moved); ++i) {
+  for (const auto end = clock::now() + in_time; clock::now() < end && !(status && moved);) {
     increment();
     all.push_back(answer(*client, id, in_time));
     INFO(all.back().dump());
@@ -159,7 +159,7 @@ TEST_CASE("drain: increments go on through it, and none is lost or refused") {
 }
 
 TEST_CASE("drain: what can go wrong is said") {
-  three_nodes nodes;
+  three_hosts nodes;
   const auto unknown = nodes.run("drain", {"nobody"});
   CHECK(unknown.status != 0);
   CHECK(contains(unknown.err, "no node named nobody is in the cluster"));
@@ -184,7 +184,7 @@ TEST_CASE("drain: what can go wrong is said") {
 }
 
 TEST_CASE("rolling restart: what lives elsewhere is not touched, under load") {
-  kept_nodes nodes;
+  kept_nodes nodes{{}, "node", {}, PAXTOR_BENCH};
   // This lock's owner stays up.
   const auto keeper = nodes.client("keeper");
   keeper->write_json({{"op", "hold"}, {"id", 1}, {"key", "vault"}});

@@ -69,7 +69,7 @@ TEST_CASE("cluster: a minority grants nothing, and stops its owners before their
   const auto holder = nodes.start("lock", {"k", "--", "sh", "-c", "echo $$; exec sleep 1000"});
   const auto command = holder->read_line(in_time);
   REQUIRE(command);
-  const auto waiter = nodes.start("lock", {"k", "--timeout", "2s", "--", "true"});
+  const auto waiter = nodes.start("lock", {"k", "--timeout", "5s", "--", "true"});
   REQUIRE(eventually(in_time, [&] {
     return nodes.run("why", {"k", "--json"}).json()["waiting_count"] == 1;
   }));
@@ -96,8 +96,8 @@ TEST_CASE("cluster: a minority grants nothing, and stops its owners before their
 }
 
 TEST_CASE("cluster: the host of a singleton is killed, and it lives on elsewhere") {
-  three_nodes nodes;
-  const auto first = nodes.run("whereis", {"apple", "--json"}).json();
+  three_hosts nodes;
+  const auto first = nodes.run("whereis", {"apple", "--type", "counter", "--json"}).json();
   const auto host = first["node"].get<std::string>();
   CHECK(nodes.run("whereis", {"apple", "--type", "counter", "--json"}).json() == first);
   const auto client = nodes.client("client");
@@ -113,14 +113,16 @@ TEST_CASE("cluster: the host of a singleton is killed, and it lives on elsewhere
   REQUIRE(counted.contains("value"));
   CHECK(counted["value"] == 1);
   CHECK(counted["node"] != host);
-  const auto second = nodes.run("whereis", {"apple", "--json"}).json();
+  const auto second = nodes.run("whereis", {"apple", "--type", "counter", "--json"}).json();
   CHECK(second["node"] == counted["node"]);
   CHECK(second["token"].get<long>() > first["token"].get<long>());
 }
 
 TEST_CASE("cluster: a host that leaves gives its singletons up at once") {
-  three_nodes nodes{"10s"};
-  const auto host = nodes.run("whereis", {"apple", "--json"}).json()["node"].get<std::string>();
+  three_hosts nodes{"10s"};
+  const auto host = nodes.run("whereis", {"apple", "--type", "counter", "--json"})
+                      .json()["node"]
+                      .get<std::string>();
   const auto client = nodes.client("client");
   nodes.node(host).signal(SIGTERM);
   CHECK(nodes.node(host).wait(in_time) == 0);

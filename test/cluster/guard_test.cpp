@@ -44,12 +44,14 @@ void start(guard& child, const std::string& script) {
 TEST_CASE("guard: tells how the command ended, and when all is gone") {
   const scratch dir;
   guard child;
-  start(child, "echo $SPECIAL > " + dir.file("out") + "; sleep 0.3 & exit 5");
+  start(child, "echo $SPECIAL > " + dir.file("out") + "; until [ -e " + dir.file("go")
+                 + " ]; do sleep 0.01; done & exit 5");
   child.run({"SPECIAL=yes"});
   const auto ended = run_until(child, kind::ended);
   CHECK(WEXITSTATUS(static_cast<int>(ended.value)) == 5);
   // The child in the background still runs.
   CHECK_FALSE(child.next(100ms));
+  (void)dir.write("go", "");
   CHECK(run_until(child, kind::all_gone).value == 0);
   CHECK(dir.read("out") == "yes\n");
 }
@@ -72,13 +74,13 @@ TEST_CASE("guard: kills at the deadline, unless a later one is told") {
   guard child;
   start(child, "sleep 1000");
   const auto start_time = clock::now();
-  child.keep_until(boot_now() + 200ms);
+  child.keep_until(boot_now() + 1s); // A shell starts in a few milliseconds.
   child.run({});
   run_until(child, kind::started);
-  child.keep_until(boot_now() + 600ms);
+  child.keep_until(boot_now() + 1500ms);
   CHECK(run_until(child, kind::all_gone).value == 1);
-  CHECK(seconds_since(start_time) >= 0.6);
-  CHECK(seconds_since(start_time) < 3); // A timer takes no longer on a slow machine.
+  CHECK(seconds_since(start_time) >= 1.5);
+  CHECK(seconds_since(start_time) < 4); // A timer takes no longer on a slow machine.
 }
 
 TEST_CASE("guard: forwards signals, to a stopped command too") {

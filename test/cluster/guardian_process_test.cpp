@@ -134,9 +134,13 @@ TEST_CASE("guardian: small, and asleep while nothing happens, with TLS and witho
     const auto pid = one.child().pid();
     MESSAGE(resident_kib(pid) << " KiB resident");
     CHECK(resident_kib(pid) < 12 * 1024);
-    const auto before = work_of(pid);
-    poll(nullptr, 0, 2000);
-    CHECK(work_of(pid) == before);
+    const auto rests = [pid] {
+      const auto before = work_of(pid);
+      poll(nullptr, 0, 2000);
+      return work_of(pid) == before;
+    };
+    // It may not have gone to sleep yet after it told of its links.
+    CHECK((rests() || rests()));
     one.ward().kill_now();
     CHECK(one.ended(5s) == exited_well);
     CHECK(a.heard() + b.heard() + c.heard() >= 1);

@@ -235,14 +235,12 @@ TEST_CASE("guardian: without the program one line says what that means") {
 
 TEST_CASE(
   "guardian: the host of a singleton is killed, and the next request finds another at once") {
-  three_nodes nodes{"3s"};
+  three_hosts nodes{"3s"};
   const auto client = nodes.client("client");
   client->write_json({{"op", "increment"}, {"id", 1}, {"name", "apple"}});
   const auto first = answer(*client, 1, in_time);
   REQUIRE(first.contains("value"));
   const auto host = first["node"].get<std::string>();
-  if (host == "client")
-    return;
   // Its guardian has long been linked: it was started with the cluster.
   const auto start = clock::now();
   nodes.node(host).kill_now();
@@ -250,7 +248,7 @@ TEST_CASE(
   const auto second = answer(*client, 2, in_time);
   REQUIRE(second.contains("value"));
   CHECK(second["node"] != host);
-  CHECK(seconds_since(start) < 2.0);
+  CHECK(seconds_since(start) < 2.0); // Takes milliseconds; later, silence could have done it.
 }
 
 TEST_CASE("guardian: paxtor lock is killed: its command is gone before the next one begins") {
@@ -270,7 +268,7 @@ TEST_CASE("guardian: paxtor lock is killed: its command is gone before the next 
   const auto start = clock::now();
   holder->signal(SIGKILL);
   CHECK(next->wait(in_time) == 0);
-  CHECK(seconds_since(start) < 2.0);
+  CHECK(seconds_since(start) < 2.0); // Takes milliseconds; later, silence could have done it.
   const auto began = std::stoll(dir.read("next"));
   for (const auto& line : dir.lines("beats"))
     if (!line.empty())

@@ -24,7 +24,7 @@ TEST_CASE("io thread: it waits for nothing while nodes join, lock, host, die, re
   for (const auto& name : nodes.names)
     nodes.running[name]->kill_now();
   for (const auto& name : nodes.names)
-    nodes.begin(name, {}, watched);
+    nodes.begin(name, PAXTOR_BENCH, watched);
   for (const auto& name : nodes.names)
     nodes.wait_ready(name);
   const auto run = [&](const std::string& command, const words& rest) {
@@ -39,7 +39,7 @@ TEST_CASE("io thread: it waits for nothing while nodes join, lock, host, die, re
   // One dies while it is not alone, and comes back.
   nodes.running["a"]->kill_now();
   run("lock", {"k", "--", "true"});
-  nodes.begin("a", {}, watched);
+  nodes.begin("a", PAXTOR_BENCH, watched);
   nodes.wait_ready("a");
   run("drain", {"b"});
   for (const auto& name : nodes.names) {

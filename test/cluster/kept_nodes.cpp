@@ -4,8 +4,12 @@
 
 namespace paxtor::test {
 
-kept_nodes::kept_nodes(words more, std::string what, std::map<std::string, std::string> other_dirs)
-    : flags(std::move(more)), command(std::move(what)), elsewhere(std::move(other_dirs)) {
+kept_nodes::kept_nodes(words more, std::string what, std::map<std::string, std::string> other_dirs,
+                       std::string program)
+    : flags(std::move(more)),
+      command(std::move(what)),
+      elsewhere(std::move(other_dirs)),
+      usual_program(std::move(program)) {
   const auto ports = tools::free_ports(names.size());
   for (std::size_t i = 0; i < names.size(); ++i)
     voters += std::string{i == 0 ? "" : ","} + names[i] + "=127.0.0.1:" + std::to_string(ports[i]);
@@ -30,7 +34,8 @@ void kept_nodes::begin(const std::string& name, const std::string& program,
                        const words& variables) {
   words rest{"--name", name, "--data-dir", dir(name), "--json"};
   rest.insert(rest.end(), flags.begin(), flags.end());
-  running[name] = mark.start(args(command, rest), variables, program);
+  running[name] =
+    mark.start(args(command, rest), variables, program.empty() ? usual_program : program);
 }
 
 void kept_nodes::wait_ready(const std::string& name) {

@@ -13,9 +13,10 @@ namespace paxtor::test {
 class kept_nodes {
 public:
   /// `flags` are given to every node; `elsewhere`: directories that are not below `files`. Waits
-  /// until all are ready.
+  /// until all are ready. `usual_program`: PAXTOR_BENCH for voters that host singletons.
   explicit kept_nodes(words flags = {}, std::string command = "node",
-                      std::map<std::string, std::string> elsewhere = {});
+                      std::map<std::string, std::string> elsewhere = {},
+                      std::string usual_program = {});
 
   /// The data directory of a voter.
   [[nodiscard]] std::string dir(const std::string& name) const;
@@ -43,6 +44,7 @@ public:
   words flags;
   std::string command;
   std::map<std::string, std::string> elsewhere;
+  std::string usual_program;
   const scratch files;
   const marked mark;
   std::string voters;

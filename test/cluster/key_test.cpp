@@ -102,11 +102,11 @@ TEST_CASE("key: a value of a JSON document, in C++, is the word that people type
 }
 
 TEST_CASE("key: a time-out of zero does not wait, and takes what is free") {
-  three_nodes nodes;
+  three_hosts nodes;
   CHECK(nodes.run("lock", {"--timeout", "0", "k", "--", "true"}).status == 0);
   CHECK(nodes.run("put", {"--timeout", "0", "bucket", "k", "1"}).status == 0);
   CHECK(nodes.run("get", {"--timeout", "0", "bucket", "k"}).out == "1\n");
-  for (auto* question : {"status", "members", "why k", "whereis apple"}) {
+  for (auto* question : {"status", "members", "why k", "whereis apple --type counter"}) {
     const auto asked = paxtor::tools::split(question, ' ');
     words rest{asked.begin() + 1, asked.end()};
     rest.insert(rest.end(), {"--timeout", "0"});

@@ -81,7 +81,7 @@ TEST_CASE("lists: who holds which locks, and who waits") {
 }
 
 TEST_CASE("lists: singletons and entries") {
-  three_nodes nodes;
+  three_hosts nodes;
   for (const auto* name : {"cart/1", "cart/2", "till"})
     REQUIRE(nodes.run("whereis", {name, "--type", "counter"}).status == 0);
   const auto names = objects(nodes.run("names", {"cart/", "--json"}));

@@ -102,13 +102,11 @@ TEST_CASE("lock: held until everything that the command started has ended") {
   three_nodes nodes;
   const scratch dir;
   // One child in the background, and one in a session of its own: both count.
-  const auto script = "(sleep 0.4; echo child >> " + dir.file("log")
+  const auto script = "echo held; (sleep 0.4; echo child >> " + dir.file("log")
                       + ") & setsid sh -c 'sleep 0.8; echo session >> " + dir.file("log")
                       + "' & exit 3";
   const auto first = nodes.start("lock", {"k", "--", "sh", "-c", script});
-  REQUIRE(eventually(in_time, [&] {
-    return nodes.run("why", {"k", "--json"}).json()["state"] == "held";
-  }));
+  REQUIRE(first->read_line(in_time) == "held");
   CHECK(nodes.run("lock", {"k", "--", "sh", "-c", "echo next >> " + dir.file("log")}).status == 0);
   CHECK(first->wait(in_time) == 3);
   CHECK(dir.lines("log") == words{"child", "session", "next"});
@@ -142,6 +140,7 @@ TEST_CASE(
   }));
   const auto start = clock::now();
   holder->kill_now();
+  // Takes milliseconds, and must be over well before the lease is.
   for (const auto pid :
        {std::stoi(*command), std::stoi(dir.read("session")), std::stoi(dir.read("child"))})
     CHECK(eventually(1s, [&] { return !alive(pid); }));

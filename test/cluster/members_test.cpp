@@ -217,12 +217,12 @@ void replace_all(bool disks) {
   all.kill("c");
   CHECK(all.names() == std::set<std::string>{"d", "e", "f"});
 
+  CHECK(eventually(in_time, [&] { return work.cycles() > 100; }));
   work.stop();
   CHECK(work.failed() == 0);
-  CHECK(work.cycles() > 100);
   MESSAGE(work.cycles() << " cycles, the longest took " << work.longest() * 1000 << " ms");
-  // A leader that goes costs an election at most.
-  CHECK(work.longest() < 1.0);
+  // A leader that goes costs an election: up to half a second a round, and votes may split.
+  CHECK(work.longest() < 2.0);
 
   // No lock lost, none doubled, no value lost.
   const auto why = all.run("why", {"kept", "--json"}).json();

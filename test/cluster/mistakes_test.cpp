@@ -233,7 +233,7 @@ TEST_CASE("mistakes: a certificate file that is missing") {
 }
 
 TEST_CASE("mistakes: names, clusters and types that do not fit") {
-  three_nodes nodes;
+  three_hosts nodes;
   const auto first = nodes.start("node", {"--name", "guest", "--json"});
   REQUIRE(first->read_json(in_time));
   const auto second = nodes.run("node", {"--name", "guest", "--join-timeout", "2s"});

@@ -13,7 +13,7 @@ namespace said_test {
 using namespace paxtor::test;
 
 TEST_CASE("said: short commands are no news to voters, and a stranger is named by its address") {
-  three_nodes nodes;
+  three_hosts nodes;
   CHECK(nodes.run("put", {"t", "k", "1"}).status == 0);
   CHECK(nodes.run("lock", {"k", "--", "true"}).status == 0);
   CHECK(nodes.run("why", {"k"}).status == 0);
@@ -35,14 +35,14 @@ TEST_CASE("said: short commands are no news to voters, and a stranger is named b
 }
 
 TEST_CASE("said: no whole number of JSON is larger than all readers of JSON can hold") {
-  three_nodes nodes;
+  three_hosts nodes;
   const auto holder = nodes.start("lock", {"k", "--", "sh", "-c", "echo held; exec cat"});
   REQUIRE(holder->read_line(in_time) == "held");
   for (const auto& [command, args] :
        std::vector<std::pair<std::string, words>>{{"status", {}},
                                                   {"members", {}},
                                                   {"why", {"k"}},
-                                                  {"whereis", {"apple"}},
+                                                  {"whereis", {"apple", "--type", "counter"}},
                                                   {"why", {"apple"}},
                                                   {"drain", {"c", "--undo"}},
                                                   {"put", {"t", "k", "1"}},

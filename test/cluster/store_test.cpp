@@ -51,6 +51,8 @@ outcome store(const kept_nodes& nodes, const words& rest) {
 TEST_CASE(
   "store inspect: what a killed voter and one that has ended hold, and nothing is changed") {
   kept_nodes nodes;
+  // So that a is one of the majority that stores the entry.
+  nodes.running["c"]->kill_now();
   REQUIRE(nodes.run("put", {"cfg", "k", "1"}).status == 0);
   for (const auto& name : nodes.names)
     nodes.running[name]->kill_now();
@@ -167,11 +169,12 @@ TEST_CASE("store: wrong directories and files give one clear line and a status")
 
 TEST_CASE("store force-new-cluster: one voter of three is left, and goes on with what it had") {
   kept_nodes nodes;
+  // So that a is one of the majority that stores the entry.
+  nodes.running["c"]->kill_now();
   REQUIRE(nodes.run("put", {"cfg", "k", "\"first\""}).status == 0);
   const auto busy = store(nodes, {"force-new-cluster", nodes.dir("a")});
   CHECK(busy.status == 69);
   CHECK(contains(busy.err, "in use by process"));
-  // The one that is left has what the others had: it has been told of what they decided.
   for (const auto& name : nodes.names)
     nodes.running[name]->kill_now();
   const auto dir = nodes.dir("a");

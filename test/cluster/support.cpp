@@ -57,9 +57,11 @@ bool contains(const std::string& text, const std::string& part) {
 }
 
 bool alive(pid_t pid) {
-  const auto stat = slurp("/proc/" + std::to_string(pid) + "/stat");
-  const auto name_end = stat.rfind(')');
-  return name_end != std::string::npos && stat.size() > name_end + 2 && stat[name_end + 2] != 'Z';
+  const auto status = slurp("/proc/" + std::to_string(pid) + "/status");
+  // Its first thread is a zombie while others still hold its files.
+  return contains(status, "\nState:")
+         && !(contains(status, "\nState:\tZ") && contains(status, "\nThreads:\t1\n"))
+         && !contains(status, "\nState:\tX") && !contains(status, "\nThreads:\t0\n");
 }
 
 pid_t parent_of(pid_t pid) {
@@ -171,14 +173,15 @@ words scratch::lines(const std::string& name) const {
   return tools::split(read(name), '\n');
 }
 
-three_nodes::three_nodes(std::string ttl, words flags)
+three_nodes::three_nodes(std::string ttl, words flags, const std::string& program)
     : ttl_(std::move(ttl)), flags_(std::move(flags)) {
   const auto ports = tools::free_ports(3);
   const words names{"a", "b", "c"};
   for (std::size_t i = 0; i < names.size(); ++i)
     voters_ += (i == 0 ? "" : ",") + names[i] + "=127.0.0.1:" + std::to_string(ports[i]);
   for (const auto& name : names)
-    nodes_[name] = mark_.start(with_flags("node", {"--name", name, "--json", "--memory"}));
+    nodes_[name] =
+      mark_.start(with_flags("node", {"--name", name, "--json", "--memory"}), {}, program);
   for (const auto& name : names) {
     const auto line = nodes_[name]->read_json(in_time);
     if (!line)

@@ -8,12 +8,20 @@
 #include <functional>
 #include <map>
 #include <memory>
+#include <optional>
 #include <string>
 #include <vector>
 
+#include <doctest/doctest.h>
 #include <nlohmann/json.hpp>
 
 #include "test/processes/process.hpp"
+
+/// A check of an exit status, or of a line, says what it got.
+template <class T>
+struct doctest::StringMaker<std::optional<T>> {
+  static String convert(const std::optional<T>& x) { return x ? toString(*x) : "nothing"; }
+};
 
 namespace paxtor::test {
 
@@ -40,7 +48,7 @@ bool eventually(milliseconds patience, const std::function<bool()>& done);
 
 [[nodiscard]] bool contains(const std::string& text, const std::string& part);
 
-/// True if there is such a process and it is no zombie.
+/// True if a thread of this process has not ended.
 [[nodiscard]] bool alive(pid_t pid);
 
 /// -1: there is no such process.
@@ -100,7 +108,8 @@ private:
 class three_nodes {
 public:
   /// `flags` are given to every node and command.
-  explicit three_nodes(std::string ttl = "1s", words flags = {});
+  explicit three_nodes(std::string ttl = "1s", words flags = {},
+                       const std::string& program = PAXTOR_PROGRAM);
 
   [[nodiscard]] const marked& mark() const { return mark_; }
   [[nodiscard]] const std::string& voters() const { return voters_; }
@@ -129,6 +138,11 @@ private:
   std::string voters_;
   std::map<std::string, std::unique_ptr<process>> nodes_;
   std::map<std::string, nlohmann::json> ready_;
+};
+
+/// The same as `paxtor-bench node`, which hosts the types "counter" and "echo".
+struct three_hosts : three_nodes {
+  explicit three_hosts(std::string ttl = "1s") : three_nodes(std::move(ttl), {}, PAXTOR_BENCH) {}
 };
 
 /// The guardian of a client (`demo-node`), linked with all voters but its own node.

@@ -87,8 +87,7 @@ TEST_CASE("terminal: the other end of a pipeline keeps it") {
                  + dir.file("got") + "; cat'"};
     REQUIRE(exists(dir.file("up")));
     at.type("hello\n");
-    CHECK(exists(dir.file("got")));
-    CHECK(dir.read("got") == "got hello\n");
+    CHECK(eventually(in_time, [&] { return dir.read("got") == "got hello\n"; }));
     at.type("\003");
     CHECK(at.shell().wait(in_time) == 128 + SIGINT);
   }

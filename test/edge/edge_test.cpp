@@ -26,7 +26,9 @@ TEST_CASE("edge: questions") {
   all.run([](int) { return work{{"status"}, "leader", {}}; });
   all.run([](int) { return work{{"why", "k"}, "free", {}}; });
   all.run([](int) { return work{{"members"}, "leader", {}}; });
-  all.run([](int) { return work{{"whereis", "apple"}, "lives on", {}}; });
+  const auto host = all.nodes().start("demo-node", {"--name", "host", "--listen", "127.0.0.1:0"});
+  REQUIRE(host->read_json(in_time));
+  all.run([](int) { return work{{"whereis", "apple", "--type", "counter"}, "lives on", {}}; });
 }
 
 TEST_CASE("edge: what is wrong ends a command wherever its complaint goes") {

@@ -50,6 +50,7 @@ TEST_CASE("edge: no second owner while anything of the first one's command lives
   const scratch dir;
   REQUIRE(chmod(dir.file("").c_str(), 0777) == 0);
   std::vector<owner> owners;
+  std::size_t working = 0;
   for (const auto& where : environments) {
     auto& one = owners.emplace_back(owner{&where, "cell-" + std::to_string(owners.size())});
     const auto file = dir.write(one.key, "");
@@ -58,9 +59,7 @@ TEST_CASE("edge: no second owner while anything of the first one's command lives
       {"sh", "-c", where.script, "sh"},
       {"lock", "--voters", nodes.voters(), "--ttl", "2s", one.key, "--", "sh", "-c", works, file});
     one.child->close_stdin();
-  }
-  std::size_t working = 0;
-  for (const auto& one : owners) {
+    // One after the other: all at once may leave one too little time to renew its lease.
     const std::string name = one.where->name;
     CAPTURE(name);
     CHECK(eventually(in_time, [&] { return !dir.read(one.key).empty() || !one.child->running(); }));

@@ -68,6 +68,9 @@ TEST_CASE("edge: a voter with a directory serves, and keeps what it said, or say
     get->close_stdin();
     CHECK_MESSAGE(get->wait(in_time) == 0, key);
   }
+  // It serves others before it has joined itself, and until then the signal kills it. That may take
+  // a ttl: nothing proves the end of the process that had no /proc.
+  REQUIRE(contains(last->read_line(in_time).value_or(""), "ready"));
   last->signal(SIGTERM);
   CHECK(last->wait(in_time) == 0);
 }

@@ -64,6 +64,7 @@ completes members paxtor mem
 completes replace paxtor members rep
 completes --data-dir paxtor node --standby --da
 completes off paxtor node --guardian o
+completes "" paxtor node --data-dir "" # nothing, so that bash offers files
 if command -v fish >/dev/null; then
   fish -c "source $root/usr/share/fish/vendor_completions.d/paxtor.fish; complete -C 'paxtor members rep'" |
     grep ^replace >/dev/null || fail "fish does not complete"

@@ -34,12 +34,12 @@
 
 #include <paxtor/message_type.hpp>
 
+#include "test/processes/actor_types.hpp"
 #include "test/processes/demo_node_command.hpp"
 #include "test/processes/held_locks.hpp"
 #include "test/processes/process.hpp"
 #include "test/processes/stamp.hpp"
 #include "test/processes/steady_load.hpp"
-#include "tools/actor_types.hpp"
 #include "tools/client.hpp"
 #include "tools/exit_status.hpp"
 

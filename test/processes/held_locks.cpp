@@ -4,7 +4,7 @@
 #include <atomic>
 #include <mutex>
 
-#include "tools/actor_types.hpp"
+#include "test/processes/actor_types.hpp"
 
 namespace paxtor::tools {
 

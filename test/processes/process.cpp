@@ -5,27 +5,28 @@
 #include <climits>
 #include <csignal>
 #include <cstring>
-#include <deque>
-#include <random>
 #include <system_error>
 
-#include <arpa/inet.h>
 #include <fcntl.h>
-#include <netinet/in.h>
 #include <poll.h>
 #include <sys/prctl.h>
-#include <sys/socket.h>
-#include <sys/un.h>
 #include <sys/wait.h>
 #include <unistd.h>
-
-#include "tools/inherited.hpp"
 
 extern char** environ;
 
 namespace paxtor::tools {
 
 namespace {
+
+/// In a child, before exec: every signal has its default action, none is blocked.
+void default_signals() {
+  for (int number = 1; number < NSIG; ++number)
+    std::signal(number, SIG_DFL);
+  sigset_t none;
+  sigemptyset(&none);
+  sigprocmask(SIG_SETMASK, &none, nullptr);
+}
 
 [[noreturn]] void fail(const char* what) {
   throw std::system_error{errno, std::generic_category(), what};
@@ -234,54 +235,6 @@ void process::write_line(const std::string& line) {
 
 void process::close_stdin() {
   close_if_open(stdin_);
-}
-
-namespace {
-
-/// Keeps other tests from choosing this port, also while no node listens there. False: it is
-/// reserved already.
-bool reserve_port(std::uint16_t port) {
-  sockaddr_un name{AF_UNIX, {}};
-  // Behind a NUL: a name without a file.
-  ("paxtor-test-port-" + std::to_string(port)).copy(name.sun_path + 1, sizeof name.sun_path - 1);
-  const int fd = socket(AF_UNIX, SOCK_DGRAM | SOCK_CLOEXEC, 0);
-  if (fd < 0)
-    fail("socket");
-  if (bind(fd, reinterpret_cast<const sockaddr*>(&name), sizeof name) != 0) {
-    close(fd);
-    return false;
-  }
-  // A benchmark may start hundreds of clusters, one after the other.
-  static std::deque<int> held;
-  held.push_back(fd);
-  if (held.size() > 32) {
-    close(held.front());
-    held.pop_front();
-  }
-  return true;
-}
-
-} // namespace
-
-std::vector<std::uint16_t> free_ports(std::size_t count) {
-  std::random_device random;
-  std::vector<std::uint16_t> result;
-  while (result.size() < count) {
-    const auto port = static_cast<std::uint16_t>(20'000 + random() % 12'000);
-    if (std::find(result.begin(), result.end(), port) != result.end() || !reserve_port(port))
-      continue;
-    sockaddr_in address{};
-    address.sin_family = AF_INET;
-    address.sin_port = htons(port);
-    address.sin_addr.s_addr = htonl(INADDR_LOOPBACK);
-    const int fd = socket(AF_INET, SOCK_STREAM | SOCK_CLOEXEC, 0);
-    if (fd < 0)
-      fail("socket");
-    if (bind(fd, reinterpret_cast<const sockaddr*>(&address), sizeof address) == 0)
-      result.push_back(port);
-    close(fd);
-  }
-  return result;
 }
 
 std::string own_program() {

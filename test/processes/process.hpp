@@ -14,6 +14,8 @@
 #include <nlohmann/json.hpp>
 #include <sys/types.h>
 
+#include "test/processes/ports.hpp"
+
 namespace paxtor::tools {
 
 using clock = std::chrono::steady_clock;
@@ -82,10 +84,6 @@ private:
   std::string errors_;
   std::optional<int> status_;
 };
-
-/// TCP ports of 127.0.0.1 that nobody listens on now, below the range that the kernel takes for
-/// outgoing connections.
-[[nodiscard]] std::vector<std::uint16_t> free_ports(std::size_t count);
 
 /// This program's own file.
 [[nodiscard]] std::string own_program();

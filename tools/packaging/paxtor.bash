@@ -16,6 +16,7 @@ _paxtor() {
   while IFS=$'\t' read -r path word kind _; do
     [[ $path == "$at" ]] || continue
     if [[ $word == "$before" && $kind != flag && $kind != command ]]; then # the value of an option
+      COMPREPLY=()
       [[ $kind != *'|'* ]] || mapfile -t COMPREPLY < <(compgen -W "${kind//|/ }" -- "$here")
       return
     fi

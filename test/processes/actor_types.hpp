@@ -1,7 +1,7 @@
 #pragma once
 
 /// \file
-/// The actor types that the program's nodes host, so that there is something to find.
+/// The actor types that the nodes of the demo, of benchmarks and of tests host.
 
 #include <cstdint>
 #include <string>

@@ -1,4 +1,4 @@
-#include "tools/actor_types.hpp"
+#include "test/processes/actor_types.hpp"
 
 #include <memory>
 
