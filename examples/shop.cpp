@@ -38,27 +38,30 @@ struct config : caf::actor_system_config {
   }
 };
 
-int sold = 0;
-bool alone = false;
+bool failed = false;
 
 void caf_main(caf::actor_system& sys, const config& cfg) {
   const auto cluster = paxtor::join(sys, cfg);
   if (!cluster) {
     std::cerr << paxtor::describe(cluster.error()) << '\n';
+    failed = true;
     return;
   }
   const auto complain = [](const caf::error& why) { std::cerr << paxtor::describe(why) << '\n'; };
   caf::scoped_actor self{sys};
+  int sold = 0;
+  bool alone = false;
   // The cluster has one till: the first message starts it, on some node.
   self->request(cluster->name("till", "till"), std::chrono::seconds{20}, sale{"apple", 3})
-    .receive([](int all) { sold = all; }, complain);
+    .receive([&](int all) { sold = all; }, complain);
   // While this function runs, nobody else in the cluster holds the key.
   cluster->with_lock(self, "stock/apple", [](const paxtor::grant& held) { return held.valid(); })
-    .receive([](bool held) { alone = held; }, complain);
+    .receive([&](bool held) { alone = held; }, complain);
   std::cout << "sold by all nodes: " << sold << ", alone with the stock: " << alone << '\n';
+  failed = sold == 0 || !alone;
 }
 
 int main(int argc, char** argv) {
   const auto status = caf::exec_main(caf_main, argc, argv);
-  return sold > 0 && alone ? status : 1;
+  return failed ? 1 : status;
 }
