@@ -126,7 +126,7 @@ TEST_CASE("a singleton that does not end takes its process with it, too, and is 
   REQUIRE(child >= 0);
   if (child == 0) {
     ::dup2(ends[1], STDERR_FILENO);
-    nodes cluster{1, 1000ms};
+    nodes cluster{1, ttl};
     auto& x = cluster.add("x");
     std::string name;
     caf::scoped_actor self{*x.sys};
@@ -135,7 +135,11 @@ TEST_CASE("a singleton that does not end takes its process with it, too, and is 
             .value.node
           == "x")
         name = "n" + std::to_string(i);
+    hangs_begun = 0;
     caf::anon_send(x.api.name(name, "counter"), hang_atom::value, 60'000);
+    // A handle needs the voter to find its singleton, and an idle one would end when it is killed.
+    if (!eventually([] { return hangs_begun > 0; }))
+      ::_exit(1);
     cluster[0].stop();
     std::this_thread::sleep_for(patience);
     ::_exit(2);

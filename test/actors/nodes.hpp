@@ -41,12 +41,16 @@ struct counter_state {
   int value = 0;
 };
 
+/// How many counters of this process have begun to handle a hang_atom.
+inline std::atomic<int> hangs_begun = 0;
+
 inline caf::behavior counter(caf::stateful_actor<counter_state>* self) {
   return {
     [self](inc_atom, int by) { return state_of(self).value += by; },
     [self](where_atom) { return to_string(self->system().node()); },
     [self](stop_atom) { self->quit(); },
     [self](hang_atom, int ms) {
+      ++hangs_begun;
       std::this_thread::sleep_for(std::chrono::milliseconds{ms});
       return state_of(self).value;
     },
