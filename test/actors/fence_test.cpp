@@ -162,7 +162,7 @@ TEST_CASE("the fence kills them all, and says so in one line") {
   if (child == 0) {
     ::dup2(ends[1], STDERR_FILENO);
     ::setenv("PAXTOR_TEST_LOG", "warn", 1);
-    nodes cluster{1, ttl};
+    nodes cluster{1, 2 * ttl}; // All must end within the margin, an eighth of it.
     auto& x = cluster.add("x");
     std::vector<std::unique_ptr<owner>> owners;
     for (int i = 0; i < 200; ++i)

@@ -156,7 +156,7 @@ TEST_CASE("a voter without a history tells who has the lock") {
 }
 
 TEST_CASE("a watch goes on over a change of the leader, and loses and repeats nothing") {
-  nodes cluster{3, 2000ms};
+  nodes cluster{3};
   auto& d = cluster.add("d");
   const watcher all{d, "x"};
   const watcher none{d, "y"};
@@ -218,6 +218,9 @@ TEST_CASE("a blocking actor can watch, and events can be asked for by page") {
                   caf::after(200ms) >> [] {});
   }
   CHECK(heard);
+  // An owner ends before the log has its end.
+  REQUIRE(
+    eventually([&] { return !wait<paxtor::lock_report>(a.api.why(self, "k")).value.holder; }));
   const auto latest = wait<event_list>(a.api.events(self, {.prefix = {}, .limit = 2}));
   REQUIRE(latest.value.events.size() == 2);
   CHECK(latest.value.events[1].kind == event_kind::lock_freed);

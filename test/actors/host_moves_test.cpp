@@ -233,7 +233,8 @@ TEST_CASE("host: a user that never answers is waited for so long, and no longer"
 }
 
 TEST_CASE("host: a singleton that does not end when it is asked to is killed in the end") {
-  fixture f{"stubborn", {.let_go = 5s, .end = 100ms}};
+  // Time to read the request: the kill would overtake it.
+  fixture f{"stubborn", {.let_go = 5s, .end = 2s}};
   f.hand_over();
   REQUIRE(f.until("asked"));
   REQUIRE(f.until("ended badly"));

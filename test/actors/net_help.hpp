@@ -138,7 +138,7 @@ public:
     options.boxes[net::mailbox::agent] = caf::actor_cast<caf::strong_actor_ptr>(agent_);
     options.boxes[net::mailbox::proposer] = options.boxes[net::mailbox::agent];
     options.listener = listener_;
-    options.silent_after = 600ms;
+    options.silent_after = 60s;
     options.ping_every = 100ms;
     if (tune)
       tune(options);

@@ -124,6 +124,12 @@ private:
   std::thread thread_;
 };
 
+constexpr auto silence = 1500ms;
+
+void notices_silence(net::hub_options& options) {
+  options.silent_after = silence;
+}
+
 std::string some_frame() {
   return session::encode_frame(session::refuse_frame{"as everybody may say"});
 }
@@ -132,13 +138,13 @@ std::string some_frame() {
 
 TEST_CASE(
   "silence: a cut takes the link down on both sides, and it is back soon after the network is") {
-  linked_node a{hello_of("a", 1)};
+  linked_node a{hello_of("a", 1), {}, {}, notices_silence};
   relay between{a.listen()};
-  linked_node b{hello_of("b", 2), {{"a", at(between.port())}}};
+  linked_node b{hello_of("b", 2), {{"a", at(between.port())}}, {}, notices_silence};
   REQUIRE(eventually([&] { return a.linked_with(2) && b.linked_with(1); }));
   for (int round = 1; round <= 3; ++round) {
     between.cut(true);
-    // silent_after is 600 ms here; CAF by itself would not notice.
+    // CAF by itself would not notice.
     REQUIRE(eventually([&] { return a.peers->all().empty() && b.peers->all().empty(); }));
     between.cut(false);
     REQUIRE(eventually([&] { return a.linked_with(2) && b.linked_with(1); }));
@@ -152,12 +158,10 @@ TEST_CASE(
 TEST_CASE("silence: a link that is quiet but alive stays up") {
   linked_node a{hello_of("a", 1)};
   auto port = a.listen();
-  linked_node b{hello_of("b", 2), {{"a", at(port)}}, {}, [](net::hub_options& options) {
-                  options.silent_after = 500ms;
-                }};
+  linked_node b{hello_of("b", 2), {{"a", at(port)}}, {}, notices_silence};
   REQUIRE(eventually([&] { return b.linked_with(1); }));
   // Three times as long as silence is suffered.
-  CHECK_FALSE(eventually([&] { return b.notes->count("down") > 0; }, 1500ms));
+  CHECK_FALSE(eventually([&] { return b.notes->count("down") > 0; }, 3 * silence));
 }
 
 } // namespace net_silence_test

@@ -66,12 +66,11 @@ TEST_CASE("tls: nodes with certificates of one CA link and exchange frames") {
   authority ca;
   // What is in flight is lost when a link is cut: nobody is to be found silent here, however busy
   // the machine.
-  auto patient = [](net::hub_options& options) { options.silent_after = 60s; };
-  linked_node a{hello_of("a", 1), {}, ca.files(), patient};
+  linked_node a{hello_of("a", 1), {}, ca.files()};
   auto port = a.listen();
   auto sender = hello_of("b", 2);
   sender.voter = voter_id{1};
-  linked_node b{sender, {{"a", at(port)}}, ca.files(), patient};
+  linked_node b{sender, {{"a", at(port)}}, ca.files()};
   REQUIRE(eventually([&] { return a.linked_with(2) && b.linked_with(1); }));
   // Large ones too: more than one TLS record.
   const auto to = net::make_node_id("a", 1);

@@ -48,8 +48,8 @@ TEST_CASE(
   nodes cluster{1, 1000ms};
   auto options = cluster.client_options("x");
   options.data_dir = f.path;
-  options.join_timeout = 1500ms;
   auto& x = cluster.add(options);
+  options.join_timeout = 1500ms;
   {
     // It blocks, so it ends by itself alone.
     caf::scoped_actor strict{*x.sys};

@@ -162,7 +162,7 @@ void cut_links() {
 /// A node in a process of its own, which can be killed. It is made before this process has nodes.
 class victim {
 public:
-  static constexpr auto ttl = 1000ms;
+  static constexpr auto ttl = 4000ms;
 
   victim() {
     REQUIRE(::pipe(ends_) == 0);

@@ -115,7 +115,7 @@ TEST_CASE("singletons that wait for their next start keep no other one of their 
 }
 
 TEST_CASE("why tells how often a singleton has failed, and when it is tried again") {
-  nodes cluster{3, 1000ms};
+  nodes cluster{3};
   auto& a = cluster[0];
   const auto glass = a.api.name("glass", "fragile", {}, pauses(60s, 60s));
   REQUIRE(increment(a, glass).ok());

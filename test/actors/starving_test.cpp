@@ -96,7 +96,7 @@ TEST_CASE("hogs of all scheduler threads cost no lease (F6)") {
 
 TEST_CASE("hogs of all scheduler threads keep no message from a singleton that has its own (F6)") {
   REQUIRE(added);
-  nodes cluster{1, ttl};
+  nodes cluster{1};
   auto& a = cluster[0];
   auto& x = cluster.add("x");
   hogs all;

@@ -94,6 +94,7 @@ void form_commit_survive() {
   REQUIRE(opened->code == registry::status::ok);
   auto session = opened->opened;
   REQUIRE(session.valid());
+  user.keep(session);
   for (std::uint64_t n = 2; n <= 20; ++n) {
     auto stored = user.ask(put_once(session, n, "k" + std::to_string(n)), seq{n}, three.cluster());
     REQUIRE(stored);

@@ -12,7 +12,7 @@ using namespace paxtor::test;
 
 TEST_CASE(
   "data directory: all voters killed at once come back, with what was decided and who owns") {
-  kept_nodes nodes;
+  kept_nodes nodes{{"--ttl", "20s"}};
   REQUIRE(nodes.run("put", {"cfg", "k", "\"first\""}).status == 0);
   // An owner that outlives the voters, well within its lease.
   const auto holder = nodes.mark.start(
@@ -57,16 +57,17 @@ TEST_CASE("data directory: a restarted node frees at once what its process befor
   // Without guardians: the directory is the only proof. The ttl is far away.
   kept_nodes nodes{{"--guardian", "off", "--ttl", "20s"}};
   const auto dir = nodes.files.file("client");
-  const words client{"--name", "client", "--data-dir", dir, "--guardian", "off", "--ttl", "20s"};
+  const words client{"--name", "client", "--data-dir", dir, "--guardian", "off"};
   auto holder = nodes.mark.start(nodes.args("demo-node", client));
   REQUIRE(holder->read_json(in_time).value_or(nullptr).value("ready", false));
   holder->write_json({{"op", "hold"}, {"id", 1}, {"key", "k"}});
   const auto held = answer(*holder, 1, in_time);
   REQUIRE(held.contains("token"));
-  auto waiter = nodes.mark.start(
-    nodes.args("demo-node", {"--name", "waiter", "--guardian", "off", "--ttl", "20s"}));
+  auto waiter =
+    nodes.mark.start(nodes.args("demo-node", {"--name", "waiter", "--guardian", "off"}));
   REQUIRE(waiter->read_json(in_time).value_or(nullptr).value("ready", false));
   waiter->write_json({{"op", "hold"}, {"id", 2}, {"key", "k"}});
+  REQUIRE(eventually(in_time, [&] { return nodes.why("k")["waiting_count"] == 1; }));
   holder->kill_now();
   CHECK(answer(*waiter, 2, 700ms).is_null());
   const auto start = clock::now();
@@ -76,8 +77,7 @@ TEST_CASE("data directory: a restarted node frees at once what its process befor
   REQUIRE(next.contains("token"));
   CHECK(next["token"].get<long>() > held["token"].get<long>());
   CHECK(seconds_since(start) < 10);
-  const auto taken =
-    nodes.run("why", {"k", "--json", "--ttl", "20s"}).json()["holder"]["taken_from"];
+  const auto taken = nodes.why("k")["holder"]["taken_from"];
   REQUIRE(taken.is_object());
   CHECK(taken["reason"] == "store_reopened");
   CHECK(taken["node"] == "client");

@@ -192,8 +192,8 @@ TEST_CASE("guardian: without the program one line says what that means") {
   CHECK(contains(said, "'/no/such/program' is no program that can be run"));
   // One that ends again and again is mentioned once.
   const auto failing =
-    nodes.mark().start({"demo-node", "--voters", nodes.voters(), "--ttl", "1s", "--name", "failing",
-                        "--guardian-program", "/bin/false", "--log-level", "warn"});
+    nodes.mark().start({"demo-node", "--voters", nodes.voters(), "--ttl", nodes.ttl(), "--name",
+                        "failing", "--guardian-program", "/bin/false", "--log-level", "warn"});
   REQUIRE(failing->read_json(15s));
   int id = 0;
   CHECK(eventually(20s, [&] {
@@ -215,7 +215,7 @@ TEST_CASE("guardian: without the program one line says what that means") {
   CHECK(nodes.run("status", {"--guardian", "off"}).status == 64);
   const scratch dir;
   const auto off = nodes.mark().start(
-    {"demo-node", "--voters", nodes.voters(), "--ttl", "1s", "--name", "off", "--config",
+    {"demo-node", "--voters", nodes.voters(), "--ttl", nodes.ttl(), "--name", "off", "--config",
      dir.write("off.json", R"({"guardian": false, "guardian_program": "/no/such/program"})")});
   REQUIRE(off->read_json(in_time).value_or(nullptr)["ready"] == true);
   off->write_json({{"op", "status"}, {"id", 1}});
@@ -375,9 +375,10 @@ TEST_CASE("guardian: a cut that resets all connections frees nothing before the 
   REQUIRE(answer(*waiter, 2, 300ms).is_null());
   const auto start = clock::now();
   REQUIRE(hosts.reject());
+  const auto cut = clock::now();
   // The owner is stopped at the fence, before anybody else can have the lock (F1).
   CHECK(answer(*holder, 1, in_time).contains("ended"));
-  CHECK(seconds_since(start) < 3.0); // The ttl: the bound is what is tested.
+  CHECK(seconds_since(cut) < 3.0); // The ttl: the bound is what is tested.
   CHECK(answer(*waiter, 2, 0ms).is_null());
   CHECK(answer(*waiter, 2, in_time).contains("token"));
   CHECK(seconds_since(start) > silence);

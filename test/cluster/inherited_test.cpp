@@ -2,6 +2,7 @@
 
 #include <csignal>
 #include <filesystem>
+#include <fstream>
 
 #include <doctest/doctest.h>
 #include <fcntl.h>
@@ -23,7 +24,7 @@ words by_shell(const std::string& script) {
 }
 
 words lock_words(const three_nodes& nodes, const words& args) {
-  words result{"lock", "--voters", nodes.voters(), "--ttl", "1s"};
+  words result{"lock", "--voters", nodes.voters(), "--ttl", nodes.ttl()};
   result.insert(result.end(), args.begin(), args.end());
   return result;
 }
@@ -73,7 +74,7 @@ TEST_CASE("inherited: processes of one number, as in containers, do not take eac
     MESSAGE("no namespaces here");
     return;
   }
-  three_nodes nodes;
+  three_nodes nodes{"1s"};
   const auto owner = nodes.mark().start_under(
     first_process, lock_words(nodes, {"k", "--", "sh", "-c", "echo held; read line; exit 7"}));
   REQUIRE(owner->read_line(in_time) == "held");
@@ -252,6 +253,12 @@ public:
     guard = std::stoi(holder_->read_line(in_time).value_or("0"));
     REQUIRE(child > 0);
     REQUIRE(guard > 0);
+    // Until it has become `sleep` it may not be root's yet.
+    REQUIRE(eventually(in_time, [this] {
+      std::string name;
+      std::ifstream{"/proc/" + std::to_string(child) + "/comm"} >> name;
+      return name == "sleep";
+    }));
   }
   ~with_root_child() {
     for (const auto* name : {"b", "c"})

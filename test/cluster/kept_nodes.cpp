@@ -1,5 +1,7 @@
 #include "test/cluster/kept_nodes.hpp"
 
+#include <algorithm>
+
 #include <doctest/doctest.h>
 
 namespace paxtor::test {
@@ -22,6 +24,10 @@ kept_nodes::kept_nodes(words more, std::string what, std::map<std::string, std::
 words kept_nodes::args(const std::string& what, const words& rest) const {
   words all{what, "--voters", voters};
   all.insert(all.end(), rest.begin(), rest.end());
+  // All nodes of a cluster have the same ttl.
+  if (const auto ttl = std::ranges::find(flags, "--ttl");
+      ttl != flags.end() && std::ranges::count(rest, "--ttl") == 0)
+    all.insert(all.begin() + 1, ttl, ttl + 2);
   return all;
 }
 

@@ -123,19 +123,20 @@ TEST_CASE("key: a time-out of zero does not wait, and takes what is free") {
 TEST_CASE("key: a lock within the command of a lock on the same key is warned") {
   three_nodes nodes;
   const auto inner = nodes.mark().run(
-    {"lock", "--voters", nodes.voters(), "--ttl", "1s", "k", "other", "--", "true"},
+    {"lock", "--voters", nodes.voters(), "--ttl", nodes.ttl(), "k", "other", "--", "true"},
     {"PAXTOR_KEY=[\"x\"]\n\"k\""});
   CHECK(inner.status == 0);
   CHECK(contains(inner.err, "already"));
-  const auto stranger = nodes.mark().run(
-    {"lock", "--voters", nodes.voters(), "--ttl", "1s", "k", "--", "true"}, {"PAXTOR_KEY=[\"k\"]"});
+  const auto stranger =
+    nodes.mark().run({"lock", "--voters", nodes.voters(), "--ttl", nodes.ttl(), "k", "--", "true"},
+                     {"PAXTOR_KEY=[\"k\"]"});
   CHECK(stranger.status == 0);
   CHECK(stranger.err.empty());
 }
 
 TEST_CASE("key: what cannot be said is no success") {
   three_nodes nodes;
-  const auto voters = "--ttl 1s --voters " + nodes.voters();
+  const auto voters = "--ttl " + nodes.ttl() + " --voters " + nodes.voters();
   for (const auto& command :
        {"put bucket full 1 ", "status ", "members ", "why k ", "top --times 1 "}) {
     for (auto* where : {"> /dev/full", ">&-"}) {
@@ -149,8 +150,8 @@ TEST_CASE("key: what cannot be said is no success") {
 
 TEST_CASE("key: flags before a subcommand count, and blanks in a list do not") {
   three_nodes nodes;
-  const auto missing = nodes.mark().run(
-    {"members", "--voters", nodes.voters(), "--ttl", "1s", "--timeout", "1s", "promote", "nobody"});
+  const auto missing = nodes.mark().run({"members", "--voters", nodes.voters(), "--ttl",
+                                         nodes.ttl(), "--timeout", "1s", "promote", "nobody"});
   CHECK(missing.status == 75);
   CHECK(contains(missing.err, "no standby named nobody"));
   const auto early = nodes.mark().run({"--voters", nodes.voters(), "status"});
@@ -161,8 +162,9 @@ TEST_CASE("key: flags before a subcommand count, and blanks in a list do not") {
   auto spaced = nodes.voters();
   for (std::size_t at = 0; (at = spaced.find(',', at)) != std::string::npos; at += 2)
     spaced.replace(at, 1, " , ");
-  CHECK(nodes.mark().run({"status", "--ttl", "1s", "--voters", spaced}).status == 0);
-  CHECK(nodes.mark().run({"status", "--ttl", "1s"}, {"PAXTOR_VOTERS=" + spaced}).status == 0);
+  CHECK(nodes.mark().run({"status", "--ttl", nodes.ttl(), "--voters", spaced}).status == 0);
+  CHECK(nodes.mark().run({"status", "--ttl", nodes.ttl()}, {"PAXTOR_VOTERS=" + spaced}).status
+        == 0);
 }
 
 } // namespace key_test

@@ -103,7 +103,8 @@ TEST_CASE("lock: held until everything that the command started has ended") {
   const scratch dir;
   // One child in the background, and one in a session of its own: both count.
   const auto script = "echo held; (sleep 0.4; echo child >> " + dir.file("log")
-                      + ") & setsid sh -c 'sleep 0.8; echo session >> " + dir.file("log")
+                      + ") & setsid sh -c 'until grep -qs child " + dir.file("log")
+                      + "; do sleep 0.02; done; sleep 0.4; echo session >> " + dir.file("log")
                       + "' & exit 3";
   const auto first = nodes.start("lock", {"k", "--", "sh", "-c", script});
   REQUIRE(first->read_line(in_time) == "held");
@@ -154,18 +155,15 @@ TEST_CASE("lesson: a frozen holder's command is killed before the next has the l
   const auto holder = nodes.start("lock", {"k", "--", "sh", "-c", "echo $$; exec sleep 1000"});
   const auto command = holder->read_line(in_time);
   REQUIRE(command);
-  const auto pid = std::stoi(*command);
-  const auto next = nodes.start("lock", {"k", "--", "echo", "mine"});
+  // The next owner looks itself: this process may look too early or too late.
+  const auto look =
+    "grep -qs '^State:.[^ZX]' /proc/" + *command + "/status && echo both || echo mine";
+  const auto next = nodes.start("lock", {"k", "--", "sh", "-c", look});
   REQUIRE(eventually(in_time, [&] {
     return nodes.run("why", {"k", "--json"}).json()["waiting_count"] == 1;
   }));
   holder->signal(SIGSTOP);
-  bool was_alive = true;
-  CHECK(eventually(in_time, [&] {
-    was_alive = alive(pid);
-    return next->read_line(0ms).has_value();
-  }));
-  CHECK_FALSE(was_alive);
+  CHECK(next->read_line(in_time) == "mine");
   holder->signal(SIGCONT);
   const auto status = holder->wait(in_time);
   // Thawed after its lease: either it sees what its guard has done, or the watchdog is first.

@@ -104,15 +104,20 @@ private:
   std::string path_;
 };
 
+/// A process that stands still for 0.7 of it loses its lease. Only a test that waits until a lease
+/// is over should take a shorter one.
+inline constexpr auto usual_ttl = "3s";
+
 /// Voters a, b, c as `paxtor node`.
 class three_nodes {
 public:
   /// `flags` are given to every node and command.
-  explicit three_nodes(std::string ttl = "1s", words flags = {},
+  explicit three_nodes(std::string ttl = usual_ttl, words flags = {},
                        const std::string& program = PAXTOR_PROGRAM);
 
   [[nodiscard]] const marked& mark() const { return mark_; }
   [[nodiscard]] const std::string& voters() const { return voters_; }
+  [[nodiscard]] const std::string& ttl() const { return ttl_; }
   [[nodiscard]] process& node(const std::string& name) { return *nodes_.at(name); }
   [[nodiscard]] const nlohmann::json& ready(const std::string& name) const {
     return ready_.at(name);
@@ -142,7 +147,8 @@ private:
 
 /// The same as `paxtor-bench node`, which hosts the types "counter" and "echo".
 struct three_hosts : three_nodes {
-  explicit three_hosts(std::string ttl = "1s") : three_nodes(std::move(ttl), {}, PAXTOR_BENCH) {}
+  explicit three_hosts(std::string ttl = usual_ttl)
+      : three_nodes(std::move(ttl), {}, PAXTOR_BENCH) {}
 };
 
 /// The guardian of a client (`demo-node`), linked with all voters but its own node.

@@ -17,7 +17,7 @@ using namespace paxtor::test;
 namespace {
 
 /// A terminal whose session leader is a shell that runs a script; in that, "$@" is
-/// `paxtor lock --voters .. --ttl 1s k`.
+/// `paxtor lock --voters .. --ttl .. k`.
 class session {
 public:
   session(const three_nodes& nodes, const std::string& shell_flags, const std::string& script) {
@@ -29,8 +29,9 @@ public:
     fcntl(slave, F_SETFD, FD_CLOEXEC);
     const auto start = std::string{"exec setsid -c bash "} + shell_flags
                        + " -c \"$SCRIPT\" x \"$@\" <>" + name + " >&0 2>&0";
-    shell_ = nodes.mark().start_under({"env", "SCRIPT=" + script, "sh", "-c", start, "x"},
-                                      {"lock", "--voters", nodes.voters(), "--ttl", "1s", "k"});
+    shell_ =
+      nodes.mark().start_under({"env", "SCRIPT=" + script, "sh", "-c", start, "x"},
+                               {"lock", "--voters", nodes.voters(), "--ttl", nodes.ttl(), "k"});
     // Without a process at the other end reading the master fails.
     slave_ = slave;
   }
@@ -128,7 +129,7 @@ TEST_CASE("terminal: Ctrl-C ends a command that has left the job's group, as tim
 }
 
 TEST_CASE("terminal: a command that stops its whole group costs no lock") {
-  three_nodes nodes;
+  three_nodes nodes{"1s"};
   const scratch dir;
   session at{nodes, "-m",
              "\"$@\" -- sh -c 'kill -STOP 0; touch " + dir.file("on") + "; sleep 2; touch "
@@ -177,7 +178,7 @@ TEST_CASE("terminal: a line of its own does not stop a holder in the background"
 }
 
 TEST_CASE("terminal: one that is stopped (Ctrl-S) makes no holder lose its lock") {
-  three_nodes nodes;
+  three_nodes nodes{"1s"};
   const scratch dir;
   session at{nodes, "-m",
              "\"$@\" -- sh -c 'echo $$ > " + dir.file("pid") + "; " + until_there(dir.file("go"))

@@ -74,12 +74,12 @@ TEST_CASE("edge: a strict lock whose owner is gone is released, or it is said th
   matrix all;
   std::vector<std::unique_ptr<process>> owners;
   const auto key = [](std::size_t number) { return "cell-" + std::to_string(number); };
-  while (owners.size() < std::size(environments))
+  while (owners.size() < std::size(environments)) {
     owners.push_back(
       all.nodes().start("lock", {"--guardian", "off", "--strict", key(owners.size() + 1), "--",
                                  "sh", "-c", "echo held; exec sleep 1000"}));
-  for (const auto& one : owners)
-    REQUIRE(one->read_line(in_time) == "held");
+    REQUIRE(owners.back()->read_line(in_time) == "held");
+  }
   for (const auto& one : owners)
     one->kill_now();
   // Only silence shows that they are gone.
@@ -105,7 +105,7 @@ TEST_CASE("edge: a lock whose command fails says so with the command's status") 
     CAPTURE(name);
     const auto child = nodes.mark().start_under(
       {"sh", "-c", where.script, "sh"},
-      {"lock", "--voters", nodes.voters(), "--ttl", "1s", "k", "--", "sh", "-c", "exit 3"});
+      {"lock", "--voters", nodes.voters(), "--ttl", nodes.ttl(), "k", "--", "sh", "-c", "exit 3"});
     child->close_stdin();
     CHECK(child->wait(60s) == 3);
   }

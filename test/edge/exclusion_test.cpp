@@ -72,7 +72,8 @@ TEST_CASE("edge: no second owner while anything of the first one's command lives
   for (const auto& one : owners)
     one.signal(blow);
   const auto look = [&](const owner& at) {
-    return nodes.start("lock", {at.key, "--", "flock", "-n", dir.file(at.key), "true"});
+    return nodes.start(
+      "lock", {"--join-timeout", "60s", at.key, "--", "flock", "-n", dir.file(at.key), "true"});
   };
   std::vector<std::unique_ptr<process>> next;
   for (const auto& one : owners)

@@ -102,7 +102,7 @@ public:
       auto what = make(++cell_);
       words args = what.args;
       if (what.joins)
-        args.insert(args.begin() + 1, {"--voters", nodes_.voters(), "--ttl", "1s"});
+        args.insert(args.begin() + 1, {"--voters", nodes_.voters(), "--ttl", nodes_.ttl()});
       auto child = nodes_.mark().start_under({"sh", "-c", where.script, "sh"}, args);
       child->close_stdin();
       open.push_back({&where, std::move(what), std::move(child)});

@@ -187,7 +187,7 @@ TEST_CASE("edge: too few processes are known before anything is started, with th
     MESSAGE("skipped: no control group of processes can be made here");
     return;
   }
-  const words end{"--voters", nodes.voters(), "--ttl", "1s"};
+  const words end{"--voters", nodes.voters(), "--ttl", nodes.ttl()};
   for (words args : {words{"lock", "k", "--", "echo", "ran"}, words{"get", "t", "k"},
                      words{"node", "--name", "d", "--standby", "--memory"}}) {
     const auto command = args.front();

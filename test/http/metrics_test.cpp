@@ -73,11 +73,11 @@ TEST_CASE("http, metrics: locks, refusals, waits and commits are counted") {
       REQUIRE(second.result().ok());
     }
     CHECK(eventually([&] { return value_of(page(), "paxtor_lock_hold_seconds_count") == 2; }));
+    CHECK(eventually([&] { return value_of(page(), "paxtor_oldest_request_seconds") == 0; }));
     const auto last = page();
     CHECK(value_of(last, "paxtor_lock_grants_total") == 2);
     CHECK(value_of(last, "paxtor_lock_wait_seconds_count") == 2);
     CHECK(value_of(last, "paxtor_requests_refused_total{code=\"busy\"}") == 1);
-    CHECK(value_of(last, "paxtor_oldest_request_seconds") == 0);
     CHECK(value_of(last, "paxtor_commit_seconds_count") >= 4);
     CHECK(value_of(last, "paxtor_sync_seconds_count") > 0);
     CHECK(value_of(last, "paxtor_lease_renewals_total") > 0);

@@ -134,8 +134,15 @@ bool process::running() {
 }
 
 void process::signal(int number) {
-  if (running())
-    kill(pid_, number);
+  if (!running())
+    return;
+  kill(pid_, number);
+  // Its other threads run on until the one that got the signal is scheduled.
+  for (int i = 0; number == SIGSTOP && i < 5000; ++i, poll(nullptr, 0, 1))
+    if (siginfo_t how{};
+        waitid(P_PID, static_cast<id_t>(pid_), &how, WSTOPPED | WEXITED | WNOWAIT | WNOHANG) != 0
+        || how.si_pid != 0)
+      return;
 }
 
 void process::signal_group(int number) {

@@ -49,6 +49,7 @@ public:
   [[nodiscard]] pid_t pid() const { return pid_; }
   [[nodiscard]] bool running();
 
+  /// With SIGSTOP it returns when the process stands still, or after 5 s.
   void signal(int number);
   void signal_group(int number);
 
