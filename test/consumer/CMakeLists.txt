@@ -2,9 +2,14 @@
 cmake_minimum_required(VERSION 3.25)
 project(consumer LANGUAGES CXX)
 
-include(FetchContent)
-FetchContent_Declare(paxtor SOURCE_DIR "${PAXTOR_SOURCE}")
-FetchContent_MakeAvailable(paxtor)
+if(AS_SUBDIRECTORY)
+  # Where FetchContent builds it, so that both ways share their objects.
+  add_subdirectory("${PAXTOR_SOURCE}" _deps/paxtor-build)
+else()
+  include(FetchContent)
+  FetchContent_Declare(paxtor SOURCE_DIR "${PAXTOR_SOURCE}")
+  FetchContent_MakeAvailable(paxtor)
+endif()
 add_executable(example-shop "${PAXTOR_SOURCE}/examples/shop.cpp")
 set_target_properties(example-shop PROPERTIES OUTPUT_NAME shop)
 target_link_libraries(example-shop PRIVATE paxtor::paxtor)

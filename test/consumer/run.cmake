@@ -29,6 +29,8 @@ if(SHARED)
   # Fast to compile: no optimization, no debug information. Paxtor brings its own settings of ccache.
   use("${SOURCE}" "${BUILD}" "-DPAXTOR_SOURCE=${paxtor}" "-DCMAKE_INSTALL_PREFIX=${WORK}/prefix" -DBUILD_SHARED_LIBS=ON
       -DPAXTOR_UNITY=ON -DCMAKE_CXX_FLAGS_DEBUG=-O0 -DCMAKE_CXX_COMPILER_LAUNCHER=)
+  file(REMOVE "${BUILD}/shop")
+  use("${SOURCE}" "${BUILD}" -DAS_SUBDIRECTORY=ON -DCMAKE_CXX_COMPILER_LAUNCHER=)
 endif()
 step("install" "${CMAKE_COMMAND}" --install "${BUILD}" ${prefix} --component library)
 
