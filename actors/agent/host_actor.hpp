@@ -9,6 +9,7 @@
 #include <cstdint>
 #include <deque>
 #include <map>
+#include <memory>
 #include <optional>
 #include <set>
 #include <string>
@@ -58,6 +59,8 @@ struct made_singleton {
   std::set<std::string> interface;
   net::backoff pauses;
   caf::error problem;
+  /// The actor runs only when this is gone: so the host monitors it before it can end.
+  std::shared_ptr<void> parked{};
 };
 
 /// How long a hand-over waits for others.

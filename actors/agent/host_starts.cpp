@@ -59,7 +59,9 @@ caf::behavior starter::make_behavior() {
   return {
     [this](const registry::start_singleton& order) {
       made_singleton out{order.name, order.grant, nullptr, {}, {}, {}};
+      unit_->park();
       out.problem = make(order.spec, out);
+      out.parked = unit_->stop_parking();
       last_ = caf::actor_cast<caf::actor_addr>(out.actor);
       return out;
     },
@@ -79,21 +81,17 @@ caf::error starter::make(const registry::singleton_spec& spec, made_singleton& o
   caf::message args;
   if (auto problem = net::unpack_arguments(system(), spec.args, args, &out.pauses))
     return make_error(errc::start_failed, "the arguments cannot be read: " + describe(problem));
-  unit_->park();
   try {
     out.actor = net::make_by_name(system(), spec.type, args, unit_, out.interface);
   } catch (const std::exception& ex) {
-    unit_->release();
     return make_error(errc::start_failed, "its constructor threw: " + std::string{ex.what()});
   } catch (...) {
-    unit_->release();
     return make_error(errc::start_failed, "its constructor threw");
   }
   // It has not run yet (parked), so nobody else looks at its flags. A blocking actor has a thread
   // that runs already: it goes on to count, as all of CAF's.
   if (out.actor && !net::blocks(out.actor))
     out.actor->get()->unregister_from_system();
-  unit_->release();
   if (!out.actor)
     return make_error(errc::start_failed,
                       "actor type '" + spec.type

@@ -21,8 +21,8 @@ namespace {
 /// A voter of three has 26, a command 23; the others are for more voters and for handshakes.
 constexpr rlim_t descriptors_needed = 64;
 
-/// Of CAF's actor system, beside one for each core.
-constexpr std::size_t system_threads = 6;
+/// Of CAF's actor system, beside one for each core. CAF 0.17 needs one fewer than 1.x.
+constexpr std::size_t system_threads = 7;
 
 caf::error too_little(const std::string& what, std::size_t needed, const std::string& remedy) {
   return make_error(errc::cannot_open, "this process may " + what + ", a node needs "

@@ -52,13 +52,13 @@ void parking_unit::park() {
     parked.emplace();
 }
 
-void parking_unit::release() {
+std::shared_ptr<void> parking_unit::stop_parking() {
   if (!parked)
-    return;
-  const auto all = std::move(*parked);
-  parked.reset();
-  for (auto* what : all)
-    run(what);
+    return nullptr;
+  return {nullptr, [this, all = *std::exchange(parked, std::nullopt)](void*) {
+            for (auto* what : all)
+              run(what);
+          }};
 }
 
 } // namespace paxtor::net

@@ -1,5 +1,7 @@
 #pragma once
 
+#include <memory>
+
 #include <caf/fwd.hpp>
 
 #include "net/caf/types.hpp"
@@ -10,10 +12,10 @@
 
 namespace paxtor::net {
 
-/// Keeps actors from running between their making and `release`, so that their flags can be
-/// changed: a singleton must not keep its system from ending (CAF waits for every actor that is not
-/// hidden, and a singleton never ends by itself). Lives longer than what is made with it: a
-/// blocking actor keeps it.
+/// Keeps new actors from running until their flags are changed and their monitor is attached: a
+/// singleton must not keep its system from ending (CAF waits for every actor that is not hidden,
+/// and a singleton never ends by itself), nor end unwatched. Lives longer than what is made with
+/// it: a blocking actor keeps it.
 #if CAF_VERSION_MAJOR < 1
 /// Of an actor; none of CAF's.
 inline constexpr int made_by_name_flag = 0x10000;
@@ -37,8 +39,8 @@ public:
   /// What this thread makes by name from now on waits.
   void park();
 
-  /// Lets it run.
-  void release();
+  /// This thread parks no more. What it has made runs when the last copy of the result is gone.
+  [[nodiscard]] std::shared_ptr<void> stop_parking();
 
 private:
   void put(caf::resumable* what);

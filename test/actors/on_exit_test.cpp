@@ -31,9 +31,21 @@ struct slow_to_exit : caf::event_based_actor {
   }
 };
 
+/// The first one ends as soon as it runs.
+struct short_lived : slow_to_exit {
+  using slow_to_exit::slow_to_exit;
+
+  caf::behavior make_behavior() override {
+    if (started == 1)
+      quit();
+    return slow_to_exit::make_behavior();
+  }
+};
+
 const auto registered = [] {
   more_types().push_back([](caf::actor_system_config& cfg) {
     paxtor::add_actor_type<slow_to_exit>(cfg, "slow-to-exit");
+    paxtor::add_actor_type<short_lived>(cfg, "short-lived");
   });
   return true;
 }();
@@ -60,8 +72,15 @@ TEST_CASE_FIXTURE(fixture, "on_exit: an owner holds its lock until it returns") 
 
 TEST_CASE_FIXTURE(fixture, "on_exit: a singleton has no successor until it returns") {
   nodes cluster{1};
-  const auto name = cluster[0].api.name("n", "slow-to-exit");
-  caf::anon_send(name, stop_atom::value);
+  caf::actor name;
+  SUBCASE("it ends when it is told to") {
+    name = cluster[0].api.name("n", "slow-to-exit");
+    caf::anon_send(name, stop_atom::value);
+  }
+  SUBCASE("it ends while it starts") {
+    name = cluster[0].api.name("n", "short-lived");
+    caf::anon_send(name, inc_atom::value);
+  }
   REQUIRE(eventually([] { return exiting.load(); }));
   caf::scoped_actor self{*cluster[0].sys};
   // A start takes a few milliseconds.
