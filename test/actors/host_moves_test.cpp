@@ -119,8 +119,8 @@ caf::behavior user(caf::stateful_actor<user_state>* self, const caf::actor& host
 
 struct fixture {
   caf::actor_system_config cfg;
+  std::unique_ptr<net::parking_unit> unit; // Outlives the actors.
   std::unique_ptr<caf::actor_system> sys;
-  std::unique_ptr<net::parking_unit> unit;
   caf::actor agent;
   caf::actor host;
   const term name = term::from_canonical("\"apple\"");
