@@ -348,11 +348,7 @@ TEST_CASE("edges: a resolver that does not answer delays neither other links nor
 TEST_CASE("edges: a voter that moves away from what was our own address is dialled") {
   linked_node b{hello_of("b", 2)};
   const auto theirs = b.listen();
-  std::uint16_t ours = 0;
-  {
-    linked_node holder{hello_of("h", 9)};
-    ours = holder.listen();
-  }
+  const auto ours = tools::free_ports(1).front();
   linked_node a{hello_of("a", 1), {{"b", at(ours)}}};
   REQUIRE(a.listen(ours) == ours);
   // It has found itself there.
@@ -366,11 +362,7 @@ TEST_CASE("edges: a voter that moves away from what was our own address is diall
 }
 
 TEST_CASE("edges: who advertises a voter's address is not taken for it") {
-  std::uint16_t port = 0;
-  {
-    linked_node holder{hello_of("h", 9)};
-    port = holder.listen();
-  }
+  const auto port = tools::free_ports(1).front();
   linked_node a{hello_of("a", 1), {{"c", at(port)}}};
   const auto at_a = a.listen();
   auto wrong = hello_of("z", 3);

@@ -29,6 +29,7 @@
 #include "net/hub.hpp"
 #include "net/peer_table.hpp"
 #include "test/actors/authority.hpp"
+#include "test/processes/ports.hpp"
 
 namespace paxtor::test {
 
@@ -148,7 +149,9 @@ public:
 
   ~linked_node() { stop(); }
 
-  std::uint16_t listen(std::uint16_t port = 0) {
+  /// Not one that the kernel chooses: a caller may have that at another address, or take it while
+  /// this node is stopped.
+  std::uint16_t listen(std::uint16_t port = tools::free_ports(1).front()) {
     auto opened = net::listen(hub, at(port));
     REQUIRE_MESSAGE(opened, paxtor::describe(opened.error()));
     return *opened;

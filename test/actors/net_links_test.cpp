@@ -49,6 +49,10 @@ std::size_t entries(const char* path, const char* link_part = nullptr) {
   return result;
 }
 
+std::size_t open_sockets() {
+  return entries("/proc/self/fd", "socket:") - tools::port_reservations.size();
+}
+
 } // namespace
 
 TEST_CASE("links: two nodes link, whoever connects, and exchange frames") {
@@ -303,7 +307,7 @@ TEST_CASE("links: what is stopped leaves no thread and no socket") {
   // Whatever the first system of a process makes once is made now.
   { linked_node warm_up{hello_of("w", 9)}; }
   auto threads = entries("/proc/self/task");
-  auto sockets = entries("/proc/self/fd", "socket:");
+  auto sockets = open_sockets();
   for (int round = 0; round < 3; ++round) {
     linked_node a{hello_of("a", 1)};
     auto port = a.listen();
@@ -316,7 +320,7 @@ TEST_CASE("links: what is stopped leaves no thread and no socket") {
     a.stop();
   }
   CHECK(eventually([&] { return entries("/proc/self/task") <= threads; }));
-  CHECK(eventually([&] { return entries("/proc/self/fd", "socket:") <= sockets; }));
+  CHECK(eventually([&] { return open_sockets() <= sockets; }));
 }
 
 TEST_CASE("links: the hub alone closes its port and links when it stops, while its system lives") {
@@ -324,10 +328,10 @@ TEST_CASE("links: the hub alone closes its port and links when it stops, while i
   auto port = a.listen();
   linked_node b{hello_of("b", 2), {{"a", at(port)}}};
   REQUIRE(eventually([&] { return a.linked_with(2) && b.linked_with(1); }));
-  auto before = entries("/proc/self/fd", "socket:");
+  auto before = open_sockets();
   caf::anon_send(a.hub, net::stop_atom::value);
   // Its listening socket and its end of the link; then b's end.
-  CHECK(eventually([&] { return entries("/proc/self/fd", "socket:") + 3 <= before; }));
+  CHECK(eventually([&] { return open_sockets() + 3 <= before; }));
   CHECK(eventually([&] { return b.peers->all().empty(); }));
 }
 
