@@ -87,7 +87,7 @@ if(PAXTOR_BUILD_TOOLS)
     add_subdirectory(test/bench EXCLUDE_FROM_ALL) # for `paxtor demo` and `paxtor bench`, when asked for
   endif()
   if(TARGET paxtor-bench)
-    install(PROGRAMS $<TARGET_FILE:paxtor-bench> $<TARGET_FILE:paxtor-demo>
+    install(PROGRAMS $<TARGET_FILE:paxtor-bench>
             DESTINATION ${CMAKE_INSTALL_BINDIR} COMPONENT bench OPTIONAL EXCLUDE_FROM_ALL)
   endif()
 endif()

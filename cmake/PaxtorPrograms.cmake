@@ -1,9 +1,9 @@
 # Programs and tests.
 
 # paxtor_quickly_compiled(TARGET): for test code, of which most runs once. Not for the simulator, nor for the product.
-# It saves a third. An exception in a CHECK ends its test case, and is told as that of the case.
+# An exception in a CHECK ends its test case, and is told as that of the case.
 function(paxtor_quickly_compiled target)
-  target_compile_options(${target} PRIVATE $<$<CONFIG:Release>:-Og>)
+  target_compile_options(${target} PRIVATE $<$<CONFIG:Release>:-O1>)
   target_compile_definitions(${target} PRIVATE DOCTEST_CONFIG_SUPER_FAST_ASSERTS)
 endfunction()
 

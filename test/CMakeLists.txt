@@ -45,7 +45,7 @@ if(PAXTOR_BUILD_TOOLS)
   set_target_properties(paxtor_next_program PROPERTIES OUTPUT_NAME paxtor-next
                         RUNTIME_OUTPUT_DIRECTORY "$<TARGET_FILE_DIR:paxtor_program>")
   target_compile_definitions(paxtor-cluster-tests PRIVATE PAXTOR_NEXT="$<TARGET_FILE:paxtor_next_program>")
-  add_dependencies(paxtor-cluster-tests paxtor_program paxtor-bench paxtor-demo paxtor_next_program)
+  add_dependencies(paxtor-cluster-tests paxtor_program paxtor-bench paxtor_next_program)
   target_link_libraries(paxtor-cluster-tests PRIVATE SQLite::SQLite3)
   # Loaded before the C library by nodes of a test.
   foreach(name IN ITEMS failing_disk no_waiting)

@@ -1,5 +1,5 @@
-/// `paxtor demo` and `paxtor bench`: they are programs of their own, paxtor-demo and paxtor-bench,
-/// because who operates a cluster does not need them. Found as git finds its commands.
+/// `paxtor demo` and `paxtor bench`: both run the program paxtor-bench, which an operator does not
+/// need. It is found as git finds its commands.
 
 #include <cerrno>
 #include <cstring>
@@ -18,7 +18,7 @@ namespace paxtor::tools {
 
 void add_bench_commands(CLI::App& app, command_line&) {
   app.add_subcommand("demo", "Three nodes on this machine show what a cluster does (20 s); by\n"
-                             "paxtor-demo, a program of its own");
+                             "paxtor-bench, a program of its own");
   app.add_subcommand("bench",
                      "Measure locks, hand-offs, named messages, failovers; by paxtor-bench");
 }
@@ -29,7 +29,7 @@ bool is_bench_command(int argc, char** argv) {
 
 int become_bench(char** argv) {
   const std::string command = argv[1];
-  const auto name = "paxtor-" + command;
+  const std::string name = "paxtor-bench";
   auto program = actors::find_program(name);
   if (program.empty())
     return complain("'paxtor " + command + "' needs the program " + name
@@ -37,7 +37,8 @@ int become_bench(char** argv) {
                         "sources, with cmake --build build/release --target "
                       + name,
                     exit_not_found);
-  char** words = argv + 1;
+  // `paxtor bench ARGS` is `paxtor-bench ARGS`; `paxtor demo ARGS` is `paxtor-bench demo ARGS`.
+  char** words = command == "bench" ? argv + 1 : argv;
   words[0] = program.data();
   execv(program.c_str(), words);
   return complain("cannot run " + program + ": " + std::strerror(errno), exit_cannot_run);

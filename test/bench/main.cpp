@@ -1,8 +1,9 @@
-/// The `paxtor-bench` program, which `paxtor bench` becomes.
+/// The `paxtor-bench` program, which `paxtor bench` and `paxtor demo` run.
 
 #include <CLI/CLI.hpp>
 
 #include "test/bench/commands.hpp"
+#include "test/demo/demo.hpp"
 #include "test/processes/actor_types.hpp"
 #include "test/processes/demo_node_command.hpp"
 #include "tools/commands.hpp"
@@ -13,6 +14,7 @@ int main(int argc, char** argv) {
                       "Measures locks, hand-offs and named messages of Paxtor.",
                       [](CLI::App& app, command_line& line) {
                         add_measurements(app, line);
+                        add_demo_command(app, line);
                         add_demo_node_command(app, line);
                         add_node_command(app, line, add_types);
                       }},

@@ -72,8 +72,8 @@ TEST_CASE("demo, bench: without their program one line says how to get it") {
     const auto child = mark.start({"PATH=/nowhere", alone, command, "--help"}, {}, "/usr/bin/env");
     CHECK(child->wait(in_time) == 127);
     const auto err = child->read_errors(1s);
-    CHECK(err.starts_with("paxtor: 'paxtor " + command + "' needs the program paxtor-" + command));
-    CHECK(contains(err, "--target paxtor-" + command));
+    CHECK(err.starts_with("paxtor: 'paxtor " + command + "' needs the program paxtor-bench"));
+    CHECK(contains(err, "--target paxtor-bench"));
     CHECK(std::count(err.begin(), err.end(), '\n') == 1);
   }
 }

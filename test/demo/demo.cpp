@@ -385,26 +385,25 @@ int run_demo(bool as_json, const std::string& ttl, bool stays) {
 
 } // namespace
 
-void add_demo(CLI::App& app, command_line& line) {
+void add_demo_command(CLI::App& app, command_line& line) {
+  auto* sub =
+    app.add_subcommand("demo", "Three nodes on this machine show what a cluster does (20 s)");
   auto as_json = std::make_shared<bool>(false);
   auto ttl = std::make_shared<std::string>("3s");
   auto stays = std::make_shared<bool>(false);
-  app.add_flag("--json", *as_json, "print the results as JSON");
-  app.add_option("--ttl", *ttl, "the session ttl of the nodes")
+  sub->add_flag("--json", *as_json, "print the results as JSON");
+  sub->add_option("--ttl", *ttl, "the session ttl of the nodes")
     ->type_name("TIME")
     ->capture_default_str();
-  app.add_flag("--stay", *stays,
+  sub->add_flag("--stay", *stays,
                 "keep the cluster up until Ctrl-C, to look at its page and to try commands");
-  app.footer(
+  sub->footer(
     R"(Starts processes on free ports of 127.0.0.1 and leaves none behind. Status 1 if anything that
 it shows is not as it should be. NO_COLOR is respected.
 
 Example:
   paxtor demo)");
-  app.callback([=, &line] {
-    if (!line.chosen)
-      line.chosen = [=] { return run_demo(*as_json, *ttl, *stays); };
-  });
+  sub->callback([=, &line] { line.chosen = [=] { return run_demo(*as_json, *ttl, *stays); }; });
 }
 
 } // namespace paxtor::tools

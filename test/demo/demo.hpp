@@ -4,7 +4,7 @@
 
 namespace paxtor::tools {
 
-/// What the program does without a command.
-void add_demo(CLI::App& app, command_line& line);
+/// The command `demo` of `paxtor-bench`.
+void add_demo_command(CLI::App& app, command_line& line);
 
 } // namespace paxtor::tools
