@@ -36,6 +36,7 @@ set_source_files_properties(http/tls_test.cpp PROPERTIES SKIP_UNITY_BUILD_INCLUS
 if(PAXTOR_BUILD_TOOLS)
   paxtor_tests(paxtor-cluster-tests DIR cluster LINK paxtor_processes)
   target_compile_definitions(paxtor-cluster-tests PRIVATE PAXTOR_BENCH="$<TARGET_FILE:paxtor-bench>"
+    "PAXTOR_ROOT=\"${PROJECT_SOURCE_DIR}\""
     PAXTOR_PROGRAM="$<TARGET_FILE:paxtor_program>" PAXTOR_GUARDIAN="$<TARGET_FILE:paxtor_guardian_program>")
   # paxtor-bench as it would be with the next version of frames: the same objects but for one. It lies beside the first,
   # where it finds the guardian.

@@ -77,7 +77,7 @@ std::string why_not_joined(const caf::error& problem) {
 
 std::unique_ptr<client> join_for_command(const settings& given, const std::string& tool, stay kind,
                                          std::vector<int> guardian_awaits) {
-  auto usual = usual_options(kind);
+  auto usual = actors::default_options(kind);
   usual.name = unique_name(tool);
   usual.guardian_awaits = std::move(guardian_awaits);
   const auto options = given.resolve(kind, std::move(usual));

@@ -106,7 +106,7 @@ private:
 };
 
 int run_node(const settings& given, type_adder add_types) {
-  const auto found = given.resolve(stay::node, usual_options(stay::node));
+  const auto found = given.resolve(stay::node, actors::default_options(stay::node));
   if (!found)
     return complain(found.why(), exit_usage);
   auto options = *found;

@@ -45,34 +45,18 @@ result<std::map<std::string, given>> from_file(const std::string& file) {
 
 } // namespace
 
-node_options usual_options(stay kind) {
-  node_options result;
-  if (kind == stay::node) {
-    // A person starts the nodes of a new cluster one after the other: be patient.
-    result.join_timeout = std::chrono::minutes{5};
-    return result;
-  }
-  result.join_timeout = std::chrono::seconds{5};
-  // One clear line is what a command says when it fails; the log is for those who ask for it.
-  result.log_level = "off";
-  // Only who holds something has an end that others wait for.
-  result.guardian = kind == stay::owner;
-  return result;
-}
-
 void settings::add_to(CLI::App& app, stay kind) {
-  const auto usual = usual_options(kind);
   for (const auto& one : actors::all_options()) {
     if (kind > one.scope)
       continue;
     auto* const into = &flags;
     const std::string key{one.name};
+    const auto help = one.explain(one.usual.of(kind));
     if (one.is_flag()) {
       app
         .add_flag_function(
           "--" + one.dashed(),
-          [into, key](std::int64_t given) { (*into)[key] = {given > 0 ? "on" : "off"}; },
-          one.explain(usual))
+          [into, key](std::int64_t given) { (*into)[key] = {given > 0 ? "on" : "off"}; }, help)
         ->group("Node");
       continue;
     }
@@ -80,8 +64,8 @@ void settings::add_to(CLI::App& app, stay kind) {
       (*into)[key] = values;
       return true;
     };
-    const bool is_list = one.write(usual).is_array();
-    app.add_option("--" + one.dashed(), take, one.explain(usual))
+    const bool is_list = one.write({}).is_array();
+    app.add_option("--" + one.dashed(), take, help)
       ->type_name(std::string{one.form})
       ->type_size(1)
       ->expected(1, is_list ? CLI::detail::expected_max_vector_size : 1)

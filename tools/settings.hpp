@@ -19,9 +19,6 @@ namespace paxtor::tools {
 
 using actors::stay;
 
-/// What a stay does unless the settings say otherwise.
-[[nodiscard]] node_options usual_options(stay kind);
-
 /// What the command line says about the node. Flags live here while CLI11 parses.
 struct settings {
   /// By key ("join_timeout"); absent: not given.

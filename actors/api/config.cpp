@@ -29,10 +29,9 @@ using nlohmann::json;
 constexpr char awaits_key[] = "paxtor-guardian-awaits";
 
 void add_options(caf::actor_system_config& cfg) {
-  const node_options usual;
   std::vector<std::string> names;
   for (const auto& one : actors::all_options()) {
-    net::add_option(cfg, "paxtor", one.dashed(), one.explain(usual), one.is_flag());
+    net::add_option(cfg, "paxtor", one.dashed(), one.explain(one.usual.library), one.is_flag());
     names.push_back(one.dashed());
   }
   // CAF's --help shows the global options alone. This one is only there to be shown.

@@ -12,6 +12,7 @@
 #include <caf/message.hpp>
 #include <paxtor/error.hpp>
 
+#include "libpaxtor/base/check.hpp"
 #include "libpaxtor/base/exact_json.hpp"
 #include "libpaxtor/base/json.hpp"
 #include "libpaxtor/base/term.hpp"
@@ -128,52 +129,62 @@ constexpr std::int64_t in_ms(duration time) {
   return std::chrono::duration_cast<milliseconds>(time).count();
 }
 
+using defaults = option::defaults;
+constexpr defaults none{};
+
 constexpr option table[] = {
-  {"voters", &o::voters, stay::command, "NAME=HOST:PORT,...",
+  {"voters", &o::voters, stay::command, "NAME=HOST:PORT,...", none,
    "the voters: at first the same on all nodes", voter_fault, 0, paxos::max_voters},
-  {"cluster", &o::cluster, stay::command, "NAME", "the cluster's name, the same on all nodes",
-   name_fault},
-  {"name", &o::name, stay::command, "NAME",
+  {"cluster", &o::cluster, stay::command, "NAME", defaults{"paxtor"},
+   "the cluster's name, the same on all nodes", name_fault},
+  {"name", &o::name, stay::command, "NAME", none,
    "this node's stable name: a voter's is one of the voters' (default: host and process)",
    node_fault},
-  {"listen", &o::listen, stay::node, "HOST:PORT", "where this node listens; port 0 picks one",
+  {"listen", &o::listen, stay::node, "HOST:PORT", none, "where this node listens; port 0 picks one",
    address_fault},
-  {"advertise", &o::advertise, stay::node, "HOST:PORT",
+  {"advertise", &o::advertise, stay::node, "HOST:PORT", none,
    "where others reach this node, if neither where it listens nor, a voter, as --voters says",
    address_fault},
-  {"http", &o::http, stay::node, "HOST:PORT",
+  {"http", &o::http, stay::node, "HOST:PORT", none,
    "dashboard, API, metrics and health over HTTP, which change nothing; port 0 picks one",
    address_fault},
-  {"standby", &o::standby, stay::node, "on|off",
+  {"standby", &o::standby, stay::node, "on|off", defaults{"off"},
    "keep the log without a vote, to become a voter: see 'paxtor members'"},
-  {"labels", &o::labels, stay::node, "KEY=VALUE,...", "labels that singletons may ask for",
+  {"labels", &o::labels, stay::node, "KEY=VALUE,...", none, "labels that singletons may ask for",
    label_fault, 0, registry::max_labels - 1}, // one is the node's own
-  {"capacity", &o::capacity, stay::node, "N", "the most singletons to host; 0: no bound"},
-  {"ttl", &o::ttl, stay::command, "TIME",
+  {"capacity", &o::capacity, stay::node, "N", defaults{"0"},
+   "the most singletons to host; 0: no bound"},
+  {"ttl", &o::ttl, stay::command, "TIME", defaults{"3s"},
    "how long a silent node keeps what it owns, the same on all nodes", nullptr,
    in_ms(session::min_ttl), in_ms(session::max_ttl)},
+  // A node is patient: a person starts the nodes of a new cluster one after the other.
   // A year is for ever, and can be added to a time.
-  {"join_timeout", &o::join_timeout, stay::command, "TIME", "give up joining after this time",
-   nullptr, 0, in_ms(std::chrono::hours{365 * 24})},
-  {"data_dir", &o::data_dir, stay::node, "DIR",
+  {"join_timeout", &o::join_timeout, stay::command, "TIME",
+   defaults{.library = "15s", .node = "5min", .owner = "5s", .command = "5s"},
+   "give up joining after this time", nullptr, 0, in_ms(std::chrono::hours{365 * 24})},
+  {"data_dir", &o::data_dir, stay::node, "DIR", none,
    "this node's directory, where a voter keeps its log: a voter wants it, or --memory"},
-  {"memory", &o::memory, stay::node, "on|off",
+  {"memory", &o::memory, stay::node, "on|off", defaults{"off"},
    "a voter without --data-dir: keep the log in memory, and lose it when this process ends"},
-  {"history", &o::history, stay::node, "SIZE",
+  {"history", &o::history, stay::node, "SIZE", defaults{"64MiB"},
    "how much a voter keeps of who had which lock and when, or 'off'", history_fault},
-  {"tls_certificate", &o::tls_certificate, stay::command, "FILE",
+  {"tls_certificate", &o::tls_certificate, stay::command, "FILE", none,
    "PEM file of this node's certificate; TLS needs the next two as well"},
-  {"tls_key", &o::tls_key, stay::command, "FILE", "PEM file of its private key"},
-  {"tls_ca", &o::tls_ca, stay::command, "FILE",
+  {"tls_key", &o::tls_key, stay::command, "FILE", none, "PEM file of its private key"},
+  {"tls_ca", &o::tls_ca, stay::command, "FILE", none,
    "PEM file of the authority that signed all nodes' certificates"},
-  {"tls_names", &o::tls_names, stay::command, "on|off",
+  {"tls_names", &o::tls_names, stay::command, "on|off", defaults{"on"},
    "want each node's name in its certificate: URI:paxtor://CLUSTER/NODE"},
-  {"insecure", &o::insecure, stay::command, "on|off", "allow plain TCP beyond loopback"},
-  {"guardian", &o::guardian, stay::owner, "on|off",
+  {"insecure", &o::insecure, stay::command, "on|off", defaults{"off"},
+   "allow plain TCP beyond loopback"},
+  // Others wait only for the end of a process that holds something.
+  {"guardian", &o::guardian, stay::owner, "on|off", defaults{.library = "on", .command = "off"},
    "tell the cluster at once when this process dies"},
-  {"guardian_program", &o::guardian_program, stay::owner, "FILE",
+  {"guardian_program", &o::guardian_program, stay::owner, "FILE", none,
    "paxtor-guardian (default: beside this program, in PATH)"},
-  {"log_level", &o::log_level, stay::command, "LEVEL", level_names, level_fault},
+  // A command that fails says one clear line; the log is for those who ask for it.
+  {"log_level", &o::log_level, stay::command, "LEVEL",
+   defaults{.library = "warn", .owner = "off", .command = "off"}, level_names, level_fault},
 };
 
 /// A member that node_options gets does not compile here: give it a row above, then name it.
@@ -289,6 +300,11 @@ json shown(const T& value) {
 
 } // namespace
 
+std::string_view option::defaults::of(stay kind) const {
+  const auto own = kind == stay::node ? node : kind == stay::owner ? owner : command;
+  return own.empty() ? library : own;
+}
+
 std::string option::dashed() const {
   std::string result{name};
   std::replace(result.begin(), result.end(), '_', '-');
@@ -303,19 +319,16 @@ std::string option::variable() const {
 }
 
 bool option::is_flag() const {
-  const auto* const flag = std::get_if<bool node_options::*>(&where);
-  return flag != nullptr && !(node_options{}.**flag);
+  return std::holds_alternative<bool node_options::*>(where) && usual.library == "off";
 }
 
-std::string option::explain(const node_options& defaults) const {
-  const bool is_time = std::holds_alternative<milliseconds node_options::*>(where);
-  const auto usual = write(defaults);
-  auto text = usual.is_string() ? usual.get<std::string>() : usual.dump();
-  if (usual.is_boolean())
-    text = usual.get<bool>() ? "on" : "off";
-  return std::string{help} + (is_time ? ", " + bounds_of(*this) : std::string{})
-         + (is_flag() || usual.empty() || text.empty() ? std::string{}
-                                                       : " (default: " + text + ")");
+std::string option::explain(std::string_view default_value) const {
+  std::string text{help};
+  if (std::holds_alternative<milliseconds node_options::*>(where))
+    text += ", " + bounds_of(*this);
+  if (!is_flag() && !default_value.empty())
+    text += " (default: " + std::string{default_value} + ")";
+  return text;
 }
 
 std::string option::read(const json& value, node_options& out) const {
@@ -348,6 +361,16 @@ std::string option::check(const node_options& of) const {
 
 std::span<const option> all_options() {
   return table;
+}
+
+node_options default_options(stay kind) {
+  node_options result;
+  for (const auto& one : table) {
+    const std::string text{one.usual.of(kind)};
+    const auto why = text.empty() ? text : one.read(text, result);
+    PAXTOR_CHECK("an option takes its own default", why.empty());
+  }
+  return result;
 }
 
 const option* find_option(std::string_view name) {

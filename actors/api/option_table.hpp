@@ -2,8 +2,9 @@
 
 /// \file
 /// The one table of a node's options. From it follow CAF's options (`load`), and the flags,
-/// variables, config file keys and help of the program `paxtor`. All of them, and `join`, take and
-/// refuse the same values, and say the same about them. Includes no CAF.
+/// variables, config file keys and help of the program `paxtor`, and the page tools/OPTIONS.md. All
+/// of them, and `join`, take and refuse the same values, and say the same about them. Includes no
+/// CAF.
 
 #include <chrono>
 #include <cstdint>
@@ -29,6 +30,16 @@ struct option {
                               std::uint64_t node_options::*,
                               std::chrono::milliseconds node_options::*, bool node_options::*>;
 
+  /// An option's defaults, as people type them. Empty: a text or a list that is empty.
+  struct defaults {
+    /// In a user's program. `node_options` shows it to its readers; a test keeps both equal.
+    std::string_view library{};
+    /// In the program `paxtor`, by `stay`. Empty: as in the library.
+    std::string_view node{}, owner{}, command{};
+
+    [[nodiscard]] std::string_view of(stay kind) const;
+  };
+
   /// The member's: "join_timeout".
   std::string_view name;
   member where;
@@ -36,6 +47,7 @@ struct option {
   stay scope;
   /// What a value looks like: "HOST:PORT".
   std::string_view form;
+  defaults usual;
   std::string_view help;
   /// What is wrong with a text, or with an entry of a list; empty: nothing.
   std::string (*fault)(const std::string&) = nullptr;
@@ -52,8 +64,8 @@ struct option {
   /// True for what is off unless its name is given, without a value.
   [[nodiscard]] bool is_flag() const;
 
-  /// Help with bounds and default.
-  [[nodiscard]] std::string explain(const node_options& defaults) const;
+  /// Help with bounds, and with `default_value` unless it is empty or a flag's.
+  [[nodiscard]] std::string explain(std::string_view default_value) const;
 
   /// Sets the member. A text will do for each type, as people type it: "3s", "on", "a=1,b=2".
   /// Returns what is wrong with the value and what to write instead, for whoever says where it
@@ -69,6 +81,9 @@ struct option {
 
 /// All options; of the members of node_options only guardian_awaits is none.
 [[nodiscard]] std::span<const option> all_options();
+
+/// The table's defaults for a stay of the program `paxtor`.
+[[nodiscard]] node_options default_options(stay kind);
 
 /// Null if there is none of that name.
 [[nodiscard]] const option* find_option(std::string_view name);

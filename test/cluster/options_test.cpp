@@ -8,6 +8,7 @@
 #include <map>
 #include <sstream>
 #include <string>
+#include <utility>
 #include <vector>
 
 #include <CLI/CLI.hpp>
@@ -207,6 +208,28 @@ const std::map<std::string, door> doors{
     through_json}},
 };
 
+/// The table of tools/OPTIONS.md.
+std::string page_table() {
+  std::string table = "| option | value | default | flag of | what |\n"
+                      "| --- | --- | --- | --- | --- |\n";
+  for (const auto& one : actors::all_options()) {
+    std::string usual{one.usual.library};
+    for (const auto& [who, text] : {std::pair{"`paxtor node`", one.usual.node},
+                                    {"`paxtor lock`", one.usual.owner},
+                                    {"commands besides `node` and `lock`", one.usual.command}}) {
+      if (!text.empty())
+        usual += std::string{"; "} + who + ": " + std::string{text};
+    }
+    const auto* const scope = one.scope == tools::stay::node    ? "`node`"
+                              : one.scope == tools::stay::owner ? "`node`, `lock`"
+                                                                : "all that join";
+    const std::string form{one.form == "on|off" ? "on, off" : one.form};
+    table += "| `" + std::string{one.name} + "` | " + form + " | " + usual + " | " + scope + " | "
+             + one.explain({}) + " |\n";
+  }
+  return table;
+}
+
 } // namespace
 
 TEST_CASE("options: a node may open as many files as its links can need") {
@@ -287,6 +310,42 @@ TEST_CASE("options: nothing given, nothing changed") {
   CHECK(node_options{}.ttl == session::lease_options{}.ttl);
   for (const auto& one : actors::all_options())
     CHECK_MESSAGE(one.check({}).empty(), std::string{one.name});
+}
+
+TEST_CASE("options: node_options shows the table's defaults") {
+  for (const auto& one : actors::all_options()) {
+    const auto shown = one.write({});
+    const std::string usual{one.usual.library};
+    INFO(std::string{one.name});
+    CHECK((shown.is_boolean() ? (shown == true ? "on" : "off") : as_text(shown)) == usual);
+  }
+}
+
+TEST_CASE("options: the program starts from the table's defaults, and its help names them") {
+  node_options node;
+  node.join_timeout = 5min;
+  CHECK(actors::default_options(tools::stay::node) == node);
+  node_options owner;
+  owner.join_timeout = 5s;
+  owner.log_level = "off";
+  CHECK(actors::default_options(tools::stay::owner) == owner);
+  auto command = owner;
+  command.guardian = false;
+  CHECK(actors::default_options(tools::stay::command) == command);
+  const paxtor::test::marked mark;
+  CHECK(paxtor::test::contains(mark.run({"node", "--help"}).out, "(default: 5min)"));
+  CHECK(paxtor::test::contains(mark.run({"status", "--help"}).out, "(default: 5s)"));
+}
+
+TEST_CASE("options: the page has the table") {
+  std::ifstream page{PAXTOR_ROOT "/tools/OPTIONS.md"};
+  std::string found;
+  for (std::string line; std::getline(page, line);) {
+    if (line.starts_with('|'))
+      found += line + '\n';
+  }
+  const bool same = found == page_table();
+  CHECK_MESSAGE(same, "put this table into tools/OPTIONS.md:\n" << page_table());
 }
 
 TEST_CASE("options: a command leaves what is the node's of this machine alone") {
