@@ -84,6 +84,11 @@ int run(const program& what, int argc, char** argv) {
     // CLI11 ends a subcommand here, and would drop the word.
     if (std::string_view{argv[count]} == "++")
       return complain(R"(the word ++ is taken by the command line; write '"++"')", exit_usage);
+    // As from --insecure=$UNSET. CLI11 would turn a flag on, and give an option the next word.
+    const std::string word = argv[count];
+    if (word.starts_with("--") && word.find('=') == word.size() - 1)
+      return complain("nothing stands behind '" + word + "': write a value, or leave it out",
+                      exit_usage);
   }
   line.has_tail = count < argc;
   for (int i = count + 1; i < argc; ++i)

@@ -2,7 +2,6 @@
 
 #include <algorithm>
 #include <cctype>
-#include <cstdint>
 #include <cstdio>
 #include <cstdlib>
 #include <random>
@@ -53,10 +52,10 @@ void settings::add_to(CLI::App& app, stay kind) {
     const std::string key{one.name};
     const auto help = one.explain(one.usual.of(kind));
     if (one.is_flag()) {
-      app
-        .add_flag_function(
-          "--" + one.dashed(),
-          [into, key](std::int64_t given) { (*into)[key] = {given > 0 ? "on" : "off"}; }, help)
+      // The table reads what stands behind "=". CLI11 would take every number but 0 for on.
+      app.add_flag("--" + one.dashed())
+        ->description(help)
+        ->each([into, key](const std::string& given) { (*into)[key] = {given}; })
         ->group("Node");
       continue;
     }

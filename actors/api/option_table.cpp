@@ -112,22 +112,13 @@ std::string level_fault(const std::string& text) {
                                          : "'" + text + "' is no level: choose " + level_names;
 }
 
-std::string history_fault(const std::string& text) {
-  if (text == "off")
-    return {};
-  const auto size = parse_bytes(text);
-  if (!size)
-    return size.why() + ", or off";
-  if (*size < std::uint64_t{1} << 20 || *size > std::uint64_t{64} << 30)
-    return text + " is out of bounds: choose 1MiB to 64GiB, or off";
-  return {};
-}
-
 using o = node_options;
 
 constexpr std::int64_t in_ms(duration time) {
   return std::chrono::duration_cast<milliseconds>(time).count();
 }
+
+constexpr std::int64_t mib = 1 << 20, gib = 1 << 30;
 
 using defaults = option::defaults;
 constexpr defaults none{};
@@ -138,7 +129,8 @@ constexpr option table[] = {
   {"cluster", &o::cluster, stay::command, "NAME", defaults{"paxtor"},
    "the cluster's name, the same on all nodes", name_fault},
   {"name", &o::name, stay::command, "NAME", none,
-   "this node's stable name: a voter's is one of the voters' (default: host and process)",
+   "this node's stable name: a voter's is one of the voters' (default: its directory's, or a new "
+   "one)",
    node_fault},
   {"listen", &o::listen, stay::node, "HOST:PORT", none, "where this node listens; port 0 picks one",
    address_fault},
@@ -167,7 +159,7 @@ constexpr option table[] = {
   {"memory", &o::memory, stay::node, "on|off", defaults{"off"},
    "a voter without --data-dir: keep the log in memory, and lose it when this process ends"},
   {"history", &o::history, stay::node, "SIZE", defaults{"64MiB"},
-   "how much a voter keeps of who had which lock and when, or 'off'", history_fault},
+   "how much a voter keeps of who had which lock and when, or 'off'", nullptr, mib, 64 * gib},
   {"tls_certificate", &o::tls_certificate, stay::command, "FILE", none,
    "PEM file of this node's certificate; TLS needs the next two as well"},
   {"tls_key", &o::tls_key, stay::command, "FILE", none, "PEM file of its private key"},
@@ -255,11 +247,30 @@ bool take(const json& value, bool& to) {
   return to || text == "false" || text == "off" || text == "no" || text == "0";
 }
 
+/// Empty: there are none.
 std::string bounds_of(const option& what) {
-  return duration_text(milliseconds{what.least}) + " to " + duration_text(milliseconds{what.most});
+  if (what.form == "SIZE")
+    return std::to_string(what.least / mib) + "MiB to " + std::to_string(what.most / gib) + "GiB";
+  if (what.form == "TIME")
+    return duration_text(milliseconds{what.least}) + " to "
+           + duration_text(milliseconds{what.most});
+  return what.form.ends_with("...") ? "at most " + std::to_string(what.most) : "";
+}
+
+std::string size_fault(const option& what, const std::string& text) {
+  if (text == "off")
+    return {};
+  const auto size = parse_bytes(text);
+  if (!size)
+    return size.why() + ", or off";
+  if (std::cmp_less(*size, what.least) || std::cmp_greater(*size, what.most))
+    return text + " is out of bounds: choose " + bounds_of(what) + ", or off";
+  return {};
 }
 
 std::string fault_of(const option& what, const std::string& text) {
+  if (what.form == "SIZE")
+    return size_fault(what, text);
   return what.fault == nullptr ? std::string{} : what.fault(text);
 }
 
@@ -324,8 +335,8 @@ bool option::is_flag() const {
 
 std::string option::explain(std::string_view default_value) const {
   std::string text{help};
-  if (std::holds_alternative<milliseconds node_options::*>(where))
-    text += ", " + bounds_of(*this);
+  if (const auto bounds = bounds_of(*this); !bounds.empty())
+    text += "; " + bounds;
   if (!is_flag() && !default_value.empty())
     text += " (default: " + std::string{default_value} + ")";
   return text;

@@ -51,7 +51,7 @@ struct option {
   std::string_view help;
   /// What is wrong with a text, or with an entry of a list; empty: nothing.
   std::string (*fault)(const std::string&) = nullptr;
-  /// Of a time in milliseconds, and of a list's length.
+  /// Of a TIME in milliseconds, of a SIZE in bytes, and of a list's length.
   std::int64_t least = 0;
   std::int64_t most = std::numeric_limits<std::int64_t>::max();
 

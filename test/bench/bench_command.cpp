@@ -296,9 +296,13 @@ Example:
   paxtor bench failover --runs 50
   paxtor bench recovery --locks 100000
   paxtor bench scale --part names)");
-  app.callback([args, &line] {
+  app.callback([args, &line, &app] {
     if (!line.chosen)
       line.chosen = [args] { return run_bench(*args); };
+    else if (!app.parse_order().empty()) // The command would not see it.
+      throw CLI::ValidationError{"'" + app.parse_order().front()->get_name() + "' stands before '"
+                                 + app.get_subcommands().front()->get_name()
+                                 + "': write options behind the command"};
   });
   auto* failover =
     app.add_subcommand("failover", "Kill owners, hosts and leaders, and measure how long it takes");

@@ -11,7 +11,7 @@
 int main(int argc, char** argv) {
   using namespace paxtor::tools;
   return run_program({"paxtor-bench", PAXTOR_VERSION,
-                      "Measures locks, hand-offs and named messages of Paxtor.",
+                      "Measures locks, hand-offs and named messages of Paxtor, and has its demo.",
                       [](CLI::App& app, command_line& line) {
                         add_measurements(app, line);
                         add_demo_command(app, line);

@@ -43,9 +43,8 @@ std::string bench_store::describe() const {
 
 bool find_place(const settings& given, const bench_store& store, place& out, int& status,
                 const std::vector<std::string>& voter_flags) {
-  node_options usual;
+  auto usual = actors::default_options(stay::owner); // It holds locks.
   usual.name = unique_name("bench");
-  usual.log_level = "off";
   usual.listen = "127.0.0.1:0";
   auto flags = given;
   const bool running = given.flags.contains("voters") || !given.config_file.empty();

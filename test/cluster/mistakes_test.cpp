@@ -94,6 +94,24 @@ TEST_CASE("mistakes: wrong flags") {
   CHECK(mark.run({}).status == 64);
 }
 
+TEST_CASE("mistakes: a value that is empty or misplaced is refused, not guessed") {
+  const marked mark;
+  const std::pair<words, std::string> mistakes[] = {
+    {{"status", "--voters", nobody, "--insecure="}, "nothing stands behind '--insecure='"},
+    {{"status", "--voters", nobody, "--cluster=", "--json"}, "nothing stands behind '--cluster='"},
+    {{"status", "--voters", nobody, "--insecure=perhaps"}, "--insecure: want true or false"},
+    {{"demo", "--ttl", "1ms"}, "--ttl: 1ms is out of bounds"},
+    {{"bench", "--json", "demo"}, "'--json' stands before 'demo'"},
+  };
+  for (const auto& [args, said] : mistakes) {
+    const auto result = mark.run(args);
+    INFO(result.err);
+    CHECK(result.status == 64);
+    CHECK(contains(result.err, said));
+    check_one_line(result);
+  }
+}
+
 TEST_CASE("mistakes: every command has help with an example") {
   const marked mark;
   for (const auto* command :

@@ -79,7 +79,7 @@ const std::map<std::string_view, std::vector<std::string>> wrong{
   {"memory", {"perhaps"}},
   {"history", {"much", "1KiB", "65GiB"}},
   {"tls_names", {"perhaps"}},
-  {"insecure", {"perhaps"}},
+  {"insecure", {"perhaps", "2", "enable"}},
   {"guardian", {"perhaps"}},
   {"log_level", {"loud"}},
 };
@@ -172,7 +172,7 @@ outcome through_flag(const option& one, const json& value) {
   CLI::App app;
   tools::settings settings;
   settings.add_to(app, tools::stay::node);
-  app.parse(std::vector{flag(one) + (one.is_flag() ? "" : "=" + as_text(value))});
+  app.parse(std::vector{flag(one) + (one.is_flag() && value == true ? "" : "=" + as_text(value))});
   return from_program(settings);
 }
 
@@ -210,22 +210,20 @@ const std::map<std::string, door> doors{
 
 /// The table of tools/OPTIONS.md.
 std::string page_table() {
-  std::string table = "| option | value | default | flag of | what |\n"
-                      "| --- | --- | --- | --- | --- |\n";
+  std::string table =
+    "| option | value | default | `paxtor node` | `paxtor lock` | other commands | what |\n"
+    "| --- | --- | --- | --- | --- | --- | --- |\n";
   for (const auto& one : actors::all_options()) {
-    std::string usual{one.usual.library};
-    for (const auto& [who, text] : {std::pair{"`paxtor node`", one.usual.node},
-                                    {"`paxtor lock`", one.usual.owner},
-                                    {"commands besides `node` and `lock`", one.usual.command}}) {
-      if (!text.empty())
-        usual += std::string{"; "} + who + ": " + std::string{text};
+    const std::string form{one.is_flag() ? "" : one.form == "on|off" ? "on, off" : one.form};
+    table += "| `" + std::string{one.name} + "` | " + form + " | " + std::string{one.usual.library};
+    for (const auto kind : {tools::stay::node, tools::stay::owner, tools::stay::command}) {
+      const std::string own{one.usual.of(kind)};
+      table += " | "
+               + (kind > one.scope           ? ""
+                  : own == one.usual.library ? "yes"
+                                             : "**" + own + "**");
     }
-    const auto* const scope = one.scope == tools::stay::node    ? "`node`"
-                              : one.scope == tools::stay::owner ? "`node`, `lock`"
-                                                                : "all that join";
-    const std::string form{one.form == "on|off" ? "on, off" : one.form};
-    table += "| `" + std::string{one.name} + "` | " + form + " | " + usual + " | " + scope + " | "
-             + one.explain({}) + " |\n";
+    table += " | " + one.explain({}) + " |\n";
   }
   return table;
 }
@@ -272,8 +270,8 @@ TEST_CASE("options: what is wrong is refused at every door, with the same words"
       const auto why = one.read(text, bad);
       CHECK_MESSAGE(!why.empty(), text);
       for (const auto& [name, door] : doors) {
-        // A flag has no value; and a text of the wrong type can not be set in code.
-        if ((one.is_flag() && (name == "flag" || name == "CAF's command line"))
+        // CAF reads a flag's value itself; and a text of the wrong type can not be set in code.
+        if ((one.is_flag() && name == "CAF's command line")
             || (name == "C++" && one.check(bad).empty()))
           continue;
         const auto got = door.set(one, text);

@@ -15,6 +15,7 @@
 
 #include <CLI/CLI.hpp>
 
+#include "actors/api/option_table.hpp"
 #include "test/demo/demo.hpp"
 #include "test/demo/screen.hpp"
 #include "test/processes/test_cluster.hpp"
@@ -356,6 +357,9 @@ private:
 };
 
 int run_demo(bool as_json, const std::string& ttl, bool stays) {
+  node_options any;
+  if (const auto why = actors::find_option("ttl")->read(ttl, any); !why.empty())
+    return complain("--ttl: " + why, exit_usage);
   signals interrupts;
   // Ctrl-C ends this process at once, and the nodes end with it (PR_SET_PDEATHSIG).
   std::optional<impatience> quit{interrupts};

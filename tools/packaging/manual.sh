@@ -22,7 +22,7 @@ walk() {
   subs=$(awk -F '\t' -v at="$path" '$1 == at && $3 == "command" { print $2 }' "$words")
   for sub in $subs; do
     case $sub in
-      demo | bench) ;; # other programs
+      demo | bench) ;; # run by paxtor-bench
       *) walk "$@" "$sub" ;;
     esac
   done

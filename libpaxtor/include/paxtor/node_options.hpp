@@ -11,7 +11,6 @@
 namespace paxtor {
 
 /// Everything a node is told. `load` makes each field an option paxtor.FIELD (with - for _).
-/// tools/OPTIONS.md lists them with their flags, variables and bounds.
 struct node_options {
   /// The cluster's name: nodes of other clusters are refused. All nodes alike.
   std::string cluster = "paxtor";
