@@ -1,6 +1,6 @@
 # Programs and tests.
 
-# paxtor_quickly_compiled(TARGET): for test code, of which most runs once. Not for the simulator, nor for the product.
+# paxtor_quickly_compiled(TARGET): -O1 and cheap assertions, for test code and examples. Not for the product.
 # An exception in a CHECK ends its test case, and is told as that of the case.
 function(paxtor_quickly_compiled target)
   target_compile_options(${target} PRIVATE $<$<CONFIG:Release>:-O1>)

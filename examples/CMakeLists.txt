@@ -39,6 +39,7 @@ if(PAXTOR_BUILD_TESTS)
   add_executable(example-http_counter_test http_counter_test.cpp)
   target_link_libraries(example-http_counter_test PRIVATE httplib::httplib nlohmann_json::nlohmann_json
                                                           Threads::Threads paxtor_options)
+  paxtor_quickly_compiled(example-http_counter_test)
   add_test(NAME "examples: http_counter under load"
            COMMAND example-http_counter_test $<TARGET_FILE:example-http_counter>)
   get_property(tests DIRECTORY PROPERTY TESTS)

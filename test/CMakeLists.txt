@@ -1,5 +1,9 @@
 # Test programs are globbed, so that a test file that is not built cannot exist. README.md says what each proves;
 # cmake/PaxtorPrograms.cmake has paxtor_tests and paxtor_program.
+
+# Test code compiles for longer than it runs: cmake/README.md.
+add_compile_options($<$<CONFIG:Release>:-O1>)
+
 include(PaxtorCanaries)
 add_subdirectory(ground)
 add_subdirectory(fuzz EXCLUDE_FROM_ALL)
@@ -91,6 +95,7 @@ if(NOT PAXTOR_SANITIZE)
     else()
       paxtor_program(${name} PURE SOURCES ${file} LINK paxtor_storage benchmark::benchmark)
     endif()
+    target_compile_options(${name} PRIVATE $<$<CONFIG:Release>:-O2>) # They measure inline code of the product.
     set_target_properties(${name} PROPERTIES EXCLUDE_FROM_ALL ON)
     add_dependencies(paxtor-benches ${name})
   endforeach()
