@@ -17,7 +17,7 @@
 namespace paxtor::tools {
 
 void add_bench_commands(CLI::App& app, command_line&) {
-  app.add_subcommand("demo", "Three nodes on this machine show what a cluster does (20 s); by\n"
+  app.add_subcommand("demo", "Three nodes on this machine show what a cluster does (5 s); by\n"
                              "paxtor-bench, a program of its own");
   app.add_subcommand("bench",
                      "Measure locks, hand-offs, named messages, failovers; by paxtor-bench");

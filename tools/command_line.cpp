@@ -81,13 +81,13 @@ int run(const program& what, int argc, char** argv) {
   // What stands behind "--" is a command's own, whatever it looks like.
   int count = 1;
   for (; count < argc && std::string_view{argv[count]} != "--"; ++count) {
+    const std::string word = argv[count];
     // CLI11 ends a subcommand here, and would drop the word.
-    if (std::string_view{argv[count]} == "++")
+    if (word == "++")
       return complain(R"(the word ++ is taken by the command line; write '"++"')", exit_usage);
     // As from --insecure=$UNSET. CLI11 would turn a flag on, and give an option the next word.
-    const std::string word = argv[count];
     if (word.starts_with("--") && word.find('=') == word.size() - 1)
-      return complain("nothing stands behind '" + word + "': write a value, or leave it out",
+      return complain("'" + word + "' has no value: write one, or leave the option out",
                       exit_usage);
   }
   line.has_tail = count < argc;

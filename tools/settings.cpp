@@ -52,7 +52,7 @@ void settings::add_to(CLI::App& app, stay kind) {
     const std::string key{one.name};
     const auto help = one.explain(one.usual.of(kind));
     if (one.is_flag()) {
-      // The table reads what stands behind "=". CLI11 would take every number but 0 for on.
+      // The table reads the value after "=". CLI11 would take every number but 0 for on.
       app.add_flag("--" + one.dashed())
         ->description(help)
         ->each([into, key](const std::string& given) { (*into)[key] = {given}; })

@@ -251,10 +251,12 @@ bool take(const json& value, bool& to) {
 std::string bounds_of(const option& what) {
   if (what.form == "SIZE")
     return std::to_string(what.least / mib) + "MiB to " + std::to_string(what.most / gib) + "GiB";
-  if (what.form == "TIME")
+  if (std::holds_alternative<milliseconds node_options::*>(what.where))
     return duration_text(milliseconds{what.least}) + " to "
            + duration_text(milliseconds{what.most});
-  return what.form.ends_with("...") ? "at most " + std::to_string(what.most) : "";
+  if (std::holds_alternative<std::vector<std::string> node_options::*>(what.where))
+    return "at most " + std::to_string(what.most);
+  return {};
 }
 
 std::string size_fault(const option& what, const std::string& text) {
@@ -378,7 +380,9 @@ node_options default_options(stay kind) {
   node_options result;
   for (const auto& one : table) {
     const std::string text{one.usual.of(kind)};
-    const auto why = text.empty() ? text : one.read(text, result);
+    if (text.empty())
+      continue;
+    const auto why = one.read(text, result);
     PAXTOR_CHECK("an option takes its own default", why.empty());
   }
   return result;

@@ -221,7 +221,10 @@ TEST_CASE("I41: another lock file of the same number was born later, and proves 
   lives["boot"] = "the one before";
   // A container may have come from another machine, with its disk.
   const auto contained = fs::read_symlink("/proc/self/ns/pid") != "pid:[4026531836]";
-  CHECK(with_lock(moved) == (contained ? 0 : 1));
+  // A minimal system has no machine id, so nothing shows that this is the same machine.
+  std::string machine_id;
+  std::ifstream{"/etc/machine-id"} >> machine_id;
+  CHECK(with_lock(moved) == (contained || machine_id.empty() ? 0 : 1));
   CHECK(with_lock(lock.substr(0, slash) + "/1") == 0);
 }
 

@@ -299,10 +299,10 @@ Example:
   app.callback([args, &line, &app] {
     if (!line.chosen)
       line.chosen = [args] { return run_bench(*args); };
-    else if (!app.parse_order().empty()) // The command would not see it.
-      throw CLI::ValidationError{"'" + app.parse_order().front()->get_name() + "' stands before '"
+    else if (!app.parse_order().empty()) // Some commands would ignore it.
+      throw CLI::ValidationError{"'" + app.parse_order().front()->get_name() + "' comes before '"
                                  + app.get_subcommands().front()->get_name()
-                                 + "': write options behind the command"};
+                                 + "': write options after the command"};
   });
   auto* failover =
     app.add_subcommand("failover", "Kill owners, hosts and leaders, and measure how long it takes");

@@ -97,11 +97,11 @@ TEST_CASE("mistakes: wrong flags") {
 TEST_CASE("mistakes: a value that is empty or misplaced is refused, not guessed") {
   const marked mark;
   const std::pair<words, std::string> mistakes[] = {
-    {{"status", "--voters", nobody, "--insecure="}, "nothing stands behind '--insecure='"},
-    {{"status", "--voters", nobody, "--cluster=", "--json"}, "nothing stands behind '--cluster='"},
+    {{"status", "--voters", nobody, "--insecure="}, "'--insecure=' has no value"},
+    {{"status", "--voters", nobody, "--cluster=", "--json"}, "'--cluster=' has no value"},
     {{"status", "--voters", nobody, "--insecure=perhaps"}, "--insecure: want true or false"},
     {{"demo", "--ttl", "1ms"}, "--ttl: 1ms is out of bounds"},
-    {{"bench", "--json", "demo"}, "'--json' stands before 'demo'"},
+    {{"bench", "--json", "demo"}, "'--json' comes before 'demo'"},
   };
   for (const auto& [args, said] : mistakes) {
     const auto result = mark.run(args);

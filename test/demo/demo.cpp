@@ -391,7 +391,7 @@ int run_demo(bool as_json, const std::string& ttl, bool stays) {
 
 void add_demo_command(CLI::App& app, command_line& line) {
   auto* sub =
-    app.add_subcommand("demo", "Three nodes on this machine show what a cluster does (20 s)");
+    app.add_subcommand("demo", "Three nodes on this machine show what a cluster does (5 s)");
   auto as_json = std::make_shared<bool>(false);
   auto ttl = std::make_shared<std::string>("3s");
   auto stays = std::make_shared<bool>(false);
