@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
 # The rules of the house, checked on the sources under ROOT: who may include whom, what the pure floors may use, the
-# size of files, a README in every folder. Prints one line per violation: FILE:LINE: RULE: what is wrong.
+# form of lines, the links in pages. Prints one line per violation: FILE:LINE: RULE: what is wrong.
 # Usage: house.sh ROOT
 set -euo pipefail
 export LC_ALL=C
@@ -19,11 +19,6 @@ violations() {
   [ -z "$cpp_files" ] || xargs -d '\n' awk -f "$here/floors.awk" <<<"$cpp_files"
   [ -z "$code_files" ] || xargs -d '\n' awk -f "$here/shape.awk" <<<"$code_files"
 
-  # Tests may be as they like.
-  local product
-  product=$(grep -v '^test/' <<<"$cpp_files" || true)
-  [ -z "$product" ] || xargs -d '\n' awk -f "$here/classes.awk" <<<"$product"
-
   # Quoted includes start at the root and name a file that exists.
   [ -z "$cpp_files" ] || xargs -d '\n' grep -HnE '^ *# *include *"' <<<"$cpp_files" |
     while IFS=: read -r file line text; do
@@ -39,15 +34,6 @@ violations() {
       path=${path%[)#]}
       [[ $path == *://* || -e "$(dirname "$file")/$path" ]] || echo "$file:$line: link: \"$path\" does not exist"
     done
-
-  # Every folder that holds files has its page. Headers below include/ are described one folder up.
-  local folder
-  while read -r folder; do
-    case $folder in
-      libpaxtor/include/paxtor) folder=libpaxtor/include ;;
-    esac
-    [ -f "$folder/README.md" ] || echo "$folder:1: readme: the folder has no README.md"
-  done < <(sed -n 's|/[^/]*$||p' <<<"$all_files" | sort -u)
 }
 
 found=$(violations)

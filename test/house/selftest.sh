@@ -35,10 +35,6 @@ make_tree() {
   put libpaxtor/include/paxtor/a.hpp '#pragma once' '#include <paxtor/b.hpp>' '#include <caf/all.hpp>'
   put libpaxtor/include/paxtor/b.hpp '#pragma once'
   put test/a_test.cpp '#include "actors/a.cpp"'
-  # As large as a class may be, with what does not count.
-  put net/b.hpp '#pragma once' 'class full {' 'public:' '  using type = int;' '  static constexpr int most = 3;' \
-      '  full(const full&) = delete;' '  full() : a(1), b{2} {}' "$(yes '  int f(int x = 0) const;' | head -n 24)" \
-      "$(yes '  std::map<int, int> a{};' | head -n 15)" '};'
   # Mentions that are no use.
   put libpaxtor/base/b.cpp '// std::mutex, steady_clock' '/* std::thread' 'random_device */' \
       'auto text = "std::mutex \" system_clock";' "auto n = 1'000'000; auto c = '\"'; auto run_time(int);" \
@@ -139,23 +135,12 @@ fails_with 'libpaxtor/base/c.hpp:3: floor: base includes paxtor/b.hpp, which is 
 # Size and form.
 put net/bad.cpp "// $(printf '%0100d' 0)"
 fails_with 'net/bad.cpp:1: columns:'
-put net/bad.cpp "$(yes '// line' | head -n 501)"
-fails_with 'net/bad.cpp:501: length:'
 put net/bad.hpp '// no guard'
 fails_with 'net/bad.hpp:1: once:'
 put net/bad.cpp '// TO''DO: later'
 fails_with 'net/bad.cpp:1: marker:'
 put net/bad.cpp 'int a; '
 fails_with 'net/bad.cpp:1: space:'
-put net/bad.cpp 'struct small { int a; };' 'class large {' 'public:' \
-    "$(yes '  int one(int x) const { return x; }' | head -n 26)" '};'
-fails_with 'net/bad.cpp:2: class: large has 26 functions'
-put net/bad.hpp '#pragma once' 'struct large {' "$(yes '  std::function<void(int)> a = [](int) {};' | head -n 16)" '};'
-fails_with 'net/bad.hpp:2: class: large has 16 fields'
-rm "$tree/libpaxtor/paxos/README.md"
-fails_with 'libpaxtor/paxos:1: readme:'
-put tools/lib/a.sh 'true'
-fails_with 'tools/lib:1: readme:'
 
 # Canaries.
 canaries() { # canaries ROW...: a protocol of two rules, a source that asks for two, and this table

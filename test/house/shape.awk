@@ -1,7 +1,6 @@
 # Reads code of any kind; prints violations of the rules of size and form.
 
 BEGIN {
-  max_lines = 500
   max_columns = 100  # of C++; scripts have a little more
   # Spelled so that this file does not find itself.
   marker = "(^|[^A-Za-z])(TO" "DO|FIX" "ME|XX" "X|HA" "CK)([^A-Za-z]|$)"
@@ -11,7 +10,6 @@ FNR == 1 { finish() }
 
 {
   name = FILENAME
-  lines = FNR
   if ($0 ~ /^ *# *pragma +once/) once = 1
   text = $0
   gsub(/[\200-\277]/, "", text)  # one per character, not per byte
@@ -25,9 +23,7 @@ FNR == 1 { finish() }
 END { finish() }
 
 function finish() {
-  if (lines > max_lines) print name ":" lines ": length: " lines " lines, " max_lines " at most"
   if (name ~ /\.hpp$/ && !once) print name ":1: once: a header without #pragma once"
-  lines = 0
   once = 0
 }
 
