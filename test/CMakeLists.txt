@@ -53,7 +53,7 @@ if(PAXTOR_BUILD_TOOLS)
   add_dependencies(paxtor-cluster-tests paxtor_program paxtor-bench paxtor_next_program)
   target_link_libraries(paxtor-cluster-tests PRIVATE SQLite::SQLite3)
   # Loaded before the C library by nodes of a test.
-  foreach(name IN ITEMS failing_disk no_waiting)
+  foreach(name IN ITEMS failing_disk no_waiting slewed_clock)
     string(REPLACE "_" "-" library "paxtor-${name}")
     string(TOUPPER "PAXTOR_${name}" variable)
     add_library(${library} MODULE preload/${name}.cpp)

@@ -4,7 +4,6 @@
 #include <cerrno>
 #include <csignal>
 #include <cstring>
-#include <ctime>
 
 #include <fcntl.h>
 #include <poll.h>
@@ -13,6 +12,7 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
+#include "actors/agent/boot_clock.hpp"
 #include "tools/guard_child.hpp"
 #include "tools/inherited.hpp"
 
@@ -30,9 +30,7 @@ void never_block(int fd) {
 } // namespace
 
 boot_time boot_now() {
-  timespec now{};
-  clock_gettime(CLOCK_BOOTTIME, &now);
-  return std::chrono::seconds{now.tv_sec} + std::chrono::nanoseconds{now.tv_nsec};
+  return boot_time{actors::boot_ns()};
 }
 
 bool guard::start(std::vector<std::string> command, std::string& why) {

@@ -36,7 +36,7 @@
 
 namespace paxtor::tools {
 
-/// CLOCK_BOOTTIME, the clock of leases.
+/// The lease clock (actors/agent/boot_clock.hpp).
 using boot_time = std::chrono::nanoseconds;
 [[nodiscard]] boot_time boot_now();
 

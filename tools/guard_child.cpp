@@ -15,6 +15,7 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
+#include "actors/agent/boot_clock.hpp"
 #include "tools/guard.hpp"
 #include "tools/inherited.hpp"
 #include "tools/kill_group.hpp"
@@ -129,7 +130,8 @@ int guard_process::patience() const {
   const auto longest = looks_at_holder_ > 0 ? look_at_holder_ms : look_at_clock_ms;
   if (deadline_.count() == 0)
     return looks_at_holder_ > 0 ? longest : -1;
-  const auto left = std::chrono::ceil<std::chrono::milliseconds>(deadline_ - boot_now());
+  const auto left =
+    std::chrono::ceil<std::chrono::milliseconds>(actors::timeout_before(deadline_ - boot_now()));
   return static_cast<int>(std::clamp<std::int64_t>(left.count(), 0, longest));
 }
 

@@ -308,6 +308,11 @@ void agent_actor::arm(time_point now) {
   auto next = agent_->next_wake();
   if (auto wake = resolver_->next_wake())
     next = std::min(next, *wake);
+  // F1: the fence must not be late, even if NTP slows the clock of CAF's timers.
+  if (agent_->valid(now)) {
+    const auto to_fence = agent_->lease().lease_end - setup_.leases.margin() - now;
+    next = std::min(next, now + std::chrono::ceil<duration>(timeout_before(to_fence)));
+  }
   if (left_ || (armed_for_ && *armed_for_ <= next))
     return;
   armed_for_ = next;

@@ -101,11 +101,13 @@ void watchdog::run() noexcept {
       bite(now - end);
     itimerspec spec{};
     if (due != never) {
+      // The timer's own clock is read first, so a pause or suspend here makes it fire earlier.
+      const auto base = kernel_clock_ns(CLOCK_BOOTTIME);
+      const auto timeout = timeout_before(std::chrono::nanoseconds{due - boot_ns()});
       // A time in the past fires at once; all zeros would disarm it.
-      spec.it_value.tv_sec = static_cast<time_t>(due / 1'000'000'000);
-      spec.it_value.tv_nsec = static_cast<long>(due % 1'000'000'000);
-      if (due <= 0)
-        spec.it_value.tv_nsec = 1;
+      const auto at = base + std::max<std::int64_t>(timeout.count(), 1);
+      spec.it_value.tv_sec = static_cast<time_t>(at / 1'000'000'000);
+      spec.it_value.tv_nsec = static_cast<long>(at % 1'000'000'000);
     }
     ::timerfd_settime(timer_, TFD_TIMER_ABSTIME, &spec, nullptr);
     std::array<pollfd, 2> fds{{{timer_, POLLIN, 0}, {wakeup_, POLLIN, 0}}};

@@ -18,11 +18,11 @@ struct stall_watch {
   /// Between two signs.
   std::chrono::microseconds every = stamp_every;
   std::chrono::milliseconds longer_than{100};
-  /// Called with CLOCK_BOOTTIME of both, from the thread that writes the signs.
+  /// Called with the lease clock of both, from the thread that writes the signs.
   std::function<void(std::chrono::nanoseconds from, std::chrono::nanoseconds until)> tell{};
 };
 
-/// Writes CLOCK_BOOTTIME into `file` from a thread of its own until the process ends. False if the
+/// Writes the lease clock into `file` from a thread of its own until the process ends. False if the
 /// file cannot be mapped.
 [[nodiscard]] bool stamp_until_death(const std::string& file, const stall_watch& stalls = {});
 
@@ -38,7 +38,7 @@ public:
   life_sign& operator=(const life_sign&) = delete;
 
   [[nodiscard]] const std::string& file() const { return file_; }
-  /// CLOCK_BOOTTIME of the last sign; zero: none.
+  /// The lease clock at the last sign; zero: none.
   [[nodiscard]] std::chrono::nanoseconds last() const;
 
 private:

@@ -5,7 +5,7 @@
 /// that say when they began and ended, and values that were acknowledged.
 ///
 /// One line each, written at once (O_APPEND) by whom it happened to:
-///   begin KEY TOKEN NS WAITED_NS [strict]   an owner of KEY may work from here on (CLOCK_BOOTTIME)
+///   begin KEY TOKEN NS WAITED_NS [strict]   an owner of KEY may work from here on (lease clock)
 ///   end KEY TOKEN NS [killed]      it does not any more; killed: it did not end by itself
 ///   put KEY VALUE                  the entry KEY is acknowledged to have this value
 

@@ -2,7 +2,7 @@
 
 /// \file
 /// What happened in a storm, put together from what its processes wrote down. All times are
-/// CLOCK_BOOTTIME in nanoseconds, of the one kernel that all of them share.
+/// the lease clock in nanoseconds, of the one kernel that all of them share.
 ///
 /// A worker writes into LIFE.records, one line at once (O_APPEND):
 ///   begin KEY TOKEN NS WAITED_NS [strict]   an owner of KEY may work from here on; TOKEN 0: not
