@@ -3,11 +3,13 @@
 #include <algorithm>
 #include <cerrno>
 #include <charconv>
+#include <climits>
 #include <csignal>
 #include <cstdio>
 #include <cstdlib>
 #include <cstring>
 #include <sstream>
+#include <string_view>
 
 #include <dirent.h>
 #include <fcntl.h>
@@ -50,6 +52,23 @@ std::size_t namespaces_in(const std::string& status) {
     return 1; // before Linux 4.1
   const auto line = status.substr(at, status.find('\n', at) - at);
   return static_cast<std::size_t>(std::count(line.begin(), line.end(), '\t'));
+}
+
+/// Goes by the name that the process has given itself. A user's script may have the same name, so
+/// the executable must be one of Paxtor's too. `proc` is the descriptor of /proc.
+helper_kind helper_kind_of(int proc, const process_facts& process) {
+  const std::string_view name = process.name.data();
+  const auto kind = name == "paxtor-guard"      ? helper_kind::guard
+                    : name == "paxtor-guardian" ? helper_kind::guardian
+                                                : helper_kind::none;
+  if (kind == helper_kind::none || process.ended || process.group != process.pid)
+    return helper_kind::none;
+  std::array<char, PATH_MAX> path{};
+  const auto link = std::to_string(process.pid) + "/exe";
+  if (readlinkat(proc, link.c_str(), path.data(), path.size() - 1) <= 0)
+    return helper_kind::none;
+  const std::string_view program = path.data();
+  return program.substr(program.rfind('/') + 1).starts_with("paxtor") ? kind : helper_kind::none;
 }
 
 } // namespace
@@ -110,6 +129,7 @@ std::optional<process_facts> descendants::look(pid_t pid) const {
   result.stopped = state == 'T';
   const auto name = text.substr(begin + 1, end - begin - 1);
   std::copy_n(name.begin(), std::min(name.size(), result.name.size() - 1), result.name.begin());
+  result.helper = helper_kind_of(proc_, result);
   return result;
 }
 
@@ -173,8 +193,13 @@ descendants::sweep descendants::send(int number, pid_t group, const std::vector<
                                      const children* seen) const {
   sweep result;
   const auto send_now = [&](const process_facts& to, int pidfd) {
-    const bool sent = pidfd >= 0 ? send_to(pidfd, number) : kill(to.pid, number) == 0;
-    if (!sent && errno == EPERM && !to.ended)
+    // G6: it ends by itself when its holder and its command are gone, unless it is stopped.
+    const bool is_guard = to.helper == helper_kind::guard;
+    const int signal = is_guard && number == SIGKILL ? SIGCONT : number;
+    const bool sent = pidfd >= 0 ? send_to(pidfd, signal) : kill(to.pid, signal) == 0;
+    if (is_guard)
+      result.guards.push_back(to.pid);
+    else if (!sent && errno == EPERM && !to.ended)
       result.refused.push_back(to);
   };
   // Who ends by it is nobody's parent any more, and its children are found no more. SIGKILL is sent
@@ -197,7 +222,7 @@ descendants::sweep descendants::send(int number, pid_t group, const std::vector<
       const auto now = look(pid);
       const bool is_child = now && now->parent == parent.pid;
       const bool is_proved = i == 0 ? is_child : is_child && pidfd >= 0 && not_reaped(parent.pidfd);
-      if (!is_proved) {
+      if (!is_proved || now->helper == helper_kind::guardian) {
         if (pidfd >= 0)
           close(pidfd);
         continue;
@@ -224,19 +249,30 @@ descendants::sweep descendants::send(int number, pid_t group, const std::vector<
   return result;
 }
 
+bool descendants::only_guardians_left() const {
+  // This list is exact: a child stays in it, even as a zombie, until this process reaps it.
+  children own;
+  add_children(getpid(), own);
+  return !own.empty() && std::ranges::all_of(own, [this](const auto& child) {
+    const auto facts = look(child.second);
+    return facts && facts->helper == helper_kind::guardian;
+  });
+}
+
 std::vector<process_facts> descendants::kill_all(const std::vector<pid_t>& spared) const {
   for (int pause = first_pause_ms;; pause = std::min(pause * 2, last_pause_ms)) {
     const auto seen = send(SIGKILL, 0, spared);
     if (!seen || seen->children.empty())
       return {};
     const bool others = std::any_of(seen->children.begin(), seen->children.end(), [&](pid_t pid) {
-      return waitpid(pid, nullptr, WNOHANG) == 0
+      // A guard may be waiting for a process that nobody may kill.
+      return waitpid(pid, nullptr, WNOHANG) == 0 && std::ranges::count(seen->guards, pid) == 0
              && std::none_of(seen->refused.begin(), seen->refused.end(),
                              [pid](const auto& one) { return one.pid == pid; });
     });
     if (!others && !seen->refused.empty())
       return seen->refused;
-    if (others)
+    if (others || !seen->guards.empty())
       poll(nullptr, 0, pause);
   }
 }

@@ -5,6 +5,7 @@
 /// (PR_SET_CHILD_SUBREAPER) is found above all that its children ever start.
 
 #include <array>
+#include <cstdint>
 #include <map>
 #include <optional>
 #include <string>
@@ -14,6 +15,10 @@
 
 namespace paxtor::tools {
 
+/// A process that frees the locks of another Paxtor process after that one's death. It runs none
+/// of the user's code, and ends by itself.
+enum class helper_kind : std::uint8_t { none, guard, guardian };
+
 /// What /proc/PID/stat says of a process.
 struct process_facts {
   pid_t pid = 0;
@@ -22,6 +27,7 @@ struct process_facts {
   bool ended = false; ///< waits to be reaped
   bool stopped = false;
   std::array<char, 16> name{};
+  helper_kind helper = helper_kind::none;
 };
 
 /// I110 A signal goes to a process only if it was proved to be a descendant at that moment: a child
@@ -42,6 +48,7 @@ public:
   struct sweep {
     std::vector<pid_t> children;        ///< those directly below, also ended ones
     std::vector<process_facts> refused; ///< live ones that this user may not signal
+    std::vector<pid_t> guards;          ///< of nested `paxtor lock` commands
   };
 
   /// Nothing: there is no such process, or no /proc.
@@ -51,8 +58,13 @@ public:
   /// with a `group` only to members of that process group. A process that lives through the call is
   /// seen, or else its nearest ancestor below us: no children means that none is left. nullopt:
   /// /proc cannot be used, nothing was done.
+  /// G6: guardians are left out altogether, and a guard gets SIGCONT in place of SIGKILL.
   std::optional<sweep> send(int number, pid_t group = 0,
                             const std::vector<pid_t>& spared = {}) const;
+
+  /// True if this process has children and all of them are guardians: then it has no other
+  /// descendant. REQUIRES: no other thread reaps children.
+  [[nodiscard]] bool only_guardians_left() const;
 
   /// SIGKILL to all but `spared` until there is none left. Returns those that may not be killed,
   /// when no others are left. Without /proc it does nothing.

@@ -17,6 +17,9 @@
 ///    their next subreaper. A guard that is stopped (SIGSTOP) is continued by the holder.
 /// G5 With `all_gone`, and only then, one byte goes into a pipe that nobody else can write to: the
 ///    holder's guardian waits for it before it tells the cluster that the holder has died.
+/// G6 The guardian of a node inside the command, and the guard of a nested `paxtor lock`, are not
+///    killed: they prove that the inner owner is gone, which frees its locks. Such a guard ends by
+///    itself and is waited for. A guardian may outlive the lock, and counts as no descendant.
 ///
 /// Neither waits for the other: both ends of the pipes never block.
 ///

@@ -56,6 +56,8 @@ private:
   [[nodiscard]] bool overdue() const { return deadline_.count() != 0 && boot_now() >= deadline_; }
   void signal_group(int number);
   void kill_everything();
+  /// G6: moves guards and guardians out of the command's control group.
+  void evict_helpers() const;
   void name(guard_event::kind what, const std::vector<process_facts>& refused);
   void tell(guard_event::kind what, std::int64_t value = 0, const std::array<char, 16>& name = {});
   [[nodiscard]] int patience() const;
@@ -112,13 +114,15 @@ int guard_process::run() {
       kill_everything();
     if (looks_at_holder_ > 0)
       wake_holder();
-    const bool alive = reap();
+    const bool alive = reap() && !(reaped_ && below_.only_guardians_left());
     if (!alive && (pid_ > 0 || !open_ || failed_ || killed_)) {
       // G5: before the event, at which the holder may end.
       const char yes = 1;
       while (write(ends_.gone, &yes, 1) < 0 && errno == EINTR)
         ;
       tell(guard_event::kind::all_gone, killed_ ? 1 : 0);
+      // Only an empty control group can be removed.
+      evict_helpers();
       return 0;
     }
   }
@@ -331,6 +335,7 @@ void guard_process::kill_everything() {
     if (group_ == pid_)
       kill(-pid_, SIGKILL);
   }
+  evict_helpers();
   members_.kill();
   const auto seen = below_.send(SIGKILL);
   if (!seen)
@@ -341,6 +346,12 @@ void guard_process::kill_everything() {
   // /proc is mounted with hidepid: it hides other users' processes.
   if (in_vain_ == looks_in_vain)
     name(guard_event::kind::refused, {process_facts{}});
+}
+
+void guard_process::evict_helpers() const {
+  for (const auto pid : members_.processes())
+    if (const auto facts = below_.look(pid); facts && facts->helper != helper_kind::none)
+      members_.evict(pid);
 }
 
 void guard_process::name(guard_event::kind what, const std::vector<process_facts>& refused) {

@@ -2,6 +2,7 @@
 
 #include <cerrno>
 #include <cstring>
+#include <filesystem>
 #include <fstream>
 #include <sstream>
 
@@ -65,6 +66,32 @@ kill_group::~kill_group() {
 
 bool kill_group::enter() const {
   return made() && write("cgroup.procs", "0");
+}
+
+std::vector<pid_t> kill_group::processes() const {
+  std::vector<pid_t> result;
+  std::vector<std::filesystem::path> groups;
+  if (made())
+    groups.emplace_back(path_);
+  while (!groups.empty()) {
+    const auto group = std::move(groups.back());
+    groups.pop_back();
+    std::ifstream pids{group / "cgroup.procs"};
+    for (pid_t pid = 0; pids >> pid;)
+      result.push_back(pid);
+    // A nested guard may remove its group at any time.
+    std::error_code failed;
+    for (std::filesystem::directory_iterator entry{group, failed}, end; !failed && entry != end;
+         entry.increment(failed))
+      if (std::error_code gone; entry->is_directory(gone))
+        groups.push_back(entry->path());
+  }
+  return result;
+}
+
+void kill_group::evict(pid_t pid) const {
+  if (made())
+    (void)write("../cgroup.procs", std::to_string(pid).c_str());
 }
 
 void kill_group::kill() const {

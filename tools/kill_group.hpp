@@ -5,6 +5,9 @@
 /// another user.
 
 #include <string>
+#include <vector>
+
+#include <sys/types.h>
 
 namespace paxtor::tools {
 
@@ -22,6 +25,12 @@ public:
 
   /// This process moves into it, and with it all that it starts. False: it may not.
   bool enter() const;
+
+  /// The processes in it and in the groups below it.
+  [[nodiscard]] std::vector<pid_t> processes() const;
+
+  /// Moves a process out of it, into the group of this process.
+  void evict(pid_t pid) const;
 
   /// SIGKILL to all that are in it. They may take a moment to end.
   void kill() const;

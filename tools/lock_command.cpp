@@ -144,16 +144,22 @@ std::string variable_of(const std::vector<key>& wanted) {
   return result;
 }
 
+/// The keys of all enclosing `paxtor lock` commands, one on each line, the outermost first.
+std::string enclosing_keys() {
+  std::vector<std::string> parts;
+  for (const auto* name : {"PAXTOR_OUTER_KEYS", "PAXTOR_KEY"})
+    if (const char* value = std::getenv(name); value != nullptr && *value != '\0')
+      parts.emplace_back(value);
+  return join_text(parts, "\n");
+}
+
 /// A lock within the command of a lock on the same key waits until that command ends: for ever.
 void warn_of_own_parent(const std::vector<key>& wanted) {
-  const char* held = std::getenv("PAXTOR_KEY");
-  if (held == nullptr)
-    return;
-  for (const auto& text : split(held, '\n')) {
+  for (const auto& text : split(enclosing_keys(), '\n')) {
     if (std::any_of(wanted.begin(), wanted.end(),
                     [&](const key& one) { return one.text() == text; }))
-      complain("PAXTOR_KEY says that this runs under a lock on " + text
-                 + " already: if that is the same cluster, it waits for its own parent",
+      complain("an enclosing 'paxtor lock' already holds " + text
+                 + ": if both use the same cluster, this is a deadlock",
                0);
   }
 }
@@ -196,9 +202,16 @@ int run_lock(const lock_args& args, const command_line& line) {
   const auto& command = line.tail.front();
   if (const int problem = why_not_runnable(command); problem != 0)
     return complain(line_not_run(command, problem), status_not_run(problem));
-  const std::vector<std::string> longest{key_variable, "PAXTOR_TOKEN=18446744073709551615"};
-  if (const auto why = why_too_long(line.tail, longest); !why.empty())
+  // The token is filled in after the grant; until then this is the longest one.
+  std::vector<std::string> variables{"PAXTOR_TOKEN=18446744073709551615", key_variable};
+  if (const auto why = why_too_long(line.tail, variables); !why.empty())
     return complain("lock: " + why, exit_usage);
+  if (const auto outer = enclosing_keys(); !outer.empty()) {
+    variables.push_back("PAXTOR_OUTER_KEYS=" + outer);
+    // It only serves a warning, so it never keeps the command from running.
+    if (!why_too_long(line.tail, variables).empty())
+      variables.pop_back();
+  }
   if (!options.try_once && options.deadline != std::chrono::milliseconds{0})
     warn_of_own_parent(wanted);
   check_may_start_enough();
@@ -229,14 +242,16 @@ int run_lock(const lock_args& args, const command_line& line) {
   }
   const auto held = answer.get();
   verdict end;
-  if (held)
-    end = supervision{child, incoming, *held, args.strict}.run(
-      command, {key_variable, "PAXTOR_TOKEN=" + std::to_string(held->token())});
-  else if (options.deadline == std::chrono::milliseconds{0} && code_of(held.error()) == errc::busy)
+  if (held) {
+    variables.front() = "PAXTOR_TOKEN=" + std::to_string(held->token());
+    end = supervision{child, incoming, *held, args.strict}.run(command, variables);
+  } else if (options.deadline == std::chrono::milliseconds{0}
+             && code_of(held.error()) == errc::busy) {
     // Not --try, so a status of its own: what was asked for is a time, and it is over.
     end = {exit_timed_out, describe(held.error()), 0};
-  else
+  } else {
     end = {status_of(held.error()), describe(held.error()), 0};
+  }
   {
     impatience quit{incoming};
     actor.end();

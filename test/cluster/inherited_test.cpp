@@ -361,4 +361,23 @@ TEST_CASE("inherited: what a signal may not kill is killed with its control grou
   CHECK_FALSE(alive(lock.child));
 }
 
+TEST_CASE("inherited: killing a control group spares what frees a nested strict lock") {
+  const delegated_group group;
+  if (!with_root_child::possible() || !group.made()) {
+    MESSAGE("skipped: needs root, setpriv, and cgroup v2 with cgroup.kill");
+    return;
+  }
+  three_nodes nodes;
+  auto prefix = group.prefix();
+  prefix.insert(prefix.end(), {"setpriv", "--reuid=65534", "--regid=65534", "--clear-groups"});
+  auto args = lock_words(nodes, {"outer", "--", PAXTOR_PROGRAM});
+  for (const auto& word :
+       lock_words(nodes, {"inner", "--strict", "--", "sh", "-c", "echo held; exec sleep 1000"}))
+    args.push_back(word);
+  const auto holder = nodes.mark().start_under(prefix, args);
+  REQUIRE(holder->read_line(in_time) == "held");
+  holder->kill_now();
+  CHECK(nodes.run("lock", {"inner", "--timeout", "30s", "--", "true"}).status == 0);
+}
+
 } // namespace inherited_test
