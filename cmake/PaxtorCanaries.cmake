@@ -1,4 +1,4 @@
-# Canaries: rules of PROTOCOL.md that can be taken out, so that a test shows that it finds the harm. What is compiled
+# Canaries: rules of the protocol that can be taken out, so that a test shows that it finds the harm. What is compiled
 # with PAXTOR_CANARIES asks at run time which one is: test/canaries/README.md.
 add_library(paxtor_canary STATIC "${PROJECT_SOURCE_DIR}/test/canaries/canary.cpp")
 target_compile_definitions(paxtor_canary PUBLIC PAXTOR_CANARIES)

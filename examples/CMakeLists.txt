@@ -16,7 +16,7 @@ function(paxtor_example name)
   endif()
 endfunction()
 
-set(examples lock_in_behavior named_counter ten_printers)
+set(examples lock_in_behavior named_counter ten_printers tour)
 # Types are told to CAF 1.x in another way.
 if(CAF_VERSION VERSION_LESS 1)
   list(APPEND examples shop typed_singleton)
@@ -32,6 +32,9 @@ foreach(name ${examples})
     endif()
   endif()
 endforeach()
+
+# It needs a cluster: the test of docs/start.md runs it.
+paxtor_example(tickets)
 
 # Paxtor needs that library too, and has found it.
 paxtor_example(http_counter httplib::httplib)

@@ -119,6 +119,7 @@ endif()
 
 add_subdirectory(sanitizers)
 add_subdirectory(house)
+add_subdirectory(docs)
 
 # paxtor_consumer(NAME FOLDER LABELS TIMEOUT OPTIONS...)
 function(paxtor_consumer name folder labels timeout)

@@ -1,4 +1,4 @@
-# The `paxtor` program. README.md has its commands and exit statuses.
+# The `paxtor` program. docs/reference/cli.md has its commands and exit statuses.
 find_package(CLI11 REQUIRED)
 
 # The commands and what only they use are the program's. The rest is for the demo, the benchmarks and tests as well.

@@ -1,8 +1,8 @@
 #pragma once
 
 /// \file
-/// What the program's exit status tells scripts. Kept in step with tools/README.md and `paxtor
-/// --help`.
+/// What the program's exit status tells scripts. Kept in step with docs/reference/cli.md and
+/// `paxtor --help`.
 
 #include <stdexcept>
 #include <string>

@@ -2,7 +2,7 @@
 
 /// \file
 /// The one table of a node's options. From it follow CAF's options (`load`), and the flags,
-/// variables, config file keys and help of the program `paxtor`, and the page tools/OPTIONS.md. All
+/// variables, config file keys and help of the program `paxtor`, and docs/reference/options.md. All
 /// of them, and `join`, take and refuse the same values, and say the same about them. Includes no
 /// CAF.
 

@@ -1,5 +1,5 @@
-// Reports as JSON: what `--json` prints. Shapes: tools/README.md. Includes no CAF, so that tests of
-// the pure floors can use it.
+// Reports as JSON: what `--json` prints. Shapes: docs/reference/cli.md. Includes no CAF, so that
+// tests of the pure floors can use it.
 
 #include <paxtor/reports.hpp>
 

@@ -24,7 +24,7 @@ class node;
 namespace paxtor::http {
 
 /// Open from before its node joins until the node's actor system ends, so that who watches the
-/// process always gets an answer. README.md has the paths.
+/// process always gets an answer. docs/reference/http.md has the paths.
 class door {
 public:
   /// Listens where the plan says. ERRORS: errc::cannot_open: the address, the certificates.

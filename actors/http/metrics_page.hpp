@@ -1,7 +1,7 @@
 #pragma once
 
 /// \file
-/// What a node counts, as Prometheus reads it. README.md has the same as a table.
+/// What a node counts, as Prometheus reads it. docs/reference/metrics.md has the table.
 
 #include <chrono>
 #include <string>

@@ -1,7 +1,7 @@
 #pragma once
 
 /// \file
-/// Canaries: rules of PROTOCOL.md that can be taken out, so that a test shows that it finds the
+/// Canaries: rules of the protocol that can be taken out, so that a test shows that it finds the
 /// harm (test/canaries). Only .cpp files may ask: a header means the same in every object.
 
 #include <string_view>

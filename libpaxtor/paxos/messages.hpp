@@ -198,7 +198,7 @@ struct advanced {
   configuration voters;
   /// The last of these slots that was not counted here, but told by another voter. A leader that
   /// hears this of a slot of its own epoch stands down: it may have proposed something else there
-  /// (see README.md).
+  /// (see docs/internals/log.md).
   slot told_upto;
   void fields(auto& archive) { archive(upto, voters, told_upto); }
 };

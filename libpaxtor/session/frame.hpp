@@ -3,7 +3,7 @@
 /// \file
 /// The wire: versioned, length-bounded frames, independent of what carries them.
 /// Bytes: magic 'P' 'X', version, number of the frame, the msgpack of its struct, then what the
-/// version adds. How frames change from version to version: README.md, "Versions".
+/// version adds. How frames change from version to version: docs/internals/versions.md.
 
 #include <cstdint>
 #include <string>

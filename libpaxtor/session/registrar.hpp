@@ -76,7 +76,7 @@ public:
 
   /// The first decided entry that this build cannot read. A leader proposes nothing that it cannot
   /// read, so a newer one did: from here on this state may differ from that of others, and its
-  /// voter must stop (README.md, "Versions").
+  /// voter must stop (docs/internals/versions.md).
   [[nodiscard]] std::optional<index> unreadable() const { return unreadable_; }
 
 private:

@@ -14,8 +14,8 @@
 
 namespace paxtor::session {
 
-/// Applies one decided entry. False: this build cannot read it (README.md, "Versions"), and nothing
-/// was changed.
+/// Applies one decided entry. False: this build cannot read it (docs/internals/versions.md), and
+/// nothing was changed.
 bool apply_entry(registry::machine& state, const paxos::decided_entry& entry,
                  registry::outcome& result);
 

@@ -1,8 +1,8 @@
 #pragma once
 
 /// \file
-/// Versions of the wire: README.md, "Versions", has the rules. A build reads a range of them, two
-/// as a rule, so that nodes are upgraded one by one. All that differs between two builds is in
+/// Versions of the wire: docs/internals/versions.md has the rules. A build reads a range of them,
+/// two as a rule, so that nodes are upgraded one by one. All that differs between two builds is in
 /// versions.cpp.
 
 #include <algorithm>

@@ -61,7 +61,7 @@ protected:
   caf::actor_system& sys_;
 };
 
-/// Who runs users' actors: "sharing" or "stealing". README.md of net/ says what it costs.
+/// Who runs users' actors: "sharing" or "stealing". docs/guide/integration.md has the cost.
 void set_scheduler(caf::actor_system_config& cfg, const std::string& policy);
 
 /// Loads the middleman; `links_module`, or what is derived from it, belongs to it. F6: without

@@ -146,7 +146,7 @@ TEST_CASE(
        {std::stoi(*command), std::stoi(dir.read("session")), std::stoi(dir.read("child"))})
     CHECK(eventually(1s, [&] { return !alive(pid); }));
   CHECK(next->read_line(in_time));
-  CHECK(seconds_since(start) <= 3.5); // The bound that README.md promises.
+  CHECK(seconds_since(start) <= 3.5); // The bound of docs/guarantees.md.
   CHECK(next->wait(in_time) == 0);
 }
 

@@ -208,7 +208,7 @@ const std::map<std::string, door> doors{
     through_json}},
 };
 
-/// The table of tools/OPTIONS.md.
+/// The table of docs/reference/options.md.
 std::string page_table() {
   std::string table =
     "| option | value | default | `paxtor node` | `paxtor lock` | other commands | what |\n"
@@ -336,14 +336,14 @@ TEST_CASE("options: the program starts from the table's defaults, and its help n
 }
 
 TEST_CASE("options: the page has the table") {
-  std::ifstream page{PAXTOR_ROOT "/tools/OPTIONS.md"};
+  std::ifstream page{PAXTOR_ROOT "/docs/reference/options.md"};
   std::string found;
   for (std::string line; std::getline(page, line);) {
     if (line.starts_with('|'))
       found += line + '\n';
   }
   const bool same = found == page_table();
-  CHECK_MESSAGE(same, "put this table into tools/OPTIONS.md:\n" << page_table());
+  CHECK_MESSAGE(same, "put this table into docs/reference/options.md:\n" << page_table());
 }
 
 TEST_CASE("options: a command leaves what is the node's of this machine alone") {

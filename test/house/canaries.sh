@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# Every rule of PROTOCOL.md has a canary in the table of test/canaries, which the build reads; its names are those
+# Every rule of the protocol has a canary in the table of test/canaries, which the build reads; its names are those
 # that the sources ask for, and only .cpp files ask. Prints one line per violation: FILE:LINE: RULE: what is wrong.
 # With binaries: no name of a canary is in them. The product holds nothing of any.
 # Usage: canaries.sh ROOT [BINARY...]
@@ -7,7 +7,7 @@ set -euo pipefail
 export LC_ALL=C
 cd "${1:?usage: canaries.sh ROOT [BINARY...]}"
 shift
-protocol=libpaxtor/PROTOCOL.md
+protocol=docs/internals/protocol.md
 table=test/canaries/canaries.md
 header=libpaxtor/base/canary.hpp
 

@@ -1,11 +1,14 @@
 #!/usr/bin/env bash
-# The code that README.md shows is code that is compiled and run: each block that follows a line
+# The C++ that a page shows is code that is compiled and run: each block follows a line
 #   <!-- from examples/NAME.cpp -->
-# stands in that file word for word. Leading white space may differ, since a block is not indented.
+# and stands in that file word for word. Leading white space may differ, since a block is not indented.
 # Usage: quotes.sh ROOT
 set -euo pipefail
 export LC_ALL=C
 cd "${1:?usage: quotes.sh ROOT}"
+
+mapfile -t pages < <(find . \( -name '.?*' -o -name build -o -name 'build-*' \) -prune \
+                            -o -name '*.md' -printf '%P\n' | sort)
 
 awk '
   function trim(text) { gsub(/^[ \t]+|[ \t]+$/, "", text); return text }
@@ -15,6 +18,11 @@ awk '
     close(path)
     return all
   }
+  function unfinished() {
+    if (source != "") { print page ":" at ": quotes: no code block after the mark"; bad = 1 }
+    source = ""; open = 0
+  }
+  FNR == 1 { unfinished(); page = FILENAME }
   /^<!-- from / { source = $3; at = FNR; next }
   source != "" && /^```/ {
     if (!open) { open = 1; block = "\n"; next }
@@ -30,11 +38,11 @@ awk '
   }
   open { block = block trim($0) "\n"; next }
   source != "" && !/^$/ { print FILENAME ":" FNR ": quotes: no code block after the mark"; bad = 1; source = "" }
-  /^```cpp/ { print FILENAME ":" FNR ": quotes: C++ that is from no file"; bad = 1 }
+  /^ *```(cpp|c\+\+)/ { print FILENAME ":" FNR ": quotes: C++ that is from no file"; bad = 1 }
   END {
-    if (source != "") { print FILENAME ":" at ": quotes: no code block after the mark"; bad = 1 }
-    if (blocks == 0) { print FILENAME ":1: quotes: quotes nothing"; bad = 1 }
-    else if (!bad) print "house: " blocks " blocks of README.md stand in the examples"
+    unfinished()
+    if (blocks == 0) { print "README.md:1: quotes: quotes nothing"; bad = 1 }
+    else if (!bad) print "house: " blocks " blocks of the pages stand in the examples"
     exit bad
   }
-' README.md
+' "${pages[@]}"

@@ -144,7 +144,7 @@ fails_with 'net/bad.cpp:1: space:'
 
 # Canaries.
 canaries() { # canaries ROW...: a protocol of two rules, a source that asks for two, and this table
-  put libpaxtor/PROTOCOL.md '- **L1 Durable before said.** x' '- **F1** grants nothing'
+  put docs/internals/protocol.md '- **L1 Durable before said.** x' '- **F1** grants nothing'
   put libpaxtor/paxos/b.cpp '#include "libpaxtor/base/canary.hpp"' \
       'int planted() { return paxtor::canary("NOT_DURABLE") ? 1 : paxtor::canary("NO_FENCE") ? 2 : 3; }'
   put test/canaries/canaries.md "$@"
@@ -176,6 +176,19 @@ if ! out=$("$here/canaries.sh" "$tree" product.o); then
   failures=$((failures + 1))
 fi
 fails_with 'canary.o:1: binary: holds the canary NO_FENCE' canaries.sh product.o canary.o
+
+# Quotes, on every page.
+quotes() { # quotes LINE...: a source, a README that quotes it, and a page of the manual with these lines
+  put examples/a.cpp 'int main() {' '  return 0;' '}'
+  put README.md '<!-- from examples/a.cpp -->' '```cpp' 'return 0;' '```'
+  put docs/guide/a.md "$@"
+}
+quotes '<!-- from examples/a.cpp -->' '```cpp' 'return 1;' '```'
+fails_with 'docs/guide/a.md:1: quotes: the block does not stand' quotes.sh
+quotes '# a' '```cpp' 'return 0;' '```'
+fails_with 'docs/guide/a.md:2: quotes: C.. that is from no file' quotes.sh
+quotes '<!-- from examples/a.cpp -->' '```cpp' 'return 0;'
+fails_with 'docs/guide/a.md:1: quotes: no code block' quotes.sh
 
 echo "house selftest: $cases planted violations, $failures missed"
 [ "$failures" -eq 0 ] && [ "$cases" -gt 50 ]

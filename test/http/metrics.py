@@ -1,7 +1,7 @@
 """What a node says of itself, against what is written about it. Prints what is wrong, a line each; status 1 if there is.
 
 Usage: metrics.py PAGE ROOT: the text of /metrics, and the folder of the project.
-The table of actors/http/README.md must have each metric with its type, labels and meaning, and no other. Those that the
+The table of docs/reference/metrics.md must have each metric with its type, labels and meaning, and no other. Those that the
 board and the alerts of tools/observe use must exist, and each alert must say what to do.
 """
 
@@ -43,7 +43,7 @@ def used(text):
 
 def complaints(page, root):
     there = families(page)
-    table = documented((root / "actors/http/README.md").read_text())
+    table = documented((root / "docs/reference/metrics.md").read_text())
     for name in sorted(there.keys() | table.keys()):
         if there.get(name) != table.get(name):
             yield f"{name}: the node says {there.get(name)}, the table {table.get(name)}"

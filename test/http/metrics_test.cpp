@@ -1,4 +1,4 @@
-// /metrics: what it says, and that it is what README, board and alerts say.
+// /metrics: what it says, and that it is what the manual, board and alerts say.
 
 #include <cstdio>
 #include <cstdlib>

@@ -10,7 +10,7 @@ function(paxtor_model_test name)
 endfunction()
 
 paxtor_model_test("never two owners")
-# As PROTOCOL.md has it: what a leader may not answer while an expiration is in flight, the node would not take.
+# As the protocol has it: what a leader may not answer while an expiration is in flight, the node would not take.
 paxtor_model_test("never two owners without the rule of expirations in flight" -DNO_IN_FLIGHT)
 foreach(rule NO_CONFIRMATION NO_SILENCE NO_RHO NO_BARRIER NO_GHOST LEASE_FROM_ARRIVAL NO_FENCE
         NEVER_GRANTED NEVER_RENEWED)

@@ -1,7 +1,7 @@
 #pragma once
 
 /// \file
-/// The checker: what the promise says of a history (libpaxtor/PROTOCOL.md, "The promise"). Pure.
+/// The checker: what the promise says of a history (docs/guarantees.md). Pure.
 
 #include "test/storm/history.hpp"
 

@@ -26,7 +26,7 @@ namespace {
 
 const std::string broken =
   "a log that was written before could not be read: a logged command never changes. It gets a "
-  "successor at the end of registry::command (libpaxtor/session/README.md, Versions)";
+  "successor at the end of registry::command (docs/internals/versions.md)";
 
 std::string hex(const std::string& bytes) {
   constexpr const char* digits = "0123456789abcdef";

@@ -1,4 +1,4 @@
-# Prometheus: rule_files: [alerts.yml]. README.md says how nodes are scraped. Each alert says what to do.
+# Prometheus: rule_files: [alerts.yml]. docs/operate/monitoring.md says how to scrape. Each alert says what to do.
 groups:
   - name: paxtor
     rules:

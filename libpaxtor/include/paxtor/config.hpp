@@ -18,7 +18,7 @@ namespace paxtor {
 
 /// Adds the options, message types, error texts and CAF modules that Paxtor needs, and sets CAF
 /// options that it depends on
-/// (middleman.workers=0: see the README of net/). Call it in your config's constructor.
+/// (middleman.workers=0: docs/guide/integration.md). Call it in your config's constructor.
 void load(caf::actor_system_config& cfg);
 
 /// As `load`, with other defaults than node_options{}: members that differ from it. A member

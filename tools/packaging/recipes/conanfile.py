@@ -1,4 +1,4 @@
-"""Paxtor for Conan 2: README.md says where CAF comes from, and what was tried."""
+"""Paxtor for Conan 2: docs/guide/integration.md says where CAF comes from, and what was tried."""
 
 from pathlib import Path
 

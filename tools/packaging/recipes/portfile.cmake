@@ -1,4 +1,4 @@
-# An overlay port of these sources: README.md.
+# An overlay port of these sources: docs/guide/integration.md.
 cmake_path(SET SOURCE_PATH NORMALIZE "${CURRENT_PORT_DIR}/../../..")
 vcpkg_cmake_configure(SOURCE_PATH "${SOURCE_PATH}" OPTIONS -DPAXTOR_BUILD_EXAMPLES=OFF -DPAXTOR_UNITY=ON)
 vcpkg_cmake_install()
