@@ -5,7 +5,7 @@ project(paxtor VERSION 0.1.0 LANGUAGES CXX
 option(PAXTOR_BUILD_TESTS "Build the tests, the simulator and the benchmarks" OFF)
 option(PAXTOR_BUILD_EXAMPLES "Build the examples" ${PROJECT_IS_TOP_LEVEL})
 option(PAXTOR_BUILD_TOOLS "Build the paxtor program" ${PROJECT_IS_TOP_LEVEL})
-option(PAXTOR_UNITY "Compile all sources of a target at once: see cmake/README.md" OFF)
+option(PAXTOR_UNITY "Compile all sources of a target at once: see docs/internals/building.md" OFF)
 option(PAXTOR_FUZZ "Build the fuzzers in place of the tests: clang only" OFF)
 set(PAXTOR_SANITIZE "" CACHE STRING "Sanitizers for our own code: address,undefined or thread")
 
@@ -53,7 +53,7 @@ set_source_files_properties(libpaxtor/session/versions.cpp PROPERTIES SKIP_UNITY
 # A large header that nothing else includes.
 set_source_files_properties(actors/http/server.cpp PROPERTIES SKIP_UNITY_BUILD_INCLUSION ON)
 
-# Floors that share most of their headers are one library, compiled at once: cmake/README.md says what that saves.
+# Floors that share most of their headers are one library, compiled at once: see docs/internals/building.md.
 # Floors 0 to 2: no CAF.
 paxtor_library(core DIR libpaxtor/base libpaxtor/paxos libpaxtor/registry libpaxtor/session
                LINK nlohmann_json::nlohmann_json PRIVATE_LINK OpenSSL::Crypto)

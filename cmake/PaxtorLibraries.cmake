@@ -29,7 +29,7 @@ function(paxtor_precompiled target kind)
 endfunction()
 
 # paxtor_unity(TARGET): compiles all sources of a target at once if PAXTOR_UNITY is on. Most of the time goes into
-# headers and the templates that they bring: README.md has the numbers. The preset `dev` leaves it off, so that each
+# headers and the templates that they bring: docs/internals/building.md. The preset `dev` leaves it off, so that each
 # file is also compiled by itself, and a change costs one file.
 function(paxtor_unity target)
   if(PAXTOR_UNITY)

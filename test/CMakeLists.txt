@@ -1,7 +1,7 @@
 # Test programs are globbed, so that a test file that is not built cannot exist. README.md says what each proves;
 # cmake/PaxtorPrograms.cmake has paxtor_tests and paxtor_program.
 
-# Test code compiles for longer than it runs: cmake/README.md.
+# Test code compiles for longer than it runs: docs/internals/building.md.
 add_compile_options($<$<CONFIG:Release>:-O1>)
 
 include(PaxtorCanaries)
