@@ -3,6 +3,10 @@ if(NOT PAXTOR_BUILD_TOOLS OR NOT PAXTOR_BUILD_EXAMPLES OR PAXTOR_SANITIZE)
   return()
 endif()
 
+set(reference "${CMAKE_CURRENT_SOURCE_DIR}/reference.py" "${PROJECT_SOURCE_DIR}" $<TARGET_FILE:paxtor_program>)
+add_test(NAME "docs: the reference pages match the code" COMMAND ${reference})
+add_test(NAME "docs: wrong statements in the reference pages are found" COMMAND ${reference} --selftest)
+
 foreach(page IN ITEMS start.md operate/recovery.md)
   add_test(NAME "docs: the commands of ${page} work"
            COMMAND "${CMAKE_CURRENT_SOURCE_DIR}/run_page.py" "${PROJECT_SOURCE_DIR}/docs/${page}"
