@@ -10,6 +10,7 @@ install(TARGETS ${paxtor_libraries} paxtor_api EXPORT paxtor-targets
 install(EXPORT paxtor-targets NAMESPACE paxtor:: DESTINATION "${paxtor_package_dir}" COMPONENT library)
 install(DIRECTORY libpaxtor/include/paxtor DESTINATION "${CMAKE_INSTALL_INCLUDEDIR}" COMPONENT library
         FILES_MATCHING PATTERN "*.hpp")
+install(DIRECTORY docs DESTINATION "${CMAKE_INSTALL_DATADIR}/doc/paxtor" COMPONENT program)
 install(DIRECTORY examples DESTINATION "${CMAKE_INSTALL_DATADIR}/doc/paxtor" COMPONENT library
         PATTERN "*_test.cpp" EXCLUDE)
 # Whatever the prefix is when it is installed, or where that is moved to.
