@@ -67,6 +67,8 @@ paxtor_library(actors DIR net net/caf actors/api actors/agent actors/guardian ac
                PRIVATE_LINK spdlog::spdlog httplib::httplib prometheus-cpp::core)
 # Where a program that was linked with an installed Paxtor finds its guardian.
 target_compile_definitions(paxtor_actors PRIVATE "PAXTOR_BINDIR=\"${CMAKE_INSTALL_FULL_BINDIR}\"")
+# Each node tells the cluster its version.
+target_compile_definitions(paxtor_actors PRIVATE "PAXTOR_VERSION=\"${PROJECT_VERSION}\"")
 paxtor_assets(paxtor_actors "${PROJECT_SOURCE_DIR}/actors/http/page" "d3.js=${PAXTOR_D3}")
 
 # What users link: the public API and everything behind it.

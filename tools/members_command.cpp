@@ -221,6 +221,17 @@ a new address.
 Examples:
   paxtor members replace c e=10.0.0.5:4800    # e takes c's place
   paxtor members replace c 10.0.0.9:4800      # c itself, on a new machine)");
+
+  auto raise = std::make_shared<change_args>();
+  raise->wish.kind = voter_change::raise_level;
+  sub = add_change(members, outer, line, "raise-level",
+                   "End an upgrade: turn on the features of the new version", raise);
+  sub->footer(
+    R"(Every voter and standby must be up and run the new version; 'paxtor status' shows the
+versions and the level. Afterwards no voter can go back to the old version.
+
+Example:
+  paxtor members raise-level)");
 }
 
 } // namespace

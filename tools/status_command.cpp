@@ -2,9 +2,12 @@
 
 #include <algorithm>
 #include <iostream>
+#include <map>
 
 #include <CLI/CLI.hpp>
 
+#include "libpaxtor/registry/commands.hpp"
+#include "libpaxtor/registry/level.hpp"
 #include "net/transport/tls.hpp"
 #include "tools/commands.hpp"
 #include "tools/exit_status.hpp"
@@ -18,6 +21,31 @@ namespace paxtor::tools {
 namespace {
 
 using nlohmann::json;
+
+/// The version of Paxtor on each node but this command's own, by the node's name.
+std::map<std::string, std::string> versions_of(const member_list& nodes, const std::string& own) {
+  std::map<std::string, std::string> result;
+  for (const auto& node : nodes.members) {
+    const auto label = node.labels.find(registry::version_label);
+    if (node.open && node.node != own)
+      result.emplace(node.node, label != node.labels.end() ? label->second : "0.1.0");
+  }
+  return result;
+}
+
+/// As "0.1.0 on c; 0.2.0 on a, b".
+std::string show_versions(const std::map<std::string, std::string>& versions) {
+  constexpr std::size_t most_named = 8;
+  std::map<std::string, std::vector<std::string>> nodes;
+  for (const auto& [node, version] : versions)
+    nodes[version].push_back(node);
+  std::vector<std::string> parts;
+  for (const auto& [version, names] : nodes)
+    parts.push_back(version + " on "
+                    + (names.size() <= most_named ? join_text(names, ", ")
+                                                  : std::to_string(names.size()) + " nodes"));
+  return join_text(parts, "; ");
+}
 
 int run_status(const query_args& args, std::chrono::milliseconds patience) {
   const auto node = join_for_command(args.given, "status");
@@ -38,6 +66,10 @@ int run_status(const query_args& args, std::chrono::milliseconds patience) {
     voter_names.push_back(voter.node);
     voters.push_back({{"name", voter.node}, {"address", voter.address}});
   }
+  const auto versions = versions_of(
+    ask_cluster<member_list>(*node, patience,
+                             [&](auto* self) { return api.members(self, {.deadline = patience}); }),
+    api.node_name());
   const auto nodes = counts.sessions - 1; // without this command
   if (args.given.json) {
     print_json({{"cluster", cluster_name},
@@ -45,6 +77,8 @@ int run_status(const query_args& args, std::chrono::milliseconds patience) {
                 {"leader", local.leader.empty() ? json(nullptr) : json(local.leader)},
                 {"voters", voters},
                 {"members", nodes},
+                {"level", counts.level},
+                {"versions", versions},
                 {"certificate_left_ms", json(local)["certificate_left_ms"]},
                 {"counts", counts}});
     return exit_ok;
@@ -57,6 +91,13 @@ int run_status(const query_args& args, std::chrono::milliseconds patience) {
   row("leader", local.leader.empty() ? "-" : local.leader);
   row("voters", join_text(voter_names, ", "));
   row("nodes", std::to_string(nodes) + " (and this command)");
+  row("versions", show_versions(versions));
+  row("level", std::to_string(counts.level)
+                 + (counts.level < registry::newest_level
+                      ? " (when all voters are upgraded: paxtor members raise-level)"
+                      : ""));
+  if (!counts.granting)
+    row("grants", "none yet: this new cluster waits until an earlier one's leases have ended");
   row("locks", std::to_string(counts.locks) + " held by " + std::to_string(counts.owners)
                  + " owners, " + std::to_string(counts.waiters) + " wait");
   row("names", std::to_string(counts.names) + " singletons");

@@ -200,7 +200,7 @@ caf::result<caf::message> agent_actor::ask(time_point now, const detail::ask_req
 caf::result<caf::message> agent_actor::voters(time_point now, const detail::voters_request& what) {
   const auto& [kind, node, address, with] = what.wish;
   session::change_voters wish{0, kind, node, address, with};
-  if (kind != voter_change::look && node.empty())
+  if (kind != voter_change::look && kind != voter_change::raise_level && node.empty())
     return invalid("which node? its name is empty");
   if (!is_utf8(node))
     return invalid("which node? its name is not UTF-8");

@@ -158,6 +158,10 @@ constexpr option table[] = {
    "this node's directory, where a voter keeps its log: a voter wants it, or --memory"},
   {"memory", &o::memory, stay::node, "on|off", defaults{"off"},
    "a voter without --data-dir: keep the log in memory, and lose it when this process ends"},
+  {"first_start", &o::first_start, stay::node, "on|off", defaults{"off"},
+   "no earlier cluster can exist at these addresses, so a new one need not wait out a ttl"},
+  {"token_floor", &o::token_floor, stay::node, "N", defaults{"0"},
+   "the lowest fencing token to grant, for voters whose clock is behind"},
   {"history", &o::history, stay::node, "SIZE", defaults{"64MiB"},
    "how much a voter keeps of who had which lock and when, or 'off'", nullptr, mib, 64 * gib},
   {"tls_certificate", &o::tls_certificate, stay::command, "FILE", none,
@@ -183,10 +187,12 @@ constexpr option table[] = {
 auto members_of(node_options& x) {
   auto& [cluster, name, listen, advertise, http, voters, standby, labels, capacity, ttl,
          join_timeout, data_dir, memory, history, tls_certificate, tls_key, tls_ca, tls_names,
-         insecure, guardian, guardian_program, guardian_awaits, log_level] = x;
+         insecure, guardian, guardian_program, guardian_awaits, log_level, first_start,
+         token_floor] = x;
   return std::tie(cluster, name, listen, advertise, http, voters, standby, labels, capacity, ttl,
                   join_timeout, data_dir, memory, history, tls_certificate, tls_key, tls_ca,
-                  tls_names, insecure, guardian, guardian_program, guardian_awaits, log_level);
+                  tls_names, insecure, guardian, guardian_program, guardian_awaits, log_level,
+                  first_start, token_floor);
 }
 static_assert(
   std::tuple_size_v<decltype(members_of(std::declval<node_options&>()))> == std::size(table) + 1,

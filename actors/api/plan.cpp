@@ -16,6 +16,7 @@
 #include "actors/api/option_table.hpp"
 #include "libpaxtor/base/text.hpp"
 #include "libpaxtor/registry/commands.hpp"
+#include "libpaxtor/registry/level.hpp"
 #include "libpaxtor/storage/sqlite_store.hpp"
 #include "net/guardian/orders.hpp"
 #include "net/hello.hpp"
@@ -119,6 +120,17 @@ caf::error check_times(plan& out) {
   std::string why;
   if (!session::validate(out.leases, out.times, why))
     return wrong("paxtor.ttl: " + why);
+  return {};
+}
+
+caf::error check_founding(plan& out) {
+  if (out.options.token_floor > session::max_token_base)
+    return wrong("paxtor.token-floor is too high: tokens must stay below 2^53, so choose at most "
+                 + std::to_string(session::max_token_base));
+  // Nobody can know a port that the system has yet to pick.
+  const bool new_port = out.voters.front().address.port == 0 && out.listen && out.listen->port == 0;
+  out.leases.founding = {registry::newest_level, out.options.first_start || new_port,
+                         out.options.token_floor};
   return {};
 }
 
@@ -260,8 +272,9 @@ caf::expected<plan> make_plan(const node_options& options) {
     result.options.name = data_dir::owner_of(options.data_dir);
   if (result.options.name.empty())
     result.options.name = default_name();
-  constexpr step steps[] = {check_each, check_voters,   check_standby, check_addresses, check_times,
-                            check_tls,  check_guardian, check_log,     check_owner};
+  constexpr step steps[] = {check_each,  check_voters,  check_standby,  check_addresses,
+                            check_times, check_tls,     check_guardian, check_log,
+                            check_owner, check_founding};
   for (auto check : steps)
     if (auto problem = check(result))
       return problem;
@@ -274,6 +287,8 @@ caf::expected<plan> make_plan(const node_options& options) {
   // R5: singletons go to others first.
   if (result.keeps_log())
     result.labels.emplace(registry::votes_label, "yes");
+  if (result.labels.size() < registry::max_labels)
+    result.labels.emplace(registry::version_label, PAXTOR_VERSION);
   return result;
 }
 

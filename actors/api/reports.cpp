@@ -263,6 +263,8 @@ void to_json(json& out, const cluster_counts& what) {
          {"names", what.names},
          {"kv", what.entries},
          {"last_index", what.last_index},
+         {"level", what.level},
+         {"granting", what.granting},
          {"epoch", std::to_string(what.round) + "." + std::to_string(what.leader)}};
 }
 

@@ -54,6 +54,18 @@ void tell_end(const net::logger& log, const registry::session_closed& x) {
   }
 }
 
+void tell_collision(const net::logger& log, const registry::key_collision& collision) {
+  log.warn(collision.bucket.empty()
+             ? "two strict locks of an earlier Paxtor have the same key now; the key stays held "
+               "until both owners are released"
+             : "two entries of an earlier Paxtor have the same key now; one value has moved to a "
+               "spare key",
+           {{"bucket", collision.bucket.empty() ? std::string{"-"} : collision.bucket},
+            {"old_key", collision.old},
+            {"key", collision.key.text()},
+            {"spare_key", collision.spare.text()}});
+}
+
 } // namespace
 
 void ends_teller::lead(ballot at) {
@@ -65,6 +77,8 @@ void ends_teller::tell(const std::vector<registry::session_event>& events, net::
   for (const auto& event : events) {
     if (const auto* epoch = std::get_if<registry::epoch_began>(&event))
       telling_ = leads_.valid() && epoch->at == leads_;
+    if (const auto* collision = std::get_if<registry::key_collision>(&event))
+      tell_collision(log_, *collision);
     if (!telling_)
       continue;
     if (const auto* closed = std::get_if<registry::session_closed>(&event)) {
@@ -103,6 +117,8 @@ bool learner_actor::is_little_work(const net::content& what) const {
 
 void learner_actor::start(const role_start& begin) {
   applier_.emplace(*begin.state, begin.voters, times_, bounds_, boot_now());
+  if (begin.legacy)
+    applier_->expect_legacy_log();
   applier_->ask_of(begin.known_voters);
 }
 

@@ -99,6 +99,8 @@ void proposer_actor::tick() {
 void proposer_actor::flush() {
   auto out = side_->take_output();
   commits_.look(boot_now(), out.send, side_->get_proposer().decided_upto(), side_->state());
+  for (const auto& notice : out.notices)
+    net::logger{setup().node_name}.warn(notice);
   for (auto& news : out.news)
     caf::anon_send(others().learner, std::move(news));
   send_out(std::move(out.send));

@@ -43,6 +43,8 @@ struct role_start {
   paxos::configuration voters;
   /// Those that vote now, as far as other nodes have said.
   std::vector<voter_id> known_voters;
+  /// As in paxos::write_formation.
+  bool legacy = false;
 };
 
 /// Between roles of this voter: the role is told by the mailbox.

@@ -298,6 +298,7 @@ void supervisor_actor::form() {
   begin.state = setup_.state;
   begin.voters = formation_.voters();
   begin.known_voters = known_voters_.ids;
+  begin.legacy = formation_.legacy();
   // The proposer first, for the learner tells it what it applies. It says nothing by itself before
   // its first tick.
   send(setup_.roles.proposer, begin);

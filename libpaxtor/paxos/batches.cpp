@@ -44,6 +44,15 @@ bool entries_of(const batch& value, std::vector<entry>& out) {
   return decode(value.view(), out);
 }
 
+index index_after(index last, const entry& next) {
+  // Tokens have 63 bits, and no leader proposes more than 53.
+  constexpr index too_high{std::uint64_t{1} << 53};
+  index least;
+  if (next.kind == entry_kind::begin && decode(next.data, least) && least < too_high)
+    return std::max(last.next(), least);
+  return last.next();
+}
+
 std::optional<configuration> configuration_of(const entry& what) {
   configuration voters;
   if (what.kind == entry_kind::configure && decode(what.data, voters) && usable(voters))

@@ -23,6 +23,10 @@ namespace paxtor::paxos {
 /// empty, on every replica alike).
 [[nodiscard]] bool entries_of(const batch& value, std::vector<entry>& out);
 
+/// The index of the entry that follows the one at `last`: the next number, unless the entry is a
+/// `begin` that names a higher one (B2).
+[[nodiscard]] index index_after(index last, const entry& next);
+
 /// The voters that a `configure` entry names, if it is one and they are usable.
 [[nodiscard]] std::optional<configuration> configuration_of(const entry& what);
 

@@ -52,7 +52,7 @@ formation::formation(std::string self_name, std::vector<std::string> names, cons
   // L5: whoever has voted is formed, also if the crash came before that was written.
   const bool voted = state.promised.valid() || !state.accepted.empty() || state.snapshot;
   if (pledge_ && !pledge_->formed && voted)
-    write_down(pledge_->cluster, pledge_->voters, true);
+    write_down(pledge_->cluster, pledge_->voters, true, pledge_->legacy);
   consider();
 }
 
@@ -88,7 +88,7 @@ void formation::hear_formed(const formation_report& peer) {
   }
   // Another pledge is given up only for this: it can never decide, for this peer will not join it.
   // If the cluster does not name our voter_id, this store is new to it: a standby, without a vote.
-  write_down(peer.pledged, peer.voters, true);
+  write_down(peer.pledged, peer.voters, true, peer.legacy);
 }
 
 void formation::heard_voters(const configuration& current) {
@@ -136,8 +136,8 @@ bool formation::alike(const std::string& name) const {
   return pos != heard_.end() && pledge_ && pos->second.pledged == pledge_->cluster;
 }
 
-void formation::write_down(cluster_id cluster, configuration voters, bool formed) {
-  pledge_ = write_formation{cluster, std::move(voters), formed};
+void formation::write_down(cluster_id cluster, configuration voters, bool formed, bool legacy) {
+  pledge_ = write_formation{cluster, std::move(voters), formed, legacy};
   last_write_ = last_write_.next();
   writes_.push_back(write{last_write_, {*pledge_}});
 }
@@ -162,6 +162,7 @@ formation_report formation::report() const {
     result.pledged = safe_->cluster;
     result.voters = safe_->voters;
     result.formed = safe_->formed;
+    result.legacy = safe_->legacy;
   }
   return result;
 }

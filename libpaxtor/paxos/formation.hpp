@@ -21,7 +21,10 @@ struct formation_report {
   cluster_id pledged;
   configuration voters;
   bool formed = false;
-  void fields(auto& archive) { archive(name, voter, pledged, voters, formed); }
+  bool legacy = false; ///< as in write_formation
+  void fields(auto& archive) {
+    archive(name, voter, pledged, voters, formed, unless_default{legacy});
+  }
 };
 
 /// The id of the cluster that these voters make: the same on every voter, never 0.
@@ -69,6 +72,7 @@ public:
   [[nodiscard]] phase state() const;
   [[nodiscard]] cluster_id cluster() const;
   [[nodiscard]] const configuration& voters() const;
+  [[nodiscard]] bool legacy() const { return pledge_ && pledge_->legacy; }
   /// For logs: the names not yet heard of or not yet pledged alike.
   [[nodiscard]] std::vector<std::string> waiting_for() const;
   [[nodiscard]] std::uint64_t dropped() const { return dropped_; }
@@ -76,7 +80,7 @@ public:
 private:
   void hear_formed(const formation_report& peer);
   void consider();
-  void write_down(cluster_id cluster, configuration voters, bool formed);
+  void write_down(cluster_id cluster, configuration voters, bool formed, bool legacy = false);
   [[nodiscard]] bool alike(const std::string& name) const;
   [[nodiscard]] bool quiet() const { return durable_ == last_write_; }
 

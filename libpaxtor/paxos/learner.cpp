@@ -215,7 +215,7 @@ void learner::hand_out(batch value) {
       for (auto& open : window_)
         open.votes = 0;
     }
-    last_index_ = last_index_.next();
+    last_index_ = index_after(last_index_, what);
     out_.decided.push_back(decided_entry{last_index_, decided_upto_, std::move(what)});
   }
   log_.push_back(std::move(value));
@@ -480,7 +480,8 @@ bool learner::snapshot_due() const {
 learner_output learner::take_output() {
   PAXTOR_CHECK("I9", out_.decided.empty() || out_.decided.back().at == last_index_);
   PAXTOR_CHECK("I9", out_.install || out_.decided.empty()
-                       || out_.decided.front().at == handed_index_.next());
+                       || out_.decided.front().at
+                            == index_after(handed_index_, out_.decided.front().what));
   if (advanced_upto_ < decided_upto_) {
     advanced_upto_ = decided_upto_;
     // First of all, so that no decision is seen before the own proposer can know of it.

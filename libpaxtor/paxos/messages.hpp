@@ -22,8 +22,8 @@ namespace paxtor::paxos {
 enum class role : std::uint8_t { acceptor, proposer, learner };
 
 /// What a log entry is. `command` is opaque here; `epoch` (S2) and `configure` (L6) are the log's
-/// own.
-enum class entry_kind : std::uint8_t { noop, epoch, configure, command };
+/// own. So is `begin` (B1, B2), whose data is encode(index): the least index that it takes.
+enum class entry_kind : std::uint8_t { noop, epoch, configure, command, begin };
 
 struct entry {
   entry_kind kind = entry_kind::noop;

@@ -48,7 +48,9 @@ struct write_formation {
   cluster_id cluster;
   configuration voters;
   bool formed = false;
-  void fields(auto& archive) { archive(cluster, voters, formed); }
+  /// V2: the cluster's log begins with entries of the build 19d7842.
+  bool legacy = false;
+  void fields(auto& archive) { archive(cluster, voters, formed, unless_default{legacy}); }
 };
 
 using write_op =
@@ -96,7 +98,7 @@ struct acceptor_output {
 };
 
 /// One decided entry, in order of `at`; every index comes exactly once, without gaps (unless a
-/// snapshot is installed).
+/// snapshot is installed, or the entry is a `begin`).
 struct decided_entry {
   index at;
   slot where;

@@ -7,6 +7,7 @@
 
 #include "libpaxtor/base/codec.hpp"
 #include "libpaxtor/base/digest.hpp"
+#include "libpaxtor/registry/level.hpp"
 
 namespace paxtor::registry {
 
@@ -254,6 +255,10 @@ struct validator {
 
   bool operator()(const reap& x) const {
     return x.most > 0 || refuse(why, "a reap that frees nothing");
+  }
+
+  bool operator()(const set_level& x) const {
+    return (x.level > 0 && x.level <= newest_level) || refuse(why, "an unknown feature level");
   }
 };
 

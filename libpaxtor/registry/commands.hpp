@@ -37,6 +37,8 @@ inline constexpr std::string_view own_label_prefix = "paxtor.";
 
 /// Of a node that runs a voter or a standby, with the value "yes". Others do not carry it.
 inline constexpr const char* votes_label = "paxtor.votes";
+/// The version of Paxtor that a node runs. Nodes of 0.1.0 do not carry it.
+inline constexpr const char* version_label = "paxtor.version";
 
 /// The secret of a certificate, in bytes. Its SHA-256 is the session's seal.
 inline constexpr std::size_t min_secret_bytes = 16;
@@ -230,10 +232,20 @@ struct reap {
   void fields(auto& archive) { archive(most); }
 };
 
-/// Append only: the position is the number in the log.
+/// V1: raises the feature level. Only a leader proposes it. It does nothing unless `at` is the
+/// epoch in force.
+struct set_level {
+  std::uint64_t level = 0;
+  ballot at;
+  /// V2: the log before it was written by the build 19d7842, all of whose nodes have stopped.
+  bool migrate = false;
+  void fields(auto& archive) { archive(level, at, migrate); }
+};
+
+/// Append only: the position is the number in the log. A new command needs a new feature level.
 using command = std::variant<open_session, close_session, expire_session, acquire, withdraw,
                              owner_exited, resolve, forget, started, start_failed, singleton_exited,
-                             put, certify_end, drain, reap>;
+                             put, certify_end, drain, reap, set_level>;
 
 /// True if `what` is within all bounds and well formed. Else sets `why` (one line).
 [[nodiscard]] bool validate(const command& what, std::string& why);

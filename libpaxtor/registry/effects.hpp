@@ -201,8 +201,16 @@ struct lock_wanted {
 };
 /// A `reap` was applied.
 struct reaped {};
-using session_event =
-  std::variant<session_opened, session_closed, epoch_began, end_certified, lock_wanted, reaped>;
+/// V2: two keys that the build 19d7842 kept apart are equal now. What was stored as `old` has moved
+/// to `spare`, because `key` is taken.
+struct key_collision {
+  std::string bucket; ///< of an entry; empty for a lock
+  std::string old;
+  term key;
+  term spare;
+};
+using session_event = std::variant<session_opened, session_closed, epoch_began, end_certified,
+                                   lock_wanted, reaped, key_collision>;
 
 /// A hash of a key, for who keeps no keys: two keys seldom have the same.
 [[nodiscard]] inline std::uint64_t key_number(const term& key) {

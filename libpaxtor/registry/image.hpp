@@ -11,10 +11,19 @@
 
 namespace paxtor::registry {
 
-/// Raised whenever the bytes change their meaning. It is part of each image; others are not read.
-inline constexpr std::uint64_t image_version = 8;
+/// Raised whenever the bytes change their meaning. It is part of each image. This one is written
+/// from feature level 1 on.
+inline constexpr std::uint64_t image_version = 9;
+/// Written at feature level 0, so that Paxtor 0.1.0 can still read it (V1).
+inline constexpr std::uint64_t level_0_image = 8;
+/// The build 19d7842 wrote version 3, or 2 as long as no node was drained. Both are only read.
+inline constexpr std::uint64_t legacy_image = 3;
+inline constexpr std::uint64_t oldest_image = 2;
 
-/// Whether this is an image of this version at all.
+/// The version that these bytes claim to have; 0 if they are no image.
+[[nodiscard]] std::uint64_t version_of_image(std::string_view bytes);
+
+/// Whether this is an image of a version that this build reads.
 [[nodiscard]] bool is_image(std::string_view bytes);
 
 /// Appends to a string. Cannot fail.
@@ -51,6 +60,14 @@ public:
   explicit image_reader(std::string_view bytes) : left_(bytes) {}
 
   [[nodiscard]] bool ok() const { return ok_; }
+
+  void version_is(std::uint64_t version) { version_ = version; }
+  /// Whether the image has the fields that `version` added.
+  [[nodiscard]] bool has(std::uint64_t version) const { return version_ >= version; }
+  /// A number that `version` added; 0 in an older image.
+  [[nodiscard]] std::uint64_t number_since(std::uint64_t version) {
+    return has(version) ? number() : 0;
+  }
 
   /// True if everything was read and nothing was wrong.
   [[nodiscard]] bool done() const { return ok_ && left_.empty(); }
@@ -113,6 +130,7 @@ public:
 
 private:
   std::string_view left_;
+  std::uint64_t version_ = image_version;
   bool ok_ = true;
 };
 

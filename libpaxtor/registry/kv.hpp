@@ -8,9 +8,11 @@
 #include <optional>
 #include <set>
 #include <string>
+#include <vector>
 
 #include "libpaxtor/base/ids.hpp"
 #include "libpaxtor/base/term.hpp"
+#include "libpaxtor/registry/effects.hpp"
 
 namespace paxtor::registry {
 
@@ -62,6 +64,11 @@ public:
   [[nodiscard]] std::size_t owned() const { return owned_.size(); }
   [[nodiscard]] const std::map<std::string, bucket>& all() const { return buckets_; }
 
+  /// V2: applies puts as the build 19d7842 did, which had no limit in bytes.
+  void lift_limits(bool lifted) { unlimited_ = lifted; }
+  /// V2: gives each entry without an owner its key in today's form, or else a spare key.
+  void migrate_keys(std::vector<key_collision>& collisions);
+
   /// The broken invariant, or null.
   [[nodiscard]] const char* audit() const;
 
@@ -92,6 +99,7 @@ private:
   std::set<owner_id> to_reap_;
   std::size_t size_ = 0;
   std::size_t bytes_ = 0;
+  bool unlimited_ = false;
 };
 
 } // namespace paxtor::registry

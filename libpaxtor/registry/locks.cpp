@@ -75,7 +75,8 @@ std::optional<place_it> locks::own_place(lock_it key, owner_it me) const {
 /// for.
 bool locks::may_take(lock_it key, owner_it me) const {
   const auto& x = key->second;
-  return x.who == const_cast<owner_map&>(owners_).end() && x.queue && x.queue->front().who == me;
+  return !paused_ && x.who == const_cast<owner_map&>(owners_).end() && x.queue
+         && x.queue->front().who == me;
 }
 
 /// Free, or it will be when what has ended is reaped (S5), and nobody who lives comes before `me`.
@@ -158,12 +159,14 @@ acquire_result locks::acquire(index at, owner_id who, seq of, const std::vector<
   auto me = owners_.find(who);
   bool now = true;
   // S5: nobody who lives has them; whoever asks waits for the reaping alone.
-  bool reaped_soon = mode == acquire_mode::try_once && !remains_.empty();
+  bool reaped_soon = mode == acquire_mode::try_once && (paused_ || !remains_.empty());
   for (const auto& key : keys) {
     auto pos = locks_.lower_bound(key.text());
     found_.push_back(pos);
-    if (pos == locks_.end() || pos->first != key.text())
+    if (pos == locks_.end() || pos->first != key.text()) {
+      now = now && !paused_;
       continue; // free, nobody waits
+    }
     bool mine = me != owners_.end() && (pos->second.who == me || may_take(pos, me));
     now = now && mine;
     reaped_soon = reaped_soon && (mine || is_next(pos, me));
@@ -338,6 +341,14 @@ void locks::serve(index at, std::vector<lock_it>& touched, std::vector<grant_not
   }
 }
 
+void locks::serve_all(index at, std::vector<grant_note>& notes) {
+  std::vector<lock_it> free;
+  for (auto key = locks_.begin(); key != locks_.end(); ++key)
+    if (key->second.who == owners_.end())
+      free.push_back(key);
+  serve(at, free, notes);
+}
+
 // -- ends -----------------------------------------------------------------------------------------
 
 void locks::leave(const wait& from, owner_it me, std::vector<lock_it>& touched) {
@@ -416,6 +427,8 @@ bool locks::release(owner_it me, remains& what, std::uint64_t& left,
     events_.freed(key->first, me->first, note_of(me->first), x.grant, x.at, x.told == 1);
     --held_;
     --tallies_[me->first.session].held;
+    if (has_spare_keys_ && pass_to_other_holder(key, me))
+      continue;
     if (!x.queue) {
       drop(key);
       continue;
@@ -465,7 +478,7 @@ void locks::end(index at, owner_id who, bool keep_strict, std::vector<grant_note
   if (who.actor.valid() && remains_.contains({who.session, {}}))
     remains_.insert_or_assign(who, all);
   else
-    free_some(at, who, all, most_, notes);
+    free_some(at, who, all, reaped_at_once(), notes);
 }
 
 owner_id locks::reap(index at, session_id who, std::vector<grant_note>& notes) {
@@ -473,7 +486,7 @@ owner_id locks::reap(index at, session_id who, std::vector<grant_note>& notes) {
   if (next == remains_.end() || next->first.session != who)
     return {};
   const auto [whose, what] = *next;
-  free_some(at, whose, what, most_, notes);
+  free_some(at, whose, what, reaped_at_once(), notes);
   return whose;
 }
 

@@ -5,6 +5,8 @@
 /// key.
 
 #include <cstdint>
+#include <functional>
+#include <limits>
 #include <map>
 #include <optional>
 #include <string>
@@ -95,7 +97,25 @@ public:
 
   /// Ends that are not done yet, by owner (lock_state.hpp).
   [[nodiscard]] const remains_map& to_reap() const { return remains_; }
-  [[nodiscard]] std::uint64_t reaped_at_once() const { return most_; }
+  [[nodiscard]] std::uint64_t reaped_at_once() const {
+    return unlimited_ ? std::numeric_limits<std::uint64_t>::max() : most_;
+  }
+
+  /// B1: while paused, every request waits, also for a free key. Call `serve_all` after the pause.
+  void pause_grants(bool paused) { paused_ = paused; }
+  [[nodiscard]] bool paused() const { return paused_; }
+  /// Grants every free key to its first waiter.
+  void serve_all(index at, std::vector<grant_note>& notes);
+
+  /// V2: applies commands as the build 19d7842 did. One entry frees everything of an owner or a
+  /// session, and the keys have no limit in bytes.
+  void lift_limits(bool lifted) { unlimited_ = lifted; }
+  /// Returns the strict locks of a session, one key each, and each owner's oldest first.
+  [[nodiscard]] std::vector<grant_note> strict_locks(session_id session) const;
+  /// V2: gives each lock of an expired session its key in today's form. If that key is held too,
+  /// the lock gets a spare key, and the key itself stays held until both owners have ended.
+  void migrate_keys(const std::function<bool(session_id)>& has_expired,
+                    std::vector<key_collision>& collisions);
 
   /// R4: every grant of the session above `above`, in a fixed order.
   [[nodiscard]] std::vector<grant_note> grants(session_id who, token above) const;
@@ -162,6 +182,10 @@ private:
   void serve(index at, std::vector<lock_it>& touched, std::vector<grant_note>& notes);
   void forget_if_idle(owner_it me);
   void drop_tally(session_id who);
+  /// REQUIRES: `old` is held and has no waiters, and nobody holds `key`.
+  void rename(lock_it old, const term& key);
+  /// V2: hands a key that `from` has let go to the owner of one of its spare keys, if there is one.
+  [[nodiscard]] bool pass_to_other_holder(lock_it key, owner_it from);
 
   [[nodiscard]] const char* audit_owner(owner_map::const_iterator me) const;
   [[nodiscard]] const char* audit_queues() const;
@@ -184,6 +208,10 @@ private:
   std::uint64_t waiting_ = 0;
   remains_map remains_;
   std::uint64_t most_ = reaped_at_first;
+  bool paused_ = false;
+  bool unlimited_ = false;
+  /// False only if no lock has a spare key. It saves each release a look-up.
+  bool has_spare_keys_ = false;
   std::map<owner_id, std::string> notes_; ///< of those who have said something
   std::vector<lock_it> found_;            // of the acquire at hand; kept for its memory
 };

@@ -6,6 +6,7 @@
 
 #include "libpaxtor/registry/image.hpp"
 #include "libpaxtor/registry/locks.hpp"
+#include "libpaxtor/registry/migrated_keys.hpp"
 
 namespace paxtor::registry {
 
@@ -160,7 +161,7 @@ bool locks::load_owners(image_reader& in) {
       x.grant = in.number_upto(max_token);
       x.strict = in.number_upto(1);
       x.of = in.id<seq>();
-      x.at = in.number();
+      x.at = in.number_since(level_0_image);
       lines.push_back(x);
     }
     for (auto x = lines.rbegin(); in.ok() && x != lines.rend(); ++x) {
@@ -196,7 +197,7 @@ bool locks::load_queues(image_reader& in) {
       if (who == owners_.end())
         return false;
       const auto since = in.id<index>();
-      x.queue->push_back({who, since, 0, in.number()});
+      x.queue->push_back({who, since, 0, in.number_since(level_0_image)});
       note_place(*x.queue, std::prev(x.queue->end()), 1);
     }
     if (x.who != owners_.end())
@@ -225,7 +226,7 @@ bool locks::load_requests(image_reader& in) {
       req->id = in.id<index>();
       req->of = in.id<seq>();
       req->kind = static_cast<ownership>(in.number_upto(1));
-      req->at = in.number();
+      req->at = in.number_since(level_0_image);
       if (!load_keys(in, locks_, req->keys))
         return false;
       for (auto key : req->keys) {
@@ -254,8 +255,11 @@ bool locks::load_requests(image_reader& in) {
 }
 
 bool locks::load(image_reader& in) {
-  return load_owners(in) && load_queues(in) && load_requests(in) && load_remains(in)
-         && load_notes(in);
+  if (!load_owners(in) || !load_queues(in) || !load_requests(in))
+    return false;
+  const auto spare = locks_.lower_bound(spare_key_head);
+  has_spare_keys_ = spare != locks_.end() && spare->first.starts_with(spare_key_head);
+  return !in.has(level_0_image) || (load_remains(in) && load_notes(in));
 }
 
 } // namespace paxtor::registry

@@ -74,6 +74,8 @@ std::vector<grant_note> locks::grants(session_id who, token above) const {
 const char* locks::no_room(session_id who, const std::vector<term>& keys) const {
   if (tally(who).held + keys.size() > max_keys_per_session)
     return "the owners of this node hold as many keys as one node's may";
+  if (unlimited_)
+    return nullptr;
   auto bytes = key_bytes_;
   for (std::size_t i = 0; i < keys.size(); ++i)
     if (found_[i] == locks_.end() || found_[i]->first != keys[i].text())

@@ -35,6 +35,15 @@ machine::machine(machine&&) noexcept = default;
 machine& machine::operator=(machine&&) noexcept = default;
 
 void machine::apply(index at, const command& what, outcome& out) {
+  if (const auto* raise = std::get_if<set_level>(&what);
+      raise != nullptr && raise->migrate && raise->at == impl_->epoch && impl_->level == 0
+      && raise->level > 0 && raise->level <= newest_level)
+    impl_ = impl_->carry_over(at, out);
+  // V2: 19d7842 wrote no times, and a leader that migrates admits no session before it has. So
+  // this leader's directory was opened by a24e44a before, and today's rules apply.
+  if (impl_->phase == cluster_phase::legacy && impl_->events.now() != 0
+      && std::holds_alternative<open_session>(what))
+    impl_->enter(cluster_phase::serving);
   impl_->apply(at, what, out);
 }
 
@@ -53,7 +62,8 @@ void machine::impl::apply(index at, const command& what, outcome& out) {
           run(at, x, out);
         else
           refuse({}, x.node, seq{x.nth}, status::invalid, std::move(why), out);
-      } else if constexpr (is_one_of<type, close_session, expire_session, certify_end, reap>) {
+      } else if constexpr (is_one_of<type, close_session, expire_session, certify_end, reap,
+                                     set_level>) {
         if (valid)
           run(at, x, out);
       } else {
@@ -110,6 +120,10 @@ void machine::impl::apply(index at, const command& what, outcome& out) {
 
 void machine::impl::send(index at, effect_list& effects, outcome& out) {
   auto& all = effects.all;
+  // B1: `begin_granting` sends the start orders.
+  if (held.paused())
+    std::erase_if(all,
+                  [](const auto& x) { return std::holds_alternative<start_singleton>(x.second); });
   if (all.empty())
     return;
   std::stable_sort(all.begin(), all.end(),
@@ -179,7 +193,7 @@ std::optional<effects_for> machine::sync(session_id session, index watermark) co
     result.effects.emplace_back(lock_granted{x.who.actor, x.of, x.grant, std::move(x.keys)});
   for (auto what : to->hosted) {
     const auto& x = what->second;
-    if (!x.actor.valid() && x.grant.value > watermark.value)
+    if (!x.actor.valid() && x.grant.value > watermark.value && !impl_->held.paused())
       result.effects.emplace_back(start_singleton{what->first, x.grant, x.spec});
     if (x.moving.valid() && x.moving > watermark)
       result.effects.emplace_back(hand_over{what->first, x.grant});

@@ -19,6 +19,7 @@
 #include "libpaxtor/base/time.hpp"
 #include "libpaxtor/registry/commands.hpp"
 #include "libpaxtor/registry/effects.hpp"
+#include "libpaxtor/registry/level.hpp"
 #include "libpaxtor/registry/reports.hpp"
 
 namespace paxtor::registry {
@@ -159,6 +160,18 @@ public:
 
   /// A new epoch starts here (S2, S3).
   void begin_epoch(index at, ballot by, outcome& out);
+
+  /// B1: applies a `begin` entry. A new cluster now grants the locks and starts the singletons that
+  /// were asked for.
+  void begin_granting(index at, outcome& out);
+
+  /// V2: the log begins with entries of the build 19d7842. REQUIRES: nothing is applied yet.
+  void expect_legacy_log();
+
+  /// Makes this the state of a new cluster, at the newest level, which waits for its `begin` (B1).
+  void refound();
+
+  [[nodiscard]] registry::standing standing() const;
 
   /// For people, as all that follows from it (I66): the leader's clock, as the log has it. Unix
   /// time in ms.

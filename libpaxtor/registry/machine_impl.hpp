@@ -23,6 +23,9 @@ struct machine::impl {
   kv entries;
   ballot epoch;
   index last;
+  std::uint64_t level = 0;
+  /// Never `blank`. Only `enter` changes it.
+  cluster_phase phase = cluster_phase::serving;
   /// Of this epoch, as far as it was applied here: see `lock_wanted`. Not in the image.
   std::uint64_t ends = 0;
 
@@ -44,6 +47,15 @@ struct machine::impl {
   void run(index at, session& from, const singleton_exited& what, answer& reply, effect_list& out);
   void run(index at, session& from, const put& what, answer& reply, effect_list& out);
   void run(index at, session& from, const drain& what, answer& reply, effect_list& out);
+
+  // machine_levels.cpp
+  void run(index at, const set_level& command, outcome& out);
+  void raise_level(std::uint64_t next, outcome& out);
+  void enter(cluster_phase next);
+  [[nodiscard]] cluster_phase current_phase() const;
+  /// V2: returns a registry with only the strict locks and the entries without an owner. All
+  /// sessions end with the entry `at`. This registry is of no use afterwards.
+  [[nodiscard]] std::unique_ptr<impl> carry_over(index at, outcome& out);
 
   /// The answer to a repeat, from state and what the window keeps.
   void repeat(session& from, const command& what, const record& known, answer& reply) const;

@@ -73,7 +73,8 @@ void machine::impl::run(index at, const certify_end& what, outcome& out) {
     if (what.proof == end_reason::forced) {
       if (id != what.session)
         continue;
-      if (who.is_here(whose.node) && !canary("OPERATOR_ENDS_THE_LIVING")) {
+      const bool heard_of = phase == cluster_phase::legacy ? whose.open : who.is_here(whose.node);
+      if (heard_of && !canary("OPERATOR_ENDS_THE_LIVING")) {
         // An operator can be wrong about a node that is heard of, perhaps in a later session: a
         // strict owner goes on.
         verdict.problem = "node " + whose.name

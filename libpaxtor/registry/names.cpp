@@ -247,6 +247,12 @@ std::uint64_t names::reap(index at, session& who, std::uint64_t most, effect_lis
   return done;
 }
 
+void names::start_all(index at, effect_list& out) {
+  for (auto pos = all_.begin(); pos != all_.end(); ++pos)
+    if (auto* host = sessions_.find_open(pos->second.host); host && !pos->second.actor.valid())
+      start_at(at, pos, *host, out);
+}
+
 const char* names::audit() const {
   std::size_t hosted = 0;
   std::size_t watching = 0;
@@ -334,12 +340,13 @@ bool names::load(image_reader& in) {
       in.number_upto(static_cast<std::uint64_t>(restart_policy::always)));
     x.host = in.id<session_id>();
     x.grant = in.id<token>();
-    x.at = in.number();
-    x.spec.note = in.text(max_note_bytes);
+    x.at = in.number_since(level_0_image);
+    if (in.has(level_0_image))
+      x.spec.note = in.text(max_note_bytes);
     x.actor = in.id<local_actor_id>();
     x.lost_starts = in.number();
-    x.moving = in.id<index>();
-    x.next = in.id<session_id>();
+    x.moving = index{in.number_since(legacy_image)};
+    x.next = session_id{in.number_since(legacy_image)};
     auto* host = sessions_.find(x.host);
     auto* next = sessions_.find_open(x.next);
     if (!in.ok() || host == nullptr || (x.next.valid() && next == nullptr))

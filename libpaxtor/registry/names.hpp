@@ -52,6 +52,8 @@ public:
   std::uint64_t reap(index at, session& who, std::uint64_t most, effect_list& out);
   /// Sessions that have ended, and of whose singletons some wait for `reap`.
   [[nodiscard]] const std::set<session_id>& to_reap() const { return to_reap_; }
+  /// B1: gives each singleton that has not started yet a new token and its start order.
+  void start_all(index at, effect_list& out);
 
   // -- names_moves.cpp ---------------------------------------------------------------------------
   /// An operator wants `whose` empty (or not any more): `sweep` moves what can be hosted elsewhere.

@@ -315,6 +315,8 @@ cluster_counts machine::impl::ask(const query_counts&, const silences&) const {
   result.last_index = last.value;
   result.round = epoch.round;
   result.leader = epoch.voter.value;
+  result.level = level;
+  result.granting = !awaits_begin(phase);
   return result;
 }
 

@@ -288,7 +288,7 @@ bool load_one(image_reader& in, session& x) {
   x.endpoint = in.text(max_text_bytes);
   x.seal = in.text(digest_bytes);
   x.open = in.number_upto(1) == 1;
-  x.at = in.number();
+  x.at = in.number_since(level_0_image);
   x.name_hash = hash_text(x.name);
   if (!in.ok() || !x.open)
     return in.ok();
@@ -307,7 +307,7 @@ bool load_one(image_reader& in, session& x) {
       return false;
   }
   x.capacity = in.number();
-  const auto drained = in.number_upto(2);
+  const auto drained = in.has(legacy_image) ? in.number_upto(2) : 0;
   x.drained = drained > 0;
   if (drained == 2) {
     x.sweep.left = in.number();
@@ -385,8 +385,8 @@ bool sessions::load(image_reader& in) {
     x.reason =
       static_cast<end_reason>(in.number_upto(static_cast<std::uint64_t>(end_reason::forced)));
     x.detail = in.text(max_text_bytes);
-    x.drained = in.number_upto(1) == 1;
-    const auto reaped = in.count();
+    x.drained = in.has(legacy_image) && in.number_upto(1) == 1;
+    const auto reaped = in.has(level_0_image) ? in.count() : 0;
     for (std::size_t k = 0; in.ok() && k < reaped; ++k)
       x.reaped.push_back(in.id<index>());
     ended_.push_back(std::move(x));

@@ -121,6 +121,7 @@ void agent_inbox::answered(const registry::answer& what) {
       [&](const registry::expire_session& was) { none(was); },
       [&](const registry::certify_end& was) { none(was); },
       [&](const registry::reap& was) { none(was); },
+      [&](const registry::set_level& was) { none(was); },
       [&](const registry::acquire& was) { all_.requests.answered(id, was, what); },
       [&](const registry::withdraw& was) { all_.requests.answered(id, was, what); },
       [&](const registry::put& was) { all_.requests.answered(id, was, what); },

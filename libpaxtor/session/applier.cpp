@@ -3,6 +3,8 @@
 #include <iterator>
 #include <utility>
 
+#include "libpaxtor/session/replay.hpp"
+
 namespace paxtor::session {
 
 applier::applier(const paxos::recovered& state, paxos::configuration initial,
@@ -10,6 +12,11 @@ applier::applier(const paxos::recovered& state, paxos::configuration initial,
                  std::size_t effect_bytes)
     : learner_(state.self, state, initial, times, bounds, now), registrar_(effect_bytes) {
   registrar_.voters_are(std::move(initial));
+}
+
+void applier::expect_legacy_log() {
+  origin_ = legacy_origin(learner_.voters());
+  registrar_.install(*origin_);
 }
 
 void applier::step(time_point now, voter_id from, const paxos::message& message) {
@@ -36,6 +43,8 @@ applier_output applier::take_output(std::uint64_t most_effort) {
   decided_.insert(decided_.end(), std::make_move_iterator(learned.decided.begin()),
                   std::make_move_iterator(learned.decided.end()));
   apply(most_effort);
+  if (learned.want_snapshot && !learned.want_snapshot->base)
+    learned.want_snapshot->base = origin_;
   auto applied = registrar_.take_output();
   return {std::move(learned.send),
           std::move(learned.writes),

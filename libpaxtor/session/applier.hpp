@@ -44,6 +44,9 @@ public:
           const paxos::limits& bounds, time_point now,
           std::size_t effect_bytes = registrar::max_effect_bytes);
 
+  /// V2: the cluster's log begins with entries of the build 19d7842. Call it before anything else.
+  void expect_legacy_log();
+
   /// A message of another voter, or of the own acceptor and proposer.
   void step(time_point now, voter_id from, const paxos::message& message);
   void persisted(write_id upto) { learner_.persisted(upto); }
@@ -82,6 +85,8 @@ private:
   /// Handed out by the learner, and not applied yet.
   std::vector<paxos::decided_entry> decided_;
   log_news told_;
+  /// What the first snapshot is made from, if not from an empty registry.
+  std::optional<paxos::write_snapshot> origin_;
   bool leads_ = false;
 };
 

@@ -48,7 +48,10 @@ leader_side::leader_side(const paxos::recovered& state, const paxos::configurati
       now_(now),
       proposer_(make_proposer(state, initial, times, bounds, random, now)),
       lessor_(state.self, leases),
-      membership_(state.self, times) {}
+      membership_(state.self, times, leases.founding.level),
+      founding_(leases, now) {
+  lessor_.admit_sessions(founding_.admits_sessions());
+}
 
 void leader_side::step(time_point now, voter_id from, const paxos::message& message) {
   now_ = std::max(now_, now);
@@ -76,8 +79,11 @@ void leader_side::step(time_point now, const node_frame& frame) {
 
 void leader_side::applied(time_point now, const std::vector<applied_note>& notes) {
   now_ = std::max(now_, now);
-  for (const auto& note : notes)
+  for (const auto& note : notes) {
     lessor_.applied(now_, note);
+    founding_.applied(note.standing);
+    level_ = note.standing.level;
+  }
   proposer_.epoch_in_force(now_, lessor_.epoch());
 }
 
@@ -113,6 +119,7 @@ leader_output leader_side::take_output() {
 void leader_side::pump() {
   for (bool busy = true; busy;) {
     busy = pump_proposer();
+    busy = pump_founding() || busy;
     busy = pump_lessor() || busy;
     busy = pump_membership() || busy;
   }
@@ -134,6 +141,7 @@ bool leader_side::pump_proposer() {
     news().at = proposed.changed->at;
     lessor_.leadership_changed(now_, *proposed.changed);
     membership_.leadership_changed(now_, *proposed.changed);
+    founding_.leadership_changed();
   }
   move_behind(out_.send, std::move(proposed.send));
   for (const auto& done : proposed.confirmations)
@@ -151,6 +159,25 @@ bool leader_side::propose(paxos::entry what) {
   if (due && taken)
     stamped_at_ = now_;
   return taken;
+}
+
+bool leader_side::pump_founding() {
+  std::optional<paxos::entry> entry;
+  if (founding_.has_work() && lessor_.barrier_passed() && voters_are_settled()) {
+    entry = founding_.next(now_, unix_ms_, state().at, membership_.levels());
+    move_behind(out_.notices, founding_.take_notices());
+  }
+  const bool proposed = entry && propose(std::move(*entry));
+  if (entry && !proposed)
+    founding_.refused();
+  lessor_.admit_sessions(founding_.admits_sessions());
+  membership_.level_is(level_, lessor_.barrier_passed() && !founding_.raises_level());
+  return proposed;
+}
+
+bool leader_side::voters_are_settled() const {
+  // I45: not from the voters before the last change, of which the log has not told yet.
+  return proposer_.settled() && proposer_.voters() == log_voters_;
 }
 
 bool leader_side::pump_lessor() {
@@ -171,17 +198,20 @@ bool leader_side::pump_lessor() {
 }
 
 bool leader_side::pump_membership() {
-  // I45: not from the voters before the last change, of which the log has not told yet.
-  const auto settled = proposer_.settled() && proposer_.voters() == log_voters_;
-  membership_.progress(proposer_.decided_upto(), stored_upto_, settled);
+  membership_.progress(proposer_.decided_upto(), stored_upto_, voters_are_settled());
   auto wanted = membership_.take_output();
   if (wanted.proposal && !propose({paxos::entry_kind::configure, encode(*wanted.proposal)})) {
     ++refused_;
     membership_.refused();
   }
+  if (wanted.level) {
+    const registry::command raise = registry::set_level{*wanted.level, state().at};
+    if (!propose({paxos::entry_kind::command, encode(raise)}))
+      membership_.refused();
+  }
   move_behind(out_.to_nodes, std::move(wanted.send));
   move_behind(out_.to_voters, std::move(wanted.reports));
-  return wanted.proposal.has_value();
+  return wanted.proposal || wanted.level;
 }
 
 } // namespace paxtor::session

@@ -10,6 +10,7 @@
 #include "libpaxtor/base/random.hpp"
 #include "libpaxtor/base/time.hpp"
 #include "libpaxtor/paxos/proposer.hpp"
+#include "libpaxtor/session/founding.hpp"
 #include "libpaxtor/session/frame.hpp"
 #include "libpaxtor/session/lessor.hpp"
 #include "libpaxtor/session/membership.hpp"
@@ -31,9 +32,12 @@ struct leader_output {
     node_frame frame;
   };
   std::vector<relay> relays;
+  /// Warnings for the operator's log.
+  std::vector<std::string> notices;
 
   [[nodiscard]] bool empty() const {
-    return news.empty() && send.empty() && to_nodes.empty() && to_voters.empty() && relays.empty();
+    return news.empty() && send.empty() && to_nodes.empty() && to_voters.empty() && relays.empty()
+           && notices.empty();
   }
 };
 
@@ -87,6 +91,8 @@ private:
   [[nodiscard]] bool pump_proposer();
   [[nodiscard]] bool pump_lessor();
   [[nodiscard]] bool pump_membership();
+  [[nodiscard]] bool pump_founding();
+  [[nodiscard]] bool voters_are_settled() const;
   /// The news of this turn that goes on being gathered.
   [[nodiscard]] leader_news& news();
 
@@ -95,6 +101,8 @@ private:
   paxos::proposer proposer_;
   lessor lessor_;
   membership membership_;
+  founding founding_;
+  std::uint64_t level_ = 0;
   slot stored_upto_;
   paxos::configuration log_voters_;
   /// The time of day, and when it was that.

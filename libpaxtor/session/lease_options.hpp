@@ -19,6 +19,21 @@ namespace paxtor::session {
 inline constexpr duration min_ttl = std::chrono::milliseconds{300};
 inline constexpr duration max_ttl = std::chrono::seconds{60};
 
+/// No cluster starts its tokens above this. It leaves room for 2^48 entries below 2^53, up to which
+/// JavaScript and other readers of JSON hold integers exactly.
+inline constexpr std::uint64_t max_token_base = (std::uint64_t{1} << 53) - (std::uint64_t{1} << 48);
+
+/// How a voter founds and upgrades a cluster.
+struct founding_options {
+  /// V1: the highest feature level that this voter applies. A node sets registry::newest_level; at
+  /// 0 the voter behaves as Paxtor 0.1.0 does.
+  std::uint64_t level = 0;
+  /// B1: no earlier cluster can exist at these addresses, so a new one need not wait.
+  bool first_start = false;
+  /// B2: no fencing token is to be lower.
+  std::uint64_t token_floor = 0;
+};
+
 struct lease_options {
   duration ttl = std::chrono::seconds{3};
   /// Clock rates of two nodes differ by at most this many parts in a thousand.
@@ -29,6 +44,7 @@ struct lease_options {
   /// Names that a node handles at once when something concerns them all. Whatever else comes in is
   /// handled before the next ones: so its lease waits for a few milliseconds at most.
   std::size_t names_at_once = 500;
+  founding_options founding{};
 
   /// S: a node renews this often.
   [[nodiscard]] duration renew_every() const { return ttl / 6; }

@@ -70,6 +70,8 @@ void lessor::void_confirmations() {
   for (const auto& [command, askers] : certifying_)
     for (auto node : askers)
       say_not_leading(node);
+  for (const auto& [node, command] : std::exchange(joining_, {}))
+    say_not_leading(node);
   gathering_ = {};
   rounds_.clear();
   held_.clear();
@@ -99,8 +101,16 @@ void lessor::applied(time_point now, const applied_note& note) {
   if (lock_waits_ > 0 && resting_kind_ == admission::release)
     wake();
   settle_held();
-  to_reap_ = (note.to_reap && !canary("REST_IS_NOT_REAPED"))
-             || note.reaped_at_once != options_.reaped_at_once;
+  to_reap_ = note.standing.phase != registry::cluster_phase::legacy
+             && ((note.to_reap && !canary("REST_IS_NOT_REAPED"))
+                 || note.reaped_at_once != options_.reaped_at_once);
+}
+
+void lessor::admit_sessions(bool admitted) {
+  admits_sessions_ = admitted;
+  if (admitted && !joining_.empty())
+    for (auto& [node, command] : std::exchange(joining_, {}))
+      propose(node, std::move(command));
 }
 
 void lessor::reap() {
@@ -187,6 +197,12 @@ lessor::admission lessor::admit(node_id from, const std::string& bytes, bool pat
     refusal.code = registry::status::invalid;
     refusal.detail = why;
     out_.send.push_back({from, answers{session, {std::move(refusal)}}});
+    return admission::refused;
+  }
+  if (opened != nullptr && !admits_sessions_) {
+    // A node that finds no room here asks again.
+    if (joining_.size() < max_joining)
+      joining_.insert_or_assign(from, bytes);
     return admission::refused;
   }
   ends_ += registry::most_ended(what);

@@ -41,6 +41,7 @@ struct applied_note {
   /// S5: an end is not done yet; how much of one an entry does.
   bool to_reap = false;
   std::uint64_t reaped_at_once = registry::reaped_at_first;
+  registry::standing standing{};
 };
 
 struct lease_output {
@@ -73,6 +74,8 @@ public:
   static constexpr std::size_t max_waiting = 65536;
   /// Certificates that are in the log and not applied yet; one more is answered `overloaded`.
   static constexpr std::size_t max_certifying = 4096;
+  /// Nodes whose request for a session waits until the cluster is founded.
+  static constexpr std::size_t max_joining = 4096;
   /// Askers of one certificate: a guardian and its successor, seldom more.
   static constexpr std::size_t max_askers = 16;
   /// Expires proposed in one tick; the others follow with the next.
@@ -100,6 +103,12 @@ public:
   void refused(const lease_output::proposal& what);
 
   void tick(time_point now);
+
+  /// While `admitted` is false, requests to open a session wait here.
+  void admit_sessions(bool admitted);
+
+  /// S2: this voter leads, and its own epoch entry is applied here.
+  [[nodiscard]] bool barrier_passed() const;
 
   /// True if all that was proposed in this epoch is decided. Call it before take_output().
   void log_is_idle(bool idle) { log_idle_ = idle; }
@@ -162,6 +171,7 @@ private:
   void handle(time_point now, const registry::end_certified& what);
   void handle(time_point now, const registry::lock_wanted& what);
   void handle(time_point, const registry::reaped&) { reaping_ = false; }
+  void handle(time_point, const registry::key_collision&) {}
 
   enum class admission : std::uint8_t {
     refused,
@@ -186,8 +196,6 @@ private:
   void say_not_leading(node_id to);
   void say_overloaded(node_id to);
   void void_confirmations();
-  /// S2: the own epoch entry is applied here.
-  [[nodiscard]] bool barrier_passed() const;
   /// Answers it, or keeps it until it can be answered.
   void settle(confirmed_renew&& what);
   void settle_held();
@@ -207,6 +215,9 @@ private:
   std::vector<confirmed_renew> held_;
   /// F4: certificates that are proposed and not applied yet, by their command, and who asked.
   std::map<std::string, std::set<node_id>> certifying_;
+  /// Encoded `open_session` commands that wait for `admit_sessions`.
+  std::map<node_id, std::string> joining_;
+  bool admits_sessions_ = true;
   /// All of one kind.
   std::vector<lease_output::proposal> resting_;
   admission resting_kind_ = admission::release;

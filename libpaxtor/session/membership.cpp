@@ -6,6 +6,7 @@
 
 #include "libpaxtor/base/canary.hpp"
 #include "libpaxtor/base/check.hpp"
+#include "libpaxtor/base/text.hpp"
 #include "libpaxtor/paxos/bounds.hpp"
 
 namespace paxtor::session {
@@ -25,8 +26,33 @@ void put(paxos::configuration& voters, paxos::member who) {
 
 } // namespace
 
-membership::membership(voter_id self, const paxos::timing& times)
-    : self_(self), report_every_(2 * times.heartbeat), alive_within_(3 * times.election_max) {}
+membership::membership(voter_id self, const paxos::timing& times, std::uint64_t own_level)
+    : self_(self),
+      report_every_(2 * times.heartbeat),
+      alive_within_(3 * times.election_max),
+      own_level_(own_level) {}
+
+void membership::level_is(std::uint64_t level, bool current) {
+  level_ = level;
+  level_is_current_ = current;
+  raising_ = raising_ && level_ < own_level_;
+}
+
+voter_levels membership::levels() const {
+  voter_levels result{own_level_, {}};
+  auto all = voters_.members;
+  if (pending_)
+    all.insert(all.end(), pending_->members.begin(), pending_->members.end());
+  for (const auto& voter : all) {
+    if (voter.id == self_)
+      continue;
+    if (const auto heard = known_.find(voter.id); heard != known_.end())
+      result.lowest = std::min(result.lowest, heard->second.what.level);
+    else
+      result.unheard.push_back(voter.name);
+  }
+  return result;
+}
 
 // -- what the others say of this voter ------------------------------------------------------------
 
@@ -39,6 +65,7 @@ void membership::leadership_changed(time_point now, const paxos::leadership& sta
   now_ = now;
   // Of another epoch: it may be decided, or never; the next leader recovers it or not.
   pending_.reset();
+  raising_ = false;
   // Who lives is asked anew: it has not reported here before.
   wishes_.clear();
   if (state.leading && !state_.leading)
@@ -80,7 +107,7 @@ void membership::step(time_point now, const voter_report& what) {
 }
 
 void membership::report() {
-  voter_report mine{self_, name_, address_, decided_upto_, stored_upto_};
+  voter_report mine{self_, name_, address_, decided_upto_, stored_upto_, own_level_};
   std::vector<voter_id> to;
   const bool voting = voters_.contains(self_);
   if (voting && state_.leader.valid()) {
@@ -218,6 +245,16 @@ membership::ruling membership::admit(const std::string& name, const std::string&
             "the standby " + name + " is reached at " + where + ", as it says itself, not at "
               + address + ": leave the address out, or start it with --advertise " + address,
             {}};
+  // V1: it must be able to apply every entry, also a `set_level` that is on its way.
+  if (comes->what.level < own_level_ && !canary("VOTER_BELOW_LEVEL")) {
+    if (comes->what.level < level_)
+      return {outcome::refused,
+              "the standby " + name + " runs a version of Paxtor that is too old for feature level "
+                + std::to_string(level_) + ": upgrade it",
+              {}};
+    if (raising_ || !level_is_current_)
+      return {outcome::waiting, "the feature level is being decided", {}};
+  }
   // It catches up before it votes.
   if (behind(*comes) > max_behind)
     return {outcome::waiting,
@@ -323,6 +360,38 @@ membership::ruling membership::replace(const change_voters& what) const {
   return propose(std::move(next));
 }
 
+// V1: every voter and standby must have said since the operator asked that it applies the level.
+membership::ruling membership::raise_level() const {
+  const auto level = std::to_string(own_level_);
+  if (!settled_ || !level_is_current_ || pending_)
+    return {outcome::waiting, "the leader is new, or the voters are being changed", {}};
+  if (raising_)
+    return {outcome::waiting, "feature level " + level + " is being decided", {}};
+  if (level_ >= own_level_)
+    return {outcome::done, "the feature level is " + std::to_string(level_), {}};
+  std::vector<std::string> older;
+  std::vector<std::string> silent;
+  for (const auto& [id, who] : known_)
+    if (who.what.level < own_level_ && heard_since(judging_since_, id))
+      older.push_back(who.what.name);
+    else if (!voters_.contains(id) && alive(id) && !heard_since(judging_since_, id))
+      silent.push_back(who.what.name);
+  for (const auto& voter : voters_.members)
+    if (!heard_since(judging_since_, voter.id))
+      silent.push_back(voter.name);
+  if (!older.empty() && !canary("LEVEL_IGNORED"))
+    return {outcome::refused,
+            "feature level " + level + " needs a newer version of Paxtor on "
+              + join_text(older, ", ") + ": upgrade every voter and standby first",
+            {}};
+  if (!silent.empty())
+    return {now_ - judging_since_ <= alive_within_ ? outcome::waiting : outcome::refused,
+            "no answer from " + join_text(silent, ", ")
+              + ": every voter must be up when the feature level is raised",
+            {}};
+  return {outcome::waiting, "feature level " + level + " is being decided", {}, true};
+}
+
 time_point membership::asked_since(const change_voters& what) {
   std::erase_if(wishes_,
                 [this](const wish& x) { return now_ - x.asked > forget_after * alive_within_; });
@@ -352,6 +421,8 @@ membership::ruling membership::judge(const change_voters& what) const {
       return remove(what);
     case voter_change::replace:
       return replace(what);
+    case voter_change::raise_level:
+      return raise_level();
   }
   return {
     outcome::refused, "this leader does not know such a change: it runs an older version", {}};
@@ -378,6 +449,10 @@ void membership::step(time_point now, node_id from, const change_voters& what) {
   auto verdict = judge(what);
   if (verdict.next)
     put_forward(*verdict.next);
+  if (verdict.raises) {
+    raising_ = true;
+    out_.level = own_level_;
+  }
   out_.send.push_back({from, read_answer{what.id, registry::encode(describe(std::move(verdict)))}});
 }
 

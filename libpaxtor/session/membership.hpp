@@ -11,6 +11,7 @@
 #include "libpaxtor/base/time.hpp"
 #include "libpaxtor/paxos/config.hpp"
 #include "libpaxtor/paxos/output.hpp"
+#include "libpaxtor/session/founding.hpp"
 #include "libpaxtor/session/messages.hpp"
 
 namespace paxtor::session {
@@ -18,6 +19,8 @@ namespace paxtor::session {
 struct membership_output {
   /// For proposer::propose, as a `configure` entry; if it is refused, call `refused`.
   std::optional<paxos::configuration> proposal;
+  /// V1: the feature level to propose; if it is refused, call `refused`.
+  std::optional<std::uint64_t> level;
   /// Answers to nodes.
   std::vector<to_node> send;
   /// What this voter says of itself to other voters.
@@ -47,7 +50,15 @@ public:
   /// Bytes of a name or an address.
   static constexpr std::size_t max_text = 255;
 
-  membership(voter_id self, const paxos::timing& times);
+  /// `own_level`: the highest feature level that this voter applies.
+  membership(voter_id self, const paxos::timing& times, std::uint64_t own_level = 0);
+
+  /// V1: the cluster's level as applied here. `current`: this leader has applied its epoch's entry,
+  /// and `founding` has no entry on its way that raises the level.
+  void level_is(std::uint64_t level, bool current);
+
+  /// What the voters have reported of their builds.
+  [[nodiscard]] voter_levels levels() const;
 
   /// What this voter says of itself: its node's name and where it listens.
   void introduce(std::string name, std::string address);
@@ -69,7 +80,10 @@ public:
   void step(time_point now, const voter_report& what);
 
   /// The proposer did not take the proposal.
-  void refused() { pending_.reset(); }
+  void refused() {
+    pending_.reset();
+    raising_ = false;
+  }
 
   void tick(time_point now);
 
@@ -94,6 +108,7 @@ private:
     outcome what = outcome::done;
     std::string why;
     std::optional<paxos::configuration> next;
+    bool raises = false;
   };
 
   /// Since when this has been asked for.
@@ -102,6 +117,7 @@ private:
   [[nodiscard]] ruling add(const change_voters& what) const;
   [[nodiscard]] ruling remove(const change_voters& what) const;
   [[nodiscard]] ruling replace(const change_voters& what) const;
+  [[nodiscard]] ruling raise_level() const;
   [[nodiscard]] ruling admit(const std::string& name, const std::string& address,
                              const std::string& leaves) const;
   /// As `next` if it may be proposed now.
@@ -131,6 +147,11 @@ private:
   duration alive_within_;
   std::string name_;
   std::string address_;
+  std::uint64_t own_level_;
+  std::uint64_t level_ = 0;
+  bool level_is_current_ = true;
+  /// A `set_level` was proposed in this epoch, and is not applied yet.
+  bool raising_ = false;
 
   paxos::leadership state_;
   time_point now_{};

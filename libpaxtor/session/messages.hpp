@@ -75,7 +75,11 @@ struct voter_report {
   slot decided_upto;
   /// The last slot that a durable snapshot covers.
   slot stored_upto;
-  void fields(auto& archive) { archive(voter, name, address, decided_upto, stored_upto); }
+  /// V1: the highest feature level that its build applies. Paxtor 0.1.0 says nothing, which is 0.
+  std::uint64_t level = 0;
+  void fields(auto& archive) {
+    archive(voter, name, address, decided_upto, stored_upto, unless_default{level});
+  }
 };
 
 /// Node -> leader (or through any voter that knows one). Append only.

@@ -33,6 +33,14 @@ std::string name_of(const paxos::recovered& state) {
   return result;
 }
 
+std::optional<blob> first_image(const blob& old) {
+  registry::machine state;
+  if (!state.restore(old))
+    return std::nullopt;
+  state.refound();
+  return state.image();
+}
+
 new_cluster force_new_cluster(const paxos::recovered& old, voter_id fresh, std::string name) {
   new_cluster result;
   if (!old.formation || !old.formation->formed) {
@@ -55,7 +63,8 @@ new_cluster force_new_cluster(const paxos::recovered& old, voter_id fresh, std::
     return result;
   }
   result.old_cluster = old.formation->cluster;
-  replay log{old.snapshot};
+  replay log{old.snapshot || !old.formation->legacy ? old.snapshot
+                                                    : legacy_origin(old.formation->voters)};
   for (auto next = old.accepted.upper_bound(log.upto()); next != old.accepted.end(); ++next) {
     if (next->first != log.upto().next()) {
       result.left_out = static_cast<std::uint64_t>(std::distance(next, old.accepted.end()));
@@ -79,8 +88,8 @@ new_cluster force_new_cluster(const paxos::recovered& old, voter_id fresh, std::
   // S3: an image that came from another voter may hold a later epoch than this one ever promised.
   made.promised = std::max(made.promised, log.state().epoch());
   if (log.upto().valid()) {
-    made.snapshot =
-      paxos::write_snapshot{log.upto(), log.last(), alone, log.state().image(), log.upto()};
+    made.snapshot = paxos::write_snapshot{log.upto(), log.last(), alone,
+                                          *first_image(log.state().image()), log.upto()};
     made.truncated_upto = log.upto();
   }
   PAXTOR_CHECK("I53", made.formation->cluster != result.old_cluster && made.self != old.self

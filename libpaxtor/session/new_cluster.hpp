@@ -1,6 +1,7 @@
 #pragma once
 
 #include <cstdint>
+#include <optional>
 #include <string>
 
 #include "libpaxtor/base/ids.hpp"
@@ -39,6 +40,11 @@ struct new_cluster {
 ///     (S3).
 [[nodiscard]] new_cluster force_new_cluster(const paxos::recovered& old, voter_id fresh,
                                             std::string name = {});
+
+/// Turns an image of an old cluster into the first image of a new one, at the same index. The new
+/// cluster waits out a lease before its first grant, and raises its tokens (B1, B2). Returns
+/// nullopt if the image cannot be read.
+[[nodiscard]] std::optional<blob> first_image(const blob& old);
 
 /// Whether this build reads the snapshot of a store, if there is one.
 [[nodiscard]] bool can_go_on(const paxos::recovered& state);

@@ -10,6 +10,7 @@
 #include "libpaxtor/base/check.hpp"
 #include "libpaxtor/base/codec.hpp"
 #include "libpaxtor/paxos/batches.hpp"
+#include "libpaxtor/registry/image.hpp"
 #include "libpaxtor/session/replay.hpp"
 #include "libpaxtor/session/sync_parts.hpp"
 
@@ -57,6 +58,10 @@ void registrar::lead(bool leading) {
 }
 
 void registrar::install(const paxos::write_snapshot& snapshot) {
+  if (registry::version_of_image(snapshot.image.view()) > registry::image_version) {
+    unreadable_ = unreadable_.value_or(snapshot.last);
+    return;
+  }
   auto before = machine_.open_sessions();
   auto epoch_before = machine_.epoch();
   bool readable = machine_.restore(snapshot.image);
@@ -122,6 +127,8 @@ void registrar::cannot_read(const paxos::decided_entry& entry) {
 
 void registrar::gather(std::vector<registry::told_event>&& told) {
   for (auto& x : told) {
+    if (x.previous_index == 0) // V2: a migration starts the events anew.
+      told_upto_.reset();
     PAXTOR_CHECK("I67", !told_upto_ || *told_upto_ == std::pair(x.previous_index, x.previous_part));
     told_upto_ = {x.what.index, x.what.part};
     for (const auto& who : voters_.members)
@@ -164,6 +171,7 @@ void registrar::note_progress(slot upto, index last) {
   out_.notes.front().waiting = machine_.waiting();
   out_.notes.front().to_reap = machine_.has_to_reap();
   out_.notes.front().reaped_at_once = machine_.reaped_at_once();
+  out_.notes.front().standing = machine_.standing();
 }
 
 void registrar::read(ready_read what) {

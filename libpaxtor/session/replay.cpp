@@ -37,11 +37,23 @@ bool apply_entry(registry::machine& state, const paxos::decided_entry& entry,
       registry::command what;
       if (!decode(entry.what.data, what))
         return false;
+      if (const auto* raise = std::get_if<registry::set_level>(&what);
+          raise != nullptr && raise->level > registry::newest_level)
+        return false;
       state.apply(entry.at, what, result);
       return true;
     }
+    case paxos::entry_kind::begin:
+      state.begin_granting(entry.at, result);
+      return true;
   }
   return false; // A kind that this version does not know.
+}
+
+paxos::write_snapshot legacy_origin(paxos::configuration voters) {
+  registry::machine state;
+  state.expect_legacy_log();
+  return {{}, {}, std::move(voters), state.image()};
 }
 
 replay::replay(const std::optional<paxos::write_snapshot>& base) {
@@ -62,7 +74,7 @@ void replay::apply(const paxos::batch& value) {
     return;
   registry::outcome nobody_waits;
   for (auto& what : entries) {
-    last_ = last_.next();
+    last_ = paxos::index_after(last_, what);
     if (!apply_entry(state_, {last_, upto_, std::move(what)}, nobody_waits) && !unreadable_)
       unreadable_ = last_;
   }

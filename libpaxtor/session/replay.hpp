@@ -19,6 +19,9 @@ namespace paxtor::session {
 bool apply_entry(registry::machine& state, const paxos::decided_entry& entry,
                  registry::outcome& result);
 
+/// V2: the state before the first slot of a log that the build 19d7842 began.
+[[nodiscard]] paxos::write_snapshot legacy_origin(paxos::configuration voters);
+
 /// A registry of its own that follows a log.
 ///
 /// I22 the image that it begins with can be read.

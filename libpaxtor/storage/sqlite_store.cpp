@@ -154,6 +154,10 @@ void sqlite_store::database::mark_open(bool open) {
   if (tables->version() < format)
     tables->set_version();
   if (!adopting) {
+    // From the next line on, only the formation itself tells that the store is a legacy one.
+    if (const auto formation = open ? tables->formation() : std::nullopt;
+        formation && formation->legacy)
+      carry_out(*formation);
     tables->put_home();
     tables->put_note(next);
     if (open)
@@ -328,9 +332,7 @@ paxos::recovered sqlite_store::database::load() {
     throw db_error(tables->db().file()
                    + ": is no store of a voter, or one that was never finished; move it "
                      "away");
-  paxos::write_formation formation;
-  if (tables->read_fact(formation_fact, formation))
-    out.formation = std::move(formation);
+  out.formation = tables->formation();
   paxos::write_promise promise;
   if (tables->read_fact(promise_fact, promise))
     out.promised = promise.promised;

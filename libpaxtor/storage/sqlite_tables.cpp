@@ -116,6 +116,15 @@ std::optional<snapshot_note> sqlite_tables::snapshot() {
   return note;
 }
 
+std::optional<paxos::write_formation> sqlite_tables::formation() {
+  paxos::write_formation result;
+  if (!read_fact(formation_fact, result))
+    return std::nullopt;
+  // Every later build writes `born` when it opens a store.
+  result.legacy = result.legacy || !fact(born_fact);
+  return result;
+}
+
 std::uint64_t sqlite_tables::free_part() {
   auto row = db_.use("SELECT max(part) + 1 FROM image");
   const auto above = row.step() ? row.number(0) : 0;

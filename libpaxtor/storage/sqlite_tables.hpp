@@ -12,6 +12,7 @@
 #include "libpaxtor/base/codec.hpp"
 #include "libpaxtor/base/ids.hpp"
 #include "libpaxtor/paxos/config.hpp"
+#include "libpaxtor/paxos/output.hpp"
 #include "libpaxtor/storage/log_check.hpp"
 #include "libpaxtor/storage/side_note.hpp"
 #include "libpaxtor/storage/sqlite_db.hpp"
@@ -91,6 +92,8 @@ public:
   }
 
   [[nodiscard]] std::optional<snapshot_note> snapshot();
+  /// Sets `legacy` if no build after 19d7842 has opened the store yet.
+  [[nodiscard]] std::optional<paxos::write_formation> formation();
 
   /// The first number that no part of an image has, nor any above it.
   [[nodiscard]] std::uint64_t free_part();

@@ -19,6 +19,7 @@ paxtor::node_options nodes::options(std::size_t voter) const {
   // One process cannot die in part; what a guardian needs of a process is tested with processes.
   result.guardian = false;
   result.memory = true;
+  result.first_start = true;
   result.name = std::string(1, static_cast<char>('a' + voter));
   result.listen = "127.0.0.1:" + std::to_string(ports_[voter]);
   for (std::size_t i = 0; i < ports_.size(); ++i)

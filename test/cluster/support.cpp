@@ -128,6 +128,10 @@ std::unique_ptr<process> marked::launch(words argv, const words& variables) cons
   options.pipe_stdin = true;
   options.pipe_stderr = true;
   options.variables = variables;
+  // No test but those of founding has a cluster before this one.
+  if (std::ranges::none_of(variables,
+                           [](const auto& x) { return x.starts_with("PAXTOR_FIRST_START="); }))
+    options.variables.emplace_back("PAXTOR_FIRST_START=on");
   options.variables.push_back(mark_);
   return std::make_unique<process>(argv, options);
 }

@@ -20,7 +20,7 @@ BEGIN {
   # An actor holds no rule of the protocol: it drives the class that does. All else that it knows of the pure floors
   # above base is data.
   data = " paxos/bounds paxos/config paxos/messages paxos/output session/frame session/lease_options " \
-         "session/voter_news registry/commands registry/effects registry/reports "
+         "session/voter_news registry/commands registry/effects registry/level registry/reports "
   drives["acceptor_actor"] = " paxos/acceptor "
   drives["proposer_actor"] = " session/leader_side "
   drives["learner_actor"] = " session/applier "

@@ -272,6 +272,7 @@ int run_demo_node(const settings& given) {
   node_options usual;
   usual.log_level = "error";
   usual.memory = true; // unless it is given a directory
+  usual.first_start = true;
   const auto found = given.resolve(stay::node, std::move(usual));
   if (!found)
     return complain(found.why(), exit_usage);

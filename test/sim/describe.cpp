@@ -225,6 +225,7 @@ std::string describe(const registry::command& what) {
         return "put " + describe(x.from) + " " + x.bucket + "/" + x.key.text() + " = " + x.value;
       },
       [](const reap& x) { return "reap " + std::to_string(x.most); },
+      [](const set_level& x) { return "set_level " + std::to_string(x.level); },
       [](const registry::drain& x) {
         return "drain " + describe(x.from) + " " + x.node + (x.on ? "" : " no more");
       },

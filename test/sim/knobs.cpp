@@ -178,6 +178,9 @@ knobs knobs::draw(generator random) {
   k.late_turn_percent = static_cast<unsigned>(random.chance(50) ? random.between(1, 30) : 0);
   k.reaped_at_once =
     static_cast<unsigned>(random.chance(60) ? random.between(1, 4) : registry::reaped_at_first);
+  // A new cluster waits for each founder once more, so none may be lost for good.
+  if ((k.change_every != duration{} || !k.loses_stores()) && random.chance(70))
+    k.new_build_percent = static_cast<unsigned>(random.chance(50) ? 100 : random.between(1, 90));
   return k;
 }
 

@@ -101,6 +101,9 @@ struct knobs {
   unsigned effect_bytes = 0;
   /// Locks and waits that one entry frees at most (S5); with few an end takes many entries.
   unsigned reaped_at_once = 0;
+  /// Processes that start with a build of feature level 1. The others start at level 0, and may be
+  /// upgraded when they restart (V1). 0: there are no upgrades.
+  unsigned new_build_percent = 0;
 
   /// Never drawn. The same run with other delays, losses and repetitions, for the minimiser.
   unsigned salt = 0;
@@ -186,6 +189,7 @@ void knobs::each(Self& self, F&& f) {
   f("hold_us", self.hold);
   f("effect_bytes", self.effect_bytes);
   f("reaped_at_once", self.reaped_at_once);
+  f("new_build_percent", self.new_build_percent);
   f("salt", self.salt);
 }
 

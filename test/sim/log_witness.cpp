@@ -5,6 +5,7 @@
 
 #include "libpaxtor/base/codec.hpp"
 #include "libpaxtor/paxos/batches.hpp"
+#include "libpaxtor/registry/image.hpp"
 #include "libpaxtor/session/replay.hpp"
 #include "test/sim/journal.hpp"
 
@@ -40,12 +41,18 @@ verdict log_witness::follow() {
 }
 
 verdict log_witness::apply(const paxos::entry& what) {
-  last_ = last_.next();
+  last_ = paxos::index_after(last_, what);
   registry::outcome result;
   if (what.unix_ms != 0)
     judged_.told().time_is_known();
   if (!session::apply_entry(state_, {last_, upto_, what}, result))
     return {};
+  if (auto voters = paxos::configuration_of(what))
+    voters_ = std::move(*voters);
+  if (auto bad = check_level())
+    return bad;
+  if (what.kind == paxos::entry_kind::begin && level() == 0)
+    return wrong("level", "entry " + to_string(last_) + " is a `begin`, and the level is 0");
   if (what.kind == paxos::entry_kind::epoch) {
     if (ballot by; decode(what.data, by))
       judged_.began_epoch(by);
@@ -64,6 +71,15 @@ verdict log_witness::apply(const paxos::entry& what) {
   return {};
 }
 
+verdict log_witness::check_level() const {
+  for (const auto& voter : voters_.members)
+    if (const auto build = builds_.find(voter.id);
+        build != builds_.end() && build->second < level())
+      return wrong("level", "after entry " + to_string(last_) + " the level is "
+                              + std::to_string(level()) + ", above that of voter " + voter.name);
+  return {};
+}
+
 verdict log_witness::look() {
   const auto draw = draw_of(last_);
   if (draw % 8 == 2)
@@ -72,6 +88,8 @@ verdict log_witness::look() {
   if (!picked_for_images(last_))
     return {};
   const auto image = state_.image();
+  if (level() == 0 && registry::version_of_image(image.view()) != registry::level_0_image)
+    return wrong("level", "at level 0 an image is written that Paxtor 0.1.0 cannot read");
   if (draw % 32 == 0) {
     state_.check_all();
     registry::machine copy;

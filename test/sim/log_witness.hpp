@@ -24,6 +24,16 @@ public:
   /// Applies what has been chosen since.
   [[nodiscard]] verdict follow();
 
+  /// This voter runs a build of this feature level from now on.
+  void runs(voter_id voter, std::uint64_t level) { builds_[voter] = level; }
+  /// The voters that the cluster is founded with.
+  void founded_by(paxos::configuration voters) { voters_ = std::move(voters); }
+  /// Whether a node has joined yet, or the level was raised.
+  [[nodiscard]] bool is_in_use() const {
+    return state_.standing().phase != registry::cluster_phase::blank;
+  }
+  [[nodiscard]] std::uint64_t level() const { return state_.standing().level; }
+
   /// The last entry that is chosen.
   [[nodiscard]] index last() const { return last_; }
   [[nodiscard]] const registry_checker& judged() const { return judged_; }
@@ -32,12 +42,16 @@ public:
 private:
   [[nodiscard]] verdict apply(const paxos::entry& what);
   [[nodiscard]] verdict look();
+  /// V1: every voter can apply what the log has, and read what is stored.
+  [[nodiscard]] verdict check_level() const;
 
   agreement_checker& log_;
   registry::machine state_;
   registry_checker judged_;
   slot upto_;
   index last_;
+  paxos::configuration voters_;
+  std::map<voter_id, std::uint64_t> builds_;
 };
 
 } // namespace paxtor::sim

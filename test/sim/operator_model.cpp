@@ -20,6 +20,8 @@ void operator_model::start() {
     next_change();
   if (all_.how.drain_every != duration{})
     next_drain();
+  if (all_.how.new_build_percent != 0)
+    next_raise();
 }
 
 void operator_model::next_change() {
@@ -41,6 +43,15 @@ void operator_model::next_drain() {
     if (all_.plan.next_fault())
       drain_something();
     next_drain();
+  });
+}
+
+void operator_model::next_raise() {
+  all_.events.after(draw_around(raises_, all_.how.ttl * 2), [this] {
+    if (all_.calm || all_.log.level() == registry::newest_level)
+      return;
+    ask({0, session::voter_change::raise_level, {}, {}, {}}, 12, raises_.fork());
+    next_raise();
   });
 }
 

@@ -21,13 +21,16 @@ public:
         processes_(processes),
         changes_(random),
         drains_(changes_.fork()),
-        random_(changes_.fork()) {}
+        random_(changes_.fork()),
+        raises_(generator{drains_}.fork()) {}
 
   void start();
 
 private:
   void next_change();
   void next_drain();
+  /// V1: asks for the next feature level, whether or not all voters are upgraded.
+  void next_raise();
   void want_something();
   void drain_something();
   void ask(const session::change_voters& what, unsigned times, generator own);
@@ -41,6 +44,7 @@ private:
   generator drains_;
   /// Of the wish at hand: each has its own.
   generator random_;
+  generator raises_;
 };
 
 } // namespace paxtor::sim

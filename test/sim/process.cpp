@@ -23,10 +23,20 @@ void process::give_store(voter_id id) {
   });
 }
 
+void process::choose_build() {
+  if (all_.how.new_build_percent == 0 || level_ == registry::newest_level)
+    return;
+  // From a copy, so that runs with and without upgrades draw the same otherwise.
+  auto own = generator{random_}.fork();
+  if (life_ == 1 ? own.chance(all_.how.new_build_percent) : all_.log.is_in_use() && own.chance(60))
+    level_ = registry::newest_level;
+}
+
 void process::start() {
   alive_ = true;
   paused_ = false;
   ++life_;
+  choose_build();
   all_.note(life_, name() + " starts, life " + std::to_string(life_));
   known_voters_ = {slot{}, all_.voters};
   // L5: a voter's id is made with its store and dies with it. So a blank store is a new voter's,
@@ -38,6 +48,8 @@ void process::start() {
     give_store(id);
     all_.note(id.value, name() + " has a blank store, of voter " + to_string(id));
   }
+  if (has_store())
+    all_.log.runs(store_id(), level_);
   if (has_store()) {
     all_.judge.hear(all_.durability.starts(store_->read().self, store_->read()));
     voter_ = std::make_unique<voter_side>(all_, *this, *store_, random_.fork());

@@ -98,6 +98,9 @@ public:
   /// start, and is a standby of the cluster until it is made a voter (L6).
   bool stands_by = false;
 
+  /// The highest feature level that the build of this life applies.
+  [[nodiscard]] std::uint64_t level() const { return level_; }
+
   /// How many times slower its disk is at the moment.
   unsigned disk_slowness = 1;
   disk_health disk = disk_health::fine;
@@ -111,6 +114,7 @@ private:
   void run(std::uint64_t life, const action& what);
   void end_life();
   void forget_store();
+  void choose_build();
 
   sim_context& all_;
   process_number number_;
@@ -121,6 +125,7 @@ private:
   bool lost_store_ = false;
   session::voters_now known_voters_;
   std::uint64_t life_ = 0;
+  std::uint64_t level_ = 0;
   std::optional<model_store> store_;
   std::unique_ptr<voter_side> voter_;
   std::unique_ptr<node_side> node_;

@@ -13,10 +13,11 @@ using namespace std::chrono_literals;
 
 voter_side::voter_side(sim_context& all, process& home, model_store& store, generator random)
     : all_(all), home_(home), store_(store), random_(random), id_(store.read().self) {
+  auto leases = all_.leases;
+  leases.founding = {.level = home_.level(), .first_start = true};
   voter_ = std::make_unique<ground::voter>(
-    store_.read(), all_.voters, all_.times, all_.bounds, all_.leases, random_.fork(),
-    home_.read_clock(), all_.how.effect_bytes,
-    ground::turns{random_.fork(), all_.how.late_turn_percent});
+    store_.read(), all_.voters, all_.times, all_.bounds, leases, random_.fork(), home_.read_clock(),
+    all_.how.effect_bytes, ground::turns{random_.fork(), all_.how.late_turn_percent});
   voter_->introduce(node_name(home_.number()), home_.name() + ":1");
   voter_->ask_of(home_.known_voter_ids());
 }

@@ -81,6 +81,7 @@ void world::build() {
                              + ", its clock's rate is " + std::to_string(p->clock().rate())
                              + " ppm");
   all_.agreement = agreement_checker{all_.voters};
+  all_.log.founded_by(all_.voters);
   all_.process_ended = [this](process_number which) { faults_.process_ended(*processes_[which]); };
   all_.voters_changed = [this] { faults_.voters_changed(); };
   all_.net.attach([this](process_number to, process_number from, const packet& what) {

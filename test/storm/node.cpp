@@ -123,7 +123,7 @@ std::vector<std::string> node::command() const {
     result.insert(result.end(), words);
   };
   if (at_.voter())
-    add({how_.program, "node", "--json", "--memory"}); // unless it has a directory
+    add({how_.program, "node", "--json", "--first-start", "--memory"}); // unless it has a directory
   else
     add({tools::own_program(), "worker", "--records", records_of(life()), "--stamp", sign_->file(),
          "--author", life(), "--keys", std::to_string(how_.keys), "--names",

@@ -81,6 +81,7 @@ std::string names::describe(const registry::command& what) const {
         return "put " + from(x.from) + " " + x.bucket + " " + x.key.text() + " = " + x.value;
       },
       [](const reap& x) { return "reap " + std::to_string(x.most); },
+      [](const set_level& x) { return "set_level " + std::to_string(x.level); },
       [&](const registry::drain& x) {
         return "drain " + x.node + (x.on ? "" : ", no more") + ", asked by " + from(x.from);
       },
@@ -96,6 +97,8 @@ std::string names::describe(const paxos::entry& what) const {
       ballot at;
       return decode(what.data, at) ? "epoch " + of(at) : "epoch, unreadable";
     }
+    case paxos::entry_kind::begin:
+      return "begin";
     case paxos::entry_kind::configure:
       return "configure";
     case paxos::entry_kind::command: {

@@ -108,7 +108,7 @@ std::vector<answer_sample> answers() {
     {std::optional{some_singleton(end, at)},
      "92049ea13102a5636c6f636ba26e3102a3683a3103040891a26e320a96a26e30050605a762792068616e6407a"
      "26d65ce00011170"},
-    {cluster_counts{1, 2, 3, 4, 5, 6, 7, 8, 9, 10}, "92059a0102030405060708090a"},
+    {cluster_counts{1, 2, 3, 4, 5, 6, 7, 8, 9, 10, 11, false}, "92059c0102030405060708090a0bc2"},
     {voter_set{change_state::refused, "why", {voter}, {}, 1, 2, 3, "a, b"},
      "92069802a37768799198a26e31a3683a3102c3c3cd012c030490010203a4612c2062"},
     {drain_report{"n1", 2, 3, true, 4, 5, 6, {moving}, true},
@@ -169,6 +169,7 @@ std::vector<sample> samples() {
      "920c95010305a6736563726574a762792068616e64"},
     {drain{from, "n1", false}, "920d9393cd012cce0001117007a26e31c2"},
     {reap{40}, "920e9128"},
+    {set_level{1, ballot{4, voter_id{5}}, true}, "920f9301920405c3"},
   };
 }
 

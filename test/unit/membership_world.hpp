@@ -28,7 +28,9 @@ using namespace std::chrono_literals;
 class membership_world {
 public:
   /// Voters a, b, c with the ids 1, 2, 3.
-  membership_world() {
+  /// `founders`: how each of them founds a cluster.
+  explicit membership_world(std::map<voter_id, founding_options> founders = {})
+      : builds(std::move(founders)) {
     for (std::uint64_t i = 1; i <= 3; ++i)
       initial_.members.push_back({voter_id{i}, std::string(1, static_cast<char>('a' + i - 1)), {}});
     for (const auto& who : initial_.members)
@@ -43,7 +45,7 @@ public:
     if (!one.store)
       one.store = std::make_unique<storage::memory_store>(id);
     auto state = one.store->load().state;
-    one.x.emplace(state, initial_, timing_for(3s), bounds, lease_options{},
+    one.x.emplace(state, initial_, timing_for(3s), bounds, lease_options{.founding = builds[id]},
                   generator{id.value * 7 + ++starts_}, now);
     one.x->introduce(name, at.empty() ? address(id) : at);
     // What its links' hellos tell in production.
@@ -60,7 +62,7 @@ public:
     for (auto end = now + by; now < end; now += 5ms) {
       for (auto& [id, one] : all_)
         if (one.x)
-          one.x->tick(now);
+          one.x->tick(now, unix_ms);
       settle();
     }
   }
@@ -129,6 +131,10 @@ public:
 
   time_point now{1h};
   paxos::limits bounds;
+  /// What each voter runs from its next start on; by default a build of level 0.
+  std::map<voter_id, founding_options> builds;
+  /// The time of day; 0: not known.
+  std::uint64_t unix_ms = 0;
 
 private:
   struct one {

@@ -72,6 +72,14 @@ public:
                          options);
   }
 
+  /// Ends an upgrade: raises the cluster's feature level to the highest that the leader's build
+  /// knows. It is refused unless every voter and standby runs such a build. Afterwards no voter can
+  /// go back to an older one. As change_voters.
+  template <class Self>
+  auto raise_level(Self&& self, const ask_options& options = {}) const {
+    return change_voters(self, {voter_change::raise_level, {}, {}, {}}, options);
+  }
+
 private:
   cluster of_;
 };

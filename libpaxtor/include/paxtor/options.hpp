@@ -96,7 +96,7 @@ struct drain_options {
 };
 
 /// A change of one voter; `look` changes nothing.
-enum class voter_change : std::uint8_t { look, add, remove, replace };
+enum class voter_change : std::uint8_t { look, add, remove, replace, raise_level };
 
 /// How the voters should change.
 struct voter_wish {

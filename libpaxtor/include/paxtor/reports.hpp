@@ -236,10 +236,13 @@ struct cluster_counts {
   std::uint64_t last_index = 0; ///< the last log entry
   std::uint64_t round = 0;      ///< of the leader's election: a later leader's is larger
   std::uint64_t leader = 0;     ///< the leader's voter id
+  std::uint64_t level = 0;      ///< the cluster's feature level
+  /// False while a new or restored cluster waits until the leases of an earlier one have ended.
+  bool granting = true;
   bool operator==(const cluster_counts&) const = default;
   void fields(auto& archive) {
     archive(sessions, expired_with_strict_locks, locks, owners, waiters, names, entries, last_index,
-            round, leader);
+            round, leader, level, granting);
   }
 };
 
