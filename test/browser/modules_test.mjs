@@ -265,17 +265,17 @@ test('events are sentences', () => {
   const say = more => spoken(sentence(happened(more)));
   assert.equal(
     say({event: 'lock_granted', waited_ms: 3200, note: './x'}),
-    './x on a got k after it had waited 3.2 s',
+    './x on a got k after waiting 3.2 s',
   );
   assert.equal(
     say({event: 'lock_freed', reason: 'exited', lasted_ms: 20}),
-    'actor 7 on a gave back k',
+    'actor 7 on a released k',
   );
   assert.equal(
     say({event: 'lock_freed', reason: 'process_died', lasted_ms: 60000}),
     'actor 7 on a lost k after 1 min: its process died',
   );
-  assert.equal(say({event: 'leader_elected'}), 'a leads now');
+  assert.equal(say({event: 'leader_elected'}), 'a is the new leader');
   assert.equal(say({event: 'something_new'}), 'something new');
   assert.equal(mark(happened({event: 'node_ended', reason: 'expired'})), 'lost');
   assert.equal(mark(happened({event: 'node_ended', reason: 'left'})), 'node');

@@ -21,10 +21,10 @@ const gap = 24;
 
 const span = seconds => duration(seconds * 1000);
 
-/// "half within 0.4 ms, 99 of 100 within 2.1 ms"
+/// "p50 0.4 ms, p99 2.1 ms"
 const within = [
-  {name: 'half within', text: span},
-  {name: '99 of 100 within', text: span},
+  {name: 'p50', text: span},
+  {name: 'p99', text: span},
 ];
 const halfAndMost = name => (before, later) =>
   [0.5, 0.99].map(share => quantile(share, name, before, later));
@@ -32,7 +32,7 @@ const halfAndMost = name => (before, later) =>
 /// `read(before, later, seconds)`: the value of each line, null if there is none.
 const charts = [
   {
-    title: 'Each second',
+    title: 'Per second',
     lines: [
       {name: 'locks granted here', text: measure},
       {name: 'changes in the cluster', text: measure},
@@ -44,13 +44,13 @@ const charts = [
     none: 'not known',
   },
   {
-    title: 'Waits for locks here',
+    title: 'Lock wait time on this node',
     lines: within,
     read: halfAndMost(names.wait),
-    none: 'nobody here asked for one',
+    none: 'no lock requests',
   },
   {
-    title: 'Writing to a majority',
+    title: 'Commit latency',
     lines: within,
     read: halfAndMost(names.commit),
     none: 'only the leader measures it',

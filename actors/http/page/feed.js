@@ -24,7 +24,7 @@ const parts = list =>
 function line(event) {
   if (event.event === 'missed') {
     const what = event.missed > 0 ? plural(event.missed, 'more event') : 'More events';
-    return el('li', {class: 'gap'}, `${what} came than are listed.`);
+    return el('li', {class: 'gap'}, `${what} occurred than are listed.`);
   }
   return el(
     'li',
@@ -50,7 +50,7 @@ function tools() {
     find('#events-tools'),
     el(
       'div',
-      {class: 'orders', role: 'group', 'aria-label': 'Which events'},
+      {class: 'orders', role: 'group', 'aria-label': 'Event filter'},
       choice('all', 'All'),
       choice('rare', 'Without locks'),
     ),
@@ -63,7 +63,7 @@ function tools() {
         'data-focus': 'hold',
         onclick: hold,
       },
-      held ? `Go on${waiting > 0 ? ` (${plural(waiting, 'new event')})` : ''}` : 'Hold still',
+      held ? `Resume${waiting > 0 ? ` (${plural(waiting, 'new event')})` : ''}` : 'Pause',
     ),
   );
 }
@@ -98,8 +98,8 @@ function draw() {
         'li',
         {class: 'empty'},
         view === 'all'
-          ? 'Nothing has happened lately.'
-          : 'No node, leader or singleton has changed lately.',
+          ? 'No recent events.'
+          : 'No recent node, leader or singleton events.',
       ),
     );
     return;
@@ -186,8 +186,8 @@ export function addEvents(list) {
 
 const states = {
   open: '',
-  broken: 'The connection is broken: what happens now is missing here. Trying again …',
-  resting: 'More events come than anybody can read. The feed rests for some seconds.',
+  broken: 'Connection lost: new events are not shown. Reconnecting …',
+  resting: 'Too many events to display. The feed pauses for a few seconds.',
 };
 
 export function feedState(state, detail) {

@@ -70,7 +70,7 @@ export async function refreshLocks() {
 const orders = [
   ['', 'By key'],
   ['longest', 'Held longest'],
-  ['waits', 'Waited for most'],
+  ['waits', 'Most waiters'],
 ];
 
 /// Takes the address: query is URLSearchParams. True if that asks for other locks than before.
@@ -107,9 +107,9 @@ function showTools() {
           class: 'filter',
           href: locksAddress({node: ''}),
           'data-focus': 'node',
-          title: 'Show those of all nodes',
+          title: 'Show the locks of all nodes',
         },
-        'only of ',
+        'only node ',
         el('bdi', null, visible(wanted.node)),
         ' ✕',
       ),
@@ -139,7 +139,7 @@ function lockRow(lock) {
     : el(
         'span',
         {class: 'dim'},
-        lock.state === 'reserved' ? 'its first waiter, in a moment' : 'nobody',
+        lock.state === 'reserved' ? 'reserved for its first waiter' : 'nobody',
       );
   return el(
     'tr',
@@ -159,21 +159,21 @@ function lockRow(lock) {
 function emptyText() {
   if (wanted.prefix)
     return [
-      'No lock that is held begins with ',
+      'No held lock has the prefix ',
       el('bdi', null, visible(wanted.prefix)),
       '. ',
-      el('a', {href: `#/lock/${encodeURIComponent(wanted.prefix)}`}, 'Who had it before?'),
+      el('a', {href: `#/lock/${encodeURIComponent(wanted.prefix)}`}, 'Show past owners'),
     ];
-  if (wanted.order === 'waits') return ['Nobody waits for a lock.'];
+  if (wanted.order === 'waits') return ['No lock has waiters.'];
   if (wanted.node) return ['No actor of this node holds a lock or waits for one.'];
   return ['No lock is held. ', el('code', null, 'paxtor lock KEY -- COMMAND'), ' takes one.'];
 }
 
 function footnote(found) {
   if (wanted.order) {
-    const what = wanted.order === 'waits' ? 'waited for most' : 'held longest';
+    const what = wanted.order === 'waits' ? 'most contended' : 'longest held';
     if (found.cut) {
-      return `The ${found.locks.length} ${what} of the first ${count(found.seen)} by key. Search to look at others.`;
+      return `The ${found.locks.length} ${what} of the first ${count(found.seen)} by key. Search to see others.`;
     }
     return (
       found.seen > found.locks.length &&

@@ -24,7 +24,7 @@ function read({event, data}) {
   try {
     return [{event, ...parseJson(data)}];
   } catch {
-    console.warn('An event is no JSON', data);
+    console.warn('An event is not JSON', data);
     return [];
   }
 }

@@ -42,22 +42,22 @@ const alarms = {
   gone: {
     level: 'bad',
     title: 'This node does not answer',
-    text: 'Its process has ended, or the network between it and you is cut. The cluster may be well: look at another node.',
+    text: 'Its process has ended, or you cannot reach it over the network. The cluster may be healthy: try another node.',
   },
   lost: {
     level: 'bad',
     title: 'This node has lost the cluster',
-    text: 'It hears of no leader that a majority of the voters follows. It knows nothing new, and stops what its actors own before others get it.',
+    text: 'It cannot reach a leader with a quorum. Its data is stale, and it stops its lock owners and singletons before others take over.',
   },
   without: {
     level: 'bad',
     title: 'This node has no cluster',
-    text: 'It has not joined yet, or has lost it: it hears of no leader that a majority of the voters follows.',
+    text: 'It has not joined yet, or has lost contact: it cannot reach a leader with a quorum.',
   },
   waiting: {
     level: 'warn',
-    title: 'The cluster does not answer just now',
-    text: 'Its voters may be choosing a new leader, which takes some seconds.',
+    title: 'The cluster is not answering',
+    text: 'Its voters may be electing a new leader, which takes a few seconds.',
   },
 };
 
@@ -83,7 +83,7 @@ export function showAlarm(error) {
         null,
         what.text,
         lastGood !== null && [
-          ' What you see is from ',
+          ' This data is from ',
           since(new Date(lastGood).toISOString()),
           ' ago.',
         ],
@@ -136,16 +136,16 @@ const tag = (kind, text, title = null) => el('span', {class: `tag ${kind}`, titl
 
 function tags(one) {
   return [
-    one.leads && tag('lead', 'leads', 'It puts everything in order: locks are granted by it'),
-    one.votes && !one.leads && tag('vote', 'votes', 'It has a copy of the log and a vote'),
+    one.leads && tag('lead', 'leader', 'It orders all requests and grants the locks'),
+    one.votes && !one.leads && tag('vote', 'voter', 'It has a copy of the log and a vote'),
     one.standby && tag('vote', 'standby', 'It follows the log, and may become a voter'),
-    one.member?.drained && tag('warn', 'drained', 'It gets no new singletons: it is to be stopped'),
+    one.member?.drained && tag('warn', 'drained', 'It accepts no new singletons, so that it can be stopped'),
     one.member &&
       !one.member.open &&
       tag(
         'bad',
         'lost',
-        'It was silent for too long. Its strict locks stay until its end is proved',
+        'Its lease expired. Its strict locks stay held until there is proof that it has ended',
       ),
   ];
 }
@@ -171,7 +171,7 @@ function lease(one) {
   const heard = silent < 1000 ? 'just now' : `${duration(silent)} ago`;
   if (one.due === null) return el('span', null, heard);
   const share = one.due / Math.max(1, one.due + silent);
-  const told = `If it stays silent, what it has is given away in ${duration(one.due)}`;
+  const told = `Without a renewal, its locks and singletons are freed in ${duration(one.due)}`;
   const level = share < 0.35 ? 'bad' : share < 0.65 ? 'warn' : 'good';
   const bar = el(
     'span',
@@ -242,7 +242,7 @@ function lately(ended) {
     el(
       'p',
       {class: 'hint'},
-      'Gone lately: ',
+      'Recently lost: ',
       bad.map((one, at) => [
         at > 0 && ', ',
         el('bdi', {title: one.detail ? visible(one.detail) : null}, visible(one.node)),
@@ -298,7 +298,7 @@ export function showNodes(members) {
           'tr',
           null,
           heading('Node', null, null),
-          heading('Heard from', 'When it last renewed its lease', null),
+          heading('Last seen', 'When it last renewed its lease', null),
           heading('Locks', 'Locks that its actors hold'),
           heading('Waits', 'Locks that its actors wait for'),
           heading('Singletons', 'Singletons that run there'),

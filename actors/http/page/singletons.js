@@ -112,7 +112,7 @@ function show() {
     moves.latest.length > 0 &&
       el(
         'ul',
-        {class: 'moves', 'aria-label': 'Moved lately'},
+        {class: 'moves', 'aria-label': 'Recently moved'},
         moves.latest.map(one =>
           el(
             'li',
@@ -127,7 +127,7 @@ function show() {
         ),
       ),
     names.length === 0
-      ? el('p', {class: 'empty'}, 'No singleton runs. The first message to its name starts one.')
+      ? el('p', {class: 'empty'}, 'No singleton is running. The first message to its name starts one.')
       : byNode(names).map(group),
     next && el('p', {class: 'hint'}, `The first ${plural(names.length, 'singleton')} by name.`),
   );

@@ -16,7 +16,7 @@ function owner(one, at) {
     one.others > 0 ? `${count(one.others + 1)} owners` : shorten(ownerName(one.owner), letters);
   const where =
     one.others > 0
-      ? 'wait for the same'
+      ? 'wait for the same lock'
       : `on ${shorten(visible(one.owner.node ?? '–'), letters - 3)}`;
   return el(
     'g',
@@ -64,7 +64,7 @@ function picture(graph) {
   const total = Math.max(...graph.nodes.map(one => place(one).x)) + wide + 1;
   return el(
     'div',
-    {class: 'scrolls', tabindex: 0, role: 'group', 'aria-label': 'A picture of the table below'},
+    {class: 'scrolls', tabindex: 0, role: 'group', 'aria-label': 'A graph of the table below'},
     el(
       'svg',
       {
@@ -84,7 +84,7 @@ function table() {
   return el(
     'details',
     null,
-    el('summary', null, 'The same as a table'),
+    el('summary', null, 'Show as a table'),
     el(
       'div',
       {class: 'scrolls', tabindex: 0, role: 'region', 'aria-label': 'Who waits for whom'},
@@ -131,7 +131,7 @@ function show() {
       el(
         'p',
         {class: 'hint'},
-        'Those that are waited for most are shown',
+        'Only the most contended locks are shown',
         graph.left > 0 && `; ${plural(graph.left, 'owner is', 'owners are')} left out`,
         '.',
       ),

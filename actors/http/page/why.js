@@ -31,17 +31,17 @@ function verdict(why) {
   const {holder, waiting_count: waiting} = why;
   const queue =
     waiting > 0
-      ? `${plural(waiting, 'request waits', 'requests wait')} for it.`
-      : 'Nobody waits for it.';
+      ? `${plural(waiting, 'request is waiting', 'requests are waiting')} for it.`
+      : 'It has no waiters.';
   if (!holder) {
     if (why.state === 'reserved') {
       return [
-        'Free, and kept for its first waiter, which waits for another key too or gets it in a moment. ',
+        'Free, but reserved for its first waiter, which also waits for another key or is about to get the lock. ',
         queue,
       ];
     }
     return why.singleton
-      ? ['No lock of this name is held. A singleton has it as its name.']
+      ? ['No lock with this key is held, but a singleton has this name.']
       : ['Free. ', queue];
   }
   return [
@@ -59,18 +59,18 @@ function verdict(why) {
 function outlook(holder) {
   if (!holder.session_open) {
     return (
-      'Its node is lost. It is a strict lock: it stays until the end of its owner is proved. ' +
+      'Its node is lost. It is a strict lock: it stays held until there is proof that its owner has ended. ' +
       'If you know that it has ended: paxtor release --force KEY.'
     );
   }
   if (holder.ownership === 'strict')
-    return 'Never taken away on silence: only a proof of its end frees it.';
+    return 'The lock does not expire: only proof that its owner has ended frees it.';
   const silent = holder.silent_ms ?? 0;
   const due = holder.release_due_in_ms;
   if (due === null || due === undefined) return null;
   return silent > 1500
-    ? `Its node has been silent for ${duration(silent)}. If it stays so, the lock is free in ${duration(due)}.`
-    : `Its node was heard ${silent < 1000 ? 'just now' : `${duration(silent)} ago`}. Without a sign of life ` +
+    ? `Its node has been silent for ${duration(silent)}. Without a renewal, the lock is freed in ${duration(due)}.`
+    : `Its node renewed its lease ${silent < 1000 ? 'just now' : `${duration(silent)} ago`}. Without another renewal ` +
         `the lock would be free in ${duration(due)}.`;
 }
 
@@ -83,14 +83,14 @@ function holderFacts(holder) {
     el(
       'dl',
       null,
-      holder.note && fact('Says of itself', el('bdi', {class: 'note'}, visible(holder.note))),
+      holder.note && fact('Note', el('bdi', {class: 'note'}, visible(holder.note))),
       fact('Where', `actor ${holder.actor} of node `, el('bdi', null, visible(holder.node ?? '–'))),
       holder.at && fact('Since', moment(holder.at), ' (', since(holder.at), ')'),
       fact(
         'Token',
         el(
           'span',
-          {title: 'It grows with every owner: store it with what you write'},
+          {title: 'The fencing token grows with every owner: store it with your writes'},
           String(holder.token),
         ),
       ),
@@ -101,7 +101,7 @@ function holderFacts(holder) {
           el('bdi', null, visible(from.node)),
           `, which ${nodeEnding(from.reason)}`,
         ),
-      fact('If it is silent', outlook(holder) ?? 'not known'),
+      fact('Lease', outlook(holder) ?? 'not known'),
     ),
   );
 }
@@ -125,7 +125,7 @@ function queue(why) {
 }
 
 function singleton(one) {
-  const words = {starting: 'is started', running: 'runs', moving: 'moves'};
+  const words = {starting: 'starting', running: 'running', moving: 'moving'};
   return (
     one &&
     el(
@@ -142,12 +142,12 @@ function singleton(one) {
             : [`${words[one.state] ?? one.state} on `, el('bdi', null, visible(one.node))],
           one.at && [' for ', since(one.at)],
         ),
-        one.note && fact('Says of itself', el('bdi', {class: 'note'}, visible(one.note))),
+        one.note && fact('Note', el('bdi', {class: 'note'}, visible(one.note))),
         fact('Type', el('bdi', null, visible(one.type))),
         one.restarts > 0 &&
-          fact('Started again', plural(one.restarts, 'time in a row', 'times in a row')),
+          fact('Restarted', plural(one.restarts, 'time in a row', 'times in a row')),
         one.failed_with && fact('Failed with', el('bdi', null, visible(one.failed_with))),
-        one.unreachable && fact('Not reached', el('bdi', null, visible(one.unreachable))),
+        one.unreachable && fact('Unreachable', el('bdi', null, visible(one.unreachable))),
         fact('Used by', plural(one.watcher_count, 'node')),
       ),
     )
@@ -192,11 +192,11 @@ function history(told) {
   return el(
     'section',
     null,
-    el('h3', null, 'Who had it'),
+    el('h3', null, 'Past owners'),
     told.owners.length > 0
       ? el(
           'div',
-          {class: 'scrolls', tabindex: 0, role: 'region', 'aria-label': 'Who had it'},
+          {class: 'scrolls', tabindex: 0, role: 'region', 'aria-label': 'Past owners'},
           el(
             'table',
             null,
@@ -204,8 +204,8 @@ function history(told) {
             el('tbody', null, told.owners.map(pastRow)),
           ),
         )
-      : el('p', {class: 'empty'}, 'Nobody, as far as this is known.'),
-    el('p', {class: 'hint'}, told.more && 'There were more before.', known),
+      : el('p', {class: 'empty'}, 'No owner is recorded.'),
+    el('p', {class: 'hint'}, told.more && 'Earlier owners are not shown.', known),
   );
 }
 
@@ -269,7 +269,7 @@ function failed(error) {
   const told = el(
     'span',
     {class: 'bad-text', role: 'alert'},
-    `This cannot be told now: ${error.message}`,
+    `Cannot load this lock: ${error.message}`,
   );
   if (drawn === path) fill(body.querySelector('.verdict'), told);
   else fill(body, title(typed), el('p', {class: 'verdict'}, told));
@@ -295,7 +295,7 @@ export function showWhy(word) {
   }
   typed = decoded(word);
   drawn = null;
-  fill(body, title(typed), el('p', {class: 'empty loading'}, 'Asking who holds it …'));
+  fill(body, title(typed), el('p', {class: 'empty loading'}, 'Loading …'));
   if (!sheet.open) {
     const from = document.activeElement?.dataset?.focus;
     sheet.showModal();

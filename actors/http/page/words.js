@@ -141,11 +141,11 @@ export const isMadeUp = node => /-\d+-[0-9a-f]{6}$/.test(node ?? '');
 // and {node}; feed.js makes elements of them, `spoken` one string.
 
 const endings = {
-  exited: 'it ended by itself',
-  left: 'its node left in good order',
-  expired: 'its node was silent for too long',
+  exited: 'it exited',
+  left: 'its node left the cluster',
+  expired: 'its lease expired',
   process_died: 'its process died',
-  store_reopened: 'its node was started again',
+  store_reopened: 'its node was restarted',
   forced: 'an operator released it',
 };
 
@@ -153,10 +153,10 @@ const endings = {
 export const ending = reason => endings[reason] ?? String(reason).replaceAll('_', ' ');
 
 const nodeEndings = {
-  left: 'left in good order',
-  expired: 'is gone: it was silent for too long',
+  left: 'left the cluster',
+  expired: 'is gone: its lease expired',
   process_died: 'is gone: its process died',
-  store_reopened: 'was started again',
+  store_reopened: 'was restarted',
   forced: 'was declared gone by an operator',
 };
 
@@ -169,16 +169,16 @@ const after = (ms, text) =>
   ms !== null && ms !== undefined && ms >= 100 ? ` ${text} ${duration(ms)}` : '';
 
 const sentences = {
-  lock_granted: e => [{owner: e}, ' got ', {key: e.key}, after(e.waited_ms, 'after it had waited')],
+  lock_granted: e => [{owner: e}, ' got ', {key: e.key}, after(e.waited_ms, 'after waiting')],
   lock_freed: e =>
     inGoodOrder(e.reason)
-      ? [{owner: e}, ' gave back ', {key: e.key}, after(e.lasted_ms, 'after')]
+      ? [{owner: e}, ' released ', {key: e.key}, after(e.lasted_ms, 'after')]
       : [{owner: e}, ' lost ', {key: e.key}, after(e.lasted_ms, 'after'), `: ${ending(e.reason)}`],
   singleton_started: e => [{key: e.key}, ' runs on ', {node: e.node}],
   singleton_ended: e => [{key: e.key}, ' ended on ', {node: e.node}, `: ${ending(e.reason)}`],
   node_joined: e => [{node: e.node}, ' joined'],
   node_ended: e => [{node: e.node}, ` ${nodeEnding(e.reason)}`],
-  leader_elected: e => [{node: e.node}, ' leads now'],
+  leader_elected: e => [{node: e.node}, ' is the new leader'],
   voters_changed: e => [`The voters are now ${visible(e.detail ?? 'others')}`],
 };
 
@@ -220,15 +220,15 @@ export function summary(voters, leader) {
   if (!leader) {
     return {
       level: 'bad',
-      text: 'No voter leads: nothing is granted until the voters have agreed on one.',
+      text: 'There is no leader: nothing is granted until one is elected.',
     };
   }
   const spare = up - needed;
   if (missing.length === 0) {
     const bears =
       spare > 0
-        ? `The cluster can lose ${spare} of them and go on.`
-        : 'If it ends, nothing is granted until it is back.';
+        ? `The cluster can lose ${spare} of them and stay available.`
+        : 'If it stops, nothing is granted until it is back.';
     return {
       level: 'good',
       text:
@@ -249,4 +249,4 @@ export function summary(voters, leader) {
 /// "9,998 locks are held, 12 requests wait."
 export const amounts = counts =>
   `${plural(counts.locks, 'lock is', 'locks are')} held, ` +
-  `${plural(counts.waiters, 'request waits', 'requests wait')}.`;
+  `${plural(counts.waiters, 'request is waiting', 'requests are waiting')}.`;
