@@ -177,10 +177,12 @@ acquire_result locks::acquire(index at, owner_id who, seq of, const std::vector<
     return {.code = status::busy, .grant = {}, .cycle = {}, .detail = ""};
   if (me != owners_.end()) {
     if (me->second.extra && me->second.extra->waits.size() >= max_waits_per_owner)
-      return {.code = status::invalid,
-              .grant = {},
-              .cycle = {},
-              .detail = "this owner waits for as many locks as one may; wait for one of them"};
+      return {
+        .code = status::invalid,
+        .grant = {},
+        .cycle = {},
+        .detail =
+          "this owner has reached its limit of pending lock requests; wait until one is granted"};
     std::vector<lock_it> wanted;
     for (std::size_t i = 0; i < keys.size(); ++i) {
       auto pos = found_[i];
@@ -237,7 +239,7 @@ acquire_result locks::enqueue(index at, owner_id who, seq of, const std::vector<
                               ownership kind) {
   const auto* why = no_room(who.session, keys);
   if (why == nullptr && tally(who.session).waits >= max_waits_per_session)
-    why = "the owners of this node wait for as many locks as one node's may";
+    why = "this node has reached its limit of pending lock requests";
   if (why != nullptr)
     return {.code = status::invalid, .grant = {}, .cycle = {}, .detail = why};
   auto me = ensure_owner(who);

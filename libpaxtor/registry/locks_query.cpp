@@ -73,7 +73,7 @@ std::vector<grant_note> locks::grants(session_id who, token above) const {
 
 const char* locks::no_room(session_id who, const std::vector<term>& keys) const {
   if (tally(who).held + keys.size() > max_keys_per_session)
-    return "the owners of this node hold as many keys as one node's may";
+    return "this node has reached its limit of locked keys";
   if (unlimited_)
     return nullptr;
   auto bytes = key_bytes_;

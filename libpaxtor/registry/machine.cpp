@@ -82,7 +82,7 @@ void machine::impl::apply(index at, const command& what, outcome& out) {
         if (verdict == window::verdict::beyond) {
           refuse(from->id, from->node, x.from.number, status::invalid,
                  "more than " + std::to_string(max_window)
-                   + " commands of this session are without an answer",
+                   + " commands of this session are unanswered",
                  out);
           return;
         }

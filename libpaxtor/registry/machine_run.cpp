@@ -349,7 +349,7 @@ void machine::impl::run(index at, session& from, const put& what, answer& reply,
     reply.code = status::invalid;
     reply.detail = "the store is full: it keeps " + std::to_string(max_kv_entries) + " entries and "
                    + std::to_string(max_kv_bytes >> 20)
-                   + " MiB at most; entries with an owner go when that ends";
+                   + " MiB at most; owned entries are deleted when their owner ends";
     return;
   }
   reply.value = chosen->value;
@@ -380,7 +380,7 @@ void machine::impl::repeat(session& from, const command& what, const record& kno
       reply.value = chosen->value;
     } else {
       reply.code = status::not_owner;
-      reply.detail = "the entry has been erased since, with its owner";
+      reply.detail = "the entry has since been deleted because its owner ended";
     }
   }
 }

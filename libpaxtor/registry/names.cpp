@@ -13,12 +13,13 @@ namespace {
 
 std::string describe_no_host(const sessions& among, const singleton_spec& spec) {
   auto result = "no node in the cluster hosts the type " + spec.type
-                + (spec.labels.empty() ? "" : " with the wanted labels") + " and has room";
+                + (spec.labels.empty() ? "" : " with the required labels")
+                + " and has free capacity";
   for (auto id : among.drained()) {
     const auto* who = among.find_open(id);
     if (who != nullptr && can_host(*who, spec))
       return result + " but " + who->name
-             + ", which is drained; start another, or say paxtor drain " + who->name + " --undo";
+             + ", which is drained; start another, or run paxtor drain " + who->name + " --undo";
   }
   return result + "; start one that does";
 }
@@ -104,8 +105,8 @@ void names::resolve(index at, session& from, const registry::resolve& what, answ
     if (full || !place(at, pos, out)) {
       all_.erase(pos);
       reply.code = full ? status::invalid : status::no_host;
-      reply.detail = full ? "as many singletons run as may, or all of their arguments together are "
-                            "too large"
+      reply.detail = full ? "the limit on the number of singletons, or on the total size of their "
+                            "arguments, is reached"
                           : describe_no_host(sessions_, what.spec);
       return;
     }

@@ -68,7 +68,8 @@ session* sessions::open(index at, const open_session& what, answer& reply, bool&
   }
   if (all_.size() >= max_sessions) {
     reply.code = status::invalid;
-    reply.detail = "the cluster has " + std::to_string(max_sessions) + " sessions, its bound";
+    reply.detail =
+      "the cluster has " + std::to_string(max_sessions) + " sessions, which is the limit";
     return nullptr;
   }
   fresh = true;

@@ -224,7 +224,7 @@ TEST_CASE("no owner waits for more than its bound") {
     CHECK(w.lock(a, 2, {"k"}).code == status::queued);
   auto reply = w.lock(a, 2, {"k"});
   CHECK(reply.code == status::invalid);
-  CHECK(reply.detail.find("as many locks as one may") != std::string::npos);
+  CHECK(reply.detail.find("its limit of pending lock requests") != std::string::npos);
   w.exit(a, 1);
   CHECK(w.told_of<lock_granted>(a).size() == 256);
 }
