@@ -20,12 +20,10 @@ void warn_of_port(std::uint16_t port) {
   unsigned last = 0;
   if (range >> first >> last && port >= first && port <= last)
     log(level::warn,
-        "port " + std::to_string(port)
-          + " is among those that this host gives to outgoing "
-            "connections ("
+        "port " + std::to_string(port) + " is in this host's ephemeral port range ("
           + std::to_string(first) + " to " + std::to_string(last)
-          + "): while this node is away another program may get it; choose one outside, or reserve "
-            "it (sysctl net.ipv4.ip_local_reserved_ports)");
+          + "): another program may take it while this node is down; choose a port outside the "
+            "range, or reserve it (sysctl net.ipv4.ip_local_reserved_ports)");
 }
 
 } // namespace
@@ -109,15 +107,15 @@ void connector::start_dialer(const call& wanted, const std::function<void(dial_r
 char connector::judge(std::string_view what, std::uint64_t caller, std::string& why) const {
   // With none it would pass for a connection that this node has made.
   if (caller == 0) {
-    why = "a caller says no id";
+    why = "a peer sent no node id";
     return unknown;
   }
   if (what == guardian_preamble && !guardians_) {
-    why = "a guardian called, but this node is no voter";
+    why = "a guardian connected, but this node is not a voter";
     return no_voter;
   }
   if (what == guardian_preamble && caller > most_guardian_id) {
-    why = "a guardian called with the id of a node";
+    why = "a guardian connected with the id of a node";
     return unknown;
   }
   if (what == node_preamble && caller == self_)

@@ -13,12 +13,12 @@ namespace {
 const char* problem_with(const session::frame& what, node_id guardian) {
   const auto* from = std::get_if<session::node_frame>(&what);
   if (from == nullptr)
-    return "it sent a frame that is not for guardians";
+    return "it sent a frame that guardians may not send";
   const auto* asks = std::get_if<session::certify>(&from->what);
   if (asks == nullptr || asks->proof.proof != registry::end_reason::process_died)
-    return "it asked for what guardians may not";
+    return "it sent a request that guardians may not send";
   if (from->from != guardian || from->relayed_by.valid())
-    return "it spoke for somebody else";
+    return "it used another sender's id";
   return "";
 }
 
@@ -64,7 +64,7 @@ void guardian_server::closed(const connection_ptr& from, const std::string& why)
     std::lock_guard guard{mutex_};
     linked_.erase(from);
     if (!why.empty())
-      cuts_.log(level::warn, "a guardian was cut", {{"node", node_name_}, {"why", why}});
+      cuts_.log(level::warn, "disconnected a guardian", {{"node", node_name_}, {"why", why}});
   }
   peers_->guardian_unlinked(node_id{from->peer()}, from); // I44
 }
@@ -72,7 +72,7 @@ void guardian_server::closed(const connection_ptr& from, const std::string& why)
 void guardian_server::heard(const connection_ptr& from, mailbox, std::string bytes) {
   session::frame decoded;
   if (session::decode_frame(bytes, decoded) != session::frame_error::none)
-    return from->cut("it sent what is no frame");
+    return from->cut("it sent a malformed frame");
   if (const auto* why = problem_with(decoded, node_id{from->peer()}); *why != '\0')
     return from->cut(why);
   const auto cluster = peers_->self().cluster;

@@ -85,7 +85,7 @@ void write(spdlog::logger& to, const line& what, std::uint64_t lost) noexcept {
   try {
     if (lost > 0)
       to.log(what.when, spdlog::source_loc{}, spdlog::level::warn,
-             "log lines were dropped, as nobody took them count=" + std::to_string(lost));
+             "log lines were dropped because the output was blocked count=" + std::to_string(lost));
     to.log(what.when, spdlog::source_loc{}, spdlog_level(what.how), what.text);
   } catch (...) {
     // A full disk under the log must not stop a node.
@@ -340,7 +340,7 @@ void die(std::string_view who, const std::exception_ptr& problem) noexcept {
   } catch (const std::exception& e) {
     end_for(who, e.what(), true);
   } catch (...) {
-    end_for(who, "an exception that is no std::exception", true);
+    end_for(who, "an exception that is not a std::exception", true);
   }
 }
 

@@ -77,14 +77,14 @@ void user_wires::on_dialed(node_id who, scribe_ptr scribe, std::uint64_t wire) {
 
 void user_wires::joined(node_id who, std::uint64_t wire, const caf::strong_actor_ptr& hub) {
   if (!hub)
-    return fail(who, wire, "it hosts nothing");
+    return fail(who, wire, "it hosts no singletons");
   self_
     ->request(caf::actor_cast<caf::actor>(hub), patience_, host_atom::value, ways_[who].ticket,
               peers_->own().host)
     .then(
       [this, who, wire, hub](const caf::strong_actor_ptr& host) {
         if (!on_told(who, hub, host))
-          fail(who, wire, "it is not linked any more");
+          fail(who, wire, "it is no longer connected");
       },
       [this, who, wire](const caf::error& problem) {
         fail(who, wire, "no answer: " + describe(problem));

@@ -17,10 +17,9 @@
 namespace paxtor::tools {
 
 void add_bench_commands(CLI::App& app, command_line&) {
-  app.add_subcommand("demo", "Three nodes on this machine show what a cluster does (5 s); by\n"
-                             "paxtor-bench, a program of its own");
-  app.add_subcommand("bench",
-                     "Measure locks, hand-offs, named messages, failovers; by paxtor-bench");
+  app.add_subcommand("demo",
+                     "Run a 5 s demo with three nodes on this machine (needs paxtor-bench)");
+  app.add_subcommand("bench", "Benchmark locks, singletons and failover (needs paxtor-bench)");
 }
 
 bool is_bench_command(int argc, char** argv) {
@@ -33,7 +32,7 @@ int become_bench(char** argv) {
   auto program = actors::find_program(name);
   if (program.empty())
     return complain("'paxtor " + command + "' needs the program " + name
-                      + ", which is neither beside paxtor nor on PATH: build it from Paxtor's "
+                      + ", which is neither next to paxtor nor on PATH: build it from Paxtor's "
                         "sources, with cmake --build build/release --target "
                       + name,
                     exit_not_found);

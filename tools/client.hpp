@@ -79,7 +79,7 @@ caf::expected<Answer> await(caf::actor_system& sys, std::chrono::milliseconds pa
   caf::anon_send_exit(asker, caf::exit_reason::kill);
   return make_error(errc::timed_out, "the cluster did not answer within "
                                        + std::to_string(patience.count())
-                                       + " ms: has it a majority?");
+                                       + " ms: check that a majority of the voters is up");
 }
 
 } // namespace paxtor::tools

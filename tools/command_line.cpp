@@ -56,9 +56,9 @@ int complain_usage(const CLI::App& app, const CLI::ParseError& err) {
                                                : "unexpected '";
       what = kind + word + "'" + (near.empty() ? "" : "; did you mean '" + near + "'?");
       if (near == word)
-        what = "'" + word + "' belongs behind '" + where.get_name() + "'";
+        what = "'" + word + "' must come after '" + where.get_name() + "'";
       else if (near.empty() && where.get_name() == "lock")
-        what += "; is it your command's? Then: paxtor lock KEY -- command " + word;
+        what += "; if it belongs to your command, write: paxtor lock KEY -- command " + word;
     }
   }
   for (auto& c : what) {
@@ -84,7 +84,7 @@ int run(const program& what, int argc, char** argv) {
     const std::string word = argv[count];
     // CLI11 ends a subcommand here, and would drop the word.
     if (word == "++")
-      return complain(R"(the word ++ is taken by the command line; write '"++"')", exit_usage);
+      return complain(R"(the argument ++ is reserved; write '"++"')", exit_usage);
     // As from --insecure=$UNSET. CLI11 would turn a flag on, and give an option the next word.
     if (word.starts_with("--") && word.find('=') == word.size() - 1)
       return complain("'" + word + "' has no value: write one, or leave the option out",
@@ -105,7 +105,7 @@ int run(const program& what, int argc, char** argv) {
     return exit_usage;
   }
   if (line.has_tail && picked(app).get_name() != "lock")
-    return complain("only 'paxtor lock' takes a command behind --", exit_usage);
+    return complain("only 'paxtor lock' takes a command after --", exit_usage);
   try {
     return line.chosen();
   } catch (const failure& why) {

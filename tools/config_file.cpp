@@ -120,7 +120,7 @@ std::string read_whole(const std::string& file, std::string& text) {
       pollfd wait{fd, POLLIN, 0};
       const auto came = ::poll(&wait, 1, static_cast<int>(config_patience.count()));
       if (came == 0)
-        problem = "nothing came for " + std::to_string(config_patience.count() / 1000) + " s";
+        problem = "no data arrived for " + std::to_string(config_patience.count() / 1000) + " s";
       else if (came > 0 && n == 0 && (wait.revents & POLLIN) == 0)
         more = false;
     } else {
@@ -136,7 +136,8 @@ std::string read_whole(const std::string& file, std::string& text) {
 result<std::vector<config_entry>> parse_config(const std::string& file, std::string_view text) {
   // The parser takes a zero byte for the end of the text, and would ignore all behind it.
   if (const auto zero = text.find('\0'); zero != std::string_view::npos)
-    return problem{position(file, text, zero) + ": not JSON: a zero byte; is this a text file?"};
+    return problem{position(file, text, zero)
+                   + ": not JSON: it contains a NUL byte; is this a text file?"};
   nlohmann::json value;
   try {
     value = nlohmann::json::parse(text);
@@ -154,13 +155,13 @@ result<std::vector<config_entry>> parse_config(const std::string& file, std::str
                    + ": not JSON: " + reason};
   }
   if (!value.is_object())
-    return problem{file + ":1: want one JSON object, as {\"name\": \"a\"}"};
+    return problem{file + ":1: expected one JSON object, such as {\"name\": \"a\"}"};
   std::vector<key_place> places;
   key_place first;
   key_place twice;
   if (!places_of_keys(text, places, first, twice))
     return problem{file + ":" + std::to_string(twice.line) + ": \"" + twice.key
-                   + "\" is there twice (first in line " + std::to_string(first.line)
+                   + "\" appears twice (first in line " + std::to_string(first.line)
                    + "): keep one"};
   std::vector<config_entry> entries;
   for (const auto& place : places)

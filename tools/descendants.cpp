@@ -83,9 +83,9 @@ descendants::~descendants() {
 }
 
 std::string descendants::problem() const {
-  const std::string remedy = ", so nothing that a command starts could be found and ended if the "
-                             "lock were lost: mount it (mount -t proc proc /proc; with unshare: "
-                             "--mount-proc)";
+  const std::string remedy =
+    ", so the command's processes could not be found and killed if the lock were lost: mount it "
+    "(mount -t proc proc /proc; with unshare: --mount-proc)";
   char link[32];
   const auto size = proc_ < 0 ? -1 : readlinkat(proc_, "self", link, sizeof link);
   if (size <= 0)
@@ -95,7 +95,7 @@ std::string descendants::problem() const {
   const auto self = getpid();
   const auto facts = shown == self ? look(self) : std::nullopt;
   if (!facts || facts->parent != getppid() || namespaces_in(read("self/status")) != 1)
-    return "/proc is that of another PID namespace" + remedy;
+    return "/proc belongs to another PID namespace" + remedy;
   return {};
 }
 

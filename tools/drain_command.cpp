@@ -62,10 +62,10 @@ int finish(const drain_args& args, const drain_report& found) {
   if (args.given.json)
     print_json(found);
   else if (args.undo)
-    std::cout << "Node " << args.node << " gets singletons again, as any other.\n";
+    std::cout << "Node " << args.node << " accepts singletons again.\n";
   else
     std::cout << "Node " << args.node
-              << " hosts no singleton and gets no new ones; stop it, or say "
+              << " hosts no singletons and accepts no new ones; stop it, or run "
               << "paxtor drain " << args.node << " --undo.\n";
   flush_output();
   return exit_ok;
@@ -94,16 +94,16 @@ int run_drain(const drain_args& args, std::chrono::milliseconds patience) {
     if (!args.given.json)
       show_progress(found, before);
     if (found.singletons > 0 && found.singletons == found.staying)
-      return fail_with(args, found,
-                       names_of(found, true) + (found.staying == 1 ? " stays" : " stay")
-                         + " on node " + args.node
-                         + ": no other node hosts the type, with the wanted labels and room. Start "
-                           "one that does, and it moves there; or stop the node, and it ends",
-                       exit_failure);
+      return fail_with(
+        args, found,
+        names_of(found, true) + (found.staying == 1 ? " stays" : " stay") + " on node " + args.node
+          + ": no other node hosts the type and has the required labels and free capacity. Start "
+            "such a node to move the singleton, or stop this node to end it",
+        exit_failure);
     if (clock::now() >= deadline)
       return fail_with(args, found,
                        names_of(found, false) + " did not leave node " + args.node + " within "
-                         + args.timeout + "; what moves goes on to move: see paxtor members",
+                         + args.timeout + "; moves in progress continue: see paxtor members",
                        exit_timed_out);
     std::this_thread::sleep_for(look_every);
   }
@@ -112,20 +112,20 @@ int run_drain(const drain_args& args, std::chrono::milliseconds patience) {
 } // namespace
 
 void add_drain_command(CLI::App& app, command_line& line) {
-  const auto [sub, args] = add_query(
-    app, line, "drain", "Move the singletons off a node, before it is stopped", run_drain);
+  const auto [sub, args] =
+    add_query(app, line, "drain", "Move all singletons off a node before you stop it", run_drain);
   args->timeout = "60s";
   sub->add_option("NODE", args->node, "the node's name")->required();
-  sub->add_flag("--undo", args->undo, "let it get singletons again");
+  sub->add_flag("--undo", args->undo, "let the node accept singletons again");
   add_query_flags(*sub, *args);
   sub->footer(
-    R"(The node gets no new singletons, until it is stopped or --undo. Each that runs there moves:
-messages to it wait at their senders, it ends behind the last one that it got (an exit
-message, so it can write down its state), and starts anew on another node. No message is
-lost, and no two run at once. One that has not ended 30 s after it was asked to is killed.
-What no other node can host stays and runs on (status 1, and its name on stderr).
-Locks do not move: their owners are the node's own actors, and the locks are free once the
-node has left.
+    R"(The node accepts no new singletons until it is restarted or you run --undo. Each singleton
+on it moves: senders buffer their messages, the singleton handles those it already has, gets
+an exit message (so it can save its state), and a new instance starts on another node. No
+message is lost, and two instances never run at once. An instance that still runs 30 s after
+the exit message is killed. A singleton that no other node can host keeps running (status 1,
+with its name on stderr). Locks do not move: the node's own actors hold them, and they are
+released when the node leaves.
 
 Example, to restart a program that hosts singletons:
   paxtor drain shop-1 && systemctl restart shop)");

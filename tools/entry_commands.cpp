@@ -61,7 +61,7 @@ int run_put(const entry_args& args, std::chrono::milliseconds patience) {
     std::cout << json_line(chosen.value) << '\n';
   flush_output();
   if (!ours)
-    return complain("the entry has had this value before: entries are put once", exit_failure);
+    return complain("the entry already has this other value: entries are write-once", exit_failure);
   return exit_ok;
 }
 
@@ -70,7 +70,7 @@ int run_put(const entry_args& args, std::chrono::milliseconds patience) {
 void add_entry_commands(CLI::App& app, command_line& line) {
   const auto add = [&](const char* name, const char* help, auto run) {
     const auto [sub, args] = add_query(app, line, name, help, run);
-    sub->add_option("BUCKET", args->bucket, "a bucket of entries")->required();
+    sub->add_option("BUCKET", args->bucket, "the bucket's name")->required();
     sub->add_option("KEY", args->key, typed_help)->required();
     return std::pair{sub, args};
   };
@@ -81,10 +81,10 @@ void add_entry_commands(CLI::App& app, command_line& line) {
   }
   {
     const auto [sub, args] =
-      add("put", "Put an entry once; prints the value that was chosen first", run_put);
+      add("put", "Write an entry if it does not exist, and print the stored value", run_put);
     sub->add_option("VALUE", args->value, typed_help)->required();
     add_query_flags(*sub, *args);
-    sub->footer(R"(Status 1 if another value was chosen before; that one is printed.
+    sub->footer(R"(Status 1 if the entry already has another value; that value is printed.
 
 Example:
   paxtor put settings region '{"primary": "eu-1"}')");

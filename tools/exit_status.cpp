@@ -68,7 +68,7 @@ int complain(const std::string& what, int status) {
 void end_without_memory() {
   std::set_new_handler([] {
     static constexpr std::string_view line =
-      "paxtor: out of memory: raise its limit (ulimit -v, MemoryMax=, the container's)\n";
+      "paxtor: out of memory: raise the limit (ulimit -v, MemoryMax=, or the container's limit)\n";
     static std::atomic_flag ending;
     // Another thread is about to end the process.
     while (ending.test_and_set())

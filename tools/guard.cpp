@@ -41,7 +41,7 @@ bool guard::start(std::vector<std::string> command, std::string& why) {
   int gone[2] = {-1, -1};
   if (pipe2(to_guard, O_CLOEXEC) != 0 || pipe2(from_guard, O_CLOEXEC) != 0
       || pipe2(gone, O_CLOEXEC) != 0) {
-    why = std::string{"cannot make a pipe: "} + std::strerror(errno);
+    why = std::string{"cannot create a pipe: "} + std::strerror(errno);
     return false;
   }
   sigset_t child;
@@ -51,7 +51,7 @@ bool guard::start(std::vector<std::string> command, std::string& why) {
   // signals.
   const int signals = signalfd(-1, &child, SFD_CLOEXEC | SFD_NONBLOCK);
   if (signals < 0) {
-    why = std::string{"cannot make a signal descriptor: "} + std::strerror(errno);
+    why = std::string{"cannot create a signal descriptor: "} + std::strerror(errno);
     return false;
   }
   for (const int fd : {to_guard[0], to_guard[1], from_guard[1]})

@@ -30,16 +30,16 @@ int become_guardian() {
 
 void add_guard_command(CLI::App& app, command_line& line) {
   auto* sub = app.add_subcommand(
-    "guard", "A node's guardian: sleeps beside its process, and tells the cluster when that has\n"
-             "died, so that what it held is free within milliseconds");
+    "guard", "A node's guardian: reports the death of the node's process to the cluster,\n"
+             "which then frees the node's locks within milliseconds");
   sub->group("");
   sub->footer(
-    R"(Nodes start it; there is nothing to do by hand. It ends 5 seconds after its node at the
-latest, but for a node with strict locks that nothing else could free: then it tries to reach
-the voters for a day. See --guardian of 'paxtor node' and 'paxtor lock'.
+    R"(Nodes start it themselves; do not run it by hand. It exits at most 5 seconds after its node.
+If only its report can free the node's strict locks, it tries to reach the voters for a day.
+See --guardian of 'paxtor node' and 'paxtor lock'.
 
 Example:
-  paxtor node --name a --guardian off    does without: a crash frees after the ttl)");
+  paxtor node --name a --guardian off    no guardian: a crash frees locks after the ttl)");
   sub->callback([&line] { line.chosen = become_guardian; });
 }
 

@@ -14,13 +14,13 @@
 namespace {
 
 constexpr const char* help =
-  R"(paxtor-guardian %s: a node's guardian. Nodes start it; there is nothing to do by hand.
+  R"(paxtor-guardian %s: a node's guardian. Nodes start it themselves; do not run it by hand.
 
-It sleeps beside the process of a node, linked with the voters. When the kernel says that
-the process has ended, it tells the voters so, and what the node held is granted to others
-within milliseconds instead of after the ttl. Then it ends, 5 seconds after its node at the
-latest. Only if nothing else could free the node's strict locks, it tries to reach the voters
-for a day: do not kill it. 'paxtor node --guardian off' does without.
+It watches the process of a node and stays connected to the voters. When the process exits, it
+tells the voters, which free the node's locks and singletons within milliseconds instead of
+after the ttl. It exits at most 5 seconds after its node. If only its report can free the
+node's strict locks, it tries to reach the voters for a day: do not kill it.
+'paxtor node --guardian off' runs a node without a guardian.
 )";
 
 bool is_socket(int fd) {

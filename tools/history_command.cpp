@@ -21,13 +21,13 @@ struct history_args : query_args {
 
 std::string how_it_ended(const past_owner& one) {
   if (!one.to)
-    return one.kind == event_kind::singleton_started ? "it runs" : "it holds the lock";
+    return one.kind == event_kind::singleton_started ? "still running" : "still held";
   return to_string(one.reason) + (one.detail.empty() ? "" : ": " + one.detail);
 }
 
 void print(const key_history& all) {
   if (all.owners.empty()) {
-    std::cout << "Nobody is known to have had " << printable(all.key) << ".\n";
+    std::cout << "No owner is recorded for " << printable(all.key) << ".\n";
   } else {
     table out{{"FROM", "TO", ">FOR", ">WAITED", "WHO", "NODE", "HOW IT ENDED"}};
     for (const auto& one : all.owners)
@@ -38,11 +38,11 @@ void print(const key_history& all) {
     out.print(std::cout);
   }
   if (all.more)
-    std::cout << "There were earlier ones, too.\n";
+    std::cout << "Earlier owners are not shown.\n";
   if (all.known_since)
-    std::cout << "What was before " << show_time(*all.known_since) << " is not known.\n";
+    std::cout << "History before " << show_time(*all.known_since) << " is not available.\n";
   else
-    std::cout << "The voter that leads keeps no history.\n";
+    std::cout << "The leader keeps no history.\n";
   flush_output();
 }
 
@@ -52,7 +52,7 @@ int run_history(const history_args& args, std::chrono::milliseconds patience) {
   if (!args.since.empty()) {
     const auto ago = parse_duration(args.since);
     if (!ago)
-      return complain("--since: how long ago, as in 2h: " + ago.why(), exit_usage);
+      return complain("--since takes a duration, such as 2h: " + ago.why(), exit_usage);
     since = now() - *ago;
   }
   const auto node = join_for_command(args.given, "history");
@@ -69,10 +69,13 @@ int run_history(const history_args& args, std::chrono::milliseconds patience) {
 } // namespace
 
 void add_history_command(CLI::App& app, command_line& line) {
-  const auto [sub, args] = add_query(
-    app, line, "history", "Say who had a lock, when, and how each one's time ended", run_history);
+  const auto [sub, args] =
+    add_query(app, line, "history",
+              "Show the past owners of a lock, and how each one lost or released it", run_history);
   sub->add_option("KEY", args->key, typed_help)->required();
-  sub->add_option("--since", args->since, "only who still had it so long ago, or got it later")
+  sub
+    ->add_option("--since", args->since,
+                 "only owners that held the lock within this time before now")
     ->type_name("TIME");
   add_query_flags(*sub, *args);
   sub->footer("Example:\n  paxtor history backup --since 24h");

@@ -159,7 +159,7 @@ int run_entries(const list_args& args, std::chrono::milliseconds patience) {
 }
 
 constexpr const char* prefix_help =
-  "only keys that begin so: invoice finds invoice/7 and [\"invoice\",7]";
+  "only keys with this prefix: invoice matches invoice/7 and [\"invoice\",7]";
 
 } // namespace
 
@@ -169,28 +169,30 @@ void add_list_commands(CLI::App& app, command_line& line) {
       add_query(app, line, "locks", "List the locks that are held or waited for", run_locks);
     add_query_flags(*sub, *args);
     sub->add_option("PREFIX", args->which.prefix, prefix_help);
-    sub->add_option("--node", args->which.node, "only those that this node holds or waits for")
+    sub->add_option("--node", args->which.node, "only locks that this node holds or waits for")
       ->type_name("NAME");
-    sub->add_flag("--waited", args->which.waited, "only those that somebody waits for");
-    sub->add_option("--longest", args->longest, "only the N that have been held for longest")
+    sub->add_flag("--waited", args->which.waited, "only locks that have waiters");
+    sub->add_option("--longest", args->longest, "only the N locks that have been held longest")
       ->type_name("N")
       ->check(CLI::Range(1, 100'000));
-    sub->footer("Examples:\n  paxtor locks --waited\n  paxtor locks stock/ --longest 10\n"
-                "Of one lock, `paxtor why KEY` tells more.");
+    sub->footer("Examples:\n"
+                "  paxtor locks --waited\n"
+                "  paxtor locks stock/ --longest 10\n"
+                "`paxtor why KEY` shows the details of one lock.");
   }
   {
     const auto [sub, args] =
-      add_query(app, line, "names", "List the singletons, and where they live", run_names);
+      add_query(app, line, "names", "List the singletons and their hosts", run_names);
     add_query_flags(*sub, *args);
     sub->add_option("PREFIX", args->which.prefix, prefix_help);
-    sub->add_option("--node", args->which.node, "only those on this node")->type_name("NAME");
+    sub->add_option("--node", args->which.node, "only singletons on this node")->type_name("NAME");
     sub->footer("Example:\n  paxtor names --node b");
   }
   {
     const auto [sub, args] =
       add_query(app, line, "entries", "List the entries of a bucket", run_entries);
     add_query_flags(*sub, *args);
-    sub->add_option("BUCKET", args->bucket, "a bucket of entries")->required();
+    sub->add_option("BUCKET", args->bucket, "the bucket's name")->required();
     sub->add_option("PREFIX", args->which.prefix, prefix_help);
     sub->footer("Example:\n  paxtor entries settings");
   }

@@ -109,8 +109,8 @@ public:
         actor_(node.system().spawn<caf::detached>(owner, shared_, node.api(), wanted, options)) {
     // An owner that is stopped before it is answered answers too.
     actor_->attach_functor([shared = shared_](const caf::error& reason) {
-      shared->answered(
-        make_error(errc::ownership_lost, "stopped while it waited: " + describe(reason)));
+      shared->answered(make_error(errc::ownership_lost,
+                                  "stopped while waiting for the lock: " + describe(reason)));
     });
   }
   ~lock_owner() { end(); }
@@ -175,15 +175,15 @@ void see_it_freed(client& node, const key& wanted, const grant& held) {
     if (now && (!now->holder || now->holder->token != held.token()))
       return;
     if (!now && !std::exchange(told, true))
-      complain("lock: the command has ended, but the cluster does not answer, and a strict lock is "
-               "free only when it has heard of that: waiting for it",
+      complain("lock: the command has ended, but the cluster does not answer; waiting for it to "
+               "confirm the release of the strict lock",
                0);
   }
 }
 
 int run_lock(const lock_args& args, const command_line& line) {
   if (line.tail.empty())
-    return complain("lock: which command? paxtor lock KEY -- COMMAND ARGS", exit_usage);
+    return complain("lock: no command given; usage: paxtor lock KEY -- COMMAND ARGS", exit_usage);
   lock_options options;
   options.try_once = args.try_once;
   options.kind = args.strict ? ownership::strict : ownership::bounded;
@@ -282,13 +282,13 @@ std::vector<std::string> other_words(const CLI::App& sub) {
 
 void add_lock_command(CLI::App& app, command_line& line) {
   auto args = std::make_shared<lock_args>();
-  auto* sub = app.add_subcommand("lock", "Run a command while holding one lock or several:\npaxtor "
-                                         "lock [OPTIONS] KEY [KEY..] -- COMMAND [ARGS..]");
+  auto* sub = app.add_subcommand("lock", "Run a command while holding one or more locks:\n"
+                                         "paxtor lock [OPTIONS] KEY [KEY..] -- COMMAND [ARGS..]");
   // CLI11 would take a list of words apart itself (`["a",1]` is two words to it), so it gets one
   // option for one word; the other words are what it leaves over.
   sub
     ->add_option("KEY", args->first_key,
-                 "JSON, or text that is taken as a JSON string; up to 64, locked at once")
+                 "JSON, or text that is taken as a JSON string; up to 64 keys, locked atomically")
     ->required();
   sub->allow_extras();
   sub
@@ -296,24 +296,26 @@ void add_lock_command(CLI::App& app, command_line& line) {
                  "give up waiting after this time (status 75); 0: do not wait")
     ->type_name("TIME");
   sub->add_flag("--try", args->try_once,
-                "do not wait: status 77 if somebody holds or waits for it");
-  sub->add_flag(
-    "--strict", args->strict,
-    "never lose the lock to silence: after a crash of this machine only proof of its end frees it");
+                "do not wait: status 77 if the lock is held or has waiters");
+  sub->add_flag("--strict", args->strict,
+                "keep the lock when the lease expires; after a crash, only proof that the owner is "
+                "gone frees it");
   sub
-    ->add_option("--note", args->note,
-                 "what `why`, `locks` and `history` say of this owner; without, COMMAND's name")
+    ->add_option(
+      "--note", args->note,
+      "description of this owner in `why`, `locks` and `history` (default: COMMAND's name)")
     ->type_name("TEXT");
   args->given.add_to(*sub, stay::owner);
   // It prints no data of its own.
   sub->remove_option(sub->get_option("--json"));
   sub->footer(
-    R"(Waits its turn, first come first served, runs COMMAND with PAXTOR_KEY (JSON, a line for each
-key) and PAXTOR_TOKEN (a number that grows with every owner: store it with what you write,
-refuse smaller ones), and exits with its status. The lock is released when everything that
-COMMAND started has ended, background processes included. If this node loses the cluster, all
-of it is killed before anybody else can get the lock: status 76. A lock inside COMMAND is another
-owner, and no cycle is found between the two: name all keys at once, or give it a --timeout.
+    R"(Waits for the lock (first come, first served), runs COMMAND, and exits with its status.
+COMMAND gets PAXTOR_KEY (JSON, one line per key) and PAXTOR_TOKEN, the fencing token: it grows with
+every owner, so store it with your writes and reject smaller ones. The lock is released when
+every process that COMMAND started has exited, including background processes. If this node
+loses its lease, they are all killed before another owner can get the lock (status 76). A
+'paxtor lock' inside COMMAND is a separate owner, and deadlocks between the two are not
+detected: lock all keys in one call, or give the inner one a --timeout.
 
 Example:
   paxtor lock stock/42 --timeout 30s -- sh -c './deploy --fence $PAXTOR_TOKEN')");
@@ -322,7 +324,7 @@ Example:
     args->keys.insert(args->keys.begin(), args->first_key);
     if (args->keys.size() > registry::max_keys_per_acquire)
       throw CLI::ArgumentMismatch("at most " + std::to_string(registry::max_keys_per_acquire)
-                                  + " keys are locked at once, here are "
+                                  + " keys can be locked at once; got "
                                   + std::to_string(args->keys.size()));
     line.chosen = [args, &line] { return run_lock(*args, line); };
   });

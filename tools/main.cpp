@@ -7,14 +7,14 @@ namespace paxtor::tools {
 namespace {
 
 constexpr const char* footer =
-  R"(Example: a cluster of three on this machine, each in a terminal of its own:
+  R"(Example: three nodes on this machine, each in its own terminal:
   export PAXTOR_VOTERS=a=127.0.0.1:4801,b=127.0.0.1:4802,c=127.0.0.1:4803
   paxtor node --name a --data-dir data/a       (and b, and c)
   paxtor lock backup -- ./backup.sh
 
-Exit status: 0 done; 1 failed, stderr says how; 64 wrong usage; 69 cannot join;
-75 timed out; 76 lock lost; 77 busy; a command's own under `paxtor lock`;
-128+n ended by signal n.)";
+Exit status: 0 success; 1 failure (see stderr); 64 usage error; 69 cannot join;
+75 timed out; 76 lock lost; 77 busy; the command's status with `paxtor lock`;
+128+n killed by signal n.)";
 
 void add_commands(CLI::App& app, command_line& line) {
   add_node_command(app, line);

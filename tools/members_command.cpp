@@ -122,7 +122,7 @@ int change_voters(client& node, const voter_wish& wish, std::chrono::millisecond
     said = why;
     if (std::chrono::steady_clock::now() >= until)
       return complain("not done within " + show_duration(patience) + ": " + why
-                        + "; the same command again goes on",
+                        + "; run the same command again to resume",
                       exit_timed_out);
     std::this_thread::sleep_for(ask_every);
   }
@@ -170,7 +170,7 @@ void add_changes(CLI::App& members, const std::shared_ptr<query_args>& outer, co
     ->add_option_function<std::string>(
       "NODE",
       [add](const std::string& text) { split_node(text, add->wish.node, add->wish.address); },
-      "the standby's name, and where others reach it, if that is to be checked")
+      "the standby's name, and optionally an address to check against the one it advertises")
     ->required()
     ->type_name("NAME[=HOST:PORT]");
   sub->footer(
@@ -181,26 +181,27 @@ command waits for that:
 
   auto promote = std::make_shared<change_args>();
   promote->wish.kind = voter_change::add;
-  sub = add_change(members, outer, line, "promote", "Make a standby a voter, where it listens",
-                   promote);
+  sub = add_change(members, outer, line, "promote",
+                   "Make a standby a voter at the address it advertises", promote);
   sub->add_option("NAME", promote->wish.node, "the standby's name")->required();
-  sub->footer("As 'members add NAME'. Example:\n  paxtor members promote d");
+  sub->footer("Same as 'members add NAME'. Example:\n"
+              "  paxtor members promote d");
 
   auto remove = std::make_shared<change_args>();
   remove->wish.kind = voter_change::remove;
-  sub = add_change(members, outer, line, "remove", "Take the vote from a voter", remove);
+  sub = add_change(members, outer, line, "remove", "Remove a voter from the voter set", remove);
   sub->add_option("NAME", remove->wish.node, "the voter's name")->required();
   sub->footer(
-    R"(The node goes on as a standby, with its locks and singletons; stop it once this command
-is done. Refused if too few of the others live.
+    R"(The node continues as a standby and keeps its locks and singletons; stop it once this command
+is done. Refused if the remaining voters would have no live majority.
 
 Example:
   paxtor members remove c)");
 
   auto replace = std::make_shared<change_args>();
   replace->wish.kind = voter_change::replace;
-  sub = add_change(members, outer, line, "replace", "Put another one in a voter's place", replace);
-  sub->add_option("NAME", replace->wish.node, "the voter that goes")->required();
+  sub = add_change(members, outer, line, "replace", "Replace a voter with another node", replace);
+  sub->add_option("NAME", replace->wish.node, "the voter to replace")->required();
   sub
     ->add_option_function<std::string>(
       "ADDR",
@@ -210,13 +211,12 @@ Example:
         else
           split_node(text, replace->wish.with, replace->wish.address);
       },
-      "where the one that comes is reached, with its name if it has another one")
+      "the address of the replacement, and its name if that differs")
     ->required()
     ->type_name("[NEW=]HOST:PORT");
   sub->footer(
-    R"(In one step, so that the cluster has as many voters as before all the time. The one that
-comes is a standby, or the node NAME itself with a new data directory, or with its old one at
-a new address.
+    R"(The change is atomic, so the number of voters stays the same throughout. The replacement is a
+standby, or the node NAME itself with a new data directory or at a new address.
 
 Examples:
   paxtor members replace c e=10.0.0.5:4800    # e takes c's place
@@ -238,12 +238,12 @@ Example:
 
 void add_members_command(CLI::App& app, command_line& line) {
   const auto [sub, args] =
-    add_query(app, line, "members", "List voters and nodes, or change who votes", run_members);
+    add_query(app, line, "members", "List voters and nodes, or change the voter set", run_members);
   add_query_flags(*sub, *args);
   sub->require_subcommand(0, 1);
   sub->footer(
-    R"(Without a subcommand: who votes and how far each is behind, then the nodes, what they hold,
-and what they host.
+    R"(Without a subcommand: lists the voters and how far each lags, then the nodes with their
+locks and singletons.
 
 Example:
   paxtor members --voters a=127.0.0.1:4801,b=127.0.0.1:4802,c=127.0.0.1:4803)");

@@ -96,8 +96,8 @@ public:
       return number == SIGTERM || number == SIGINT || number == SIGQUIT;
     if (had_terminal_ && !terminal{}.found())
       return true;
-    mention("SIGHUP is ignored: settings are read at the start, and certificates when their files "
-            "change; SIGTERM ends the node");
+    mention("SIGHUP is ignored: settings are read at startup, and certificates when their files "
+            "change; SIGTERM stops the node");
     return false;
   }
 
@@ -139,7 +139,8 @@ int run_node(const settings& given, type_adder add_types) {
   for (bool told = false; !ended && (awaits_vote(*node) || (told && !is_stored(*node)));) {
     if (!std::exchange(told, true))
       complain("node " + options.name
-                 + " has joined with a new log, and waits for its vote: restart no other voter yet",
+                 + " has joined with an empty log and cannot vote yet: do not restart another "
+                   "voter until it is ready",
                0);
     const auto number = wait_for_end(stop, std::chrono::milliseconds{50});
     ended = number != 0 && ends(number);
@@ -148,7 +149,7 @@ int run_node(const settings& given, type_adder add_types) {
     print_ready(options, node->api(), given.json);
   if (!std::cout.flush()) {
     // Said now, to whoever waits for that line; a node whose stdout was closed does its work.
-    complain("node " + options.name + " is ready, but cannot say so on stdout", 0);
+    complain("node " + options.name + " is ready, but cannot write the ready line to stdout", 0);
     // What could not be written would be tried again at the end.
     __fpurge(stdout);
     std::clearerr(stdout);
@@ -166,20 +167,22 @@ int run_node(const settings& given, type_adder add_types) {
 
 void add_node_command(CLI::App& app, command_line& line, type_adder add_types) {
   auto given = std::make_shared<settings>();
-  auto* sub =
-    app.add_subcommand("node", "Run a node until SIGTERM or Ctrl-C; it leaves in good order");
+  auto* sub = app.add_subcommand(
+    "node", "Run a node until SIGTERM or Ctrl-C, then leave the cluster gracefully");
   given->add_to(*sub, stay::node);
-  sub->footer(R"(A node whose name is one of --voters is a voter, any other a client node, or with
---standby one that can become a voter ('paxtor members add'). A voter listens at its address
-in --voters unless --listen is given, and keeps the cluster's log in --data-dir, a directory
-of its own. With --memory it keeps it in memory instead: to try something, for a cluster of
-such voters is lost when more than half of them are started again at once. Singletons run in
-your own programs, which join as client nodes. Each flag has a variable (--join-timeout:
-PAXTOR_JOIN_TIMEOUT) and a key in the --config file ("join_timeout"); flags win over
-variables, variables over the file. One line on stdout says when the node is ready. A voter's
-comes when its vote counts: then the next voter may be restarted. A guardian (a small process
-of its own) tells the cluster at once if this one dies; without it (--guardian off) what a
-dead node held is granted to others after the ttl.
+  sub->footer(R"(A node whose name is in --voters is a voter. Any other node is a client, or
+with --standby a future voter ('paxtor members add'). A voter listens at its address in --voters
+unless --listen is given, and stores the cluster's log in its own --data-dir. With --memory it
+keeps the log in memory instead. Use that only for experiments: the cluster is lost when a
+majority of such voters restarts at once. Singletons run in your own programs, which join as
+client nodes.
+
+Each flag has an environment variable (--join-timeout: PAXTOR_JOIN_TIMEOUT) and a key in the
+--config file ("join_timeout"). Flags override variables, and variables override the file.
+
+The node prints one line on stdout when it is ready. A voter prints it once its vote counts;
+you may then restart the next voter. A guardian (a small separate process) tells the cluster
+at once if the node dies. With --guardian off, a dead node's locks are freed after the ttl.
 
 Example:
   paxtor node --name a --data-dir data/a \

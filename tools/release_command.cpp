@@ -34,10 +34,12 @@ std::string operator_name() {
 int run_release(const release_args& args, std::chrono::milliseconds patience) {
   const auto about = typed_key(args.key);
   if (!args.force)
-    return complain("release: a lock ends with its owner. If you know that the owner of " + args.key
-                      + " has ended and nothing can prove it (its machine is gone for good), say "
-                        "--force; if you are wrong, two owners work at once",
-                    exit_usage);
+    return complain(
+      "release: a lock is normally released when its owner ends. If you know that the owner of "
+        + args.key
+        + " has ended and nothing can prove it (its machine is gone for good), add --force; if you "
+          "are wrong, two owners will run at once",
+      exit_usage);
   const auto node = join_for_command(args.given, "release");
   const auto by = args.by.empty() ? operator_name() : args.by;
   const auto answer =
@@ -49,8 +51,9 @@ int run_release(const release_args& args, std::chrono::milliseconds patience) {
     return exit_ok;
   }
   const auto& holder = answer.holder;
-  std::cout << "Released all that node " << printable(holder.node) << " (session " << holder.session
-            << ") still held, " << about.text() << " (token " << holder.token << ") among it.\n";
+  std::cout << "Released all locks that node " << printable(holder.node) << " (session "
+            << holder.session << ") still held, including " << about.text() << " (token "
+            << holder.token << ").\n";
   flush_output();
   return exit_ok;
 }
@@ -58,18 +61,17 @@ int run_release(const release_args& args, std::chrono::milliseconds patience) {
 } // namespace
 
 void add_release_command(CLI::App& app, command_line& line) {
-  const auto [sub, args] =
-    add_query(app, line, "release",
-              "Say that a strict lock's owner has ended, when nothing can prove it", run_release);
+  const auto [sub, args] = add_query(
+    app, line, "release", "Force the release of a strict lock whose owner is gone", run_release);
   sub->add_option("KEY", args->key, typed_help)->required();
-  sub->add_flag("--force", args->force, "yes, I know that it has ended");
-  sub->add_option("--by", args->by, "who says so, for the logs (default: user@host)")
+  sub->add_flag("--force", args->force, "confirm that the owner has ended");
+  sub->add_option("--by", args->by, "operator name for the logs (default: user@host)")
     ->type_name("WHO");
   add_query_flags(*sub, *args);
   sub->footer(
-    R"(Only for locks taken with --strict: every other lock is free at the latest a ttl after its
-owner's node fell silent. Refused while the owner's node is in the cluster. It frees all that
-the node's session still holds. The voters log it, and 'paxtor why KEY' tells the next owner.
+    R"(Only for locks taken with --strict: every other lock is freed at most a ttl after its owner's
+node stops responding. Refused while the owner's node is in the cluster. Frees all locks that
+the node's session still holds. The voters log it, and 'paxtor why KEY' shows it afterwards.
 
 Example:
   paxtor release --force stock/42)");

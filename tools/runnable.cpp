@@ -81,15 +81,15 @@ std::string why_too_long(const std::vector<std::string>& command,
     add(variable.size());
     if (variable.size() >= one)
       return variable.substr(0, variable.find('=')) + " would have "
-             + std::to_string(variable.size()) + " bytes, and the kernel takes "
+             + std::to_string(variable.size()) + " bytes, but the kernel allows "
              + std::to_string(one - 1)
              + " in one variable: lock fewer keys at once, or shorter ones";
   }
   if (needed > all)
-    return "the command's words and variables have " + std::to_string(needed)
-           + " bytes, and the kernel takes " + std::to_string(all)
-           + ": lock fewer keys at once, or shorter ones, or give fewer words (ulimit -s raises "
-             "it)";
+    return "the command's arguments and environment have " + std::to_string(needed)
+           + " bytes, but the kernel allows " + std::to_string(all)
+           + ": lock fewer keys at once, or shorter ones, or pass fewer arguments (ulimit -s "
+             "raises the limit)";
   return {};
 }
 

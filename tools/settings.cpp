@@ -114,7 +114,7 @@ result<node_options> settings::resolve(stay kind, node_options usual) const {
       return problem{item.origin + ": " + why};
   }
   if (usual.voters.empty())
-    return problem{"which cluster? give --voters a=HOST:PORT,b=HOST:PORT,c=HOST:PORT (or "
+    return problem{"no cluster given: pass --voters a=HOST:PORT,b=HOST:PORT,c=HOST:PORT (or "
                    "PAXTOR_VOTERS, or \"voters\" in a --config file)"};
   return usual;
 }

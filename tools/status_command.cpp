@@ -99,14 +99,14 @@ int run_status(const query_args& args, std::chrono::milliseconds patience) {
   if (!counts.granting)
     row("grants", "none yet: this new cluster waits until an earlier one's leases have ended");
   row("locks", std::to_string(counts.locks) + " held by " + std::to_string(counts.owners)
-                 + " owners, " + std::to_string(counts.waiters) + " wait");
+                 + " owners, " + std::to_string(counts.waiters) + " waiting");
   row("names", std::to_string(counts.names) + " singletons");
   row("entries", std::to_string(counts.entries));
   row("log", "at index " + std::to_string(counts.last_index) + ", epoch "
                + std::to_string(counts.round) + "." + std::to_string(counts.leader));
   if (local.certificate_left) {
     const auto days = std::chrono::floor<std::chrono::days>(*local.certificate_left).count();
-    row("tls", node->options().tls_certificate + " ends in " + std::to_string(days) + " days"
+    row("tls", node->options().tls_certificate + " expires in " + std::to_string(days) + " days"
                  + (days < net::warn_days ? ": renew it" : ""));
   }
   flush_output();
@@ -117,7 +117,8 @@ int run_status(const query_args& args, std::chrono::milliseconds patience) {
 
 void add_status_command(CLI::App& app, command_line& line) {
   const auto [sub, args] =
-    add_query(app, line, "status", "Show the leader, the voters, and how much is held", run_status);
+    add_query(app, line, "status",
+              "Show the leader, the voters, and counts of locks and singletons", run_status);
   add_query_flags(*sub, *args);
   sub->footer(
     "Example:\n  PAXTOR_VOTERS=a=127.0.0.1:4801,b=127.0.0.1:4802,c=127.0.0.1:4803 paxtor status");

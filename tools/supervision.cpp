@@ -26,7 +26,7 @@ constexpr std::chrono::seconds left_behind_after{1};
 /// "123 (sleep)"
 std::string words_of(const guard_event& event) {
   if (event.value == 0)
-    return "that /proc hides";
+    return "(hidden by /proc)";
   return std::to_string(event.value) + " (" + event.name.data() + ")";
 }
 
@@ -47,15 +47,15 @@ verdict supervision::run(const std::string& command, const std::vector<std::stri
     while (auto event = child_.next(std::chrono::milliseconds{0}))
       on_event(*event, command);
     if (lost_ && !refused_.empty())
-      give_up(words_of_loss() + "; process " + refused_
-              + " may not be killed by this user and runs on, beside the next owner: end it");
+      give_up(
+        words_of_loss() + "; process " + refused_
+        + " cannot be killed by this user and will overlap with the next owner: kill it yourself");
     look_at_terminal();
     if (command_ < 0 && ended.count() == 0)
       ended = boot_now();
     if (ended.count() > 0 && !gone_ && !lost_ && boot_now() - ended > left_behind_after) {
-      mention(
-        "the command has ended, but not all that it started: that keeps the lock (ps shows it "
-        "below paxtor-guard)");
+      mention("the command has ended, but processes that it started still run and keep the lock "
+              "(ps shows them below paxtor-guard)");
       ended = boot_time::max();
     }
   }
@@ -130,7 +130,7 @@ void supervision::look_at_terminal() {
 
 void supervision::on_stop(int number) {
   if (number == SIGTSTP) {
-    mention("the command holds a lock and cannot be suspended; it goes on");
+    mention("the command holds a lock and cannot be suspended; it continues");
     return;
   }
   const bool wants_terminal = number == SIGTTIN || number == SIGTTOU;
@@ -138,9 +138,8 @@ void supervision::on_stop(int number) {
   was_foreground_ = !wants_terminal && terminal_.in_foreground();
   mention(
     wants_terminal
-      ? "the command is stopped, because it wants the terminal, and keeps the lock; 'fg' lets "
-        "it go on"
-      : "the command is stopped and keeps the lock; 'kill -CONT' lets it go on");
+      ? "the command is stopped because it needs the terminal, and keeps the lock; 'fg' resumes it"
+      : "the command is stopped and keeps the lock; 'kill -CONT' resumes it");
 }
 
 void supervision::on_event(const guard_event& event, const std::string& command) {
@@ -173,13 +172,12 @@ void supervision::on_event(const guard_event& event, const std::string& command)
     case guard_event::kind::deaf:
       if (!lost_)
         mention("process " + words_of(event)
-                + " of the command may not be signalled by this user; it keeps the lock");
+                + " of the command cannot be signalled by this user; it keeps the lock");
       return;
     case guard_event::kind::confused:
-      result_ = {exit_failure,
-                 "something else than this program wrote into the pipe to the command's guard; the "
-                 "command was killed",
-                 0};
+      result_ = {
+        exit_failure,
+        "another program wrote into the pipe to the command's guard; the command was killed", 0};
       confused_ = true;
       return;
     case guard_event::kind::all_gone:
@@ -191,7 +189,8 @@ void supervision::on_event(const guard_event& event, const std::string& command)
       const std::string killed = "the guard of the command was killed";
       if (event.value != 0)
         give_up(killed + "; process " + words_of(event)
-                + " may not be killed by this user and runs on, beside the next owner: end it");
+                + " cannot be killed by this user and will overlap with the next owner: kill it "
+                  "yourself");
       result_ = {exit_failure, killed + "; so was the command", 0};
       gone_ = true;
       return;

@@ -98,7 +98,8 @@ void print(std::ostream& out, view now, const view& before, std::size_t rows) {
     out << "and " << nodes.size() - busy.size() << " more\n";
   auto& locks = now.waited.locks;
   if (locks.empty()) {
-    out << "\nNobody waits for a lock.\n";
+    out << "\n"
+           "No lock has waiters.\n";
     return;
   }
   std::stable_sort(locks.begin(), locks.end(), [](const lock_report& x, const lock_report& y) {
@@ -149,16 +150,16 @@ int run_top(const top_args& args, std::chrono::milliseconds patience) {
 
 void add_top_command(CLI::App& app, command_line& line) {
   const auto [sub, args] =
-    add_query(app, line, "top", "Show what the cluster does, anew every second", run_top);
-  sub->add_option("--every", args->every, "how long until the next look")
+    add_query(app, line, "top", "Show cluster activity, refreshed every second", run_top);
+  sub->add_option("--every", args->every, "refresh interval")
     ->type_name("TIME")
     ->capture_default_str();
-  sub->add_option("--times", args->times, "end after so many looks; 0: go on until stopped")
+  sub->add_option("--times", args->times, "exit after N refreshes; 0: run until interrupted")
     ->type_name("N")
     ->capture_default_str();
   add_query_flags(*sub, *args);
   sub->remove_option(sub->get_option("--json"));
-  sub->footer("Ctrl-C ends it. Into a file or pipe it prints one look after the other:\n"
+  sub->footer("Press Ctrl-C to exit. To a file or pipe it prints one screen after another:\n"
               "  paxtor top --times 1");
 }
 

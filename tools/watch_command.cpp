@@ -32,9 +32,9 @@ std::string sentence(const event& what) {
                    + (what.detail.empty() ? "" : " (" + printable(what.detail) + ")");
   switch (what.kind) {
     case event_kind::lock_granted:
-      return key + " is held by " + show_owner(what.who) + after(", who waited for ", what.waited);
+      return key + " is held by " + show_owner(what.who) + after(", after waiting ", what.waited);
     case event_kind::lock_freed:
-      return key + " is free of " + show_owner(what.who) + end;
+      return key + " is no longer held by " + show_owner(what.who) + end;
     case event_kind::singleton_started:
       return "singleton " + key + " runs on node " + node;
     case event_kind::singleton_ended:
@@ -44,7 +44,7 @@ std::string sentence(const event& what) {
     case event_kind::node_ended:
       return "node " + node + " has ended" + end;
     case event_kind::leader_elected:
-      return "node " + node + " leads";
+      return "node " + node + " is the leader";
     case event_kind::voters_changed:
       return "the voters are " + printable(what.detail);
   }
@@ -53,7 +53,8 @@ std::string sentence(const event& what) {
 
 std::string lines_of(const event_list& news, bool json) {
   if (news.missed > 0)
-    complain(std::to_string(news.missed) + " events were too many to be told", exit_ok);
+    complain(std::to_string(news.missed) + " events were skipped because too many arrived at once",
+             exit_ok);
   std::string result;
   for (const auto& one : news.events)
     result +=
@@ -82,9 +83,10 @@ int run_watch(const watch_args& args) {
 
 void add_watch_command(CLI::App& app, command_line& line) {
   auto args = std::make_shared<watch_args>();
-  auto* sub = app.add_subcommand("watch", "Say what happens: a line an event, until Ctrl-C");
-  sub->add_option("PREFIX", args->prefix,
-                  "only keys that begin so; without, also nodes, leaders and voters");
+  auto* sub = app.add_subcommand("watch", "Print cluster events, one per line, until Ctrl-C");
+  sub->add_option(
+    "PREFIX", args->prefix,
+    "only keys with this prefix (default: all keys, and node, leader and voter events)");
   // Without --timeout: it goes on until it is stopped.
   args->given.add_to(*sub, stay::command);
   sub->footer("Example:\n  paxtor watch stock/");

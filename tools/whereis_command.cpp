@@ -43,8 +43,9 @@ int run_whereis(const whereis_args& args, std::chrono::milliseconds patience) {
 } // namespace
 
 void add_whereis_command(CLI::App& app, command_line& line) {
-  const auto [sub, args] = add_query(
-    app, line, "whereis", "Say where a singleton lives; starts it if needed", run_whereis);
+  const auto [sub, args] =
+    add_query(app, line, "whereis",
+              "Show the host of a singleton, and start the singleton if needed", run_whereis);
   sub->add_option("NAME", args->name, typed_help)->required();
   sub->add_option("--type", args->type, "the actor type, as your program registers it")
     ->type_name("TYPE")

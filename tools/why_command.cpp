@@ -30,7 +30,7 @@ const char* ending(end_reason reason) {
     case end_reason::forced:
       return "it was released by force";
     case end_reason::expired:
-      return "it was silent for longer than its lease";
+      return "its lease expired";
     case end_reason::exited:
     case end_reason::left:
       break;
@@ -45,17 +45,17 @@ void print_holder(const std::string& name, const lock_holder& holder) {
     std::cout << "  Taken from node " << printable(from->node) << ": " << ending(from->reason)
               << (from->detail.empty() ? "" : " (" + printable(from->detail) + ")") << ".\n";
   if (!holder.session_open) {
-    std::cout << "  Its node is gone, and the lock is strict: only proof of its end frees it.\n"
+    std::cout << "  Its node is gone, and the lock is strict: only proof that the owner has ended "
+                 "frees it.\n"
                  "  If you know that it has ended: paxtor release --force "
               << name << "\n";
     return;
   }
   if (!holder.silent)
     return;
-  std::cout << "  Its node was last heard " << show(holder.silent) << " ago";
+  std::cout << "  Its node last renewed its lease " << show(holder.silent) << " ago";
   if (holder.release_due_in)
-    std::cout << "; without a sign of life the lock would be free in "
-              << show(holder.release_due_in);
+    std::cout << "; without another renewal the lock is freed in " << show(holder.release_due_in);
   std::cout << ".\n";
 }
 
@@ -63,7 +63,7 @@ void print_waiting(const lock_report& answer) {
   const auto count = answer.waiting_count;
   if (count == 0)
     return;
-  std::cout << "  " << count << (count == 1 ? " waits:" : " wait:") << '\n';
+  std::cout << "  " << count << (count == 1 ? " waiter:" : " waiters:") << '\n';
   for (const auto& waiter : answer.waiting)
     if (waiter.position <= most_shown)
       std::cout << "  " << waiter.position << ". " << show_owner(waiter) << show_since(waiter.at)
@@ -74,18 +74,18 @@ void print_waiting(const lock_report& answer) {
 
 void print_singleton(const singleton_report& name) {
   const bool paused = name.failures && name.failures->restart_in;
-  std::cout << "As a name it is " << (paused ? "waiting for a restart" : to_string(name.state))
+  std::cout << "As a singleton it is " << (paused ? "waiting for a restart" : to_string(name.state))
             << " on node " << printable(name.node) << ", a " << printable(name.type)
             << (name.note.empty() ? "" : " (" + printable(name.note) + ")") << show_since(name.at)
             << ", token " << name.token << ".\n";
   if (!name.unreachable.empty())
     std::cout << "  That node cannot be reached from here: " << printable(name.unreachable)
-              << ". Is the address right that it advertises?\n";
+              << ". Check the address that it advertises.\n";
   if (const auto& told = name.failures; told && told->in_a_row > 0)
     std::cout << "  It has failed "
               << (told->in_a_row == 1 ? "once" : std::to_string(told->in_a_row) + " times in a row")
               << " (" << printable(told->last) << "); "
-              << (told->restart_in ? "it is started again in " + show(told->restart_in)
+              << (told->restart_in ? "it restarts in " + show(told->restart_in)
                                    : std::string{"it runs again"})
               << ".\n";
 }
@@ -104,8 +104,8 @@ int run_why(const why_args& args, std::chrono::milliseconds patience) {
     print_holder(about.text(), *answer.holder);
   else if (answer.state == lock_state::reserved)
     std::cout << about.text()
-              << " is not held, but reserved: the first in its queue waits for another key too, or "
-                 "gets it in a moment.\n";
+              << " is not held, but reserved: its first waiter also waits for another key, or is "
+                 "about to get the lock.\n";
   else
     std::cout << about.text() << " is free.\n";
   print_waiting(answer);
@@ -119,7 +119,7 @@ int run_why(const why_args& args, std::chrono::milliseconds patience) {
 
 void add_why_command(CLI::App& app, command_line& line) {
   const auto [sub, args] =
-    add_query(app, line, "why", "Say who holds a lock and what that runs, and who waits", run_why);
+    add_query(app, line, "why", "Show the holder of a lock, its note, and the waiters", run_why);
   sub->add_option("KEY", args->key, typed_help)->required();
   add_query_flags(*sub, *args);
   sub->footer("Example:\n  paxtor why stock/42");

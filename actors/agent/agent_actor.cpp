@@ -165,7 +165,7 @@ caf::message_handler agent_actor::network() {
     },
     [this](net::outsider_atom, const std::string& why) {
       input turn{this};
-      log_.warn("this node does not vote: it goes on as a client node", {{"why", why}});
+      log_.warn("this node does not vote: it continues as a client node", {{"why", why}});
       anon_send(hub_, net::outsider_atom::value);
     },
   };
@@ -363,8 +363,8 @@ void agent_actor::take(const session::fence& what) {
     send(host_, stop_singletons{what.singletons, what.reason});
   // That they end with their node's stay is what its program wants.
   const auto say = leaving_ && blocking == 0 ? &net::logger::info : &net::logger::warn;
-  (log_.*say)(blocking == 0 ? "owners and singletons are killed"
-                            : "owners and singletons are killed; those that block must end by "
+  (log_.*say)(blocking == 0 ? "killing lock owners and singletons"
+                            : "killing lock owners and singletons; blocking actors must exit by "
                               "themselves, or the watchdog ends the process",
               {{"owners", what.owners.size()},
                {"blocking", blocking},
@@ -395,17 +395,17 @@ void agent_actor::take(const session::session_down& what) {
       log_.warn("another node has this node's name", {{"where", why}});
     return;
   }
-  log_.error("the cluster does not take this node", {{"why", what.reason}});
+  log_.error("the cluster rejects this node", {{"why", what.reason}});
   setup_.progress->refused(
-    make_error(errc::invalid, "the cluster does not take this node: " + what.reason));
+    make_error(errc::invalid, "the cluster rejects this node: " + what.reason));
 }
 
 void agent_actor::take(const session::session_left& what) {
   if (what.told)
     log_.info("left the cluster");
   else
-    log_.warn("left the cluster, which has not heard of every end: what it does not know of is "
-              "freed by silence, strict locks by a proof");
+    log_.warn("left the cluster before it confirmed every release: the remaining locks are freed "
+              "when the lease expires, strict locks on proof that the process has ended");
   left_ = true;
   setup_.lease->leave();
   // R8: nobody looks for singletons any more, and an actor system ends only when all who wait for

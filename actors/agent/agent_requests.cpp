@@ -116,9 +116,8 @@ caf::result<caf::message> agent_actor::lock(time_point now, const detail::lock_r
     keys.push_back(term::from_canonical(text));
   const auto owner = watch_sender();
   if (!owner)
-    return invalid(
-      "a lock is owned by the actor that asks: ask with request, from an actor of the actor system "
-      "that joined");
+    return invalid("the requesting actor owns the lock: send the request with request(), from an "
+                   "actor of the actor system that joined");
   if (what.options.kind == ownership::strict && setup_.strict_wanted)
     setup_.strict_wanted();
   session::acquire_options options;
@@ -137,7 +136,7 @@ caf::result<caf::message> agent_actor::whereis(time_point now,
     return invalid(what.problem);
   registry::singleton_spec spec;
   if (!decode(what.spec, spec))
-    return invalid("what it is made of cannot be read");
+    return invalid("the singleton's type and arguments cannot be decoded");
   auto name = term::from_canonical(what.name);
   resolver_->glanced_at(now, name);
   return wait_for(
@@ -148,7 +147,7 @@ caf::result<caf::message> agent_actor::put(time_point now, const detail::put_req
   if (!what.problem.empty())
     return invalid(what.problem);
   if (!is_utf8(what.bucket))
-    return invalid("the bucket's name is not UTF-8: nobody could ask for it");
+    return invalid("the bucket's name is not UTF-8");
   std::optional<local_actor_id> owner;
   if (what.options.owned) {
     owner = watch_sender();
@@ -201,15 +200,15 @@ caf::result<caf::message> agent_actor::voters(time_point now, const detail::vote
   const auto& [kind, node, address, with] = what.wish;
   session::change_voters wish{0, kind, node, address, with};
   if (kind != voter_change::look && kind != voter_change::raise_level && node.empty())
-    return invalid("which node? its name is empty");
+    return invalid("the node name is empty");
   if (!is_utf8(node))
-    return invalid("which node? its name is not UTF-8");
+    return invalid("the node name is not UTF-8");
   if (!address.empty()) {
     auto where = net::parse_endpoint(address);
     if (!where)
       return invalid("the address of " + node + ": " + where.why());
     if (where->port == 0)
-      return invalid("the address " + address + " has port 0: others need one they know");
+      return invalid("the address " + address + " has port 0: peers need a fixed port");
     wish.address = to_string(*where);
   }
   return wait_for(agent_->change(now, std::move(wish), deadline_at(now, what.deadline)));
@@ -261,10 +260,11 @@ bool agent_actor::settle_proof(session::request_id id, const std::string& proble
   if (proof.empty())
     return false;
   if (problem.empty())
-    log_.info("the end of this node's process before is certified",
+    log_.info("the cluster accepted proof that this node's previous process has ended",
               {{"node", proof.mapped().value}});
   else
-    log_.warn("the end of this node's process before was not certified", {{"why", problem}});
+    log_.warn("the cluster did not accept proof that this node's previous process has ended",
+              {{"why", problem}});
   if (setup_.proof_settled)
     setup_.proof_settled(proof.mapped());
   return true;

@@ -31,7 +31,7 @@ std::string deadlock_text(const std::string& cycle) {
   std::string result;
   for (std::size_t i = 0; i < hops.size(); ++i) {
     if (hops[i].contains("omitted")) {
-      result += hops[i].at("omitted").dump() + " more wait like that; ";
+      result += hops[i].at("omitted").dump() + " more waits follow; ";
       continue;
     }
     result +=
@@ -41,7 +41,7 @@ std::string deadlock_text(const std::string& cycle) {
                 + (next.value("token", nlohmann::json{}).is_null() ? " gets first" : " has");
     result += "; ";
   }
-  return result + "lock in one order, or several keys at once";
+  return result + "take locks in one order, or lock all keys in one call";
 }
 
 } // namespace
@@ -106,7 +106,8 @@ whereabouts whereabouts_for(const registry::location& what) {
 caf::expected<document> document_for(const std::string& value) {
   auto result = nlohmann::json::parse(value, nullptr, false);
   if (result.is_discarded())
-    return make_error(errc::invalid, "the entry's value is no JSON: are all nodes of one version?");
+    return make_error(errc::invalid,
+                      "the entry's value is not JSON: do all nodes run the same version?");
   return document{std::move(result), true};
 }
 

@@ -43,7 +43,7 @@ caf::behavior host_actor::make_behavior() {
     [this](const registry::hand_over& order) { hand_over(order); },
     [this](const stop_singletons& order) { stop(order); },
     [this](no_starts_atom) {
-      give_up_starts("its node lost its session, or leaves, before it was started");
+      give_up_starts("its node lost its session or left before it was started");
     },
     [this](ask_atom, std::uint64_t number, const std::string& name, std::uint64_t grant) {
       asked({current_sender(), number}, term::from_canonical(name), token{grant});
@@ -88,7 +88,7 @@ void host_actor::on_exit() {
   for (const auto& [id, one] : instances_)
     kill(one);
   if (!instances_.empty())
-    log_.info("singletons are stopped, as the node is", {{"count", instances_.size()}});
+    log_.info("stopping singletons because the node is stopping", {{"count", instances_.size()}});
   instances_.clear();
   by_name_.clear();
   later_ids_.clear();
@@ -134,7 +134,7 @@ void host_actor::forget(caf::actor_id which, bool failed, const std::string& rea
 }
 
 void host_actor::stop(const stop_singletons& order) {
-  log_.info("singletons are stopped", {{"count", order.actors.size()}, {"why", order.reason}});
+  log_.info("stopping singletons", {{"count", order.actors.size()}, {"why", order.reason}});
   for (auto id : order.actors) {
     const auto i = instances_.find(id.value);
     if (i == instances_.end())

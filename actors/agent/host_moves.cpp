@@ -63,7 +63,7 @@ void host_actor::hand_over(const registry::hand_over& order) {
   const auto users = one != nullptr ? one->move.begin() : std::nullopt;
   if (!users)
     return; // It has ended, and its end is on its way; or R4: the same order again.
-  log_.info("singleton is handed over",
+  log_.info("handing over singleton",
             {{"name", one->name.text()}, {"token", one->grant.value}, {"nodes", users->size()}});
   for (const auto& who : std::exchange(one->asked, {}))
     give_nothing(who); // I58
@@ -116,7 +116,8 @@ void host_actor::let_go(caf::actor_id which, const caf::actor_addr& user, const 
   }
   // One that has ended, or is not linked any more, has nothing under way.
   if (why && why != caf::sec::request_receiver_down)
-    log_.warn("a node did not let go of a singleton that moves; what it still sends may be lost",
+    log_.warn("a node did not acknowledge the move of a singleton; messages that it still sends "
+              "may be lost",
               {{"name", i->second.name.text()}, {"why", describe(why)}});
   if (i->second.move.release(user))
     ask_to_end(i->second);
@@ -151,7 +152,7 @@ void host_actor::overdue(caf::actor_id which) {
   const auto i = instances_.find(which);
   if (i == instances_.end() || !i->second.move.moves())
     return;
-  log_.info("singleton is killed: it moves, and has not ended in time",
+  log_.info("killing singleton: it did not stop in time for its move",
             {{"name", i->second.name.text()}});
   kill(i->second);
 }

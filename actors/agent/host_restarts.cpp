@@ -27,11 +27,11 @@ bool host_actor::start_again(instance& one, const std::string& reason) {
   const net::guest last{std::exchange(one.actor, nullptr)};
   one.front = nullptr;
   one.paused = true;
-  log_.warn("singleton has failed, and is started again", {{"name", one.name.text()},
-                                                           {"token", one.grant.value},
-                                                           {"failures", one.failures},
-                                                           {"in_ms", pause.count()},
-                                                           {"why", reason}});
+  log_.warn("singleton failed and will be restarted", {{"name", one.name.text()},
+                                                       {"token", one.grant.value},
+                                                       {"failures", one.failures},
+                                                       {"in_ms", pause.count()},
+                                                       {"why", reason}});
   one.failed_with = reason;
   one.next_start = clock::now() + pause;
   delayed_send(this, pause, again_atom::value, one.id, one.failures);
@@ -46,7 +46,7 @@ void host_actor::pause_over(caf::actor_id which, std::uint64_t failures) {
   if (one.move.moves()) {
     // It moves: once all have let go, there is nobody here to be asked to end.
     if (one.move.may_end())
-      forget(which, false, "it moves, and had not been started again");
+      forget(which, false, "it was moved while waiting for a restart");
     return;
   }
   one.paused = false;
@@ -66,10 +66,10 @@ void host_actor::revive(instance& one, const made_singleton& what) {
   one.since = clock::now();
   later_ids_.emplace(one.actor->id(), one.id);
   net::monitor_exit(address(), one.actor);
-  log_.info("singleton started again", {{"name", one.name.text()},
-                                        {"actor", one.actor->id()},
-                                        {"token", one.grant.value},
-                                        {"failures", one.failures}});
+  log_.info("singleton restarted", {{"name", one.name.text()},
+                                    {"actor", one.actor->id()},
+                                    {"token", one.grant.value},
+                                    {"failures", one.failures}});
   if (one.stopped) {
     kill(one);
     return;

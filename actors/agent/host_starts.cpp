@@ -77,7 +77,7 @@ caf::behavior starter::make_behavior() {
 caf::error starter::make(const registry::singleton_spec& spec, made_singleton& out) {
   if (!net::has_actor_type(system(), spec.type))
     return make_error(errc::start_failed, "this node has no actor type '" + spec.type
-                                            + "': it was not given to add_actor_type");
+                                            + "': register it with add_actor_type");
   caf::message args;
   if (auto problem = net::unpack_arguments(system(), spec.args, args, &out.pauses))
     return make_error(errc::start_failed, "the arguments cannot be read: " + describe(problem));
@@ -95,9 +95,9 @@ caf::error starter::make(const registry::singleton_spec& spec, made_singleton& o
   if (!out.actor)
     return make_error(errc::start_failed,
                       "actor type '" + spec.type
-                        + "' does not take these arguments: the function or class that was given "
-                          "to add_actor_type must take as many, of the same types, each by value "
-                          "(CAF finds no match for a const T&)");
+                        + "' does not take these arguments: the function or class registered with "
+                          "add_actor_type must take the same number and types of arguments, each "
+                          "by value (CAF finds no match for a const T&)");
   return {};
 }
 
@@ -139,7 +139,8 @@ bool host_actor::hire() {
     starters_.push_back(worker{net::spawn_own_thread<starter>(system(), unit_)});
     return true;
   } catch (const std::system_error& problem) {
-    no_thread_.log(net::level::warn, "singletons wait for a thread to be made on",
+    no_thread_.log(net::level::warn,
+                   "singletons are waiting for a thread to run their constructors",
                    {{"why", problem.what()}});
     no_thread_until_ = clock::now() + std::chrono::seconds{1};
     return false;
@@ -216,8 +217,8 @@ void host_actor::look_at_starters() {
   }
   // R8: no constructor will return and free a thread.
   if (starters_.empty())
-    give_up_starts("its node can start no thread: raise its limit of processes (ulimit -u, "
-                   "pids.max, TasksMax=) or of memory (ulimit -v)");
+    give_up_starts("its node cannot start a thread: raise its process limit (ulimit -u, pids.max, "
+                   "TasksMax=) or memory limit (ulimit -v)");
   auto working = !orders_.empty();
   slow_starts slow;
   for (auto& one : starters_) {
@@ -227,8 +228,8 @@ void host_actor::look_at_starters() {
     slow.names.push_back(one.order->name.text());
     if (std::exchange(one.told, true))
       continue;
-    log_.warn("a singleton's constructor takes long; if the node loses its lease meanwhile, the "
-              "process ends: let it wait in messages instead",
+    log_.warn("a singleton's constructor is slow; if the node loses its lease meanwhile, the "
+              "process exits: move slow work into message handlers",
               {{"name", one.order->name.text()}, {"type", one.order->spec.type}});
   }
   send(agent_, std::move(slow));

@@ -74,11 +74,11 @@ void proxy_state::wait_or_refuse(caf::mailbox_element_ptr what, net::executor* c
     if (closed_) {
       why = closed_;
     } else if (starts_nothing(*what)) {
-      why = make_error(errc::not_delivered, "the singleton " + name_.text() + " does not run");
+      why = make_error(errc::not_delivered, "the singleton " + name_.text() + " is not running");
     } else if (waiting_.size() >= max_waiting_messages) {
-      why =
-        make_error(errc::overloaded, "more than " + std::to_string(max_waiting_messages)
-                                       + " messages wait for " + name_.text() + ": send slower");
+      why = make_error(errc::overloaded, "more than " + std::to_string(max_waiting_messages)
+                                           + " messages wait for " + name_.text()
+                                           + ": reduce the send rate");
     } else {
       waiting_.push_back(std::move(what));
       table_->count_waited();

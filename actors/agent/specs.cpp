@@ -16,7 +16,7 @@ caf::error check_note(const std::string& note) {
                                        + " bytes: shorten it to "
                                        + std::to_string(registry::max_note_bytes));
   if (!is_utf8(note))
-    return make_error(errc::invalid, "the note is not UTF-8: write it in that");
+    return make_error(errc::invalid, "the note is not UTF-8");
   return {};
 }
 
@@ -24,7 +24,7 @@ caf::error make_spec(caf::actor_system& sys, const std::string& type, const caf:
                      const name_options& options, registry::singleton_spec& out) {
   if (type.empty())
     return make_error(errc::invalid,
-                      "the actor type is empty: name one that was given to add_actor_type");
+                      "the actor type is empty: name one that was registered with add_actor_type");
   if (auto problem = check_note(options.note))
     return problem;
   out.type = type;
@@ -38,9 +38,10 @@ caf::error make_spec(caf::actor_system& sys, const std::string& type, const caf:
   const auto min = options.min_backoff.count();
   const auto max = options.max_backoff.count();
   if (min < 1 || max < min)
-    return make_error(errc::invalid, "min_backoff is " + std::to_string(min)
-                                       + " ms and max_backoff " + std::to_string(max)
-                                       + " ms: give at least 1 ms, and no less as max than as min");
+    return make_error(
+      errc::invalid,
+      "min_backoff is " + std::to_string(min) + " ms and max_backoff " + std::to_string(max)
+        + " ms: min_backoff must be at least 1 ms, and max_backoff at least min_backoff");
   // A host counts it in nanoseconds.
   const auto most = std::chrono::milliseconds{std::chrono::years{1}}.count();
   return net::pack_arguments(sys, args, out.args,

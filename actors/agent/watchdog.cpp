@@ -133,9 +133,9 @@ void watchdog::bite(std::int64_t late_ns) noexcept {
   std::array<char, 512> line{};
   const auto size = std::snprintf(
     line.data(), line.size(),
-    "paxtor watchdog: node=%.200s owners=%llu late_us=%lld: the lease has ended and owners of "
-    "locks or singletons have "
-    "not: ending the process (status %d), as the cluster may give away what they hold\n",
+    "paxtor watchdog: node=%.200s owners=%llu late_us=%lld: the lease has expired, but lock owners "
+    "or singletons are still running: exiting (status %d), because the cluster may now grant their "
+    "locks to others\n",
     node_.c_str(), static_cast<unsigned long long>(guarded_.load(std::memory_order_relaxed)),
     static_cast<long long>(late_ns / 1000), watchdog_exit_status);
   // From here on this process has words_patience left.

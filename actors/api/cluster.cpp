@@ -85,8 +85,8 @@ caf::actor no_thread(caf::actor_system& sys) {
   net::thread_failed(sys);
   return sys.spawn<caf::hidden>(
     closed_door, make_error(errc::overloaded,
-                            "no thread can be started: with_lock needs one for each call, also "
-                            "while it waits; raise the process's limit, or make fewer at once"));
+                            "cannot start a thread: with_lock needs one for each call, even while "
+                            "it waits; raise the process limit, or make fewer concurrent calls"));
 }
 
 } // namespace detail
@@ -147,7 +147,7 @@ caf::expected<cluster> join(caf::actor_system& sys, const node_options& options)
     return problem;
   auto* home = actors::module::of(sys);
   if (home == nullptr)
-    return make_error(errc::invalid, "the actor system does not know Paxtor: call "
+    return make_error(errc::invalid, "Paxtor is not loaded in this actor system: call "
                                      "paxtor::load(*this) in your config's constructor");
   const auto plan = actors::make_plan(options);
   if (!plan)

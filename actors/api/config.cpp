@@ -110,7 +110,7 @@ caf::expected<node_options> options_of(const caf::actor_system_config& cfg) {
   if (const auto group = all.find("paxtor"); group != all.end()) {
     values = caf::get_if<caf::config_value::dictionary>(&group->second);
     if (values == nullptr)
-      return make_error(errc::invalid, "the config's 'paxtor' is no group of options");
+      return make_error(errc::invalid, "the config's 'paxtor' is not a group of options");
   }
   for (const auto& one : actors::all_options()) {
     const auto variable = one.variable();

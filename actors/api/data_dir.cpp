@@ -180,7 +180,7 @@ caf::expected<std::unique_ptr<data_dir>> data_dir::open(const std::string& path,
                                                         const std::string& node_name) {
   std::error_code problem;
   if (!make_directory(path, problem))
-    return cannot("the data directory " + path + " cannot be made: " + problem.message());
+    return cannot("the data directory " + path + " cannot be created: " + problem.message());
   const auto file = path + lock_name;
   const int fd = ::open(file.c_str(), O_RDWR | O_CREAT | O_CLOEXEC, 0600);
   if (fd < 0)
@@ -189,7 +189,7 @@ caf::expected<std::unique_ptr<data_dir>> data_dir::open(const std::string& path,
   if (::flock(fd, LOCK_EX | LOCK_NB) != 0) {
     if (errno != EWOULDBLOCK)
       return cannot("the data directory " + path + " cannot be locked: " + system_says());
-    return in_use(path, "stop that one, or give each node a directory of its own");
+    return in_use(path, "stop that process, or give each node its own directory");
   }
   result->identity_ = identity_of(fd) + born(file);
   // For the error above, of whoever comes next.
@@ -227,8 +227,8 @@ caf::error data_dir::load() {
     return problem ? cannot(file + " cannot be read: " + problem.message()) : caf::error{};
   const auto bad = [&](const std::string& why) {
     return cannot(file + " " + why
-                  + "; move it away to start without: what the node before held is then free after "
-                    "its ttl, strict locks only by 'paxtor release --force'");
+                  + "; move it away to start without it: the locks of the previous process are "
+                    "then freed after the ttl, strict locks only by 'paxtor release --force'");
   };
   if (std::filesystem::file_size(file, problem) > max_file_bytes || problem)
     return bad("cannot be read or is too large");
@@ -237,7 +237,7 @@ caf::error data_dir::load() {
   if (!all.is_object() || !all.contains("lives") || !all["lives"].is_array())
     return bad("is damaged");
   if (const auto theirs = all.find("format"); theirs == all.end() || *theirs != format)
-    return bad("is of format " + (theirs == all.end() ? "none" : json_text(*theirs))
+    return bad("has format " + (theirs == all.end() ? "none" : json_text(*theirs))
                + ", and this version reads 1");
   owner_ = text_in(all, "node");
   std::vector<node_life> lives;
@@ -252,13 +252,13 @@ caf::error data_dir::load() {
   const auto lock = text_in(all, "lock");
   const auto boot = text_in(all, "boot");
   if (!proves_ends())
-    forgotten_ = "it is on a network file system, whose locks prove nothing";
+    forgotten_ = "it is on a network file system, where file locks are unreliable";
   else if (boot != this_boot() && !knows_machine())
     forgotten_ =
-      "it was last used before a boot, and in a container nothing shows of which machine";
+      "it was last used before a reboot, and a container cannot tell whether on this machine";
   else if (boot == this_boot() ? lock != identity_
                                : without_device(lock) != without_device(identity_))
-    forgotten_ = "it was copied or restored, or its lock file was made anew";
+    forgotten_ = "it was copied or restored, or its lock file was recreated";
   else
     ended_ = std::move(lives);
   return {};
@@ -269,7 +269,7 @@ caf::error data_dir::save() {
   std::lock_guard alone{disk_};
   if (is_covered(path_ + lock_name, lock_))
     return cannot("the data directory " + path_
-                  + " is another one than at the start: was a disk mounted there since?");
+                  + " has been replaced since startup: was a disk mounted there?");
   json all{
     {"format", format}, {"lock", identity_}, {"boot", this_boot()}, {"lives", json::array()}};
   {
@@ -366,12 +366,12 @@ void data_dir::run() {
 caf::expected<net::channel> visit_data_dir(const std::string& path) {
   std::error_code problem;
   if (!std::filesystem::is_directory(path, problem))
-    return cannot(path + " is no directory" + (problem ? ": " + problem.message() : ""));
+    return cannot(path + " is not a directory" + (problem ? ": " + problem.message() : ""));
   net::channel lock{::open((path + lock_name).c_str(), O_RDONLY | O_CLOEXEC)};
   if (lock.fd() < 0 && errno != ENOENT)
     return cannot(path + lock_name + " cannot be read: " + system_says());
   if (lock.fd() >= 0 && ::flock(lock.fd(), LOCK_SH | LOCK_NB) != 0)
-    return in_use(path, "stop that one first");
+    return in_use(path, "stop that process first");
   return lock;
 }
 

@@ -25,7 +25,7 @@ constexpr rlim_t descriptors_needed = 64;
 constexpr std::size_t system_threads = 7;
 
 caf::error too_little(const std::string& what, std::size_t needed, const std::string& remedy) {
-  return make_error(errc::cannot_open, "this process may " + what + ", a node needs "
+  return make_error(errc::cannot_open, "this process may only " + what + ", but a node needs "
                                          + std::to_string(needed) + ": " + remedy);
 }
 
@@ -86,9 +86,9 @@ caf::error check_limits(std::size_t threads_needed) {
     }
   } catch (const std::exception&) {
     // std::system_error, or no memory for what a thread begins with.
-    problem = too_little("start " + std::to_string(threads.size()) + " threads", threads_needed,
-                         "raise its limit of processes (ulimit -u, pids.max, TasksMax=) or of "
-                         "memory (ulimit -v)");
+    problem = too_little(
+      "start " + std::to_string(threads.size()) + " threads", threads_needed,
+      "raise its process limit (ulimit -u, pids.max, TasksMax=) or memory limit (ulimit -v)");
   }
   looked.set_value();
   for (auto& one : threads)

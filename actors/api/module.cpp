@@ -76,9 +76,9 @@ caf::expected<std::shared_ptr<node>> module::join(const plan& what) {
                                        + "' already: use that cluster, or leave() it first");
   // What is left of an earlier stay. Its strict owners may have to end by themselves.
   if (node_ && !node_->leave_and_wait(what.options.join_timeout))
-    return make_error(errc::timed_out,
-                      "owners or singletons of this actor system's stay before, as '"
-                        + node_->name() + "', have not ended: end them, then join again");
+    return make_error(errc::timed_out, "lock owners or singletons from the previous join, as '"
+                                         + node_->name()
+                                         + "', are still running: stop them, then join again");
   if (node_)
     node_->stop();
   node_.reset();

@@ -124,8 +124,8 @@ std::unique_ptr<guardian_keeper> node::make_guardian() const {
   std::string why;
   auto made = guardian_keeper::make(std::move(setup), why);
   if (!made && !alone)
-    log_.warn("no guardian: if this process crashes, what it holds is freed only after the ttl "
-              "(paxtor.guardian=false does without, and says nothing)",
+    log_.warn("no guardian: if this process crashes, its locks are freed only after the ttl "
+              "(paxtor.guardian=false turns off the guardian and this warning)",
               {{"why", why}, {"ttl_ms", plan_.options.ttl.count()}});
   return made;
 }
@@ -161,14 +161,14 @@ caf::error node::open_data(agent_setup& setup) {
     return std::move(opened.error());
   data_ = std::move(*opened);
   if (!data_->forgotten().empty())
-    log_.warn("nothing in the data directory proves the end of the process before",
+    log_.warn("the data directory does not prove that the previous process has ended",
               {{"path", path}, {"why", data_->forgotten()}});
   for (const auto& life : data_->ended()) {
     registry::certify_end proof;
     proof.node = life.node;
     proof.proof = registry::end_reason::store_reopened;
     proof.secret = life.secret;
-    proof.detail = "node " + life.name + " was started again";
+    proof.detail = "node " + life.name + " was restarted";
     setup.proofs.push_back(std::move(proof));
   }
   setup.proof_settled = [data = data_](node_id ended) { data->forget(ended); };
@@ -178,7 +178,7 @@ caf::error node::open_data(agent_setup& setup) {
     return {};
   auto secret = guardian_ ? guardian_->secret() : make_secret();
   if (secret.empty())
-    return make_error(errc::cannot_open, "the system gives no random bytes for a secret");
+    return make_error(errc::cannot_open, "cannot get random bytes for a secret from the system");
   setup.info.seal = sha256(secret);
   return data_->begin({id_, std::move(secret), plan_.options.name});
 }
@@ -199,7 +199,7 @@ caf::error node::start_voter() {
     setup.store = std::make_unique<storage::sqlite_store>(plan_.options.data_dir, fresh);
   else
     setup.store = std::make_unique<storage::memory_store>(fresh);
-  log_.info("the voter's store", {{"store", setup.store->describe()}});
+  log_.info("opened the voter's store", {{"store", setup.store->describe()}});
   setup.times = plan_.times;
   setup.leases = plan_.leases;
   setup.seed = random.next();
@@ -225,7 +225,7 @@ caf::expected<std::uint16_t> node::start_hub(const session::hello_frame& hello) 
   options.check_names = plan_.options.tls_names;
   if (!plan_.tls.empty() && !options.check_names && plan_.listen)
     log_.warn(
-      "tls-names is off: anyone with a certificate of the CA can pose as any node or voter");
+      "tls-names is off: anyone with a certificate from the CA can pose as any node or voter");
   options.max_links = max_links();
   if (voter_) {
     options.boxes[net::mailbox::acceptor] =
@@ -418,7 +418,7 @@ void node::stop() {
   // all that would prove its end stays: agent, watchdog, guardian, the data directory's lock. So it
   // does while the agent is too busy to say that none does.
   while (agent_ && !progress_->wait_ended(plan_.options.ttl))
-    log_.error("waiting for owners or singletons that do not end");
+    log_.error("waiting for lock owners or singletons that have not stopped");
   end_actors();
   // The agent may have left after `leave` had lost its patience.
   send_proofs_away();
@@ -478,13 +478,13 @@ void node::end_actors() {
     self->receive([&](const caf::down_msg&) { --left; },
                   caf::after(end_timeout) >> [&] { timed_out = true; });
     if (timed_out) {
-      log_.error("actors of this node do not end", {{"left", left}});
+      log_.error("actors of this node have not stopped", {{"left", left}});
       break;
     }
   }
   // What CAF's broker has not read when the system ends keeps the actors' threads for ever.
   if (!net::settle(*sys_, end_timeout))
-    log_.error("CAF's I/O does not settle");
+    log_.error("CAF's I/O is still busy at shutdown");
 }
 
 } // namespace paxtor::actors

@@ -50,9 +50,9 @@ std::string name_fault(const std::string& text) {
   if (printable(text) != text)
     return "the name has control characters: use printable ones";
   if (trimmed(text) != text)
-    return "the name '" + text + "' begins or ends with a blank: leave it out";
+    return "the name '" + text + "' begins or ends with a space: remove it";
   if (!is_utf8(text))
-    return "the name is not UTF-8 (" + hex_where_needed(text) + "): choose one that is";
+    return "the name is not UTF-8 (" + hex_where_needed(text) + "): choose a UTF-8 name";
   return {};
 }
 
@@ -61,7 +61,7 @@ std::string node_fault(const std::string& text) {
   if (text.empty())
     return {};
   if (text.find_first_of("=,") != std::string::npos)
-    return "the name '" + text + "' holds '=' or ',': leave them out";
+    return "the name '" + text + "' contains '=' or ',': remove them";
   return name_fault(text);
 }
 
@@ -90,17 +90,17 @@ std::string voter_fault(const std::string& text) {
 
 std::string label_fault(const std::string& text) {
   if (!is_utf8(text))
-    return "'" + hex_where_needed(text) + "' is not UTF-8: write labels that are";
+    return "'" + hex_where_needed(text) + "' is not UTF-8: labels must be UTF-8";
   if (!is_pair(text))
     return "'" + text + "' is not KEY=VALUE";
   if (const auto key = text.substr(0, text.find('=')); trimmed(key) != key)
-    return "the key '" + key + "' begins or ends with a blank: leave it out";
+    return "the key '" + key + "' begins or ends with a space: remove it";
   if (text.size() > registry::max_text_bytes)
     return "a label is longer than " + std::to_string(registry::max_text_bytes)
            + " bytes: shorten it";
   if (text.starts_with(registry::own_label_prefix))
     return "'" + text + "' begins with '" + std::string{registry::own_label_prefix}
-           + "', as do labels that a node gives itself: choose another key";
+           + "', which is reserved for built-in labels: choose another key";
   return {};
 }
 
@@ -108,8 +108,9 @@ constexpr char level_names[] = "trace, debug, info, warn, error or off";
 
 std::string level_fault(const std::string& text) {
   net::level ignored{};
-  return net::parse_level(text, ignored) ? std::string{}
-                                         : "'" + text + "' is no level: choose " + level_names;
+  return net::parse_level(text, ignored)
+           ? std::string{}
+           : "'" + text + "' is not a log level: choose " + level_names;
 }
 
 using o = node_options;
@@ -200,8 +201,8 @@ static_assert(
 
 /// What each type of member wants, in the order of option::member.
 constexpr std::string_view wanted[] = {
-  "a text", R"(a list of texts, as ["a=1", "b=2"] or "a=1,b=2")", "a number that is not negative",
-  R"(a time as "500ms", "3s" or "2min")", "true or false (on or off)"};
+  "a string", R"(a list of strings, such as ["a=1", "b=2"] or "a=1,b=2")", "a non-negative number",
+  R"(a duration such as "500ms", "3s" or "2min")", "true or false (on or off)"};
 static_assert(std::size(wanted) == std::variant_size_v<option::member>);
 
 bool take(const json& value, std::string& to) {
@@ -272,7 +273,7 @@ std::string size_fault(const option& what, const std::string& text) {
   if (!size)
     return size.why() + ", or off";
   if (std::cmp_less(*size, what.least) || std::cmp_greater(*size, what.most))
-    return text + " is out of bounds: choose " + bounds_of(what) + ", or off";
+    return text + " is out of range: choose " + bounds_of(what) + ", or off";
   return {};
 }
 
@@ -300,7 +301,7 @@ std::string fault_of(const option& what, const std::vector<std::string>& list) {
 std::string fault_of(const option& what, milliseconds time) {
   if (time.count() >= what.least && time.count() <= what.most)
     return {};
-  return duration_text(time) + " is out of bounds: choose " + bounds_of(what);
+  return duration_text(time) + " is out of range: choose " + bounds_of(what);
 }
 
 /// Numbers and flags have no bounds but their type's.
@@ -405,7 +406,8 @@ std::string suggest_option(std::string_view typed, bool dashed) {
   for (const auto& one : table)
     names.push_back(dashed ? one.dashed() : std::string{one.name});
   const auto near = nearest(typed, names);
-  return near.empty() ? "there are: " + join_text(names, ", ") : "did you mean \"" + near + "\"?";
+  return near.empty() ? "the options are: " + join_text(names, ", ")
+                      : "did you mean \"" + near + "\"?";
 }
 
 } // namespace paxtor::actors

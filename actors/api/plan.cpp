@@ -49,8 +49,7 @@ caf::error check_voters(plan& out) {
     const auto eq = text.find('=');
     plan::voter entry{text.substr(0, eq), *net::parse_endpoint(text.substr(eq + 1))};
     if (entry.address.port == 0 && out.options.voters.size() > 1)
-      return wrong("paxtor.voters: '" + text
-                   + "' has port 0: voters need a port that the others know");
+      return wrong("paxtor.voters: '" + text + "' has port 0: voters need a fixed port");
     for (const auto& other : out.voters)
       if (other.address == entry.address)
         return wrong("paxtor.voters: " + other.name + " and " + entry.name
@@ -76,7 +75,7 @@ caf::error check_standby(plan& out) {
   if (out.is_standby && options.listen.empty())
     return wrong("paxtor.listen is missing: node '" + options.name + "' "
                  + (options.standby ? "is a standby" : "has a voter's store in " + options.data_dir)
-                 + ", so it must listen where others reach it");
+                 + ", so it must listen on an address that peers can reach");
   return {};
 }
 
@@ -84,13 +83,13 @@ caf::error check_addresses(plan& out) {
   const auto& options = out.options;
   if (options.listen.empty() && out.is_voter)
     return wrong("paxtor.listen is missing: node '" + options.name
-                 + "' is among paxtor.voters, so it must listen where they say it is");
+                 + "' is among paxtor.voters, so it must listen on the address given there");
   if (!options.listen.empty())
     out.listen = *net::parse_endpoint(options.listen);
   if (!options.advertise.empty()) {
     if (!out.listen)
       return wrong(
-        "paxtor.advertise without paxtor.listen: nobody could connect; set both or neither");
+        "paxtor.advertise without paxtor.listen: peers could not connect; set both or neither");
     out.advertise = *net::parse_endpoint(options.advertise);
   }
   const auto own = out.advertise || !out.listen ? std::nullopt : out.reached_at();
@@ -98,19 +97,19 @@ caf::error check_addresses(plan& out) {
   if (own && out.listen->port == 0)
     out.listen->port = own->port;
   if (own && net::differ(*own, *out.listen))
-    return wrong("paxtor.listen is " + options.listen + ", but paxtor.voters says that '"
-                 + options.name + "' is at " + to_string(*own)
-                 + ": correct the one that is wrong, or say in paxtor.advertise where others reach "
-                   "this node");
+    return wrong(
+      "paxtor.listen is " + options.listen + ", but paxtor.voters says that '" + options.name
+      + "' is at " + to_string(*own)
+      + ": correct the one that is wrong, or set paxtor.advertise to the address that peers dial");
   if (!options.http.empty())
     out.http = *net::parse_endpoint(options.http);
   if (out.advertise && net::is_unspecified(out.advertise->host))
     return wrong("paxtor.advertise is " + options.advertise
-                 + ", an address that nobody can connect to: write HOST:PORT as others reach it");
+                 + ", which peers cannot connect to: set it to the HOST:PORT that peers dial");
   if (out.listen && net::is_unspecified(out.listen->host) && !out.reached_at())
-    return wrong("paxtor.listen is " + options.listen
-                 + ", an address that nobody can connect to: set paxtor.advertise to HOST:PORT as "
-                   "others reach this node");
+    return wrong(
+      "paxtor.listen is " + options.listen
+      + ", which peers cannot connect to: set paxtor.advertise to the HOST:PORT that peers dial");
   return {};
 }
 
@@ -195,7 +194,7 @@ caf::error check_tls(plan& out) {
   // It tells whoever asks of all keys and owners, so `insecure` is not enough.
   if (out.http && out.tls.empty() && !net::is_loopback(out.http->host))
     return wrong("paxtor.http " + options.http + outside
-                 + "and let browsers and scrapers have a certificate of that authority");
+                 + "and give browsers and scrapers a certificate from that CA");
   if (!out.tls.empty() || options.insecure)
     return {};
   auto open_to_all = [&outside](const std::string& what) {
@@ -220,7 +219,7 @@ caf::error check_guardian(plan& out) {
                  + " descriptors");
   for (const auto fd : awaited)
     if (::fcntl(fd, F_GETFD) < 0)
-      return wrong("guardian_awaits: " + std::to_string(fd) + " is no open descriptor");
+      return wrong("guardian_awaits: " + std::to_string(fd) + " is not an open descriptor");
   return {};
 }
 
@@ -231,9 +230,9 @@ caf::error check_owner(plan& out) {
   if (owner.empty() || owner == options.name)
     return {};
   return make_error(errc::cannot_open,
-                    "the data directory " + options.data_dir + " is that of node '" + owner
+                    "the data directory " + options.data_dir + " belongs to node '" + owner
                       + "', and this node is named '" + options.name
-                      + "': give each node a directory of its own, or start it as " + owner);
+                      + "': give each node its own directory, or start it as " + owner);
 }
 
 /// A log that is lost with the process is nothing to get by forgetting an option.
@@ -243,9 +242,9 @@ caf::error check_log(plan& out) {
     return {};
   return wrong("paxtor.data-dir is missing: node '" + options.name + "' is a "
                + (out.is_voter ? "voter" : "standby")
-               + ", so it keeps the cluster's log: give it a directory of its own, or say "
-                 "paxtor.memory if the log may be lost when the node ends (voters in memory that "
-                 "are started again at once have lost their cluster)");
+               + ", so it keeps the cluster's log: give it its own directory, or set paxtor.memory "
+                 "if the log may be lost when the node exits (the cluster is lost if its in-memory "
+                 "voters restart at the same time)");
 }
 
 std::string default_name() {

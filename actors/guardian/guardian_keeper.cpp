@@ -79,7 +79,7 @@ std::unique_ptr<guardian_keeper> guardian_keeper::make(guardian_setup setup, std
     return nullptr;
   auto result = std::make_unique<guardian_keeper>(std::move(setup));
   if (result->inbox_->bell.fd() < 0 || result->secret_.empty()) {
-    why = "no secret or descriptor can be made";
+    why = "cannot create a secret or a file descriptor";
     return nullptr;
   }
   return result;
@@ -277,9 +277,9 @@ void guardian_keeper::start_one() {
     child_.reset();
   }
   if (why != std::exchange(last_problem_, why))
-    log_.warn("there is no guardian now, and a crash would free what this node holds only after "
-              "the ttl",
-              {{"why", why}});
+    log_.warn(
+      "no guardian is running: after a crash, this node's locks would be freed only after the ttl",
+      {{"why", why}});
   backoff_ = std::clamp(backoff_ * 2, restart_min, restart_max);
   next_try_ = clock::now() + backoff_;
 }
@@ -292,9 +292,9 @@ void guardian_keeper::hear() {
   if (packet.empty() || !decode(packet, news))
     return;
   if (!news.line.empty() && news.warn)
-    log_.warn("the guardian says", {{"line", news.line}});
+    log_.warn("guardian report", {{"line", news.line}});
   else if (!news.line.empty())
-    log_.info("the guardian says", {{"line", news.line}});
+    log_.info("guardian report", {{"line", news.line}});
   const auto lacking = news.linked < voters_.size();
   {
     std::lock_guard guard{mutex_};
@@ -317,7 +317,7 @@ void guardian_keeper::lost() {
   next_try_ = clock::now() + backoff_;
   // One that always ends at once is said once.
   if (how != std::exchange(last_problem_, how) || worked)
-    log_.warn("the guardian has ended before its node, and is started again",
+    log_.warn("the guardian exited before its node and will be restarted",
               {{"how", how}, {"in_ms", backoff_.count()}});
 }
 

@@ -103,7 +103,7 @@ std::string find_guardian(const std::string& wanted, std::string& why) {
   if (!wanted.empty()) {
     if (can_run(wanted))
       return std::filesystem::absolute(wanted).string();
-    why = "'" + wanted + "' is no program that can be run: correct paxtor.guardian-program";
+    why = "'" + wanted + "' is not an executable program: correct paxtor.guardian-program";
     return {};
   }
   auto found = find_program(program_name);
@@ -112,15 +112,15 @@ std::string find_guardian(const std::string& wanted, std::string& why) {
   if (found.empty() && can_run(installed))
     found = installed.string();
   if (found.empty())
-    why = std::string{"no "} + program_name + " beside this program, in PATH or in " + folder
+    why = std::string{"no "} + program_name + " next to this program, in PATH or in " + folder
           + ": install it, or set paxtor.guardian-program";
   return found;
 }
 
 bool guardian_possible(std::string& why) {
   if (::getpid() == 1) {
-    why = "this process is the first of its PID namespace, so the kernel ends a guardian with it: "
-          "run it under an init that outlives it";
+    why = "this process is PID 1 of its PID namespace, so the kernel would kill a guardian "
+          "together with it: run it under an init that outlives it";
     return false;
   }
   const auto fd = guardian::open_pidfd(::getpid());
@@ -137,7 +137,7 @@ std::unique_ptr<guardian_child> guardian_child::start(const std::string& program
                                                       std::string& why) {
   int ends[2] = {-1, -1};
   if (::socketpair(AF_UNIX, SOCK_SEQPACKET | SOCK_CLOEXEC, 0, ends) != 0) {
-    why = std::string{"cannot make a socket pair: "} + std::strerror(errno);
+    why = std::string{"cannot create a socket pair: "} + std::strerror(errno);
     return nullptr;
   }
   for (auto& end : ends)

@@ -47,11 +47,11 @@ int status_of(errc code) {
 reply refusal_of(const caf::error& why) {
   const auto code = code_of(why);
   if (code == errc::timed_out)
-    return refusal(504, "no leader has answered in time: look at /readyz, and whether more than "
-                        "half of the voters are up");
+    return refusal(
+      504, "no leader answered in time: check /readyz, and that a majority of the voters is up");
   // An agent that has ended.
   if (code == errc::none)
-    return refusal(503, "this node has left the cluster: ask another");
+    return refusal(503, "this node has left the cluster: ask another node");
   return refusal(status_of(code), describe(why));
 }
 
@@ -63,7 +63,7 @@ std::string fault_of(const request& what, const std::vector<std::string>& known)
              + (known.empty() ? std::string{}
                               : ": write " + join_text(known, "=, ") + "=, or none");
     if (what.query.count(name) > 1)
-      return "the parameter '" + name + "' is there twice: keep one";
+      return "the parameter '" + name + "' appears twice: keep one";
   }
   return {};
 }
@@ -80,7 +80,7 @@ std::string read_number(const request& from, const std::string& name, std::uint6
   const auto read = std::from_chars(text.data(), end, out);
   if (text.empty() || (read.ec == std::errc{} && read.ptr == end && out > 0 && out <= 1000))
     return {};
-  return name + " is a number from 1 to 1000, not '" + text + "'";
+  return name + " must be a number from 1 to 1000, not '" + text + "'";
 }
 
 std::string read_page(const request& from, list_options& out) {
@@ -91,7 +91,7 @@ std::string read_page(const request& from, list_options& out) {
   const auto waited = parameter(from, "waited");
   out.waited = waited == "1";
   if (!waited.empty() && waited != "0" && waited != "1")
-    return "waited is 1 or 0, not '" + waited + "'";
+    return "waited must be 1 or 0, not '" + waited + "'";
   return read_number(from, "limit", out.limit);
 }
 
@@ -153,8 +153,8 @@ api::api(caf::actor_system& sys, cluster door, std::string cluster_name)
 template <class X, class Question, class Show>
 reply api::ask(const Question& question, const Show& show) {
   if (!questions_.try_acquire())
-    return refusal(503, "the cluster is asked " + std::to_string(max_questions)
-                          + " questions already, as many as may be at a time: try again");
+    return refusal(503, "the limit of " + std::to_string(max_questions)
+                          + " concurrent cluster queries is reached: try again");
   const std::shared_ptr<void> place{nullptr, [this](void*) { questions_.release(); }};
   reply result;
   // Not counted: an actor system that ends does not wait for it.
@@ -195,7 +195,8 @@ reply api::answer(std::string_view path, const request& what) {
     const auto fault = fault_of(what, split(one.parameters, ' '));
     return fault.empty() ? (this->*one.answer)(rest, what) : refusal(400, fault);
   }
-  return refusal(404, "there is no such page below /api/v1/: there are " + join_text(pages, ", "));
+  return refusal(404,
+                 "there is no such route under /api/v1/; the routes are " + join_text(pages, ", "));
 }
 
 reply api::locks(const std::string&, const request& what) {
@@ -230,9 +231,9 @@ reply api::history(const std::string& key, const request& what) {
   if (const auto text = parameter(what, "since"); !text.empty()) {
     since = read_since(text);
     if (!since)
-      return refusal(400,
-                     "since is a time as 2026-01-31T03:12:11Z, or how long ago, as 90min; not '"
-                       + text + "'");
+      return refusal(
+        400, "since must be a time such as 2026-01-31T03:12:11Z or a duration such as 90min, not '"
+               + text + "'");
   }
   return ask<key_history>([&](auto& self) {
     return door_.history(self, key::from_user(key),
@@ -244,16 +245,16 @@ reply api::events(const std::string&, const request& what) {
   event_options from;
   from.prefix = parameter(what, "prefix");
   if (!what.last_event_id.empty() && !read_event_id(what.last_event_id, from))
-    return refusal(400, "Last-Event-ID is the id of an event, as 1042.0, not '" + what.last_event_id
-                          + "'");
+    return refusal(400, "Last-Event-ID must be an event id such as 1042.0, not '"
+                          + what.last_event_id + "'");
   std::uint64_t latest = 0;
   if (const auto fault = read_number(what, "latest", latest); !fault.empty())
     return refusal(400, fault);
   if (streams_->fetch_add(1) >= max_streams) {
     --*streams_;
-    return refusal(503, std::to_string(max_streams)
-                          + " streams of events are open, as many as may be: close one, or ask "
-                            "another node");
+    return refusal(
+      503, std::to_string(max_streams)
+             + " event streams are open, which is the limit: close one, or ask another node");
   }
   const std::shared_ptr<void> place{nullptr, [all = streams_](void*) { --*all; }};
   return {200, "text/event-stream", {}, event_stream{sys_, door_, from, latest, place}};
@@ -303,8 +304,8 @@ reply api::once_voters_are_stored(const reply& yes) {
       });
   return voters_stored_
            ? yes
-           : refusal(503, "no leader has said yet that more than half of the voters have stored "
-                          "who votes: restart no other voter; 'paxtor members' shows it");
+           : refusal(503, "no leader has confirmed yet that a majority has stored the voter set: "
+                          "do not restart another voter; see 'paxtor members'");
 }
 
 reply api::members(const std::string&, const request&) {

@@ -30,7 +30,7 @@ reply file(std::string_view name) {
   const auto found =
     std::find_if(all.begin(), all.end(), [name](const auto& x) { return x.name == name; });
   if (found == all.end())
-    return refusal(404, "the dashboard has no such file: it begins at /");
+    return refusal(404, "the dashboard has no such file: open /");
   return {200, std::string{found->type}, std::string{found->content}};
 }
 
@@ -106,15 +106,15 @@ reply door::answer(const request& what) {
   if (path.starts_with(assets_prefix))
     return file(path.substr(assets_prefix.size()));
   if (!path.starts_with(api_prefix))
-    return refusal(404, "there is no such page: there are /, /metrics, /livez, /readyz and "
-                        "/api/v1/cluster, with others beside it");
+    return refusal(404,
+                   "there is no such page: try /, /metrics, /livez, /readyz or /api/v1/cluster");
   std::shared_ptr<api> asked;
   {
     std::lock_guard guard{mutex_};
     asked = api_;
   }
   return asked ? asked->answer(path.substr(api_prefix.size()), what)
-               : refusal(503, "this node starts: try again in a second");
+               : refusal(503, "this node is starting: try again in a second");
 }
 
 reply door::metrics() const {
@@ -124,18 +124,18 @@ reply door::metrics() const {
     of = node_;
   }
   if (!of)
-    return refusal(503, "this node starts: try again in a second");
+    return refusal(503, "this node is starting: try again in a second");
   return {200, std::string{metrics_type}, metrics_page(of->numbers())};
 }
 
 reply door::ready(bool lease_only) const {
   std::unique_lock guard{mutex_};
   if (node_ && node_->leaving())
-    return refusal(503, "this node has left the cluster: start it again");
+    return refusal(503, "this node has left the cluster: restart it");
   const auto left = node_ ? node_->lease().left_ns() : 0;
   if (left <= 0)
-    return refusal(503, "this node has no lease: it reaches no leader that more than half of the "
-                        "voters follow; its log says what it waits for");
+    return refusal(503, "this node has no lease: it cannot reach a leader with a quorum; its log "
+                        "says what it waits for");
   const reply yes{200, "application/json",
                   json_text({{"ready", true}, {"lease_left_ms", left / 1'000'000}}) + "\n"};
   auto& peers = node_->numbers().peers;
@@ -144,11 +144,11 @@ reply door::ready(bool lease_only) const {
     return yes;
   // Whoever restarts voters one by one must not take the next one now.
   if (std::chrono::nanoseconds{peers.numbers().disk.waited.value()} >= actors::disk_stalls_after)
-    return refusal(
-      503, "this voter's disk does not answer, so it casts no vote: look at the system's log");
+    return refusal(503,
+                   "this voter's disk is not responding, so it cannot vote: check the system log");
   if (self.awaits_vote())
-    return refusal(503, "this voter's log is new, and it has no vote yet: the leader gives it one "
-                        "when it has caught up; 'paxtor members' shows it");
+    return refusal(503, "this voter's log is new, and it has no vote yet: the leader promotes it "
+                        "once it has caught up; see 'paxtor members'");
   if (!self.voters.voters.contains(self.voter))
     return yes; // a standby
   const auto asked = api_;

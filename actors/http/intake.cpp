@@ -149,9 +149,11 @@ bool intake::judge(client& one) {
     return false;
   }
   if (!is_ours(one, head.host)) {
-    say(one, refusal(421, "this node is not '" + head.host
-                            + "': call it localhost, by the address that it listens on, or by a "
-                              "name that its certificate has"));
+    say(
+      one,
+      refusal(
+        421, "this node is not '" + head.host
+               + "': use localhost, its listen address, or a name in its certificate as the host"));
     return false;
   }
   // Another thread may close the socket from here on.
@@ -163,7 +165,7 @@ bool intake::judge(client& one) {
   // Whoever watches the process would end it for being busy.
   say(one, head.text.starts_with("GET /livez ") || head.text.starts_with("HEAD /livez ")
              ? is_live()
-             : refusal(503, "too many requests are being answered: try again in a second"));
+             : refusal(503, "too many concurrent requests: try again in a second"));
   return false;
 }
 

@@ -90,34 +90,33 @@ double seconds_since(const net::gauge& then) {
 
 void add_locks(page& to, const net::metrics& from) {
   const auto& agent = from.agent;
-  to.show("paxtor_lock_wait_seconds", "From a request of this node's actors for locks to the grant",
+  to.show("paxtor_lock_wait_seconds", "Time from a lock request on this node to its grant",
           agent.wait, ns_per_second);
-  to.count("paxtor_lock_grants_total", "Requests for locks that were granted to these actors",
-           agent.grants);
-  to.show("paxtor_lock_hold_seconds", "From an owner's first grant to its end", agent.hold,
-          ns_per_second);
-  to.count("paxtor_requests_refused_total", "Requests of this node that failed, by error", 0);
+  to.count("paxtor_lock_grants_total", "Lock requests granted to this node's actors", agent.grants);
+  to.show("paxtor_lock_hold_seconds", "Time from an owner's first grant until the owner exits",
+          agent.hold, ns_per_second);
+  to.count("paxtor_requests_refused_total", "Failed requests of this node, by error", 0);
   for (auto code = 1; code <= static_cast<int>(errc::cannot_open); ++code)
     to.label("code", to_string(static_cast<errc>(code))).counter.value =
       static_cast<double>(agent.refused[static_cast<std::size_t>(code)].value());
   to.show("paxtor_oldest_request_seconds",
-          "How long the oldest request of this node has waited; 0: none waits",
+          "Age of this node's oldest pending request; 0 if there is none",
           seconds_since(agent.oldest_request));
 }
 
 void add_lease(page& to, const metrics_sources& from) {
   const auto& agent = from.peers.numbers().agent;
   to.show("paxtor_lease_left_seconds",
-          "Until this node stops what it owns if it hears nothing more; 0: it has no lease",
+          "Time until this node stops its owners unless the lease is renewed; 0 without a lease",
           static_cast<double>(from.lease.left_ns()) / ns_per_second);
   to.show("paxtor_lease_left_least_seconds",
-          "The least that a lease had left when it was renewed or lost, since the start",
+          "Minimum time left on the lease at a renewal or loss, since startup",
           static_cast<double>(agent.least_left.value()) / ns_per_second);
-  to.show("paxtor_lease_ttl_seconds", "How long a new lease is",
+  to.show("paxtor_lease_ttl_seconds", "Lease duration (ttl)",
           std::chrono::duration<double>{from.ttl}.count());
-  to.count("paxtor_lease_renewals_total", "Times that the lease was made longer", agent.renewals);
-  to.count("paxtor_fences_total", "Times that owners were stopped because the lease was ending",
-           agent.fences);
+  to.count("paxtor_lease_renewals_total", "Lease renewals", agent.renewals);
+  to.count("paxtor_fences_total",
+           "Times that owners were stopped because the lease was about to expire", agent.fences);
   to.show("paxtor_watchdog_guarded",
           "Owners and singletons that the watchdog guards; above 0 it is armed", agent.guarded);
 }
@@ -128,20 +127,20 @@ void add_singletons(page& to, const metrics_sources& from) {
   const auto ended = agent.singletons_ended.value();
   to.show("paxtor_singletons_running", "Singletons on this node",
           static_cast<double>(agent.singletons_started.value() - ended));
-  to.count("paxtor_singletons_started_total", "Singletons that were started here",
+  to.count("paxtor_singletons_started_total", "Singletons started on this node",
            agent.singletons_started);
   to.count("paxtor_singletons_failed_total",
-           "Singletons that could not start, or ended with an error", agent.singletons_failed);
+           "Singletons that failed to start or exited with an error", agent.singletons_failed);
   to.count("paxtor_singletons_moved_total", "Singletons that were told to move away",
            agent.singletons_moved);
   to.count("paxtor_handle_messages_waited_total",
-           "Messages that waited in a handle until their singleton ran",
+           "Messages buffered in a handle until their singleton was running",
            static_cast<double>(from.names.waited()));
   to.count("paxtor_handle_messages_dropped_total",
-           "Messages without an answer that a handle refused or dropped",
+           "One-way messages that a handle refused or dropped",
            static_cast<double>(from.names.dropped()));
   to.count("paxtor_handle_messages_lost_total",
-           "Messages without an answer that were on their way when a link ended",
+           "One-way messages that were in flight when a link closed",
            static_cast<double>(from.names.lost()));
 }
 
@@ -161,80 +160,81 @@ void add_traffic(page& to, const char* frames, const char* frames_help, const ch
 void add_links(page& to, net::peer_table& peers) {
   const auto& net = peers.numbers().net;
   const auto load = peers.current_load();
-  to.show("paxtor_links", "Nodes that are linked with this one", static_cast<double>(load.links));
-  to.count("paxtor_links_made_total", "Links that came to be, also those that came back",
-           net.links_made);
-  to.count("paxtor_links_lost_total", "Links that ended", net.links_lost);
-  to.show("paxtor_unsent_bytes", "Bytes that linked nodes have not taken yet",
+  to.show("paxtor_links", "Nodes connected to this node", static_cast<double>(load.links));
+  to.count("paxtor_links_made_total", "Links established, including reconnects", net.links_made);
+  to.count("paxtor_links_lost_total", "Links closed", net.links_lost);
+  to.show("paxtor_unsent_bytes", "Bytes queued for sending to other nodes",
           static_cast<double>(load.unsent_bytes));
-  add_traffic(to, "paxtor_frames_sent_total", "Frames to other nodes, by the role that gets them",
-              "paxtor_frames_sent_bytes_total", "Bytes of these frames", net.sent);
+  add_traffic(to, "paxtor_frames_sent_total", "Frames sent to other nodes, by receiving role",
+              "paxtor_frames_sent_bytes_total", "Size of the frames in bytes, by receiving role",
+              net.sent);
   add_traffic(to, "paxtor_frames_received_total",
-              "Frames from other nodes, by the role that gets them",
-              "paxtor_frames_received_bytes_total", "Bytes of these frames", net.received);
-  to.count("paxtor_frames_dropped_total", "Frames that had nowhere to go, which is no error",
+              "Frames received from other nodes, by receiving role",
+              "paxtor_frames_received_bytes_total",
+              "Size of the frames in bytes, by receiving role", net.received);
+  to.count("paxtor_frames_dropped_total",
+           "Frames dropped because their destination was unavailable; this is not an error",
            static_cast<double>(peers.dropped()));
   to.count("paxtor_frames_forged_total",
-           "Frames that spoke for another node than the one that sent them, and were dropped",
-           net.forged);
+           "Frames dropped because they claimed to come from another node", net.forged);
   const auto left = peers.numbers().certificate_left();
   to.show("paxtor_certificate_left_seconds",
-          "Until this node's TLS certificate ends; +Inf: it has none",
+          "Time until this node's TLS certificate expires; +Inf without one",
           left ? static_cast<double>(left->count()) : HUGE_VAL);
   const auto voters = peers.self().voters.voters.members;
   if (voters.empty())
     return;
-  to.show("paxtor_voter_linked", "Whether each voter is linked with this node, or is this node", 0);
+  to.show("paxtor_voter_linked", "1 if the voter is connected to this node or is this node", 0);
   for (const auto& one : voters)
     to.label("voter", one.name).gauge.value = peers.find(one.id) ? 1 : 0;
 }
 
 void add_log(page& to, const net::metrics& from) {
   const auto& proposer = from.proposer;
-  to.show("paxtor_is_leader", "1: this voter leads", proposer.leads);
-  to.count("paxtor_elections_won_total", "Times that this voter came to lead", proposer.elected);
-  to.count("paxtor_leader_changes_total", "Times that this voter heard of another leader",
+  to.show("paxtor_is_leader", "1 if this voter is the leader", proposer.leads);
+  to.count("paxtor_elections_won_total", "Elections that this voter won", proposer.elected);
+  to.count("paxtor_leader_changes_total", "Leader changes that this voter has seen",
            proposer.leader_changes);
   to.show("paxtor_commit_seconds",
-          "Of a leader: from the first proposal of a slot of the log to its decision",
+          "On the leader: time from the first proposal of a log slot to its commit",
           proposer.commit, ns_per_second);
-  to.show("paxtor_commit_bytes", "Of a leader: what a slot carries", proposer.batch, 1);
-  to.show("paxtor_slots_in_flight", "Of a leader: slots that are proposed and not decided",
+  to.show("paxtor_commit_bytes", "On the leader: size of a log slot", proposer.batch, 1);
+  to.show("paxtor_slots_in_flight", "On the leader: slots proposed but not yet committed",
           proposer.in_flight);
   const auto& learner = from.learner;
-  to.count("paxtor_log_slots_total", "Slots of the log that are decided, as far as known here",
+  to.count("paxtor_log_slots_total", "Committed log slots known to this voter",
            static_cast<double>(learner.decided_upto.value()));
-  to.count("paxtor_log_entries_total", "Entries in these slots",
+  to.count("paxtor_log_entries_total", "Entries in committed log slots",
            static_cast<double>(learner.last_index.value()));
-  to.show("paxtor_log_length_slots", "Slots that are kept here, behind the last snapshot",
+  to.show("paxtor_log_length_slots", "Log slots stored since the last snapshot",
           learner.log_length);
-  to.show("paxtor_snapshot_age_seconds", "Since this process made a snapshot; 0: it has made none",
+  to.show("paxtor_snapshot_age_seconds",
+          "Time since this process took a snapshot; 0 if it has taken none",
           seconds_since(learner.snapshot_at));
-  to.show("paxtor_snapshot_bytes", "Size of that snapshot", learner.snapshot_bytes);
-  to.show("paxtor_cluster_locks", "Locks that are held in the cluster, as this voter knows it",
+  to.show("paxtor_snapshot_bytes", "Size of the last snapshot", learner.snapshot_bytes);
+  to.show("paxtor_cluster_locks", "Locks held in the cluster, as seen by this voter",
           learner.locks);
-  to.show("paxtor_cluster_waiters", "Requests for locks that wait in the cluster", learner.waiters);
+  to.show("paxtor_cluster_waiters", "Waiting lock requests in the cluster", learner.waiters);
   to.show("paxtor_cluster_nodes", "Nodes with a session", learner.sessions);
-  to.show("paxtor_cluster_singletons", "Singletons of the cluster", learner.names);
-  to.count("paxtor_sessions_ended_total",
-           "Of a leader: nodes' sessions that ended, by the proof of their end", 0);
+  to.show("paxtor_cluster_singletons", "Singletons in the cluster", learner.names);
+  to.count("paxtor_sessions_ended_total", "On the leader: node sessions that ended, by reason", 0);
   for (auto reason = 0; reason <= static_cast<int>(end_reason::forced); ++reason)
     to.label("reason", to_string(static_cast<end_reason>(reason))).counter.value =
       static_cast<double>(learner.ended[static_cast<std::size_t>(reason)].value());
 }
 
 void add_disk(page& to, const net::metrics& from) {
-  to.show("paxtor_sync_seconds", "Until what a voter writes to its data directory is on the disk",
+  to.show("paxtor_sync_seconds", "Time for a voter to write and sync to its data directory",
           from.disk.sync, ns_per_second);
   to.show("paxtor_disk_stall_seconds",
-          "How long the write that is under way has taken, to half a second; 0: none hangs",
+          "Duration of a stalled disk write, in steps of half a second; 0 if none is stalled",
           static_cast<double>(from.disk.waited.value()) / ns_per_second);
   // Of the whole process, by the kernel.
   std::ifstream io{"/proc/self/io"};
   std::string what;
   for (std::uint64_t bytes = 0; io >> what >> bytes;)
     if (what == "write_bytes:")
-      to.count("paxtor_disk_written_bytes_total", "Bytes that this process has written to disks",
+      to.count("paxtor_disk_written_bytes_total", "Bytes that this process has written to disk",
                static_cast<double>(bytes));
 }
 

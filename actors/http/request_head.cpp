@@ -46,7 +46,8 @@ bool has_control(std::string_view line) {
 
 request_head read_head(std::string_view bytes) {
   if (!bytes.ends_with(head_end))
-    return refused(431, "the request's head is longer than " + std::to_string(max_head_bytes)
+    return refused(431, "the request line and headers are longer than "
+                          + std::to_string(max_head_bytes)
                           + " bytes: send fewer headers, or a shorter key");
   request_head result;
   auto rest = bytes;
@@ -55,8 +56,8 @@ request_head read_head(std::string_view bytes) {
     return refused(400, "the request has control characters: write them as %XX");
   const auto method = first.substr(0, first.find(' '));
   if (method != "GET" && method != "HEAD")
-    return refused(405, "only GET and HEAD are answered: nothing changes the cluster over HTTP; "
-                        "use the program paxtor, or the C++ API");
+    return refused(405, "only GET and HEAD are allowed: the HTTP API is read-only; use the paxtor "
+                        "program or the C++ API");
   result.text = std::string{first} + "\r\n";
   while (rest.size() > 2) {
     const auto line = take_line(rest);
@@ -64,7 +65,7 @@ request_head read_head(std::string_view bytes) {
     const auto name = in_small_letters(line.substr(0, colon));
     if (colon == std::string_view::npos || name.empty() || trimmed(name) != name
         || has_control(line))
-      return refused(400, "a header is no 'Name: value'");
+      return refused(400, "a header is not of the form 'Name: value'");
     const auto value = trimmed(line.substr(colon + 1));
     if ((name == "content-length" && value != "0") || name == "transfer-encoding")
       return refused(400, "the request has a body: send none");

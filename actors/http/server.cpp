@@ -128,7 +128,7 @@ public:
       if (!out.body.empty())
         return HandlerResponse::Unhandled;
       write(refusal(out.status, out.status == 414
-                                  ? "the path is longer than 8192 bytes: use the program paxtor"
+                                  ? "the path is longer than 8192 bytes: use the paxtor program"
                                   : "the request cannot be read"),
             out);
       return HandlerResponse::Handled;
@@ -144,14 +144,14 @@ public:
 
 private:
   static reply failed(const std::exception_ptr& problem) {
-    std::string why = "something that is no std::exception";
+    std::string why = "an exception that is not a std::exception";
     try {
       std::rethrow_exception(problem);
     } catch (const std::exception& ex) {
       why = ex.what();
     } catch (...) {
     }
-    net::log(net::level::error, "a request over HTTP could not be answered", {{"why", why}});
+    net::log(net::level::error, "an HTTP request failed", {{"why", why}});
     return refusal(500, "this node could not answer: " + why);
   }
 

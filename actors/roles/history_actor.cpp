@@ -95,7 +95,7 @@ void history_actor::write() {
 
 void history_actor::complain() {
   if (const auto problem = store_->take_problem(); !problem.empty())
-    net::logger{setup_.node_name}.warn("the history", {{"why", problem}});
+    net::logger{setup_.node_name}.warn("cannot store the history", {{"why", problem}});
 }
 
 } // namespace paxtor::actors

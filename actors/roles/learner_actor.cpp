@@ -43,12 +43,12 @@ void tell_end(const net::logger& log, const registry::session_closed& x) {
       log.debug("a node has left", {{"of", x.name}, {"session", x.session.value}});
       return;
     case registry::end_reason::expired:
-      return warn_of_end(log,
-                         "a session has expired: its node was silent for longer than its lease", x);
+      return warn_of_end(log, "a session has expired: its node did not renew its lease in time", x);
     case registry::end_reason::process_died:
       return warn_of_end(log, "a node's process has ended, as its guardian certifies", x);
     case registry::end_reason::store_reopened:
-      return warn_of_end(log, "a node's process has ended: another holds its data directory", x);
+      return warn_of_end(
+        log, "a node's process has ended: another process has locked its data directory", x);
     case registry::end_reason::forced:
       return warn_of_end(log, "a session was released by force", x);
   }
@@ -87,7 +87,7 @@ void ends_teller::tell(const std::vector<registry::session_event>& events, net::
     }
     const auto* proof = std::get_if<registry::end_certified>(&event);
     if (proof != nullptr && !proof->problem.empty())
-      log_.warn("a certificate was refused",
+      log_.warn("a proof that a process has ended was rejected",
                 {{"why", proof->problem}, {"detail", proof->what.detail}});
   }
 }
@@ -226,14 +226,15 @@ void learner_actor::watch_disk() {
       return;
     case disk_watch::news::stalled:
       return log.error(
-        "the disk does not answer, so this voter casts no vote: look at the system's log",
+        "the disk is not responding, so this voter cannot vote: check the system log",
         {{"store", store.describe()}, {"waited_ms", disk_.waited().count()}});
     case disk_watch::news::recovered:
-      return log.warn("the disk answers again", {{"store", store.describe()}});
+      return log.warn("the disk is responding again", {{"store", store.describe()}});
     case disk_watch::news::lost:
       net::die("the store of node " + setup().node_name,
-               store.describe() + ": the disk has not answered for " + duration_text(disk_.waited())
-                 + ", and the other voters go on; repair the disk, then start the node again");
+               store.describe() + ": the disk has not responded for "
+                 + duration_text(disk_.waited())
+                 + ", and the other voters continue; repair the disk, then restart the node");
   }
 }
 

@@ -76,7 +76,7 @@ caf::behavior role_actor::make_behavior() {
     net::die(who, problem);
   });
   refuse_others([this] {
-    drop("a message that is none of ours");
+    drop("an unknown message");
     took_input();
   });
   // Whatever is last in the mailbox lets the outputs go.

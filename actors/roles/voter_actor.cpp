@@ -21,17 +21,16 @@ caf::expected<voter_handles> spawn_voter(caf::actor_system& sys, voter_setup set
     return make_error(errc::cannot_open, loaded.outcome.why);
   auto state = std::make_shared<const paxos::recovered>(std::move(loaded.state));
   if (!session::can_go_on(*state))
-    return make_error(
-      errc::cannot_open,
-      store->describe()
-        + " was written by another version of paxtor, whose snapshots this one does "
-          "not read: run that version, or move the directory away");
+    return make_error(errc::cannot_open,
+                      store->describe()
+                        + " was written by another version of paxtor, whose snapshots this version "
+                          "cannot read: run that version, or move the directory away");
   // A directory that was swapped with another node's: its voter would be looked for there.
   if (const auto known = session::name_of(*state); !known.empty() && known != setup.name)
-    return make_error(errc::cannot_open,
-                      store->describe() + " is that of node '" + known
-                        + "', and this node is named '" + setup.name
-                        + "': give each node a directory of its own, or start it as " + known);
+    return make_error(errc::cannot_open, store->describe() + " belongs to node '" + known
+                                           + "', and this node is named '" + setup.name
+                                           + "': give each node its own directory, or start it as "
+                                           + known);
   role_setup role{setup.name, state->self, setup.peers, store};
   voter_handles result;
   result.id = state->self;

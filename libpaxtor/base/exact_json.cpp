@@ -114,8 +114,8 @@ bool is_plain_decimal(std::string_view text) {
 
 /// The parser takes a zero byte for the end of the text: `42`, a zero and more would be 42.
 problem zero_byte(std::size_t at) {
-  return {"not valid JSON: a zero byte at byte " + std::to_string(at + 1)
-          + "; mend it, or write it as \\u0000 in a JSON string"};
+  return {"not valid JSON: a NUL byte at byte " + std::to_string(at + 1)
+          + "; remove it, or write it as \\u0000 in a JSON string"};
 }
 
 class reader : public nlohmann::json_sax<nlohmann::json> {
@@ -130,7 +130,7 @@ public:
   bool number_float(number_float_t value, const string_t& text) override {
     nlohmann::json exact;
     if (!number_of(text, value, exact))
-      return refuse("the number " + shown(text) + " cannot be held exactly; quote it: \""
+      return refuse("the number " + shown(text) + " cannot be represented exactly; quote it: \""
                     + shown(text) + "\"");
     return put(std::move(exact));
   }
@@ -143,7 +143,8 @@ public:
   bool end_array() override { return close(); }
   bool key(string_t& name) override {
     if (open_.back()->contains(name))
-      return refuse("an object names " + nlohmann::json(shown(name)).dump(-1, ' ', true, replace)
+      return refuse("an object has the key "
+                    + nlohmann::json(shown(name)).dump(-1, ' ', true, replace)
                     + " twice; keep one");
     name_ = std::move(name);
     return true;
@@ -153,9 +154,9 @@ public:
                    const nlohmann::json::exception& err) override {
     // A number beyond every double is no syntax error, but comes as one, without its place.
     if (dynamic_cast<const nlohmann::json::out_of_range*>(&err) != nullptr)
-      return refuse("a number is too large to be held; quote it, as in \"1e999\"");
+      return refuse("a number is too large to be represented; quote it, as in \"1e999\"");
     return refuse("not valid JSON: error at byte " + std::to_string(byte)
-                  + "; mend it, or quote what is meant as text, as in \"apple\"");
+                  + "; fix it, or quote it if it is text, as in \"apple\"");
   }
 
 private:

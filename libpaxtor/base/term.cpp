@@ -13,10 +13,10 @@ namespace {
 /// Whether it holds any doubles.
 result<bool> has_doubles(const nlohmann::json& value, std::size_t depth = 1) {
   if (depth > max_term_depth)
-    return problem{"the term is nested deeper than " + std::to_string(max_term_depth)
+    return problem{"the key or value is nested deeper than " + std::to_string(max_term_depth)
                    + " levels; use a flatter key"};
   if (value.is_number_float() && !std::isfinite(value.get<double>()))
-    return problem{"the term holds a number that JSON cannot express (NaN or infinity)"};
+    return problem{"the key or value contains a number that JSON cannot express (NaN or infinity)"};
   bool any = value.is_number_float();
   if (value.is_structured()) {
     for (const auto& part : value) {
@@ -30,7 +30,7 @@ result<bool> has_doubles(const nlohmann::json& value, std::size_t depth = 1) {
 }
 
 problem too_long(std::size_t bytes) {
-  return {"the term has " + std::to_string(bytes) + " bytes, more than the "
+  return {"the key or value has " + std::to_string(bytes) + " bytes, more than the "
           + std::to_string(max_term_bytes) + " allowed; use a shorter key, or a hash of it"};
 }
 
@@ -48,7 +48,7 @@ void make_exact(nlohmann::json& value) {
 
 result<term> term::from_json(const nlohmann::json& value) {
   if (value.is_discarded())
-    return problem{"the term is not valid JSON"};
+    return problem{"the key or value is not valid JSON"};
   const auto inexact = has_doubles(value);
   if (!inexact)
     return problem{inexact.why()};
@@ -62,8 +62,8 @@ result<term> term::from_json(const nlohmann::json& value) {
     // nlohmann::json's objects are ordered maps: the dump is sorted by key. -1: compact.
     text = (*inexact ? exact : value).dump(-1, ' ', false, nlohmann::json::error_handler_t::strict);
   } catch (const nlohmann::json::exception&) {
-    return problem{
-      "the term holds bytes that are not UTF-8; encode binary keys, as base64 for example"};
+    return problem{"the key or value contains bytes that are not UTF-8; encode binary keys, as "
+                   "base64 for example"};
   }
   if (text.size() > max_term_bytes)
     return too_long(text.size());
@@ -81,7 +81,7 @@ result<term> term::parse(std::string_view text) {
 
 result<term> term::from_user(std::string_view text) {
   if (text.empty())
-    return problem{"the key is empty; name what is to be locked, as in stock/42"};
+    return problem{"the key is empty; name the resource to lock, such as stock/42"};
   const auto value = parse_typed_json(text, max_term_depth);
   return value ? from_json(*value) : result<term>{problem{value.why()}};
 }

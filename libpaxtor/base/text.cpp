@@ -37,7 +37,8 @@ result<std::chrono::milliseconds> parse_duration(std::string_view text) {
   const bool good = !number.empty() && read.ec == std::errc{}
                     && read.ptr == number.data() + number.size() && ms > 0 && value * ms <= 1e12;
   if (!good)
-    return problem{"'" + std::string{text} + "' is not a time: write 500ms, 3s, 2min, 1h or 7d"};
+    return problem{"'" + std::string{text}
+                   + "' is not a duration: write 500ms, 3s, 2min, 1h or 7d"};
   return std::chrono::milliseconds{std::llround(value * ms)};
 }
 

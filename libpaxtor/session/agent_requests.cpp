@@ -60,7 +60,8 @@ request_id agent_requests::admit(request what) {
   if (session_.leave_by || session_.at == session_phase::left)
     return refuse(failure::not_joined, "this node is leaving the cluster, or has left it");
   if (io_.commands.full() || table_.size() >= request_table::max_requests)
-    return refuse(failure::overloaded, "too many requests wait on this node: try again later");
+    return refuse(failure::overloaded,
+                  "too many requests are pending on this node: try again later");
   std::string why;
   if (!std::visit([&](const auto& x) { return well_formed(x, why); }, what))
     return refuse(failure::invalid, why);
@@ -186,8 +187,8 @@ void agent_requests::give_up(request_id id, std::string why) {
     if (io_.now >= lock->give_up)
       table_.fail(id, failure::outcome_unknown,
                   why
-                    + ", and the cluster has not said whether the grant came first: end the actor "
-                      "to be sure");
+                    + ", and the cluster has not confirmed whether the lock was granted first: "
+                      "stop the actor to be sure that it holds nothing");
     return;
   }
   if (!sent && !lock->queued_as.valid()) {

@@ -137,9 +137,9 @@ std::string_view to_string(frame_error what) {
     case frame_error::none:
       return "none";
     case frame_error::too_large:
-      return "the frame is larger than the bound";
+      return "the frame is larger than the limit";
     case frame_error::not_ours:
-      return "not a frame of paxtor";
+      return "not a paxtor frame";
     case frame_error::other_version:
       return "a frame of another version of paxtor";
     case frame_error::malformed:

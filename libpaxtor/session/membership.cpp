@@ -198,7 +198,7 @@ membership::ruling membership::in_force(std::string why) const {
     return {outcome::waiting,
             "the last change is being stored: " + std::to_string(stored_by()) + " of "
               + std::to_string(voters_.members.size()) + " voters have it, "
-              + std::to_string(voters_.majority()) + " must",
+              + std::to_string(voters_.majority()) + " are needed",
             {}};
   return {outcome::done, std::move(why), {}};
 }
@@ -208,14 +208,16 @@ membership::ruling membership::propose(paxos::configuration next) const {
   if (!settled_ || pending_)
     return {outcome::waiting,
             pending_ ? "a change to the voters " + paxos::names_of(*pending_) + " is being decided"
-                     : std::string{"the leader is new and takes over what its predecessor left"},
+                     : std::string{"the new leader is still recovering the log"},
             {}};
   if (!complete())
     return in_force({});
   if (const auto count = living(next); count < next.majority()) {
     // Who lives says so several times within this.
     if (now_ - judging_since_ <= alive_within_)
-      return {outcome::waiting, "seeing who of " + paxos::names_of(next) + " is alive", {}};
+      return {outcome::waiting,
+              "checking whether a majority of " + paxos::names_of(next) + " is alive",
+              {}};
     return {outcome::refused,
             "of the voters " + paxos::names_of(next) + " only " + std::to_string(count)
               + " would be alive, and " + std::to_string(next.majority())
@@ -232,18 +234,19 @@ membership::ruling membership::admit(const std::string& name, const std::string&
   const auto* comes = standby(name, address);
   if (comes == nullptr)
     return {outcome::waiting,
-            "no standby named " + name + " has been heard of: start it there (paxtor node --name "
-              + name + " --standby, with the voters of now)",
+            "no standby named " + name + " has contacted the leader: start it (paxtor node --name "
+              + name + " --standby, with the current --voters)",
             {}};
   const auto& where = comes->what.address;
   if (where.empty())
-    return {
-      outcome::refused, "the standby " + name + " listens nowhere: a voter needs an address", {}};
+    return {outcome::refused,
+            "the standby " + name + " has no listen address: a voter needs an address",
+            {}};
   // What nobody answers at would be handed to all nodes, and the new voter never counted.
   if (!address.empty() && address != where)
     return {outcome::refused,
-            "the standby " + name + " is reached at " + where + ", as it says itself, not at "
-              + address + ": leave the address out, or start it with --advertise " + address,
+            "the standby " + name + " advertises " + where + ", not " + address
+              + ": leave the address out, or start it with --advertise " + address,
             {}};
   // V1: it must be able to apply every entry, also a `set_level` that is on its way.
   if (comes->what.level < own_level_ && !canary("VOTER_BELOW_LEVEL")) {
@@ -287,7 +290,7 @@ membership::ruling membership::add(const change_voters& what) const {
 
 membership::ruling membership::remove(const change_voters& what) const {
   if (member(what.name) == nullptr)
-    return in_force(what.name + " is no voter");
+    return in_force(what.name + " is not a voter");
   if (voters_.members.size() == 1)
     return {outcome::refused,
             what.name + " is the last voter: a cluster needs one; add another one first",
@@ -306,42 +309,45 @@ membership::ruling membership::replace(const change_voters& what) const {
       return there != nullptr
                ? in_force(comes + " is a voter in the place of " + what.name)
                : ruling{outcome::refused,
-                        what.name + " is no voter; the voters are " + paxos::names_of(voters_),
+                        what.name + " is not a voter; the voters are " + paxos::names_of(voters_),
                         {}};
     if (there != nullptr)
       return {outcome::refused,
-              comes + " is a voter already: to do without " + what.name + ", paxtor members remove "
+              comes + " is a voter already: to remove " + what.name + ", run paxtor members remove "
                 + what.name,
               {}};
     return admit(comes, what.address, what.name);
   }
   if (leaves == nullptr)
-    return {
-      outcome::refused, what.name + " is no voter; the voters are " + paxos::names_of(voters_), {}};
+    return {outcome::refused,
+            what.name + " is not a voter; the voters are " + paxos::names_of(voters_),
+            {}};
   // A new store under the old name; or the old one, which has moved.
   const auto* other = standby(what.name, what.address);
   if (!alive(leaves->id)) {
     if (other != nullptr)
       return admit(what.name, what.address, what.name);
-    return {outcome::waiting,
-            "neither the voter " + what.name
-              + " nor a new one of its name has been heard of: start "
-                "it there (paxtor node --name "
-              + what.name + ", with its address of now in --voters)",
-            {}};
+    return {
+      outcome::waiting,
+      "neither the voter " + what.name
+        + " nor a new node with its name has contacted the leader: start it (paxtor node --name "
+        + what.name + ", with its current address in --voters)",
+      {}};
   }
   const auto said = says_address(leaves->id);
   if (other != nullptr) {
     // The one that votes may be the new one already: only the address tells which one is meant.
     const auto& where = other->what.address;
     if (where == said || (what.address.empty() && !heard_since(judging_since_, leaves->id)))
-      return {
-        outcome::waiting, "seeing if the voter " + what.name + " at " + said + " is alive", {}};
+      return {outcome::waiting,
+              "checking whether the voter " + what.name + " at " + said + " is alive",
+              {}};
     if (what.address.empty())
       return {outcome::refused,
               "two nodes named " + what.name + " are alive: the one at " + said
-                + " votes, the one at " + where + " does not; if it should: paxtor members replace "
-                + what.name + " " + where,
+                + " votes, the one at " + where
+                + " does not; to move the vote there, run paxtor members replace " + what.name + " "
+                + where,
               {}};
     if (what.address != said)
       return admit(what.name, what.address, what.name);
@@ -425,7 +431,7 @@ membership::ruling membership::judge(const change_voters& what) const {
       return raise_level();
   }
   return {
-    outcome::refused, "this leader does not know such a change: it runs an older version", {}};
+    outcome::refused, "the leader does not support this change: it runs an older version", {}};
 }
 
 void membership::put_forward(paxos::configuration next) {

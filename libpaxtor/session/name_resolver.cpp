@@ -158,7 +158,7 @@ void name_resolver::moved(time_point now, const session::name_moved& what) {
       // What it does first ends it: who waits should hear of that, not wait for ever.
       refuse(now, one, failure::start_failed,
              "it has ended " + std::to_string(one.lives)
-               + " times before it took a message: " + what.reason);
+               + " times before it received a message: " + what.reason);
     } else if (waits) {
       resolve(now, one);
     } else {
@@ -281,7 +281,7 @@ void name_resolver::given(time_point now, std::uint64_t question,
   if (!std::includes(interface.begin(), interface.end(), wanted.begin(), wanted.end())) {
     refuse(now, *one, failure::type_mismatch,
            one->proxy->name().text() + " runs as type " + one->where.type
-             + ", which does not answer all that this handle may send");
+             + ", which does not implement this handle's interface");
     return;
   }
   one->at = step::direct;

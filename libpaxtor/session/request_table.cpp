@@ -103,7 +103,7 @@ void request_table::reply(request_id id, const std::string& encoded) {
     complete(id, replied{id, std::move(told)});
   else
     fail(id, failure::invalid,
-         "the cluster answered with something else: are all nodes of one version?");
+         "the cluster sent an unexpected reply: do all nodes run the same version?");
 }
 
 std::set<request_id> request_table::of_actor(local_actor_id actor) const {

@@ -11,7 +11,8 @@ std::optional<std::string> session_owners::why_not(local_actor_id actor) const {
   if (ending_.count(actor) != 0)
     return "the node lost its session, and its owners are stopped";
   if (in_lost(actor) != old_strict_.end())
-    return "the actor holds strict locks of a session that was lost: end it, then lock anew";
+    return "the actor holds strict locks of a session that was lost: stop it, and lock from a new "
+           "actor";
   return std::nullopt;
 }
 
@@ -116,7 +117,7 @@ void hosted_singletons::answered(const registry::started& was, const registry::a
   // The registry has given it to somebody else, or ended it.
   if (const auto i = all_.find({was.name, was.grant});
       i != all_.end() && i->second.now == phase::running)
-    io_.tell(fence{{}, {was.actor}, "the cluster did not take it: " + what.detail});
+    io_.tell(fence{{}, {was.actor}, "the cluster rejected it: " + what.detail});
 }
 
 void hosted_singletons::started(const term& name, token grant, local_actor_id actor) {

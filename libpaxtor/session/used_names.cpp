@@ -56,7 +56,7 @@ bool used_names::refresh(const term& name, use& one) {
     return false;
   // No proof that this life has ended: the sync may have been overtaken by the answer to a resolve
   // that it is older than.
-  is_nowhere(name, one, std::nullopt, false, "it does not run any more");
+  is_nowhere(name, one, std::nullopt, false, "it is no longer running");
   return true;
 }
 
@@ -189,8 +189,8 @@ void used_names::answered(const registry::resolve& was, const registry::answer& 
         std::find(idle_types_.begin(), idle_types_.end(), was.spec.type) != idle_types_.end();
       refused(was, failure::no_host,
               what.detail
-                + (here ? " (this node has the type, but hosts nothing, as nobody could reach it: "
-                          "set its option listen)"
+                + (here ? " (this node has the type, but cannot host singletons without an "
+                          "address: set its listen option)"
                         : ""));
       return;
     }

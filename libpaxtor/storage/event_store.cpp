@@ -25,7 +25,7 @@ void event_store::adopt(const std::string& directory, voter_id owner) {
 
 void event_store::give_up(const db_error& why) {
   tables_.reset();
-  problem_ = std::string{why.what()} + "; what has happened ";
+  problem_ = std::string{why.what()} + "; the history ";
   if (!why.damaged()) {
     file_ = connection::in_memory;
     problem_ += "is kept in memory from now on";
@@ -38,7 +38,7 @@ void event_store::give_up(const db_error& why) {
   }
   if (std::error_code none; std::filesystem::exists(file_, none))
     file_ = connection::in_memory;
-  problem_ += "before is lost, and kept anew from now on";
+  problem_ += "so far is lost, and a new one starts now";
 }
 
 template <class Use>

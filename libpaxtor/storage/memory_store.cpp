@@ -19,8 +19,8 @@ result memory_store::append(const std::vector<paxos::write>& writes) {
     for (auto& op : write.ops)
       std::visit([this](const auto& what) { carry_out(what); }, op);
   if (bytes_ > max_bytes_)
-    return {"the memory store holds " + std::to_string(bytes_) + " bytes, more than its bound of "
-            + std::to_string(max_bytes_) + ": take snapshots more often, or raise the bound"};
+    return {"the memory store holds " + std::to_string(bytes_) + " bytes, more than its limit of "
+            + std::to_string(max_bytes_) + ": take snapshots more often, or raise the limit"};
   return {};
 }
 

@@ -30,8 +30,8 @@ std::string hex(std::uint64_t number) {
 }
 
 [[noreturn]] void fail(const std::string& database, const std::string& path) {
-  throw db_error(database + ": the note beside it, " + path + ": " + std::strerror(errno)
-                 + "; may this user write there, and is there room?");
+  throw db_error(database + ": its marker file, " + path + ": " + std::strerror(errno)
+                 + "; check write permission and free space");
 }
 
 } // namespace
@@ -43,7 +43,7 @@ bool same_file(const file_identity& x, const file_identity& y) {
 file_identity identify(const std::string& path) {
   struct statx about {};
   if (::statx(AT_FDCWD, path.c_str(), 0, STATX_INO | STATX_BTIME, &about) != 0)
-    throw db_error(path + ": the system does not tell which file it is");
+    throw db_error(path + ": the system does not report the file's identity");
   file_identity result{about.stx_ino, 0};
   if ((about.stx_mask & STATX_BTIME) != 0)
     result.born_ns =
@@ -90,15 +90,15 @@ std::string side_note::check(const record& said) const {
   std::erase(others, said.before);
   // Before anything else, for this is what a restored directory shows.
   if (!others.empty())
-    return "the note beside it, " + path_of(others.front()) + ", is of a later stop or start";
+    return "its marker file, " + path_of(others.front()) + ", is from a later stop or start";
   if (said.number == 0)
     return {};
   if (gone == 0 && !next_is(said.number))
-    return "the note that belongs to it, " + path_of(said.number) + ", is missing";
+    return "its marker file, " + path_of(said.number) + ", is missing";
   const auto path = gone != 0 ? path_of(said.number) : next_path();
   return same_file(identify(path), said.file)
            ? std::string{}
-           : "the note beside it, " + path + ", is not the file that the voter made";
+           : "its marker file, " + path + ", is not the file that the voter created";
 }
 
 side_note::record side_note::prepare(const record& before) const {

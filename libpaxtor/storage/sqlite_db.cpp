@@ -19,19 +19,18 @@ namespace {
 [[noreturn]] void fail(int code, std::string text) {
   switch (code & 0xff) {
     case SQLITE_FULL:
-      text += "; free space on that disk (or raise the store's bound), then start again";
+      text += "; free space on that disk (or raise the store's size limit), then start again";
       break;
     case SQLITE_BUSY:
     case SQLITE_LOCKED:
-      text += "; another process has it open: stop that one first";
+      text += "; another process has it open: stop that process first";
       break;
     case SQLITE_IOERR:
-      text +=
-        "; the disk refused to read or write: look at the system's log before it is used again";
+      text += "; the disk refused to read or write: check the system log before you use it again";
       break;
     case SQLITE_CORRUPT:
     case SQLITE_NOTADB:
-      text += "; the file is damaged, or is no store of paxtor: this voter cannot go on with it";
+      text += "; the file is damaged, or is not a paxtor store: this voter cannot use it";
       break;
     case SQLITE_CANTOPEN:
     case SQLITE_READONLY:

@@ -97,7 +97,7 @@ void sqlite_store::database::open(const std::string& file, voter_id fresh, acces
       losses.push_back(lost);
     else if (!lost.empty() && !adopting)
       throw db_error(lost
-                     + ". If nobody can put it back whole, move the directory away: the node then "
+                     + ". If you cannot put it back intact, move the directory away: the node then "
                        "comes back as a new voter");
     if (reading)
       return;
@@ -107,7 +107,7 @@ void sqlite_store::database::open(const std::string& file, voter_id fresh, acces
     if (!lost.empty()) {
       // Before there is a log again, with which it would pass for whole until it is replaced.
       db.execute("PRAGMA journal_mode=DELETE");
-      tables->put_fact(condemned_fact, encode(std::string{"what it wrote last is lost"}));
+      tables->put_fact(condemned_fact, encode(std::string{"its latest writes are lost"}));
     }
     db.execute("PRAGMA locking_mode=EXCLUSIVE; PRAGMA journal_mode=WAL; PRAGMA synchronous=FULL;"
                "PRAGMA temp_store=MEMORY; PRAGMA trusted_schema=OFF; PRAGMA cell_size_check=ON;"
@@ -127,8 +127,9 @@ void sqlite_store::database::open(const std::string& file, voter_id fresh, acces
 
 void sqlite_store::database::check_place(const std::string& file) {
   constexpr const char* advice =
-    ": a voter that is there twice, or forgets, must not vote. Move the directory away; the node "
-    "then comes back as a new voter. If all voters are lost: paxtor store force-new-cluster --help";
+    ": a voter that is duplicated or has lost data must not vote. Move the directory away; the "
+    "node then comes back as a new voter. If all voters are lost: paxtor store force-new-cluster "
+    "--help";
   if (const auto why = tables->misplaced(); !why.empty())
     throw db_error(file + ": is a copy, or was restored from one (" + why
                    + "), and the voter that it was copied from may run elsewhere, or may have "
@@ -330,8 +331,7 @@ paxos::recovered sqlite_store::database::load() {
     throw db_error(tables->db().file() + ": is blank: no voter was ever started with it");
   if (!tables->read_fact(self_fact, out.self.value))
     throw db_error(tables->db().file()
-                   + ": is no store of a voter, or one that was never finished; move it "
-                     "away");
+                   + ": is not a voter's store, or its creation was interrupted; move it away");
   out.formation = tables->formation();
   paxos::write_promise promise;
   if (tables->read_fact(promise_fact, promise))

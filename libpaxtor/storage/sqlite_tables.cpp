@@ -56,7 +56,7 @@ void sqlite_tables::check_kind() {
     return;
   if (kind != application)
     throw db_error(db_.file()
-                   + ": is a database of another program; give this voter a directory of its own");
+                   + ": is a database of another program; give this voter its own directory");
   if (version > static_cast<std::uint64_t>(sqlite_store::format))
     throw db_error(db_.file() + ": was written by a newer version of paxtor (format "
                    + std::to_string(version) + ", this one reads up to "
@@ -84,10 +84,10 @@ void sqlite_tables::set_version() {
 // -- rows -----------------------------------------------------------------------------------------
 
 void sqlite_tables::damaged(const std::string& what) const {
-  throw db_error(db_.file() + ": " + what
-                 + " does not match its checksum: the file is damaged, and a voter that may have "
-                   "forgotten something must not vote. Move the directory away; the node then "
-                   "comes back as a new voter");
+  throw db_error(
+    db_.file() + ": " + what
+    + " does not match its checksum: the file is damaged, and a voter that may have lost data must "
+      "not vote. Move the directory away; the node then comes back as a new voter");
 }
 
 void sqlite_tables::put_fact(std::string_view name, std::string_view value) {
@@ -158,7 +158,7 @@ void sqlite_tables::drop_stale_parts(std::uint64_t below, std::uint64_t most) {
 
 std::string sqlite_tables::lost_log() {
   const auto text = [this](const char* state) {
-    return log_of(db_.file()) + " is " + state + ", and with it what this voter wrote last";
+    return log_of(db_.file()) + " is " + state + ", so this voter's latest writes are lost";
   };
   if (log_ == log_state::damaged)
     return text("damaged");
@@ -179,14 +179,14 @@ std::string sqlite_tables::misplaced() {
   file_identity home;
   (void)read_fact(born_fact, home.born_ns);
   if (read_fact(home_fact, home.inode) && !same_file(home, identify(db_.file())))
-    return "it is not the file that the voter made";
+    return "it is not the file that the voter created";
   const auto now = note();
   if (auto why = side_note{db_.file()}.check(now); !why.empty())
     return why;
   // A version that knows nothing of `place` leaves `placed` behind, too.
   std::uint64_t placed = 0;
   if (read_fact(placed_fact, placed) && placed == now.number && place() != placed)
-    return "the log beside it, " + db_.file() + "-wal, is of a later run";
+    return "its write-ahead log, " + db_.file() + "-wal, is from a later run";
   return {};
 }
 

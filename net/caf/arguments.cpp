@@ -41,20 +41,20 @@ caf::error pack_arguments(caf::actor_system& sys, const caf::message& args, blob
         || args.match_element<caf::actor_addr>(i) || args.match_element<caf::weak_actor_ptr>(i)
         || args.match_element<std::vector<caf::actor>>(i))
       return make_error(errc::invalid, "argument " + std::to_string(i + 1)
-                                         + " is an actor's handle, which no other node can use: "
+                                         + " is an actor handle, which other nodes cannot use: "
                                            "send it to the singleton in a message");
   byte_buffer bytes;
   caf::binary_serializer sink{sys, bytes};
   try {
     // Not sink(args), as below.
     if (auto problem = problem_of(args.save(sink), sink))
-      return make_error(errc::invalid, "the arguments cannot be sent to another node ("
-                                         + describe(problem)
-                                         + "): give their types to add_message_type on all nodes");
+      return make_error(errc::invalid,
+                        "the arguments cannot be sent to another node (" + describe(problem)
+                          + "): register their types with add_message_type on all nodes");
   } catch (const std::exception& ex) {
-    return make_error(errc::invalid, std::string{"the arguments cannot be sent to another node ("}
-                                       + ex.what()
-                                       + "): give their types to add_message_type on all nodes");
+    return make_error(errc::invalid,
+                      std::string{"the arguments cannot be sent to another node ("} + ex.what()
+                        + "): register their types with add_message_type on all nodes");
   } catch (...) {
     return make_error(errc::invalid, "the arguments cannot be sent to another node");
   }
@@ -83,7 +83,7 @@ caf::error unpack_arguments(caf::actor_system& sys, const blob& bytes, caf::mess
     if (problem == caf::sec::unknown_type && problem.context().match_elements<std::string>())
       return make_error(errc::invalid, "this node has no message type '"
                                          + problem.context().get_as<std::string>(0)
-                                         + "': it was not given to add_message_type");
+                                         + "': register it with add_message_type");
     if (problem)
       return problem;
   } catch (const std::exception& ex) {

@@ -103,7 +103,7 @@ private:
   void send(const handle& from, const handle& to, caf::message_id id, const caf::message& what) {
     lost_message one{"sent", unknown_type(system(), what), {}, from, to, id};
     if (!one.types.empty()) {
-      one.why = "CAF does not know this type: make it known with add_message_type, on all nodes";
+      one.why = "CAF does not know this type: register it with add_message_type on all nodes";
       return one.refuse(refused_, context());
     }
     const auto route = instance.tbl().lookup(to ? to->node() : caf::node_id{});
@@ -137,10 +137,10 @@ private:
 
   void receive(const caf::io::new_data_msg& data) {
     const auto from = data.handle;
-    std::string why = "a header of no message of CAF's";
+    std::string why = "an invalid CAF message header";
     set_context(from);
     if (is_second(data)) {
-      log(level::info, "one of two connections for users' messages with the same node is closed");
+      log(level::info, "closing a duplicate connection for user messages");
       connection_cleanup(from, caf::sec::none);
       close(from);
       return;
@@ -156,7 +156,7 @@ private:
       }
     }
     // What it said matters to the protocol itself.
-    log(level::error, "a connection is closed, for what it says cannot be read", {{"why", why}});
+    log(level::error, "closing a connection that sent unreadable data", {{"why", why}});
     connection_cleanup(from, caf::sec::runtime_error);
     close(from);
   }
@@ -221,7 +221,7 @@ private:
       origin = said;
       // CAF keeps an actor for each.
       if (spawn_servers.size() >= max_known_nodes && !table.lookup(origin))
-        throw std::runtime_error{"a message of one node more than there can be"};
+        throw std::runtime_error{"a message from more nodes than the limit allows"};
       if (origin && origin != goal && origin != hop && table.add_indirect(hop, origin))
         learned_new_node_indirectly(origin);
     }
@@ -261,7 +261,7 @@ private:
       one.refuse(refused_, context());
     } else if (is_spawn_server(one.to)
                && !content.match_elements<caf::sys_atom, caf::get_atom, std::string>()) {
-      refused_.log(level::warn, "a peer that would start an actor here by itself was not heeded");
+      refused_.log(level::warn, "ignored a peer's request to spawn an actor on this node");
     } else if (!is_link(content, one.to)) {
 #if CAF_VERSION_MAJOR < 1
       // CAF gives these a stream's number, which an answer would keep: so they are no requests.
@@ -315,7 +315,7 @@ private:
       return false;
     const auto& with = content.get_as<handle>(1);
     if (!with || with->node() == this_node()) {
-      refused_.log(level::warn, "a peer that would link two actors of this node was not heeded");
+      refused_.log(level::warn, "ignored a peer's request to link two actors of this node");
       return true;
     }
     if (link)

@@ -41,21 +41,22 @@ struct entry {
 
 constexpr std::array<entry, 16> table{{
   {"none", "no error"},
-  {"deadlock", "waiting would never end: lock in one order, or several keys at once"},
-  {"timed_out", "the deadline passed and nothing is held: try again if it is still wanted"},
-  {"busy", "somebody else holds or waits for the key"},
+  {"deadlock", "waiting would never end: take locks in one order, or lock all keys in one call"},
+  {"timed_out", "the deadline passed and nothing is held: retry if you still need it"},
+  {"busy", "another owner holds or waits for the key"},
   {"no_host", "no node hosts this actor type: start one that calls add_actor_type for it"},
-  {"type_mismatch", "the name runs with another actor type: use another name, or that type"},
+  {"type_mismatch",
+   "the singleton already runs with another actor type: use another name, or that type"},
   {"start_failed", "the host could not start the actor"},
   {"not_delivered",
-   "the singleton moved or ended before it took the message: it may be sent again"},
-  {"overloaded", "too many messages or requests wait: send slower"},
-  {"ownership_lost", "the node lost its session: what it held is not held any more"},
-  {"outcome_unknown", "it may or may not have been done: look before it is tried again"},
+   "the singleton moved or ended before it received the message: it is safe to resend"},
+  {"overloaded", "too many messages or requests are waiting: reduce the send rate"},
+  {"ownership_lost", "the node lost its session: it no longer holds its locks and singletons"},
+  {"outcome_unknown", "the request may or may not have taken effect: check before you retry"},
   {"not_joined", "this node is not in the cluster: join again"},
-  {"name_taken", "another node is in the cluster under this node's name: choose another name"},
-  {"wrong_cluster", "the other side belongs to another cluster, or is set up differently"},
-  {"invalid", "a key, value or option is out of bounds or malformed"},
+  {"name_taken", "another node in the cluster has this node's name: choose another name"},
+  {"wrong_cluster", "the other side belongs to another cluster, or is configured differently"},
+  {"invalid", "a key, value or option is out of range or malformed"},
   {"cannot_open", "an address cannot be listened on, or a file cannot be read"},
 }};
 
@@ -143,9 +144,9 @@ std::string describe(const caf::error& err) {
   if (err.category() == category)
     return render(err.code(), err.context());
   if (err == caf::sec::request_receiver_down)
-    return "not_delivered: the actor ended before it took the message: it may be sent again";
+    return "not_delivered: the actor ended before it received the message: it is safe to resend";
   if (err == caf::sec::request_timeout)
-    return "timed out: no answer came in time; it may or may not have been done";
+    return "timed out: no answer came in time; the request may or may not have taken effect";
   try {
 #if CAF_VERSION_MAJOR < 1
     return caf::actor_system_config::render(err);
@@ -153,7 +154,7 @@ std::string describe(const caf::error& err) {
     // A promise that was dropped, or whose actor has ended (R8).
     if (err == caf::sec::broken_promise)
       return "outcome_unknown: the actor got the request, and ended or dropped it without an "
-             "answer: look before it is sent again";
+             "answer: check before you resend it";
     return to_string(err);
 #endif
   } catch (...) {

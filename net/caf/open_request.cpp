@@ -224,7 +224,7 @@ void open_request::let_go() {
   auto why = refused ? make_error(errc::not_delivered)
                      : make_error(errc::outcome_unknown,
                                   "the singleton got the request, and ended or dropped it without "
-                                  "an answer: look before it is sent again");
+                                  "an answer: check before you resend it");
   hand_back(caf::make_mailbox_element(std::move(caller), id_, std::move(behind), std::move(why)),
             nullptr, nullptr);
 }

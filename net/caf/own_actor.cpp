@@ -86,7 +86,7 @@ bool own_actor::admit(caf::mailbox_element& what) {
   ++strangers_;
   std::lock_guard guard{mutex_};
   dropped_.log(level::warn,
-               std::string{name()} + " dropped a message that no other node may send it");
+               std::string{name()} + " dropped a message that other nodes may not send to it");
   return false;
 }
 
@@ -115,13 +115,13 @@ void own_actor::end() {
 bool own_actor::cleanup(caf::error&& reason, executor* host) {
   // `unreachable`: nobody has a handle any more, so nobody misses it.
   if (!bidden_ && reason != caf::exit_reason::unreachable)
-    die(name(), "it ended unbidden: " + describe(reason));
+    die(name(), "it exited unexpectedly: " + describe(reason));
   return caf::event_based_actor::cleanup(std::move(reason), host);
 }
 #else
 void own_actor::on_cleanup(const caf::error& reason) {
   if (!bidden_ && reason != caf::exit_reason::unreachable)
-    die(name(), "it ended unbidden: " + to_string(reason));
+    die(name(), "it exited unexpectedly: " + to_string(reason));
   caf::event_based_actor::on_cleanup(reason);
 }
 #endif

@@ -41,8 +41,8 @@ bool was_answered_elsewhere([[maybe_unused]] const caf::strong_actor_ptr& caller
 }
 
 caf::error outcome_unknown() {
-  return make_error(errc::outcome_unknown, "the link to the singleton's node ended before the "
-                                           "answer came: look before it is sent again");
+  return make_error(errc::outcome_unknown, "the link to the singleton's node closed before the "
+                                           "answer came: check before you resend the request");
 }
 
 } // namespace

@@ -37,15 +37,16 @@ std::string text_of(const std::exception_ptr& problem) {
   try {
     std::rethrow_exception(problem);
   } catch (const std::exception& ex) {
-    return std::string{"an inspect threw: "} + ex.what();
+    return std::string{"inspect() threw: "} + ex.what();
   } catch (...) {
-    return "an inspect threw an exception that is no std::exception";
+    return "inspect() threw an exception that is not a std::exception";
   }
 }
 
 std::string too_long(std::size_t bytes) {
-  return "it has " + std::to_string(bytes >> 20) + " MiB, and may have "
-         + std::to_string(max_user_message >> 20) + ": send it in parts, or say where it is";
+  return "it has " + std::to_string(bytes >> 20) + " MiB, but the limit is "
+         + std::to_string(max_user_message >> 20)
+         + ": send it in parts, or send a reference to the data";
 }
 
 namespace {
@@ -115,7 +116,7 @@ std::string unwritten(caf::actor_system& sys, const caf::message& what, const by
     return {};
   byte_buffer nowhere;
   caf::binary_serializer sink{sys, nowhere};
-  return "its inspect returned an error: "
+  return "its inspect() returned an error: "
          + (what.save(sink) ? std::string{} : to_string(sink.get_error()));
 }
 
@@ -149,7 +150,7 @@ caf::message read_content(caf::binary_deserializer& source, [[maybe_unused]] sta
   caf::message result;
 #if CAF_VERSION_MAJOR < 1
   if (source(behind))
-    one.why = "it is cut short";
+    one.why = "it is truncated";
 #endif
   const auto all = source.remainder();
   try {
@@ -165,7 +166,7 @@ caf::message read_content(caf::binary_deserializer& source, [[maybe_unused]] sta
 #if CAF_VERSION_MAJOR < 1
   // CAF loses an error on its way: then there is nothing of what was announced.
   if (one.why.empty() && one.types != "?")
-    one.why = "its inspect returned an error, here or where it was sent, or this node does not "
+    one.why = "its inspect() returned an error, here or where it was sent, or this node does not "
               "know the type (add_message_type)";
 #endif
   return result;

@@ -230,8 +230,8 @@ void process::look_at_awaited(int fd) {
   awaited_.remove_if([fd](const auto& one) { return one.owned.fd() == fd; });
   if (got != 1) {
     unproven_ = true; // I39
-    tell("what this node's end has to wait for is gone without a word: if the node dies, the ttl "
-         "decides",
+    tell("a descriptor in guardian_awaits closed without confirmation: if the node dies, its locks "
+         "are freed only after the ttl",
          true);
   }
   go_on();

@@ -55,7 +55,7 @@ std::optional<clock::time_point> voter_link::refused_since() const {
 }
 
 void voter_link::dial() {
-  net::addresses found{{}, "it has no address in numbers"};
+  net::addresses found{{}, "it has no resolved IP address"};
   for (const auto& host : where_.hosts)
     for (const auto& one : net::look_up({host, where_.port}, AI_NUMERICHOST).all)
       found.all.push_back(one);

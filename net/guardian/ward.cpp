@@ -91,7 +91,7 @@ std::string how_it_ended(int pidfd) {
     return words_of_status(*status);
   if (auto status = status_of_reaped(pidfd))
     return words_of_status(*status);
-  return "the process has ended; how is not known";
+  return "the process has ended; its exit status is unknown";
 }
 
 } // namespace paxtor::guardian

@@ -60,7 +60,7 @@ bool connection::send(mailbox to, std::string_view frame, leaves when) {
   sent_at_ = clock::now().time_since_epoch();
   append_framed(out_.bytes, to, frame);
   if (out_.bytes.size() - out_.sent > most_unsent_) {
-    why_ = "it does not take what it is sent";
+    why_ = "it does not read the data sent to it";
     cut_ = true;
   } else if (out_.blocked || (when == leaves::with_next && out_.bytes.size() < gathered_bytes)) {
     return true;
@@ -117,7 +117,7 @@ auto connection::read(receiver& who) -> look {
           cut("it sent a frame that is too long");
           break;
         case frame_reader::outcome::for_nobody:
-          cut("it sent a frame for a mailbox that there is not");
+          cut("it sent a frame for an unknown mailbox");
           break;
       }
     }

@@ -81,7 +81,7 @@ result<endpoint> parse_endpoint(const std::string& text) {
     // Behind a % stands the interface, for addresses of a link.
     const auto address = result.host.substr(0, result.host.find('%'));
     if (inet_pton(AF_INET6, address.c_str(), &ignored) != 1)
-      return wrong("what is in brackets is no IPv6 address");
+      return wrong("the text in brackets is not an IPv6 address");
   } else {
     auto colon = rest.rfind(':');
     if (colon == std::string_view::npos)
@@ -181,7 +181,8 @@ void look_up_apart(const endpoint& where, std::function<void(addresses)> found) 
   }
   addresses none;
   if (apart.fetch_add(1) >= max_apart) {
-    none.why = "cannot resolve '" + where.host + "': the resolver has not answered others yet";
+    none.why =
+      "cannot resolve '" + where.host + "': the resolver is still busy with earlier lookups";
   } else {
     try {
       quiet_thread([where, found] {
@@ -225,7 +226,7 @@ channel open_listener(const endpoint& where, std::uint16_t& port, std::string& w
       else if (code == EADDRNOTAVAIL)
         why += "; give an address of this machine";
       else if (code == EACCES)
-        why += "; choose a port from 1024 on";
+        why += "; choose a port of 1024 or above";
       continue;
     }
     port = local_address(socket.fd()).port();

@@ -20,7 +20,7 @@ namespace paxtor::net {
 namespace {
 
 [[noreturn]] void throw_no_loop(int code) {
-  throw std::runtime_error{std::string{"no event loop can be made: "} + uv_strerror(code)};
+  throw std::runtime_error{std::string{"cannot create an event loop: "} + uv_strerror(code)};
 }
 
 /// libuv aborts if its first loop gets too few descriptors, or if it closes one of 0 to 2.

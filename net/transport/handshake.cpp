@@ -66,7 +66,7 @@ void handshake::on_ready() {
   // TLS costs time that other callers need. One that has gone, or is about to give up, calls again.
   if (judge_ && secure_ && !progress_.begun
       && (socket_.has(POLLRDHUP) || since_last_bytes(socket_) > handshake_timeout / 2.0))
-    return finish(end(where_ + " had gone, or waited too long for its turn"));
+    return finish(end(where_ + " disconnected, or waited too long to be accepted"));
   if (const auto step = take_steps(); step != outcome::waits)
     return finish(step);
   progress_.begun = true;
@@ -79,7 +79,7 @@ void handshake::on_deadline() {
   if (!taken())
     return ready() ? on_ready()
                    : finish(end("no answer from " + where_
-                                + ": is the host up, and the port open for this one?"));
+                                + ": is the host up, and is the port reachable from here?"));
   const auto step = progress_.begun || !secure_ ? take_steps() : outcome::waits;
   finish(step == outcome::waits ? end(where_ + " did not finish its handshake in time") : step);
 }
@@ -111,7 +111,7 @@ auto handshake::take_steps() -> outcome {
                                         : tls_handshake(socket_.tls.get(), why);
         if (tls == tls_step::failed)
           return end("no TLS with " + where_ + ": "
-                     + (why.empty() ? "OpenSSL cannot make a session" : why));
+                     + (why.empty() ? "OpenSSL cannot create a session" : why));
         if (tls != tls_step::done) {
           progress_.wants_to_write = tls == tls_step::want_write;
           return outcome::waits;
@@ -163,10 +163,9 @@ auto handshake::move_words(bool out) -> outcome {
   moved_ += moved;
   if (io == tls_io::closed)
     return end("no link with " + where_ + ": "
-               + (!why.empty()
-                    ? why
-                    : "it closed the connection: does it want certificates, or run another "
-                      "version?"));
+               + (!why.empty() ? why
+                               : "it closed the connection: does it require TLS certificates, or "
+                                 "run another version?"));
   return moved_ == words_.size() ? outcome::done : outcome::waits;
 }
 
@@ -178,12 +177,11 @@ auto handshake::hear_caller() -> outcome {
   preamble_ = preamble_in(heard);
   // Wrong already in the first bytes: nobody waits for the rest.
   if (preamble_.empty())
-    return end(
-      heard.starts_with(any_preamble)
-        ? where_
-            + " runs another version of Paxtor, whose links this one does not speak: run the "
-              "same release on all nodes"
-        : where_ + " does not speak Paxtor's protocol");
+    return end(heard.starts_with(any_preamble)
+                 ? where_
+                     + " runs another version of Paxtor with an incompatible protocol: run the "
+                       "same release on all nodes"
+                 : where_ + " does not speak Paxtor's protocol");
   if (step != outcome::done)
     return step;
   id_ = id_in(words_);
@@ -203,11 +201,11 @@ auto handshake::hear_answer() -> outcome {
     case ourselves:
       return end(where_ + " is this node itself");
     case no_voter:
-      return end(where_ + " is no voter now");
+      return end(where_ + " is not a voter now");
     case unknown:
       return end(where_ + " has no link with this node");
     default:
-      return end(where_ + " does not speak our protocol");
+      return end(where_ + " does not speak Paxtor's protocol");
   }
 }
 

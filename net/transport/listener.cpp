@@ -47,12 +47,13 @@ void listener::accept_some() {
       return on_accept_error(errno);
     const auto host = from.host();
     if (silent) {
-      events_.turned_away("a caller from " + silent->host->first
-                          + " said nothing, and others wait");
+      events_.turned_away("a connection from " + silent->host->first
+                          + " sent nothing while other connections were waiting");
       remove(*silent);
     } else if (greedy) {
-      events_.turned_away(greedy->host->first
-                          + " has too many handshakes under way, and others wait");
+      events_.turned_away(
+        greedy->host->first
+        + " has too many handshakes in progress while other connections are waiting");
       if (greedy->host->first == host)
         continue;
       remove(*greedy);
@@ -96,7 +97,7 @@ void listener::admit(channel socket, const std::string& host, std::uint16_t port
       events_.turned_away(which.why());
     remove({from, &which});
   };
-  const auto where = "the caller at " + to_string(endpoint{host, port});
+  const auto where = "the peer at " + to_string(endpoint{host, port});
   from->second.emplace_back(loop_, std::move(socket), where, secure_, done).answer(events_.judge);
   ++count_;
 }
@@ -117,7 +118,7 @@ void listener::on_accept_error(int code) {
   if (channel{::accept4(socket_.fd(), nullptr, nullptr, SOCK_CLOEXEC)}.fd() < 0)
     pause(); // Another thread took the descriptor.
   reserve_ = open_reserve();
-  events_.turned_away("this process has no descriptors left: raise its limit (ulimit -n, or "
+  events_.turned_away("this process has no file descriptors left: raise its limit (ulimit -n, or "
                       "LimitNOFILE of its service)");
 }
 

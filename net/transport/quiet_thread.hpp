@@ -23,7 +23,7 @@ template <class Body>
   } catch (const std::system_error& problem) {
     pthread_sigmask(SIG_SETMASK, &before, nullptr);
     // Not as it is: `spawn_own_thread` would take it for CAF's own.
-    throw std::runtime_error{std::string{"no thread can be started: "} + problem.what()};
+    throw std::runtime_error{std::string{"cannot start a thread: "} + problem.what()};
   }
   pthread_sigmask(SIG_SETMASK, &before, nullptr);
   return result;

@@ -37,12 +37,12 @@ std::string fault_of(SSL* session) {
     case X509_V_ERR_CERT_NOT_YET_VALID:
       return "its certificate is not valid yet: are both clocks right?";
     default:
-      return "its certificate is not of this node's CA: "
+      return "its certificate is not signed by this node's CA: "
              + std::string{X509_verify_cert_error_string(verdict)};
   }
   // What the other side said before it closed.
   if (reason > SSL_AD_REASON_OFFSET)
-    return "it refuses this node's certificate, or its TLS: "
+    return "it refuses this node's certificate, or TLS settings: "
            + std::string{SSL_alert_desc_string_long(reason - SSL_AD_REASON_OFFSET)};
   switch (reason) {
     case 0:
@@ -79,7 +79,7 @@ tls_context make_tls_context(const tls_files& files, std::string& why) {
   }
   tls_context context{SSL_CTX_new(TLS_method()), SSL_CTX_free};
   if (!context) {
-    why = "OpenSSL cannot make a context: " + last_tls_error();
+    why = "OpenSSL cannot create a context: " + last_tls_error();
     return nullptr;
   }
   auto ctx = context.get();
@@ -238,10 +238,11 @@ SSL_CTX* certificates::context(std::string& news) {
       seen_ = std::move(found);
       problem_.clear();
       warn_at_ = {};
-      news = "the certificate " + files_.certificate + " was read anew: it is valid for "
+      news = "the certificate " + files_.certificate + " was reloaded: it is valid for "
              + std::to_string(days_left(context_.get())) + " days";
     } else if (why != std::exchange(problem_, why)) {
-      news = "the certificates have changed, but those before are used: " + why;
+      news =
+        "the certificate files have changed, but the previous certificates stay in use: " + why;
     }
   }
   if (news.empty())
@@ -256,9 +257,9 @@ std::string certificates::warning() {
     return {};
   warn_at_ = now + std::chrono::hours{24};
   return "the certificate " + files_.certificate
-         + (left < 0 ? " has ended: no node takes new connections of this one"
-                     : " ends in " + std::to_string(left) + " days")
-         + ". Renew the file: it is read anew by itself";
+         + (left < 0 ? " has expired: other nodes reject new connections from this node"
+                     : " expires in " + std::to_string(left) + " days")
+         + ". Renew the file: it is reloaded automatically";
 }
 
 std::chrono::seconds time_left(SSL_CTX* context) {

@@ -22,7 +22,7 @@ void transport::adopt(connection_ptr link, std::shared_ptr<receiver> to) {
     one.link = link;
     one.to = to;
     if (!one.socket.emplace(loop_, link->socket_.fd(), [this, &one] { serve(one); }).valid())
-      link->cut("it cannot be waited for");
+      link->cut("its socket cannot be polled");
     {
       std::lock_guard guard{link->mutex_};
       link->wake_transport_ = [this, key = link.get()] {

@@ -32,7 +32,8 @@ TEST_CASE("admin: who votes is told, and a change that cannot be says what to do
   };
   says(wait<voter_set>(ops.add_voter(self, "d")), change_state::waiting, "no standby named d");
   says(wait<voter_set>(ops.remove_voter(self, "a")), change_state::refused, "the last voter");
-  says(wait<voter_set>(ops.replace_voter(self, "z", "d")), change_state::refused, "z is no voter");
+  says(wait<voter_set>(ops.replace_voter(self, "z", "d")), change_state::refused,
+       "z is not a voter");
   CHECK(wait<voter_set>(ops.add_voter(self, "")).code == errc::invalid);
   const paxtor::voter_wish nowhere{paxtor::voter_change::add, "d", "10.0.0.4:0", {}};
   CHECK(wait<voter_set>(ops.change_voters(self, nowhere)).code == errc::invalid);

@@ -121,17 +121,16 @@ TEST_CASE("answers: a deadlock is told as a sentence, whatever a voter says of i
     return paxtor::describe(
       paxtor::actors::error_for({{}, paxtor::session::failure::deadlock, detail}));
   };
-  CHECK(
-    told(R"([{"owner": "3/17", "node": "a", "waits_for": "left", "token": 5},
+  CHECK(told(R"([{"owner": "3/17", "node": "a", "waits_for": "left", "token": 5},
                  {"owner": "4/12", "node": null, "waits_for": ["r", 1], "token": null}])")
-    == "deadlock: actor 17 on node a waits for \"left\", which actor 12 on a node that has ended "
-       "gets first; actor 12 on a node that has ended waits for [\"r\",1], which actor 17 on "
-       "node a has; lock in one order, or several keys at once");
-  CHECK(
-    told(R"([{"owner": "3/17", "node": "a", "waits_for": "x", "token": 5}, {"omitted": 7},
+        == "deadlock: actor 17 on node a waits for \"left\", which actor 12 on a node that has "
+           "ended gets first; actor 12 on a node that has ended waits for [\"r\",1], which actor "
+           "17 on node a has; take locks in one order, or lock all keys in one call");
+  CHECK(told(R"([{"owner": "3/17", "node": "a", "waits_for": "x", "token": 5}, {"omitted": 7},
                  {"owner": "3/9", "node": "a", "waits_for": "y", "token": 6}])")
-    == "deadlock: actor 17 on node a waits for \"x\"; 7 more wait like that; actor 9 on node a "
-       "waits for \"y\", which actor 17 on node a has; lock in one order, or several keys at once");
+        == "deadlock: actor 17 on node a waits for \"x\"; 7 more waits follow; actor 9 on node a "
+           "waits for \"y\", which actor 17 on node a has; take locks in one order, or lock all "
+           "keys in one call");
   for (const auto* odd :
        {"", "no JSON", "[1]", "[]", R"([{}])", R"([{"owner": 5, "node": 6, "token": "x"}])"})
     CHECK(told(odd).starts_with("deadlock: "));

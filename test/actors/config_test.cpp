@@ -150,7 +150,7 @@ TEST_CASE("every option that cannot work is refused, with what to do") {
     has(refusal(o, errc::invalid), "'a' is not NAME=HOST:PORT");
     // Lists in a text may have blanks between their items; here they would be kept.
     o.voters = {" a=127.0.0.1:1"};
-    has(refusal(o, errc::invalid), "' a' begins or ends with a blank");
+    has(refusal(o, errc::invalid), "' a' begins or ends with a space");
   }
   SUBCASE("a voter without a port") {
     o.voters = {"a=127.0.0.1"};

@@ -269,7 +269,7 @@ TEST_CASE("a data directory that cannot be made says why") {
   write_file((f.path / "file").string(), "x");
   auto dir = data_dir::open((f.path / "file" / "data").string(), "a");
   REQUIRE_FALSE(dir);
-  CHECK(describe(dir.error()).find("cannot be made") != std::string::npos);
+  CHECK(describe(dir.error()).find("cannot be created") != std::string::npos);
 }
 
 TEST_CASE("many lives that nobody certified stay bounded") {

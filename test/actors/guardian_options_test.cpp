@@ -67,7 +67,7 @@ TEST_CASE("guardian options: what is awaited must be open descriptors, and few")
   ::close(spare);
   const auto closed = paxtor::join(sys, options);
   REQUIRE_FALSE(closed);
-  CHECK(paxtor::describe(closed.error()).find("is no open descriptor") != std::string::npos);
+  CHECK(paxtor::describe(closed.error()).find("is not an open descriptor") != std::string::npos);
   options.guardian_awaits.assign(17, STDERR_FILENO);
   const auto many = paxtor::join(sys, options);
   REQUIRE_FALSE(many);

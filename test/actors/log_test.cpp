@@ -139,7 +139,7 @@ TEST_CASE("log lines that nobody reads stop nobody: they are dropped, and counte
   CHECK(writer.ends());
   const auto written = count(all, "a line that nobody reads node=x text=" + text + "\n");
   std::size_t dropped = 0;
-  const std::string words = "log lines were dropped, as nobody took them count=";
+  const std::string words = "log lines were dropped because the output was blocked count=";
   for (auto at = all.find(words); at != all.npos; at = all.find(words, at + 1))
     dropped += std::strtoull(all.c_str() + at + words.size(), nullptr, 10);
   CHECK(dropped > 0);

@@ -50,7 +50,7 @@ TEST_CASE("long messages: one that is too long is refused, and all others arrive
     CHECK(both.send(size).value == size);
   const auto refused = both.send(65 * mib);
   CHECK(refused.code == paxtor::errc::invalid);
-  CHECK(to_string(refused.error).find("it has 65 MiB, and may have 64") != std::string::npos);
+  CHECK(to_string(refused.error).find("it has 65 MiB, but the limit is 64") != std::string::npos);
   CHECK(both.send(1).ok());
 }
 

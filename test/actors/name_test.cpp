@@ -313,7 +313,7 @@ TEST_CASE("a type that this node has, but without an address: the error says wha
   const auto got = wait<paxtor::whereabouts>(
     x.api.whereis(self, "one", "counter", {}, {.labels = {{"zone", "east"}}}));
   CHECK(got.code == errc::no_host);
-  CHECK(paxtor::describe(got.error).find("its option listen") != std::string::npos);
+  CHECK(paxtor::describe(got.error).find("its listen option") != std::string::npos);
 }
 
 } // namespace name_test

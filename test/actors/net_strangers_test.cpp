@@ -167,7 +167,7 @@ TEST_CASE("strangers: an actor of ours that ends unbidden ends the process with 
   });
   INFO(text);
   CHECK(status == paxtor::net::died_exit_status);
-  CHECK(text.find("paxtor.host: it ended unbidden") != std::string::npos);
+  CHECK(text.find("paxtor.host: it exited unexpectedly") != std::string::npos);
 }
 
 TEST_CASE("strangers: CAF's broker that ends unbidden ends the process with a line") {

@@ -128,7 +128,7 @@ TEST_CASE("tls: why a link fails is known on the side that asked for it") {
     CHECK(told(x, "a: no link with 127.0.0.1:"));
     CHECK(told(x, "it refuses this node's certificate"));
     CHECK(told(x, "old: no TLS with 127.0.0.1:"));
-    CHECK(told(x, "its certificate is not of this node's CA"));
+    CHECK(told(x, "its certificate is not signed by this node's CA"));
     CHECK(told(x, "does it run without TLS?"));
   }
   {
@@ -137,7 +137,7 @@ TEST_CASE("tls: why a link fails is known on the side that asked for it") {
     CHECK(told(y, "its certificate has expired"));
   }
   linked_node z{hello_of("z", 13), {all[0]}};
-  CHECK(told(z, "does it want certificates"));
+  CHECK(told(z, "does it require TLS certificates"));
   const authority early;
   early.renew_for_tomorrow();
   linked_node next{hello_of("next", 4), {}, early.files()};
@@ -168,7 +168,7 @@ TEST_CASE("tls: a certificate that ends soon is warned of, once") {
     return news;
   };
   const auto soon = news_of(5);
-  CHECK_MESSAGE(soon.find(" ends in ") != std::string::npos, soon);
+  CHECK_MESSAGE(soon.find(" expires in ") != std::string::npos, soon);
   CHECK(news_of(60).empty());
 }
 

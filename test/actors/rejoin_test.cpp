@@ -61,7 +61,7 @@ TEST_CASE(
     const auto again = paxtor::join(*x.sys, options);
     REQUIRE_FALSE(again);
     CHECK(again.error() == errc::timed_out);
-    CHECK(paxtor::describe(again.error()).find("have not ended") != std::string::npos);
+    CHECK(paxtor::describe(again.error()).find("are still running") != std::string::npos);
     CHECK_FALSE(data_dir::open(f.path, "y"));
   }
   // It has ended, so the directory is free for the next stay; which finds no cluster here.

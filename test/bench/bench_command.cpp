@@ -65,7 +65,7 @@ void print_handoffs(const json& result) {
 }
 
 void print_names(const json& rows) {
-  heading("request and reply: through a named handle against a direct one");
+  heading("request and reply: named handle compared with a direct handle");
   table out{{"ACTOR LIVES", ">DIRECT", ">NAMED", ">RATIO"}};
   for (const auto& [where, row] : rows.items()) {
     if (row.contains("error"))
@@ -119,7 +119,7 @@ int run_bench(const bench_args& args) {
   bool good = true;
   if (text)
     std::cout << here.where << "\nstore: " << here.store << "; " << this_machine() << "; "
-              << fixed(args.seconds, 1) << " s a row after warming up" << std::endl;
+              << fixed(args.seconds, 1) << " s per row after warm-up" << std::endl;
   if (wanted("cycles")) {
     for (int n : args.in_flight) {
       result["cycles"].push_back(
@@ -247,17 +247,17 @@ void add_bench_keys(CLI::App& bench, const std::shared_ptr<bench_args>& args, co
   keys->add_option("--count", args->keys.keys, "how many keys")
     ->check(CLI::Range(std::uint64_t{1}, std::uint64_t{1} << 40))
     ->capture_default_str();
-  keys->add_option("--in-flight", args->keys.in_flight, "at once")
+  keys->add_option("--in-flight", args->keys.in_flight, "concurrent requests")
     ->check(CLI::Range(1, 100'000))
     ->capture_default_str();
-  keys->add_option("--rows", args->keys.rows, "how often to look at the memory")
+  keys->add_option("--rows", args->keys.rows, "number of memory samples")
     ->check(CLI::Range(1, 10'000))
     ->capture_default_str();
   args->store.add_to(*keys);
   keys->add_flag("--json", args->given.json, "print JSON");
   keys->footer(
-    R"(Nothing is kept of a key that is free, so the memory must not grow with the number of keys.
-The voters run with --history off: a history grows until it has its size.
+    R"(A free key leaves no state, so the memory must not grow with the number of keys.
+The voters run with --history off: a history would grow up to its size limit.
 
 Example:
   paxtor bench keys --count 10000000)");
@@ -268,20 +268,22 @@ Example:
 
 void add_measurements(CLI::App& app, command_line& line) {
   auto args = std::make_shared<bench_args>();
-  app.add_option("--seconds", args->seconds, "time for each row")
+  app.add_option("--seconds", args->seconds, "duration of each row")
     ->check(CLI::Range(0.1, 600.0))
     ->capture_default_str();
   app.add_option("--part", args->part, "cycles, handoffs, names or all")
     ->check(CLI::IsMember({"cycles", "handoffs", "names", "all"}))
     ->capture_default_str();
-  app.add_option("--in-flight", args->in_flight, "the rows of cycles: how many at once")
+  app
+    .add_option("--in-flight", args->in_flight,
+                "concurrent requests, one row of cycles for each value")
     ->delimiter(',')
     ->check(CLI::Range(1, 100'000))
     ->type_name("N,...")
     ->capture_default_str();
   app
     .add_option("--rest", args->rest_ms,
-                "milliseconds between a release and the next lock of cycles: the lock alone")
+                "pause between a release and the next lock in cycles, to measure the lock alone")
     ->check(CLI::Range(0, 10'000))
     ->type_name("MS")
     ->capture_default_str();
@@ -305,8 +307,8 @@ Example:
                                  + "': write options after the command"};
   });
   auto* failover =
-    app.add_subcommand("failover", "Kill owners, hosts and leaders, and measure how long it takes");
-  failover->add_option("--runs", args->runs, "how often each")
+    app.add_subcommand("failover", "Kill owners, hosts and leaders, and measure the failover time");
+  failover->add_option("--runs", args->runs, "runs for each case")
     ->check(CLI::Range(1, 10'000))
     ->capture_default_str();
   failover->add_option("--kill", args->kill, "owner, host, leader-owner, leader or all")
@@ -325,8 +327,8 @@ Example:
   args->store.add_to(*failover);
   failover->add_flag("--json", args->given.json, "print JSON");
   failover->footer(
-    R"(Each killed process signs every 100 us that it lives; an overlap is a sign that came after
-its lock or name had its next owner. Without guardians a run takes about a ttl.
+    R"(Each process writes a timestamp every 100 us until it is killed. An overlap is a timestamp
+from after the next owner took over. Without guardians a run takes about a ttl.
 
 Example:
   paxtor bench failover --runs 50 --kill owner)");

@@ -126,7 +126,7 @@ public:
     for (const auto& one : how_.voters) {
       const auto where = net::parse_endpoint(one.substr(one.find('=') + 1));
       if (!where)
-        throw std::runtime_error{"'" + one + "' is no NAME=HOST:PORT"};
+        throw std::runtime_error{"'" + one + "' is not NAME=HOST:PORT"};
       addresses_.push_back(*where);
     }
     leases_.ttl = std::chrono::duration_cast<duration>(std::chrono::duration<double>{how_.ttl});
@@ -395,17 +395,17 @@ private:
 
 int main(int argc, char** argv) {
   paxtor::settings how;
-  CLI::App app{"Many client nodes in one process, each with a session and a lock: what they cost a "
-               "cluster that runs, and how they come back when it was away."};
+  CLI::App app{"Many client nodes in one process, each with a session and a lock: measures their "
+               "load on a running cluster, and how they rejoin after an outage."};
   app.add_option("--voters", how.voters, "NAME=HOST:PORT,...")
     ->delimiter(',')
     ->envname("PAXTOR_VOTERS")
     ->required();
-  app.add_option("--cluster", how.cluster, "its name")->envname("PAXTOR_CLUSTER");
-  app.add_option("--clients", how.clients, "how many (default: 1000)");
-  app.add_option("--joins", how.joins, "how many join a second (default: 100)");
-  app.add_option("--seconds", how.seconds, "how long (default: 60)");
-  app.add_option("--ttl", how.ttl, "of the cluster, in seconds (default: 3)");
+  app.add_option("--cluster", how.cluster, "the cluster's name")->envname("PAXTOR_CLUSTER");
+  app.add_option("--clients", how.clients, "number of clients (default: 1000)");
+  app.add_option("--joins", how.joins, "joins per second (default: 100)");
+  app.add_option("--seconds", how.seconds, "duration (default: 60)");
+  app.add_option("--ttl", how.ttl, "the cluster's ttl in seconds (default: 3)");
   app.add_option("--certificate", how.tls.certificate, "with TLS");
   app.add_option("--key", how.tls.key, "with TLS");
   app.add_option("--ca", how.tls.ca, "with TLS");

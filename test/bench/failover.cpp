@@ -44,7 +44,7 @@ takeover kill_holder(client& here, test_member& holder, const json& what, int ru
   if (!holder.ask({{"op", "hold"}, {"key", what}}).contains("token"))
     throw std::runtime_error("the holder did not get its lock");
   if (!holder.ask({{"op", "stamp"}, {"file", life.file()}}).value("ok", false))
-    throw std::runtime_error("the holder cannot sign that it lives");
+    throw std::runtime_error("the holder cannot write its timestamps");
   auto granted = std::make_shared<std::promise<instant>>();
   auto answer = granted->get_future();
   const auto waiting = here.system().spawn(keeper, here.api(), what, granted);
@@ -91,7 +91,7 @@ takeover kill_host(client& here, test_member& host, int run) {
   const life_sign life;
   const auto [name, counter] = name_on(here, host.name, run);
   if (!host.ask({{"op", "stamp"}, {"file", life.file()}}).value("ok", false))
-    throw std::runtime_error("the host cannot sign that it lives");
+    throw std::runtime_error("the host cannot write its timestamps");
   std::this_thread::sleep_for(milliseconds{200 + run * 37 % 500});
   const auto killed = clock::now();
   host.child().kill_now();

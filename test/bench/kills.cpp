@@ -38,7 +38,7 @@ std::string leader_of(test_cluster& nodes) {
     }
     std::this_thread::sleep_for(milliseconds{10});
   }
-  throw std::runtime_error("nobody leads");
+  throw std::runtime_error("there is no leader");
 }
 
 caf::behavior link_of(caf::event_based_actor* self, const std::shared_ptr<lock_chain>& chain) {

@@ -10,13 +10,14 @@
 
 int main(int argc, char** argv) {
   using namespace paxtor::tools;
-  return run_program({"paxtor-bench", PAXTOR_VERSION,
-                      "Measures locks, hand-offs and named messages of Paxtor, and has its demo.",
-                      [](CLI::App& app, command_line& line) {
-                        add_measurements(app, line);
-                        add_demo_command(app, line);
-                        add_demo_node_command(app, line);
-                        add_node_command(app, line, add_types);
-                      }},
-                     argc, argv);
+  return run_program(
+    {"paxtor-bench", PAXTOR_VERSION,
+     "Benchmarks Paxtor's locks, hand-offs and singleton messages, and runs the demo.",
+     [](CLI::App& app, command_line& line) {
+       add_measurements(app, line);
+       add_demo_command(app, line);
+       add_demo_node_command(app, line);
+       add_node_command(app, line, add_types);
+     }},
+    argc, argv);
 }

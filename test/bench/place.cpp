@@ -17,11 +17,11 @@
 namespace paxtor::tools {
 
 void bench_store::add_to(CLI::App& app) {
-  app.add_option("--store", kind, "what the voters keep their log in: memory or sqlite")
+  app.add_option("--store", kind, "the voters' log store: memory or sqlite")
     ->check(CLI::IsMember({"memory", "sqlite"}))
     ->capture_default_str();
   add_dir_to(app,
-             "with --store sqlite: a directory on a local disk; what is made there is removed");
+             "with --store sqlite: a directory on a local disk; files created there are removed");
 }
 
 void bench_store::add_dir_to(CLI::App& app, const std::string& help) {

@@ -24,7 +24,7 @@ void wait_until(const std::string& what, Predicate done) {
   const auto deadline = clock::now() + recovery_time;
   while (!done()) {
     if (clock::now() > deadline)
-      throw std::runtime_error("it took too long until " + what);
+      throw std::runtime_error("timed out waiting until " + what);
     std::this_thread::sleep_for(milliseconds{1});
   }
 }

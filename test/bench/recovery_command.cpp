@@ -79,23 +79,24 @@ int run(const recovery_args& args) {
 void add_bench_recovery(CLI::App& bench, command_line& line) {
   auto args = std::make_shared<recovery_args>();
   auto* sub = bench.add_subcommand(
-    "recovery", "Kill voters while many locks are held, and add a standby; watch who waits");
+    "recovery",
+    "Kill voters while many locks are held, and add a standby; measure lock latency meanwhile");
   sub->add_option("--locks", args->how.locks, "how many locks are held")
     ->check(CLI::Range(std::uint64_t{1}, std::uint64_t{100'000'000}))
     ->capture_default_str();
-  sub->add_option("--runs", args->how.runs, "how often a voter is killed and started again")
+  sub->add_option("--runs", args->how.runs, "number of times a voter is killed and restarted")
     ->check(CLI::Range(0, 1000))
     ->capture_default_str();
   sub
     ->add_option("--slots", args->how.slots,
-                 "slots that locks fill one by one before all voters are killed")
+                 "log slots to fill, one lock each, before all voters are killed")
     ->check(CLI::Range(std::uint64_t{0}, std::uint64_t{1'000'000}))
     ->capture_default_str();
-  args->store.add_dir_to(*sub, "a directory on a local disk; what is made there is removed");
+  args->store.add_dir_to(*sub, "a directory on a local disk; files created there are removed");
   sub->add_flag("--json", args->as_json, "print JSON");
   sub->footer(
-    R"(Voters have data directories. Meanwhile one lock after the other is taken on a key that
-nobody else wants: what it waits is what others notice.
+    R"(Voters have data directories. During each step a client locks an uncontended key in a loop.
+Its latency shows how the step affects other users.
 
 Examples:
   paxtor bench recovery --locks 100000

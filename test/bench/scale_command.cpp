@@ -141,7 +141,7 @@ int run_scale(const scale_args& args) {
 void add_bench_scale(CLI::App& bench, command_line& line) {
   auto args = std::make_shared<scale_args>();
   auto* sub = bench.add_subcommand(
-    "scale", "Do things to more and more singletons, locks and processes: does anything collapse?");
+    "scale", "Measure how costs grow with the number of singletons, locks and processes");
   std::vector<std::string> names;
   for (const auto& one : parts())
     names.emplace_back(one.name);
@@ -149,30 +149,38 @@ void add_bench_scale(CLI::App& bench, command_line& line) {
     ->delimiter(',')
     ->check(CLI::IsMember(names))
     ->type_name("PART,...");
-  sub->add_option("--sizes", args->sizes, "how many there are, instead of each part's own sizes")
+  sub->add_option("--sizes", args->sizes, "the values of N (default: each part's own)")
     ->delimiter(',')
     ->check(CLI::Range(std::uint64_t{1}, std::uint64_t{1'000'000}))
     ->type_name("N,...");
   sub
     ->add_option_function<int>(
       "--patience", [args](int seconds) { args->how.patience = std::chrono::seconds{seconds}; },
-      "seconds after which a step is stopped, and its part with it (default: 60)")
+      "timeout of a step; a timeout also ends its part (default: 60)")
     ->check(CLI::Range(1, 100'000))
     ->type_name("SECONDS");
   args->store.add_to(*sub);
   sub->add_flag("--json", args->as_json, "print JSON");
   sub->footer(
-    R"(names: singletons start on one host; then it is killed, until all of them answer again.
-drain: the same, but the host is drained. heirs: a process takes locks, others wait for each of
-them, and it is killed, until all have theirs. waiters: they wait for one key, which is handed
-on. held: what one more lock costs beside those that are held. keys: what a lock of so many keys
-costs. clients: processes join.
+    R"(Parts:
+  names    N singletons start on one host, which is then killed; time until all answer again
+  drain    the same, but the host is drained
+  heirs    a process with N locks is killed; time until the waiter of each lock has it
+  waiters  N waiters get one key in turn
+  held     cost of one more lock while N are held
+  keys     cost of one lock on N keys
+  clients  N processes join
 
-EACH is what one of the N took, or the median of one lock. GROWTH: the same against the smallest
-N, so 1 is linear. LAST 10TH: the rate of the last tenth against the first. OTHERS: what locks
-on a key that nobody else wants waited meanwhile. LEASE: the least that any node had left since
-the cluster began. LOG: entries for each. VOTER, PROCESS: memory for each, of the largest voter
-and of the process that has them. Status 1: something was stopped.
+Columns:
+  EACH            time per item, or the p50 of one lock
+  GROWTH          EACH divided by its value at the smallest N; 1 is linear scaling
+  LAST 10TH       rate of the last tenth divided by that of the first
+  OTHERS          latency of an uncontended lock during the step
+  LEASE           minimum lease time left on any node since the cluster started
+  LOG             log entries per item
+  VOTER, PROCESS  memory per item, in the largest voter and in the process that has the items
+
+Status 1 if a step timed out.
 
 Examples:
   paxtor bench scale

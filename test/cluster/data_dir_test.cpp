@@ -89,7 +89,7 @@ TEST_CASE("data directory: one process at a time") {
     "node", {"--name", "a", "--data-dir", nodes.files.file("a"), "--join-timeout", "5s"}));
   CHECK(second.status == 69);
   CHECK(contains(second.err, "in use by process " + std::to_string(nodes.running["a"]->pid())));
-  CHECK(contains(second.err, "give each node a directory of its own"));
+  CHECK(contains(second.err, "give each node its own directory"));
   // It took nothing from the first.
   CHECK(nodes.run("put", {"cfg", "k", "1"}).status == 0);
 }

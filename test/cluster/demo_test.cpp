@@ -15,7 +15,7 @@ TEST_CASE("demo: shows what it promises, in time, and leaves nothing behind") {
   const auto demo = mark.start({"demo", "--stay"});
   std::string out;
   std::string voters;
-  while (!contains(out, "Ctrl-C ends it")) {
+  while (!contains(out, "Press Ctrl-C to exit")) {
     const auto line = demo->read_line(in_time);
     REQUIRE_MESSAGE(line, out);
     out += *line + '\n';
@@ -33,7 +33,7 @@ TEST_CASE("demo: shows what it promises, in time, and leaves nothing behind") {
   demo->signal(SIGINT);
   CHECK(demo->wait(in_time) == 0);
   out += demo->read_all(in_time);
-  CHECK_MESSAGE(contains(out, "checks hold"), out);
+  CHECK_MESSAGE(contains(out, "checks passed"), out);
   CHECK_FALSE(contains(out, "NOT TRUE"));
 }
 

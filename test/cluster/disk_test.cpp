@@ -110,16 +110,16 @@ TEST_CASE("disk: it hangs, its voter says so and is not ready, the others go on"
   CHECK(readyz_says("\"ready\":true"));
   const auto hung = place.write("hung", "");
   check_others(nodes, "others");
-  CHECK(readyz_says("disk does not answer"));
+  CHECK(readyz_says("disk is not responding"));
   fs::remove(hung);
   CHECK(readyz_says("\"ready\":true"));
   nodes.running["b"]->kill_now();
   check_others(nodes, "again");
   nodes.running["a"]->signal(SIGTERM);
   const auto said = nodes.running["a"]->read_errors(in_time);
-  CHECK(contains(said, "the disk does not answer"));
+  CHECK(contains(said, "the disk is not responding"));
   CHECK(contains(said, nodes.dir("a") + "/voter.db"));
-  CHECK(contains(said, "the disk answers again"));
+  CHECK(contains(said, "the disk is responding again"));
 }
 
 TEST_CASE("disk: a sync fails, its voter stops with the file and the cause, the others go on") {

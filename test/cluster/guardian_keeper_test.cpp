@@ -73,7 +73,7 @@ TEST_CASE("keeper: finds the program where it was told, or beside this one, or s
   std::string why;
   CHECK(find_guardian(PAXTOR_GUARDIAN, why) == PAXTOR_GUARDIAN);
   CHECK(find_guardian("/", why).empty());
-  CHECK(contains(why, "'/' is no program"));
+  CHECK(contains(why, "'/' is not an executable program"));
   const std::filesystem::path program{PAXTOR_GUARDIAN};
   const std::string before = std::getenv("PATH");
   static const auto folder = program.parent_path().string();
@@ -82,7 +82,8 @@ TEST_CASE("keeper: finds the program where it was told, or beside this one, or s
   CHECK(find_guardian({}, why) == program);
   setenv("PATH", "relative:/no/such/folder", 1);
   CHECK(find_guardian({}, why).empty());
-  CHECK(contains(why, "no paxtor-guardian beside this program, in PATH or in /no/such/prefix/bin"));
+  CHECK(
+    contains(why, "no paxtor-guardian next to this program, in PATH or in /no/such/prefix/bin"));
   // As the CMake package of an installed Paxtor does.
   paxtor::detail::set_program_folder(folder.c_str());
   CHECK(find_guardian({}, why) == program);

@@ -176,7 +176,7 @@ TEST_CASE("guardian: certifies how its ward ended") {
   // Kernels before 6.15 forget it when the process is reaped.
   const auto reaped = detail_of({"sleep", "1000"}, true, SIGKILL);
   CHECK((reaped == "killed by signal 9 (SIGKILL)"
-         || reaped == "the process has ended; how is not known"));
+         || reaped == "the process has ended; its exit status is unknown"));
 }
 
 TEST_CASE("guardian: says how a process ended that is reaped while it looks") {

@@ -189,7 +189,7 @@ TEST_CASE("guardian: without the program one line says what that means") {
   CHECK(lonely->wait(in_time) == 0);
   const auto said = lonely->read_errors(1s);
   CHECK(contains(said, "no guardian: if this process crashes"));
-  CHECK(contains(said, "'/no/such/program' is no program that can be run"));
+  CHECK(contains(said, "'/no/such/program' is not an executable program"));
   // One that ends again and again is mentioned once.
   const auto failing =
     nodes.mark().start({"demo-node", "--voters", nodes.voters(), "--ttl", nodes.ttl(), "--name",

@@ -206,7 +206,7 @@ TEST_CASE("inherited: without its own /proc paxtor lock asks for no lock") {
     CHECK(contains(result.err, "--mount-proc"));
     CHECK_FALSE(std::filesystem::exists(dir.file("ran")));
   };
-  refused({"unshare", "-pf", "--kill-child"}, "/proc is that of another PID namespace");
+  refused({"unshare", "-pf", "--kill-child"}, "/proc belongs to another PID namespace");
   refused({"unshare", "-m", "sh", "-c", "umount -l /proc; exec \"$@\"", "x"},
           "/proc is not mounted here");
   const auto own = run_under(nodes, {"unshare", "-pf", "--kill-child", "--mount-proc"},
@@ -330,7 +330,7 @@ TEST_CASE("inherited: what may not be killed is named, and the node does not say
   const auto guard = lock.guard;
   const auto end = lock.lose();
   CHECK(end.status == 76);
-  CHECK(contains(end.err, "process " + std::to_string(lock.child) + " (sleep) may not be killed"));
+  CHECK(contains(end.err, "process " + std::to_string(lock.child) + " (sleep) cannot be killed"));
   CHECK(alive(lock.child));
   CHECK(alive(guard));
   const auto ticks = [guard] {
@@ -357,7 +357,7 @@ TEST_CASE("inherited: what a signal may not kill is killed with its control grou
   const auto end = lock.lose();
   CHECK(end.status == 76);
   CHECK(contains(end.err, "the command was killed"));
-  CHECK_FALSE(contains(end.err, "may not be"));
+  CHECK_FALSE(contains(end.err, "cannot be"));
   CHECK_FALSE(alive(lock.child));
 }
 

@@ -156,7 +156,7 @@ TEST_CASE("key: flags before a subcommand count, and blanks in a list do not") {
   CHECK(contains(missing.err, "no standby named nobody"));
   const auto early = nodes.mark().run({"--voters", nodes.voters(), "status"});
   CHECK(early.status == 64);
-  CHECK(contains(early.err, "'--voters' belongs behind 'status'"));
+  CHECK(contains(early.err, "'--voters' must come after 'status'"));
   const auto blank = nodes.run("members", {"add", "nobody = 127.0.0.1:1", "--timeout", "1s"});
   CHECK(contains(blank.err, "no standby named nobody has been"));
   auto spaced = nodes.voters();

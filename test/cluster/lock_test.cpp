@@ -44,7 +44,7 @@ TEST_CASE("lock: the command's exit status is the program's") {
   CHECK(status_of({dir.write("text", "not a program")}).status == 126);
   const auto none = nodes.run("lock", {"k"});
   CHECK(none.status == 64);
-  CHECK(contains(none.err, "which command?"));
+  CHECK(contains(none.err, "no command given"));
 }
 
 TEST_CASE("lock: the command sees its key and token") {

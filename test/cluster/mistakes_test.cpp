@@ -79,13 +79,14 @@ TEST_CASE("mistakes: wrong flags") {
   check_one_line(none);
   const auto time = mark.run({"status", "--voters", nobody, "--ttl", "soon"});
   CHECK(time.status == 64);
-  CHECK(contains(time.err, R"(--ttl: want a time as "500ms", "3s" or "2min", have "soon")"));
+  CHECK(
+    contains(time.err, R"(--ttl: want a duration such as "500ms", "3s" or "2min", have "soon")"));
   const auto voter = mark.run({"node", "--name", "a", "--voters", "a:4801"});
   CHECK(voter.status == 64);
   CHECK(contains(voter.err, "--voters: 'a:4801' is not NAME=HOST:PORT"));
   const auto ttl = mark.run({"node", "--name", "a", "--voters", nobody, "--ttl", "10ms"});
   CHECK(ttl.status == 64);
-  CHECK(contains(ttl.err, "--ttl: 10ms is out of bounds: choose 300ms to 60s"));
+  CHECK(contains(ttl.err, "--ttl: 10ms is out of range: choose 300ms to 60s"));
   const auto port = mark.run({"node", "--name", "a", "--voters", "a=127.0.0.1:99999"});
   CHECK(port.status == 64);
   CHECK(contains(port.err, "--voters: a: '127.0.0.1:99999' is not an address"));
@@ -100,7 +101,7 @@ TEST_CASE("mistakes: a value that is empty or misplaced is refused, not guessed"
     {{"status", "--voters", nobody, "--insecure="}, "'--insecure=' has no value"},
     {{"status", "--voters", nobody, "--cluster=", "--json"}, "'--cluster=' has no value"},
     {{"status", "--voters", nobody, "--insecure=perhaps"}, "--insecure: want true or false"},
-    {{"demo", "--ttl", "1ms"}, "--ttl: 1ms is out of bounds"},
+    {{"demo", "--ttl", "1ms"}, "--ttl: 1ms is out of range"},
     {{"bench", "--json", "demo"}, "'--json' comes before 'demo'"},
   };
   for (const auto& [args, said] : mistakes) {
@@ -137,12 +138,12 @@ TEST_CASE("mistakes: config files, with line and key") {
   check("{\n  \"name\": \"a\",\n  \"vters\": []\n}\n",
         R"(:3: unknown key "vters"; did you mean "voters"?)");
   check("{\n  \"ttl\": 3000\n}\n",
-        R"(:2: "ttl": want a time as "500ms", "3s" or "2min", have 3000)");
-  check("{\n  \"voters\": [1]\n}\n", R"(:2: "voters": want a list of texts)");
+        R"(:2: "ttl": want a duration such as "500ms", "3s" or "2min", have 3000)");
+  check("{\n  \"voters\": [1]\n}\n", R"(:2: "voters": want a list of strings)");
   check("{\n  \"name\": \"a\"\n  \"ttl\": \"3s\"\n}\n", ":3:3: not JSON");
   check("{\n  \"name\": \"a\",\n\n  \"name\": \"b\"\n}\n",
-        R"(:4: "name" is there twice (first in line 2))");
-  check("[]", ":1: want one JSON object");
+        R"(:4: "name" appears twice (first in line 2))");
+  check("[]", ":1: expected one JSON object");
   const auto missing = mark.run({"status", "--config", dir.file("none.json")});
   CHECK(missing.status == 64);
   CHECK(contains(missing.err, "none.json: No such file"));
@@ -166,7 +167,7 @@ TEST_CASE("mistakes: flags win over the environment, and that over the file") {
                  "no link to g "));
   const auto bad = mark.run({"status", "--config", file}, {"PAXTOR_TTL=x"});
   CHECK(bad.status == 64);
-  CHECK(contains(bad.err, "PAXTOR_TTL: want a time"));
+  CHECK(contains(bad.err, "PAXTOR_TTL: want a duration"));
 }
 
 TEST_CASE("mistakes: keys out of bounds") {

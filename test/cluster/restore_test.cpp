@@ -125,7 +125,7 @@ TEST_CASE("restore: directories that were swapped between nodes are refused with
                                          "--join-timeout", "5s", "--listen", "127.0.0.1:0"}));
     CHECK(wrong.status == 69);
     CHECK(contains(wrong.err, nodes.dir(other)));
-    CHECK(contains(wrong.err, "is that of node '" + std::string{other} + "'"));
+    CHECK(contains(wrong.err, "belongs to node '" + std::string{other} + "'"));
     CHECK(contains(wrong.err, "this node is named '" + std::string{name} + "'"));
   }
   // That was no life of theirs.
@@ -149,9 +149,8 @@ TEST_CASE("restore: a client node's directory is bound to its name as well") {
   stop(*node);
   node = start({"--name", "y"});
   CHECK(node->wait(20s) == 69);
-  CHECK(contains(node->read_errors(5s), files.file("x")
-                                          + " is that of node 'x', and this node is "
-                                            "named 'y'"));
+  CHECK(contains(node->read_errors(5s),
+                 files.file("x") + " belongs to node 'x', and this node is named 'y'"));
   // Without a name it is that node.
   node = start({});
   const auto ready = node->read_json(20s);
@@ -195,7 +194,7 @@ TEST_CASE("config: a pipe is read to its end, an endless or silent one is refuse
   CHECK(contains(endless.err, "/dev/zero: it is larger than 1048576 bytes"));
   const auto silent = run(fifo);
   CHECK(silent.status == 64);
-  CHECK(contains(silent.err, fifo + ": nothing came for 5 s"));
+  CHECK(contains(silent.err, fifo + ": no data arrived for 5 s"));
   // In pieces.
   REQUIRE(shell("(printf '{\"nosuch'; sleep 0.2; printf 'key\": 1}') > " + fifo + " &"));
   const auto piped = run(fifo);

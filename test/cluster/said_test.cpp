@@ -28,7 +28,7 @@ TEST_CASE("said: short commands are no news to voters, and a stranger is named b
     return contains(said, "\n");
   }));
   // It is the first line that there is.
-  CHECK(contains(said, "the caller at 127.0.0.1:"));
+  CHECK(contains(said, "the peer at 127.0.0.1:"));
   CHECK(std::count(said.begin(), said.end(), '\n') == 1);
   for (const auto* name : {"b", "c"})
     CHECK(nodes.node(name).read_errors(20ms).empty());

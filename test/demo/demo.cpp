@@ -46,7 +46,7 @@ struct shared_pipe {
   shared_pipe() {
     int fds[2];
     if (pipe2(fds, O_CLOEXEC) != 0)
-      throw std::runtime_error("cannot make a pipe");
+      throw std::runtime_error("cannot create a pipe");
     read = fds[0];
     write = fds[1];
   }
@@ -81,14 +81,14 @@ public:
         cluster_({"a", "b", "c"}, {"--ttl", ttl, "--http", "127.0.0.1:0"}, paper_.write) {}
 
   void introduce(clock::time_point start) {
-    screen_.text("Three nodes, each a process of its own, on this machine:");
+    screen_.text("Three nodes, each in its own process, on this machine:");
     screen_.gap();
     for (const auto& node : cluster_.members())
       screen_.item("node " + screen_.bold(node->name),
                    "process " + std::to_string(node->child().pid()) + ", " + node->address
-                     + ", its page at " + page_of(*node));
+                     + ", dashboard at " + page_of(*node));
     screen_.gap();
-    screen_.check(true, "one cluster after "
+    screen_.check(true, "cluster formed after "
                           + show_duration(std::chrono::duration_cast<std::chrono::microseconds>(
                             clock::now() - start)));
   }
@@ -110,9 +110,9 @@ public:
   }
 
   void two_counters() {
-    screen_.part("b", "Two counters, each once in the cluster",
-                 "Every node knows the counters \"apple\" and \"banana\" by name only. "
-                 "The first increment starts each, on a node that the cluster agrees on.",
+    screen_.part("b", "Two singleton counters",
+                 "Every node knows the counters \"apple\" and \"banana\" by name only. The first "
+                 "increment starts each one on a node that the cluster agrees on.",
                  "one count per name, wherever the increment comes from");
     const auto before = running();
     screen_.item("running before", show(before));
@@ -130,7 +130,7 @@ public:
       same = same && hosts.size() == 1;
       host_[fruit] = *hosts.begin();
       screen_.item(fruit,
-                   pad(line.substr(1), 27) + "  lives on node " + screen_.bold(*hosts.begin()));
+                   pad(line.substr(1), 27) + "  runs on node " + screen_.bold(*hosts.begin()));
     }
     const auto after = running();
     screen_.item("running after", show(after));
@@ -143,12 +143,12 @@ public:
 
   void host_dies() {
     const auto old_host = host_["apple"];
-    screen_.part("c", "The host of apple dies",
-                 "Node " + old_host
-                   + " is killed with SIGKILL. Its guardian, a small process beside it, hears "
-                     "from the kernel that it has ended, and certifies that to the others: they "
-                     "need not wait until its lease has run out.",
-                 "another node, a count that starts anew, and how long it took");
+    screen_.part(
+      "c", "The host of apple dies",
+      "Node " + old_host
+        + " is killed with SIGKILL. Its guardian, a small helper process, learns of the death from "
+          "the kernel and reports it. So the other nodes need not wait for the lease to expire.",
+      "another node, a count that starts over, and the failover time");
     auto& victim = cluster_.member(old_host);
     victim.child().kill_now();
     dead_ = old_host;
@@ -167,49 +167,49 @@ public:
         + screen_.bold(show_duration(std::chrono::duration_cast<std::chrono::microseconds>(took))));
     screen_.gap();
     screen_.paragraph(
-      "It is a new apple: the old one's count (6) died with its process. State that must "
-      "outlive a singleton belongs in a store; the cluster keeps it single, not immortal.");
+      "This is a new instance: the old count (6) was lost with its process. State that must "
+      "outlive a singleton belongs in a store; the cluster ensures that only one instance runs.");
     screen_.gap();
     screen_.note("host_killed_to_answer_s", std::chrono::duration<double>(took).count());
     screen_.check(answer.value("value", 0) == 1 && node != old_host && answer.contains("value"),
-                  "the new apple lives on another node");
+                  "the new apple runs on another node");
     screen_.check(std::chrono::duration<double>(took).count() < certified_limit,
-                  "and answered before the lease of the old one had run out");
+                  "and answered before the old host's lease expired");
   }
 
   void owner_dies() {
     screen_.part("d", "The owner of a lock dies",
                  "A client node, a fourth process, holds \"vault\" when it is killed. Another node "
-                 "waits for it. Then the same for \"attic\", and the owner has no guardian.",
-                 "milliseconds, then the lease; each time a larger token");
+                 "waits for it. Then the same happens to \"attic\", whose owner has no guardian.",
+                 "milliseconds with a guardian, a lease without; a larger fencing token each time");
     const auto fast = kill_owner("vault", true);
     const auto slow = kill_owner("attic", false);
     screen_.gap();
     screen_.note("owner_killed_to_next_s", fast.took_s);
     screen_.note("owner_without_guardian_killed_to_next_s", slow.took_s);
     screen_.note("tokens", json::array({fast.before, fast.after}));
-    screen_.check(fast.alone && slow.alone, "nobody else had it while its owner lived");
+    screen_.check(fast.alone && slow.alone, "no other owner held it while the first was alive");
     screen_.check(fast.after > fast.before && fast.took_s < certified_limit,
-                  "certified: the waiter has it, token " + std::to_string(fast.before) + " -> "
-                    + std::to_string(fast.after));
+                  "with a guardian: the waiter has it, token " + std::to_string(fast.before)
+                    + " -> " + std::to_string(fast.after));
     screen_.check(slow.after > slow.before
                     && slow.took_s < std::chrono::duration<double>(takeover_limit).count(),
-                  "by the lease: the waiter has it, token " + std::to_string(slow.before) + " -> "
-                    + std::to_string(slow.after));
+                  "after lease expiry: the waiter has it, token " + std::to_string(slow.before)
+                    + " -> " + std::to_string(slow.after));
   }
 
   /// Keeps the cluster up, with owners that come and go, until a signal comes.
   void stay(signals& stop) {
     screen_.part("e", "The cluster stays up",
-                 "Owners come and go. Look at them on the page of a node, or from another shell:",
-                 "who holds what, what each says of itself, who waits, and who had it before");
+                 "Owners come and go. Watch them on a node's dashboard, or from another shell:",
+                 "holders, their notes, waiters and past owners");
     const auto page = page_of(survivor());
     screen_.text(screen_.bold(page));
     screen_.gap();
     screen_.text("export PAXTOR_VOTERS=" + cluster_.voters());
     screen_.text("paxtor locks; paxtor why stock/apples; paxtor history stock/apples; paxtor top");
     screen_.gap();
-    screen_.text("Ctrl-C ends it.");
+    screen_.text("Press Ctrl-C to exit.");
     constexpr std::array<const char*, 3> keys{"stock/apples", "stock/pears", "report/daily"};
     constexpr std::array<const char*, 4> works{"order 1017: pick and pack", "inventory",
                                                "prices of the week", "nightly report"};
@@ -390,8 +390,7 @@ int run_demo(bool as_json, const std::string& ttl, bool stays) {
 } // namespace
 
 void add_demo_command(CLI::App& app, command_line& line) {
-  auto* sub =
-    app.add_subcommand("demo", "Three nodes on this machine show what a cluster does (5 s)");
+  auto* sub = app.add_subcommand("demo", "Run a 5 s demo with three nodes on this machine");
   auto as_json = std::make_shared<bool>(false);
   auto ttl = std::make_shared<std::string>("3s");
   auto stays = std::make_shared<bool>(false);
@@ -400,10 +399,10 @@ void add_demo_command(CLI::App& app, command_line& line) {
     ->type_name("TIME")
     ->capture_default_str();
   sub->add_flag("--stay", *stays,
-                "keep the cluster up until Ctrl-C, to look at its page and to try commands");
+                "keep the cluster up until Ctrl-C, to explore the dashboard and try commands");
   sub->footer(
-    R"(Starts processes on free ports of 127.0.0.1 and leaves none behind. Status 1 if anything that
-it shows is not as it should be. NO_COLOR is respected.
+    R"(Starts processes on free ports of 127.0.0.1 and leaves none behind. Status 1 if a check
+fails. NO_COLOR is respected.
 
 Example:
   paxtor demo)");

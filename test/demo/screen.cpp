@@ -103,10 +103,10 @@ void demo_screen::conclude(double took_s) {
   const auto count = std::to_string(passed_ + failed_);
   out("\n");
   if (failed_ == 0)
-    out(style_.green("All " + count + " checks hold") + " (" + took
+    out(style_.green("All " + count + " checks passed") + " (" + took
         + "). All processes are stopped.\n\n");
   else
-    out(style_.red(std::to_string(failed_) + " of " + count + " checks do not hold") + " (" + took
+    out(style_.red(std::to_string(failed_) + " of " + count + " checks failed") + " (" + took
         + ").\n\n");
 }
 

@@ -38,7 +38,8 @@ temporary_dir::temporary_dir(const std::string& parent, const std::string& prefi
     : path_(parent + "/" + prefix + "-XXXXXX") {
   const std::lock_guard guard{all().mutex};
   if (mkdtemp(path_.data()) == nullptr)
-    throw std::runtime_error("cannot make a directory in " + parent + ": " + std::strerror(errno));
+    throw std::runtime_error("cannot create a directory in " + parent + ": "
+                             + std::strerror(errno));
   all().paths.insert(path_);
 }
 

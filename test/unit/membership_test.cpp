@@ -72,7 +72,7 @@ TEST_CASE("a standby is no voter at an address where it is not") {
   for (const auto& wish : {add("d", "10.0.0.9:4800"), replace("c", "10.0.0.9:4800", "d")}) {
     const auto answer = x.change(wish);
     CHECK(answer.state == change_state::refused);
-    CHECK(says(answer, "reached at " + at + ", as it says itself, not at 10.0.0.9:4800"));
+    CHECK(says(answer, "advertises " + at + ", not 10.0.0.9:4800"));
     CHECK(x.names() == "abc");
   }
   CHECK(done(x.change(add("d", at))));
@@ -199,7 +199,7 @@ TEST_CASE("a living voter's place goes to a new store of its name once, however 
   CHECK(says(answer, "the one at " + now + " votes, the one at " + old + " does not"));
   CHECK(done(x.change(replace("c", old))));
   CHECK(votes() == voter_id{3});
-  CHECK(says(x.change(replace("c", "10.0.0.9:4800")), "not at 10.0.0.9:4800"));
+  CHECK(says(x.change(replace("c", "10.0.0.9:4800")), "not 10.0.0.9:4800"));
 }
 
 TEST_CASE("what would leave no living majority is refused, and says why") {
@@ -217,7 +217,7 @@ TEST_CASE("what would leave no living majority is refused, and says why") {
   CHECK(says(answer, "only 1 would be alive, and 2 are needed"));
   CHECK(x.names() == "abc");
   CHECK(x.change(replace("z", "10.0.0.9:1")).state == change_state::refused);
-  CHECK(says(x.ask(replace("z", "10.0.0.9:1")), "z is no voter; the voters are a, b, c"));
+  CHECK(says(x.ask(replace("z", "10.0.0.9:1")), "z is not a voter; the voters are a, b, c"));
   CHECK(done(x.ask(remove("z"))));
   // The last one stays.
   const std::string dead(1, static_cast<char>('a' + others[0].value - 1));
@@ -247,9 +247,9 @@ TEST_CASE("a change is done when a majority of the new voters has stored it, and
   x.run(2s);
   answer = x.ask(replace(leaving, {}, "d"));
   CHECK(answer.state == change_state::waiting);
-  CHECK(says(answer, "1 of 3 voters have it, 2 must"));
+  CHECK(says(answer, "1 of 3 voters have it, 2 are needed"));
   // Nor may the next change begin.
-  CHECK(says(x.ask(remove("d")), "1 of 3 voters have it, 2 must"));
+  CHECK(says(x.ask(remove("d")), "1 of 3 voters have it, 2 are needed"));
   x.release_disk(voter_id{4});
   CHECK(done(x.change(replace(leaving, {}, "d"))));
   CHECK(x.ask({}).stored_by == 2);

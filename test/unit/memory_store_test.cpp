@@ -73,7 +73,7 @@ TEST_CASE("a store that outgrows its bound says so and what to do") {
   CHECK(store.append({one(1, value(1, 1, "0123456789"))}).ok());
   auto result = store.append({one(2, value(2, 1, "0123456789"))});
   CHECK_FALSE(result.ok());
-  CHECK(result.why.find("bound of 16") != std::string::npos);
+  CHECK(result.why.find("limit of 16") != std::string::npos);
 }
 
 } // namespace paxtor::paxos::memory_store_test

@@ -133,7 +133,7 @@ TEST_CASE("a row that does not match its checksum stops the voter, with the file
     {"UPDATE facts SET value = x'00' WHERE name = 'self'", "self"},
     {"UPDATE image SET bytes = x'00' WHERE part = 0", "snapshot"},
     {"DELETE FROM image", "snapshot"},
-    {"DELETE FROM facts WHERE name = 'self'", "no store of a voter"}};
+    {"DELETE FROM facts WHERE name = 'self'", "not a voter's store"}};
   for (const auto& [sql, named] : damages) {
     CAPTURE(sql);
     folder f;

@@ -376,7 +376,7 @@ TEST_CASE("what is left of a store can be saved, and no voter goes on with it as
   // To look changes nothing, and whoever begins to replace it and is killed leaves no voter.
   CHECK(problem(f.path).find("voter.db-wal is missing") != std::string::npos);
   { const sqlite_store store{f.path, voter_id{8}, sqlite_store::access::adopt}; }
-  CHECK(problem(f.path).find("what it wrote last is lost") != std::string::npos);
+  CHECK(problem(f.path).find("its latest writes are lost") != std::string::npos);
   {
     sqlite_store store{f.path, voter_id{8}, sqlite_store::access::adopt};
     state.self = voter_id{8};

@@ -120,8 +120,9 @@ inline caf::blocking_actor* self_pointer(const caf::scoped_actor& self) {
 template <class Other>
 caf::blocking_actor* self_pointer(const Other&) {
   static_assert(std::is_void_v<Other>,
-                "the first argument is the actor that asks, and will own: `self` in a behavior, or "
-                "a scoped_actor. A handle (caf::actor) cannot: let the actor behind it ask");
+                "the first argument must be the requesting actor, which becomes the owner: `self` "
+                "in a behavior, or a scoped_actor. A handle (caf::actor) is not enough: make the "
+                "call inside that actor");
   return nullptr;
 }
 
@@ -224,7 +225,7 @@ caf::behavior lock_worker(caf::event_based_actor* self,
             } catch (const std::exception& ex) {
               end_with(thrown(ex.what()));
             } catch (...) {
-              end_with(thrown("an exception that is no std::exception"));
+              end_with(thrown("an exception that is not a std::exception"));
             }
           },
           [=](const caf::error& why) { end_with(why); });
