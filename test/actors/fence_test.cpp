@@ -186,9 +186,9 @@ TEST_CASE("the fence kills them all, and says so in one line") {
   CHECK(WIFEXITED(status));
   CHECK(WEXITSTATUS(status) == 0);
   INFO(words);
-  const auto first = words.find("killed");
+  const auto first = words.find("killing");
   REQUIRE(first != words.npos);
-  CHECK(words.find("killed", first + 1) == words.npos);
+  CHECK(words.find("killing", first + 1) == words.npos);
   CHECK(words.find("owners=200 blocking=0 singletons=0", first) != words.npos);
 }
 
