@@ -162,7 +162,7 @@ TEST_CASE("cluster: why tells who holds a lock and who waits") {
   const auto text = nodes.run("why", {"k"}).out;
   CHECK(contains(text, "is held by actor"));
   CHECK(contains(text, "of node holder"));
-  CHECK(contains(text, "3 wait:"));
+  CHECK(contains(text, "3 waiters:"));
 }
 
 } // namespace failure_test

@@ -158,7 +158,7 @@ TEST_CASE("key: flags before a subcommand count, and blanks in a list do not") {
   CHECK(early.status == 64);
   CHECK(contains(early.err, "'--voters' must come after 'status'"));
   const auto blank = nodes.run("members", {"add", "nobody = 127.0.0.1:1", "--timeout", "1s"});
-  CHECK(contains(blank.err, "no standby named nobody has been"));
+  CHECK(contains(blank.err, "no standby named nobody has"));
   auto spaced = nodes.voters();
   for (std::size_t at = 0; (at = spaced.find(',', at)) != std::string::npos; at += 2)
     spaced.replace(at, 1, " , ");

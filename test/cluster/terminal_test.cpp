@@ -156,7 +156,7 @@ TEST_CASE("terminal: fg continues a command that wanted the terminal in the back
   const scratch dir;
   session at{nodes, "-m",
              "\"$@\" -- sh -c 'read line; echo got $line > " + dir.file("got") + "' 2> "
-               + dir.file("said") + " & until grep -q 'wants the terminal' " + dir.file("said")
+               + dir.file("said") + " & until grep -q 'needs the terminal' " + dir.file("said")
                + "; do sleep 0.02; done; fg; echo status $?"};
   at.type("hello\n");
   CHECK(at.shows("status 0"));
