@@ -250,6 +250,7 @@ private:
       load_options how;
       how.file = order["file"].get<std::string>();
       how.author = order["author"].get<std::string>();
+      how.boottime = true;
       load_.emplace(node_, how);
       say({{"id", order["id"]}, {"ok", true}});
       return;

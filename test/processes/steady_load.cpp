@@ -12,6 +12,7 @@
 
 #include <paxtor/message_type.hpp>
 
+#include "actors/agent/boot_clock.hpp"
 #include "tools/exit_status.hpp"
 #include "tools/guard.hpp"
 
@@ -25,8 +26,9 @@ using go_atom = paxtor::detail::atom<"go">;
 
 /// After a failure, so that an error that stays does not spin.
 constexpr std::chrono::milliseconds calm{20};
-std::int64_t boot_ns() {
-  return boot_now().count();
+
+std::int64_t now_ns(const load_options& how) {
+  return how.boottime ? actors::kernel_clock_ns(CLOCK_BOOTTIME) : boot_now().count();
 }
 
 } // namespace
@@ -105,7 +107,7 @@ lock_options options_of(const load_options& how, std::uint64_t number) {
 
 void write_end(const load_ptr& load, const tenure& mine) {
   // Killed by a fence, it ends here; what ends by itself has said when before the cluster knew.
-  const auto when = std::to_string(mine.ended.value_or(boot_ns()));
+  const auto when = std::to_string(mine.ended.value_or(now_ns(load->how)));
   for (const auto& key : mine.keys)
     load->write_line("end " + key + " " + std::to_string(mine.token) + " " + when
                      + (mine.ended ? "" : " killed"));
@@ -122,7 +124,7 @@ caf::behavior owner(caf::event_based_actor* self, const load_ptr& load, std::uin
   self->delayed_send(self, load->how.rest, start_atom::value);
   return {
     [=](start_atom) {
-      mine->asked = boot_ns();
+      mine->asked = now_ns(load->how);
       std::vector<key> keys;
       for (const auto& text : mine->keys)
         keys.emplace_back(json(text));
@@ -130,7 +132,7 @@ caf::behavior owner(caf::event_based_actor* self, const load_ptr& load, std::uin
         .then(
           [=](const grant& held) {
             mine->token = held.token();
-            const auto now = boot_ns();
+            const auto now = now_ns(load->how);
             for (const auto& key : mine->keys)
               load->write_line("begin " + key + " " + std::to_string(mine->token) + " "
                                + std::to_string(now) + " " + std::to_string(now - mine->asked)
@@ -149,7 +151,7 @@ caf::behavior owner(caf::event_based_actor* self, const load_ptr& load, std::uin
           });
     },
     [=](go_atom) {
-      mine->ended = boot_ns();
+      mine->ended = now_ns(load->how);
       self->quit();
     },
   };

@@ -42,6 +42,8 @@ struct load_options {
   std::chrono::milliseconds deadline{0};
   /// So many of 100 owners are strict.
   unsigned strict_percent = 0;
+  /// Records CLOCK_BOOTTIME instead of the lease clock, as the loads of the release a24e44a do.
+  bool boottime = false;
 };
 
 /// Runs until it is told to end. One per process.
