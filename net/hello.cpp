@@ -113,6 +113,24 @@ verdict judge(const session::hello_frame& mine, const session::hello_frame& thei
   return verdict::link;
 }
 
+bool is_ttl_refusal(const std::string& why) {
+  // Released voters send these words too.
+  return why.find(" has a ttl of ") != std::string::npos;
+}
+
+std::string caf_mismatch(const session::hello_frame& mine, const session::hello_frame& theirs) {
+  if (mine.caf_version == 0 || theirs.caf_version == 0
+      || mine.caf_version / 10000 == theirs.caf_version / 10000)
+    return {};
+  const auto text = [](std::uint32_t version) {
+    return std::to_string(version / 10000) + "." + std::to_string(version / 100 % 100) + "."
+           + std::to_string(version % 100);
+  };
+  return "node " + quoted(theirs.node_name) + " was built with CAF " + text(theirs.caf_version)
+         + ", this one (" + quoted(mine.node_name) + ") with CAF " + text(mine.caf_version)
+         + ": build a singleton's callers and hosts with one version";
+}
+
 allowed may_speak_as(const std::vector<std::string>& names, const std::string& cluster,
                      const std::string& node) {
   constexpr std::string_view scheme = "paxtor://";

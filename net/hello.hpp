@@ -18,6 +18,14 @@ enum class verdict : std::uint8_t { link, refuse, ourselves };
 [[nodiscard]] verdict judge(const session::hello_frame& mine, const session::hello_frame& theirs,
                             std::string& why);
 
+/// Whether `why`, a reason that `judge` gave on either side, is that the ttls differ.
+[[nodiscard]] bool is_ttl_refusal(const std::string& why);
+
+/// Why two linked nodes cannot exchange users' messages: CAF 0.17 and 1.x encode them differently.
+/// Empty if they can, or if one of them does not tell its version.
+[[nodiscard]] std::string caf_mismatch(const session::hello_frame& mine,
+                                       const session::hello_frame& theirs);
+
 /// Each allows more than the one before. `as_client`: not as a voter or standby. `as_listed`: also
 /// as a voter, if the voters' list has this name. `yes`: also as a standby.
 enum class allowed : std::uint8_t { no, as_client, as_listed, yes };

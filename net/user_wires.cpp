@@ -9,6 +9,7 @@
 
 #include <paxtor/error.hpp>
 
+#include "net/hello.hpp"
 #include "net/hub.hpp"
 
 namespace paxtor::net {
@@ -43,6 +44,9 @@ void user_wires::want(node_id who, const endpoint& where, const caf::response_pr
   }
   if (one.hub)
     return settle(one, {});
+  if (const auto peer = peers_->find(who))
+    if (const auto why = caf_mismatch(peers_->self(), peer->hello); !why.empty())
+      return settle(one, why);
   if (std::exchange(one.busy, true))
     return;
   one.tries = 0;

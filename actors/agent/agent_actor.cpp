@@ -128,7 +128,8 @@ caf::message_handler agent_actor::network() {
     [this](not_given_atom, std::uint64_t question) { host_links_->not_given(question); },
     [this](net::refused_atom, const std::string& why) { setup_.progress->turned_away(why); },
     [this](net::no_link_atom, const std::string& voter, const std::string& why) {
-      setup_.progress->no_link(voter, why);
+      if (setup_.progress->no_link(voter, why))
+        log_.warn("a voter refuses this node", {{"why", why}});
     },
     [this](net::cluster_is_atom, std::uint64_t id) {
       // L5: a majority of the voters that this node was given say so.

@@ -7,6 +7,7 @@
 #include <caf/send.hpp>
 
 #include "actors/agent/host_actor.hpp"
+#include "net/hello.hpp"
 #include "net/hub.hpp"
 #include "net/log.hpp"
 
@@ -73,6 +74,11 @@ void host_links::look_for(node_id node, const std::string& endpoint) {
     return;
   self_->request(hub_, patience, net::link_to_atom::value, node.value, endpoint)
     .then(heard, [heard](const caf::error&) { heard("there is no answer yet"); });
+}
+
+std::string host_links::incompatibility(node_id node) const {
+  const auto peer = peers_->find(node);
+  return peer ? net::caf_mismatch(peers_->self(), peer->hello) : std::string{};
 }
 
 void host_links::warn(const std::string& why) {

@@ -32,6 +32,7 @@ public:
   void forget_question(std::uint64_t question) override { asked_.erase(question); }
   void link_to(node_id node, const std::string& endpoint) override;
   void look_for(node_id node, const std::string& endpoint) override;
+  [[nodiscard]] std::string incompatibility(node_id node) const override;
   void warn(const std::string& why) override;
 
   /// given_atom and not_given_atom, as the actor handles them.

@@ -7,6 +7,7 @@
 #include <paxtor/error.hpp>
 
 #include "libpaxtor/base/text.hpp"
+#include "net/hello.hpp"
 
 namespace paxtor::actors {
 
@@ -42,9 +43,27 @@ void join_progress::unlinked(const std::string& node) {
   links_.erase(node);
 }
 
-void join_progress::no_link(const std::string& voter, std::string why) {
+void join_progress::require_ttl_of(std::vector<std::string> voters) {
   std::lock_guard guard{mutex_};
-  problems_[voter] = std::move(why);
+  ttl_voters_ = std::move(voters);
+}
+
+bool join_progress::no_link(const std::string& voter, std::string why) {
+  std::lock_guard guard{mutex_};
+  const auto& problem = problems_[voter] = std::move(why);
+  if (!net::is_ttl_refusal(problem))
+    return false;
+  if (joined_ || ttl_voters_.empty())
+    return true;
+  const auto refusing = std::ranges::count_if(ttl_voters_, [this](const auto& name) {
+    const auto known = problems_.find(name);
+    return known != problems_.end() && net::is_ttl_refusal(known->second);
+  });
+  if (static_cast<std::size_t>(refusing) * 2 > ttl_voters_.size() && !refused_) {
+    refused_ = make_error(errc::wrong_cluster, problem);
+    changed_.notify_all();
+  }
+  return false;
 }
 
 void join_progress::turned_away(const std::string& why) {

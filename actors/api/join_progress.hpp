@@ -23,8 +23,12 @@ public:
 
   void linked(const std::string& node);
   void unlinked(const std::string& node);
-  /// The last attempt to link with this voter failed.
-  void no_link(const std::string& voter, std::string why);
+  /// The join fails at once if more than half of these voters have another ttl. A voter does not
+  /// call this: it waits, because the others may be about to restart with its ttl.
+  void require_ttl_of(std::vector<std::string> voters);
+  /// The last attempt to link with this voter failed. True if the log should say so now: the ttls
+  /// differ, and this node goes on waiting.
+  bool no_link(const std::string& voter, std::string why);
   /// A peer refused this node, or the other way round.
   void turned_away(const std::string& why);
   /// Who votes, by the cluster's own word: not all of them have to be in this node's settings.
@@ -63,6 +67,7 @@ private:
   std::map<std::string, std::string> problems_;
   std::set<std::string> refusals_;
   std::vector<std::string> voters_;
+  std::vector<std::string> ttl_voters_;
   std::optional<caf::error> refused_;
   std::string taken_;
   std::string hindrance_;

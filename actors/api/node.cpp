@@ -61,6 +61,11 @@ caf::expected<std::shared_ptr<node>> node::join(caf::actor_system& sys, const pl
                                                 net::parking_unit* unit,
                                                 const start_hook& started) {
   auto result = std::make_shared<node>(sys, what);
+  std::vector<std::string> voters;
+  for (const auto& one : what.voters)
+    voters.push_back(one.name);
+  if (!what.keeps_log())
+    result->progress_->require_ttl_of(voters);
   // A node that was never used has nothing that its guardian could free.
   const auto undo = [&result] {
     if (result->guardian_)
@@ -80,9 +85,6 @@ caf::expected<std::shared_ptr<node>> node::join(caf::actor_system& sys, const pl
     return problem;
   }
   const auto timeout = what.options.join_timeout;
-  std::vector<std::string> voters;
-  for (const auto& one : what.voters)
-    voters.push_back(one.name);
   const auto why_not = [&](std::chrono::milliseconds waited) {
     return result->progress_->explain(voters, what.options.name, waited);
   };
@@ -297,6 +299,7 @@ caf::error node::start(net::parking_unit* unit, const std::function<void()>& sta
   hello.node = id_;
   hello.node_name = plan_.options.name;
   hello.versions = session::own_versions();
+  hello.caf_version = net::caf_version;
   hello.ttl_us = static_cast<std::uint64_t>(plan_.leases.ttl.count());
   if (const auto where = plan_.reached_at())
     hello.endpoint = to_string(*where);

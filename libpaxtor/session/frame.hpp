@@ -37,11 +37,12 @@ struct hello_frame {
   version_range versions;                  ///< what this node reads
   voters_now voters{};                     ///< who votes, as far as this node knows
   paxos::openings_note openings{};         ///< of voters' stores (L5)
+  std::uint32_t caf_version = 0;           ///< 1706 for 0.17.6; 0 if its release sends none
   /// A voter whose log is new: the voter of its name is still the one with the lost log.
   [[nodiscard]] bool awaits_vote() const;
   void fields(auto& archive) {
     archive(cluster_name, cluster, node, node_name, voter, endpoint, ttl_us, initial_voters,
-            versions, voters, openings);
+            versions, voters, openings, caf_version);
   }
 };
 

@@ -227,16 +227,20 @@ void name_resolver::wait_for_link(time_point now, use& one) {
   const auto refuse_at = *there.far_since + link_within_;
   const auto look_at = std::max(refuse_at, now + search_every);
   look_at_ = look_at_ ? std::min(*look_at_, look_at) : look_at;
-  if (now < refuse_at)
+  const auto incompatible = links_.incompatibility(one.where.node);
+  if (now < refuse_at && incompatible.empty())
     return;
   // By the leader's word it lives, so this does not end by itself.
   const auto why =
     "its host, node " + one.where.node_name + ", cannot be reached from here: "
-    + (there.problem.empty() ? "another node answers at " + there.endpoint : there.problem)
-    + ". Is the address that it advertises (" + there.endpoint + ") right?";
+    + (!incompatible.empty()
+         ? incompatible
+         : (there.problem.empty() ? "another node answers at " + there.endpoint : there.problem)
+             + ". Is the address that it advertises (" + there.endpoint + ") right?");
   if (!std::exchange(there.told, true))
     links_.warn(why);
-  one.proxy->refuse(failure::not_delivered, one.proxy->name().text() + ": " + why);
+  one.proxy->refuse(incompatible.empty() ? failure::not_delivered : failure::invalid,
+                    one.proxy->name().text() + ": " + why);
   // Should it live elsewhere by now, the agent finds that out.
   agent_.suspect(now, one.proxy->name(), {});
   rest(now, one);

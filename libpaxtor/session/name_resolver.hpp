@@ -68,6 +68,8 @@ public:
   virtual void link_to(node_id node, const std::string& endpoint) = 0;
   /// The same, and name_resolver::looked_for tells how that goes, once.
   virtual void look_for(node_id node, const std::string& endpoint) = 0;
+  /// Why this node can never send users' messages to that one. Empty if no reason is known.
+  [[nodiscard]] virtual std::string incompatibility(node_id) const { return {}; }
   /// For operators: messages are refused, and why.
   virtual void warn(const std::string& why) = 0;
 };

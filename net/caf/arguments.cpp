@@ -2,6 +2,7 @@
 
 #include <exception>
 #include <string>
+#include <string_view>
 
 #include <caf/binary_deserializer.hpp>
 #include <caf/binary_serializer.hpp>
@@ -76,6 +77,14 @@ caf::error unpack_arguments(caf::actor_system& sys, const blob& bytes, caf::mess
   if (bytes.empty())
     return {};
   const auto view = bytes.view();
+  // CAF 0.17 begins a message with two zero bytes. CAF 1.x begins with the number of elements, and
+  // the pauses behind an empty message do not begin with zero.
+  const auto is_caf0 = view.starts_with(std::string_view{"\0\0", 2});
+  if (is_caf0 != (caf_version < 10000))
+    return make_error(errc::invalid,
+                      std::string{"the caller was built with CAF "}
+                        + (is_caf0 ? "0.17, this host with 1.x" : "1.x, this host with 0.17")
+                        + ": build a singleton's callers and hosts with one version");
   caf::binary_deserializer source{sys, view.data(), view.size()};
   try {
     // Not source(out): that does not tell of a type that is not known.

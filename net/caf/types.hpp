@@ -3,6 +3,7 @@
 /// \file
 /// Names for what two versions of CAF call differently.
 
+#include <cstdint>
 #include <string>
 #include <utility>
 #include <vector>
@@ -47,6 +48,14 @@ using content = caf::message;
 struct stages {};
 using enqueued = bool;
 using default_answer = caf::skippable_result;
+#endif
+
+/// Major * 10000 + minor * 100 + patch. CAF 1.1's own CAF_VERSION lacks the major version.
+#if CAF_VERSION_MAJOR < 1
+inline constexpr std::uint32_t caf_version = CAF_VERSION;
+#else
+inline constexpr std::uint32_t caf_version =
+  CAF_VERSION_MAJOR * 10000 + CAF_VERSION_MINOR * 100 + CAF_VERSION_PATCH;
 #endif
 
 /// For a mailbox.

@@ -292,6 +292,20 @@ TEST_CASE("a node of another cluster is refused") {
   has(paxtor::describe(got.error()), "another");
 }
 
+TEST_CASE("a node with another ttl hears why long before its join timeout") {
+  nodes cluster{1};
+  node stranger;
+  auto options = cluster.client_options("x");
+  options.ttl = 500ms;
+  options.join_timeout = 2 * patience;
+  const auto start = std::chrono::steady_clock::now();
+  const auto got = paxtor::join(*stranger.sys, options);
+  CHECK(std::chrono::steady_clock::now() - start < patience);
+  REQUIRE(!got);
+  CHECK(paxtor::code_of(got.error()) == errc::wrong_cluster);
+  has(paxtor::describe(got.error()), "500 ms");
+}
+
 TEST_CASE("join twice in one system: the first is kept") {
   nodes cluster{1};
   const auto got = paxtor::join(*cluster[0].sys, cluster.options(0));

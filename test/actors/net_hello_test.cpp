@@ -90,6 +90,7 @@ TEST_CASE("hello: each refusal says what differs and what to do") {
     auto why = refusal(node_a(), b);
     CHECK(says(why, "1000 ms"));
     CHECK(says(why, "3000 ms"));
+    CHECK(is_ttl_refusal(why));
   }
   SUBCASE("another cluster id") {
     auto a = node_a();

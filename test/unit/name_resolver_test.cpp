@@ -89,6 +89,7 @@ public:
 
   world x{1};
   bool linked = true;
+  std::string mismatch;
   bool starts = true;
   request_id glance{}; ///< asked without a handle
   std::vector<std::uint64_t> questions;
@@ -128,6 +129,7 @@ private:
   void forget_question(std::uint64_t) override {}
   void link_to(node_id, const std::string&) override {}
   void look_for(node_id node, const std::string&) override { searches.push_back(node); }
+  std::string incompatibility(node_id) const override { return mismatch; }
   void warn(const std::string&) override {}
 
   std::size_t heard_ = 0;
@@ -190,6 +192,14 @@ TEST_CASE("a host that could not be reached is looked for again when its link is
   REQUIRE(f.questions.size() > asked);
   f.give();
   CHECK(f.one->direct);
+}
+
+TEST_CASE("messages to a host that can never read them are refused at once") {
+  fixture f;
+  f.linked = false;
+  f.mismatch = "another version of CAF";
+  f.send();
+  CHECK(f.one->refused == std::vector{failure::invalid});
 }
 
 TEST_CASE("a name that was asked for without a handle is not followed for ever") {
