@@ -69,11 +69,11 @@ std::string render(std::uint8_t code, const caf::message& context) {
   const auto& known = row(static_cast<errc>(code));
   std::string line{known.name};
   line += ": ";
-  if (context.match_elements<std::string>() && !context.get_as<std::string>(0).empty())
-    line += context.get_as<std::string>(0);
-  else
-    line += known.advice;
-  return line;
+  if (!context.match_elements<std::string>() || context.get_as<std::string>(0).empty())
+    return line.append(known.advice);
+  // A text that came from another node may be the description of the same error there.
+  const auto& text = context.get_as<std::string>(0);
+  return text.starts_with(line) ? text : line + text;
 }
 
 } // namespace

@@ -204,6 +204,7 @@ TEST_CASE("what cannot be delivered is answered") {
   SUBCASE("the host cannot start it") {
     const auto got = increment(a, a.api.name("inn", "thrower"));
     CHECK(got.code == errc::start_failed);
+    CHECK(paxtor::describe(got.error).rfind("start_failed") == 0);
     CHECK(paxtor::describe(got.error).find("no room in the inn") != std::string::npos);
   }
   SUBCASE("it always ends before it takes a message") {
