@@ -139,6 +139,7 @@ caf::expected<cluster> join(caf::actor_system& sys, const caf::actor_system_conf
   auto options = options_of(cfg);
   if (!options)
     return std::move(options.error());
+  actors::warn_of_ignored_variables(cfg, *options);
   return join(sys, *options);
 }
 

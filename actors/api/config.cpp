@@ -14,6 +14,7 @@
 #include "libpaxtor/base/text.hpp"
 #include "net/caf/modules.hpp"
 #include "net/caf/options.hpp"
+#include "net/log.hpp"
 
 namespace paxtor {
 
@@ -27,6 +28,9 @@ using nlohmann::json;
 
 /// Where `load` keeps node_options::guardian_awaits. It is no option: only code has descriptors.
 constexpr char awaits_key[] = "paxtor-guardian-awaits";
+
+/// The group where `load` notes the options that the program has set in code.
+constexpr char from_code_group[] = "paxtor-from-code";
 
 void add_options(caf::actor_system_config& cfg) {
   std::vector<std::string> names;
@@ -93,8 +97,9 @@ void load(caf::actor_system_config& cfg, const node_options& defaults) {
     if (value == one.write(usual))
       continue;
     // A list is read from its JSON as well.
-    caf::put(cfg.content, "paxtor." + one.dashed(),
-             value.is_string() ? value.get<std::string>() : value.dump());
+    for (const std::string group : {"paxtor", detail::from_code_group})
+      caf::put(cfg.content, group + "." + one.dashed(),
+               value.is_string() ? value.get<std::string>() : value.dump());
   }
   if (!defaults.guardian_awaits.empty())
     cfg.content[detail::awaits_key] = caf::config_value{defaults.guardian_awaits};
@@ -131,6 +136,30 @@ caf::expected<node_options> options_of(const caf::actor_system_config& cfg) {
       return make_error(errc::invalid, "paxtor." + name + ": " + why);
   }
   return result;
+}
+
+void actors::warn_of_ignored_variables(const caf::actor_system_config& cfg,
+                                       const node_options& chosen) {
+  const auto& all = caf::content(cfg);
+  const auto group = all.find(detail::from_code_group);
+  if (group == all.end())
+    return;
+  const auto from_code = detail::json_of(group->second);
+  for (const auto& one : all_options()) {
+    const auto is_chosen = [&](const nlohmann::json& value) {
+      auto other = chosen;
+      return one.read(value, other).empty() && other == chosen;
+    };
+    const char* const text = std::getenv(one.variable().c_str());
+    if (text == nullptr || *text == '\0' || is_chosen(text) || !from_code.contains(one.dashed())
+        || !is_chosen(from_code[one.dashed()]))
+      continue;
+    // The node has not set up the log yet.
+    if (net::level least{}; net::parse_level(chosen.log_level, least))
+      net::set_level(least);
+    net::log(net::level::warn, one.variable() + " is ignored, because the program sets this option",
+             {{"override_with", "--paxtor." + one.dashed()}});
+  }
 }
 
 } // namespace paxtor
