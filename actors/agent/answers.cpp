@@ -80,6 +80,14 @@ errc code_for(session::failure what) {
 }
 
 caf::error error_for(const session::failed& what) {
+#ifdef CAF_VERSION_MAJOR
+  // CAF 1.x does not list its actor types, so no node can notice this mistake itself.
+  if (what.code == session::failure::no_host)
+    return make_error(errc::no_host,
+                      what.detail
+                        + ". With CAF 1.x, a host must call paxtor::add_actor_type(cfg, ...): "
+                          "Paxtor does not see a type from cfg.add_actor_type(...)");
+#endif
   return make_error(code_for(what.code), what.code == session::failure::deadlock
                                            ? deadlock_text(what.detail)
                                            : what.detail);

@@ -89,7 +89,7 @@ public:
       job->reset();
       worker = detail::no_thread(sys);
     }
-    return asker->request(worker, caf::infinite, detail::run_atom::value);
+    return detail::request(asker, worker, detail::run_atom::value);
   }
 
   /// An ordinary actor handle for the singleton `k`. Nothing starts until the first message; then
@@ -246,7 +246,7 @@ private:
   template <class Self, class Request = detail::ask_request>
   auto ask(Self&& self, Request what) const {
     auto* asker = detail::self_pointer(self);
-    return asker->request(agent(asker->home_system()), caf::infinite, std::move(what));
+    return detail::request(asker, agent(asker->home_system()), std::move(what));
   }
 
   /// What a typed handle may be sent, in CAF's portable form; empty for caf::actor.

@@ -46,7 +46,14 @@ inline void note_type([[maybe_unused]] caf::actor_system_config& cfg,
 /// As `cfg.add_actor_type`. Needed with CAF 1.x, which tells nobody what types there are.
 template <class... Ts>
 void add_actor_type(caf::actor_system_config& cfg, const std::string& name, Ts&&... xs) {
-  cfg.add_actor_type(name, std::forward<Ts>(xs)...);
+#ifdef CAF_VERSION_MAJOR
+  // For a function, CAF asks for a type ID of the typed handle, which a singleton does not need.
+  if constexpr (sizeof...(Ts) == 1
+                && (... && !requires { typename std::decay_t<Ts>::handle_type; }))
+    cfg.add_actor_factory(name, caf::make_actor_factory(std::forward<Ts>(xs)...));
+  else
+#endif
+    cfg.add_actor_type(name, std::forward<Ts>(xs)...);
   detail::note_type(cfg, name);
 }
 

@@ -21,6 +21,7 @@
 #include <caf/message.hpp>
 #include <caf/response_promise.hpp>
 #include <caf/scoped_actor.hpp>
+#include <caf/typed_actor_pointer.hpp>
 #include <caf/unit.hpp>
 
 #include <paxtor/grant.hpp>
@@ -117,6 +118,20 @@ inline caf::blocking_actor* self_pointer(const caf::scoped_actor& self) {
   return self.operator->();
 }
 
+#ifdef CAF_VERSION_MAJOR
+/// For a typed actor's `pointer_view`.
+template <class... Signatures>
+caf::scheduled_actor* self_pointer(const caf::typed_actor_pointer<Signatures...>& self) {
+  return self.internal_ptr();
+}
+
+template <class Request>
+auto request(caf::scheduled_actor* self, const caf::actor& receiver, Request message) {
+  return caf::event_based_mail(caf::dynamically_typed{}, self, std::move(message))
+    .request(receiver, caf::infinite);
+}
+#endif
+
 template <class Other>
 caf::blocking_actor* self_pointer(const Other&) {
   static_assert(std::is_void_v<Other>,
@@ -151,6 +166,16 @@ PAXTOR_MESSAGE_TYPE(paxtor::key_history)
 namespace paxtor::detail {
 
 using run_atom = detail::atom<"pxRun">;
+
+// CAF 1.x deprecates `request` and down handlers, and 0.17 has nothing else. The handle that `mail`
+// returns is no replacement for that of `request`: programs could not call it as an lvalue.
+#pragma GCC diagnostic push
+#pragma GCC diagnostic ignored "-Wdeprecated-declarations"
+
+template <class Self, class Request>
+auto request(Self* self, const caf::actor& receiver, Request message) {
+  return self->request(receiver, caf::infinite, std::move(message));
+}
 
 /// Compares equal to caf::exit_reason::unhandled_exception (CAF 1.x: sec::runtime_error); `what` is
 /// what the exception says.
@@ -233,5 +258,7 @@ caf::behavior lock_worker(caf::event_based_actor* self,
     },
   };
 }
+
+#pragma GCC diagnostic pop
 
 } // namespace paxtor::detail
