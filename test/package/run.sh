@@ -25,6 +25,8 @@ mkdir -p "$root/var/lib/dpkg"
 dpkg_in_root --install "$work"/*.deb
 PATH=$root/usr/bin:$PATH
 [[ $(command -v paxtor) == "$root/usr/bin/paxtor" ]] || fail "the package has no program"
+logged=$(zcat "$root/usr/share/doc/paxtor/changelog.gz" | dpkg-parsechangelog -l - -S Version 2>&1 || true)
+[[ $logged == "$(dpkg-deb -f "$work"/paxtor_*.deb Version)" ]] || fail "the changelog is not Debian's: $logged"
 
 cmake -S "$root/usr/share/doc/paxtor/examples" -B "$work/examples" "-DCMAKE_PREFIX_PATH=$root/usr" \
   &>"$work/cmake.log" ||

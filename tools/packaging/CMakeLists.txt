@@ -4,10 +4,21 @@ add_custom_command(OUTPUT "${manual}/man/man1/paxtor.1.gz"
   COMMAND "${CMAKE_CURRENT_SOURCE_DIR}/manual.sh" $<TARGET_FILE:paxtor_program> "${manual}"
   DEPENDS paxtor_program manual.sh manual.awk paxtor.bash paxtor.zsh paxtor.fish
   COMMENT "Man pages and completions")
+# changelog.gz must have Debian's format, so CHANGELOG.md is installed as NEWS.gz.
+set(maintainer "The Paxtor authors <authors@paxtor.invalid>")
+string(TIMESTAMP date "%a, %d %b %Y 00:00:00 +0000" UTC)
+file(CONFIGURE OUTPUT changelog CONTENT "paxtor (${PROJECT_VERSION}) unstable; urgency=medium
+
+  * Paxtor ${PROJECT_VERSION}. NEWS.gz lists the changes and the upgrade steps.
+
+ -- ${maintainer}  ${date}
+")
 set(changelog "${CMAKE_CURRENT_BINARY_DIR}/changelog.gz")
-add_custom_command(OUTPUT "${changelog}"
-  COMMAND gzip -9nc "${PROJECT_SOURCE_DIR}/CHANGELOG.md" > "${changelog}"
-  DEPENDS "${PROJECT_SOURCE_DIR}/CHANGELOG.md")
+set(news "${CMAKE_CURRENT_BINARY_DIR}/NEWS.gz")
+add_custom_command(OUTPUT "${changelog}" "${news}"
+  COMMAND gzip -9nc changelog > "${changelog}"
+  COMMAND gzip -9nc "${PROJECT_SOURCE_DIR}/CHANGELOG.md" > "${news}"
+  DEPENDS "${CMAKE_CURRENT_BINARY_DIR}/changelog" "${PROJECT_SOURCE_DIR}/CHANGELOG.md")
 add_custom_target(paxtor_manual ALL DEPENDS "${manual}/man/man1/paxtor.1.gz" "${changelog}")
 
 install(DIRECTORY "${manual}/" DESTINATION "${CMAKE_INSTALL_DATADIR}" COMPONENT program)
@@ -21,7 +32,7 @@ set(packages paxtor libpaxtor-dev)
 foreach(of IN ZIP_LISTS components packages)
   set(folder "${CMAKE_INSTALL_DATADIR}/doc/${of_1}")
   install(FILES "${PROJECT_SOURCE_DIR}/LICENSE" RENAME copyright DESTINATION "${folder}" COMPONENT ${of_0})
-  install(FILES "${changelog}" DESTINATION "${folder}" COMPONENT ${of_0})
+  install(FILES "${changelog}" "${news}" DESTINATION "${folder}" COMPONENT ${of_0})
 endforeach()
 
 if(BUILD_SHARED_LIBS)
@@ -29,7 +40,7 @@ if(BUILD_SHARED_LIBS)
   return()
 endif()
 set(CPACK_GENERATOR DEB)
-set(CPACK_PACKAGE_CONTACT "The Paxtor authors <authors@paxtor.invalid>")
+set(CPACK_PACKAGE_CONTACT "${maintainer}")
 set(CPACK_STRIP_FILES ON)
 # Whatever the umask: the service runs as a user of its own.
 set(CPACK_INSTALL_DEFAULT_DIRECTORY_PERMISSIONS OWNER_READ OWNER_WRITE OWNER_EXECUTE GROUP_READ GROUP_EXECUTE WORLD_READ
