@@ -5,7 +5,7 @@ project(paxtor VERSION 0.1.0 LANGUAGES CXX
 option(PAXTOR_BUILD_TESTS "Build the tests, the simulator and the benchmarks" OFF)
 option(PAXTOR_BUILD_EXAMPLES "Build the examples" ${PROJECT_IS_TOP_LEVEL})
 option(PAXTOR_BUILD_TOOLS "Build the paxtor program" ${PROJECT_IS_TOP_LEVEL})
-option(PAXTOR_UNITY "Compile all sources of a target at once: see docs/internals/building.md" OFF)
+option(PAXTOR_UNITY "Compile all sources of a target at once: see docs/internals/building.md" ON)
 option(PAXTOR_FUZZ "Build the fuzzers in place of the tests: clang only" OFF)
 set(PAXTOR_SANITIZE "" CACHE STRING "Sanitizers for our own code: address,undefined or thread")
 
@@ -22,9 +22,10 @@ find_package(nlohmann_json REQUIRED)
 find_package(OpenSSL REQUIRED)
 find_package(SQLite3 REQUIRED)
 find_package(CAF REQUIRED COMPONENTS core io)
-if(NOT CAF_VERSION MATCHES "^(0[.]17|1[.]1)[.]")
-  message(FATAL_ERROR "Paxtor needs CAF 0.17.6 or 1.1, but found CAF ${CAF_VERSION}: others have another interface. "
-                      "Install one of these, or leave the other one out of CMAKE_PREFIX_PATH")
+include(PaxtorCafCheck)
+paxtor_check_caf(paxtor_caf_problem)
+if(paxtor_caf_problem)
+  message(FATAL_ERROR "${paxtor_caf_problem}")
 endif()
 if(CAF_VERSION VERSION_GREATER_EQUAL 1)
   # It has new names for sending, which 0.17 does not have.

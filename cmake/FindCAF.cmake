@@ -1,6 +1,10 @@
 # Finds CAF, the C++ Actor Framework: its own CMake package first, else headers and libraries as Debian ships them.
 # Defines CAF::core, CAF::io and CAF_VERSION, and for programs that want it CAF::openssl, if it is there.
-find_package(CAF QUIET CONFIG COMPONENTS core io)
+if(TARGET CAF::core AND TARGET CAF::io AND CAF_VERSION) # found before, or a part of the project
+  set(CAF_FOUND TRUE)
+  return()
+endif()
+find_package(CAF QUIET CONFIG COMPONENTS core io HINTS ${paxtor_caf_hint})
 if(CAF_FOUND)
   return()
 endif()

@@ -2,6 +2,7 @@
 # the header can do. Defines httplib::httplib.
 find_package(httplib QUIET CONFIG)
 if(TARGET httplib::httplib)
+  set(httplib_FOUND TRUE)
   return()
 endif()
 

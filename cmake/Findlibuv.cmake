@@ -5,6 +5,7 @@ if(TARGET libuv::uv_a AND NOT TARGET libuv::uv)
   target_link_libraries(libuv::uv INTERFACE libuv::uv_a)
 endif()
 if(TARGET libuv::uv)
+  set(libuv_FOUND TRUE)
   return()
 endif()
 

@@ -1,6 +1,7 @@
 # Finds the core of prometheus-cpp: headers and library first, for the CMake package that Debian ships wants the
 # libraries of its server too. Defines prometheus-cpp::core.
 if(TARGET prometheus-cpp::core)
+  set(prometheus-cpp_FOUND TRUE)
   return()
 endif()
 find_path(prometheus-cpp_INCLUDE_DIR prometheus/text_serializer.h)
@@ -9,6 +10,7 @@ mark_as_advanced(prometheus-cpp_INCLUDE_DIR prometheus-cpp_LIBRARY)
 if(NOT prometheus-cpp_LIBRARY)
   find_package(prometheus-cpp QUIET CONFIG)
   if(TARGET prometheus-cpp::core)
+    set(prometheus-cpp_FOUND TRUE)
     return()
   endif()
 endif()

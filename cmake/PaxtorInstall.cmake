@@ -18,6 +18,11 @@ cmake_path(APPEND paxtor_programs "$<INSTALL_PREFIX>" "${CMAKE_INSTALL_BINDIR}")
 target_compile_definitions(paxtor_api INTERFACE
   "$<INSTALL_INTERFACE:PAXTOR_PROGRAM_FOLDER=\"${paxtor_programs}\">")
 
+# vcpkg finds CAF by itself, and allows no absolute path in a package.
+set(paxtor_caf_folder "")
+if(CAF_DIR AND NOT VCPKG_TOOLCHAIN)
+  set(paxtor_caf_folder "${CAF_DIR}")
+endif()
 configure_package_config_file(cmake/paxtor-config.cmake.in "${PROJECT_BINARY_DIR}/paxtor-config.cmake"
                               INSTALL_DESTINATION "${paxtor_package_dir}")
 # 0.x: every minor version may change the public API.
@@ -25,5 +30,5 @@ write_basic_package_version_file("${PROJECT_BINARY_DIR}/paxtor-config-version.cm
                                  COMPATIBILITY SameMinorVersion)
 install(FILES "${PROJECT_BINARY_DIR}/paxtor-config.cmake" "${PROJECT_BINARY_DIR}/paxtor-config-version.cmake"
               cmake/FindCAF.cmake cmake/Findlibuv.cmake cmake/Findhttplib.cmake
-              cmake/Findprometheus-cpp.cmake
+              cmake/Findprometheus-cpp.cmake cmake/PaxtorCafCheck.cmake
         DESTINATION "${paxtor_package_dir}" COMPONENT library)

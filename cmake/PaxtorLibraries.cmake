@@ -1,6 +1,8 @@
 # The libraries: static, unless BUILD_SHARED_LIBS is on. The repository root is the include path, so that the
 # first segments of an include name the floor (test/house checks that nobody looks up); only libpaxtor/include is
-# public.
+# public. These two settings apply to Paxtor's own targets, and not to a project that has Paxtor as a part.
+include_directories("${PROJECT_SOURCE_DIR}")
+add_compile_definitions(MSGPACK_NO_BOOST)
 
 # Two precompiled headers, each compiled once, by a target that has nothing but the header: so that no definition of a
 # user (spdlog's, say) is part of it, which would make GCC refuse it everywhere else.
@@ -10,7 +12,6 @@ function(paxtor_precompiled_home name)
   file(CONFIGURE OUTPUT "${nothing}" CONTENT "// Only here to compile the precompiled header.\n")
   add_library(${name} OBJECT "${nothing}")
   target_link_libraries(${name} PRIVATE ${ARG_LINK} paxtor_options)
-  target_compile_definitions(${name} PRIVATE MSGPACK_NO_BOOST)
   target_precompile_headers(${name} PRIVATE ${ARG_HEADERS})
 endfunction()
 
@@ -22,7 +23,7 @@ paxtor_precompiled_home(paxtor_precompiled_caf
   HEADERS ${paxtor_pure_headers} <caf/all.hpp> <caf/io/all.hpp>
   LINK nlohmann_json::nlohmann_json CAF::core CAF::io)
 
-# paxtor_precompiled(TARGET PURE|CAF): the target uses one of them. It needs MSGPACK_NO_BOOST, as all floors have it.
+# paxtor_precompiled(TARGET PURE|CAF): the target uses one of them.
 function(paxtor_precompiled target kind)
   string(TOLOWER "${kind}" kind)
   target_precompile_headers(${target} REUSE_FROM paxtor_precompiled_${kind})
@@ -47,10 +48,8 @@ function(paxtor_library name)
   set_target_properties(paxtor_${name} PROPERTIES EXPORT_NAME ${name} VERSION ${PROJECT_VERSION}
     SOVERSION ${PROJECT_VERSION_MAJOR}.${PROJECT_VERSION_MINOR})
   target_include_directories(paxtor_${name} PUBLIC
-    $<BUILD_INTERFACE:${PROJECT_SOURCE_DIR}>
     $<BUILD_INTERFACE:${PROJECT_SOURCE_DIR}/libpaxtor/include>
     $<INSTALL_INTERFACE:${CMAKE_INSTALL_INCLUDEDIR}>)
-  target_compile_definitions(paxtor_${name} PUBLIC $<BUILD_INTERFACE:MSGPACK_NO_BOOST>)
   target_compile_features(paxtor_${name} PUBLIC cxx_std_20)
   target_link_libraries(paxtor_${name}
     PUBLIC ${ARG_LINK}

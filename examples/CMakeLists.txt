@@ -16,12 +16,15 @@ function(paxtor_example name)
   endif()
 endfunction()
 
-set(examples lock_in_behavior named_counter ten_printers tour)
+set(examples quickstart lock_in_behavior named_counter ten_printers tour)
 # Types are told to CAF 1.x in another way.
 if(CAF_VERSION VERSION_LESS 1)
   list(APPEND examples shop typed_singleton)
 else()
-  list(APPEND examples shop_caf1)
+  list(APPEND examples shop_caf1 typed_singleton_caf1)
+  # These use nothing that CAF 1.x deprecates, so they show that Paxtor's headers cause no such warning.
+  set_source_files_properties(quickstart.cpp typed_singleton_caf1.cpp
+                              PROPERTIES COMPILE_OPTIONS -Werror=deprecated-declarations)
 endif()
 foreach(name ${examples})
   paxtor_example(${name})
@@ -45,6 +48,13 @@ if(PAXTOR_BUILD_TESTS)
   paxtor_quickly_compiled(example-http_counter_test)
   add_test(NAME "examples: http_counter under load"
            COMMAND example-http_counter_test $<TARGET_FILE:example-http_counter>)
+  # The first reads the variable, and the second overrides it in code.
+  add_test(NAME "examples: PAXTOR_VOTERS is read" COMMAND example-quickstart)
+  add_test(NAME "examples: PAXTOR_VOTERS is overridden" COMMAND example-named_counter)
+  set_tests_properties("examples: PAXTOR_VOTERS is read" PROPERTIES
+                       ENVIRONMENT PAXTOR_VOTERS=nonsense PASS_REGULAR_EXPRESSION "PAXTOR_VOTERS: .*nonsense")
+  set_tests_properties("examples: PAXTOR_VOTERS is overridden" PROPERTIES
+                       ENVIRONMENT PAXTOR_VOTERS=b=127.0.0.1:0 PASS_REGULAR_EXPRESSION "PAXTOR_VOTERS is ignored")
   get_property(tests DIRECTORY PROPERTY TESTS)
   set_tests_properties(${tests} PROPERTIES LABELS examples TIMEOUT 120)
 endif()

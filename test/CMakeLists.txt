@@ -126,7 +126,7 @@ function(paxtor_consumer name folder labels timeout)
   add_test(NAME "${name}"
            COMMAND "${CMAKE_COMMAND}" "-DBUILD=${PROJECT_BINARY_DIR}" "-DSOURCE=${CMAKE_CURRENT_SOURCE_DIR}/consumer"
                    "-DWORK=${PROJECT_BINARY_DIR}/${folder}" "-DCOMPILER=${CMAKE_CXX_COMPILER}"
-                   "-DLAUNCHER=${PAXTOR_CCACHE}" ${ARGN}
+                   "-DLAUNCHER=${PAXTOR_CCACHE}" "-DCAF_VERSION=${CAF_VERSION}" "-DCAF_DIR=${CAF_DIR}" ${ARGN}
                    -P "${CMAKE_CURRENT_SOURCE_DIR}/consumer/run.cmake")
   set_tests_properties("${name}" PROPERTIES LABELS "${labels}" TIMEOUT ${timeout})
 endfunction()

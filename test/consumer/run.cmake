@@ -1,7 +1,10 @@
 # Installs the build BUILD below WORK, builds an installed example against it, with COMPILER (behind LAUNCHER, if any),
 # and runs it.
 # SHARED: what is installed is built first, with shared libraries, as a part of the project SOURCE.
-# Usage: cmake -DBUILD=... -DSOURCE=... -DWORK=... -DCOMPILER=... -DLAUNCHER=... [-DSHARED=ON] -P run.cmake
+# Usage: cmake -DBUILD=... -DSOURCE=... -DWORK=... -DCOMPILER=... -DLAUNCHER=... -DCAF_VERSION=... -DCAF_DIR=...
+#        [-DSHARED=ON] -P run.cmake
+cmake_minimum_required(VERSION 3.25)
+
 function(step what)
   execute_process(COMMAND ${ARGN} RESULT_VARIABLE status OUTPUT_VARIABLE output ERROR_VARIABLE output)
   if(NOT status EQUAL 0)
@@ -10,12 +13,12 @@ function(step what)
   set(output "${output}" PARENT_SCOPE)
 endfunction()
 
-# use(PROJECT FOLDER OPTIONS...): builds the example `shop` of the project in the folder and runs it.
+# use(PROJECT FOLDER OPTIONS...): builds the example `quickstart` of the project in the folder and runs it.
 function(use project folder)
   step("configure" "${CMAKE_COMMAND}" -S "${project}" -B "${folder}" -G Ninja
        "-DCMAKE_CXX_COMPILER_LAUNCHER=${LAUNCHER}" "-DCMAKE_CXX_COMPILER=${COMPILER}" -DCMAKE_BUILD_TYPE=Debug ${ARGN})
   step("build" "${CMAKE_COMMAND}" --build "${folder}" ${target})
-  step("run" "${folder}/shop")
+  step("run" "${folder}/quickstart")
   message(STATUS "${output}")
 endfunction()
 
@@ -28,8 +31,8 @@ if(SHARED)
   cmake_path(SET paxtor NORMALIZE "${SOURCE}/../..")
   # Fast to compile: no optimization, no debug information. Paxtor brings its own settings of ccache.
   use("${SOURCE}" "${BUILD}" "-DPAXTOR_SOURCE=${paxtor}" "-DCMAKE_INSTALL_PREFIX=${WORK}/prefix" -DBUILD_SHARED_LIBS=ON
-      -DPAXTOR_UNITY=ON -DCMAKE_CXX_FLAGS_DEBUG=-O0 -DCMAKE_CXX_COMPILER_LAUNCHER=)
-  file(REMOVE "${BUILD}/shop")
+      "-DCAF_DIR=${CAF_DIR}" -DCMAKE_CXX_FLAGS_DEBUG=-O0 -DCMAKE_CXX_COMPILER_LAUNCHER=)
+  file(REMOVE "${BUILD}/quickstart")
   use("${SOURCE}" "${BUILD}" -DAS_SUBDIRECTORY=ON -DCMAKE_CXX_COMPILER_LAUNCHER=)
 endif()
 step("install" "${CMAKE_COMMAND}" --install "${BUILD}" ${prefix} --component library)
@@ -52,7 +55,11 @@ foreach(package IN LISTS packages)
 endforeach()
 
 # The example alone, of all that are there. It knows where its guardian was installed.
-set(target --target example-shop)
+set(target --target example-quickstart)
 set(project "${WORK}/prefix/share/doc/paxtor/examples")
 use("${project}" "${WORK}/build" "-DCMAKE_PREFIX_PATH=${WORK}/prefix")
-step("look for the guardian's folder" grep -qF "${WORK}/prefix/bin" "${WORK}/build/shop")
+step("look for the guardian's folder" grep -qF "${WORK}/prefix/bin" "${WORK}/build/quickstart")
+
+if(NOT SHARED)
+  include("${CMAKE_CURRENT_LIST_DIR}/configure.cmake")
+endif()

@@ -12,9 +12,9 @@ built=$({
   echo "$compiled"
   [ -z "$unity" ] || xargs -d '\n' sed -n 's|^#include "\(.*\)"$|\1|p' <<<"$unity"
 } | sort -u)
-# test/sanitizers is part of sanitized builds alone: see its page. One example is for CAF 1.x, another for 0.17.
+# test/sanitizers is part of sanitized builds alone: see its page. Some examples are for one version of CAF.
 wanted=$(cd "$root" && find "$PWD" \( -name '.?*' -o -path "$PWD/build*" -o -path "$PWD/test/sanitizers" \
-         -o -path "$PWD/examples/shop_caf1.cpp" -o -path "$PWD/examples/typed_singleton.cpp" \) \
+         -o -name '*_caf1.cpp' -o -path "$PWD/examples/shop.cpp" -o -path "$PWD/examples/typed_singleton.cpp" \) \
          -prune -o -name '*.cpp' -print | sort)
 missing=$(comm -23 <(echo "$wanted") <(echo "$built"))
 if [ -n "$missing" ] || [ -z "$wanted" ]; then

@@ -64,6 +64,9 @@ def nearest_unit(path: Path, units: dict[Path, Unit]) -> Unit:
 def group_files(paths: list[Path], units: dict[Path, Unit]) -> list[Unit]:
     groups: dict[int, Unit] = {}
     for path in paths:
+        if path.name.endswith("_caf1.cpp") and path not in units:
+            print(f"{path.relative_to(ROOT)}: only a build with CAF 1.x can check more than its format")
+            continue
         unit = units.get(path) or nearest_unit(path, units)
         if path.suffix == ".cpp" and path not in units:
             # It may define names, such as main, that its neighbours define too.
