@@ -1,7 +1,10 @@
 #include "libpaxtor/storage/log_check.hpp"
 
+#include <algorithm>
 #include <cstddef>
 #include <fstream>
+#include <functional>
+#include <map>
 #include <string_view>
 
 namespace paxtor::storage {
@@ -48,9 +51,8 @@ private:
   std::uint32_t second_ = 0;
 };
 
-} // namespace
-
-log_state check_log(const std::string& file) {
+/// Passes each frame before the first torn one to `on_frame`.
+log_state read_log(const std::string& file, const std::function<void(std::string_view)>& on_frame) {
   std::ifstream in{file, std::ios::binary};
   std::string header(header_bytes, '\0');
   if (!in.read(header.data(), header_bytes) || (number_at(header, 0) | 1U) != (magic | 1U))
@@ -74,11 +76,43 @@ log_state check_log(const std::string& file) {
       sum.add(bytes.substr(frame_header_bytes));
       torn = !ours || !sum.stands_at(bytes, 16);
     }
+    if (!torn)
+      on_frame(bytes);
     // The last frame of a commit has the number of pages that the database has after it.
     if (torn && ours && number_at(bytes, 4) != 0 && ++commits_behind > 1)
       return log_state::damaged;
   }
   return log_state::whole;
+}
+
+} // namespace
+
+log_state check_log(const std::string& file) {
+  return read_log(file, [](std::string_view) {});
+}
+
+bool is_checkpointed(const std::string& file, const std::string& database) {
+  std::ifstream in{database, std::ios::binary};
+  // By page number: whether the database has the page as the log last wrote it.
+  std::map<std::uint32_t, bool> committed;
+  std::map<std::uint32_t, bool> pending;
+  std::string stored;
+  const auto state = read_log(file, [&](std::string_view frame) {
+    const auto number = number_at(frame, 0);
+    const auto page = frame.substr(frame_header_bytes);
+    const auto size = static_cast<std::streamsize>(page.size());
+    stored.resize(page.size());
+    in.clear();
+    in.seekg((std::streamoff{number} - 1) * size);
+    pending[number] = in.read(stored.data(), size) && stored == page;
+    if (number_at(frame, 4) == 0)
+      return;
+    for (const auto& [written, same] : pending)
+      committed[written] = same;
+    pending.clear();
+  });
+  return state == log_state::whole
+         && std::ranges::all_of(committed, [](const auto& page) { return page.second; });
 }
 
 } // namespace paxtor::storage

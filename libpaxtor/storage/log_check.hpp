@@ -23,4 +23,8 @@ enum class log_state : std::uint8_t {
 /// synced before the next one is written.
 [[nodiscard]] log_state check_log(const std::string& file);
 
+/// True if the log `file` is whole and `database` has the newest version of every page that the log
+/// has committed. The database then needs the log no more. REQUIRES: as for check_log.
+[[nodiscard]] bool is_checkpointed(const std::string& file, const std::string& database);
+
 } // namespace paxtor::storage

@@ -10,6 +10,7 @@
 
 #include "libpaxtor/base/codec.hpp"
 #include "libpaxtor/storage/sqlite_tables.hpp"
+#include "libpaxtor/storage/wal_link.hpp"
 
 namespace paxtor::storage {
 
@@ -98,7 +99,8 @@ void sqlite_store::database::open(const std::string& file, voter_id fresh, acces
     else if (!lost.empty() && !adopting)
       throw db_error(lost
                      + ". If you cannot put it back intact, move the directory away: the node then "
-                       "comes back as a new voter");
+                       "comes back as a new voter. If a majority of the voters is lost, keep the "
+                       "directory and see 'paxtor store force-new-cluster --help'");
     if (reading)
       return;
     if (!adopting && !tables->blank())
@@ -174,6 +176,10 @@ void sqlite_store::database::mark_open(bool open) {
     tables->put_fact(open_fact, encode(std::uint64_t{1}));
     tables->db().grow_log(log_bytes_ready);
   }
+  if (open && !adopting)
+    link_wal(tables->db().file(), next.number);
+  else if (!adopting)
+    unlink_wal(tables->db().file());
 }
 
 void sqlite_store::database::put_opening() {

@@ -1,9 +1,12 @@
 #include "libpaxtor/storage/sqlite_tables.hpp"
 
 #include <algorithm>
+#include <filesystem>
+#include <system_error>
 
 #include "libpaxtor/base/digest.hpp"
 #include "libpaxtor/storage/sqlite_store.hpp"
+#include "libpaxtor/storage/wal_link.hpp"
 
 namespace paxtor::storage {
 
@@ -163,9 +166,20 @@ std::string sqlite_tables::lost_log() {
   if (log_ == log_state::damaged)
     return text("damaged");
   std::uint64_t open = 0;
-  if (log_ == log_state::missing && read_fact(open_fact, open) && open == 1)
-    return text("missing");
-  return {};
+  if (log_ != log_state::missing || !read_fact(open_fact, open) || open != 1)
+    return {};
+  const auto link = wal_link_path(db_.file(), note().number);
+  if (is_checkpointed(link, db_.file()))
+    return {};
+  std::error_code none;
+  if (!std::filesystem::exists(link, none))
+    return text("missing")
+           + " (it was deleted, or was not copied, or the sqlite3 shell opened the database after "
+             "a crash; use 'paxtor store inspect' to look into a store)";
+  if (check_log(link) != log_state::whole)
+    return text("missing") + " (its second name, " + link + ", is damaged or empty)";
+  return text("missing") + " (a second name of it is left; put it back with: ln -f " + link + " "
+         + log_of(db_.file()) + ")";
 }
 
 void sqlite_tables::put_home() {

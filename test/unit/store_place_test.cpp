@@ -353,12 +353,7 @@ TEST_CASE("what is left of a store can be saved, and no voter goes on with it as
     for (std::uint64_t at = 1; at <= 4; ++at)
       REQUIRE(store.append({one(at, value(at, 1, "x"))}).ok());
   }
-  if (const auto child = ::fork(); child == 0) {
-    const sqlite_store store{f.path, voter_id{7}};
-    ::_exit(0); // killed: nothing is closed
-  } else {
-    REQUIRE(::waitpid(child, nullptr, 0) == child);
-  }
+  promise_and_die(f.path, 2);
   fs::remove(f.file() + "-wal");
   meddle(f.file(), "UPDATE accepted SET value = x'00' WHERE slot = 3");
   recovered state;

@@ -1,0 +1,106 @@
+// Another SQLite client, such as the sqlite3 shell, opens the store of a crashed voter.
+
+#include <doctest/doctest.h>
+
+#include <fstream>
+#include <string>
+#include <vector>
+
+#include <sys/wait.h>
+#include <unistd.h>
+
+#include "libpaxtor/storage/sqlite_inspect.hpp"
+#include "test/unit/store_help.hpp"
+
+namespace paxtor::paxos::test::wal_link_test {
+
+namespace {
+
+/// A child process accepts the slots 1 to `slots` in `round`, and exits without closing the store.
+void write_and_crash(const folder& dir, std::uint64_t round, std::uint64_t slots) {
+  const auto child = ::fork();
+  if (child == 0) {
+    sqlite_store store{dir.path, voter_id{7}};
+    for (std::uint64_t where = 1; where <= slots; ++where)
+      if (!store.append({one(where, value(where, round, "value"))}).ok())
+        ::_exit(1);
+    ::_exit(0);
+  }
+  int status = 1;
+  REQUIRE(::waitpid(child, &status, 0) == child);
+  REQUIRE(status == 0);
+}
+
+void query_with_sqlite(const folder& dir) {
+  meddle(dir.file(), "SELECT count(*) FROM accepted");
+  REQUIRE_FALSE(fs::exists(dir.file() + "-wal"));
+}
+
+std::vector<fs::path> links_in(const folder& dir) {
+  std::vector<fs::path> links;
+  for (const auto& entry : fs::directory_iterator{dir.path})
+    if (entry.path().filename().string().starts_with("voter.wal-"))
+      links.push_back(entry.path());
+  return links;
+}
+
+/// Opens the store as a node does, and checks that it has what `write_and_crash` wrote.
+void check_whole(const folder& dir, std::uint64_t round, std::uint64_t slots) {
+  sqlite_store store{dir.path, voter_id{999}};
+  const auto found = store.load();
+  REQUIRE_MESSAGE(found.outcome.ok(), found.outcome.why);
+  CHECK(found.state.self == voter_id{7});
+  REQUIRE(found.state.accepted.size() == slots);
+  CHECK(found.state.accepted.at(slot{slots}).at.round == round);
+}
+
+} // namespace
+
+TEST_CASE("wal link: a query with SQLite after a crash does the store no harm") {
+  // With 1500 slots the WAL has been checkpointed and reused.
+  for (const std::uint64_t slots : {3U, 1500U}) {
+    const folder dir;
+    for (const std::uint64_t round : {1U, 2U}) {
+      write_and_crash(dir, round, slots);
+      CHECK(links_in(dir).size() == 1);
+      query_with_sqlite(dir);
+      CHECK(storage::inspect(dir.path).damages.empty());
+    }
+    check_whole(dir, 2, slots);
+    CHECK(links_in(dir).empty());
+  }
+}
+
+TEST_CASE("wal link: a deleted WAL is refused, with the command that puts it back") {
+  const folder dir;
+  write_and_crash(dir, 1, 3);
+  const auto link = fs::canonical(links_in(dir).at(0)).string();
+  const auto wal = fs::canonical(dir.file() + "-wal").string();
+  fs::remove(wal);
+  query_with_sqlite(dir);
+  CHECK(problem(dir.path).find("ln -f " + link + " " + wal) != std::string::npos);
+  fs::remove(wal);
+  fs::create_hard_link(link, wal);
+  check_whole(dir, 1, 3);
+}
+
+TEST_CASE("wal link: a query with SQLite does not hide a damaged WAL") {
+  const folder dir;
+  write_and_crash(dir, 1, 20);
+  std::fstream{dir.file() + "-wal", std::ios::binary | std::ios::in | std::ios::out}.seekp(20'000)
+    << "damage";
+  query_with_sqlite(dir);
+  CHECK(problem(dir.path).find("is damaged") != std::string::npos);
+}
+
+TEST_CASE("wal link: without the link of the last run, the refusal names the sqlite3 shell") {
+  const folder dir;
+  write_and_crash(dir, 1, 3);
+  fs::rename(links_in(dir).at(0), dir.path + "/voter.wal-0000000000000001");
+  query_with_sqlite(dir);
+  const auto why = problem(dir.path);
+  CHECK(why.find("sqlite3") != std::string::npos);
+  CHECK(why.find("force-new-cluster") != std::string::npos);
+}
+
+} // namespace paxtor::paxos::test::wal_link_test
