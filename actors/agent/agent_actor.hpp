@@ -147,6 +147,7 @@ private:
   caf::result<caf::message> voters(time_point now, const detail::voters_request& what);
   caf::result<caf::message> drain(time_point now, const detail::drain_request& what);
   /// The second half, once it is known who holds the key.
+  caf::result<caf::message> backup(time_point now, const detail::backup_request& what);
   void release_holder(pending one, const lock_report& why);
   caf::result<caf::message> wait_for(session::request_id id, caf::actor_id owner = 0);
   void complete(const session::failed& what);

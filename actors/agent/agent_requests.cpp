@@ -11,6 +11,7 @@
 
 #include "actors/agent/agent_actor.hpp"
 #include "actors/agent/answers.hpp"
+#include "actors/agent/backup_request.hpp"
 #include "actors/agent/host_actor.hpp"
 #include "actors/agent/specs.hpp"
 #include "libpaxtor/base/json.hpp"
@@ -76,6 +77,7 @@ caf::message_handler agent_actor::requests() {
     by(&agent_actor::release),
     by(&agent_actor::voters),
     by(&agent_actor::drain),
+    by(&agent_actor::backup),
     // Of another node's host: what was sent there must be on its way before the answer is.
     [this](let_go_atom, const std::string& name, std::uint64_t grant) {
       input turn{this};
@@ -228,6 +230,11 @@ caf::result<caf::message> agent_actor::release(time_point now,
 
 caf::result<caf::message> agent_actor::drain(time_point now, const detail::drain_request& what) {
   return wait_for(agent_->drain(now, what.node, what.on, deadline_at(now, what.deadline)));
+}
+
+caf::result<caf::message> agent_actor::backup(time_point now, const detail::backup_request& what) {
+  return wait_for(
+    agent_->ask(now, registry::query_counts{0, what.cursor}, deadline_at(now, what.deadline)));
 }
 
 void agent_actor::release_holder(pending one, const lock_report& why) {

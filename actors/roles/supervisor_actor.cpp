@@ -178,6 +178,11 @@ void supervisor_actor::on_report(const std::string& bytes) {
     return;
   }
   const auto& report = told->report;
+  if (auto why = formation_.seed_conflict(report); !why.empty()) {
+    seed_conflicts_.log(net::level::warn, "no cluster can form from the backup", {{"why", why}});
+    if (setup_.listener)
+      send(setup_.listener, net::hindered_atom::value, std::move(why));
+  }
   // L5: a store that is new takes no cluster from one voter alone, but for one that it has helped
   // to form. It is told again until then.
   if (report.formed && report.pledged != chosen_ && report.pledged != formation_.cluster()
@@ -296,6 +301,8 @@ void supervisor_actor::form() {
   role_start begin;
   begin.cluster = formation_.cluster();
   begin.state = setup_.state;
+  if (begin.state->seed)
+    begin.state = std::make_shared<const paxos::recovered>(formation_.start_state(*begin.state));
   begin.voters = formation_.voters();
   begin.known_voters = known_voters_.ids;
   begin.legacy = formation_.legacy();

@@ -89,6 +89,7 @@ private:
   bool outside_ = false;
   bool condemned_ = false;
   net::log_limiter dropped_;
+  net::log_limiter seed_conflicts_{std::chrono::seconds{15}};
 };
 
 } // namespace paxtor::actors

@@ -7,6 +7,7 @@
 #include "libpaxtor/base/check.hpp"
 #include "libpaxtor/base/random.hpp"
 #include "libpaxtor/paxos/bounds.hpp"
+#include "libpaxtor/paxos/seed.hpp"
 
 namespace paxtor::paxos {
 
@@ -47,7 +48,9 @@ formation::formation(std::string self_name, std::vector<std::string> names, cons
       names_(std::move(names)),
       addresses_(std::move(addresses)),
       pledge_(state.formation),
-      safe_(state.formation) {
+      safe_(state.formation),
+      seed_(state.seed),
+      seed_digest_(seed_digest(state)) {
   std::sort(names_.begin(), names_.end());
   // L5: whoever has voted is formed, also if the crash came before that was written.
   const bool voted = state.promised.valid() || !state.accepted.empty() || state.snapshot;
@@ -68,11 +71,38 @@ void formation::step(const formation_report& peer) {
     ++dropped_;
     return;
   }
+  if (!seed_conflict(peer).empty()) {
+    heard_.erase(peer.name);
+    return;
+  }
   if (initial)
     heard_[peer.name] = peer;
   if (peer.formed)
     hear_formed(peer);
   consider();
+}
+
+std::string formation::seed_conflict(const formation_report& peer) const {
+  if (pledge_ && pledge_->formed)
+    return {};
+  if (peer.formed)
+    return !seed_ || peer.voters.contains(self_)
+             ? std::string{}
+             : "this node was restored from a backup, but '" + peer.name + "' runs cluster "
+                 + to_string(peer.pledged) + ": to found a cluster from the backup, stop '"
+                 + peer.name + "' and restore it too; to join that cluster, start this node with "
+                 + "an empty data directory";
+  if (peer.seed == seed_digest_ || !std::binary_search(names_.begin(), names_.end(), peer.name))
+    return {};
+  const auto cause = peer.seed.empty() ? "'" + peer.name + "' was not restored, but this node was"
+                     : seed_           ? "'" + peer.name + "' was restored from another backup"
+                                       : "'" + peer.name + "' was restored, but this node was not";
+  return "voter " + cause + ": run 'paxtor snapshot restore' for every voter, with the same file, "
+         + "the same version of paxtor and a new data directory";
+}
+
+recovered formation::start_state(recovered stored) const {
+  return with_seed_installed(std::move(stored), voters());
 }
 
 void formation::hear_formed(const formation_report& peer) {
@@ -140,6 +170,9 @@ void formation::write_down(cluster_id cluster, configuration voters, bool formed
   pledge_ = write_formation{cluster, std::move(voters), formed, legacy};
   last_write_ = last_write_.next();
   writes_.push_back(write{last_write_, {*pledge_}});
+  if (formed && seed_)
+    for (auto& op : seed_writes(*std::exchange(seed_, std::nullopt), pledge_->voters))
+      writes_.back().ops.push_back(std::move(op));
 }
 
 void formation::persisted(write_id id) {
@@ -156,6 +189,7 @@ std::vector<write> formation::take_writes() {
 
 formation_report formation::report() const {
   formation_report result{name_, self_, {}, {}, false};
+  result.seed = seed_digest_;
   // While another pledge is being written neither is told: the old one is given up, the new one is
   // not durable.
   if (safe_ && pledge_->cluster == safe_->cluster) {

@@ -22,9 +22,9 @@ struct formation_report {
   configuration voters;
   bool formed = false;
   bool legacy = false; ///< as in write_formation
-  void fields(auto& archive) {
-    archive(name, voter, pledged, voters, formed, unless_default{legacy});
-  }
+  /// The backup that its store was restored from (seed.hpp); empty if there is none.
+  std::string seed{};
+  void fields(auto& archive) { archive(name, voter, pledged, voters, formed, legacy, seed); }
 };
 
 /// The id of the cluster that these voters make: the same on every voter, never 0.
@@ -55,6 +55,14 @@ public:
   /// A report of another voter arrived (or this voter's peer answered). A report that is malformed,
   /// or of no initial voter, is counted and dropped.
   void step(const formation_report& peer);
+
+  /// Returns why this voter forms no cluster with `peer`, if the cause is that they were not
+  /// restored from the same backup (seed.hpp). Otherwise the result is empty.
+  [[nodiscard]] std::string seed_conflict(const formation_report& peer) const;
+
+  /// The state that the roles start with: `stored`, with its seed as the first snapshot.
+  /// REQUIRES: phase::formed.
+  [[nodiscard]] recovered start_state(recovered stored) const;
 
   /// These are the voters now, says one who follows the log. L5: if they count on this store, which
   /// knows nothing of it, it has lost what it promised.
@@ -95,6 +103,9 @@ private:
   std::optional<write_formation> safe_;
   /// What the outsider was told.
   std::optional<write_formation> foreign_;
+  /// Until it is written as the first snapshot.
+  std::optional<write_snapshot> seed_;
+  std::string seed_digest_;
   bool outsider_ = false;
   write_id last_write_;
   write_id durable_;

@@ -69,6 +69,14 @@ public:
     return where < log_first_ || where > decided_upto_ ? nullptr
                                                        : &log_[where.value - log_first_.value];
   }
+  /// For a backup: a chunk of a durable snapshot, as snapshot_source::chunk returns it.
+  [[nodiscard]] std::optional<snapshot_chunk> snapshot_part(const learn_snapshot& wanted,
+                                                            std::size_t max_bytes) {
+    return source_.chunk(wanted, max_bytes);
+  }
+  /// For a backup: delays the truncation of the log after `has`, as for a learner that catches up.
+  void keep_log_after(slot has) { source_.serve_behind(has); }
+  [[nodiscard]] voter_id self() const { return self_; }
   /// Within a tenth of the bound at which `want_snapshot` comes, and with it a long call.
   [[nodiscard]] bool snapshot_near() const { return log_has_grown(90); }
   [[nodiscard]] std::uint64_t dropped() const { return dropped_; }

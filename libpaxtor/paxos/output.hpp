@@ -70,6 +70,8 @@ struct recovered {
   std::map<slot, accepted_value> accepted;
   slot truncated_upto;
   std::optional<write_snapshot> snapshot;
+  /// A restored backup, which waits for its cluster to form (seed.hpp). It names no voters.
+  std::optional<write_snapshot> seed{};
 
   [[nodiscard]] bool blank() const {
     return !formation && !promised.valid() && accepted.empty() && !snapshot;

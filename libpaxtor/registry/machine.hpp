@@ -14,6 +14,7 @@
 #include <vector>
 
 #include "libpaxtor/base/blob.hpp"
+#include "libpaxtor/base/fields.hpp"
 #include "libpaxtor/base/ids.hpp"
 #include "libpaxtor/base/term.hpp"
 #include "libpaxtor/base/time.hpp"
@@ -79,7 +80,10 @@ struct query_name {
 struct query_counts {
   using reply = cluster_counts;
   std::uint64_t unused = 0;
-  void fields(auto& archive) { archive(unused); }
+  /// Asks for a backup_part instead of the counts (session/backup.hpp). This is a field and not a
+  /// query of its own, so that a leader of an older version answers, and does not drop the frame.
+  std::optional<backup_cursor> backup{};
+  void fields(auto& archive) { archive(unused, unless_default{backup}); }
 };
 /// As event_options says. The registry knows the present alone, so it answers this and the next
 /// with what it has; whoever keeps the past completes that (`is_of_the_past`).
@@ -106,6 +110,12 @@ using query = std::variant<query_get, query_entries, query_why, query_members, q
 
 [[nodiscard]] inline bool is_of_the_past(const query& what) {
   return std::holds_alternative<query_events>(what) || std::holds_alternative<query_history>(what);
+}
+
+/// The cursor if `what` asks for a part of a backup, else null.
+[[nodiscard]] inline const backup_cursor* backup_cursor_of(const query& what) {
+  const auto* counts = std::get_if<query_counts>(&what);
+  return counts != nullptr && counts->backup ? &*counts->backup : nullptr;
 }
 
 /// What list_options::prefix means: canonical texts that begin with it, and those of arrays whose

@@ -84,6 +84,8 @@ nlohmann::json value_of(const std::string& text) {
 } // namespace
 
 bool is_answer_to(const query& what, const report& answer) {
+  if (backup_cursor_of(what) != nullptr)
+    return std::holds_alternative<backup_part>(answer);
   return std::visit(
     [&answer]<class Query>(const Query&) {
       return std::holds_alternative<typename Query::reply>(answer);

@@ -3,6 +3,7 @@
 #include <iterator>
 #include <utility>
 
+#include "libpaxtor/session/backup.hpp"
 #include "libpaxtor/session/replay.hpp"
 
 namespace paxtor::session {
@@ -46,6 +47,12 @@ applier_output applier::take_output(std::uint64_t most_effort) {
   if (learned.want_snapshot && !learned.want_snapshot->base)
     learned.want_snapshot->base = origin_;
   auto applied = registrar_.take_output();
+  for (const auto& request : applied.backups) {
+    auto part = serve_backup(learner_, *registry::backup_cursor_of(request.what),
+                             origin_ ? origin_->image : blob{});
+    applied.send.push_back(
+      {request.node, read_answer{request.id, registry::encode(registry::report{std::move(part)})}});
+  }
   return {std::move(learned.send),
           std::move(learned.writes),
           std::move(applied.notes),

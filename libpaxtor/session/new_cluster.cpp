@@ -12,7 +12,8 @@
 namespace paxtor::session {
 
 bool can_go_on(const paxos::recovered& state) {
-  return !state.snapshot || registry::is_image(state.snapshot->image.view());
+  const auto& stored = state.seed ? state.seed : state.snapshot;
+  return !stored || registry::is_image(stored->image.view());
 }
 
 std::string name_of(const paxos::recovered& state) {

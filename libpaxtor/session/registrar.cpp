@@ -191,6 +191,10 @@ void registrar::answer_reads() {
 }
 
 void registrar::answer(const ready_read& what) {
+  if (registry::backup_cursor_of(what.what) != nullptr) {
+    out_.backups.push_back(what);
+    return;
+  }
   const registry::silences none;
   const auto& silent = what.silent ? *what.silent : none;
   auto known = machine_.ask(what.what, silent);
@@ -254,6 +258,7 @@ registrar_output registrar::take_output() {
   out_.send.clear();
   registrar_output result{std::move(send), std::move(out_.notes), std::exchange(out_.past, {})};
   out_.notes.clear();
+  result.backups = std::exchange(out_.backups, {});
   if (events_due_ || events_.size() >= many_events || !result.past.questions.empty()) {
     result.past.events = std::exchange(events_, {});
     events_due_ = false;

@@ -22,6 +22,8 @@ struct registrar_output {
   /// For the lessor; at most one per turn.
   std::vector<applied_note> notes;
   past_news past;
+  /// Confirmed requests for parts of a backup, which the applier serves from the log.
+  std::vector<ready_read> backups{};
 };
 
 /// The registry at work: applies decided entries, sends answers and effects while its voter leads,

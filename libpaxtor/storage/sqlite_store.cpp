@@ -329,6 +329,8 @@ void sqlite_store::database::load_snapshot(paxos::recovered& out) {
     tables->damaged("the snapshot's size");
   out.snapshot = paxos::write_snapshot{note->upto, note->last, std::move(note->voters),
                                        blob{std::move(image)}, note->voters_since};
+  if (out.snapshot->voters.members.empty() && tables->fact(seeded_fact))
+    out.seed = std::exchange(out.snapshot, std::nullopt);
 }
 
 paxos::recovered sqlite_store::database::load() {
@@ -456,6 +458,10 @@ paxos::openings_note sqlite_store::openings() const {
 
 result sqlite_store::remember(const std::vector<paxos::known_opening>& known) {
   return as_a_whole([&] { db_->tables->put_fact(known_fact, encode(known)); });
+}
+
+result sqlite_store::mark_seeded() {
+  return as_a_whole([&] { db_->tables->put_fact(seeded_fact, encode(true)); });
 }
 
 void sqlite_store::condemn(const std::string& why) {

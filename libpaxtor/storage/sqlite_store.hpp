@@ -66,6 +66,9 @@ public:
   /// For a voter that is not running. REQUIRES: access::adopt.
   [[nodiscard]] result replace(const paxos::recovered& state);
 
+  /// From now on `load` returns a snapshot without voters as the seed (paxos/seed.hpp).
+  [[nodiscard]] result mark_seeded();
+
   [[nodiscard]] paxos::openings_note openings() const override;
   [[nodiscard]] result remember(const std::vector<paxos::known_opening>& known) override;
   void condemn(const std::string& why) override;

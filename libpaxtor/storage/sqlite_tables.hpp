@@ -33,6 +33,7 @@ inline constexpr std::string_view placed_fact = "placed";
 inline constexpr std::string_view openings_fact = "openings";
 inline constexpr std::string_view known_fact = "known";
 inline constexpr std::string_view condemned_fact = "condemned";
+inline constexpr std::string_view seeded_fact = "seeded";
 
 /// The snapshot in force, without its image: that lies in the parts from `first` on. Parts with
 /// other numbers are of a snapshot before, or of one that was never finished.

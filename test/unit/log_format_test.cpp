@@ -121,6 +121,9 @@ std::vector<answer_sample> answers() {
      "920c95919c070101ce00011170a13195a26e31020304a26d650802a673696c656e74cd012ccd02580e08090b0a"},
     {key_history{"1", {past}, true, at},
      "920d94a131919ca26e31020304a26d650802ce00011170ce0001129ccd012c01a4646f6e65c3ce00011170"},
+    {backup_part{
+       voter_id{1}, slot{2}, slot{3}, paxtor::index{4}, 5, 6, blob{"c"}, slot{7}, {blob{"v"}}, {}},
+     "920e9a010203040506c401630791c40176c400"},
   };
 }
 

@@ -242,6 +242,7 @@ public:
 
 private:
   friend class admin;
+  friend struct detail::backup_request;
 
   template <class Self, class Request = detail::ask_request>
   auto ask(Self&& self, Request what) const {

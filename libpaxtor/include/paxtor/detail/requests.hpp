@@ -98,6 +98,8 @@ struct drain_request {
   std::optional<std::chrono::milliseconds> deadline;
 };
 
+struct backup_request;
+
 /// Sends `event_list`s to `watcher` until it ends, or this node has left.
 void start_watch(caf::actor agent, const caf::actor& watcher, std::string prefix);
 

@@ -1,0 +1,55 @@
+#pragma once
+
+/// \file
+/// The request and the reply with which a node downloads a backup from the leader, one part at a
+/// time. session/backup.hpp has both ends.
+
+#include <cstdint>
+#include <vector>
+
+#include "libpaxtor/base/blob.hpp"
+#include "libpaxtor/base/ids.hpp"
+
+namespace paxtor::registry {
+
+/// Says which part the node needs next. The default cursor starts a download.
+struct backup_cursor {
+  /// The snapshot that is being downloaded, by its last slot, and the bytes received of it.
+  slot snapshot{};
+  std::uint64_t offset = 0;
+  /// The next slot of the log. Not valid() until the snapshot is complete.
+  slot next{};
+  /// The preferred size of the part. A single slot may be larger.
+  std::uint64_t max_bytes = 0;
+
+  bool operator==(const backup_cursor&) const = default;
+  void fields(auto& archive) { archive(snapshot, offset, next, max_bytes); }
+};
+
+/// Holds a chunk of a snapshot, or consecutive slots of the log, or neither ("ask again").
+struct backup_part {
+  voter_id sender{};
+  /// Every write that was acknowledged before the request is in a slot up to this one.
+  slot decided_upto{};
+
+  /// The last slot of the snapshot. Not valid(): this part has no chunk.
+  slot snapshot{};
+  index snapshot_last{};
+  std::uint64_t snapshot_bytes = 0;
+  std::uint64_t offset = 0;
+  blob chunk{};
+
+  /// The slot of the first value. Not valid(): this part has no slots.
+  slot first{};
+  std::vector<blob> values{};
+  /// With slot 1: the image that the log starts from. Empty: a blank registry.
+  blob origin{};
+
+  bool operator==(const backup_part&) const = default;
+  void fields(auto& archive) {
+    archive(sender, decided_upto, snapshot, snapshot_last, snapshot_bytes, offset, chunk, first,
+            values, origin);
+  }
+};
+
+} // namespace paxtor::registry
