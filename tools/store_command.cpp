@@ -1,6 +1,7 @@
 /// `paxtor store`: looks into a voter's store, and makes a new cluster of one when a majority is
 /// lost for ever. Both work on a data directory that no node uses.
 
+#include <algorithm>
 #include <iostream>
 #include <memory>
 #include <random>
@@ -70,6 +71,16 @@ json voters_of(const paxos::configuration& voters) {
   return result;
 }
 
+/// The highest slot that the store knows, in its log or in its snapshot.
+slot last_slot_of(const inspection& found) {
+  return std::max(found.last, found.snapshot ? found.snapshot->upto : slot{});
+}
+
+/// `paxtor snapshot restore` made this store, and its cluster has not formed yet.
+bool awaits_first_start(const inspection& found) {
+  return found.snapshot && found.snapshot->voters.members.empty();
+}
+
 json to_json(const store_args& args, const inspection& found) {
   json out{{"file", file_of(args)},
            {"format", found.format},
@@ -77,6 +88,8 @@ json to_json(const store_args& args, const inspection& found) {
            {"cluster", nullptr},
            {"promised", nullptr},
            {"snapshot", nullptr},
+           {"last_slot", last_slot_of(found).value},
+           {"awaits_first_start", awaits_first_start(found)},
            {"stale_parts", found.stale_parts},
            {"file_bytes", found.file_bytes},
            {"wal_bytes", found.log_bytes},
@@ -121,23 +134,28 @@ std::string show_bytes(std::uint64_t bytes) {
 }
 
 void print_table(const store_args& args, const inspection& found) {
-  table out{{"WHAT", "IS"}};
+  table out{{"FIELD", "VALUE"}};
   out.add({"file", file_of(args)});
   out.add({"format", std::to_string(found.format)});
   auto voter = found.self ? to_string(*found.self) : std::string{"-"};
+  std::string name;
   if (found.self && found.formation)
-    if (const auto name = name_in(found.formation->voters, *found.self); !name.empty())
-      voter += " (" + name + ")";
+    name = name_in(found.formation->voters, *found.self);
+  if (found.self && found.snapshot && name.empty())
+    name = name_in(found.snapshot->voters, *found.self);
+  if (!name.empty())
+    voter += " (" + name + ")";
   out.add({"voter", voter});
   const auto& cluster = found.formation;
   out.add({"cluster", cluster ? to_string(cluster->cluster) : "none"});
   if (cluster) {
-    out.add({"formed", cluster->formed ? "yes" : "no, only pledged"});
+    out.add({"formed", cluster->formed ? "yes" : "no, it waits for the other initial voters"});
     out.add({"initial voters", list_of(cluster->voters)});
   }
   out.add({"promised", found.promised.valid() ? "round " + std::to_string(found.promised.round)
                                                   + " of voter " + to_string(found.promised.voter)
                                               : std::string{"nothing"}});
+  out.add({"last slot", to_string(last_slot_of(found))});
   out.add({"accepted", found.slots == 0
                          ? std::string{"nothing"}
                          : "slots " + to_string(found.first) + " to " + to_string(found.last) + ", "
@@ -149,18 +167,22 @@ void print_table(const store_args& args, const inspection& found) {
   if (const auto& x = found.snapshot) {
     out.add({"snapshot", "up to slot " + to_string(x->upto) + ", entry " + to_string(x->last) + ", "
                            + show_bytes(found.snapshot_bytes)});
-    out.add({"its voters", list_of(x->voters)});
+    out.add(
+      {"its voters", awaits_first_start(found)
+                       ? "none yet: restored from a backup; start all voters to form a cluster"
+                       : list_of(x->voters)});
   } else {
     out.add({"snapshot", "none"});
   }
   out.add({"size", show_bytes(found.file_bytes) + ", and " + show_bytes(found.log_bytes)
-                     + " in the log beside it"});
-  out.add({"last process", found.closed ? "closed it" : "was killed, or the machine stopped"});
+                     + " in voter.db-wal"});
+  out.add(
+    {"last process", found.closed ? "stopped cleanly" : "was killed, or the machine stopped"});
   out.add({"openings", std::to_string(found.openings.number)});
   if (!found.copied.empty())
-    out.add({"copy", "yes, a node refuses it: " + found.copied});
+    out.add({"copy", "yes, so a node refuses to start with it: " + found.copied});
   if (!found.condemned.empty())
-    out.add({"restored", "yes, a node refuses it: " + found.condemned});
+    out.add({"restored", "yes, so a node refuses to start with it: " + found.condemned});
   out.print(std::cout);
 }
 
@@ -179,7 +201,12 @@ int run_inspect(const store_args& args) {
     print_table(args, found);
   for (const auto& what : found.damages)
     complain("damaged: " + what, exit_failure);
-  return found.damages.empty() ? exit_ok : exit_failure;
+  if (found.damages.empty())
+    return exit_ok;
+  return complain("if a majority of the voters is intact, move " + args.directory
+                    + " away and start the node again: it rejoins as a new voter. Otherwise keep "
+                      "it, and see 'paxtor store force-new-cluster --help'",
+                  exit_failure);
 }
 
 // -- force-new-cluster ----------------------------------------------------------------------------
@@ -191,10 +218,11 @@ bool confirmed(const store_args& args, const std::string& id) {
   };
   if (!args.confirmed.empty())
     return same(args.confirmed);
-  std::cerr << "What only the lost voters had decided is lost. Never start a lost voter's data\n"
-               "directory again: enough of them would go on as the old cluster, and give away\n"
-               "what this one gives away. Keep a copy of "
-            << args.directory << ".\nTo go on, type the old cluster's id, " << id << ": "
+  std::cerr << "This makes a new cluster with one voter. Writes that reached only the other\n"
+               "voters are lost. Never start a lost voter's data directory again: a majority\n"
+               "of them would revive the old cluster, and both clusters would grant the same\n"
+               "locks. Keep a copy of "
+            << args.directory << " first.\nTo continue, type the old cluster's id, " << id << ": "
             << std::flush;
   std::string typed;
   std::getline(std::cin, typed);
@@ -219,7 +247,7 @@ int run_force(const store_args& args) {
     return fail("there is no " + file_of(args) + ": no voter keeps its log here");
   if (!args.name.empty())
     if (node_options any; !actors::find_option("name")->read(args.name, any).empty())
-      return fail("no node can be called '" + args.name + "': leave --name out, or correct it");
+      return fail("'" + args.name + "' is not a valid node name: correct --name, or leave it out");
   // Held until this returns, so no node runs with it. Nothing is changed before `replace`.
   const auto directory = actors::data_dir::open(args.directory, "paxtor store");
   if (!directory)
@@ -254,12 +282,21 @@ int run_force(const store_args& args) {
                 {"left_out", now.left_out}});
     return exit_ok;
   }
+  const auto voters = "--voters " + name + "=HOST:PORT";
   std::cout << "Cluster " << old << " is now cluster " << cluster << ", and " << name
-            << " is its only voter.\nIt has all up to slot " << to_string(upto) << "; "
-            << now.applied << " slots behind the snapshot were taken for decided, " << now.left_out
-            << " behind a gap were left out.\nStart it with --voters that names " << name
-            << " alone, and the other nodes anew with the same; those that voted, with empty data "
-               "directories.\n";
+            << " is its only voter.\nIt has the log up to slot " << to_string(upto) << ". "
+            << now.applied << " slots after the snapshot were taken as committed, and "
+            << now.left_out << " after a gap were dropped.\nNext steps:\n"
+            << "  1. Stop every node of the old cluster that still runs.\n"
+            << "  2. Start this voter:\n"
+            << "       paxtor node --name " << name << " " << voters << " --data-dir "
+            << args.directory << "\n"
+            << "  3. Add each further voter, with an empty data directory:\n"
+            << "       paxtor node --name NAME --standby --listen HOST:PORT " << voters
+            << " --data-dir DIR\n"
+            << "       paxtor members add NAME=HOST:PORT " << voters << "\n"
+            << "  4. Put the full list of voters into the settings of every node, this one too,\n"
+            << "     and start the other nodes.\n";
   flush_output();
   return exit_ok;
 }
@@ -267,37 +304,39 @@ int run_force(const store_args& args) {
 } // namespace
 
 void add_store_command(CLI::App& app, command_line& line) {
-  auto* sub = app.add_subcommand("store", "Look into a voter's data directory; save what is left");
+  auto* sub =
+    app.add_subcommand("store", "Inspect a voter's data directory, or recover a cluster from it");
   sub->require_subcommand(1);
   auto args = std::make_shared<store_args>();
   const auto directory = [args](CLI::App& one) {
-    one.add_option("DIR", args->directory, "the data directory of a node that does not run")
-      ->required();
+    one.add_option("DIR", args->directory, "the data directory of a stopped node")->required();
     one.add_flag("--json", args->json, "print one line of JSON");
   };
-  auto* look =
-    sub->add_subcommand("inspect", "Print what a store holds, and check every row of it");
+  auto* look = sub->add_subcommand("inspect", "Print what a store holds, and verify its checksums");
   directory(*look);
   look->footer(
-    R"(Changes nothing, also after a crash: what was written last lies in voter.db-wal, and is read
-from there. Status 1 if anything is damaged; each damage is a line on stderr.
+    R"(Changes nothing, and also reads the last writes of a crashed voter from voter.db-wal.
+Use it instead of the sqlite3 shell, which rewrites the files of a crashed voter even if you only
+query. Status 1 if anything is damaged; stderr then has one line for each damaged row.
 
 Example:
   paxtor store inspect data/a)");
   look->callback([args, &line] { line.chosen = [args] { return run_inspect(*args); }; });
-  auto* force = sub->add_subcommand(
-    "force-new-cluster", "Make a cluster of one voter, when a majority is lost for ever");
+  auto* force = sub->add_subcommand("force-new-cluster",
+                                    "Make a new cluster from one voter after the majority is lost");
   directory(*force);
-  force->add_option("--name", args->name, "the node's name, if the store does not tell it");
-  force
-    ->add_option("--yes-i-lose-data", args->confirmed, "the old cluster's id, instead of typing it")
+  force->add_option("--name", args->name, "the node's name, if the store does not record it");
+  force->add_option("--yes-i-lose-data", args->confirmed, "the old cluster's id; skips the prompt")
     ->type_name("CLUSTER");
   force->footer(
-    R"(Only if a majority of the voters and their directories will never come back. Take the voter
-that has most: 'paxtor store inspect' prints the last slot. What this one had accepted is taken
-for decided, also what never was; what only the lost voters had decided is lost: a lock may be
-held by two owners until the old one's node has stopped it, a put may be gone. The new cluster
-has another id, so voters of the old one are strangers to it. Never start those again.
+    R"(Use it only if a majority of the voters' data directories is lost for good. Stop all nodes,
+and choose the remaining directory with the highest "last slot" in 'paxtor store inspect'. If no
+directory is left, use 'paxtor snapshot restore'.
+
+It can lose data: writes that reached only the lost voters are gone, and writes that this voter
+had accepted count as committed even if they never were. The new cluster has a new id, so nodes
+of the old one cannot join it. Never start the old voters' directories again. The command prints
+the next steps: start this voter alone, then add the others with --standby and 'members add'.
 
 Example:
   paxtor store force-new-cluster data/a
