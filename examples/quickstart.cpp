@@ -8,7 +8,6 @@
 #include <chrono>
 #include <cstdlib>
 #include <iostream>
-#include <utility>
 
 #include <caf/all.hpp>
 #include <paxtor/paxtor.hpp>
@@ -39,12 +38,12 @@ int main() {
 
   // The cluster has one "visits". The first message starts it on some node.
   const auto visits = cluster->name("visits", "counter");
+  const auto print = [](int count) { std::cout << "visit " << count << '\n'; };
 #ifdef CAF_VERSION_MAJOR // CAF 1.x
-  auto reply = self->mail(caf::add_atom_v).request(visits, std::chrono::seconds{20});
+  self->mail(caf::add_atom_v).request(visits, std::chrono::seconds{20}).receive(print, fail);
 #else // CAF 0.17
-  auto reply = self->request(visits, std::chrono::seconds{20}, caf::add_atom_v);
+  self->request(visits, std::chrono::seconds{20}, caf::add_atom_v).receive(print, fail);
 #endif
-  std::move(reply).receive([](int count) { std::cout << "visit " << count << '\n'; }, fail);
 
   // While this function runs, nobody else in the cluster holds the lock "report".
   const auto write_report = [](const paxtor::grant& grant) {
