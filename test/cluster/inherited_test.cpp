@@ -91,15 +91,19 @@ TEST_CASE("inherited: a command sees the signals and limits that paxtor was star
   const auto prefix = by_shell(
     "umask 027; ulimit -n 500; ulimit -c 0; exec env --ignore-signal=HUP --ignore-signal=INT "
     "--ignore-signal=CHLD --ignore-signal=PIPE --block-signal=USR2 --block-signal=TERM \"$@\"");
-  const words command{"bash", "-c",
-                      "grep -E '^Sig(Blk|Ign)' /proc/$$/status; umask; ulimit -n; ulimit -c"};
-  const auto under = run_under(nodes, prefix, {"k", "--", command[0], command[1], command[2]});
+  // The command reads its own state. A shell would not do: it changes its mask while it forks.
+  const words command{"grep", "-hE", "^(Sig(Blk|Ign)|Umask|Max (open files|core file size))",
+                      "/proc/self/status", "/proc/self/limits"};
+  words args{"k", "--"};
+  args.insert(args.end(), command.begin(), command.end());
+  const auto under = run_under(nodes, prefix, args);
   CHECK(under.status == 0);
   auto argv = prefix;
   argv.insert(argv.end(), command.begin(), command.end());
   process plain{argv};
   const auto wanted = ended(plain).out;
-  CHECK(contains(wanted, "SigIgn"));
+  for (const auto* line : {"SigBlk", "SigIgn", "Umask:\t0027", "Max open files", "Max core"})
+    CHECK(contains(wanted, line));
   CHECK(under.out == wanted);
 }
 
