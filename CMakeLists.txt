@@ -1,5 +1,5 @@
 cmake_minimum_required(VERSION 3.25)
-project(paxtor VERSION 0.1.0 LANGUAGES CXX
+project(paxtor VERSION 0.2.0 LANGUAGES CXX
         DESCRIPTION "Cluster-wide locks and singleton actors for CAF")
 
 option(PAXTOR_BUILD_TESTS "Build the tests, the simulator and the benchmarks" OFF)
@@ -77,6 +77,8 @@ add_library(paxtor_api INTERFACE)
 add_library(paxtor::paxtor ALIAS paxtor_api)
 set_target_properties(paxtor_api PROPERTIES EXPORT_NAME paxtor)
 target_link_libraries(paxtor_api INTERFACE paxtor_actors)
+set(paxtor_legacy_scope GLOBAL)
+include(PaxtorLegacyTargets)
 include(PaxtorInstall)
 
 if(PAXTOR_BUILD_TESTS)

@@ -25,10 +25,10 @@ if(CAF_DIR AND NOT VCPKG_TOOLCHAIN)
 endif()
 configure_package_config_file(cmake/paxtor-config.cmake.in "${PROJECT_BINARY_DIR}/paxtor-config.cmake"
                               INSTALL_DESTINATION "${paxtor_package_dir}")
-# 0.x: every minor version may change the public API.
+# A program that was written for one release works with every later one.
 write_basic_package_version_file("${PROJECT_BINARY_DIR}/paxtor-config-version.cmake"
-                                 COMPATIBILITY SameMinorVersion)
+                                 COMPATIBILITY AnyNewerVersion)
 install(FILES "${PROJECT_BINARY_DIR}/paxtor-config.cmake" "${PROJECT_BINARY_DIR}/paxtor-config-version.cmake"
               cmake/FindCAF.cmake cmake/Findlibuv.cmake cmake/Findhttplib.cmake
-              cmake/Findprometheus-cpp.cmake cmake/PaxtorCafCheck.cmake
+              cmake/Findprometheus-cpp.cmake cmake/PaxtorCafCheck.cmake cmake/PaxtorLegacyTargets.cmake
         DESTINATION "${paxtor_package_dir}" COMPONENT library)

@@ -7,6 +7,9 @@
 #include <CLI/CLI.hpp>
 #include <caf/config.hpp>
 
+#include "libpaxtor/registry/image.hpp"
+#include "libpaxtor/session/versions.hpp"
+#include "libpaxtor/storage/sqlite_store.hpp"
 #include "tools/exit_status.hpp"
 #include "tools/inherited.hpp"
 #include "tools/text.hpp"
@@ -68,12 +71,21 @@ int complain_usage(const CLI::App& app, const CLI::ParseError& err) {
   return complain(what + " (see " + full_name(where) + " --help)", exit_usage);
 }
 
+/// The versions of the formats that this build speaks and writes, as "wire 5-6 image 8 store 2".
+std::string format_versions() {
+  const auto wire = session::own_versions();
+  return "wire " + std::to_string(wire.min)
+         + (wire.max == wire.min ? "" : "-" + std::to_string(wire.max)) + " image "
+         + std::to_string(registry::image_version) + " store "
+         + std::to_string(storage::sqlite_store::format);
+}
+
 int run(const program& what, int argc, char** argv) {
   CLI::App app{what.description, what.name};
-  app.set_version_flag("--version", what.name + " " + what.version + " (CAF "
-                                      + std::to_string(CAF_VERSION / 10000) + "."
-                                      + std::to_string(CAF_VERSION / 100 % 100) + "."
-                                      + std::to_string(CAF_VERSION % 100) + ")");
+  app.set_version_flag(
+    "--version", what.name + " " + what.version + " (CAF " + std::to_string(CAF_VERSION / 10000)
+                   + "." + std::to_string(CAF_VERSION / 100 % 100) + "."
+                   + std::to_string(CAF_VERSION % 100) + ") " + format_versions());
   app.require_subcommand(0, 1);
   command_line line;
   app.footer(what.footer);

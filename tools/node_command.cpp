@@ -9,6 +9,7 @@
 #include <utility>
 
 #include <stdio_ext.h>
+#include <sys/prctl.h>
 #include <unistd.h>
 
 #include <CLI/CLI.hpp>
@@ -105,7 +106,16 @@ private:
   bool had_terminal_ = terminal{}.found();
 };
 
-int run_node(const settings& given, type_adder add_types) {
+/// Asks the kernel to kill this process when its parent ends. False: the parent has just ended.
+bool exit_with_parent() {
+  const auto parent = getppid();
+  prctl(PR_SET_PDEATHSIG, SIGKILL);
+  return getppid() == parent;
+}
+
+int run_node(const settings& given, type_adder add_types, bool tied_to_parent) {
+  if (tied_to_parent && !exit_with_parent())
+    return complain("--exit-with-parent: the parent process has ended", exit_failure);
   const auto found = given.resolve(stay::node, actors::default_options(stay::node));
   if (!found)
     return complain(found.why(), exit_usage);
@@ -170,12 +180,14 @@ void add_node_command(CLI::App& app, command_line& line, type_adder add_types) {
   auto* sub = app.add_subcommand(
     "node", "Run a node until SIGTERM or Ctrl-C, then leave the cluster gracefully");
   given->add_to(*sub, stay::node);
+  auto tied = std::make_shared<bool>(false);
+  sub->add_flag("--exit-with-parent", *tied, "exit by SIGKILL when the parent process exits");
   sub->footer(R"(A node whose name is in --voters is a voter. Any other node is a client, or
 with --standby a future voter ('paxtor members add'). A voter listens at its address in --voters
-unless --listen is given, and stores the cluster's log in its own --data-dir. With --memory it
-keeps the log in memory instead. Use that only for experiments: the cluster is lost when a
-majority of such voters restarts at once. Singletons run in your own programs, which join as
-client nodes.
+unless --listen is given, and stores the cluster's log in its own --data-dir. Without one it
+keeps the log in memory, and warns unless --memory is given. Use that only for experiments: the
+cluster is lost when a majority of such voters restarts at once. Singletons run in your own
+programs, which join as client nodes.
 
 Each flag has an environment variable (--join-timeout: PAXTOR_JOIN_TIMEOUT) and a key in the
 --config file ("join_timeout"). Flags override variables, and variables override the file.
@@ -187,7 +199,7 @@ at once if the node dies. With --guardian off, a dead node's locks are freed aft
 Example:
   paxtor node --name a --data-dir data/a \
     --voters a=127.0.0.1:4801,b=127.0.0.1:4802,c=127.0.0.1:4803)");
-  sub->callback([=, &line] { line.chosen = [=] { return run_node(*given, add_types); }; });
+  sub->callback([=, &line] { line.chosen = [=] { return run_node(*given, add_types, *tied); }; });
 }
 
 } // namespace paxtor::tools

@@ -8,6 +8,7 @@
 
 #include "libpaxtor/registry/commands.hpp"
 #include "libpaxtor/registry/level.hpp"
+#include "actors/api/plan.hpp"
 #include "net/transport/tls.hpp"
 #include "tools/commands.hpp"
 #include "tools/exit_status.hpp"
@@ -47,6 +48,15 @@ std::string show_versions(const std::map<std::string, std::string>& versions) {
   return join_text(parts, "; ");
 }
 
+/// One line for each node whose settings put the cluster at risk.
+std::vector<std::string> cluster_warnings(const member_list& list) {
+  std::vector<std::string> result;
+  for (const auto& member : list.members)
+    if (member.open && member.labels.contains(actors::data_dir_label))
+      result.push_back(actors::data_dir_warning(member.node));
+  return result;
+}
+
 int run_status(const query_args& args, std::chrono::milliseconds patience) {
   const auto node = join_for_command(args.given, "status");
   const auto& api = node->api();
@@ -66,11 +76,11 @@ int run_status(const query_args& args, std::chrono::milliseconds patience) {
     voter_names.push_back(voter.node);
     voters.push_back({{"name", voter.node}, {"address", voter.address}});
   }
-  const auto versions = versions_of(
-    ask_cluster<member_list>(*node, patience,
-                             [&](auto* self) { return api.members(self, {.deadline = patience}); }),
-    api.node_name());
+  const auto members = ask_cluster<member_list>(
+    *node, patience, [&](auto* self) { return api.members(self, {.deadline = patience}); });
+  const auto versions = versions_of(members, api.node_name());
   const auto nodes = counts.sessions - 1; // without this command
+  const auto warnings = cluster_warnings(members);
   if (args.given.json) {
     print_json({{"cluster", cluster_name},
                 {"cluster_id", cluster_id},
@@ -80,6 +90,7 @@ int run_status(const query_args& args, std::chrono::milliseconds patience) {
                 {"level", counts.level},
                 {"versions", versions},
                 {"certificate_left_ms", json(local)["certificate_left_ms"]},
+                {"warnings", warnings},
                 {"counts", counts}});
     return exit_ok;
   }
@@ -109,6 +120,8 @@ int run_status(const query_args& args, std::chrono::milliseconds patience) {
     row("tls", node->options().tls_certificate + " expires in " + std::to_string(days) + " days"
                  + (days < net::warn_days ? ": renew it" : ""));
   }
+  for (const auto& warning : warnings)
+    row("warning", warning);
   flush_output();
   return exit_ok;
 }

@@ -36,6 +36,7 @@ node_status agent_actor::status() const {
   result.slow_starts = slow_starts_;
   result.dropped_messages = setup_.names->dropped();
   result.lost_messages = setup_.names->lost();
+  result.agent_counters = counters();
   return result;
 }
 

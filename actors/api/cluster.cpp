@@ -6,6 +6,7 @@
 #include <nlohmann/json.hpp>
 
 #include "actors/agent/specs.hpp"
+#include "actors/api/legacy.hpp"
 #include "actors/api/limits.hpp"
 #include "actors/api/module.hpp"
 #include "libpaxtor/base/codec.hpp"
@@ -118,7 +119,9 @@ std::uint16_t cluster::port() const {
 }
 
 node_status cluster::status() const {
-  return impl_ ? impl_->status() : node_status{};
+  auto result = impl_ ? impl_->status() : node_status{};
+  actors::attach_legacy_json(result, impl_);
+  return result;
 }
 
 nlohmann::json cluster::counters() const {

@@ -201,6 +201,8 @@ caf::error node::start_voter() {
     setup.store = std::make_unique<storage::sqlite_store>(plan_.options.data_dir, fresh);
   else
     setup.store = std::make_unique<storage::memory_store>(fresh);
+  if (plan_.lacks_data_dir())
+    log_.warn("the log is not durable", {{"why", data_dir_warning(plan_.options.name)}});
   log_.info("opened the voter's store", {{"store", setup.store->describe()}});
   setup.times = plan_.times;
   setup.leases = plan_.leases;

@@ -235,18 +235,6 @@ caf::error check_owner(plan& out) {
                       + "': give each node its own directory, or start it as " + owner);
 }
 
-/// A log that is lost with the process is nothing to get by forgetting an option.
-caf::error check_log(plan& out) {
-  const auto& options = out.options;
-  if (!out.keeps_log() || !options.data_dir.empty() || options.memory)
-    return {};
-  return wrong("paxtor.data-dir is missing: node '" + options.name + "' is a "
-               + (out.is_voter ? "voter" : "standby")
-               + ", so it keeps the cluster's log: give it its own directory, or set paxtor.memory "
-                 "if the log may be lost when the node exits (the cluster is lost if its in-memory "
-                 "voters restart at the same time)");
-}
-
 std::string default_name() {
   char host[256] = {};
   if (::gethostname(host, sizeof(host) - 1) != 0 || host[0] == '\0')
@@ -263,6 +251,13 @@ std::optional<net::endpoint> plan::reached_at() const {
   return own != voters.end() && own->address.port != 0 ? std::optional{own->address} : std::nullopt;
 }
 
+std::string data_dir_warning(const std::string& node) {
+  return "node '" + node
+         + "' has no data directory and keeps the cluster's log in memory: all locks and entries "
+           "are lost if a majority of the voters restart at once. Set --data-dir "
+           "(paxtor.data-dir), or accept the risk with --memory (paxtor.memory)";
+}
+
 caf::expected<plan> make_plan(const node_options& options) {
   plan result;
   result.options = options;
@@ -271,9 +266,8 @@ caf::expected<plan> make_plan(const node_options& options) {
     result.options.name = data_dir::owner_of(options.data_dir);
   if (result.options.name.empty())
     result.options.name = default_name();
-  constexpr step steps[] = {check_each,  check_voters,  check_standby,  check_addresses,
-                            check_times, check_tls,     check_guardian, check_log,
-                            check_owner, check_founding};
+  constexpr step steps[] = {check_each, check_voters,   check_standby, check_addresses, check_times,
+                            check_tls,  check_guardian, check_owner,   check_founding};
   for (auto check : steps)
     if (auto problem = check(result))
       return problem;
@@ -288,6 +282,9 @@ caf::expected<plan> make_plan(const node_options& options) {
     result.labels.emplace(registry::votes_label, "yes");
   if (result.labels.size() < registry::max_labels)
     result.labels.emplace(registry::version_label, PAXTOR_VERSION);
+  // The label only feeds warnings, so it gives way to the user's own.
+  if (result.lacks_data_dir() && result.labels.size() < registry::max_labels)
+    result.labels.emplace(data_dir_label, "missing");
   return result;
 }
 

@@ -47,10 +47,20 @@ struct plan {
   std::uint64_t history_bytes = 0;
 
   [[nodiscard]] bool keeps_log() const { return is_voter || is_standby; }
+  /// The node keeps the log in memory although `memory` is not set.
+  [[nodiscard]] bool lacks_data_dir() const {
+    return keeps_log() && options.data_dir.empty() && !options.memory;
+  }
   /// Where others reach this node, if it was told: what it advertises, or its own entry among the
   /// voters.
   [[nodiscard]] std::optional<net::endpoint> reached_at() const;
 };
+
+/// A node that `lacks_data_dir()` has this label, so that every node can warn about it.
+inline constexpr const char* data_dir_label = "paxtor.data-dir";
+
+/// The text of that warning.
+[[nodiscard]] std::string data_dir_warning(const std::string& node);
 
 /// ERRORS: invalid (which option, what to write), cannot_open (which file).
 [[nodiscard]] caf::expected<plan> make_plan(const node_options& options);

@@ -255,6 +255,7 @@ void to_json(json& out, const entry_list& what) {
 }
 
 void to_json(json& out, const cluster_counts& what) {
+  const auto epoch = std::to_string(what.round) + "." + std::to_string(what.leader);
   out = {{"sessions", what.sessions},
          {"expired_with_strict_locks", what.expired_with_strict_locks},
          {"locks", what.locks},
@@ -265,7 +266,8 @@ void to_json(json& out, const cluster_counts& what) {
          {"last_index", what.last_index},
          {"level", what.level},
          {"granting", what.granting},
-         {"epoch", std::to_string(what.round) + "." + std::to_string(what.leader)}};
+         {"epoch", epoch},
+         {"reign", epoch}}; // deprecated: the name of "epoch" in release 19d7842
 }
 
 void to_json(json& out, const node_status& what) {
@@ -292,6 +294,11 @@ void to_json(json& out, const node_status& what) {
   auto& slow = out["slow_starts"] = json::array();
   for (const auto& name : what.slow_starts)
     slow.push_back(json::parse(name, nullptr, false));
+  out["warnings"] = what.warnings;
+  // Adds the fields of release 19d7842, and replaces none.
+  if (what.legacy_json)
+    for (const auto& field : what.legacy_json().items())
+      out.emplace(field.key(), field.value());
 }
 
 void to_json(json& out, const voter_set& what) {

@@ -265,7 +265,9 @@ reply api::at_a_glance(const std::string&, const request&) {
   auto voters = ask<voter_set>(
     [&](auto& self) {
       // A question too, to this node's actors.
-      const json own = door_.status();
+      auto status = door_.status();
+      status.legacy_json = nullptr; // It would wait for the voter's roles.
+      const json own = status;
       result["cluster_id"] = own["cluster_id"];
       result["slow_starts"] = own["slow_starts"];
       return door_.voters(self, {.deadline = question_patience});

@@ -168,13 +168,6 @@ TEST_CASE("every option that cannot work is refused, with what to do") {
     o.listen.clear();
     has(refusal(o, errc::invalid), "paxtor.listen");
   }
-  SUBCASE("a voter that would lose its log unasked") {
-    o.memory = false;
-    has(refusal(o, errc::invalid), "paxtor.data-dir is missing: node 'a' is a voter");
-    o.name = "b";
-    o.standby = true;
-    has(refusal(o, errc::invalid), "paxtor.memory");
-  }
   SUBCASE("an address that is none") {
     o.listen = "here";
     has(refusal(o, errc::invalid), "paxtor.listen");

@@ -32,7 +32,7 @@ const {repeat} = await load('api.js');
 const {layout} = await load('graph.js');
 const {parseMetrics, quantile, rate, total} = await load('metrics.js');
 const {ordered} = await load('locks.js');
-const {rows} = await load('nodes.js');
+const {dataDirWarning, rows} = await load('nodes.js');
 const {Moves, byNode} = await load('singletons.js');
 const {EventParser} = await load('stream.js');
 const {isPassing, mark, sentence, spoken, summary} = await load('words.js');
@@ -371,4 +371,14 @@ test('nothing is asked while nobody looks, and ever later after errors', async (
     Object.assign(globalThis, real);
     delete globalThis.document;
   }
+});
+
+test('nodes that keep the log in memory without --memory are named in a warning', () => {
+  const missing = {'paxtor.data-dir': 'missing'};
+  const member = (node, labels, open = true) => ({node, labels, open});
+  assert.equal(dataDirWarning([member('a', {}), member('b', missing, false)]), null);
+  assert.match(
+    dataDirWarning([member('c', missing), member('b', {}), member('a', missing)]),
+    /^No data directory on a, c: /,
+  );
 });

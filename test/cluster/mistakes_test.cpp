@@ -7,6 +7,9 @@
 #include <sys/socket.h>
 #include <unistd.h>
 
+#include "libpaxtor/registry/image.hpp"
+#include "libpaxtor/session/versions.hpp"
+#include "libpaxtor/storage/sqlite_store.hpp"
 #include "test/cluster/support.hpp"
 #include "tools/text.hpp"
 
@@ -122,7 +125,11 @@ TEST_CASE("mistakes: every command has help with an example") {
     CHECK(contains(help.out, "Example"));
     CHECK(contains(help.out, std::string{"paxtor "} + command));
   }
-  CHECK(contains(mark.run({"--version"}).out, "paxtor 0."));
+  const auto version = mark.run({"--version"}).out;
+  CHECK(version.starts_with("paxtor 0."));
+  CHECK(contains(version, " wire " + std::to_string(paxtor::session::own_versions().min)));
+  CHECK(contains(version, " image " + std::to_string(paxtor::registry::image_version) + " store "
+                            + std::to_string(paxtor::storage::sqlite_store::format) + "\n"));
 }
 
 TEST_CASE("mistakes: config files, with line and key") {

@@ -80,7 +80,7 @@ floor in pure {
 
 # Public headers of plain values are a floor below all: what the registry answers is what users read.
 function floor_of(path) {
-  if (path ~ /(^|\/)paxtor\/(options|reports)\.hpp$/) return "values"
+  if (path ~ /(^|\/)paxtor\/(options|reports|detail\/legacy_status)\.hpp$/) return "values"
   if (path ~ /^net\/transport\//) return "transport"
   if (path ~ /^net\/guardian\//) return "guardian"
   if (path ~ /^net\/caf\//) return "netcaf"

@@ -17,6 +17,18 @@ import {
 let title = 'Paxtor';
 let lastGood = null; // when the cluster last answered
 
+/// The warning about nodes that keep the log in memory without --memory; null if there are none.
+export function dataDirWarning(members) {
+  const names = members
+    .filter(member => member.open && member.labels['paxtor.data-dir'] === 'missing')
+    .map(member => visible(member.node));
+  if (names.length === 0) return null;
+  return (
+    `No data directory on ${names.sort().join(', ')}: the log is in memory, so all locks and entries are lost ` +
+    'if a majority of the voters restart at once. Set --data-dir, or accept the risk with --memory.'
+  );
+}
+
 /// `told`, `members`: the answers of /api/v1/cluster and members.
 export function showSummary(told, members) {
   lastGood = Date.now();
@@ -30,6 +42,7 @@ export function showSummary(told, members) {
   );
   const href = locksAddress({order: told.counts.waiters > 0 ? 'waits' : ''});
   fill(find('#amounts'), el('a', {href}, amounts(told.counts)));
+  fill(find('#warnings'), dataDirWarning(members.members));
   fill(
     find('#cluster-name'),
     `${visible(told.cluster ?? '')}, seen from node `,

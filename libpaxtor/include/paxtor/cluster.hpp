@@ -22,6 +22,7 @@
 #include <nlohmann/json_fwd.hpp>
 
 #include <paxtor/config.hpp>
+#include <paxtor/detail/legacy.hpp>
 #include <paxtor/detail/requests.hpp>
 #include <paxtor/error.hpp>
 #include <paxtor/grant.hpp>
@@ -42,10 +43,13 @@ class admin;
 /// The cluster as a node sees it. Cheap to copy, safe to use from any thread. The requests return
 /// what CAF's `request` returns: use `.then` or `.await` in a behavior, `.receive` with a
 /// scoped_actor. `self` is the actor that asks: it becomes the owner of locks and owned entries.
-/// Answers are the structs of <paxtor/reports.hpp>; values of entries, which are a `document`, and
-/// counters() need <paxtor/document.hpp>. What operators call is in <paxtor/admin.hpp>.
-class cluster {
+/// Answers are the structs of <paxtor/reports.hpp>; the value of an entry is a `document`. What
+/// operators call is in <paxtor/admin.hpp>.
+class cluster : public legacy::cluster_calls<cluster> {
 public:
+  using cluster_calls::ask;
+  using cluster_calls::voters;
+
   cluster() = default;
   explicit cluster(std::shared_ptr<actors::node> impl) : impl_(std::move(impl)) {}
 
@@ -169,7 +173,8 @@ public:
   /// singleton of that name. Answers a `lock_report`.
   template <class Self>
   auto why(Self&& self, const key& k, const ask_options& options = {}) const {
-    return ask(self, {detail::question::why, {}, k.text(), k.problem(), options.deadline});
+    return legacy::or_document<lock_report>(
+      ask(self, {detail::question::why, {}, k.text(), k.problem(), options.deadline}));
   }
 
   /// What has happened: locks granted and freed, singletons, nodes, leaders, voters. Answers an
@@ -207,7 +212,8 @@ public:
   /// The nodes in the cluster. Answers a `member_list`.
   template <class Self>
   auto members(Self&& self, const ask_options& options = {}) const {
-    return ask(self, {detail::question::members, {}, {}, {}, options.deadline});
+    return legacy::or_document<member_list>(
+      ask(self, {detail::question::members, {}, {}, {}, options.deadline}));
   }
 
   /// How many nodes, locks, singletons and entries there are. Answers `cluster_counts`.
@@ -219,7 +225,7 @@ public:
   /// Who votes, and which standbys there are. Answers a `voter_set`.
   template <class Self>
   auto voters(Self&& self, const ask_options& options = {}) const {
-    return ask(self, detail::voters_request{{}, options.deadline});
+    return legacy::or_document<voter_set>(ask(self, detail::voters_request{{}, options.deadline}));
   }
 
   /// This node's name, and the port it listens on (0: none).
@@ -243,6 +249,7 @@ public:
 private:
   friend class admin;
   friend struct detail::backup_request;
+  friend cluster_calls;
 
   template <class Self, class Request = detail::ask_request>
   auto ask(Self&& self, Request what) const {

@@ -1,8 +1,7 @@
 #pragma once
 
 /// \file
-/// Values of entries. Apart from <paxtor/paxtor.hpp>: a program that has none need not compile
-/// nlohmann's library.
+/// Values of entries. <paxtor/paxtor.hpp> includes this, unless PAXTOR_NO_JSON_INCLUDE is defined.
 
 #include <nlohmann/json.hpp>
 

@@ -13,6 +13,10 @@
 
 #include <paxtor/message_type.hpp>
 
+#ifndef PAXTOR_NO_JSON_INCLUDE
+#include <paxtor/document.hpp>
+#endif
+
 namespace paxtor {
 
 namespace detail {
@@ -29,7 +33,7 @@ public:
   grant() = default;
   grant(std::uint64_t token, std::vector<std::string> keys,
         std::shared_ptr<const detail::lease_view> lease, std::uint64_t session, bool strict,
-        caf::actor_addr owner);
+        caf::actor_addr owner = {});
 
   /// The fencing token: larger than that of every earlier owner of these keys. Store it with what
   /// you write, and refuse writes with a smaller one: the only defence against a process that was
@@ -66,7 +70,7 @@ struct whereabouts {
   std::uint64_t token = 0;
 };
 
-/// The value of an entry: #include <paxtor/document.hpp> to read it.
+/// The value of an entry, defined in <paxtor/document.hpp>.
 struct document;
 
 } // namespace paxtor

@@ -48,7 +48,7 @@ struct node_options {
   /// A directory of this node's own, made if needed: one process at a time can have it, on a local
   /// disk. A voter keeps its log there, and comes back after a crash as the voter that it was; and
   /// a node that is started again frees at once what its process before held. A voter or standby
-  /// wants one, or `memory`.
+  /// with neither this nor `memory` keeps its log in memory, and warns about it.
   std::string data_dir{};
   /// A voter or standby without `data_dir` keeps its log in memory, and loses it when it ends: a
   /// cluster of such voters is lost when more than half of them are started again at once.

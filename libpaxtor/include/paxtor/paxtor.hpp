@@ -1,8 +1,11 @@
 #pragma once
 
 /// \file
-/// Paxtor: cluster-wide locks and cluster-wide singleton actors for CAF. Beside it there are
-/// <paxtor/document.hpp> for what is JSON, and <paxtor/admin.hpp> for what operators do.
+/// Paxtor: cluster-wide locks and cluster-wide singleton actors for CAF. Beside it there is
+/// <paxtor/admin.hpp> for what operators do.
+///
+/// Define PAXTOR_NO_JSON_INCLUDE to compile faster: the headers then only declare nlohmann::json
+/// and `document`. Include <paxtor/document.hpp> in the files that use them.
 
 #include <paxtor/cluster.hpp>
 #include <paxtor/config.hpp>

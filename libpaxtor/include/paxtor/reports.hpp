@@ -26,6 +26,7 @@
 
 #include <nlohmann/json_fwd.hpp>
 
+#include <paxtor/detail/legacy_status.hpp>
 #include <paxtor/options.hpp>
 
 namespace paxtor {
@@ -280,7 +281,7 @@ struct lease_status {
 };
 
 /// Answer of cluster::status: what a node knows of itself.
-struct node_status {
+struct node_status : legacy::status_access {
   std::string node;
   std::uint64_t node_id = 0;
   node_role role = node_role::client;
@@ -303,6 +304,8 @@ struct node_status {
   std::optional<std::int64_t> guardian_pid{};
   /// Until the TLS certificate that it uses ends; negative: it has ended. None: plain TCP.
   std::optional<std::chrono::milliseconds> certificate_left{};
+  /// Problems with this node's settings, for people.
+  std::vector<std::string> warnings{};
   bool operator==(const node_status&) const = default;
 };
 
