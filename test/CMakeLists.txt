@@ -101,6 +101,10 @@ if(NOT PAXTOR_SANITIZE)
   endforeach()
 endif()
 
+if(NOT PAXTOR_SANITIZE)
+  add_subdirectory(compat)
+endif()
+
 add_subdirectory(sim)
 if(NOT PAXTOR_SANITIZE)
   add_subdirectory(transcripts)

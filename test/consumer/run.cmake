@@ -39,7 +39,7 @@ step("install" "${CMAKE_COMMAND}" --install "${BUILD}" ${prefix} --component lib
 
 # The public API and nothing behind it.
 file(GLOB_RECURSE headers RELATIVE "${WORK}/prefix/include" "${WORK}/prefix/include/*")
-list(FILTER headers EXCLUDE REGEX "^paxtor/(detail/requests|[a-z_]+)\\.hpp$")
+list(FILTER headers EXCLUDE REGEX "^paxtor/(detail/(requests|legacy|legacy_status)|[a-z_]+)\\.hpp$")
 if(headers)
   message(FATAL_ERROR "installed, but not public: ${headers}")
 endif()
@@ -59,6 +59,9 @@ set(target --target example-quickstart)
 set(project "${WORK}/prefix/share/doc/paxtor/examples")
 use("${project}" "${WORK}/build" "-DCMAKE_PREFIX_PATH=${WORK}/prefix")
 step("look for the guardian's folder" grep -qF "${WORK}/prefix/bin" "${WORK}/build/quickstart")
+
+step("configure a project of an earlier release" "${CMAKE_COMMAND}" -S "${SOURCE}/../compat/project"
+     -B "${WORK}/earlier" -G Ninja "-DCMAKE_CXX_COMPILER=${COMPILER}" "-DCMAKE_PREFIX_PATH=${WORK}/prefix")
 
 if(NOT SHARED)
   include("${CMAKE_CURRENT_LIST_DIR}/configure.cmake")

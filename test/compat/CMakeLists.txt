@@ -1,0 +1,2 @@
+# What a release promised holds in this build: README.md.
+include("${CMAKE_CURRENT_SOURCE_DIR}/programs.cmake")

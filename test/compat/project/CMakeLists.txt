@@ -1,0 +1,13 @@
+# What a user's project could say to release 19d7842. It is only configured.
+cmake_minimum_required(VERSION 3.25)
+project(earlier LANGUAGES CXX)
+
+find_package(paxtor 0.1 REQUIRED)
+# A project with several folders finds a package more than once.
+find_package(paxtor 0.1.0 REQUIRED)
+
+foreach(name IN ITEMS paxtor base paxos registry storage cluster guardian net actors)
+  if(NOT TARGET paxtor::${name})
+    message(FATAL_ERROR "The package has no target paxtor::${name}")
+  endif()
+endforeach()

@@ -1,0 +1,260 @@
+"""Uses a `paxtor` program as scripts do, and collects what they can rely on as facts.
+
+A fact is one line, "SUBJECT: PROPERTY", such as "why held: .holder.token is number". The scenario runs with every
+release. A step that a release rejects as wrong usage yields no facts.
+"""
+
+import contextlib
+import json
+import os
+import re
+import select
+import signal
+import subprocess
+import tempfile
+from collections.abc import Iterator
+from pathlib import Path
+
+from processes import PATIENCE, free_port, request, start, wait_until
+
+USAGE = 64
+# Fields whose values are the same in every run.
+STABLE = {"as", "bucket", "drained", "found", "key", "ownership", "ready", "role", "same", "state", "type", "value"}
+# Fields that are null or a number, depending on timing.
+TIMED = re.compile(r"(_ms|\.behind|\.stored_upto)$")
+TYPES = {dict: "object", list: "array", str: "string", int: "number", float: "number", bool: "boolean"}
+ROUTES = ["/", "/livez", "/readyz", "/readyz?lease", "/no-such-page", "/api/v1/cluster", "/api/v1/members",
+          "/api/v1/locks?prefix=held&node=holder&waited=1&after=&limit=5", "/api/v1/locks?limit=0",
+          "/api/v1/names?prefix=a&node=h&after=&limit=5", "/api/v1/entries/b?prefix=k&after=&limit=5",
+          "/api/v1/why/held", "/api/v1/history/once?since=90min", "/api/v1/graph"]
+
+
+def fields(value: object, path: str = "") -> Iterator[str]:
+    """The properties of a JSON value: which fields exist, their types, and the stable values."""
+    if path:
+        yield f"{path} exists"
+        if value is not None and not TIMED.search(path):
+            yield f"{path} is {TYPES[type(value)]}"
+        if path.rpartition(".")[2] in STABLE:
+            yield f"{path} = {json.dumps(value)}"
+    if isinstance(value, dict):
+        for name, member in value.items():
+            yield from fields(member, f"{path}.{name}")
+    elif isinstance(value, list):
+        for item in value:
+            yield from fields(item, f"{path}[]")
+
+
+def shell_status(code: int) -> int:
+    """The status as a shell shows it: 128 + n for a process that signal n ended."""
+    return 128 - code if code < 0 else code
+
+
+class Scenario:
+    def __init__(self, cleanup: contextlib.ExitStack, paxtor: str, host: str) -> None:
+        """`host` is the program whose `node` command hosts the actor type "counter"."""
+        self.cleanup = cleanup
+        self.paxtor = paxtor
+        self.host = host
+        self.folder = Path(cleanup.enter_context(tempfile.TemporaryDirectory()))
+        self.env = {name: value for name, value in os.environ.items() if not name.startswith("PAXTOR_")}
+        self.env |= {"PAXTOR_VOTERS": f"a=127.0.0.1:{free_port(cleanup)}", "PAXTOR_JOIN_TIMEOUT": f"{PATIENCE}s"}
+        self.http_port = free_port(cleanup)
+        self.facts: set[str] = set()
+
+    def note(self, subject: str, *properties: str) -> None:
+        self.facts.update(f"{subject}: {text}" for text in properties)
+
+    def run(self, *args: str) -> subprocess.CompletedProcess[str]:
+        return subprocess.run([self.paxtor, *args], env=self.env, cwd=self.folder, stdin=subprocess.DEVNULL,
+                              capture_output=True, text=True, timeout=2 * PATIENCE, check=False)
+
+    def step(self, subject: str, *args: str) -> None:
+        """Notes the exit status of a command, and its output: the fields with --json, else the text."""
+        done = self.run(*args)
+        if done.returncode == USAGE and not subject.startswith("usage"):
+            return
+        self.note(subject, f"exits with {shell_status(done.returncode)}")
+        if done.returncode != 0:
+            print(f"{subject}: {done.stderr.strip()}")
+        if "--json" not in args:
+            self.note(subject, f"prints {json.dumps(done.stdout)}")
+            return
+        for line in done.stdout.splitlines():
+            self.note(subject, *fields(json.loads(line)))
+
+    def why(self, key: str) -> dict:
+        return json.loads(self.run("why", key, "--json").stdout)
+
+    def start(self, *argv: str, **variables: str) -> subprocess.Popen[str]:
+        return start(self.cleanup, list(argv), env=self.env | variables, cwd=self.folder)
+
+    def node(self, subject: str, program: str, *args: str, **variables: str) -> subprocess.Popen[str]:
+        """Starts a node without a guardian, which would outlive the test, and waits until it is ready."""
+        node = self.start(program, "node", "--json", "--guardian", "off", *args, **variables)
+        if line := node.stdout.readline():
+            self.note(subject, *fields(json.loads(line)))
+        return node
+
+    def stop(self, subject: str, process: subprocess.Popen[str]) -> None:
+        process.terminate()
+        self.note(subject, f"exits with {shell_status(process.wait(PATIENCE))} on SIGTERM")
+
+    def hold(self, key: str, *args: str) -> subprocess.Popen[str]:
+        """Starts a `paxtor lock` whose command ends when stdin is closed."""
+        return self.start(self.paxtor, "lock", key, "--guardian", "off", *args, "--", "cat")
+
+    def flags(self, *command: str) -> None:
+        """Notes the flags of a command and of its subcommands."""
+        text = self.run(*command, "--help").stdout
+        self.note(" ".join(["paxtor", *command]),
+                  *(f"takes {flag}" for flag in re.findall(r"^  (?:-\w,)?(--[a-z-]+)", text, re.MULTILINE)))
+        listed = text.partition("\nSubcommands:\n")[2].partition("\n\n")[0]
+        for name in re.findall(r"^  ([a-z-]+) ", listed, re.MULTILINE):
+            # `paxtor bench` is paxtor-bench, which also lists commands of its own.
+            if command != ("bench",) or name not in ("demo", "node"):
+                self.flags(*command, name)
+
+    def usage(self) -> None:
+        self.step("usage, unknown command", "no-such-command")
+        self.step("usage, unknown flag", "status", "--no-such-flag")
+        self.step("usage, malformed key", "why", '{"a":')
+        self.step("usage, release without --force", "release", "k")
+        if re.match(r"paxtor \d+\.\d+\.\d+ \(CAF [\d.]+\).*\n\Z", self.run("--version").stdout):
+            self.note("paxtor --version", "prints one line that begins with the version")
+
+    def entries(self) -> None:
+        self.step("put", "put", "b", "k", '{"x": 1}', "--json")
+        self.step("put another value", "put", "b", "k", "2", "--json")
+        self.step("put as text", "put", "b", "7", "text")
+        self.step("get", "get", "b", "k", "--json")
+        self.step("get as text", "get", "b", "k")
+        self.step("get a missing entry", "get", "b", "missing", "--json")
+        self.step("entries", "entries", "b", "--json")
+
+    def singletons(self) -> None:
+        config = self.folder / "h.json"
+        config.write_text(json.dumps({"name": "h", "listen": "127.0.0.1:0", "labels": {"zone": "east"}, "capacity": 9,
+                                      "cluster": "paxtor", "ttl": "3s", "insecure": False, "log_level": "warn"}))
+        self.node("node with a config file", self.host, "--config", str(config))
+        self.step("whereis", "whereis", "apple", "--type", "counter", "--json")
+        self.step("whereis without --type", "whereis", "apple", "--json")
+        self.step("whereis starts a counter by default", "whereis", "pear", "--json")
+        self.step("whereis with another type", "whereis", "apple", "--type", "echo")
+        self.step("whereis without a host", "whereis", "plum", "--type", "no-such-type")
+        self.step("why of a singleton", "why", "apple", "--json")
+        self.step("names", "names", "--json")
+        self.step("drain, no other host", "drain", "h", "--json")
+        self.step("drain --undo", "drain", "h", "--undo", "--json")
+
+    def locks(self) -> tuple[subprocess.Popen[str], subprocess.Popen[str]]:
+        """Returns the holder of the key "held" and a process that waits for it."""
+        self.step("lock", "lock", "once", "--", "sh", "-c", 'echo "$PAXTOR_KEY"; [ "$PAXTOR_TOKEN" -gt 0 ]')
+        self.step("lock, the command's status", "lock", "a", "b", "--", "sh", "-c", "exit 7")
+        self.step("lock, the command is killed", "lock", "k", "--", "sh", "-c", "kill -KILL $$")
+        self.step("lock, no such command", "lock", "k", "--", "./no-such-command")
+        self.step("lock, not a program", "lock", "k", "--", "./h.json")
+        self.step("history", "history", "once", "--json")
+        self.step("why free", "why", "free", "--json")
+        holder = self.hold("held", "--name", "holder")
+        wait_until("the lock is held", lambda: self.why("held")["state"] == "held")
+        self.step("lock --try", "lock", "held", "--try", "--", "true")
+        self.step("lock --timeout", "lock", "held", "--timeout", "100ms", "--", "true")
+        waiter = self.hold("held")
+        wait_until("the second request waits", lambda: self.why("held")["waiting"])
+        self.step("why held", "why", "held", "--json")
+        self.step("locks", "locks", "--json")
+        return holder, waiter
+
+    def forced_release(self) -> None:
+        owner = self.hold("strict", "--strict")
+        wait_until("the strict lock is held", lambda: self.why("strict")["state"] == "held")
+        owner.kill()
+        wait_until("the owner's session expires", lambda: not self.why("strict")["holder"]["session_open"])
+        self.step("release --force", "release", "strict", "--force", "--by", "me", "--json")
+
+    def voters(self) -> None:
+        address = f"127.0.0.1:{free_port(self.cleanup)}"
+        standby = self.node("node with variables", self.paxtor, PAXTOR_NAME="d", PAXTOR_STANDBY="true",
+                            PAXTOR_LISTEN=address, PAXTOR_DATA_DIR="d")
+        wait_until("the standby is listed", lambda: json.loads(self.run("members", "--json").stdout)["standbys"])
+        self.step("members", "members", "--json")
+        self.step("status", "status", "--json")
+        self.step("members add", "members", "add", f"d={address}", "--json")
+        self.step("members remove", "members", "remove", "d", "--json")
+        self.step("members remove, the last voter", "members", "remove", "a")
+        self.stop("node with variables", standby)
+
+    def event_stream(self) -> None:
+        watch = self.start(self.paxtor, "watch", "watched", "--json")
+
+        def reports_a_lock() -> bool:
+            # It misses the events before it has joined, and does not say when that is.
+            self.run("lock", "watched", "--", "true")
+            return bool(select.select([watch.stdout], [], [], 0.5)[0])
+
+        wait_until("watch prints an event", reports_a_lock)
+        self.note("watch", *(f".{name} exists" for name in json.loads(watch.stdout.readline())))
+        with request(self.http_port, "/api/v1/events?prefix=once&latest=2") as stream:
+            data = next(line for line in stream if line.startswith(b"data:"))
+            self.note("GET /api/v1/events", f"answers {stream.status} {stream.headers.get_content_type()}",
+                      *fields(json.loads(data.removeprefix(b"data:"))))
+
+    def http(self) -> None:
+        for route in ROUTES:
+            with request(self.http_port, route) as response:
+                kind = response.headers.get_content_type()
+                self.note(f"GET {route}", f"answers {response.status} {kind}")
+                if kind == "application/json":
+                    self.note(f"GET {route}", *fields(json.load(response)))
+        page = request(self.http_port, "/metrics").read().decode()
+        for name, kind in re.findall(r"^# TYPE (\w+) (\w+)$", page, re.MULTILINE):
+            self.note(f"metric {name}", f"is {kind}")
+        for name, labels in re.findall(r"^(\w+)\{(.*)\}", page, re.MULTILINE):
+            self.note(f"metric {name}", *(f"has label {label}" for label in re.findall(r'(\w+)="', labels)))
+
+    def store(self) -> None:
+        self.step("store inspect", "store", "inspect", "a", "--json")
+        cluster = json.loads(self.run("store", "inspect", "a", "--json").stdout)["cluster"]["id"]
+        self.step("store force-new-cluster", "store", "force-new-cluster", "a", "--yes-i-lose-data", str(cluster),
+                  "--json")
+
+    def bare_node(self) -> None:
+        """A voter with neither --data-dir nor --memory, started by a shell that is then killed."""
+        shell = self.start("sh", "-c", '"$@" & wait', "sh", self.paxtor, "node", "--name", "m", "--voters",
+                           "m=127.0.0.1:0", "--guardian", "off", "--exit-with-parent", "--json")
+        if not (line := shell.stdout.readline()):
+            return
+        ready = json.loads(line)
+        self.note("node without a data directory", *fields(ready))
+        shell.kill()
+        try:
+            shell.communicate(timeout=PATIENCE)
+            self.note("node --exit-with-parent", "ends with its parent")
+        except subprocess.TimeoutExpired:
+            os.kill(ready["pid"], signal.SIGKILL)
+
+    def play(self) -> set[str]:
+        self.flags()
+        self.usage()
+        has_http = "paxtor node: takes --http" in self.facts
+        http = ["--http", f"127.0.0.1:{self.http_port}"] if has_http else []
+        voter = self.node("node", self.paxtor, "--name", "a", "--data-dir", "a", *http)
+        self.entries()
+        # In 19d7842 every node hosts "counter". The singletons must run on the node h alone.
+        self.run("drain", "a")
+        self.singletons()
+        self.run("drain", "a", "--undo")
+        self.forced_release()
+        holder, waiter = self.locks()
+        self.voters()
+        if has_http:
+            self.http()
+            self.event_stream()
+        self.stop("lock, while it waits", waiter)
+        self.stop("node", voter)
+        self.note("lock, the cluster is lost", f"exits with {holder.wait(PATIENCE)}")
+        self.step("status without a cluster", "status", "--join-timeout", "100ms")
+        self.store()
+        self.bare_node()
+        return self.facts
