@@ -157,7 +157,7 @@ constexpr option table[] = {
    defaults{.library = "15s", .node = "5min", .owner = "5s", .command = "5s"},
    "give up joining after this time", nullptr, 0, in_ms(std::chrono::hours{365 * 24})},
   {"data_dir", &o::data_dir, stay::node, "DIR", none,
-   "this node's data directory, where a voter stores its log; a voter needs this or --memory"},
+   "this node's data directory, where a voter stores its log; without it, the log is in memory"},
   {"memory", &o::memory, stay::node, "on|off", defaults{"off"},
    "for a voter without --data-dir: keep the log in memory, and lose it when the process exits"},
   {"first_start", &o::first_start, stay::node, "on|off", defaults{"off"},

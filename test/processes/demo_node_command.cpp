@@ -237,7 +237,9 @@ private:
            {"granted", held_ ? held_->granted() : 0},
            {"error", held_ ? held_->error() : std::string{}}});
     } else if (op == "status") {
-      json status = node_.api().status();
+      auto own = node_.api().status();
+      own.legacy_json = nullptr; // It would read the counters a second time.
+      json status = own;
       status.update(node_.api().counters());
       say({{"id", order["id"]}, {"status", status}});
     } else {
