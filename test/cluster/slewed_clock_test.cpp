@@ -106,11 +106,11 @@ TEST_CASE("slewed clock: a fast leader and a slow, frozen holder never give two 
     nodes.wait_ready(name);
   const auto holder = nodes.mark.start(
     nodes.args("lock", {"k", "--", "sh", "-c", "echo $$; exec sleep 1000"}), slewed("0.8"));
-  const auto command = holder->read_line(in_time);
-  REQUIRE(command);
+  const auto command = holder->read_line(in_time).value_or("");
+  REQUIRE_FALSE(command.empty());
   holder->signal(SIGSTOP);
   const auto next = nodes.run(
-    "lock", {"k", "--", "sh", "-c", "test -e /proc/$0 && echo overlap || echo alone", *command});
+    "lock", {"k", "--", "sh", "-c", "test -e /proc/$0 && echo overlap || echo alone", command});
   CHECK(next.out == "alone\n");
 }
 
