@@ -5,11 +5,11 @@
 #include <iostream>
 
 #include <CLI/CLI.hpp>
-#include <caf/config.hpp>
 
 #include "libpaxtor/registry/image.hpp"
 #include "libpaxtor/session/versions.hpp"
 #include "libpaxtor/storage/sqlite_store.hpp"
+#include "net/caf/types.hpp"
 #include "tools/exit_status.hpp"
 #include "tools/inherited.hpp"
 #include "tools/text.hpp"
@@ -82,10 +82,11 @@ std::string format_versions() {
 
 int run(const program& what, int argc, char** argv) {
   CLI::App app{what.description, what.name};
-  app.set_version_flag(
-    "--version", what.name + " " + what.version + " (CAF " + std::to_string(CAF_VERSION / 10000)
-                   + "." + std::to_string(CAF_VERSION / 100 % 100) + "."
-                   + std::to_string(CAF_VERSION % 100) + ") " + format_versions());
+  app.set_version_flag("--version", what.name + " " + what.version + " (CAF "
+                                      + std::to_string(net::caf_version / 10000) + "."
+                                      + std::to_string(net::caf_version / 100 % 100) + "."
+                                      + std::to_string(net::caf_version % 100) + ") "
+                                      + format_versions());
   app.require_subcommand(0, 1);
   command_line line;
   app.footer(what.footer);

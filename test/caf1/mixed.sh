@@ -17,7 +17,7 @@ trap 'stop_all; rm -rf "$work"' EXIT
 
 fail() {
   echo "error: $*" >&2
-  tail -n 5 "$work"/* >&2
+  tail -n 5 "$work"/* >&2 || true
   exit 1
 }
 
@@ -56,6 +56,8 @@ check() {
   stop_all
 }
 
+versions=$("$1/tools/paxtor" --version; "$2/tools/paxtor" --version)
+[[ $versions == *"(CAF 0.17."* && $versions == *"(CAF 1.1."* ]] || fail "the builds need one CAF each: $versions"
 check "$1" "$2"
 check "$2" "$1"
 echo "mixed: both versions of CAF work in one cluster"
