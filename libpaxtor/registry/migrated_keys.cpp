@@ -16,7 +16,7 @@ std::optional<term> current_form(const std::string& stored) {
   // An integer can be longer than the exponent form was, so the key may no longer fit.
   if (!current || current->text() == stored)
     return std::nullopt;
-  return std::move(*current);
+  return *current;
 }
 
 std::string spare_key_prefix(std::string_view key) {
