@@ -266,6 +266,10 @@ membership::ruling membership::admit(const std::string& name, const std::string&
             {}};
   auto next = voters_;
   std::erase_if(next.members, [&](const auto& who) { return who.name == leaves; });
+  // The new voter must find the others, whatever its --voters list says later.
+  for (auto& who : next.members)
+    if (who.address.empty())
+      who.address = says_address(who.id);
   put(next, {comes->what.voter, name, where});
   if (next.members.size() > paxos::max_voters)
     return {outcome::refused,
@@ -470,12 +474,14 @@ void membership::replace_lost_or_moved() {
     return;
   judging_since_ = leading_since_;
   fresh_since_ = now_ - 3 * report_every_;
+  // force-new-cluster leaves a single voter without an address.
+  const bool forced = voters_.members.size() == 1 && since_.valid();
   for (const auto& who : voters_.members) {
     ruling verdict;
     if (!alive(who.id) && standby(who.name, {}) != nullptr)
       verdict = admit(who.name, {}, who.name);
     else if (const auto said = says_address(who.id);
-             alive(who.id) && !said.empty() && !who.address.empty())
+             alive(who.id) && !said.empty() && (!who.address.empty() || forced))
       verdict = replace({0, voter_change::replace, who.name, said, {}});
     if (!verdict.next)
       continue;
@@ -517,7 +523,8 @@ voter_set membership::describe(ruling what) const {
     return one;
   };
   for (const auto& who : voters_.members)
-    result.voters.push_back(status(who.id, who.name, who.address));
+    result.voters.push_back(
+      status(who.id, who.name, who.address.empty() ? says_address(who.id) : who.address));
   for (const auto& [id, who] : known_)
     if (!voters_.contains(id) && alive(id))
       result.standbys.push_back(status(id, who.what.name, who.what.address));

@@ -96,6 +96,27 @@ TEST_CASE("the log follows a voter that was started again at another address") {
   CHECK(x.names() == "abcd");
 }
 
+TEST_CASE("the log learns the addresses that it lacks") {
+  membership_world x;
+  REQUIRE(x.commit());
+  const auto all_known = [&] {
+    const auto& members = x.at(*x.leader()).get_learner().voters().members;
+    return std::all_of(members.begin(), members.end(), [](const auto& member) {
+      return member.address == membership_world::address(member.id);
+    });
+  };
+  SUBCASE("when a voter is added") {
+    x.start(voter_id{4}, "d");
+    x.run(1s);
+    REQUIRE(done(x.change(add("d"))));
+  }
+  SUBCASE("of a single voter, as force-new-cluster leaves it") {
+    REQUIRE(done(x.change(remove("b"))));
+    REQUIRE(done(x.change(remove("c"))));
+  }
+  CHECK(x.until([&] { return x.leader() && all_known(); }));
+}
+
 TEST_CASE("three to five to three, and no one of the first three at the end") {
   membership_world x;
   REQUIRE(x.commit());
