@@ -18,6 +18,7 @@
 
 #include <paxtor/message_type.hpp>
 
+#include "libpaxtor/session/founding_guard.hpp"
 #include "libpaxtor/session/frame.hpp"
 #include "net/caf/settle.hpp"
 #include "net/peer_table.hpp"
@@ -59,6 +60,8 @@ struct hub_options {
   bool check_names = true;
   /// Linked nodes at once, and as many guardians; voters are let in beyond.
   std::size_t max_links = 4096;
+  /// L5: how long a voter with an empty store listens for an older cluster before it may found one.
+  std::chrono::milliseconds founding_wait{0};
 };
 
 /// Messages from the hub to `listener`, each with the peer's hello as encode_frame'd bytes
@@ -78,7 +81,12 @@ struct hub_options {
 ///   (hindered_atom, why)        there is no cluster for this node, or none that can go on; empty:
 ///                               nothing is in the way any more
 ///   (two_clusters_atom, why)    they are of two clusters: nothing is taken from any
+///   (replaced_atom, why)        this node's voters now belong to another cluster; empty: they no
+///                               longer do
 /// And to `voter` alone:
+///   (may_found_atom, bool)      whether it may found a cluster; at first it may unless there is a
+///                               founding_wait
+///   (superseded_atom, why)      it has founded a second cluster, and must stop voting
 ///   (refused_atom, why)         this node's store was restored or rolled back, as a peer's hello
 ///                               shows
 /// Messages to the hub:
@@ -104,6 +112,9 @@ using link_to_atom = detail::atom<"pxLinkTo">;
 using cluster_is_atom = detail::atom<"pxCluster">;
 using hindered_atom = detail::atom<"pxHinder">;
 using two_clusters_atom = detail::atom<"pxTwo">;
+using replaced_atom = detail::atom<"pxReplaced">;
+using may_found_atom = detail::atom<"pxMayFound">;
+using superseded_atom = detail::atom<"pxSecond">;
 using voters_atom = detail::atom<"pxVoters">;
 using openings_atom = detail::atom<"pxOpenings">;
 using outsider_atom = detail::atom<"pxOutside">;
@@ -121,7 +132,12 @@ using users_again_atom = detail::atom<"pxAgain">;
 /// Whose votes have formed the cluster, by name.
 struct founders {
   std::vector<std::string> names;
+  /// This node's store founded it from empty stores (paxos::write_formation::founder).
+  bool by_this_store = false;
 };
+
+/// hub_options::founding_wait without the option first_start.
+inline constexpr auto usual_founding_wait = session::founding_guard::usual_wait;
 
 /// How long a link_to is good for.
 inline constexpr std::chrono::seconds link_to_lasts{60};

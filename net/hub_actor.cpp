@@ -152,6 +152,9 @@ hub_actor::hub_actor(caf::actor_config& cfg, std::shared_ptr<peer_table> peers, 
   const auto& initial = options_.self.initial_voters;
   if (std::find(initial.begin(), initial.end(), options_.self.node_name) != initial.end())
     given_.push_back(options_.self.node_name);
+  may_found_ = options_.founding_wait.count() == 0;
+  if (options_.voter && !options_.self.cluster.valid())
+    founding_.emplace(options_.self, options_.founding_wait);
 }
 
 void hub_actor::dial_wire(paxtor::node_id node, std::uint64_t ticket, const endpoint& where) {
@@ -277,6 +280,7 @@ caf::behavior hub_actor::make_behavior() {
       for (const auto& name : by.names)
         if (std::find(known.begin(), known.end(), name) == known.end())
           known.push_back(name);
+      founder_ = by.by_this_store;
       set_cluster(cluster_id{id});
     },
     [this](voters_atom, const std::string& bytes) {
@@ -317,6 +321,7 @@ void hub_actor::tick() {
   look_at_links(now);
   if (std::exchange(decide_soon_, false))
     decide();
+  review_cluster(now);
   if (hindrance_ != hindrance_logged_
       && (hindrance_.empty() || now - hindered_since_ > hindered_for)) {
     hindrance_logged_ = hindrance_;
@@ -369,6 +374,7 @@ void hub_actor::arm() {
   if (stopped_)
     return;
   auto first = decide_soon_ ? clock::now() : next_ping_;
+  first = std::min(first, founding_due_.value_or(first));
   for (const auto& [id, one] : targets_)
     if (one.state == phase::waiting || one.state == phase::greeting)
       first = std::min(first, one.next_try);

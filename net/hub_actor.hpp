@@ -15,10 +15,13 @@
 #include <caf/actor.hpp>
 #include <caf/response_promise.hpp>
 #include <caf/result.hpp>
+#include <nlohmann/json_fwd.hpp>
 
 #include <paxtor/message_type.hpp>
 
 #include "libpaxtor/base/random.hpp"
+#include "libpaxtor/session/founding_guard.hpp"
+#include "libpaxtor/session/rival_watch.hpp"
 #include "net/caf/own_actor.hpp"
 #include "net/connector.hpp"
 #include "net/guardian_server.hpp"
@@ -117,9 +120,6 @@ private:
                                 const session::hello_frame& hello) const;
   /// Whether a second connection with a linked node takes the place of the first.
   [[nodiscard]] bool replaces(const connection_ptr& fresh, const link& known) const;
-  /// L5: of which cluster this node is, as long as that is not known. `refused`: a hello of
-  /// another cluster that came later.
-  void decide(const session::hello_frame* refused = nullptr);
   void choose(cluster_id id);
   /// Why there is no cluster for this node, or none that can go on; empty: nothing is in the way.
   void hindered(std::string why);
@@ -135,6 +135,31 @@ private:
   void take_voters(const session::voters_now& news);
   void tell(const caf::message& event, bool formation_too);
   [[nodiscard]] std::string status() const;
+
+  // -- the cluster (hub_cluster.cpp) --------------------------------------------------------------
+  /// L5: chooses this node's cluster while it has none, and else checks that it has a quorum.
+  /// `refused`: the hello of a listed voter that belongs to another cluster.
+  void decide(const session::hello_frame* refused = nullptr);
+  void check_quorum();
+  /// The sender advertises the address that this node's list gives for its name.
+  [[nodiscard]] bool is_listed_address(const session::hello_frame& hello) const;
+  [[nodiscard]] session::given_voter ask_listed(const std::string& name) const;
+  [[nodiscard]] std::vector<session::given_voter> ask_all_listed() const;
+  void listen_before_founding();
+  /// Also tells the voter's supervisor whether it may found.
+  [[nodiscard]] session::founding_guard::ruling
+  guard_founding(const std::vector<session::given_voter>& given);
+  void on_refused_hello(const connection_ptr& from, const session::hello_frame& hello);
+  void check_rivals(clock::time_point now);
+  /// Notes whether the sender's --voters list is out of date.
+  void check_list(const session::hello_frame& hello);
+  void check_all_lists();
+  /// The timed part of the above; called at each tick.
+  void review_cluster(clock::time_point now);
+  /// options_.self with the current warnings.
+  [[nodiscard]] session::hello_frame own_hello() const;
+  /// Adds this node's warnings, and those in the hellos of its voters.
+  void add_warnings(nlohmann::json& status) const;
 
   // -- targets (hub_targets.cpp) ------------------------------------------------------------------
   void add_target(std::string name, endpoint address, bool lasting);
@@ -192,10 +217,22 @@ private:
   cluster_id chosen_;
   bool decide_soon_ = false;
   std::string hindrance_;
-  bool warned_of_other_ = false;
   std::string hindrance_logged_;
   clock::time_point hindered_since_;
   std::string conflict_;
+
+  /// Only on a node that keeps a log and has started with an empty store.
+  std::optional<session::founding_guard> founding_;
+  std::optional<clock::time_point> founding_due_;
+  bool may_found_ = false;
+  bool founder_ = false;
+  session::rival_watch rivals_;
+  std::vector<std::string> rival_warnings_;
+  clock::time_point next_rival_reminder_;
+  std::string replaced_;
+  /// The names of linked nodes, and of this one, whose --voters list is out of date.
+  std::map<paxtor::node_id, std::string> outdated_;
+  std::optional<clock::time_point> list_warning_due_;
 
   /// Before it this process may have slept: then silence proves nothing about others.
   clock::time_point awake_since_;

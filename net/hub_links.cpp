@@ -1,7 +1,6 @@
 // The hub's links: hellos, and what follows from them.
 
 #include <algorithm>
-#include <map>
 #include <utility>
 
 #include <nlohmann/json.hpp>
@@ -9,7 +8,6 @@
 #include "libpaxtor/base/codec.hpp"
 #include "libpaxtor/registry/commands.hpp"
 #include "net/caf/version.hpp"
-#include "net/cluster_choice.hpp"
 #include "net/hello.hpp"
 #include "net/hub_actor.hpp"
 
@@ -37,9 +35,12 @@ void hub_actor::publish_self(bool first) {
 
 void hub_actor::take_voters(const session::voters_now& news) {
   auto& known = options_.self.voters;
-  if (!news.newer_than(known))
+  // A new store reports the founders until it has caught up. A restarted voter must not wait for
+  // them to confirm its opening (L5) if its own store knows better.
+  if (!news.newer_than(known) || options_.self.stored.newer_than(news))
     return;
   known = news;
+  check_all_lists();
   publish_self(false);
   // Only a voter's word counts.
   if (options_.self.voter.valid())
@@ -50,6 +51,7 @@ void hub_actor::take_voters(const session::voters_now& news) {
 }
 
 void hub_actor::on_listening(const std::string& where) {
+  listen_before_founding();
   auto& said = options_.self.endpoint;
   auto advertised = parse_endpoint(said);
   if (!advertised)
@@ -70,7 +72,7 @@ void hub_actor::tell(const caf::message& event, bool formation_too) {
 }
 
 void hub_actor::greet(const connection_ptr& whom) {
-  whom->send(mailbox::hub, session::encode_frame(options_.self));
+  whom->send(mailbox::hub, session::encode_frame(own_hello()));
 }
 
 void hub_actor::greet_all() {
@@ -85,6 +87,9 @@ void hub_actor::on_hello(const connection_ptr& from, session::hello_frame hello)
   if (!hello.voter.valid()) {
     hello.voters = {};
     hello.openings = {};
+    hello.stored = {};
+    hello.outdated = {};
+    hello.warnings = {};
   }
   if (const auto before = links_.find(hello.node);
       hello.node_name.size() > registry::max_text_bytes
@@ -118,13 +123,15 @@ void hub_actor::on_hello(const connection_ptr& from, session::hello_frame hello)
         linked(one, hello.node, known->second.by);
     return;
   }
+  if (founding_ && hello.cluster_name == options_.self.cluster_name)
+    founding_->heard(hello);
   std::string why;
   switch (judge(options_.self, hello, why)) {
     case verdict::ourselves:
       from->cut("it is this node");
       return;
     case verdict::refuse:
-      decide(&hello);
+      on_refused_hello(from, hello);
       refuse(from, hello, why);
       return;
     case verdict::link:
@@ -160,7 +167,7 @@ bool hub_actor::is_another(const connection_ptr& from, const session::hello_fram
     if (one.link == from && !one.name.empty() && one.name != hello.node_name) {
       const auto why = "the node at " + to_string(one.address) + " is named '" + hello.node_name
                        + "', but this node's list of voters calls it '" + one.name
-                       + "': correct the list";
+                       + "': correct --voters";
       tell_refused(why);
       retry(one, why);
       return true;
@@ -176,8 +183,14 @@ bool hub_actor::is_certified(const connection_ptr& from, const session::hello_fr
   // A voter that was removed goes on as a standby.
   if (std::ranges::find(given_, hello.node_name) != given_.end())
     needed = std::min(needed, allowed::as_listed);
-  if (may_speak_as(*from->names(), hello.cluster_name, hello.node_name) >= needed)
+  const auto may = may_speak_as(*from->names(), hello.cluster_name, hello.node_name);
+  if (may >= needed)
     return true;
+  // L5: a voter that this node's list lacks is not linked, but it still forbids founding.
+  if (founding_ && may == allowed::as_listed && hello.cluster_name == options_.self.cluster_name) {
+    founding_->heard(hello);
+    decide();
+  }
   const auto votes = needed != allowed::as_client;
   const auto why =
     "the certificate of " + std::string{votes ? "voter '" : "node '"} + hello.node_name
@@ -224,61 +237,6 @@ bool hub_actor::replaces(const connection_ptr& fresh, const link& known) const {
   return crossed && by_us == (options_.self.node < known.hello.node);
 }
 
-void hub_actor::decide(const session::hello_frame* refused) {
-  const auto known_already = home().valid();
-  if (stopped_)
-    return;
-  if (known_already && refused == nullptr) {
-    std::map<std::string, voter_id> linked{{options_.self.node_name, options_.self.voter}};
-    for (const auto& [node, known] : links_)
-      if (known.hello.voter.valid())
-        linked.emplace(known.hello.node_name, known.hello.voter);
-    hindered(lost_majority(options_.self.voters, linked));
-    return;
-  }
-  // What its own store says is not for others to doubt. But its operator may not know of it.
-  if (refused != nullptr && !chosen_.valid()) {
-    const auto listed = std::find(given_.begin(), given_.end(), refused->node_name) != given_.end();
-    if (listed && refused->cluster.valid() && refused->cluster != home()
-        && !std::exchange(warned_of_other_, true))
-      log_.warn("a voter in this node's list is in another cluster of the same name; if this node "
-                "belongs there, start it with an empty data directory",
-                {{"voter", refused->node_name},
-                 {"its cluster", to_string(refused->cluster)},
-                 {"ours", to_string(home())}});
-    return;
-  }
-  std::vector<given_voter> all;
-  for (const auto& name : given_) {
-    given_voter one{name};
-    one.asked = name == options_.self.node_name;
-    for (const auto& [id, goal] : targets_)
-      if (goal.name == name && (goal.state == phase::linked || !goal.last_problem.empty()))
-        one.asked = true;
-    for (const auto& [node, known] : links_) {
-      // A client node's word is no voter's: it may have been here longer than they.
-      if (known.hello.node_name != name || !known.hello.voter.valid())
-        continue;
-      one.cluster = known.hello.cluster;
-      one.list = known.hello.initial_voters;
-      one.voters = known.hello.voters;
-    }
-    if (refused != nullptr && refused->node_name == name && refused->voter.valid())
-      one.cluster = refused->cluster;
-    all.push_back(std::move(one));
-  }
-  auto found = choose_cluster(all);
-  if (!known_already) {
-    hindered(std::move(found.waiting));
-    if (found.taken.valid())
-      choose(found.taken);
-  }
-  if (found.conflict.empty() || found.conflict == conflict_)
-    return;
-  conflict_ = std::move(found.conflict);
-  tell(caf::make_message(two_clusters_atom::value, conflict_), false);
-}
-
 void hub_actor::hindered(std::string why) {
   if (why == hindrance_)
     return;
@@ -304,6 +262,7 @@ void hub_actor::set_cluster(cluster_id id) {
   if (options_.self.cluster == id)
     return;
   options_.self.cluster = id;
+  founding_.reset();
   hindered({});
   publish_self(false);
   greet_all();
@@ -311,7 +270,12 @@ void hub_actor::set_cluster(cluster_id id) {
   for (const auto& [node, one] : before)
     if (std::string why; judge(options_.self, one.hello, why) == verdict::refuse)
       refuse(one.by, one.hello, why);
+  for (auto& [number, goal] : targets_)
+    for (const auto& [node, one] : links_)
+      if (goal.state == phase::waiting && !goal.name.empty() && goal.name == one.hello.node_name)
+        linked(goal, node, one.by);
   take_home_voters();
+  decide_soon_ = true;
 }
 
 void hub_actor::take_home_voters() {
@@ -335,6 +299,12 @@ void hub_actor::adopt(const connection_ptr& by, session::hello_frame hello) {
   const auto ours = hello.cluster.valid() && hello.cluster == home();
   const auto news = hello.voters;
   const auto name = hello.node_name;
+  // L5: a caller from another cluster may have the name of a listed voter. While this node has no
+  // cluster, it finds that out by calling the listed address.
+  const auto by_name = ours || !hello.cluster.valid() || is_listed_address(hello);
+  if (by_name)
+    rivals_.linked(name);
+  check_list(hello);
   if (changed) {
     if (fresh)
       log_.info("linked", {{"with", name}, {"version", session::version_for(hello.versions)}});
@@ -343,7 +313,7 @@ void hub_actor::adopt(const connection_ptr& by, session::hello_frame hello) {
   }
   for (auto& [id, goal] : targets_)
     // By its endpoint alone none is told: another may advertise the same by mistake.
-    if (goal.link == by || (!goal.name.empty() && goal.name == name))
+    if (goal.link == by || (by_name && !goal.name.empty() && goal.name == name))
       linked(goal, node, by);
   // Another cluster's voters are none of ours, and before it is known which is ours nobody's are.
   if (changed && ours)
@@ -356,6 +326,8 @@ void hub_actor::drop_link(paxtor::node_id node, const std::string& why, bool cut
     return;
   const auto gone = std::move(i->second);
   links_.erase(i);
+  outdated_.erase(node);
+  decide_soon_ = decide_soon_ || gone.hello.voter.valid();
   peers_->unlinked(node);
   gone.by->cut(why);
   log_.info("a link is down", {{"with", gone.hello.node_name}, {"why", why}});
@@ -380,8 +352,11 @@ void hub_actor::refuse(const connection_ptr& whom, const session::hello_frame& t
                        const std::string& why) {
   const auto& mine = options_.self;
   // Each judges for itself: whoever was restored sees in our hello what it has lost.
+  // A caller from another cluster learns from it which cluster this node is in.
+  const auto rival = mine.voter.valid() && whom->peer() != 0 && mine.cluster.valid()
+                     && theirs.cluster.valid() && mine.cluster != theirs.cluster;
   std::string as_they_see_it;
-  if (paxos::lacks_opening(theirs.voter, theirs.openings, mine.openings))
+  if (rival || paxos::lacks_opening(theirs.voter, theirs.openings, mine.openings))
     greet(whom);
   else if (judge(theirs, mine, as_they_see_it) == verdict::refuse)
     whom->send(mailbox::hub, session::encode_frame(session::refuse_frame{as_they_see_it}));
@@ -479,6 +454,7 @@ std::string hub_actor::status() const {
                                  {"linked", one.state == phase::linked},
                                  {"problem", one.last_problem}});
   result["hindered"] = hindrance_;
+  add_warnings(result);
   result["wires"] = wires_->size();
   result["bad_frames"] = bad_frames_.count() + strangers();
   result["ungreeted"] = ungreeted_.size();

@@ -66,17 +66,23 @@ int run_members(const query_args& args, std::chrono::milliseconds patience) {
   std::erase_if(found.members, [name = node->api().node_name()](const node_report& one) {
     return one.node == name;
   });
+  const auto warnings = link_warnings_of(*node);
   if (args.given.json) {
     nlohmann::json answer = found;
     const nlohmann::json voters = log;
     answer["voters"] = voters["voters"];
     answer["standbys"] = voters["standbys"];
+    answer["warnings"] = warnings.lines;
+    answer["outdated_voter_lists"] = warnings.outdated;
     print_json(answer);
     return exit_ok;
   }
   print_voters(log);
   std::cout << '\n';
   print_nodes(found);
+  flush_output();
+  for (const auto& line : warnings.lines)
+    complain("warning: " + line, exit_ok);
   return exit_ok;
 }
 

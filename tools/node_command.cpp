@@ -165,12 +165,22 @@ int run_node(const settings& given, type_adder add_types, bool tied_to_parent) {
     std::clearerr(stdout);
     std::cout.clear();
   }
-  while (!ended)
-    ended = ends(stop.wait());
+  int status = exit_ok;
+  // A voter or standby may have the last copy of the log, so it stays when its cluster is replaced.
+  const auto is_client = node->api().status().role == node_role::client;
+  while (!ended) {
+    ended = ends(is_client ? wait_for_end(stop, std::chrono::milliseconds{500}) : stop.wait());
+    if (ended || !is_client)
+      continue;
+    if (const auto now = node->api().status(); now.cluster_replaced) {
+      status = complain("node " + options.name + " stops: " + now.problem, exit_unavailable);
+      ended = true;
+    }
+  }
   // The second signal does not wait.
   impatience quit{stop, {}, ends};
   node.reset();
-  return exit_ok;
+  return status;
 }
 
 } // namespace

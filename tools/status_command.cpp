@@ -6,9 +6,9 @@
 
 #include <CLI/CLI.hpp>
 
+#include "actors/api/plan.hpp"
 #include "libpaxtor/registry/commands.hpp"
 #include "libpaxtor/registry/level.hpp"
-#include "actors/api/plan.hpp"
 #include "net/transport/tls.hpp"
 #include "tools/commands.hpp"
 #include "tools/exit_status.hpp"
@@ -80,7 +80,9 @@ int run_status(const query_args& args, std::chrono::milliseconds patience) {
     *node, patience, [&](auto* self) { return api.members(self, {.deadline = patience}); });
   const auto versions = versions_of(members, api.node_name());
   const auto nodes = counts.sessions - 1; // without this command
-  const auto warnings = cluster_warnings(members);
+  auto warnings = cluster_warnings(members);
+  const auto links = link_warnings_of(*node);
+  warnings.insert(warnings.end(), links.lines.begin(), links.lines.end());
   if (args.given.json) {
     print_json({{"cluster", cluster_name},
                 {"cluster_id", cluster_id},
@@ -91,6 +93,7 @@ int run_status(const query_args& args, std::chrono::milliseconds patience) {
                 {"versions", versions},
                 {"certificate_left_ms", json(local)["certificate_left_ms"]},
                 {"warnings", warnings},
+                {"outdated_voter_lists", links.outdated},
                 {"counts", counts}});
     return exit_ok;
   }

@@ -62,11 +62,26 @@ std::string lines_of(const event_list& news, bool json) {
   return result;
 }
 
+/// Says on stderr when the node loses and regains its cluster: else no output would look like no
+/// events. `connected`: the state at the last call. Returns the present one.
+/// THROWS: failure, if the cluster has been replaced.
+bool report_contact(const client& node, bool connected) {
+  const auto now = node.api().status();
+  if (!now.joined)
+    return connected;
+  if (now.cluster_replaced)
+    throw failure{now.problem, exit_unavailable};
+  if (now.lease.valid != connected)
+    mention(connected ? "lost contact with the cluster, and keeps trying: " + now.problem
+                      : "in contact with the cluster again");
+  return now.lease.valid;
+}
+
 int run_watch(const watch_args& args) {
   return stay_until_signal(args.given, "watch", [&](client& node, signals& stop) {
     caf::scoped_actor self{node.system()};
     node.api().watch(self, args.prefix);
-    for (;;) {
+    for (bool connected = true;; connected = report_contact(node, connected)) {
       // The next list comes when this one is printed: a reader who stands still fills no memory.
       std::string lines;
       self->receive([&](const event_list& news) { lines = lines_of(news, args.given.json); },

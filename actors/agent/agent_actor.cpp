@@ -31,6 +31,10 @@ namespace {
 /// a mistake from becoming a busy loop. What is left goes with the next turn.
 constexpr int max_rounds = 16;
 
+/// A node without a lease logs the cause after the first time, and then at the second interval.
+constexpr std::chrono::seconds first_lease_report{5};
+constexpr std::chrono::minutes lease_report_every{1};
+
 caf::error has_left() {
   return make_error(errc::not_joined, "this node has left the cluster");
 }
@@ -137,6 +141,10 @@ caf::message_handler agent_actor::network() {
       setup_.progress->formed();
     },
     [this](net::hindered_atom, const std::string& why) { setup_.progress->hindered(why); },
+    [this](net::replaced_atom, const std::string& why) {
+      input turn{this};
+      on_replaced(why);
+    },
     [this](net::two_clusters_atom, const std::string& why) {
       log_.error("the list of voters mixes two clusters", {{"why", why}});
       setup_.progress->refused(make_error(errc::wrong_cluster, why));
@@ -181,6 +189,7 @@ caf::message_handler agent_actor::local() {
       input turn{this};
       agent_->tick(turn.now);
       resolver_->tick(turn.now);
+      report_lost_lease(turn.now);
     },
     [this](flush_atom) {
       flush_sent_ = false;
@@ -265,6 +274,8 @@ void agent_actor::flush(time_point now) {
   flushing_ = true;
   now_ = now;
   for (int round = 0; round < max_rounds; ++round) {
+    if (is_orphaned())
+      agent_->cancel_all(now, replaced_);
     const auto out = agent_->take_output();
     // I36: first the watchdog, then the owners.
     update_lease(now);
@@ -375,6 +386,7 @@ void agent_actor::take(const session::fence& what) {
 
 void agent_actor::take(const session::session_up& what) {
   fenced_ = false;
+  next_lease_report_.reset();
   log_.info("joined the cluster", {{"session", what.session.value}});
   setup_.progress->joined();
 }
@@ -386,6 +398,7 @@ void agent_actor::take(const session::session_down& what) {
     return;
   if (what.session.valid()) {
     log_.warn("the session is lost", {{"session", what.session.value}, {"why", what.reason}});
+    next_lease_report_ = now_ + first_lease_report;
     return;
   }
   if (what.code == session::failure::name_taken) {
@@ -442,6 +455,21 @@ void agent_actor::link_changed(time_point now, const std::string& bytes, bool up
     setup_.progress->unlinked(hello.node_name);
     resolver_->link_down(now, hello.node);
   }
+}
+
+void agent_actor::on_replaced(const std::string& why) {
+  replaced_ = why;
+  setup_.progress->replaced(why);
+  if (!why.empty())
+    log_.error(why);
+}
+
+void agent_actor::report_lost_lease(time_point now) {
+  if (leaving_ || !next_lease_report_ || now < *next_lease_report_)
+    return;
+  next_lease_report_ = now + lease_report_every;
+  log_.warn("this node has no lease and keeps trying",
+            {{"why", setup_.progress->problem(setup_.info.name)}});
 }
 
 void agent_actor::voters_are(time_point now, const session::voters_now& news) {

@@ -131,6 +131,12 @@ private:
   void link_changed(time_point now, const std::string& bytes, bool up);
   void frame(time_point now, const std::string& bytes);
   void owner_down(const caf::down_msg& what);
+  /// L5: `why` is not empty while this node's voters belong to another cluster.
+  void on_replaced(const std::string& why);
+  /// Its cluster has been replaced and its session is lost: every request fails.
+  [[nodiscard]] bool is_orphaned() const { return !replaced_.empty() && next_lease_report_; }
+  /// Logs the cause from time to time while a node that has joined has no lease.
+  void report_lost_lease(time_point now);
 
   // -- agent_status.cpp ------------------------------------------------------------------------
   [[nodiscard]] node_status status() const;
@@ -183,6 +189,10 @@ private:
   std::map<session::request_id, node_id> proving_;
   std::map<caf::actor_id, owner> owners_;
   std::vector<std::string> slow_starts_;
+  /// As last given to on_replaced.
+  std::string replaced_;
+  /// Set from the loss of a session until the next one opens.
+  std::optional<time_point> next_lease_report_;
 
   unsigned inputs_ = 0;
   bool flushing_ = false;

@@ -278,6 +278,12 @@ bool agent_actor::settle_proof(session::request_id id, const std::string& proble
 }
 
 void agent_actor::complete(const session::failed& what) {
+  if (what.code == session::failure::timed_out && is_orphaned()) {
+    // A proof is kept for the next start.
+    if (proving_.erase(what.id) == 0)
+      complete(session::failed{what.id, session::failure::cluster_replaced, replaced_});
+    return;
+  }
   if (what.code == session::failure::not_joined && proving_.erase(what.id) > 0)
     return; // This node leaves: the next one brings it again.
   if (resolver_->failed(now_, what) || settle_proof(what.id, what.detail))

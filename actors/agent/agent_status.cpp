@@ -30,6 +30,9 @@ node_status agent_actor::status() const {
   result.lease.valid = agent_->valid(now);
   if (result.lease.valid)
     result.lease.left = duration_cast<milliseconds>(agent_->lease().lease_end - now);
+  else
+    result.problem = setup_.progress->problem(setup_.info.name);
+  result.cluster_replaced = is_orphaned();
   result.lease.left_least = duration_cast<milliseconds>(agent_->least_left());
   result.lease.fences = fences_;
   result.requests_waiting = waiting_.size();

@@ -73,6 +73,8 @@ errc code_for(session::failure what) {
       return errc::overloaded;
     case session::failure::invalid:
       return errc::invalid;
+    case session::failure::cluster_replaced:
+      return errc::wrong_cluster;
     case session::failure::not_delivered:
       return errc::not_delivered;
   }

@@ -71,7 +71,7 @@ private:
         },
         [this](const caf::error& why) {
           const auto code = code_of(why);
-          if (code == errc::overloaded || code == errc::timed_out)
+          if (code == errc::overloaded || code == errc::timed_out || code == errc::wrong_cluster)
             delayed_send(this, try_again, look_atom::value);
           else
             quit(); // This node has left.

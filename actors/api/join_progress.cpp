@@ -87,6 +87,16 @@ void join_progress::hindered(std::string why) {
   hindrance_ = std::move(why);
 }
 
+void join_progress::replaced(std::string why) {
+  std::lock_guard guard{mutex_};
+  replaced_ = std::move(why);
+}
+
+std::string join_progress::why_replaced() const {
+  std::lock_guard guard{mutex_};
+  return replaced_;
+}
+
 void join_progress::joined() {
   std::lock_guard guard{mutex_};
   joined_ = true;
@@ -165,6 +175,49 @@ std::string join_progress::reasons_for(const std::vector<std::string>& silent) c
   return result;
 }
 
+std::vector<std::string> join_progress::unlinked_of(const std::vector<std::string>& voters,
+                                                    const std::string& self) const {
+  std::vector<std::string> result;
+  for (const auto& name : voters)
+    if (name != self && links_.count(name) == 0)
+      result.push_back(name);
+  return result;
+}
+
+std::string join_progress::cause(const std::vector<std::string>& voters,
+                                 const std::string& self) const {
+  const auto silent = unlinked_of(voters, self);
+  if (silent.empty()) {
+    if (!hindrance_.empty())
+      return hindrance_;
+    return formed_ ? "all voters are linked, but no leader has answered yet: see their logs"
+                   : "all voters are linked, but none reports a cluster yet: they may be founding "
+                     "one, so try again, and else see their logs";
+  }
+  auto text = "no link to " + reasons_for(silent);
+  const auto enough = silent.size() * 2 < voters.size();
+  if (!hindrance_.empty())
+    text += "; " + hindrance_;
+  else if (!enough && !voters_.empty())
+    text += "; more than half of its voters must answer: " + join_text(voters_, ", ")
+            + ". Start them, or if they are lost for good see `paxtor store force-new-cluster "
+              "--help`";
+  else if (enough && !formed_)
+    text += "; a new cluster needs all of its initial voters once";
+  return text;
+}
+
+std::string join_progress::problem(const std::string& self) const {
+  std::lock_guard guard{mutex_};
+  return replaced_.empty() ? cause(voters_, self) : replaced_;
+}
+
+bool join_progress::about_to_found(const std::vector<std::string>& given,
+                                   const std::string& self) const {
+  std::lock_guard guard{mutex_};
+  return !formed_ && hindrance_.empty() && unlinked_of(given, self).empty();
+}
+
 caf::error join_progress::explain(const std::vector<std::string>& given, const std::string& self,
                                   std::chrono::milliseconds waited) const {
   std::lock_guard guard{mutex_};
@@ -172,32 +225,20 @@ caf::error join_progress::explain(const std::vector<std::string>& given, const s
     return *refused_;
   if (left_)
     return make_error(errc::not_joined, "the node was told to leave while it joined");
+  if (!replaced_.empty())
+    return make_error(errc::wrong_cluster, replaced_);
   if (!taken_.empty())
     return make_error(errc::name_taken, taken_);
   const auto& voters = voters_.empty() ? given : voters_;
-  std::vector<std::string> silent;
-  for (const auto& name : voters)
-    if (name != self && links_.count(name) == 0)
-      silent.push_back(name);
+  const auto silent = unlinked_of(voters, self);
   const auto enough = silent.size() * 2 < voters.size();
   const auto refused = std::any_of(silent.begin(), silent.end(), [this](const auto& name) {
     const auto known = problems_.find(name);
     return known != problems_.end() && refusals_.count(known->second) != 0;
   });
-  std::string text = "the cluster was not joined within " + seconds(waited) + ": ";
-  if (!silent.empty())
-    text += "no link to " + reasons_for(silent);
-  else if (formed_)
-    text += "all voters are linked, but no leader answered";
-  else
-    text += "all voters are linked, but they have not formed a cluster";
-  if (!enough && !voters_.empty())
-    text += "; more than half of its voters must answer: " + join_text(voters_, ", ");
-  if (!silent.empty() && enough && !formed_ && hindrance_.empty())
-    text += "; a new cluster needs all of its initial voters once";
-  if (!hindrance_.empty())
-    text += "; " + hindrance_;
-  return make_error(refused && !enough ? errc::wrong_cluster : errc::timed_out, std::move(text));
+  return make_error(refused && !enough ? errc::wrong_cluster : errc::timed_out,
+                    "the cluster was not joined within " + seconds(waited) + ": "
+                      + cause(voters, self));
 }
 
 } // namespace paxtor::actors

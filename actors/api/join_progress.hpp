@@ -36,6 +36,8 @@ public:
   void formed();
   /// Too few voters say of which cluster they are, or have its log; empty: not so any more.
   void hindered(std::string why);
+  /// This node's voters now belong to another cluster; empty: they no longer do.
+  void replaced(std::string why);
   void joined();
   /// For good: no use to wait on. False if it has joined already.
   bool refused(caf::error why);
@@ -57,7 +59,20 @@ public:
   [[nodiscard]] caf::error explain(const std::vector<std::string>& given, const std::string& self,
                                    std::chrono::milliseconds waited) const;
 
+  /// Why the node `self`, which has joined, may have no lease.
+  [[nodiscard]] std::string problem(const std::string& self) const;
+  /// As last set by `replaced`.
+  [[nodiscard]] std::string why_replaced() const;
+  /// All of the given voters are linked, and nothing but time keeps them from founding a cluster.
+  [[nodiscard]] bool about_to_found(const std::vector<std::string>& given,
+                                    const std::string& self) const;
+
 private:
+  /// Those of `voters` that have no link.
+  [[nodiscard]] std::vector<std::string> unlinked_of(const std::vector<std::string>& voters,
+                                                     const std::string& self) const;
+  [[nodiscard]] std::string cause(const std::vector<std::string>& voters,
+                                  const std::string& self) const;
   /// Why there is no link to these, one after the other; those with one reason together.
   [[nodiscard]] std::string reasons_for(const std::vector<std::string>& silent) const;
 
@@ -71,6 +86,7 @@ private:
   std::optional<caf::error> refused_;
   std::string taken_;
   std::string hindrance_;
+  std::string replaced_;
   bool formed_ = false;
   bool joined_ = false;
   bool left_ = false;

@@ -37,6 +37,11 @@ constexpr std::chrono::milliseconds leave_patience{1000};
 /// How long the end of a node waits for whoever reads its log.
 constexpr std::chrono::milliseconds flush_patience{500};
 
+std::chrono::milliseconds founding_wait(const plan& what) {
+  return what.is_voter && !what.leases.founding.first_start ? net::usual_founding_wait
+                                                            : std::chrono::milliseconds{0};
+}
+
 std::uint64_t random_number() {
   std::random_device source;
   return (std::uint64_t{source()} << 32) | source();
@@ -100,6 +105,10 @@ caf::expected<std::shared_ptr<node>> node::join(caf::actor_system& sys, const pl
     left -= std::exchange(next, std::chrono::minutes{1});
     result->log_.warn("still joining", {{"why", describe(why_not(timeout - left))}});
   }
+  // L5: the wait before founding does not count against the timeout.
+  if (const auto extra = founding_wait(what);
+      how == outcome::timed_out && result->progress_->about_to_found(voters, what.options.name))
+    how = wait(extra);
   if (how == outcome::joined) {
     if (result->data_)
       result->data_->joined();
@@ -209,10 +218,18 @@ caf::error node::start_voter() {
   setup.seed = random.next();
   setup.listener = agent_;
   setup.history = {plan_.history_bytes, plan_.options.data_dir};
+  setup.may_found = founding_wait(plan_).count() == 0;
   auto made = spawn_voter(*sys_, std::move(setup));
   if (!made)
     return std::move(made.error());
   voter_ = std::move(*made);
+  if (voter_->cluster.valid()) {
+    std::vector<std::string> names;
+    for (const auto& member : voter_->stored.voters.members)
+      names.push_back(member.name);
+    progress_->formed();
+    progress_->voters_are(std::move(names));
+  }
   return {};
 }
 
@@ -231,6 +248,7 @@ caf::expected<std::uint16_t> node::start_hub(const session::hello_frame& hello) 
     log_.warn(
       "tls-names is off: anyone with a certificate from the CA can pose as any node or voter");
   options.max_links = max_links();
+  options.founding_wait = founding_wait(plan_);
   if (voter_) {
     options.boxes[net::mailbox::acceptor] =
       caf::actor_cast<caf::strong_actor_ptr>(voter_->acceptor);
@@ -305,8 +323,13 @@ caf::error node::start(net::parking_unit* unit, const std::function<void()>& sta
   hello.ttl_us = static_cast<std::uint64_t>(plan_.leases.ttl.count());
   if (const auto where = plan_.reached_at())
     hello.endpoint = to_string(*where);
+  for (const auto& one : plan_.voters)
+    hello.listed.members.push_back({{}, one.name, to_string(one.address)});
   if (voter_) {
     hello.voter = voter_->id;
+    // L5: from the first hello on, so that no caller can talk the node into another cluster.
+    hello.cluster = voter_->cluster;
+    hello.stored = voter_->stored;
     hello.openings = voter_->openings;
     // A standby waits for what has formed without it.
     if (plan_.is_voter)

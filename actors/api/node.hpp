@@ -92,6 +92,9 @@ public:
   /// It leaves, or has left: nobody can use it any more.
   [[nodiscard]] bool leaving() const;
 
+  /// Not empty: see node_status::cluster_replaced. Never waits for an actor.
+  [[nodiscard]] std::string why_replaced() const { return progress_->why_replaced(); }
+
 private:
   /// `started`: called before anything can come from the cluster.
   [[nodiscard]] caf::error start(net::parking_unit* unit, const std::function<void()>& started);

@@ -161,7 +161,7 @@ constexpr option table[] = {
   {"memory", &o::memory, stay::node, "on|off", defaults{"off"},
    "for a voter without --data-dir: keep the log in memory, and lose it when the process exits"},
   {"first_start", &o::first_start, stay::node, "on|off", defaults{"off"},
-   "no earlier cluster can exist at these addresses, so a new one need not wait out a ttl"},
+   "no earlier cluster can exist at these addresses, so a new one grants without waiting"},
   {"token_floor", &o::token_floor, stay::node, "N", defaults{"0"},
    "the lowest fencing token to grant, for voters whose clock is behind"},
   {"history", &o::history, stay::node, "SIZE", defaults{"64MiB"},

@@ -282,6 +282,8 @@ void to_json(json& out, const node_status& what) {
          {"leader", shown_or_null(what.leader)},
          {"voters", what.voters},
          {"has_lease", what.lease.valid},
+         {"problem", shown_or_null(what.problem)},
+         {"cluster_replaced", what.cluster_replaced},
          {"lease_left_ms", what.lease.left.count()},
          {"lease_left_least_ms", what.lease.left_least.count()},
          {"fences", what.lease.fences},

@@ -96,7 +96,7 @@ void door::belongs_to(const std::shared_ptr<actors::node>& who) {
 reply door::answer(const request& what) {
   const std::string_view path{what.path};
   if (path == "/livez")
-    return is_live();
+    return live();
   if (path == "/readyz")
     return ready(what.query.contains("lease"));
   if (path == "/metrics")
@@ -128,10 +128,21 @@ reply door::metrics() const {
   return {200, std::string{metrics_type}, metrics_page(of->numbers())};
 }
 
+reply door::live() const {
+  std::lock_guard guard{mutex_};
+  // Only a restart helps such a node. One that keeps a log may have the last copy, so it stays.
+  if (node_ && !node_->numbers().peers.self().voter.valid())
+    if (const auto why = node_->why_replaced(); !why.empty())
+      return refusal(503, why);
+  return is_live();
+}
+
 reply door::ready(bool lease_only) const {
   std::unique_lock guard{mutex_};
   if (node_ && node_->leaving())
     return refusal(503, "this node has left the cluster: restart it");
+  if (const auto why = node_ ? node_->why_replaced() : std::string{}; !why.empty())
+    return refusal(503, why);
   const auto left = node_ ? node_->lease().left_ns() : 0;
   if (left <= 0)
     return refusal(503, "this node has no lease: it cannot reach a leader with a quorum; its log "

@@ -44,6 +44,7 @@ private:
   door(caf::actor_system& sys, std::string cluster_name, std::string address);
 
   [[nodiscard]] reply answer(const request& what);
+  [[nodiscard]] reply live() const;
   [[nodiscard]] reply ready(bool lease_only) const;
   [[nodiscard]] reply metrics() const;
 

@@ -55,7 +55,8 @@ supervisor_actor::supervisor_actor(caf::actor_config& cfg, setup given)
     : net::own_actor(cfg),
       setup_(std::move(given)),
       log_(setup_.name),
-      formation_(setup_.name, setup_.initial_names, *setup_.state, setup_.addresses),
+      formation_(setup_.name, setup_.initial_names, *setup_.state, setup_.addresses,
+                 setup_.may_found),
       openings_(setup_.store->openings()),
       book_of_openings_(openings_.known),
       gate_(setup_.state->self, to_judge(*setup_.state, openings_), objections) {
@@ -86,9 +87,17 @@ caf::behavior supervisor_actor::make_behavior() {
     [this](net::link_down_atom, const std::string& bytes) { on_link(bytes, false); },
     [this](net::formation_atom, const std::string& bytes) { on_report(bytes); },
     [this](net::refused_atom, const std::string& why) { on_condemned(why); },
+    [this](net::superseded_atom, const std::string& why) {
+      on_condemned(std::string{storage::second_cluster_mark} + why);
+    },
+    [this](net::may_found_atom, bool allowed) {
+      formation_.allow_founding(allowed);
+      follow_up();
+    },
     [this](net::voters_atom, const std::string& bytes) { on_voters(bytes); },
     [this](net::cluster_is_atom, std::uint64_t id) {
       chosen_ = cluster_id{id};
+      formation_.join(chosen_);
       tell_all(false);
     },
     [this](const session::log_news& news) { on_log(news); },
@@ -174,7 +183,7 @@ void supervisor_actor::on_report(const std::string& bytes) {
   auto ok = session::decode_frame(bytes, decoded) == session::frame_error::none;
   auto told = std::get_if<session::formation_frame>(&decoded);
   if (!ok || told == nullptr) {
-    dropped_.log(net::level::warn, "a formation report that cannot be read was dropped");
+    dropped_.log(net::level::warn, "dropped a formation report that cannot be read");
     return;
   }
   const auto& report = told->report;
@@ -190,11 +199,11 @@ void supervisor_actor::on_report(const std::string& bytes) {
     return;
   // L5: each name stands for one store. With two of them some voters could form one cluster, and
   // some another.
-  if (std::count_if(linked_.begin(), linked_.end(),
-                    [&](const auto& x) { return x.second == report.name; })
-      > 1) {
+  const auto namesakes = std::count_if(linked_.begin(), linked_.end(),
+                                       [&](const auto& x) { return x.second == report.name; });
+  if (namesakes > 1 && !(report.formed && report.pledged == chosen_)) {
     dropped_.log(net::level::warn,
-                 "two nodes have the same name: no cluster is formed with it until one is stopped",
+                 "two nodes have the same name: stop one of them, or no cluster can be founded",
                  {{"name", report.name}});
     return;
   }
@@ -220,7 +229,7 @@ void supervisor_actor::on_log(const session::log_news& news) {
   log_.info(votes == voted && !first ? "the voters have changed"
             : votes                  ? "this node is a voter"
             : first                  ? "this node follows the log as a standby"
-                                     : "this node votes no more: it goes on as a standby",
+                                     : "this node no longer votes: it is now a standby",
             {{"voters", names_of(voters_.voters)}, {"slot", to_string(voters_.since)}});
   tell_hub();
 }
@@ -326,10 +335,9 @@ void supervisor_actor::stand_outside() {
   outside_ = true;
   auto why =
     "the cluster (voters " + names_of(formation_.voters())
-    + ") counts on this store, which is blank: it has lost "
-      "what it promised, and never votes (a voter that forgot must not make decided values "
-      "vanish); the node goes on as a client node. Start it with a new data directory, and "
-      "it becomes a new voter in its old place";
+    + ") counts on this store, but the store is blank. It has lost its earlier votes, so it "
+      "never votes again, and the node continues as a client node. Restart it with an empty data "
+      "directory: it then rejoins as a new voter";
   stop_roles();
   tell_hub();
   if (setup_.listener)
@@ -344,8 +352,9 @@ void supervisor_actor::tell_hub() {
   send(to, net::openings_atom::value, encode(openings_));
   if (outside_)
     send(to, net::outsider_atom::value);
-  if (started_) {
+  if (formation_.state() == phase::formed) {
     net::founders by;
+    by.by_this_store = formation_.founder();
     for (const auto& who : formation_.voters().members)
       by.names.push_back(who.name);
     send(to, net::cluster_is_atom::value, formation_.cluster().value, std::move(by));

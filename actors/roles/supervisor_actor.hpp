@@ -35,6 +35,8 @@ public:
     std::shared_ptr<const paxos::recovered> state;
     colleagues roles; ///< `supervisor` is filled in
     caf::actor listener;
+    /// False: it founds no cluster before the hub allows it.
+    bool may_found = true;
   };
 
   supervisor_actor(caf::actor_config& cfg, setup given);

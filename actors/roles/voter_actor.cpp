@@ -36,6 +36,11 @@ caf::expected<voter_handles> spawn_voter(caf::actor_system& sys, voter_setup set
   result.id = state->self;
   result.openings = store->openings();
   result.store = store->describe();
+  if (state->formation && state->formation->formed) {
+    result.cluster = state->formation->cluster;
+    auto position = paxos::position_of(*state, state->formation->voters);
+    result.stored = {position.voters_since, std::move(position.voters)};
+  }
   if (!store->in_place())
     result.storage = net::spawn_own_thread<storage_actor>(sys, setup.name, store, setup.peers);
   result.snapshots = net::spawn_own_thread<snapshot_actor>(sys);
@@ -54,6 +59,7 @@ caf::expected<voter_handles> spawn_voter(caf::actor_system& sys, voter_setup set
   inside.store = std::move(store);
   inside.state = std::move(state);
   inside.roles = result;
+  inside.may_found = setup.may_found;
   inside.listener = std::move(setup.listener);
   result.supervisor = net::spawn_own_thread<supervisor_actor>(sys, std::move(inside));
   return result;

@@ -52,6 +52,8 @@ struct voter_setup {
     std::uint64_t bytes = 0;
     std::string directory{};
   } history{};
+  /// False: it founds no cluster before the hub allows it (net::may_found_atom).
+  bool may_found = true;
 };
 
 /// All take (net::stop_atom) through `supervisor`, which stops the roles and ends. `supervisor`
@@ -62,6 +64,9 @@ struct voter_handles : colleagues {
   voter_id id;
   /// For the hello.
   paxos::openings_note openings;
+  /// The cluster and its voters as the store has them; not valid() and not known() if it has none.
+  cluster_id cluster;
+  session::voters_now stored;
   /// What keeps the log, for people.
   std::string store;
 };

@@ -42,7 +42,7 @@ cluster_id cluster_of(const configuration& voters) {
 }
 
 formation::formation(std::string self_name, std::vector<std::string> names, const recovered& state,
-                     std::map<std::string, std::string> addresses)
+                     std::map<std::string, std::string> addresses, bool may_found)
     : name_(std::move(self_name)),
       self_(state.self),
       names_(std::move(names)),
@@ -50,12 +50,18 @@ formation::formation(std::string self_name, std::vector<std::string> names, cons
       pledge_(state.formation),
       safe_(state.formation),
       seed_(state.seed),
-      seed_digest_(seed_digest(state)) {
+      seed_digest_(seed_digest(state)),
+      may_found_(may_found) {
   std::sort(names_.begin(), names_.end());
   // L5: whoever has voted is formed, also if the crash came before that was written.
   const bool voted = state.promised.valid() || !state.accepted.empty() || state.snapshot;
   if (pledge_ && !pledge_->formed && voted)
     write_down(pledge_->cluster, pledge_->voters, true, pledge_->legacy);
+  consider();
+}
+
+void formation::allow_founding(bool allowed) {
+  may_found_ = allowed;
   consider();
 }
 
@@ -66,7 +72,8 @@ void formation::step(const formation_report& peer) {
                        : !peer.formed;
   // Whoever has formed a cluster with this name in it may be known by another name than we expect:
   // the voters were replaced since.
-  const bool ours = initial || (peer.formed && find(peer.voters, name_) != nullptr);
+  const bool ours =
+    initial || (peer.formed && (find(peer.voters, name_) != nullptr || peer.pledged == joins_));
   if (!ours || peer.name == name_ || !peer.voter.valid() || peer.voter == self_ || !sound) {
     ++dropped_;
     return;
@@ -129,7 +136,7 @@ void formation::heard_voters(const configuration& current) {
 }
 
 void formation::consider() {
-  if (outsider_ || (pledge_ && pledge_->formed))
+  if (!may_found_ || outsider_ || (pledge_ && pledge_->formed))
     return;
   // A standby pledges nothing.
   if (!std::binary_search(names_.begin(), names_.end(), name_))
@@ -167,7 +174,8 @@ bool formation::alike(const std::string& name) const {
 }
 
 void formation::write_down(cluster_id cluster, configuration voters, bool formed, bool legacy) {
-  pledge_ = write_formation{cluster, std::move(voters), formed, legacy};
+  const bool founds = formed && voters.contains(self_) && seed_digest_.empty();
+  pledge_ = write_formation{cluster, std::move(voters), formed, legacy, founds};
   last_write_ = last_write_.next();
   writes_.push_back(write{last_write_, {*pledge_}});
   if (formed && seed_)

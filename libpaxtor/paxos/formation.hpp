@@ -50,7 +50,15 @@ public:
   /// not among them it never pledges: it waits for a cluster that has formed, to be its standby.
   /// `addresses`: where the initial voters are, by name, as far as known.
   formation(std::string self_name, std::vector<std::string> names, const recovered& state,
-            std::map<std::string, std::string> addresses = {});
+            std::map<std::string, std::string> addresses = {}, bool may_found = true);
+
+  /// L5: while founding is not allowed, this voter makes no pledge and completes none. It still
+  /// takes over a cluster that has formed.
+  void allow_founding(bool allowed);
+
+  /// L5: the node belongs to this cluster. Any of its voters may report how it was formed, also one
+  /// that is not in `names`.
+  void join(cluster_id cluster) { joins_ = cluster; }
 
   /// A report of another voter arrived (or this voter's peer answered). A report that is malformed,
   /// or of no initial voter, is counted and dropped.
@@ -81,6 +89,8 @@ public:
   [[nodiscard]] cluster_id cluster() const;
   [[nodiscard]] const configuration& voters() const;
   [[nodiscard]] bool legacy() const { return pledge_ && pledge_->legacy; }
+  /// See write_formation::founder.
+  [[nodiscard]] bool founder() const { return pledge_ && pledge_->founder; }
   /// For logs: the names not yet heard of or not yet pledged alike.
   [[nodiscard]] std::vector<std::string> waiting_for() const;
   [[nodiscard]] std::uint64_t dropped() const { return dropped_; }
@@ -107,6 +117,8 @@ private:
   std::optional<write_snapshot> seed_;
   std::string seed_digest_;
   bool outsider_ = false;
+  bool may_found_;
+  cluster_id joins_;
   write_id last_write_;
   write_id durable_;
   std::vector<write> writes_;

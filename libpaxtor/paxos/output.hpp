@@ -14,6 +14,7 @@
 #include <variant>
 #include <vector>
 
+#include "libpaxtor/base/fields.hpp"
 #include "libpaxtor/base/ids.hpp"
 #include "libpaxtor/paxos/messages.hpp"
 
@@ -50,7 +51,10 @@ struct write_formation {
   bool formed = false;
   /// V2: the cluster's log begins with entries of the build 19d7842.
   bool legacy = false;
-  void fields(auto& archive) { archive(cluster, voters, formed, unless_default{legacy}); }
+  /// L5: this store helped to found the cluster from empty stores. False in a store that joined
+  /// later, was forced or restored, or was formed by a release that did not record it.
+  bool founder = false;
+  void fields(auto& archive) { archive(cluster, voters, formed, legacy, unless_default{founder}); }
 };
 
 using write_op =

@@ -115,6 +115,12 @@ void agent::cancel(time_point now, request_id id) {
   requests_.give_up(id, "cancelled");
 }
 
+void agent::cancel_all(time_point now, const std::string& why) {
+  begin(now);
+  for (const auto id : table_.ids())
+    requests_.give_up(id, why);
+}
+
 void agent::leave(time_point now) {
   begin(now);
   cycle_.leave();

@@ -79,6 +79,8 @@ public:
   /// with a voter_set: how things stand now.
   request_id change(time_point now, change_voters what, std::optional<time_point> deadline);
   void cancel(time_point now, request_id id);
+  /// Cancels every request that has no outcome yet; `why` becomes the detail of its failure.
+  void cancel_all(time_point now, const std::string& why);
   /// Stops everything that this node owns (as a fence does, strict owners too), closes the session,
   /// then `session_left`: after one ttl in any case; what is left then expires by itself.
   void leave(time_point now);

@@ -54,6 +54,8 @@ enum class failure : std::uint8_t {
   invalid,    ///< out of bounds; `detail` says what
   /// A message never reached its singleton, whose host cannot be reached.
   not_delivered,
+  /// L5: the node's voters now belong to another cluster. Nothing is held, nothing was done.
+  cluster_replaced,
 };
 
 struct failed {

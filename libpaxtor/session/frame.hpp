@@ -38,11 +38,21 @@ struct hello_frame {
   voters_now voters{};                     ///< who votes, as far as this node knows
   paxos::openings_note openings{};         ///< of voters' stores (L5)
   std::uint32_t caf_version = 0;           ///< 1706 for 0.17.6; 0 if its release sends none
+  /// The voters by the sender's store at its start. They may be old, so no node follows them.
+  voters_now stored{};
+  paxos::configuration listed{}; ///< the sender's --voters list, without ids
+  /// From a voter, for `paxtor status`, as of this hello: nodes whose --voters list is out of date,
+  /// and its warnings about other clusters.
+  std::vector<std::string> outdated{};
+  std::vector<std::string> warnings{};
+  [[nodiscard]] const voters_now& latest_voters() const {
+    return stored.newer_than(voters) ? stored : voters;
+  }
   /// A voter whose log is new: the voter of its name is still the one with the lost log.
   [[nodiscard]] bool awaits_vote() const;
   void fields(auto& archive) {
     archive(cluster_name, cluster, node, node_name, voter, endpoint, ttl_us, initial_voters,
-            versions, voters, openings, caf_version);
+            versions, voters, openings, caf_version, stored, listed, outdated, warnings);
   }
 };
 

@@ -138,8 +138,11 @@ void sqlite_store::database::check_place(const std::string& file) {
                      "promised more since"
                    + advice);
   std::string why;
-  if (tables->read_fact(condemned_fact, why))
-    throw db_error(file + ": was restored or rolled back (" + why + ")" + advice);
+  if (!tables->read_fact(condemned_fact, why))
+    return;
+  if (why.starts_with(second_cluster_mark))
+    throw db_error(file + ": " + why);
+  throw db_error(file + ": was restored or rolled back (" + why + ")" + advice);
 }
 
 void sqlite_store::database::mark_open(bool open) {

@@ -2,6 +2,7 @@
 
 #include <optional>
 #include <string>
+#include <string_view>
 #include <vector>
 
 #include "libpaxtor/base/ids.hpp"
@@ -9,6 +10,10 @@
 #include "libpaxtor/paxos/output.hpp"
 
 namespace paxtor::storage {
+
+/// Begins the reason for store::condemn if the store was not restored, but has founded a cluster
+/// beside an older one. The rest of that reason says what to do.
+inline constexpr std::string_view second_cluster_mark = "belongs to a second cluster: ";
 
 /// What a store says of a call. `why` is empty on success, else one line that says what to do.
 struct result {

@@ -80,7 +80,8 @@ TEST_CASE("join progress: the voters are those of now, not those that were given
   now.no_link("d", "no answer from 127.0.0.1:4: is the host up?");
   CHECK(describe(now.explain({"a"}, "n", std::chrono::milliseconds{5000}))
         == "timed_out: the cluster was not joined within 5.0 s: no link to d (no answer from "
-           "127.0.0.1:4: is the host up?); more than half of its voters must answer: a, d");
+           "127.0.0.1:4: is the host up?); more than half of its voters must answer: a, d. "
+           "Start them, or if they are lost for good see `paxtor store force-new-cluster --help`");
 }
 
 TEST_CASE("join progress: that the name is taken is news once, and the reason") {
@@ -91,6 +92,19 @@ TEST_CASE("join progress: that the name is taken is news once, and the reason") 
   CHECK(now.name_taken("x is there, at h:1"));
   const auto why = now.explain(abc, "x", std::chrono::milliseconds{1500});
   CHECK(describe(why) == "name_taken: x is there, at h:1");
+}
+
+TEST_CASE("join progress: a known cause takes the place of a guess") {
+  join_progress now;
+  now.linked("b");
+  now.linked("c");
+  CHECK(now.about_to_found(abc, "a"));
+  now.hindered("the cluster has lost its quorum");
+  CHECK_FALSE(now.about_to_found(abc, "a"));
+  CHECK(describe(now.explain(abc, "a", std::chrono::milliseconds{1500}))
+        == "timed_out: the cluster was not joined within 1.5 s: the cluster has lost its quorum");
+  now.replaced("it has been replaced");
+  CHECK(describe(now.explain(abc, "a", {})) == "wrong_cluster: it has been replaced");
 }
 
 } // namespace join_progress_test

@@ -30,6 +30,7 @@ public:
     result.ttl = 3s;
     result.guardian = false;
     result.memory = true;
+    result.first_start = true;
     result.log_level = std::getenv("PAXTOR_TEST_LOG") != nullptr ? "debug" : "off";
     result.listen = "127.0.0.1:0";
     for (std::size_t i = 0; i < names_.size(); ++i) {
@@ -165,6 +166,15 @@ TEST_CASE(
   CHECK((*found).status().cluster_id == now);
   (*found).leave();
   CHECK(client.api.status().cluster_id == before);
+  REQUIRE(eventually([&client] { return client.api.status().cluster_replaced; }));
+  CHECK(client.api.status().problem.find("Restart this node") != std::string::npos);
+  caf::scoped_actor self{*client.sys};
+  CHECK(wait<paxtor::grant>(client.api.lock(self, "k")).code == errc::wrong_cluster);
+  client.api.leave();
+  auto again = paxtor::join(*client.sys, all.options("x", abc));
+  REQUIRE(again);
+  client.api = *again;
+  CHECK(client.api.status().cluster_id == now);
 }
 
 TEST_CASE("the voter that is left of a cluster in memory says what is lost, as the others do") {
@@ -186,14 +196,14 @@ TEST_CASE("the voter that is left of a cluster in memory says what is lost, as t
   }
   CHECK(eventually([&a] {
     const auto why = a.api.counters()["net"]["hindered"].get<std::string>();
-    return why.find("its voters 'b', 'c' were started anew") != std::string::npos;
+    return why.find("voters 'b', 'c' restarted without their data") != std::string::npos;
   }));
   for (auto& one : joining)
     one.join();
   for (const auto& [name, why] : said) {
     INFO(why);
-    CHECK(why.find("only 'a' belongs to cluster") != std::string::npos);
-    CHECK(why.find("start all of them anew") != std::string::npos);
+    CHECK(why.find("force-new-cluster DIR` on 'a'") != std::string::npos);
+    CHECK(why.find("--memory") != std::string::npos);
   }
 }
 

@@ -322,6 +322,8 @@ std::string describe(session::failure code) {
       return "invalid";
     case failure::not_delivered:
       return "not_delivered";
+    case failure::cluster_replaced:
+      return "cluster_replaced";
   }
   return "?";
 }

@@ -142,6 +142,8 @@ std::string word(session::failure code) {
       return "invalid";
     case failure::not_delivered:
       return "not delivered";
+    case failure::cluster_replaced:
+      return "cluster replaced";
   }
   return "?";
 }

@@ -312,6 +312,19 @@ TEST_CASE("cancel ends what waits, whatever it is") {
   CHECK(x.notices<failed>(1).size() == 1);
 }
 
+TEST_CASE("cancel_all ends every request of a node that has no cluster") {
+  world x{1};
+  x.members[0].cut = true;
+  const auto first = x.lock(0, 1, "k");
+  const auto second = x.lock(0, 2, "l");
+  x.at(0).cancel_all(x.now, "replaced");
+  x.settle();
+  for (const auto id : {first, second}) {
+    REQUIRE(x.ended<failed>(0, id));
+    CHECK(x.ended<failed>(0, id)->detail == "replaced");
+  }
+}
+
 TEST_CASE("R4: a lost effect is made up for by a sync") {
   world x{2};
   x.join_all();

@@ -270,6 +270,8 @@ TEST_CASE("restore: voters with the same seed form a cluster whose first snapsho
   exchange_reports(all);
   for (const auto& voter : all) {
     REQUIRE(voter.formed());
+    // An older cluster must not stop one that the operator has restored.
+    CHECK_FALSE(voter.rule.founder());
     // One write, so that no crash leaves a formed voter without the snapshot.
     REQUIRE(voter.last_write.size() == 3);
     const auto& snapshot = std::get<paxos::write_snapshot>(voter.last_write[1]);

@@ -262,4 +262,36 @@ TEST_CASE("a single voter forms alone") {
   CHECK(x.state() == phase::formed);
 }
 
+TEST_CASE("L5: a voter founds nothing while that is not allowed") {
+  formation alone{"a", {"a"}, blank(a), {}, false};
+  CHECK(alone.take_writes().empty());
+  CHECK(alone.state() == phase::gathering);
+  alone.allow_founding(true);
+  CHECK(alone.take_writes().size() == 1);
+
+  // One of three is enough to stop all.
+  auto all = fresh();
+  all[0].x.allow_founding(false);
+  for (int i = 0; i < 3; ++i)
+    talk(all);
+  CHECK(all[0].x.state() == phase::gathering);
+  CHECK(all[1].x.state() == phase::pledged);
+}
+
+TEST_CASE("L5: a new store joins a cluster whose voters it does not list, and is no founder") {
+  auto all = fresh();
+  for (int i = 0; i < 3; ++i)
+    talk(all);
+  CHECK(all[0].store.formation->founder);
+  formation late{"d", {"d"}, blank(voter_id{4711}), {}, false};
+  late.step(all[1].x.report());
+  CHECK(late.state() == phase::gathering);
+  late.join(all[1].x.cluster());
+  late.step(all[1].x.report());
+  late.persisted(late.take_writes().at(0).id);
+  CHECK(late.state() == phase::formed);
+  CHECK(late.cluster() == all[1].x.cluster());
+  CHECK_FALSE(late.founder());
+}
+
 } // namespace formation_test

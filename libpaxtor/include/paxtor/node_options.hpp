@@ -83,7 +83,8 @@ struct node_options {
   /// trace, debug, info, warn, error or off; to stderr.
   std::string log_level = "warn";
   /// Says that no earlier cluster can exist at the voters' addresses. A new cluster then grants at
-  /// once; otherwise it first waits out one ttl. It is implied when the system picks the port.
+  /// once; otherwise its voters listen 2.5 s for an older cluster, and it waits out one ttl. It is
+  /// implied when the system picks the port.
   bool first_start = false;
   /// No fencing token will be lower than this. A new cluster starts its tokens at the time of day
   /// in microseconds, so only voters with a wrong clock need it. Give it to all voters.

@@ -306,6 +306,11 @@ struct node_status : legacy::status_access {
   std::optional<std::chrono::milliseconds> certificate_left{};
   /// Problems with this node's settings, for people.
   std::vector<std::string> warnings{};
+  /// Why it has no lease, in one line for people; "": it has one.
+  std::string problem{};
+  /// Its voters now belong to another cluster of the same name, so its requests fail with
+  /// wrong_cluster. Restart it, or leave and join again.
+  bool cluster_replaced = false;
   bool operator==(const node_status&) const = default;
 };
 

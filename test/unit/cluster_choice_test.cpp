@@ -5,12 +5,12 @@
 
 #include <doctest/doctest.h>
 
-#include "net/cluster_choice.hpp"
+#include "libpaxtor/session/cluster_choice.hpp"
 
 namespace cluster_choice_test {
 
 using namespace paxtor;
-using namespace paxtor::net;
+using namespace paxtor::session;
 
 namespace {
 
@@ -52,13 +52,18 @@ TEST_CASE("choice: more than half of the given voters lead to their cluster") {
   const auto one = choose_cluster({says("a", x, abc, now), silent("b"), silent("c")});
   CHECK(one.taken == cluster_id{});
   CHECK(names(one.waiting, "only 'a' belongs to cluster " + to_string(x)));
-  CHECK(names(one.waiting, "'b', 'c'"));
+  CHECK(names(one.waiting, "Start the other voters"));
   CHECK(names(one.waiting, "force-new-cluster"));
   // Nothing is lost: the list is old.
   const auto old = choose_cluster(
     {says("a", x, abc, voters(5, {"a", "d", "e"})), silent("b"), silent("c", false)});
-  CHECK(names(old.waiting, "the voters are now a=,d=,e=: correct the list"));
+  CHECK(names(old.waiting, "out of date: use --voters a=HOST:PORT,d=HOST:PORT,e=HOST:PORT"));
   CHECK_FALSE(names(old.waiting, "force-new-cluster"));
+  // After force-new-cluster the list has too many.
+  const auto forced =
+    choose_cluster({says("a", x, {"a"}, voters(5, {"a"})), silent("b"), silent("c")});
+  CHECK(names(forced.waiting, "--standby"));
+  CHECK_FALSE(names(forced.waiting, "force-new-cluster"));
   CHECK(choose_cluster({says("a", x, {"a"}, voters(1, {"a"}))}).taken == x);
 }
 
@@ -111,13 +116,26 @@ TEST_CASE("choice: voters that came back blank are named once the others are no 
   // One of three: it is brought in again (L6).
   CHECK(lost_majority(now, {{"a", id(0)}, {"b", fresh}, {"c", id(2)}}).empty());
   // Whoever is down may come back with its store.
-  CHECK(lost_majority(now, {{"a", id(0)}, {"b", fresh}}).empty());
+  CHECK(names(lost_majority(now, {{"a", id(0)}, {"b", fresh}}),
+              "no link to 'c'. Start the missing voters"));
   const auto said = lost_majority(now, {{"a", id(0)}, {"b", fresh}, {"c", other}, {"d", fresh}});
-  CHECK(names(said, "its voters 'b', 'c' were started anew without their stores"));
-  CHECK(names(said, "'a' is no majority"));
-  CHECK(names(said, "force-new-cluster"));
-  CHECK(
-    names(lost_majority(now, {{"a", voter_id{9}}, {"b", fresh}, {"c", other}}), "none is left"));
+  CHECK(names(said, "voters 'b', 'c' restarted without their data"));
+  CHECK(names(said, "only 'a' still has the log. Do not delete"));
+  CHECK(names(said, "force-new-cluster DIR` on 'a'"));
+  CHECK(names(lost_majority(now, {{"a", voter_id{9}}, {"b", fresh}, {"c", other}}),
+              "no voter has the log"));
+}
+
+TEST_CASE("choice: a node without a cluster also learns that two of three stores are lost") {
+  const auto now = voters(1, abc);
+  std::vector given{says("a", x, abc, now), silent("b"), silent("c")};
+  given[0].voter = now.voters.members[0].id;
+  given[1].voter = voter_id{4711};
+  given[2].voter = voter_id{4712};
+  const auto found = choose_cluster(given);
+  CHECK(found.taken == cluster_id{});
+  CHECK(names(found.waiting, "the cluster has lost its quorum"));
+  CHECK(names(found.waiting, "force-new-cluster DIR` on 'a'"));
 }
 
 } // namespace cluster_choice_test
