@@ -36,7 +36,7 @@ void convert_fields(const msgpack::object& from, auto&... all) {
     throw msgpack::type_error();
   const auto& array = from.via.array;
   std::uint32_t next = 0;
-  ((next < array.size && (array.ptr[next++].convert(field(all)), true)) && ...);
+  (void)((next < array.size && (array.ptr[next++].convert(field(all)), true)) && ...);
 }
 
 template <class Variant, std::size_t... Is>

@@ -53,12 +53,11 @@ result move_store(const std::filesystem::path& from, const std::filesystem::path
 result check_no_store(const std::string& directory) {
   const auto database = directory + "/" + sqlite_store::file_name;
   std::error_code error;
-  for (const auto& file : {database, log_of(database)})
-    if (std::filesystem::exists(file, error))
-      return {directory + " already holds a voter's store (" + file
-              + "), and a restore never overwrites one: move the directory away, or give a new "
-                "one"};
-  return {};
+  const auto file = std::filesystem::exists(database, error) ? database : log_of(database);
+  if (!std::filesystem::exists(file, error))
+    return {};
+  return {directory + " already holds a voter's store (" + file
+          + "), and a restore never overwrites one: move the directory away, or give a new one"};
 }
 
 result create_seeded_store(const std::string& directory, voter_id voter,

@@ -62,8 +62,9 @@ std::uint64_t next_token(const kept_nodes& nodes, const std::string& key) {
 std::map<std::string, std::string> entries_of_load(const kept_nodes& nodes) {
   std::map<std::string, std::string> entries;
   const auto list = nodes.mark.start(nodes.args("entries", {"load", "--json"}));
-  while (const auto entry = list->read_json(in_time))
-    entries[(*entry)["key"].get<std::string>()] = (*entry)["value"].get<std::string>();
+  const auto next = [&list] { return list->read_json(in_time).value_or(nlohmann::json{}); };
+  for (auto entry = next(); !entry.is_null(); entry = next())
+    entries[entry["key"].get<std::string>()] = entry["value"].get<std::string>();
   return entries;
 }
 
