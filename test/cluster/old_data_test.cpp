@@ -114,6 +114,23 @@ TEST_CASE("old data: a24e44a with a snapshot") {
   open_a24e44a("drained");
 }
 
+TEST_CASE("old data: a backup of a migrated log restores the migrated state") {
+  const stored_cluster stored{"19d7842-log"};
+  kept_nodes nodes{{}, "node", stored.directories()};
+  const auto file = nodes.files.file("backup");
+  REQUIRE(nodes.mark.run({"snapshot", "save", file, "--voters", nodes.voters}).status == 0);
+  nodes.running.clear();
+  nodes.elsewhere.clear();
+  for (const auto& name : nodes.names) {
+    REQUIRE(nodes.mark.run({"snapshot", "restore", file, "--data-dir", nodes.dir(name)}).status
+            == 0);
+    nodes.begin(name);
+  }
+  for (const auto& name : nodes.names)
+    nodes.wait_ready(name);
+  check_migrated(nodes);
+}
+
 TEST_CASE("old data: the migration survives kills, and a blank voter gets the same state") {
   const stored_cluster stored{"19d7842-log"};
   const auto seed = std::random_device{}();

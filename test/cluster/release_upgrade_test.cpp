@@ -52,6 +52,10 @@ public:
     return nodes_.run(command, args);
   }
 
+  [[nodiscard]] outcome save_snapshot(const std::string& file) const {
+    return nodes_.mark.run({"snapshot", "save", file, "--voters", nodes_.voters, "--ttl", ttl});
+  }
+
   /// Runs a command of the release.
   [[nodiscard]] int run_released(const std::string& command, const words& args) const {
     return nodes_.mark.start(nodes_.args(command, args), {}, released("paxtor"))
@@ -106,6 +110,10 @@ TEST_CASE("release upgrade: one voter at a time, back, forth, and to the next le
           * doctest::skip()) {
   mixed_cluster cluster;
   const words voters{"a", "b", "c"};
+  const scratch files;
+  const auto saved = cluster.save_snapshot(files.file("backup"));
+  CHECK(saved.status == 1);
+  CHECK(contains(saved.err, "upgrade all voters"));
   for (const auto& name : voters) {
     CHECK(cluster.run("members", {"raise-level"}).status == 1);
     cluster.upgrade(name);
