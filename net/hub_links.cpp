@@ -240,8 +240,7 @@ bool hub_actor::replaces(const connection_ptr& fresh, const link& known) const {
 void hub_actor::hindered(std::string why) {
   if (why == hindrance_)
     return;
-  if (why.empty() != hindrance_.empty())
-    hindered_since_ = clock::now();
+  hindered_since_ = clock::now();
   hindrance_ = std::move(why);
   tell(caf::make_message(hindered_atom::value, hindrance_), false);
 }

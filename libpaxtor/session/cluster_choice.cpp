@@ -133,9 +133,11 @@ std::string lost_majority(const voters_now& now, const std::map<std::string, vot
     return "the cluster is lost: " + cause
            + ", and no voter has the log. Restart them with their old data directories. If those "
              "are gone, run `paxtor store force-new-cluster DIR` on a standby or restore a backup";
+  const auto* verb = !absent.empty()         ? " may still have"
+                     : survivors.size() == 1 ? " still has"
+                                             : " still have";
   return "the cluster has lost its quorum: " + cause + ", and only " + quoted_names(survivors)
-         + (survivors.size() == 1 ? " still has" : " still have")
-         + " the log. Do not delete that data. Restart " + quoted_names(wiped)
+         + verb + " the log. Do not delete that data. Restart " + quoted_names(wiped)
          + " with the old data directories if you can. Otherwise " + recovery_advice(survivors);
 }
 
