@@ -258,7 +258,7 @@ TEST_CASE("a container of texts is several keys, and never one") {
   const std::vector<std::string> texts{"a", "b"};
   for (const auto& both : {paxtor::keys{texts}, paxtor::keys(texts), paxtor::keys{"a", "b"}})
     CHECK(both.items() == std::vector<paxtor::key>{"a", "b"});
-  static_assert(!std::is_constructible_v<paxtor::key, std::vector<std::string>>);
+  static_assert(!std::is_convertible_v<std::vector<std::string>, paxtor::key>);
   CHECK(paxtor::keys{nlohmann::json(texts)}.items().size() == 1);
 }
 

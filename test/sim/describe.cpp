@@ -270,6 +270,7 @@ std::string describe(const registry::report& what) {
       [](const name_list& x) { return std::to_string(x.names.size()) + " names"; },
       [](const event_list& x) { return std::to_string(x.events.size()) + " events"; },
       [](const key_history& x) { return std::to_string(x.owners.size()) + " owners"; },
+      [](const registry::backup_part&) { return std::string{"a part of a backup"}; },
     },
     what);
 }
