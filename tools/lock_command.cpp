@@ -176,7 +176,8 @@ void see_it_freed(client& node, const key& wanted, const grant& held) {
       return;
     if (!now && !std::exchange(told, true))
       complain("lock: the command has ended, but the cluster does not answer; waiting for it to "
-               "confirm the release of the strict lock",
+               "confirm the release of the strict lock (a signal ends the wait; the lock may then "
+               "need 'paxtor release --force')",
                0);
   }
 }

@@ -122,7 +122,10 @@ int change_voters(client& node, const voter_wish& wish, std::chrono::millisecond
       return exit_ok;
     }
     if (answer.state == change_state::refused)
-      return complain(why, exit_failure);
+      return complain(wish.kind == voter_change::raise_level
+                        ? why + " ('paxtor status' shows the version of each node)"
+                        : why,
+                      exit_failure);
     if (said != why)
       mention("waiting: " + why);
     said = why;

@@ -81,6 +81,9 @@ int run_status(const query_args& args, std::chrono::milliseconds patience) {
   const auto versions = versions_of(members, api.node_name());
   const auto nodes = counts.sessions - 1; // without this command
   auto warnings = cluster_warnings(members);
+  for (const auto& voter : log.voters)
+    if (!voter.alive)
+      warnings.push_back("voter " + voter.node + " does not answer: see paxtor members");
   const auto links = link_warnings_of(*node);
   warnings.insert(warnings.end(), links.lines.begin(), links.lines.end());
   if (args.given.json) {

@@ -182,7 +182,8 @@ void print_table(const store_args& args, const inspection& found) {
   if (!found.copied.empty())
     out.add({"copy", "yes, so a node refuses to start with it: " + found.copied});
   if (!found.condemned.empty())
-    out.add({"restored", "yes, so a node refuses to start with it: " + found.condemned});
+    out.add({"restored",
+             "it counts as restored, so a node refuses to start with it: " + found.condemned});
   out.print(std::cout);
 }
 
@@ -203,7 +204,8 @@ int run_inspect(const store_args& args) {
     complain("damaged: " + what, exit_failure);
   if (found.damages.empty())
     return exit_ok;
-  return complain("if a majority of the voters is intact, move " + args.directory
+  return complain("if you cannot repair it, and a majority of the voters is intact, move "
+                    + args.directory
                     + " away and start the node again: it rejoins as a new voter. Otherwise keep "
                       "it, and see 'paxtor store force-new-cluster --help'",
                   exit_failure);
@@ -288,7 +290,8 @@ int run_force(const store_args& args) {
             << now.applied << " slots after the snapshot were taken as committed, and "
             << now.left_out << " after a gap were dropped.\nNext steps:\n"
             << "  1. Stop every node of the old cluster that still runs.\n"
-            << "  2. Start this voter:\n"
+            << "  2. Start this voter. Add the usual --cluster, --ttl and TLS settings, here\n"
+            << "     and below:\n"
             << "       paxtor node --name " << name << " " << voters << " --data-dir "
             << args.directory << "\n"
             << "  3. Add each further voter, with an empty data directory:\n"

@@ -47,7 +47,7 @@ void print_holder(const std::string& name, const lock_holder& holder) {
   if (!holder.session_open) {
     std::cout << "  Its node is gone, and the lock is strict: only proof that the owner has ended "
                  "frees it.\n"
-                 "  If you know that it has ended: paxtor release --force "
+                 "  The owner may still run. If you know that it has ended: paxtor release --force "
               << name << "\n";
     return;
   }
@@ -106,6 +106,8 @@ int run_why(const why_args& args, std::chrono::milliseconds patience) {
     std::cout << about.text()
               << " is not held, but reserved: its first waiter also waits for another key, or is "
                  "about to get the lock.\n";
+  else if (answer.singleton)
+    std::cout << "No lock " << about.text() << " is held.\n";
   else
     std::cout << about.text() << " is free.\n";
   print_waiting(answer);

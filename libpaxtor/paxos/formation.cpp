@@ -78,7 +78,7 @@ void formation::step(const formation_report& peer) {
     ++dropped_;
     return;
   }
-  if (!seed_conflict(peer).empty()) {
+  if (!seed_conflict(peer).empty() && !canary("FORMED_FROM_OTHER_BACKUPS")) {
     heard_.erase(peer.name);
     return;
   }

@@ -21,7 +21,7 @@ std::string describe_no_host(const sessions& among, const singleton_spec& spec) 
       return result + " but " + who->name
              + ", which is drained; start another, or run paxtor drain " + who->name + " --undo";
   }
-  return result + "; start one that does";
+  return result + "; start one that does, or check the type's name and its add_actor_type";
 }
 
 std::size_t bytes_of(const name_map::value_type& x) {

@@ -38,7 +38,8 @@ std::string too_few(cluster_id cluster, const std::vector<std::string>& members,
              "members add NAME`)";
   if (auto lost = lost_majority(now, linked); !lost.empty())
     return lost;
-  return cause + "Start the other voters. If their data is lost for good, "
+  return cause + "Check that the list has the right address for each name. "
+         + "Start the other voters if they are down. If their data is lost for good, "
          + recovery_advice(members);
 }
 

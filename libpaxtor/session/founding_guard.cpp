@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <map>
 
+#include "libpaxtor/base/canary.hpp"
 #include "libpaxtor/session/voter_census.hpp"
 
 namespace paxtor::session {
@@ -71,7 +72,8 @@ founding_guard::ruling founding_guard::decide(time_point now, const std::vector<
   if (obstacle != nullptr)
     result.why = explain(*obstacle);
   const bool waited = wait_ == duration::zero() || (until_ && now >= *until_);
-  result.may_found = waited && obstacle == nullptr && !result.rejoin.valid();
+  result.may_found = waited && (obstacle == nullptr || canary("FOUNDS_BESIDE_OLDER_CLUSTER"))
+                     && !result.rejoin.valid();
   return result;
 }
 

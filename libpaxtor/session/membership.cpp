@@ -235,7 +235,8 @@ membership::ruling membership::admit(const std::string& name, const std::string&
   if (comes == nullptr)
     return {outcome::waiting,
             "no standby named " + name + " has contacted the leader: start it (paxtor node --name "
-              + name + " --standby, with the current --voters)",
+              + name + " --standby, with the current --voters); if it runs, check that it has "
+              + "--standby and no data directory of an earlier cluster",
             {}};
   const auto& where = comes->what.address;
   if (where.empty())

@@ -285,7 +285,8 @@ void name_resolver::given(time_point now, std::uint64_t question,
   if (!std::includes(interface.begin(), interface.end(), wanted.begin(), wanted.end())) {
     refuse(now, *one, failure::type_mismatch,
            one->proxy->name().text() + " runs as type " + one->where.type
-             + ", which does not implement this handle's interface");
+             + ", which does not implement this handle's interface; or one of the interface's "
+               "message types is registered on only one of the two nodes");
     return;
   }
   one->at = step::direct;

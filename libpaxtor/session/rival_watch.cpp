@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "libpaxtor/base/canary.hpp"
 #include "libpaxtor/session/cluster_choice.hpp"
 #include "libpaxtor/session/voter_census.hpp"
 
@@ -69,6 +70,9 @@ std::string superseded_text(const hello_frame& self, cluster_id rival, const riv
          + " called). Both could grant the same lock, so this voter has stopped. To rejoin the "
            "older cluster, move the data directory away and restart with --voters "
          + as_voter_list(view.census.voters())
+         + "; if this cluster has granted anything, its fencing tokens are the higher ones, so "
+           "give "
+           "the older cluster's voters a --token-floor above them"
          + ". To keep the new one instead, stop the older cluster's voters and run `paxtor store "
            "force-new-cluster DIR` here";
 }
@@ -119,7 +123,7 @@ rival_watch::ruling rival_watch::decide(time_point now, const hello_frame& self,
     result.warnings.push_back(called_warning(self, rival, view));
     // A cluster that has a voter of its own may be unrelated, or was built up on purpose.
     if (founder && ours.contains(self.voter) && view.census.has_majority()
-        && has_all_seats(view.census.voters(), ours))
+        && has_all_seats(view.census.voters(), ours) && !canary("SECOND_CLUSTER_GOES_ON"))
       result.superseded = superseded_text(self, rival, view);
   }
   return result;

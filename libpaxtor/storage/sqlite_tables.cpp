@@ -178,8 +178,8 @@ std::string sqlite_tables::lost_log() {
              "a crash; use 'paxtor store inspect' to look into a store)";
   if (check_log(link) != log_state::whole)
     return text("missing") + " (its second name, " + link + ", is damaged or empty)";
-  return text("missing") + " (a second name of it is left; put it back with: ln -f " + link + " "
-         + log_of(db_.file()) + ")";
+  return text("missing") + " (a second name of it is left; put it back with `ln -f " + link + " "
+         + log_of(db_.file()) + "` and nothing is lost)";
 }
 
 void sqlite_tables::put_home() {
