@@ -63,8 +63,8 @@ session* sessions::open(index at, const open_session& what, answer& reply, bool&
     reply.code = status::name_taken;
     reply.detail = "a node named " + what.name + " is in the cluster already"
                    + (known.endpoint.empty() ? std::string{} : ", at " + known.endpoint)
-                   + "; if that was this node's previous process, its session expires within the "
-                     "ttl; otherwise choose another name";
+                   + "; choose another name, or, if that is this node's previous process, wait "
+                     "until its session has expired";
     return nullptr;
   }
   if (all_.size() >= max_sessions) {

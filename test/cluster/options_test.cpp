@@ -58,6 +58,8 @@ node_options unusual() {
   x.guardian = false;
   x.guardian_program = "/x/guardian";
   x.log_level = "trace";
+  x.first_start = true;
+  x.token_floor = 5000;
   return x;
 }
 
@@ -82,6 +84,8 @@ const std::map<std::string_view, std::vector<std::string>> wrong{
   {"insecure", {"perhaps", "2", "enable"}},
   {"guardian", {"perhaps"}},
   {"log_level", {"loud"}},
+  {"first_start", {"perhaps"}},
+  {"token_floor", {"-1", "many"}},
 };
 
 /// What a door made of one option: the node's, or the complaint.
