@@ -54,9 +54,10 @@ def nearest_unit(path: Path, units: dict[Path, Unit]) -> Unit:
     if path.is_relative_to(ROOT / "libpaxtor/include"):
         path = ROOT / "actors/api" / path.name
 
-    def closeness(source: Path) -> tuple[int, bool, bool]:
+    def closeness(source: Path) -> tuple[int, bool, bool, int]:
         shared = Path(os.path.commonpath([source, path]))
-        return len(shared.parts), source.parent == path.parent, source.stem == path.stem
+        # Among the sources of one folder, the longest command has the most include paths.
+        return len(shared.parts), source.parent == path.parent, source.stem == path.stem, len(units[source].command)
 
     return units[max(units, key=closeness)]
 
