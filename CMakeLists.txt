@@ -49,7 +49,7 @@ include(PaxtorAssets)
 include(PaxtorPrograms)
 
 # The program of the next version links its own versions.
-set_source_files_properties(libpaxtor/session/versions.cpp PROPERTIES SKIP_UNITY_BUILD_INCLUSION ON)
+set_source_files_properties(libpaxtor/session/wire/versions.cpp PROPERTIES SKIP_UNITY_BUILD_INCLUSION ON)
 
 # A large header that nothing else includes.
 set_source_files_properties(actors/http/server.cpp PROPERTIES SKIP_UNITY_BUILD_INCLUSION ON)
@@ -63,7 +63,7 @@ paxtor_library(storage DIR libpaxtor/storage LINK paxtor_core PRIVATE_LINK SQLit
 paxtor_library(transport DIR net/transport net/guardian LINK paxtor_core OpenSSL::SSL Threads::Threads
                PRIVATE_LINK libuv::uv)
 # Floors 3 and 4: CAF.
-paxtor_library(actors DIR net net/caf actors/api actors/agent actors/guardian actors/http actors/roles CAF
+paxtor_library(actors DIR net/telemetry net/caf net/links actors CAF
                LINK paxtor_transport paxtor_storage
                PRIVATE_LINK spdlog::spdlog httplib::httplib prometheus-cpp::core)
 # Where a program that was linked with an installed Paxtor finds its guardian.

@@ -32,7 +32,7 @@ if(CMAKE_CXX_COMPILER_ID STREQUAL "GNU")
 endif()
 
 if(PAXTOR_SANITIZE)
-  # Our own code only: CAF comes as it is from the system. test/sanitizers/README.md says what that takes.
+  # Our own code only: CAF comes as it is from the system. test/support/sanitizers/README.md says what that takes.
   set(paxtor_sanitizer_options -fsanitize=${PAXTOR_SANITIZE} -fno-omit-frame-pointer -fno-sanitize-recover=all)
   if(PAXTOR_SANITIZE MATCHES "undefined")
     # CAF's headers bind a reference to a null pointer wherever a function-based actor without arguments is spawned
@@ -40,7 +40,8 @@ if(PAXTOR_SANITIZE)
     list(APPEND paxtor_sanitizer_options -fno-sanitize=null)
   endif()
   add_library(paxtor_sanitizers OBJECT
-    "${PROJECT_SOURCE_DIR}/test/sanitizers/defaults.cpp" "${PROJECT_SOURCE_DIR}/test/sanitizers/caf_order.cpp")
+    "${PROJECT_SOURCE_DIR}/test/support/sanitizers/defaults.cpp"
+    "${PROJECT_SOURCE_DIR}/test/support/sanitizers/caf_order.cpp")
   target_compile_options(paxtor_sanitizers PRIVATE ${paxtor_sanitizer_options})
   target_compile_options(paxtor_options INTERFACE ${paxtor_sanitizer_options})
   target_compile_definitions(paxtor_options INTERFACE PAXTOR_SANITIZED) # clang has no macro of its own for it

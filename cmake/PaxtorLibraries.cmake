@@ -1,5 +1,5 @@
 # The libraries: static, unless BUILD_SHARED_LIBS is on. The repository root is the include path, so that the
-# first segments of an include name the floor (test/house checks that nobody looks up); only libpaxtor/include is
+# first segments of an include name the floor (test/lint/house checks that nobody looks up); only libpaxtor/include is
 # public. These two settings apply to Paxtor's own targets, and not to a project that has Paxtor as a part.
 include_directories("${PROJECT_SOURCE_DIR}")
 add_compile_definitions(MSGPACK_NO_BOOST)
@@ -38,11 +38,11 @@ function(paxtor_unity target)
   endif()
 endfunction()
 
-# paxtor_library(NAME DIR folders... [CAF] LINK targets... [PRIVATE_LINK targets...])
+# paxtor_library(NAME DIR folders... [CAF] LINK targets... [PRIVATE_LINK targets...]): subfolders are included.
 function(paxtor_library name)
   cmake_parse_arguments(ARG "CAF" "" "DIR;LINK;PRIVATE_LINK" ${ARGN})
   list(TRANSFORM ARG_DIR REPLACE "(.+)" "${PROJECT_SOURCE_DIR}/\\1/*.cpp")
-  file(GLOB sources CONFIGURE_DEPENDS ${ARG_DIR})
+  file(GLOB_RECURSE sources CONFIGURE_DEPENDS ${ARG_DIR})
   add_library(paxtor_${name} ${sources})
   add_library(paxtor::${name} ALIAS paxtor_${name})
   set_target_properties(paxtor_${name} PROPERTIES EXPORT_NAME ${name} VERSION ${PROJECT_VERSION}

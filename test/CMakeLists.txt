@@ -5,7 +5,7 @@
 add_compile_options($<$<CONFIG:Release>:-O1>)
 
 include(PaxtorCanaries)
-add_subdirectory(ground)
+add_subdirectory(support/ground)
 add_subdirectory(fuzz EXCLUDE_FROM_ALL)
 if(PAXTOR_FUZZ)
   return()
@@ -32,19 +32,19 @@ if(PAXTOR_UNITY)
   set_property(SOURCE actors/main.cpp PROPERTY SKIP_UNITY_BUILD_INCLUSION ON)
 endif()
 
-paxtor_tests(paxtor-http-tests DIR http CAF LINK paxtor_actors httplib::httplib)
+paxtor_tests(paxtor-http-tests DIR actors/http CAF LINK paxtor_actors httplib::httplib)
 target_sources(paxtor-http-tests PRIVATE actors/nodes.cpp)
 target_compile_definitions(paxtor-http-tests PRIVATE "PAXTOR_ROOT=\"${PROJECT_SOURCE_DIR}\"")
-set_source_files_properties(http/tls_test.cpp PROPERTIES SKIP_UNITY_BUILD_INCLUSION ON)
+set_source_files_properties(actors/http/tls_test.cpp PROPERTIES SKIP_UNITY_BUILD_INCLUSION ON)
 
 if(PAXTOR_BUILD_TOOLS)
-  paxtor_tests(paxtor-cluster-tests DIR cluster LINK paxtor_processes)
+  paxtor_tests(paxtor-cluster-tests DIR system/cluster LINK paxtor_processes)
   target_compile_definitions(paxtor-cluster-tests PRIVATE PAXTOR_BENCH="$<TARGET_FILE:paxtor-bench>"
     "PAXTOR_ROOT=\"${PROJECT_SOURCE_DIR}\""
     PAXTOR_PROGRAM="$<TARGET_FILE:paxtor_program>" PAXTOR_GUARDIAN="$<TARGET_FILE:paxtor_guardian_program>")
   # paxtor-bench as it would be with the next version of frames: the same objects but for one. It lies beside the first,
   # where it finds the guardian.
-  add_executable(paxtor_next_program $<TARGET_OBJECTS:paxtor-bench> next_release/versions.cpp)
+  add_executable(paxtor_next_program $<TARGET_OBJECTS:paxtor-bench> support/next_release/versions.cpp)
   target_link_libraries(paxtor_next_program PRIVATE paxtor_processes paxtor_options)
   target_include_directories(paxtor_next_program PRIVATE "${PROJECT_SOURCE_DIR}")
   set_target_properties(paxtor_next_program PROPERTIES OUTPUT_NAME paxtor-next
@@ -56,14 +56,14 @@ if(PAXTOR_BUILD_TOOLS)
   foreach(name IN ITEMS failing_disk no_waiting slewed_clock)
     string(REPLACE "_" "-" library "paxtor-${name}")
     string(TOUPPER "PAXTOR_${name}" variable)
-    add_library(${library} MODULE preload/${name}.cpp)
+    add_library(${library} MODULE support/preload/${name}.cpp)
     target_link_libraries(${library} PRIVATE paxtor_options ${CMAKE_DL_LIBS})
     target_compile_definitions(paxtor-cluster-tests PRIVATE "${variable}=\"$<TARGET_FILE:${library}>\"")
     add_dependencies(paxtor-cluster-tests ${library})
   endforeach()
 
-  paxtor_tests(paxtor-edge-tests DIR edge LINK paxtor_processes)
-  target_sources(paxtor-edge-tests PRIVATE cluster/support.cpp)
+  paxtor_tests(paxtor-edge-tests DIR system/edge LINK paxtor_processes)
+  target_sources(paxtor-edge-tests PRIVATE system/cluster/support.cpp)
   target_compile_definitions(paxtor-edge-tests PRIVATE PAXTOR_BENCH="$<TARGET_FILE:paxtor-bench>"
     PAXTOR_PROGRAM="$<TARGET_FILE:paxtor_program>" PAXTOR_GUARDIAN="$<TARGET_FILE:paxtor_guardian_program>")
   add_dependencies(paxtor-edge-tests paxtor_program)
@@ -75,7 +75,7 @@ endif()
 
 # Needs packages of its own, so it is a part of its own of `./tools/check --deep`.
 if(PAXTOR_BUILD_TOOLS)
-  add_subdirectory(browser)
+  add_subdirectory(system/browser)
 endif()
 
 # Measurements, one program per file. Not tests: they assert nothing about time. Built when asked for: --target
@@ -107,31 +107,32 @@ endif()
 
 add_subdirectory(sim)
 if(NOT PAXTOR_SANITIZE)
-  add_subdirectory(transcripts)
-  paxtor_tests(paxtor-lesson-tests DIR lessons LINK paxtor_harness)
+  add_subdirectory(sim/transcripts)
+  paxtor_tests(paxtor-lesson-tests DIR sim/lessons LINK paxtor_harness)
 endif()
 if(PAXTOR_BUILD_TOOLS AND NOT PAXTOR_SANITIZE)
   add_subdirectory(storm EXCLUDE_FROM_ALL)
 endif()
-add_subdirectory(scope)
-add_subdirectory(model)
+add_subdirectory(formal/scope)
+add_subdirectory(formal/model)
 
 # Not with sanitizers, nor in Debug: what finds a broken rule finds it there too, only later.
 if(NOT PAXTOR_SANITIZE AND NOT CMAKE_BUILD_TYPE STREQUAL "Debug")
-  add_subdirectory(canaries)
+  add_subdirectory(sim/canaries)
 endif()
 
-add_subdirectory(sanitizers)
-add_subdirectory(house)
+add_subdirectory(support/sanitizers)
+add_subdirectory(lint/house)
 add_subdirectory(docs)
 
 # paxtor_consumer(NAME FOLDER LABELS TIMEOUT OPTIONS...)
 function(paxtor_consumer name folder labels timeout)
   add_test(NAME "${name}"
-           COMMAND "${CMAKE_COMMAND}" "-DBUILD=${PROJECT_BINARY_DIR}" "-DSOURCE=${CMAKE_CURRENT_SOURCE_DIR}/consumer"
+           COMMAND "${CMAKE_COMMAND}" "-DBUILD=${PROJECT_BINARY_DIR}"
+                   "-DSOURCE=${CMAKE_CURRENT_SOURCE_DIR}/packaging/consumer"
                    "-DWORK=${PROJECT_BINARY_DIR}/${folder}" "-DCOMPILER=${CMAKE_CXX_COMPILER}"
                    "-DLAUNCHER=${PAXTOR_CCACHE}" "-DCAF_VERSION=${CAF_VERSION}" "-DCAF_DIR=${CAF_DIR}" ${ARGN}
-                   -P "${CMAKE_CURRENT_SOURCE_DIR}/consumer/run.cmake")
+                   -P "${CMAKE_CURRENT_SOURCE_DIR}/packaging/consumer/run.cmake")
   set_tests_properties("${name}" PROPERTIES LABELS "${labels}" TIMEOUT ${timeout})
 endfunction()
 if(NOT PAXTOR_SANITIZE)
@@ -141,7 +142,7 @@ endif()
 # Of a build that somebody would package.
 if(PAXTOR_BUILD_TOOLS AND NOT PAXTOR_SANITIZE AND NOT CMAKE_BUILD_TYPE STREQUAL "Debug")
   set(name "package: installed, it runs a node, locks and completes")
-  add_test(NAME "${name}" COMMAND "${CMAKE_CURRENT_SOURCE_DIR}/package/run.sh" "${PROJECT_BINARY_DIR}"
+  add_test(NAME "${name}" COMMAND "${CMAKE_CURRENT_SOURCE_DIR}/packaging/package/run.sh" "${PROJECT_BINARY_DIR}"
                                   "${PROJECT_BINARY_DIR}/package")
   set_tests_properties("${name}" PROPERTIES LABELS package TIMEOUT 120)
   # Compiles the library once more.

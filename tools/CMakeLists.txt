@@ -2,12 +2,11 @@
 find_package(CLI11 REQUIRED)
 
 # The commands and what only they use are the program's. The rest is for the demo, the benchmarks and tests as well.
-file(GLOB shared CONFIGURE_DEPENDS "${CMAKE_CURRENT_SOURCE_DIR}/*.cpp")
+file(GLOB shared CONFIGURE_DEPENDS cli/*.cpp lock_runner/*.cpp commands/*.cpp)
 set(commands ${shared})
 set(for_commands "/(.*_commands?|owners|query|runnable|supervision|terminal)\\.cpp$")
 list(FILTER commands INCLUDE REGEX "${for_commands}")
 list(REMOVE_ITEM shared ${commands})
-list(FILTER shared EXCLUDE REGEX "main\\.cpp$")
 add_library(paxtor_tools STATIC ${shared})
 target_link_libraries(paxtor_tools PUBLIC paxtor_actors CLI11::CLI11 PRIVATE paxtor_options)
 paxtor_precompiled(paxtor_tools CAF)

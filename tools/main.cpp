@@ -1,6 +1,6 @@
 /// The `paxtor` program: the commands of those who operate a cluster.
 
-#include "tools/commands.hpp"
+#include "tools/commands/commands.hpp"
 
 namespace paxtor::tools {
 

@@ -5,10 +5,10 @@
 #include <caf/exit_reason.hpp>
 #include <nlohmann/json.hpp>
 
-#include "actors/agent/specs.hpp"
 #include "actors/api/legacy.hpp"
-#include "actors/api/limits.hpp"
 #include "actors/api/module.hpp"
+#include "actors/common/limits.hpp"
+#include "actors/singleton/specs.hpp"
 #include "libpaxtor/base/codec.hpp"
 #include "net/caf/types.hpp"
 #include "net/caf/version.hpp"

@@ -11,11 +11,11 @@
 
 #include "actors/api/legacy.hpp"
 #include "actors/api/module.hpp"
-#include "actors/api/option_table.hpp"
+#include "actors/config/option_table.hpp"
 #include "libpaxtor/base/text.hpp"
 #include "net/caf/modules.hpp"
 #include "net/caf/options.hpp"
-#include "net/log.hpp"
+#include "net/telemetry/log.hpp"
 
 namespace paxtor {
 

@@ -4,7 +4,7 @@
 
 #include <caf/actor_cast.hpp>
 
-#include "actors/agent/lease_view.hpp"
+#include "actors/common/lease_view.hpp"
 #include "net/caf/version.hpp"
 
 namespace paxtor {

@@ -11,7 +11,7 @@
 #include <paxtor/document.hpp>
 #include <paxtor/error.hpp>
 
-#include "actors/api/node.hpp"
+#include "actors/node/node.hpp"
 
 namespace paxtor::legacy {
 

@@ -5,7 +5,7 @@
 #include <paxtor/error.hpp>
 
 #include "libpaxtor/base/check.hpp"
-#include "net/log.hpp"
+#include "net/telemetry/log.hpp"
 
 namespace paxtor::actors {
 

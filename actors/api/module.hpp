@@ -11,9 +11,9 @@
 #include <caf/actor_system_config.hpp>
 #include <caf/expected.hpp>
 
-#include "actors/agent/host_actor.hpp"
-#include "actors/api/node.hpp"
 #include "actors/http/door.hpp"
+#include "actors/node/node.hpp"
+#include "actors/singleton/host_actor.hpp"
 #include "net/caf/modules.hpp"
 
 namespace paxtor::actors {

@@ -17,11 +17,11 @@
 
 #include <sys/types.h>
 
-#include "actors/api/plan.hpp"
+#include "actors/config/plan.hpp"
 #include "actors/guardian/guardian_program.hpp"
 #include "libpaxtor/base/ids.hpp"
 #include "net/guardian/orders.hpp"
-#include "net/log.hpp"
+#include "net/telemetry/log.hpp"
 
 namespace paxtor::actors {
 

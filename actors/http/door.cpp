@@ -10,9 +10,9 @@
 
 #include <paxtor/error.hpp>
 
-#include "actors/api/node.hpp"
 #include "actors/http/assets.hpp"
 #include "actors/http/metrics_page.hpp"
+#include "actors/node/node.hpp"
 #include "actors/roles/disk_watch.hpp"
 #include "libpaxtor/base/json.hpp"
 #include "net/transport/endpoint.hpp"

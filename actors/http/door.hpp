@@ -10,7 +10,7 @@
 #include <caf/actor_system.hpp>
 #include <caf/expected.hpp>
 
-#include "actors/api/plan.hpp"
+#include "actors/config/plan.hpp"
 #include "actors/http/api.hpp"
 #include "actors/http/exchange.hpp"
 #include "actors/http/server.hpp"

@@ -9,7 +9,7 @@
 
 #include "actors/http/exchange.hpp"
 #include "actors/http/request_head.hpp"
-#include "net/log.hpp"
+#include "net/telemetry/log.hpp"
 #include "net/transport/descriptors.hpp"
 #include "net/transport/endpoint.hpp"
 

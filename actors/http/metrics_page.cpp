@@ -14,8 +14,8 @@
 #include <paxtor/error.hpp>
 #include <paxtor/reports.hpp>
 
-#include "actors/agent/boot_clock.hpp"
-#include "net/metrics.hpp"
+#include "actors/common/boot_clock.hpp"
+#include "net/telemetry/metrics.hpp"
 
 namespace paxtor::http {
 

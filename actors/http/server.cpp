@@ -15,7 +15,7 @@
 #include <poll.h>
 #include <sys/socket.h>
 
-#include "net/log.hpp"
+#include "net/telemetry/log.hpp"
 
 namespace paxtor::http {
 

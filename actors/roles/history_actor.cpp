@@ -4,8 +4,8 @@
 #include <iterator>
 #include <utility>
 
-#include "net/hub.hpp"
-#include "net/log.hpp"
+#include "net/links/hub.hpp"
+#include "net/telemetry/log.hpp"
 
 namespace paxtor::actors {
 

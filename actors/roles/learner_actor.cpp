@@ -10,7 +10,7 @@
 
 #include <caf/send.hpp>
 
-#include "actors/agent/boot_clock.hpp"
+#include "actors/common/boot_clock.hpp"
 #include "actors/roles/store_access.hpp"
 #include "libpaxtor/base/json.hpp"
 #include "libpaxtor/base/text.hpp"

@@ -9,9 +9,9 @@
 #include "actors/roles/disk_watch.hpp"
 #include "actors/roles/role_actor.hpp"
 #include "libpaxtor/registry/effects.hpp"
-#include "libpaxtor/session/applier.hpp"
-#include "net/log.hpp"
-#include "net/metrics.hpp"
+#include "libpaxtor/session/voter/applier.hpp"
+#include "net/telemetry/log.hpp"
+#include "net/telemetry/metrics.hpp"
 
 namespace paxtor::actors {
 

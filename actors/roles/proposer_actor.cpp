@@ -7,7 +7,7 @@
 
 #include <caf/send.hpp>
 
-#include "actors/agent/boot_clock.hpp"
+#include "actors/common/boot_clock.hpp"
 #include "libpaxtor/base/json.hpp"
 
 namespace paxtor::actors {

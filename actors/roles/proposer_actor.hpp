@@ -6,8 +6,8 @@
 
 #include "actors/roles/role_actor.hpp"
 #include "libpaxtor/base/random.hpp"
-#include "libpaxtor/session/leader_side.hpp"
-#include "net/metrics.hpp"
+#include "libpaxtor/session/voter/leader_side.hpp"
+#include "net/telemetry/metrics.hpp"
 
 namespace paxtor::actors {
 

@@ -10,7 +10,7 @@
 #include "actors/roles/store_access.hpp"
 #include "libpaxtor/base/json.hpp"
 #include "net/caf/version.hpp"
-#include "net/hub.hpp"
+#include "net/links/hub.hpp"
 
 namespace paxtor::actors {
 

@@ -16,11 +16,11 @@
 
 #include "actors/roles/role_messages.hpp"
 #include "libpaxtor/paxos/output.hpp"
-#include "libpaxtor/session/frame.hpp"
+#include "libpaxtor/session/wire/frame.hpp"
 #include "libpaxtor/storage/store.hpp"
 #include "net/caf/inline_actor.hpp"
-#include "net/log.hpp"
-#include "net/peer_table.hpp"
+#include "net/links/peer_table.hpp"
+#include "net/telemetry/log.hpp"
 
 namespace paxtor::actors {
 

@@ -16,8 +16,8 @@
 #include "libpaxtor/paxos/config.hpp"
 #include "libpaxtor/paxos/messages.hpp"
 #include "libpaxtor/paxos/output.hpp"
-#include "libpaxtor/session/lease_options.hpp"
-#include "libpaxtor/session/voter_news.hpp"
+#include "libpaxtor/session/voter/voter_news.hpp"
+#include "libpaxtor/session/wire/lease_options.hpp"
 
 namespace paxtor::actors {
 

@@ -8,10 +8,10 @@
 
 #include <unistd.h>
 
-#include "libpaxtor/session/replay.hpp"
+#include "libpaxtor/session/voter/replay.hpp"
 #include "net/caf/version.hpp"
-#include "net/hub.hpp"
-#include "net/log.hpp"
+#include "net/links/hub.hpp"
+#include "net/telemetry/log.hpp"
 
 namespace paxtor::actors {
 

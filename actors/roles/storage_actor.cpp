@@ -4,11 +4,11 @@
 #include <exception>
 #include <variant>
 
-#include "actors/agent/boot_clock.hpp"
+#include "actors/common/boot_clock.hpp"
 #include "net/caf/inline_actor.hpp"
 #include "net/caf/version.hpp"
-#include "net/hub.hpp"
-#include "net/log.hpp"
+#include "net/links/hub.hpp"
+#include "net/telemetry/log.hpp"
 
 namespace paxtor::actors {
 

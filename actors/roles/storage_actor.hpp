@@ -11,7 +11,7 @@
 #include "actors/roles/role_messages.hpp"
 #include "actors/roles/store_access.hpp"
 #include "net/caf/own_actor.hpp"
-#include "net/peer_table.hpp"
+#include "net/links/peer_table.hpp"
 
 namespace paxtor::actors {
 

@@ -8,12 +8,12 @@
 
 #include <caf/send.hpp>
 
-#include "actors/agent/boot_clock.hpp"
+#include "actors/common/boot_clock.hpp"
 #include "actors/roles/voter_actor.hpp"
 #include "libpaxtor/base/codec.hpp"
 #include "libpaxtor/base/json.hpp"
 #include "net/caf/version.hpp"
-#include "net/hub.hpp"
+#include "net/links/hub.hpp"
 
 namespace paxtor::actors {
 

@@ -15,10 +15,10 @@
 #include "actors/roles/store_access.hpp"
 #include "libpaxtor/paxos/formation.hpp"
 #include "libpaxtor/paxos/openings.hpp"
-#include "libpaxtor/session/frame.hpp"
+#include "libpaxtor/session/wire/frame.hpp"
 #include "net/caf/own_actor.hpp"
-#include "net/log.hpp"
-#include "net/peer_table.hpp"
+#include "net/links/peer_table.hpp"
+#include "net/telemetry/log.hpp"
 
 namespace paxtor::actors {
 

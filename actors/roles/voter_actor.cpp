@@ -9,7 +9,7 @@
 #include "actors/roles/snapshot_actor.hpp"
 #include "actors/roles/storage_actor.hpp"
 #include "actors/roles/supervisor_actor.hpp"
-#include "libpaxtor/session/new_cluster.hpp"
+#include "libpaxtor/session/voter/new_cluster.hpp"
 #include "net/caf/version.hpp"
 
 namespace paxtor::actors {

@@ -20,9 +20,9 @@
 #include "actors/roles/role_messages.hpp"
 #include "libpaxtor/base/ids.hpp"
 #include "libpaxtor/paxos/config.hpp"
-#include "libpaxtor/session/lease_options.hpp"
+#include "libpaxtor/session/wire/lease_options.hpp"
 #include "libpaxtor/storage/store.hpp"
-#include "net/peer_table.hpp"
+#include "net/links/peer_table.hpp"
 
 namespace paxtor::actors {
 

@@ -2,7 +2,7 @@
 
 /// \file
 /// Canaries: rules of the protocol that can be taken out, so that a test shows that it finds the
-/// harm (test/canaries). Only .cpp files may ask: a header means the same in every object.
+/// harm (test/sim/canaries). Only .cpp files may ask: a header means the same in every object.
 
 #include <string_view>
 

@@ -3,8 +3,8 @@
 /// \file
 /// Time as an input. libpaxtor never reads a clock: whoever drives it passes `now`, a point on a
 /// clock of the driver's choice that never goes back and does not stop while the machine sleeps
-/// (actors/agent/boot_clock.hpp in production, the simulator's clock in tests). Points of two nodes
-/// never compare.
+/// (actors/common/boot_clock.hpp in production, the simulator's clock in tests). Points of two
+/// nodes never compare.
 
 #include <chrono>
 

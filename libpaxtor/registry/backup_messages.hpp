@@ -2,7 +2,7 @@
 
 /// \file
 /// The request and the reply with which a node downloads a backup from the leader, one part at a
-/// time. session/backup.hpp has both ends.
+/// time. session/voter/backup.hpp has both ends.
 
 #include <cstdint>
 #include <vector>

@@ -4,7 +4,7 @@
 
 #include <nlohmann/json.hpp>
 
-#include "libpaxtor/registry/placement.hpp"
+#include "libpaxtor/registry/sessions.hpp"
 
 namespace paxtor::registry {
 

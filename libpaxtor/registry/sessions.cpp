@@ -5,7 +5,6 @@
 #include "libpaxtor/base/check.hpp"
 #include "libpaxtor/base/digest.hpp"
 #include "libpaxtor/registry/image.hpp"
-#include "libpaxtor/registry/placement.hpp"
 
 namespace paxtor::registry {
 
@@ -30,6 +29,15 @@ std::string_view to_words(end_reason reason) {
 }
 
 } // namespace
+
+std::uint64_t hash_text(std::string_view text) {
+  std::uint64_t hash = 0xcbf29ce484222325ULL;
+  for (char c : text) {
+    hash ^= static_cast<unsigned char>(c);
+    hash *= 0x100000001b3ULL;
+  }
+  return hash;
+}
 
 bool session::hosts_type(std::string_view type) const {
   return std::binary_search(types.begin(), types.end(), type);

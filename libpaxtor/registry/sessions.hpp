@@ -24,6 +24,9 @@ namespace paxtor::registry {
 class image_reader;
 class image_writer;
 
+/// FNV-1a, 64 bits: fixed, so that replicas of different builds agree.
+[[nodiscard]] std::uint64_t hash_text(std::string_view text);
+
 /// The most sessions at once. Beyond, open_session is refused as invalid.
 inline constexpr std::size_t max_sessions = 65536;
 

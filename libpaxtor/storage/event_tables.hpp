@@ -8,7 +8,7 @@
 #include <utility>
 #include <vector>
 
-#include "libpaxtor/registry/machine.hpp"
+#include "libpaxtor/registry/machine/machine.hpp"
 #include "libpaxtor/storage/sqlite_db.hpp"
 
 namespace paxtor::storage {

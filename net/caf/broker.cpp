@@ -28,7 +28,7 @@
 #include "net/caf/user_content.hpp"
 #include "net/caf/version.hpp"
 #include "net/caf/wire.hpp"
-#include "net/log.hpp"
+#include "net/telemetry/log.hpp"
 
 namespace paxtor::net {
 

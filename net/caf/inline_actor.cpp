@@ -9,7 +9,7 @@
 #include <caf/mailbox_element.hpp>
 #include <caf/sec.hpp>
 
-#include "net/hub.hpp"
+#include "net/caf/atoms.hpp"
 
 #ifdef __SANITIZE_THREAD__
 extern "C" void __tsan_release(void* addr);
@@ -23,8 +23,9 @@ namespace {
 
 thread_local bool is_lent = false;
 
-/// The mailbox's push_back. ThreadSanitizer is told of it what test/sanitizers/caf_order.cpp tells
-/// of CAF's own `enqueue`, and sees as little of its inside: the other half is in libcaf.
+/// The mailbox's push_back. ThreadSanitizer is told of it what
+/// test/support/sanitizers/caf_order.cpp tells of CAF's own `enqueue`, and sees as little of its
+/// inside: the other half is in libcaf.
 caf::intrusive::inbox_result put(caf::scheduled_actor& whose, caf::mailbox_element_ptr what) {
 #ifdef __SANITIZE_THREAD__
   __tsan_release(&whose);

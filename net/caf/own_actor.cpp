@@ -14,7 +14,7 @@
 
 #include <paxtor/error.hpp>
 
-#include "net/hub.hpp"
+#include "net/caf/atoms.hpp"
 
 #if CAF_VERSION_MAJOR < 1
 #include <caf/detail/dynamic_message_data.hpp>

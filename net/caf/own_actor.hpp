@@ -14,7 +14,7 @@
 #include <caf/sec.hpp>
 
 #include "net/caf/types.hpp"
-#include "net/log.hpp"
+#include "net/telemetry/log.hpp"
 
 namespace paxtor::net {
 

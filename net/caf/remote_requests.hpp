@@ -15,7 +15,7 @@
 #include <caf/actor_control_block.hpp>
 #include <caf/mailbox_element.hpp>
 
-#include "libpaxtor/session/open_requests.hpp"
+#include "libpaxtor/session/singleton/open_requests.hpp"
 #include "net/caf/passive_actor.hpp"
 
 namespace paxtor::net {

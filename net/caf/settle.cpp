@@ -15,7 +15,7 @@
 #include <caf/system_messages.hpp>
 
 #include "net/caf/broker.hpp"
-#include "net/hub.hpp"
+#include "net/caf/atoms.hpp"
 
 namespace paxtor::net {
 

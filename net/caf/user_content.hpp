@@ -15,7 +15,7 @@
 #include <caf/message_id.hpp>
 
 #include "net/caf/types.hpp"
-#include "net/log.hpp"
+#include "net/telemetry/log.hpp"
 
 namespace paxtor::net {
 

@@ -18,7 +18,7 @@
 
 #include "libpaxtor/base/codec.hpp"
 #include "libpaxtor/base/text.hpp"
-#include "libpaxtor/session/frame.hpp"
+#include "libpaxtor/session/wire/frame.hpp"
 #include "net/guardian/orders.hpp"
 #include "net/guardian/voter_link.hpp"
 #include "net/guardian/ward.hpp"

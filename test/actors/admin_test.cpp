@@ -1,5 +1,5 @@
 // What operators ask of the cluster, from C++. What becomes of it is tested with processes
-// (test/cluster).
+// (test/system/cluster).
 
 #include <string>
 

@@ -7,7 +7,7 @@
 #include <doctest/doctest.h>
 #include <nlohmann/json.hpp>
 
-#include "actors/agent/answers.hpp"
+#include "actors/common/answers.hpp"
 #include "libpaxtor/base/json.hpp"
 #include "net/caf/arguments.hpp"
 

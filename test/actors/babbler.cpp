@@ -5,12 +5,12 @@
 #include <caf/all.hpp>
 #include <caf/io/all.hpp>
 
-#include "actors/agent/host_actor.hpp"
-#include "actors/agent/local_messages.hpp"
+#include "actors/common/local_messages.hpp"
 #include "actors/roles/role_messages.hpp"
 #include "actors/roles/voter_actor.hpp"
-#include "libpaxtor/session/frame.hpp"
-#include "net/hub.hpp"
+#include "actors/singleton/host_actor.hpp"
+#include "libpaxtor/session/wire/frame.hpp"
+#include "net/links/hub.hpp"
 
 namespace test {
 

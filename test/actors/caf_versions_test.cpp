@@ -4,7 +4,7 @@
 #include <string>
 
 #include "net/caf/arguments.hpp"
-#include "net/hello.hpp"
+#include "net/links/hello.hpp"
 #include "test/actors/nodes.hpp"
 
 namespace caf_versions_test {

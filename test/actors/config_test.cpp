@@ -5,7 +5,7 @@
 #include <string>
 #include <vector>
 
-#include "actors/api/plan.hpp"
+#include "actors/config/plan.hpp"
 #include "test/actors/nodes.hpp"
 
 namespace config_test {

@@ -16,7 +16,7 @@
 
 #include <paxtor/error.hpp>
 
-#include "actors/api/data_dir.hpp"
+#include "actors/config/data_dir.hpp"
 #include "test/actors/folder.hpp"
 
 namespace data_dir_test {

@@ -8,8 +8,8 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
-#include "actors/agent/watchdog.hpp"
-#include "net/log.hpp"
+#include "actors/client/watchdog.hpp"
+#include "net/telemetry/log.hpp"
 #include "test/actors/nodes.hpp"
 
 namespace fence_test {

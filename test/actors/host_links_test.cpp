@@ -4,8 +4,8 @@
 #include <memory>
 #include <vector>
 
-#include "actors/agent/host_actor.hpp"
-#include "actors/agent/host_links.hpp"
+#include "actors/singleton/host_actor.hpp"
+#include "actors/singleton/host_links.hpp"
 #include "test/actors/net_help.hpp"
 
 namespace host_links_test {

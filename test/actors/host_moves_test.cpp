@@ -11,7 +11,7 @@
 
 #include <paxtor/message_type.hpp>
 
-#include "actors/agent/host_actor.hpp"
+#include "actors/singleton/host_actor.hpp"
 #include "net/caf/arguments.hpp"
 #include "net/caf/version.hpp"
 #include "test/actors/nodes.hpp"

@@ -4,7 +4,7 @@
 
 #include <paxtor/error.hpp>
 
-#include "actors/api/join_progress.hpp"
+#include "actors/common/join_progress.hpp"
 
 namespace join_progress_test {
 

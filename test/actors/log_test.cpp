@@ -15,7 +15,7 @@
 #include <unistd.h>
 
 #include "libpaxtor/base/check.hpp"
-#include "net/log.hpp"
+#include "net/telemetry/log.hpp"
 
 namespace logger_test {
 

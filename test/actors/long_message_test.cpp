@@ -3,7 +3,7 @@
 #include <string>
 
 #include "test/actors/nodes.hpp"
-#include "test/processes/own_loopback.hpp"
+#include "test/support/processes/own_loopback.hpp"
 
 namespace long_message_test {
 

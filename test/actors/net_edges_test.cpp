@@ -24,7 +24,7 @@
 #include "libpaxtor/base/codec.hpp"
 #include "libpaxtor/storage/memory_store.hpp"
 #include "net/caf/version.hpp"
-#include "net/connector.hpp"
+#include "net/links/connector.hpp"
 #include "net/transport/link.hpp"
 #include "test/actors/net_help.hpp"
 

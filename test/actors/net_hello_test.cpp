@@ -2,7 +2,7 @@
 
 #include <doctest/doctest.h>
 
-#include "net/hello.hpp"
+#include "net/links/hello.hpp"
 #include "net/transport/endpoint.hpp"
 
 namespace net_hello_test {

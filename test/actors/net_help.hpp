@@ -22,14 +22,14 @@
 
 #include <paxtor/error.hpp>
 
-#include "libpaxtor/session/frame.hpp"
+#include "libpaxtor/session/wire/frame.hpp"
 #include "net/caf/modules.hpp"
 #include "net/caf/types.hpp"
-#include "net/hello.hpp"
-#include "net/hub.hpp"
-#include "net/peer_table.hpp"
+#include "net/links/hello.hpp"
+#include "net/links/hub.hpp"
+#include "net/links/peer_table.hpp"
 #include "test/actors/authority.hpp"
-#include "test/processes/ports.hpp"
+#include "test/support/processes/ports.hpp"
 
 namespace paxtor::test {
 

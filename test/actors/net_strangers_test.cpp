@@ -12,7 +12,7 @@
 #include <paxtor/config.hpp>
 #include <paxtor/error.hpp>
 
-#include "actors/agent/host_actor.hpp"
+#include "actors/singleton/host_actor.hpp"
 #include "net/caf/broker.hpp"
 #include "net/caf/own_actor.hpp"
 #include "net/caf/version.hpp"

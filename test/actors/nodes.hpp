@@ -19,7 +19,7 @@
 #include <paxtor/paxtor.hpp>
 
 #include "test/actors/caf_help.hpp"
-#include "test/processes/ports.hpp"
+#include "test/support/processes/ports.hpp"
 
 namespace test {
 

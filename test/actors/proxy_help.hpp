@@ -13,8 +13,8 @@
 #include <paxtor/error.hpp>
 #include <paxtor/message_type.hpp>
 
-#include "actors/agent/name_table.hpp"
-#include "actors/agent/singleton_proxy.hpp"
+#include "actors/singleton/name_table.hpp"
+#include "actors/singleton/singleton_proxy.hpp"
 #include "test/actors/caf_help.hpp"
 #include "test/actors/seen.hpp"
 

@@ -14,7 +14,7 @@
 
 #include <paxtor/message_type.hpp>
 
-#include "actors/api/data_dir.hpp"
+#include "actors/config/data_dir.hpp"
 #include "test/actors/folder.hpp"
 #include "test/actors/nodes.hpp"
 

@@ -3,10 +3,10 @@
 #include <future>
 #include <vector>
 
-#include "actors/agent/host_actor.hpp"
-#include "actors/agent/local_messages.hpp"
+#include "actors/common/local_messages.hpp"
 #include "actors/roles/role_messages.hpp"
 #include "actors/roles/voter_actor.hpp"
+#include "actors/singleton/host_actor.hpp"
 #include "net/caf/broker.hpp"
 #include "test/actors/babbler.hpp"
 #include "test/actors/caf_help.hpp"

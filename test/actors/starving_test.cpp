@@ -5,7 +5,7 @@
 #include <memory>
 #include <vector>
 
-#include "actors/agent/boot_clock.hpp"
+#include "actors/common/boot_clock.hpp"
 #include "test/actors/nodes.hpp"
 
 namespace starving_test {

@@ -18,10 +18,10 @@
 #include "actors/roles/voter_actor.hpp"
 #include "libpaxtor/base/codec.hpp"
 #include "libpaxtor/registry/commands.hpp"
-#include "libpaxtor/session/frame.hpp"
+#include "libpaxtor/session/wire/frame.hpp"
 #include "libpaxtor/storage/memory_store.hpp"
 #include "test/actors/net_help.hpp"
-#include "test/processes/ports.hpp"
+#include "test/support/processes/ports.hpp"
 
 namespace paxtor::test {
 

@@ -2,7 +2,7 @@
 
 #include <doctest/doctest.h>
 
-#include "net/voter_list.hpp"
+#include "net/links/voter_list.hpp"
 
 namespace voter_list_test {
 

@@ -11,8 +11,8 @@
 #include <termios.h>
 #include <unistd.h>
 
-#include "actors/agent/boot_clock.hpp"
-#include "actors/agent/watchdog.hpp"
+#include "actors/client/watchdog.hpp"
+#include "actors/common/boot_clock.hpp"
 
 namespace watchdog_test {
 

@@ -2,13 +2,13 @@
 # as well. test/CMakeLists.txt builds the measurements with google-benchmark.
 find_package(CLI11 REQUIRED)
 
-file(GLOB bench CONFIGURE_DEPENDS *.cpp ../demo/*.cpp)
+file(GLOB bench CONFIGURE_DEPENDS *.cpp demo/*.cpp)
 list(FILTER bench EXCLUDE REGEX "_bench\\.cpp$")
 # `paxtor-bench node`
-list(APPEND bench ../../tools/node_command.cpp ../../tools/query.cpp ../../tools/terminal.cpp)
+list(APPEND bench ../../tools/commands/node_command.cpp ../../tools/cli/query.cpp ../../tools/cli/terminal.cpp)
 
 # ./tools/demo waits for all this. What no test links is compiled with the program, whose templates it shares.
-file(GLOB processes CONFIGURE_DEPENDS ../processes/*.cpp)
+file(GLOB processes CONFIGURE_DEPENDS ../support/processes/*.cpp)
 set(nodes ${processes})
 list(FILTER nodes INCLUDE REGEX "/(actor_types|demo_node_command|held_locks|test_cluster)\\.cpp$")
 list(REMOVE_ITEM processes ${nodes})

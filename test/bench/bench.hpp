@@ -11,11 +11,11 @@
 
 #include <nlohmann/json.hpp>
 
-#include "test/processes/actor_types.hpp"
-#include "test/processes/process.hpp"
-#include "test/processes/test_cluster.hpp"
-#include "tools/client.hpp"
-#include "tools/text.hpp"
+#include "test/support/processes/actor_types.hpp"
+#include "test/support/processes/process.hpp"
+#include "test/support/processes/test_cluster.hpp"
+#include "tools/cli/client.hpp"
+#include "tools/cli/text.hpp"
 
 namespace paxtor::tools {
 

@@ -10,9 +10,9 @@
 #include "test/bench/bench.hpp"
 #include "test/bench/commands.hpp"
 #include "test/bench/place.hpp"
-#include "test/processes/test_cluster.hpp"
-#include "tools/exit_status.hpp"
-#include "tools/text.hpp"
+#include "test/support/processes/test_cluster.hpp"
+#include "tools/cli/exit_status.hpp"
+#include "tools/cli/text.hpp"
 
 namespace paxtor::tools {
 

@@ -19,12 +19,12 @@
 
 #include <CLI/CLI.hpp>
 
-#include "actors/agent/boot_clock.hpp"
-#include "libpaxtor/session/agent.hpp"
-#include "libpaxtor/session/frame.hpp"
-#include "net/connector.hpp"
-#include "net/hello.hpp"
-#include "net/hub.hpp"
+#include "actors/common/boot_clock.hpp"
+#include "libpaxtor/session/client/agent.hpp"
+#include "libpaxtor/session/wire/frame.hpp"
+#include "net/links/connector.hpp"
+#include "net/links/hello.hpp"
+#include "net/links/hub.hpp"
 #include "net/transport/link.hpp"
 #include "net/transport/transport.hpp"
 

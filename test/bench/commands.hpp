@@ -3,7 +3,7 @@
 /// \file
 /// The commands of `paxtor-bench`.
 
-#include "tools/command_line.hpp"
+#include "tools/cli/command_line.hpp"
 
 namespace paxtor::tools {
 

@@ -6,7 +6,7 @@
 #include <thread>
 
 #include "test/bench/kills.hpp"
-#include "test/processes/stamp.hpp"
+#include "test/support/processes/stamp.hpp"
 
 namespace paxtor::tools {
 

@@ -4,8 +4,8 @@
 #include <thread>
 #include <utility>
 
-#include "tools/exit_status.hpp"
-#include "tools/text.hpp"
+#include "tools/cli/exit_status.hpp"
+#include "tools/cli/text.hpp"
 
 namespace paxtor::tools {
 

@@ -13,8 +13,8 @@
 #include <vector>
 
 #include "test/bench/bench.hpp"
-#include "test/processes/test_cluster.hpp"
-#include "tools/guard.hpp"
+#include "test/support/processes/test_cluster.hpp"
+#include "tools/lock_runner/guard.hpp"
 
 namespace paxtor::tools {
 

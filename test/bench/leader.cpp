@@ -6,7 +6,7 @@
 #include <thread>
 
 #include "test/bench/kills.hpp"
-#include "tools/text.hpp"
+#include "tools/cli/text.hpp"
 
 namespace paxtor::tools {
 

@@ -3,10 +3,10 @@
 #include <CLI/CLI.hpp>
 
 #include "test/bench/commands.hpp"
-#include "test/demo/demo.hpp"
-#include "test/processes/actor_types.hpp"
-#include "test/processes/demo_node_command.hpp"
-#include "tools/commands.hpp"
+#include "test/bench/demo/demo.hpp"
+#include "test/support/processes/actor_types.hpp"
+#include "test/support/processes/demo_node_command.hpp"
+#include "tools/commands/commands.hpp"
 
 int main(int argc, char** argv) {
   using namespace paxtor::tools;

@@ -7,12 +7,12 @@
 
 #include <CLI/CLI.hpp>
 
-#include "actors/api/option_table.hpp"
-#include "test/processes/actor_types.hpp"
-#include "tools/descendants.hpp"
-#include "tools/exit_status.hpp"
-#include "tools/signals.hpp"
-#include "tools/text.hpp"
+#include "actors/config/option_table.hpp"
+#include "test/support/processes/actor_types.hpp"
+#include "tools/cli/exit_status.hpp"
+#include "tools/cli/signals.hpp"
+#include "tools/cli/text.hpp"
+#include "tools/lock_runner/descendants.hpp"
 
 namespace paxtor::tools {
 

@@ -7,9 +7,9 @@
 #include <string>
 #include <vector>
 
-#include "test/processes/test_cluster.hpp"
-#include "tools/client.hpp"
-#include "tools/settings.hpp"
+#include "test/support/processes/test_cluster.hpp"
+#include "tools/cli/client.hpp"
+#include "tools/cli/settings.hpp"
 
 namespace CLI {
 class App;

@@ -6,8 +6,8 @@
 #include <thread>
 
 #include "test/bench/kills.hpp"
-#include "test/processes/held_locks.hpp"
-#include "tools/text.hpp"
+#include "test/support/processes/held_locks.hpp"
+#include "tools/cli/text.hpp"
 
 namespace paxtor::tools {
 

@@ -10,7 +10,7 @@
 
 #include <benchmark/benchmark.h>
 
-#include "libpaxtor/registry/machine.hpp"
+#include "libpaxtor/registry/machine/machine.hpp"
 
 using namespace paxtor;
 using namespace paxtor::registry;

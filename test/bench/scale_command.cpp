@@ -12,8 +12,8 @@
 #include "test/bench/commands.hpp"
 #include "test/bench/place.hpp"
 #include "test/bench/scale.hpp"
-#include "tools/exit_status.hpp"
-#include "tools/text.hpp"
+#include "tools/cli/exit_status.hpp"
+#include "tools/cli/text.hpp"
 
 namespace paxtor::tools {
 

@@ -9,7 +9,7 @@
 #include <unistd.h>
 
 #include "test/bench/scale.hpp"
-#include "test/processes/held_locks.hpp"
+#include "test/support/processes/held_locks.hpp"
 
 namespace paxtor::tools {
 

@@ -8,7 +8,7 @@
 #include <unistd.h>
 
 #include "test/bench/scale.hpp"
-#include "tools/text.hpp"
+#include "tools/cli/text.hpp"
 
 namespace paxtor::tools {
 

@@ -19,8 +19,8 @@
 #include "libpaxtor/base/codec.hpp"
 #include "libpaxtor/paxos/batches.hpp"
 #include "libpaxtor/paxos/learner.hpp"
-#include "libpaxtor/session/registrar.hpp"
-#include "libpaxtor/session/replay.hpp"
+#include "libpaxtor/session/voter/registrar.hpp"
+#include "libpaxtor/session/voter/replay.hpp"
 #include "libpaxtor/storage/sqlite_store.hpp"
 
 using namespace paxtor;

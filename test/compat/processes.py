@@ -13,7 +13,7 @@ PATIENCE = 60
 
 
 def free_port(cleanup: contextlib.ExitStack) -> int:
-    """Picks a port and reserves it against other tests until `cleanup`, as test/processes/ports.hpp does."""
+    """Picks a port and reserves it against other tests until `cleanup`, as test/support/processes/ports.hpp does."""
     while True:
         port = random.randrange(20_000, 32_000)
         reservation = cleanup.enter_context(socket.socket(socket.AF_UNIX, socket.SOCK_DGRAM))

@@ -127,8 +127,8 @@ def check_cli(page: str, root: Path, program: Path) -> Iterator[str]:
     for name in sorted(real.keys() & listed.keys()):
         yield from (f"lacks the flag {flag} of {name}" for flag in sorted(real[name] - listed[name] - common))
         yield from (f"has the flag {flag}, which {name} lacks" for flag in sorted(listed[name] - real[name]))
-    statuses = set(re.findall(r"^  exit_\w+ = (\d+),", read(root / "tools/exit_status.hpp"), re.MULTILINE))
-    statuses |= set(re.findall(r"watchdog_exit_status = (\d+)", read(root / "actors/agent/watchdog.hpp")))
+    statuses = set(re.findall(r"^  exit_\w+ = (\d+),", read(root / "tools/cli/exit_status.hpp"), re.MULTILINE))
+    statuses |= set(re.findall(r"watchdog_exit_status = (\d+)", read(root / "actors/client/watchdog.hpp")))
     yield from compare("exit status", statuses,
                        {match[0] for row in rows(page) if (match := re.match(r"\d+", row[0]))})
 

@@ -43,7 +43,7 @@ foreach(target IN LISTS PAXTOR_FUZZ_TARGETS)
   set(sources ${target}_target.cpp)
   if(target STREQUAL "config")
     # The reader of configuration files needs no CAF; what the values mean is asked above it.
-    list(APPEND sources "${PROJECT_SOURCE_DIR}/tools/config_file.cpp")
+    list(APPEND sources "${PROJECT_SOURCE_DIR}/tools/cli/config_file.cpp")
   endif()
   paxtor_fuzz_program(paxtor-fuzz-${target} ${sources})
   set(corpus "${CMAKE_CURRENT_SOURCE_DIR}/corpus/${target}.hex")

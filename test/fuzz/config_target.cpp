@@ -2,7 +2,7 @@
 // what is wrong and where.
 
 #include "test/fuzz/fuzz.hpp"
-#include "tools/config_file.hpp"
+#include "tools/cli/config_file.hpp"
 
 extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size) {
   using namespace paxtor;

@@ -4,7 +4,7 @@
 #include <utility>
 #include <vector>
 
-#include "libpaxtor/session/frame.hpp"
+#include "libpaxtor/session/wire/frame.hpp"
 #include "net/transport/link.hpp"
 #include "test/fuzz/fuzz.hpp"
 

@@ -2,7 +2,7 @@
 // invariants must hold after each, and its image must be read back as the same.
 
 #include "libpaxtor/base/codec.hpp"
-#include "libpaxtor/registry/machine.hpp"
+#include "libpaxtor/registry/machine/machine.hpp"
 #include "test/fuzz/making.hpp"
 
 namespace paxtor::fuzz {

@@ -7,7 +7,7 @@
 
 #include "libpaxtor/paxos/messages.hpp"
 #include "libpaxtor/registry/commands.hpp"
-#include "libpaxtor/session/messages.hpp"
+#include "libpaxtor/session/wire/messages.hpp"
 #include "test/fuzz/fuzz.hpp"
 
 namespace paxtor::fuzz {

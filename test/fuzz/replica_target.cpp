@@ -6,10 +6,10 @@
 #include <deque>
 #include <optional>
 
-#include "libpaxtor/session/frame.hpp"
+#include "libpaxtor/session/wire/frame.hpp"
 #include "libpaxtor/storage/memory_store.hpp"
 #include "test/fuzz/making.hpp"
-#include "test/ground/log_voter.hpp"
+#include "test/support/ground/log_voter.hpp"
 
 namespace paxtor::fuzz {
 

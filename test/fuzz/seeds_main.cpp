@@ -7,7 +7,7 @@
 
 #include "libpaxtor/base/digest.hpp"
 #include "libpaxtor/paxos/batches.hpp"
-#include "libpaxtor/session/frame.hpp"
+#include "libpaxtor/session/wire/frame.hpp"
 
 namespace paxtor::fuzz {
 

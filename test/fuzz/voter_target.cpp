@@ -5,10 +5,10 @@
 #include <deque>
 #include <optional>
 
-#include "libpaxtor/session/frame.hpp"
+#include "libpaxtor/session/wire/frame.hpp"
 #include "libpaxtor/storage/memory_store.hpp"
 #include "test/fuzz/making.hpp"
-#include "test/ground/voter.hpp"
+#include "test/support/ground/voter.hpp"
 
 namespace paxtor::fuzz {
 

@@ -6,7 +6,7 @@
 #include <vector>
 
 #include "libpaxtor/base/random.hpp"
-#include "libpaxtor/session/agent.hpp"
+#include "libpaxtor/session/client/agent.hpp"
 #include "test/sim/exclusion_checker.hpp"
 #include "test/sim/name_user.hpp"
 #include "test/sim/script.hpp"

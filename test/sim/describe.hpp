@@ -2,8 +2,8 @@
 
 #include <string>
 
-#include "libpaxtor/session/agent.hpp"
-#include "libpaxtor/session/frame.hpp"
+#include "libpaxtor/session/client/agent.hpp"
+#include "libpaxtor/session/wire/frame.hpp"
 
 namespace paxtor::sim {
 

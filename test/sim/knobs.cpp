@@ -5,7 +5,7 @@
 #include <iterator>
 #include <type_traits>
 
-#include "libpaxtor/session/lease_options.hpp"
+#include "libpaxtor/session/wire/lease_options.hpp"
 #include "test/sim/read_number.hpp"
 #include "test/sim/true_time.hpp"
 

@@ -6,7 +6,7 @@
 #include "libpaxtor/base/codec.hpp"
 #include "libpaxtor/paxos/batches.hpp"
 #include "libpaxtor/registry/image.hpp"
-#include "libpaxtor/session/replay.hpp"
+#include "libpaxtor/session/voter/replay.hpp"
 #include "test/sim/journal.hpp"
 
 namespace paxtor::sim {

@@ -4,7 +4,7 @@
 
 #include "libpaxtor/base/ids.hpp"
 #include "libpaxtor/paxos/messages.hpp"
-#include "libpaxtor/registry/machine.hpp"
+#include "libpaxtor/registry/machine/machine.hpp"
 #include "test/sim/agreement_checker.hpp"
 #include "test/sim/finding.hpp"
 #include "test/sim/registry_checker.hpp"

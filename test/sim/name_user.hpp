@@ -8,8 +8,8 @@
 #include <utility>
 
 #include "libpaxtor/base/random.hpp"
-#include "libpaxtor/session/name_resolver.hpp"
-#include "libpaxtor/session/open_requests.hpp"
+#include "libpaxtor/session/singleton/name_resolver.hpp"
+#include "libpaxtor/session/singleton/open_requests.hpp"
 #include "test/sim/mail.hpp"
 #include "test/sim/sim_context.hpp"
 

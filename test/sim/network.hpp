@@ -6,7 +6,7 @@
 #include <vector>
 
 #include "libpaxtor/base/random.hpp"
-#include "libpaxtor/session/frame.hpp"
+#include "libpaxtor/session/wire/frame.hpp"
 #include "test/sim/checkers.hpp"
 #include "test/sim/event_queue.hpp"
 #include "test/sim/journal.hpp"

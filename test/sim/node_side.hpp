@@ -6,7 +6,7 @@
 #include <vector>
 
 #include "libpaxtor/base/random.hpp"
-#include "libpaxtor/session/agent.hpp"
+#include "libpaxtor/session/client/agent.hpp"
 #include "test/sim/actor_model.hpp"
 #include "test/sim/sim_context.hpp"
 

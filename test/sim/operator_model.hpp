@@ -4,7 +4,7 @@
 #include <vector>
 
 #include "libpaxtor/base/random.hpp"
-#include "libpaxtor/session/messages.hpp"
+#include "libpaxtor/session/wire/messages.hpp"
 #include "test/sim/links.hpp"
 #include "test/sim/sim_context.hpp"
 

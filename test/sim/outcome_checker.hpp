@@ -5,7 +5,7 @@
 #include <string>
 #include <vector>
 
-#include "libpaxtor/session/agent.hpp"
+#include "libpaxtor/session/client/agent.hpp"
 #include "test/sim/finding.hpp"
 #include "test/sim/true_time.hpp"
 

@@ -4,8 +4,8 @@
 #include <string>
 
 #include "libpaxtor/base/ids.hpp"
-#include "libpaxtor/registry/machine.hpp"
-#include "libpaxtor/session/agent.hpp"
+#include "libpaxtor/registry/machine/machine.hpp"
+#include "libpaxtor/session/client/agent.hpp"
 #include "test/sim/event_checker.hpp"
 #include "test/sim/finding.hpp"
 #include "test/sim/lock_model.hpp"

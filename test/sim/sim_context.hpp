@@ -11,7 +11,7 @@
 
 #include "libpaxtor/base/ids.hpp"
 #include "libpaxtor/paxos/config.hpp"
-#include "libpaxtor/session/lease_options.hpp"
+#include "libpaxtor/session/wire/lease_options.hpp"
 #include "test/sim/agreement_checker.hpp"
 #include "test/sim/checkers.hpp"
 #include "test/sim/durability_checker.hpp"

@@ -6,8 +6,8 @@
 #include <vector>
 
 #include "libpaxtor/base/random.hpp"
-#include "libpaxtor/registry/migration.hpp"
-#include "libpaxtor/session/agent.hpp"
+#include "libpaxtor/session/client/agent.hpp"
+#include "libpaxtor/session/singleton/migration.hpp"
 #include "test/sim/exclusion_checker.hpp"
 #include "test/sim/mail.hpp"
 #include "test/sim/sim_context.hpp"

@@ -4,9 +4,9 @@
 #include <memory>
 
 #include "libpaxtor/base/random.hpp"
-#include "test/ground/voter.hpp"
 #include "test/sim/model_store.hpp"
 #include "test/sim/sim_context.hpp"
+#include "test/support/ground/voter.hpp"
 
 namespace paxtor::sim {
 

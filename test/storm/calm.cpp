@@ -5,7 +5,7 @@
 
 #include <poll.h>
 
-#include "tools/guard.hpp"
+#include "tools/lock_runner/guard.hpp"
 
 namespace paxtor::storm {
 

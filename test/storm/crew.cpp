@@ -3,7 +3,7 @@
 #include <algorithm>
 
 #include "test/storm/lan.hpp"
-#include "tools/guard.hpp"
+#include "tools/lock_runner/guard.hpp"
 
 namespace paxtor::storm {
 

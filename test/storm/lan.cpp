@@ -2,8 +2,8 @@
 
 #include <stdexcept>
 
-#include "test/processes/process.hpp"
-#include "tools/text.hpp"
+#include "test/support/processes/process.hpp"
+#include "tools/cli/text.hpp"
 
 namespace paxtor::storm {
 

@@ -10,12 +10,12 @@
 
 #include <CLI/CLI.hpp>
 
-#include "test/processes/temporary_dir.hpp"
 #include "test/storm/storm.hpp"
 #include "test/storm/worker.hpp"
 #include "test/storm/world.hpp"
-#include "tools/exit_status.hpp"
-#include "tools/text.hpp"
+#include "test/support/processes/temporary_dir.hpp"
+#include "tools/cli/exit_status.hpp"
+#include "tools/cli/text.hpp"
 
 namespace {
 

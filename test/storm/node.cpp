@@ -14,9 +14,9 @@
 #include <unistd.h>
 
 #include "test/storm/lan.hpp"
-#include "tools/exit_status.hpp"
-#include "tools/guard.hpp"
-#include "tools/text.hpp"
+#include "tools/cli/exit_status.hpp"
+#include "tools/cli/text.hpp"
+#include "tools/lock_runner/guard.hpp"
 
 namespace paxtor::storm {
 
@@ -29,7 +29,7 @@ constexpr const char* disk_size = "size=48m";
 constexpr std::chrono::seconds aftermath{15};
 /// Before a node that ended by itself is started again.
 constexpr std::chrono::milliseconds breath{500};
-/// As in actors/agent/watchdog.hpp.
+/// As in actors/client/watchdog.hpp.
 constexpr int watchdog_status = 70;
 constexpr std::size_t most_words = 2000;
 

@@ -10,11 +10,11 @@
 #include <string>
 #include <vector>
 
-#include "test/processes/loop_disk.hpp"
-#include "test/processes/process.hpp"
-#include "test/processes/stamp.hpp"
 #include "test/storm/history.hpp"
 #include "test/storm/plan.hpp"
+#include "test/support/processes/loop_disk.hpp"
+#include "test/support/processes/process.hpp"
+#include "test/support/processes/stamp.hpp"
 
 namespace paxtor::storm {
 

@@ -3,7 +3,7 @@
 #include <algorithm>
 #include <array>
 
-#include "tools/text.hpp"
+#include "tools/cli/text.hpp"
 
 namespace paxtor::storm {
 

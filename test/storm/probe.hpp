@@ -6,7 +6,7 @@
 
 #include <nlohmann/json.hpp>
 
-#include "tools/client.hpp"
+#include "tools/cli/client.hpp"
 
 namespace paxtor::storm {
 

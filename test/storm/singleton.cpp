@@ -4,7 +4,7 @@
 
 #include <paxtor/message_type.hpp>
 
-#include "tools/guard.hpp"
+#include "tools/lock_runner/guard.hpp"
 
 namespace paxtor::storm {
 

@@ -13,7 +13,7 @@
 
 #include <paxtor/message_type.hpp>
 
-#include "tools/client.hpp"
+#include "tools/cli/client.hpp"
 
 namespace paxtor::storm {
 

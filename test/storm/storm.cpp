@@ -10,8 +10,8 @@
 #include "test/storm/calm.hpp"
 #include "test/storm/crew.hpp"
 #include "test/storm/plan.hpp"
-#include "tools/guard.hpp"
-#include "tools/text.hpp"
+#include "tools/cli/text.hpp"
+#include "tools/lock_runner/guard.hpp"
 
 namespace paxtor::storm {
 

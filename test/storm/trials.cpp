@@ -9,7 +9,7 @@
 #include <caf/all.hpp>
 
 #include "test/storm/singleton.hpp"
-#include "tools/guard.hpp"
+#include "tools/lock_runner/guard.hpp"
 
 namespace paxtor::storm {
 

@@ -10,7 +10,7 @@
 #include <caf/actor_system_config.hpp>
 #include <nlohmann/json.hpp>
 
-#include "tools/client.hpp"
+#include "tools/cli/client.hpp"
 
 namespace paxtor::storm {
 

@@ -12,13 +12,13 @@
 
 #include <CLI/CLI.hpp>
 
-#include "test/processes/stamp.hpp"
-#include "test/processes/steady_load.hpp"
 #include "test/storm/probe.hpp"
 #include "test/storm/singleton.hpp"
 #include "test/storm/trials.hpp"
-#include "tools/client.hpp"
-#include "tools/exit_status.hpp"
+#include "test/support/processes/stamp.hpp"
+#include "test/support/processes/steady_load.hpp"
+#include "tools/cli/client.hpp"
+#include "tools/cli/exit_status.hpp"
 
 namespace paxtor::storm {
 

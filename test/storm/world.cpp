@@ -14,7 +14,7 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
-#include "tools/exit_status.hpp"
+#include "tools/cli/exit_status.hpp"
 
 namespace paxtor::storm {
 

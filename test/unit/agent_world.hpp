@@ -16,9 +16,9 @@
 #include <vector>
 
 #include "libpaxtor/base/codec.hpp"
-#include "libpaxtor/registry/machine.hpp"
-#include "libpaxtor/session/agent.hpp"
-#include "libpaxtor/session/sync_parts.hpp"
+#include "libpaxtor/registry/machine/machine.hpp"
+#include "libpaxtor/session/client/agent.hpp"
+#include "libpaxtor/session/voter/sync_parts.hpp"
 
 namespace paxtor::session::agent_test {
 

@@ -9,9 +9,9 @@
 
 #include "libpaxtor/paxos/formation.hpp"
 #include "libpaxtor/paxos/seed.hpp"
-#include "libpaxtor/session/applier.hpp"
-#include "libpaxtor/session/backup.hpp"
-#include "libpaxtor/session/replay.hpp"
+#include "libpaxtor/session/voter/applier.hpp"
+#include "libpaxtor/session/voter/backup.hpp"
+#include "libpaxtor/session/voter/replay.hpp"
 #include "test/unit/paxos_help.hpp"
 
 namespace paxtor::session::backup_test {

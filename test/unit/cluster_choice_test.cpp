@@ -5,7 +5,7 @@
 
 #include <doctest/doctest.h>
 
-#include "libpaxtor/session/cluster_choice.hpp"
+#include "libpaxtor/session/join/cluster_choice.hpp"
 
 namespace cluster_choice_test {
 

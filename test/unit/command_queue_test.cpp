@@ -3,7 +3,7 @@
 #include <chrono>
 #include <ctime>
 
-#include "libpaxtor/session/command_queue.hpp"
+#include "libpaxtor/session/client/command_queue.hpp"
 
 namespace paxtor::session::command_queue_test {
 

@@ -7,7 +7,7 @@
 
 #include <doctest/doctest.h>
 
-#include "libpaxtor/session/founding_guard.hpp"
+#include "libpaxtor/session/join/founding_guard.hpp"
 #include "test/unit/hello_help.hpp"
 
 namespace founding_guard_test {

@@ -5,7 +5,7 @@
 #include <vector>
 
 #include "libpaxtor/base/random.hpp"
-#include "libpaxtor/session/frame.hpp"
+#include "libpaxtor/session/wire/frame.hpp"
 
 namespace paxtor::session::frame_test {
 

@@ -6,7 +6,7 @@
 #include <cstdint>
 #include <string>
 
-#include "libpaxtor/session/frame.hpp"
+#include "libpaxtor/session/wire/frame.hpp"
 
 namespace paxtor::session::hello_test {
 

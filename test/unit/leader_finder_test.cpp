@@ -4,7 +4,7 @@
 #include <set>
 #include <vector>
 
-#include "libpaxtor/session/leader_finder.hpp"
+#include "libpaxtor/session/client/leader_finder.hpp"
 
 namespace paxtor::session::leader_finder_test {
 

@@ -3,7 +3,7 @@
 #include <chrono>
 #include <string>
 
-#include "libpaxtor/session/lease_options.hpp"
+#include "libpaxtor/session/wire/lease_options.hpp"
 
 namespace lease_options_test {
 

@@ -12,7 +12,7 @@
 #include <vector>
 
 #include "libpaxtor/base/codec.hpp"
-#include "libpaxtor/session/lessor.hpp"
+#include "libpaxtor/session/voter/lessor.hpp"
 
 namespace paxtor::session::lessor_fixture {
 

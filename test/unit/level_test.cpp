@@ -1,8 +1,8 @@
 // The feature level (V1), and what a new cluster does before its first grant (B1, B2).
 
 #include "libpaxtor/registry/image.hpp"
-#include "libpaxtor/session/founding.hpp"
-#include "libpaxtor/session/new_cluster.hpp"
+#include "libpaxtor/session/voter/founding.hpp"
+#include "libpaxtor/session/voter/new_cluster.hpp"
 #include "test/unit/membership_world.hpp"
 #include "test/unit/registry_fixture.hpp"
 

@@ -19,7 +19,7 @@
 
 #include "libpaxtor/base/codec.hpp"
 #include "libpaxtor/storage/memory_store.hpp"
-#include "test/ground/voter.hpp"
+#include "test/support/ground/voter.hpp"
 
 namespace paxtor::session::test {
 

@@ -2,7 +2,7 @@
 
 #include <algorithm>
 
-#include "libpaxtor/session/name_resolver.hpp"
+#include "libpaxtor/session/singleton/name_resolver.hpp"
 #include "test/unit/agent_world.hpp"
 
 namespace paxtor::session::agent_test::name_resolver_test {

@@ -21,7 +21,7 @@
 #include "libpaxtor/base/random.hpp"
 #include "libpaxtor/paxos/batches.hpp"
 #include "libpaxtor/paxos/visit.hpp"
-#include "test/ground/log_voter.hpp"
+#include "test/support/ground/log_voter.hpp"
 
 namespace paxtor::paxos::test {
 

@@ -6,7 +6,7 @@
 #include <vector>
 
 #include "libpaxtor/base/codec.hpp"
-#include "libpaxtor/session/registrar.hpp"
+#include "libpaxtor/session/voter/registrar.hpp"
 
 namespace paxtor::session::registrar_test {
 

@@ -6,7 +6,7 @@
 #include <vector>
 
 #include "libpaxtor/base/random.hpp"
-#include "libpaxtor/registry/event_recorder.hpp"
+#include "libpaxtor/registry/history/event_recorder.hpp"
 #include "libpaxtor/registry/image.hpp"
 #include "test/unit/registry_fixture.hpp"
 

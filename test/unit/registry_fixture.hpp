@@ -13,7 +13,7 @@
 
 #include <doctest/doctest.h>
 
-#include "libpaxtor/registry/machine.hpp"
+#include "libpaxtor/registry/machine/machine.hpp"
 
 namespace paxtor::registry::test {
 

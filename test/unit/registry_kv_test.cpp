@@ -1,4 +1,4 @@
-#include "libpaxtor/registry/kv.hpp"
+#include "libpaxtor/registry/kv/kv.hpp"
 
 #include "test/unit/registry_fixture.hpp"
 

@@ -1,5 +1,6 @@
 #include "libpaxtor/base/digest.hpp"
-#include "libpaxtor/registry/placement.hpp"
+#include "libpaxtor/registry/sessions.hpp"
+#include "libpaxtor/registry/singletons/placement.hpp"
 #include "test/unit/registry_fixture.hpp"
 
 namespace registry_names_test {

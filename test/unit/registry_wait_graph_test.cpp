@@ -2,7 +2,7 @@
 
 #include <nlohmann/json.hpp>
 
-#include "libpaxtor/registry/wait_graph.hpp"
+#include "libpaxtor/registry/locks/wait_graph.hpp"
 #include "test/unit/registry_fixture.hpp"
 
 namespace registry_wait_graph_test {

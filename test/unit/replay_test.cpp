@@ -8,10 +8,10 @@
 #include <utility>
 
 #include "libpaxtor/paxos/formation.hpp"
-#include "libpaxtor/session/new_cluster.hpp"
-#include "libpaxtor/session/registrar.hpp"
-#include "libpaxtor/session/replay.hpp"
-#include "test/ground/voter.hpp"
+#include "libpaxtor/session/voter/new_cluster.hpp"
+#include "libpaxtor/session/voter/registrar.hpp"
+#include "libpaxtor/session/voter/replay.hpp"
+#include "test/support/ground/voter.hpp"
 #include "test/unit/paxos_help.hpp"
 
 namespace paxtor::session::replay_test {

@@ -6,7 +6,7 @@
 
 #include <doctest/doctest.h>
 
-#include "libpaxtor/session/rival_watch.hpp"
+#include "libpaxtor/session/join/rival_watch.hpp"
 #include "test/unit/hello_help.hpp"
 
 namespace rival_watch_test {

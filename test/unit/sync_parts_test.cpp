@@ -5,7 +5,7 @@
 #include <vector>
 
 #include "libpaxtor/base/codec.hpp"
-#include "libpaxtor/session/sync_parts.hpp"
+#include "libpaxtor/session/voter/sync_parts.hpp"
 
 namespace paxtor::session::sync_parts_test {
 

@@ -10,9 +10,9 @@
 #include <variant>
 #include <vector>
 
-#include "libpaxtor/session/agent.hpp"
+#include "libpaxtor/session/client/agent.hpp"
 #include "libpaxtor/storage/memory_store.hpp"
-#include "test/ground/voter.hpp"
+#include "test/support/ground/voter.hpp"
 
 namespace paxtor::session::voter_test {
 

@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# Writes the data directories of three voters with a released build, for test/cluster/old_data_test.cpp.
+# Writes the data directories of three voters with a released build, for test/system/cluster/old_data_test.cpp.
 # Usage: make.sh RELEASE KIND FOLDER
 #   FOLDER  has that release's programs
 #   KIND    log: no snapshot. snapshot: a snapshot, and a log after it. drained: likewise, with a drained node.

@@ -1,0 +1,519 @@
+#include "actors/client/agent_actor.hpp"
+
+#include <algorithm>
+#include <chrono>
+#include <set>
+#include <string_view>
+#include <utility>
+
+#include <caf/actor_cast.hpp>
+#include <caf/send.hpp>
+#include <caf/system_messages.hpp>
+#include <nlohmann/json.hpp>
+
+#include <paxtor/error.hpp>
+
+#include "actors/roles/voter_actor.hpp"
+#include "actors/singleton/host_actor.hpp"
+#include "libpaxtor/base/codec.hpp"
+#include "libpaxtor/base/json.hpp"
+#include "libpaxtor/base/text.hpp"
+#include "libpaxtor/session/wire/frame.hpp"
+#include "net/caf/version.hpp"
+#include "net/links/hub.hpp"
+#include "net/telemetry/log.hpp"
+
+namespace paxtor::actors {
+
+namespace {
+
+/// Outputs that cause inputs (a moved name is resolved anew) end after a few rounds; a bound keeps
+/// a mistake from becoming a busy loop. What is left goes with the next turn.
+constexpr int max_rounds = 16;
+
+/// A node without a lease logs the cause after the first time, and then at the second interval.
+constexpr std::chrono::seconds first_lease_report{5};
+constexpr std::chrono::minutes lease_report_every{1};
+
+caf::error has_left() {
+  return make_error(errc::not_joined, "this node has left the cluster");
+}
+
+} // namespace
+
+agent_actor::agent_actor(caf::actor_config& cfg, agent_setup setup)
+    : net::inline_actor(cfg), setup_(std::move(setup)), log_(setup_.info.name) {}
+
+bool agent_actor::is_urgent(const caf::mailbox_element& what) const {
+  const auto& content = what.content();
+  return content.match_elements<net::frame_atom, std::string>()
+         || content.match_elements<tick_atom, std::uint64_t>()
+         // F1: news of their ends do not wait behind requests, or the watchdog ends the process.
+         || (fenced_
+             && (content.match_elements<caf::down_msg>()
+                 || content.match_elements<singleton_started>()
+                 || content.match_elements<singleton_failed>()
+                 || content.match_elements<singleton_ended>()));
+}
+
+caf::behavior agent_actor::make_behavior() {
+  set_error_handler([](caf::error&) {});
+  // A node without its agent holds locks that nobody guards.
+  set_exception_handler(
+    [](std::exception_ptr& problem) -> caf::error { net::die("session agent", problem); });
+  set_down_handler([this](const caf::down_msg& what) {
+    input turn{this};
+    owner_down(what);
+  });
+  // Links may be told before this node's own address is known: they wait in the mailbox, in order.
+  set_default_handler(caf::skip);
+  return {
+    [this](const begin& what) { begin_with(what); },
+    // It could not start, for an address in use for example: there is no session to close.
+    [this](leave_atom) {
+      setup_.lease->leave();
+      setup_.progress->left(true);
+      setup_.progress->ended();
+    },
+    [this](quit_atom) { end(); },
+  };
+}
+
+bool agent_actor::takes_from_afar(const caf::mailbox_element& what) const {
+  // A host that asks to let go of a singleton, and one that gives a handle, or tells how often a
+  // singleton has failed.
+  const auto& content = what.content();
+  if (what.mid.is_response())
+    return content.match_elements<std::string>() || content.match_elements<caf::error>();
+  return content.match_elements<let_go_atom, std::string, std::uint64_t>()
+         || content.match_elements<given_atom, std::uint64_t, caf::strong_actor_ptr,
+                                   std::set<std::string>>()
+         || content.match_elements<not_given_atom, std::uint64_t>();
+}
+
+void agent_actor::begin_with(const begin& what) {
+  hub_ = what.hub;
+  host_ = what.host;
+  voter_ = what.voter;
+  setup_.info.endpoint = what.endpoint;
+  const auto now = boot_now();
+  agent_.emplace(setup_.info, setup_.leases, std::vector<voter_id>{}, generator{setup_.seed}, now);
+  // A host that died has been expired by then, and its singletons live elsewhere.
+  host_links_.emplace(this, hub_, setup_.peers, setup_.names, [this](const auto& answer) {
+    input turn{this};
+    answer(turn.now, *resolver_);
+  });
+  resolver_.emplace(*agent_, *host_links_, setup_.info.id, 2 * setup_.leases.expire_after());
+  refuse_others([this] { ++bad_frames_; });
+  become(caf::behavior{requests().or_else(network()).or_else(local())});
+  input turn{this};
+  for (const auto& proof : setup_.proofs)
+    proving_.emplace(agent_->prove_end(turn.now, proof, std::nullopt), proof.node);
+}
+
+caf::message_handler agent_actor::network() {
+  return {
+    [this](net::frame_atom, const std::string& bytes) {
+      input turn{this};
+      frame(turn.now, bytes);
+    },
+    [this](net::link_up_atom, const std::string& bytes) {
+      input turn{this};
+      link_changed(turn.now, bytes, true);
+    },
+    [this](net::link_down_atom, const std::string& bytes) {
+      input turn{this};
+      link_changed(turn.now, bytes, false);
+    },
+    [this](given_atom, std::uint64_t question, const caf::strong_actor_ptr& actor,
+           const std::set<std::string>& interface) {
+      host_links_->given(question, actor, interface);
+    },
+    [this](not_given_atom, std::uint64_t question) { host_links_->not_given(question); },
+    [this](net::refused_atom, const std::string& why) { setup_.progress->turned_away(why); },
+    [this](net::no_link_atom, const std::string& voter, const std::string& why) {
+      if (setup_.progress->no_link(voter, why))
+        log_.warn("a voter refuses this node", {{"why", why}});
+    },
+    [this](net::cluster_is_atom, std::uint64_t id) {
+      // L5: a majority of the voters that this node was given say so.
+      cluster_ = cluster_id{id};
+      setup_.progress->formed();
+    },
+    [this](net::hindered_atom, const std::string& why) { setup_.progress->hindered(why); },
+    [this](net::replaced_atom, const std::string& why) {
+      input turn{this};
+      on_replaced(why);
+    },
+    [this](net::two_clusters_atom, const std::string& why) {
+      log_.error("the list of voters mixes two clusters", {{"why", why}});
+      setup_.progress->refused(make_error(errc::wrong_cluster, why));
+    },
+    [](net::formation_atom, const std::string&) {
+      // The voter's supervisor gets these too; they are its business.
+    },
+    [this](formed_atom, std::uint64_t id, const std::string& bytes) {
+      input turn{this};
+      cluster_ = cluster_id{id};
+      setup_.progress->formed();
+      log_.info("the cluster has formed", {{"cluster", id}});
+      session::voters_now initial;
+      if (decode(bytes, initial.voters))
+        voters_are(turn.now, initial);
+    },
+    [this](net::voters_atom, const std::string& bytes) {
+      input turn{this};
+      session::voters_now news;
+      if (decode(bytes, news))
+        voters_are(turn.now, news);
+    },
+    [this](condemned_atom, const std::string& why) {
+      // Whoever waits for the join tells it; else nobody would.
+      if (!setup_.progress->refused(make_error(errc::cannot_open, why)))
+        net::die("the store of node " + setup_.info.name, why);
+    },
+    [this](net::outsider_atom, const std::string& why) {
+      input turn{this};
+      log_.warn("this node does not vote: it continues as a client node", {{"why", why}});
+      anon_send(hub_, net::outsider_atom::value);
+    },
+  };
+}
+
+caf::message_handler agent_actor::local() {
+  return {
+    [this](tick_atom, std::uint64_t number) {
+      if (number != tick_number_)
+        return;
+      armed_for_.reset();
+      input turn{this};
+      agent_->tick(turn.now);
+      resolver_->tick(turn.now);
+      report_lost_lease(turn.now);
+    },
+    [this](flush_atom) {
+      flush_sent_ = false;
+      inputs_ = 0;
+      flush(boot_now());
+    },
+    [this](proxy_news_atom) {
+      input turn{this};
+      for (const auto& [what, proxy] : setup_.names->take_news()) {
+        if (what == proxy_news::kind::wanted)
+          resolver_->wanted(turn.now, proxy);
+        else if (what == proxy_news::kind::lost)
+          resolver_->lost(turn.now, proxy);
+        else
+          resolver_->idle(turn.now, proxy);
+      }
+    },
+    [this](const singleton_started& what) {
+      input turn{this};
+      setup_.peers->numbers().agent.singletons_started.add();
+      agent_->started(turn.now, what.name, what.grant, what.actor);
+    },
+    [this](const singleton_failed& what) {
+      input turn{this};
+      setup_.peers->numbers().agent.singletons_failed.add();
+      agent_->start_failed(turn.now, what.name, what.grant, what.error);
+    },
+    [this](const singleton_ended& what) {
+      input turn{this};
+      setup_.peers->numbers().agent.singletons_ended.add();
+      setup_.peers->numbers().agent.singletons_failed.add(what.failed ? 1 : 0);
+      agent_->singleton_exited(turn.now, what.name, what.grant, what.failed, what.reason);
+    },
+    [this](leave_atom) {
+      input turn{this};
+      leaving_ = true;
+      send(host_, no_starts_atom::value);
+      agent_->leave(turn.now);
+    },
+    [this](const slow_starts& what) { slow_starts_ = what.names; },
+    [this](own_status_atom) { return status(); },
+    [this](net::status_atom) { return counters(); },
+    [this](quit_atom) { end(); },
+  };
+}
+
+void agent_actor::on_exit() {
+  const auto why = has_left();
+  for (auto& [id, one] : waiting_)
+    one.promise.deliver(why);
+  waiting_.clear();
+  setup_.names->close(why);
+  setup_.lease->leave();
+  setup_.progress->left(false);
+  // Whoever keeps an answer of this actor keeps its memory, which must keep nothing else: neither
+  // other actors nor the data directory's lock.
+  resolver_.reset();
+  host_links_.reset();
+  agent_.reset();
+  hub_ = host_ = voter_ = nullptr;
+  setup_ = {};
+}
+
+// -- turns ----------------------------------------------------------------------------------------
+
+void agent_actor::settle(time_point now) {
+  if (flushing_ || !agent_)
+    return;
+  if (++inputs_ < max_inputs_per_turn && !net::mailbox_drained(this)) {
+    // What waits may be no input (a stale tick, a question of status): only a message of our own,
+    // behind all that waits now, is sure to let the outputs go.
+    if (!flush_sent_)
+      send(this, flush_atom::value);
+    flush_sent_ = true;
+    return;
+  }
+  inputs_ = 0;
+  flush(now);
+}
+
+void agent_actor::flush(time_point now) {
+  flushing_ = true;
+  now_ = now;
+  for (int round = 0; round < max_rounds; ++round) {
+    if (is_orphaned())
+      agent_->cancel_all(now, replaced_);
+    const auto out = agent_->take_output();
+    // I36: first the watchdog, then the owners.
+    update_lease(now);
+    if (out.send.empty() && out.notices.empty())
+      break;
+    send_frames(out.send);
+    for (const auto& one : out.notices)
+      std::visit([this](const auto& notice) { take(notice); }, one);
+  }
+  flushing_ = false;
+  arm(now);
+}
+
+void agent_actor::update_lease(time_point now) {
+  const auto lease = agent_->lease();
+  setup_.dog->update(lease.lease_end, lease.guarded);
+  count_lease();
+  // F4: after the order to leave nobody comes to own anything.
+  if (leaving_ && !ended_ && agent_->all_ended()) {
+    ended_ = true;
+    setup_.progress->ended();
+  }
+  if (agent_->valid(now))
+    setup_.lease->publish(agent_->session(), lease.lease_end - setup_.leases.margin());
+  else
+    setup_.lease->fence();
+}
+
+void agent_actor::send_frames(const std::vector<session::to_voter>& all) {
+  // Before the cluster is known nobody would take them; the agent asks again by itself.
+  if (!cluster_.valid())
+    return;
+  for (const auto& one : all) {
+    session::frame wire = session::node_frame{cluster_, setup_.info.id, voter_id{}, one.what};
+    setup_.peers->to_voter(
+      one.voter, paxos::role::proposer,
+      net::peer_table::wrap(encode_frame(wire, setup_.peers->version_for(one.voter))));
+  }
+}
+
+void agent_actor::arm(time_point now) {
+  auto next = agent_->next_wake();
+  if (auto wake = resolver_->next_wake())
+    next = std::min(next, *wake);
+  // F1: the fence must not be late, even if NTP slows the clock of CAF's timers.
+  if (agent_->valid(now)) {
+    const auto to_fence = agent_->lease().lease_end - setup_.leases.margin() - now;
+    next = std::min(next, now + std::chrono::ceil<duration>(timeout_before(to_fence)));
+  }
+  if (left_ || (armed_for_ && *armed_for_ <= next))
+    return;
+  armed_for_ = next;
+  const auto delay = std::max(next - now, duration{std::chrono::milliseconds{1}});
+  delayed_send(this, std::min(delay, duration{std::chrono::hours{1}}), tick_atom::value,
+               ++tick_number_);
+}
+
+// -- outputs --------------------------------------------------------------------------------------
+
+void agent_actor::take(const session::completion& what) {
+  std::visit([this](const auto& outcome) { complete(outcome); }, what);
+}
+
+void agent_actor::take(const registry::start_singleton& what) {
+  send(host_, what);
+}
+
+void agent_actor::take(const registry::hand_over& what) {
+  setup_.peers->numbers().agent.singletons_moved.add();
+  send(host_, what);
+}
+
+void agent_actor::take(const session::name_moved& what) {
+  resolver_->moved(now_, what);
+}
+
+void agent_actor::take(const session::fence& what) {
+  fenced_ = !agent_->valid(now_);
+  // Else its node leaves, and wants that.
+  if (!leaving_) {
+    ++fences_;
+    setup_.peers->numbers().agent.fences.add();
+  }
+  // First all of them, then a word about it.
+  std::size_t blocking = 0;
+  for (auto id : what.owners) {
+    const auto known = owners_.find(id.value);
+    const auto owner =
+      known != owners_.end() ? caf::actor_cast<caf::strong_actor_ptr>(known->second.who) : nullptr;
+    if (!owner)
+      continue;
+    net::kill(owner);
+    if (net::blocks(owner))
+      ++blocking;
+  }
+  if (!what.singletons.empty())
+    send(host_, stop_singletons{what.singletons, what.reason});
+  // That they end with their node's stay is what its program wants.
+  const auto say = leaving_ && blocking == 0 ? &net::logger::info : &net::logger::warn;
+  (log_.*say)(blocking == 0 ? "killing lock owners and singletons"
+                            : "killing lock owners and singletons; blocking actors must exit by "
+                              "themselves, or the watchdog ends the process",
+              {{"owners", what.owners.size()},
+               {"blocking", blocking},
+               {"singletons", what.singletons.size()},
+               {"why", what.reason}});
+}
+
+void agent_actor::take(const session::session_up& what) {
+  fenced_ = false;
+  next_lease_report_.reset();
+  log_.info("joined the cluster", {{"session", what.session.value}});
+  setup_.progress->joined();
+}
+
+void agent_actor::take(const session::session_down& what) {
+  if (what.session.valid())
+    send(host_, no_starts_atom::value);
+  if (leaving_)
+    return;
+  if (what.session.valid()) {
+    log_.warn("the session is lost", {{"session", what.session.value}, {"why", what.reason}});
+    next_lease_report_ = now_ + first_lease_report;
+    return;
+  }
+  if (what.code == session::failure::name_taken) {
+    const auto longest = std::chrono::ceil<std::chrono::milliseconds>(setup_.leases.expire_after());
+    const auto why = what.reason + " (within " + duration_text(longest) + ", if it has died)";
+    // It is asked for again and again.
+    if (setup_.progress->name_taken(why))
+      log_.warn("another node has this node's name", {{"where", why}});
+    return;
+  }
+  log_.error("the cluster rejects this node", {{"why", what.reason}});
+  setup_.progress->refused(
+    make_error(errc::invalid, "the cluster rejects this node: " + what.reason));
+}
+
+void agent_actor::take(const session::session_left& what) {
+  if (what.told)
+    log_.info("left the cluster");
+  else
+    log_.warn("left the cluster before it confirmed every release: the remaining locks are freed "
+              "when the lease expires, strict locks on proof that the process has ended");
+  left_ = true;
+  setup_.lease->leave();
+  // R8: nobody looks for singletons any more, and an actor system ends only when all who wait for
+  // an answer have one.
+  setup_.names->close(has_left());
+  setup_.progress->left(what.told);
+}
+
+// -- inputs ---------------------------------------------------------------------------------------
+
+void agent_actor::link_changed(time_point now, const std::string& bytes, bool up) {
+  session::frame what;
+  if (decode_frame(bytes, what) != session::frame_error::none
+      || !std::holds_alternative<session::hello_frame>(what))
+    return;
+  const auto& hello = std::get<session::hello_frame>(what);
+  const auto ours = hello.node == setup_.info.id;
+  auto& known = links_[hello.node];
+  const auto before = std::exchange(known, up ? hello.voter : voter_id{});
+  if (before.valid() && before != known)
+    agent_->link_down(now, before);
+  if (known.valid())
+    agent_->link_up(now, known);
+  if (!up)
+    links_.erase(hello.node);
+  if (ours)
+    return;
+  log_.debug(up ? "link is up" : "link is down", {{"peer", hello.node_name}});
+  if (up) {
+    setup_.progress->linked(hello.node_name);
+    resolver_->link_up(now, hello.node);
+  } else {
+    setup_.progress->unlinked(hello.node_name);
+    resolver_->link_down(now, hello.node);
+  }
+}
+
+void agent_actor::on_replaced(const std::string& why) {
+  replaced_ = why;
+  setup_.progress->replaced(why);
+  if (!why.empty())
+    log_.error(why);
+}
+
+void agent_actor::report_lost_lease(time_point now) {
+  if (leaving_ || !next_lease_report_ || now < *next_lease_report_)
+    return;
+  next_lease_report_ = now + lease_report_every;
+  log_.warn("this node has no lease and keeps trying",
+            {{"why", setup_.progress->problem(setup_.info.name)}});
+}
+
+void agent_actor::voters_are(time_point now, const session::voters_now& news) {
+  if (!news.newer_than(voters_))
+    return;
+  voters_ = news;
+  std::vector<voter_id> ids;
+  std::vector<std::string> names;
+  for (const auto& who : voters_.voters.members) {
+    ids.push_back(who.id);
+    names.push_back(who.name);
+  }
+  agent_->voters_are(now, std::move(ids));
+  setup_.progress->voters_are(std::move(names));
+  if (setup_.voters_changed)
+    setup_.voters_changed(voters_.voters);
+}
+
+void agent_actor::frame(time_point now, const std::string& bytes) {
+  session::frame what;
+  if (decode_frame(bytes, what) != session::frame_error::none
+      || !std::holds_alternative<session::voter_frame>(what)) {
+    ++bad_frames_;
+    return;
+  }
+  const auto& one = std::get<session::voter_frame>(what);
+  if (one.to != setup_.info.id || one.cluster != cluster_) {
+    ++bad_frames_;
+    return;
+  }
+  agent_->step(now, one.from, one.what);
+}
+
+void agent_actor::owner_down(const caf::down_msg& what) {
+  const auto id = what.source.id();
+  // Numbers are unique in one process only.
+  const auto known = owners_.find(id);
+  if (known == owners_.end() || known->second.who != what.source)
+    return;
+  if (known->second.granted)
+    setup_.peers->numbers().agent.hold.observe(boot_now() - *known->second.granted);
+  owners_.erase(known);
+  agent_->owner_exited(boot_now(), local_actor_id{id},
+                       what.reason ? describe(what.reason) : std::string{});
+}
+
+} // namespace paxtor::actors

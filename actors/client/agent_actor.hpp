@@ -1,0 +1,213 @@
+#pragma once
+
+/// \file
+/// The session agent as an actor: all that the node asks of the cluster goes by it.
+
+#include <atomic>
+#include <cstdint>
+#include <functional>
+#include <map>
+#include <memory>
+#include <optional>
+#include <string>
+#include <variant>
+
+#include <caf/actor.hpp>
+#include <caf/message_handler.hpp>
+#include <caf/response_promise.hpp>
+
+#include <paxtor/detail/requests.hpp>
+
+#include "actors/client/watchdog.hpp"
+#include "actors/common/join_progress.hpp"
+#include "actors/common/lease_view.hpp"
+#include "actors/common/local_messages.hpp"
+#include "actors/singleton/host_links.hpp"
+#include "actors/singleton/name_table.hpp"
+#include "libpaxtor/session/client/agent.hpp"
+#include "net/caf/inline_actor.hpp"
+#include "net/links/peer_table.hpp"
+#include "net/telemetry/log.hpp"
+
+namespace paxtor::actors {
+
+/// What the agent is made with. Everything shared outlives it.
+struct agent_setup {
+  session::node_info info;
+  session::lease_options leases;
+  std::uint64_t seed = 0;
+  std::shared_ptr<net::peer_table> peers;
+  std::shared_ptr<name_table> names;
+  std::shared_ptr<detail::lease_view> lease;
+  std::shared_ptr<watchdog> dog;
+  std::shared_ptr<join_progress> progress;
+  /// F4: earlier lives of this node whose end this process can prove; empty: none. Told before the
+  /// session is asked for, so that the name is free.
+  std::vector<registry::certify_end> proofs;
+  /// Who votes has changed; on any thread.
+  std::function<void(const paxos::configuration&)> voters_changed;
+  /// An owner asks for a strict lock; on any thread.
+  std::function<void()> strict_wanted;
+  /// The cluster knows of that end, or will never take the proof.
+  std::function<void(node_id)> proof_settled;
+};
+
+/// One per node, detached. Holds session::agent, which has all the rules: this turns messages into
+/// its inputs, and its outputs into frames, answers and kills. Owners are watched with CAF
+/// monitors, which hold no strong reference in either direction.
+///
+/// I36 the watchdog knows of an owner before the owner knows of its grant (F2).
+/// I37 whoever sent a request gets exactly one answer.
+class agent_actor : public net::inline_actor {
+public:
+  agent_actor(caf::actor_config& cfg, agent_setup setup);
+
+  caf::behavior make_behavior() override;
+  void on_exit() override;
+  const char* name() const override { return "paxtor.agent"; }
+
+protected:
+  [[nodiscard]] bool takes_from_afar(const caf::mailbox_element& what) const override;
+  /// F6: what voters say, and the clock, come before the requests that wait, however many those
+  /// are: else a burst of them would cost the lease.
+  [[nodiscard]] bool is_urgent(const caf::mailbox_element& what) const override;
+
+private:
+  /// Inputs that are handled before outputs must go, however full the mailbox is.
+  static constexpr unsigned max_inputs_per_turn = 256;
+
+  /// Every handler has one: it takes the time once, and lets the outputs go when the mailbox is
+  /// drained. So a burst of requests becomes one frame.
+  struct input {
+    explicit input(agent_actor* self) : self_(self), now(boot_now()) {}
+    ~input() { self_->settle(now); }
+    input(const input&) = delete;
+    input& operator=(const input&) = delete;
+
+    agent_actor* self_;
+    time_point now;
+  };
+
+  /// First it is asked who holds the key, then the proof of that one's end is brought.
+  struct forced_release {
+    detail::release_request request;
+    std::optional<lock_holder> holder{};
+  };
+
+  struct pending {
+    net::guest asker;
+    caf::response_promise promise;
+    std::unique_ptr<forced_release> release{};
+    time_point since{};
+    /// Who wants to own what it asks for.
+    caf::actor_id owner = 0;
+  };
+
+  /// Somebody who asked for something that ends with them.
+  struct owner {
+    caf::actor_addr who;
+    /// When they got their first lock.
+    std::optional<time_point> granted{};
+  };
+
+  // -- agent_actor.cpp -------------------------------------------------------------------------
+  void begin_with(const begin& what);
+  [[nodiscard]] caf::message_handler network();
+  [[nodiscard]] caf::message_handler local();
+  void settle(time_point now);
+  void flush(time_point now);
+  void voters_are(time_point now, const session::voters_now& news);
+  void send_frames(const std::vector<session::to_voter>& all);
+  void update_lease(time_point now);
+  void arm(time_point now);
+  void take(const session::completion& what);
+  void take(const registry::start_singleton& what);
+  void take(const registry::hand_over& what);
+  void take(const session::name_moved& what);
+  void take(const session::fence& what);
+  void take(const session::session_up& what);
+  void take(const session::session_down& what);
+  void take(const session::session_left& what);
+  void link_changed(time_point now, const std::string& bytes, bool up);
+  void frame(time_point now, const std::string& bytes);
+  void owner_down(const caf::down_msg& what);
+  /// L5: `why` is not empty while this node's voters belong to another cluster.
+  void on_replaced(const std::string& why);
+  /// Its cluster has been replaced and its session is lost: every request fails.
+  [[nodiscard]] bool is_orphaned() const { return !replaced_.empty() && next_lease_report_; }
+  /// Logs the cause from time to time while a node that has joined has no lease.
+  void report_lost_lease(time_point now);
+
+  // -- agent_status.cpp ------------------------------------------------------------------------
+  [[nodiscard]] node_status status() const;
+  [[nodiscard]] std::string counters() const;
+  void count_lease();
+
+  // -- agent_requests.cpp ----------------------------------------------------------------------
+  [[nodiscard]] caf::message_handler requests();
+  caf::result<caf::message> lock(time_point now, const detail::lock_request& what);
+  caf::result<caf::message> whereis(time_point now, const detail::whereis_request& what);
+  caf::result<caf::message> put(time_point now, const detail::put_request& what);
+  caf::result<caf::message> ask(time_point now, const detail::ask_request& what);
+  caf::result<caf::message> release(time_point now, const detail::release_request& what);
+  caf::result<caf::message> voters(time_point now, const detail::voters_request& what);
+  caf::result<caf::message> drain(time_point now, const detail::drain_request& what);
+  /// The second half, once it is known who holds the key.
+  caf::result<caf::message> backup(time_point now, const detail::backup_request& what);
+  void release_holder(pending one, const lock_report& why);
+  caf::result<caf::message> wait_for(session::request_id id, caf::actor_id owner = 0);
+  void complete(const session::failed& what);
+  void complete(const session::granted& what);
+  void complete(const session::located& what);
+  void complete(const session::stored& what);
+  void complete(const session::replied& what);
+  /// Answers, with what is known of a running singleton beside the log: by its host, how often it
+  /// has failed; by this node, whether it can reach that host.
+  void explain(session::request_id id, const lock_report& why, bool may_link = true);
+  void explained(session::request_id id, lock_report why);
+  /// True if it was the answer to a proof of our own.
+  bool settle_proof(session::request_id id, const std::string& problem);
+  [[nodiscard]] std::optional<pending> take_pending(session::request_id id);
+  /// The asking actor, watched from now on. Null: it is not an actor of this process.
+  [[nodiscard]] std::optional<local_actor_id> watch_sender();
+
+  agent_setup setup_;
+  net::logger log_;
+  std::optional<session::agent> agent_;
+  std::optional<host_links> host_links_;
+  std::optional<session::name_resolver> resolver_;
+  caf::actor hub_;
+  caf::actor host_;
+  caf::actor voter_;
+
+  cluster_id cluster_;
+  std::map<node_id, voter_id> links_;
+  /// Who votes: by the log, as the own voter or another node tells.
+  session::voters_now voters_;
+  std::map<session::request_id, pending> waiting_;
+  /// F4: proofs that are brought at the start.
+  std::map<session::request_id, node_id> proving_;
+  std::map<caf::actor_id, owner> owners_;
+  std::vector<std::string> slow_starts_;
+  /// As last given to on_replaced.
+  std::string replaced_;
+  /// Set from the loss of a session until the next one opens.
+  std::optional<time_point> next_lease_report_;
+
+  unsigned inputs_ = 0;
+  bool flushing_ = false;
+  bool flush_sent_ = false;
+  std::optional<time_point> armed_for_;
+  std::uint64_t tick_number_ = 0;
+  time_point now_{};
+  bool ended_ = false;
+  bool leaving_ = false;
+  bool left_ = false;
+  std::uint64_t bad_frames_ = 0;
+  std::uint64_t fences_ = 0;
+  /// Owners must end before the lease does.
+  std::atomic<bool> fenced_ = false;
+  time_point counted_lease_{};
+};
+
+} // namespace paxtor::actors

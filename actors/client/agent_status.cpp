@@ -1,0 +1,67 @@
+// What the session agent says of itself: when it is asked, and as numbers all the time.
+
+#include <chrono>
+#include <string>
+
+#include <nlohmann/json.hpp>
+
+#include "actors/client/agent_actor.hpp"
+#include "libpaxtor/base/json.hpp"
+
+namespace paxtor::actors {
+
+node_status agent_actor::status() const {
+  using std::chrono::duration_cast;
+  using std::chrono::milliseconds;
+  const auto now = boot_now();
+  node_status result;
+  result.node = setup_.info.name;
+  result.node_id = setup_.info.id.value;
+  const auto self = setup_.peers->self().voter;
+  if (self.valid())
+    result.role = voters_.voters.contains(self) ? node_role::voter : node_role::standby;
+  result.endpoint = setup_.info.endpoint;
+  result.cluster_id = cluster_.value;
+  for (const auto& who : voters_.voters.members) {
+    result.voters.push_back(who.name);
+    if (who.id == agent_->leader())
+      result.leader = who.name;
+  }
+  result.lease.valid = agent_->valid(now);
+  if (result.lease.valid)
+    result.lease.left = duration_cast<milliseconds>(agent_->lease().lease_end - now);
+  else
+    result.problem = setup_.progress->problem(setup_.info.name);
+  result.cluster_replaced = is_orphaned();
+  result.lease.left_least = duration_cast<milliseconds>(agent_->least_left());
+  result.lease.fences = fences_;
+  result.requests_waiting = waiting_.size();
+  result.slow_starts = slow_starts_;
+  result.dropped_messages = setup_.names->dropped();
+  result.lost_messages = setup_.names->lost();
+  result.agent_counters = counters();
+  return result;
+}
+
+std::string agent_actor::counters() const {
+  return json_text({{"session", agent_->session().value},
+                    {"guarded", agent_->lease().armed},
+                    {"owners_watched", owners_.size()},
+                    {"names_in_use", resolver_->size()},
+                    {"dropped_frames", setup_.peers->dropped()},
+                    {"bad_frames", bad_frames_ + strangers()}});
+}
+
+void agent_actor::count_lease() {
+  auto& to = setup_.peers->numbers().agent;
+  const auto lease = agent_->lease();
+  if (lease.lease_end > counted_lease_)
+    to.renewals.add();
+  counted_lease_ = lease.lease_end;
+  to.guarded.set(static_cast<std::int64_t>(lease.guarded));
+  to.least_left.set(std::chrono::nanoseconds{agent_->least_left()}.count());
+  // Requests are numbered as they come.
+  to.oldest_request.set(waiting_.empty() ? 0 : to_ns(waiting_.begin()->second.since));
+}
+
+} // namespace paxtor::actors

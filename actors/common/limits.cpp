@@ -1,0 +1,99 @@
+#include "actors/common/limits.hpp"
+
+#include <algorithm>
+#include <cstdlib>
+#include <exception>
+#include <future>
+#include <string>
+#include <thread>
+#include <vector>
+
+#include <sys/resource.h>
+
+#include <paxtor/error.hpp>
+
+#include "net/links/hub.hpp"
+
+namespace paxtor::actors {
+
+namespace {
+
+/// A voter of three has 26, a command 23; the others are for more voters and for handshakes.
+constexpr rlim_t descriptors_needed = 64;
+
+/// Of CAF's actor system, beside one for each core. CAF 0.17 needs one fewer than 1.x.
+constexpr std::size_t system_threads = 7;
+
+caf::error too_little(const std::string& what, std::size_t needed, const std::string& remedy) {
+  return make_error(errc::cannot_open, "this process may only " + what + ", but a node needs "
+                                         + std::to_string(needed) + ": " + remedy);
+}
+
+/// Of these one is for the link with a node, one for its guardian's. With 1,024 the others are just
+/// enough for voters and for all handshakes at once.
+constexpr rlim_t descriptors_for_link = 5;
+
+} // namespace
+
+std::size_t max_links() {
+  const auto most = net::hub_options{}.max_links;
+  rlimit files{};
+  if (::getrlimit(RLIMIT_NOFILE, &files) != 0)
+    return most;
+  return std::min<rlim_t>(most, files.rlim_cur / descriptors_for_link);
+}
+
+void raise_descriptors() {
+  const rlim_t enough = net::hub_options{}.max_links * descriptors_for_link;
+  rlimit files{};
+  if (::getrlimit(RLIMIT_NOFILE, &files) != 0 || files.rlim_cur >= enough)
+    return;
+  files.rlim_cur = std::min(files.rlim_max, enough);
+  (void)::setrlimit(RLIMIT_NOFILE, &files);
+}
+
+std::size_t program_threads() {
+  return node_threads + system_threads + std::max(std::thread::hardware_concurrency(), 4U);
+}
+
+caf::error check_limits(std::size_t threads_needed) {
+  rlimit files{};
+  if (getrlimit(RLIMIT_NOFILE, &files) == 0 && files.rlim_cur < descriptors_needed)
+    return too_little("open " + std::to_string(files.rlim_cur) + " files", descriptors_needed,
+                      "raise it with 'ulimit -n " + std::to_string(descriptors_needed)
+                        + "' or LimitNOFILE=");
+  rlimit addresses{};
+  const auto limits_addresses =
+    getrlimit(RLIMIT_AS, &addresses) == 0 && addresses.rlim_cur != RLIM_INFINITY;
+  std::promise<void> looked;
+  std::vector<std::thread> threads;
+  caf::error problem;
+  try {
+    for (const auto over = looked.get_future().share(); threads.size() < threads_needed;) {
+      std::promise<void> has_memory;
+      const auto begun = has_memory.get_future();
+      threads.emplace_back([over, told = std::move(has_memory)]() mutable {
+        // The first piece of memory makes an arena, 64 MiB of addresses, which later threads take
+        // over. Made only then it could take the room for their stacks.
+        void* volatile piece = std::malloc(1);
+        std::free(piece);
+        told.set_value();
+        over.wait();
+      });
+      // On a busy machine all stacks would be there before the first arena, and seem to fit.
+      if (limits_addresses)
+        begun.wait();
+    }
+  } catch (const std::exception&) {
+    // std::system_error, or no memory for what a thread begins with.
+    problem = too_little(
+      "start " + std::to_string(threads.size()) + " threads", threads_needed,
+      "raise its process limit (ulimit -u, pids.max, TasksMax=) or memory limit (ulimit -v)");
+  }
+  looked.set_value();
+  for (auto& one : threads)
+    one.join();
+  return problem;
+}
+
+} // namespace paxtor::actors

@@ -1,0 +1,291 @@
+#include "actors/config/plan.hpp"
+
+#include <algorithm>
+#include <cerrno>
+#include <cstring>
+#include <filesystem>
+#include <system_error>
+#include <utility>
+
+#include <fcntl.h>
+#include <unistd.h>
+
+#include <paxtor/error.hpp>
+
+#include "actors/config/data_dir.hpp"
+#include "actors/config/option_table.hpp"
+#include "libpaxtor/base/text.hpp"
+#include "libpaxtor/registry/commands.hpp"
+#include "libpaxtor/registry/level.hpp"
+#include "libpaxtor/storage/sqlite_store.hpp"
+#include "net/guardian/orders.hpp"
+#include "net/links/hello.hpp"
+
+namespace paxtor::actors {
+
+namespace {
+
+/// One step of the check: an error, or nothing to say.
+using step = caf::error (*)(plan&);
+
+caf::error wrong(std::string text) {
+  return make_error(errc::invalid, std::move(text));
+}
+
+/// What each option says for itself; the steps below see to how they fit together, and fit this
+/// machine.
+caf::error check_each(plan& out) {
+  for (const auto& one : all_options())
+    if (auto why = one.check(out.options); !why.empty())
+      return wrong("paxtor." + one.dashed() + ": " + why);
+  return {};
+}
+
+caf::error check_voters(plan& out) {
+  if (out.options.voters.empty())
+    return wrong(
+      "paxtor.voters is empty: list the cluster's voters as NAME=HOST:PORT, the same on all nodes");
+  for (const auto& text : out.options.voters) {
+    const auto eq = text.find('=');
+    plan::voter entry{text.substr(0, eq), *net::parse_endpoint(text.substr(eq + 1))};
+    if (entry.address.port == 0 && out.options.voters.size() > 1)
+      return wrong("paxtor.voters: '" + text + "' has port 0: voters need a fixed port");
+    for (const auto& other : out.voters)
+      if (other.address == entry.address)
+        return wrong("paxtor.voters: " + other.name + " and " + entry.name
+                     + " have the same address " + to_string(entry.address)
+                     + ": one of them is wrong");
+    out.is_voter = out.is_voter || entry.name == out.options.name;
+    out.voters.push_back(std::move(entry));
+  }
+  return {};
+}
+
+bool has_store(const node_options& options) {
+  std::error_code none;
+  return !options.data_dir.empty()
+         && std::filesystem::exists(options.data_dir + "/" + storage::sqlite_store::file_name,
+                                    none);
+}
+
+caf::error check_standby(plan& out) {
+  const auto& options = out.options;
+  // Who has become a voter since stays one, whatever it is started with.
+  out.is_standby = !out.is_voter && (options.standby || has_store(options));
+  if (out.is_standby && options.listen.empty())
+    return wrong("paxtor.listen is missing: node '" + options.name + "' "
+                 + (options.standby ? "is a standby" : "has a voter's store in " + options.data_dir)
+                 + ", so it must listen on an address that peers can reach");
+  return {};
+}
+
+caf::error check_addresses(plan& out) {
+  const auto& options = out.options;
+  if (options.listen.empty() && out.is_voter)
+    return wrong("paxtor.listen is missing: node '" + options.name
+                 + "' is among paxtor.voters, so it must listen on the address given there");
+  if (!options.listen.empty())
+    out.listen = *net::parse_endpoint(options.listen);
+  if (!options.advertise.empty()) {
+    if (!out.listen)
+      return wrong(
+        "paxtor.advertise without paxtor.listen: peers could not connect; set both or neither");
+    out.advertise = *net::parse_endpoint(options.advertise);
+  }
+  const auto own = out.advertise || !out.listen ? std::nullopt : out.reached_at();
+  // A port of the system's choice: a voter's is where the others look for it.
+  if (own && out.listen->port == 0)
+    out.listen->port = own->port;
+  if (own && net::differ(*own, *out.listen))
+    return wrong(
+      "paxtor.listen is " + options.listen + ", but paxtor.voters says that '" + options.name
+      + "' is at " + to_string(*own)
+      + ": correct the one that is wrong, or set paxtor.advertise to the address that peers dial");
+  if (!options.http.empty())
+    out.http = *net::parse_endpoint(options.http);
+  if (out.advertise && net::is_unspecified(out.advertise->host))
+    return wrong("paxtor.advertise is " + options.advertise
+                 + ", which peers cannot connect to: set it to the HOST:PORT that peers dial");
+  if (out.listen && net::is_unspecified(out.listen->host) && !out.reached_at())
+    return wrong(
+      "paxtor.listen is " + options.listen
+      + ", which peers cannot connect to: set paxtor.advertise to the HOST:PORT that peers dial");
+  return {};
+}
+
+caf::error check_times(plan& out) {
+  out.leases.ttl = out.options.ttl;
+  out.times = session::timing_for(out.options.ttl);
+  std::string why;
+  if (!session::validate(out.leases, out.times, why))
+    return wrong("paxtor.ttl: " + why);
+  return {};
+}
+
+caf::error check_founding(plan& out) {
+  if (out.options.token_floor > session::max_token_base)
+    return wrong("paxtor.token-floor is too high: tokens must stay below 2^53, so choose at most "
+                 + std::to_string(session::max_token_base));
+  // Nobody can know a port that the system has yet to pick.
+  const bool new_port = out.voters.front().address.port == 0 && out.listen && out.listen->port == 0;
+  out.leases.founding = {registry::newest_level, out.options.first_start || new_port,
+                         out.options.token_floor};
+  return {};
+}
+
+caf::error check_file(const char* option, const std::string& path) {
+  const auto fd = ::open(path.c_str(), O_RDONLY | O_CLOEXEC);
+  if (fd < 0)
+    return make_error(errc::cannot_open, "paxtor." + std::string{option} + ": '" + path
+                                           + "' cannot be read: " + std::strerror(errno));
+  char byte = 0;
+  const auto size = ::read(fd, &byte, 1);
+  const auto code = errno;
+  ::close(fd);
+  if (size < 0)
+    return make_error(errc::cannot_open, "paxtor." + std::string{option} + ": '" + path
+                                           + "' cannot be read: " + std::strerror(code));
+  if (size == 0)
+    return make_error(errc::cannot_open, "paxtor." + std::string{option} + ": '" + path
+                                           + "' is empty: it should be a PEM file");
+  return {};
+}
+
+/// Whether this node's own certificate has its name: the others would refuse it.
+caf::error check_names(const plan& what) {
+  const auto& options = what.options;
+  std::string ignored;
+  const auto context = net::make_tls_context(what.tls, ignored);
+  // What is wrong with the files themselves is told when they are used.
+  if (!context || !options.tls_names)
+    return {};
+  const auto may = net::may_speak_as(net::names_in(SSL_CTX_get0_certificate(context.get())),
+                                     options.cluster, options.name);
+  if (may >= net::needed_by(what.keeps_log(), what.is_voter))
+    return {};
+  return wrong("the certificate " + options.tls_certificate + " does not have this node's name, '"
+               + options.name
+               + "': " + net::remedy(options.cluster, options.name, what.keeps_log()));
+}
+
+caf::error check_tls(plan& out) {
+  const auto& options = out.options;
+  const std::pair<const char*, const std::string&> files[] = {
+    {"tls-certificate", options.tls_certificate},
+    {"tls-key", options.tls_key},
+    {"tls-ca", options.tls_ca}};
+  const auto given = std::count_if(std::begin(files), std::end(files),
+                                   [](const auto& file) { return !file.second.empty(); });
+  for (const auto& [option, path] : files) {
+    if (given != 0 && path.empty())
+      return wrong(std::string{"paxtor."} + option
+                   + " is missing: TLS needs tls-certificate, tls-key and tls-ca, or none of them");
+    if (given != 0)
+      if (auto problem = check_file(option, path))
+        return problem;
+  }
+  out.tls = {options.tls_certificate, options.tls_key, options.tls_ca};
+  if (!out.tls.empty())
+    if (auto problem = check_names(out))
+      return problem;
+  // Names are not looked up: they may mean another address tomorrow.
+  const std::string outside = " is not known to be a loopback address, as localhost, 127.0.0.1 and "
+                              "[::1] are: set tls-certificate, tls-key and tls-ca, ";
+  // It tells whoever asks of all keys and owners, so `insecure` is not enough.
+  if (out.http && out.tls.empty() && !net::is_loopback(out.http->host))
+    return wrong("paxtor.http " + options.http + outside
+                 + "and give browsers and scrapers a certificate from that CA");
+  if (!out.tls.empty() || options.insecure)
+    return {};
+  auto open_to_all = [&outside](const std::string& what) {
+    return wrong(what + outside
+                 + "or --paxtor.insecure if everybody who can reach the port may be trusted with "
+                   "the cluster");
+  };
+  if (out.listen && !net::is_loopback(out.listen->host))
+    return open_to_all("paxtor.listen " + options.listen);
+  if (out.advertise && !net::is_loopback(out.advertise->host))
+    return open_to_all("paxtor.advertise " + options.advertise);
+  for (const auto& one : out.voters)
+    if (!net::is_loopback(one.address.host))
+      return open_to_all("paxtor.voters: " + one.name + "=" + to_string(one.address));
+  return {};
+}
+
+caf::error check_guardian(plan& out) {
+  const auto& awaited = out.options.guardian_awaits;
+  if (awaited.size() > guardian::max_awaited)
+    return wrong("guardian_awaits has more than " + std::to_string(guardian::max_awaited)
+                 + " descriptors");
+  for (const auto fd : awaited)
+    if (::fcntl(fd, F_GETFD) < 0)
+      return wrong("guardian_awaits: " + std::to_string(fd) + " is not an open descriptor");
+  return {};
+}
+
+/// Directories that were swapped between nodes.
+caf::error check_owner(plan& out) {
+  const auto& options = out.options;
+  const auto owner = data_dir::owner_of(options.data_dir);
+  if (owner.empty() || owner == options.name)
+    return {};
+  return make_error(errc::cannot_open,
+                    "the data directory " + options.data_dir + " belongs to node '" + owner
+                      + "', and this node is named '" + options.name
+                      + "': give each node its own directory, or start it as " + owner);
+}
+
+std::string default_name() {
+  char host[256] = {};
+  if (::gethostname(host, sizeof(host) - 1) != 0 || host[0] == '\0')
+    return "node-" + std::to_string(::getpid());
+  return std::string{host} + "-" + std::to_string(::getpid());
+}
+
+} // namespace
+
+std::optional<net::endpoint> plan::reached_at() const {
+  if (advertise || !is_voter)
+    return advertise;
+  const auto own = std::ranges::find(voters, options.name, &voter::name);
+  return own != voters.end() && own->address.port != 0 ? std::optional{own->address} : std::nullopt;
+}
+
+std::string data_dir_warning(const std::string& node) {
+  return "node '" + node
+         + "' has no data directory and keeps the cluster's log in memory: all locks and entries "
+           "are lost if a majority of the voters restart at once. Set --data-dir "
+           "(paxtor.data-dir), or accept the risk with --memory (paxtor.memory)";
+}
+
+caf::expected<plan> make_plan(const node_options& options) {
+  plan result;
+  result.options = options;
+  // A data directory belongs to one node, which is known by its name.
+  if (result.options.name.empty())
+    result.options.name = data_dir::owner_of(options.data_dir);
+  if (result.options.name.empty())
+    result.options.name = default_name();
+  constexpr step steps[] = {check_each, check_voters,   check_standby, check_addresses, check_times,
+                            check_tls,  check_guardian, check_owner,   check_founding};
+  for (auto check : steps)
+    if (auto problem = check(result))
+      return problem;
+  for (const auto& text : options.labels) {
+    const auto eq = text.find('=');
+    result.labels.emplace(text.substr(0, eq), text.substr(eq + 1));
+  }
+  const auto history = parse_bytes(options.history);
+  result.history_bytes = history ? *history : 0; // off
+  // R5: singletons go to others first.
+  if (result.keeps_log())
+    result.labels.emplace(registry::votes_label, "yes");
+  if (result.labels.size() < registry::max_labels)
+    result.labels.emplace(registry::version_label, PAXTOR_VERSION);
+  // The label only feeds warnings, so it gives way to the user's own.
+  if (result.lacks_data_dir() && result.labels.size() < registry::max_labels)
+    result.labels.emplace(data_dir_label, "missing");
+  return result;
+}
+
+} // namespace paxtor::actors

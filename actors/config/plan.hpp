@@ -1,0 +1,68 @@
+#pragma once
+
+/// \file
+/// node_options after they have been checked: nothing is started unless a plan could be made.
+
+#include <cstdint>
+#include <map>
+#include <optional>
+#include <string>
+#include <vector>
+
+#include <caf/expected.hpp>
+
+#include <paxtor/config.hpp>
+
+#include "libpaxtor/paxos/config.hpp"
+#include "libpaxtor/session/wire/lease_options.hpp"
+#include "net/transport/endpoint.hpp"
+#include "net/transport/tls.hpp"
+
+namespace paxtor::actors {
+
+struct plan {
+  struct voter {
+    std::string name;
+    net::endpoint address;
+
+    bool operator==(const voter&) const = default;
+  };
+
+  node_options options;
+  /// It is one of the initial voters.
+  bool is_voter = false;
+  /// It has no vote yet, and wants the log; or its data directory has a store.
+  bool is_standby = false;
+  net::tls_files tls;
+  std::optional<net::endpoint> listen;
+  std::optional<net::endpoint> advertise;
+  /// Of the HTTP door, if there is one.
+  std::optional<net::endpoint> http;
+  /// All of them, this node too if it is one; in the order given.
+  std::vector<voter> voters;
+  std::map<std::string, std::string> labels;
+  session::lease_options leases;
+  paxos::timing times;
+  /// Of what has happened; 0: nothing is kept.
+  std::uint64_t history_bytes = 0;
+
+  [[nodiscard]] bool keeps_log() const { return is_voter || is_standby; }
+  /// The node keeps the log in memory although `memory` is not set.
+  [[nodiscard]] bool lacks_data_dir() const {
+    return keeps_log() && options.data_dir.empty() && !options.memory;
+  }
+  /// Where others reach this node, if it was told: what it advertises, or its own entry among the
+  /// voters.
+  [[nodiscard]] std::optional<net::endpoint> reached_at() const;
+};
+
+/// A node that `lacks_data_dir()` has this label, so that every node can warn about it.
+inline constexpr const char* data_dir_label = "paxtor.data-dir";
+
+/// The text of that warning.
+[[nodiscard]] std::string data_dir_warning(const std::string& node);
+
+/// ERRORS: invalid (which option, what to write), cannot_open (which file).
+[[nodiscard]] caf::expected<plan> make_plan(const node_options& options);
+
+} // namespace paxtor::actors

@@ -1,0 +1,518 @@
+#include "actors/node/node.hpp"
+
+#include <algorithm>
+#include <random>
+#include <utility>
+
+#include <caf/actor_system_config.hpp>
+#include <caf/event_based_actor.hpp>
+#include <caf/scoped_actor.hpp>
+#include <caf/send.hpp>
+
+#include <paxtor/error.hpp>
+
+#include "actors/client/agent_actor.hpp"
+#include "actors/common/limits.hpp"
+#include "actors/singleton/specs.hpp"
+#include "libpaxtor/base/canary.hpp"
+#include "libpaxtor/base/digest.hpp"
+#include "libpaxtor/storage/memory_store.hpp"
+#include "libpaxtor/storage/sqlite_store.hpp"
+#include "net/caf/actor_types.hpp"
+#include "net/caf/version.hpp"
+#include "net/links/hello.hpp"
+#include "net/links/hub.hpp"
+
+namespace paxtor::actors {
+
+namespace {
+
+/// How long an actor may take to end when told to.
+constexpr std::chrono::milliseconds end_timeout{2000};
+
+/// How long a node's leaving is waited for beside its ttl. A node that cannot reach a majority
+/// cannot close its session: it leaves without, and the others wait for the session to expire.
+constexpr std::chrono::milliseconds leave_patience{1000};
+
+/// How long the end of a node waits for whoever reads its log.
+constexpr std::chrono::milliseconds flush_patience{500};
+
+std::chrono::milliseconds founding_wait(const plan& what) {
+  return what.is_voter && !what.leases.founding.first_start ? net::usual_founding_wait
+                                                            : std::chrono::milliseconds{0};
+}
+
+std::uint64_t random_number() {
+  std::random_device source;
+  return (std::uint64_t{source()} << 32) | source();
+}
+
+} // namespace
+
+node::node(caf::actor_system& sys, plan what)
+    : sys_(&sys),
+      plan_(std::move(what)),
+      log_(plan_.options.name),
+      peers_(std::make_shared<net::peer_table>()),
+      names_(std::make_shared<name_table>(sys)),
+      lease_(std::make_shared<detail::lease_view>()),
+      progress_(std::make_shared<join_progress>()) {}
+
+node::~node() = default;
+
+// -- start ----------------------------------------------------------------------------------------
+
+caf::expected<std::shared_ptr<node>> node::join(caf::actor_system& sys, const plan& what,
+                                                net::parking_unit* unit,
+                                                const start_hook& started) {
+  auto result = std::make_shared<node>(sys, what);
+  std::vector<std::string> voters;
+  for (const auto& one : what.voters)
+    voters.push_back(one.name);
+  if (!what.keeps_log())
+    result->progress_->require_ttl_of(voters);
+  // A node that was never used has nothing that its guardian could free.
+  const auto undo = [&result] {
+    if (result->guardian_)
+      result->guardian_->stop(true);
+    result->stop(); // I38
+  };
+  caf::error problem;
+  try {
+    problem = result->start(unit, [&] { started(result); });
+  } catch (const std::exception& ex) {
+    // No descriptor is left, or no thread.
+    problem =
+      make_error(errc::cannot_open, std::string{"the node cannot be started: "} + ex.what());
+  }
+  if (problem) {
+    undo();
+    return problem;
+  }
+  const auto timeout = what.options.join_timeout;
+  const auto why_not = [&](std::chrono::milliseconds waited) {
+    return result->progress_->explain(voters, what.options.name, waited);
+  };
+  // A service may wait for minutes, and its log is all that people see of it.
+  using outcome = join_progress::outcome;
+  const auto wait = [&result](std::chrono::milliseconds time) {
+    return result->progress_->wait(time);
+  };
+  std::chrono::milliseconds next{15'000};
+  auto left = timeout;
+  auto how = wait(std::min(next, left));
+  for (; how == outcome::timed_out && left > next; how = wait(std::min(next, left))) {
+    left -= std::exchange(next, std::chrono::minutes{1});
+    result->log_.warn("still joining", {{"why", describe(why_not(timeout - left))}});
+  }
+  // L5: the wait before founding does not count against the timeout.
+  if (const auto extra = founding_wait(what);
+      how == outcome::timed_out && result->progress_->about_to_found(voters, what.options.name))
+    how = wait(extra);
+  if (how == outcome::joined) {
+    if (result->data_)
+      result->data_->joined();
+    return result;
+  }
+  auto why = why_not(timeout);
+  undo();
+  return why;
+}
+
+std::unique_ptr<guardian_keeper> node::make_guardian() const {
+  guardian_setup setup;
+  for (const auto& one : plan_.voters)
+    if (one.name != plan_.options.name)
+      setup.voters.push_back(one);
+  if (!plan_.options.guardian)
+    return nullptr;
+  setup.node_name = plan_.options.name;
+  setup.program = plan_.options.guardian_program;
+  setup.tls = plan_.tls;
+  setup.awaits = plan_.options.guardian_awaits;
+  // Then nobody is left to tell, as long as no voter is added.
+  const auto alone = setup.voters.empty();
+  std::string why;
+  auto made = guardian_keeper::make(std::move(setup), why);
+  if (!made && !alone)
+    log_.warn("no guardian: if this process crashes, its locks are freed only after the ttl "
+              "(paxtor.guardian=false turns off the guardian and this warning)",
+              {{"why", why}, {"ttl_ms", plan_.options.ttl.count()}});
+  return made;
+}
+
+std::function<void(const paxos::configuration&)> node::guardian_news() const {
+  return [guardian = std::weak_ptr<guardian_keeper>{guardian_},
+          plan = plan_](const paxos::configuration& voters) {
+    const auto keeper = guardian.lock();
+    if (!keeper)
+      return;
+    std::vector<struct plan::voter> others;
+    for (const auto& who : voters.members) {
+      if (who.name == plan.options.name)
+        continue;
+      auto where = net::parse_endpoint(who.address);
+      const auto given = std::find_if(plan.voters.begin(), plan.voters.end(),
+                                      [&who](const auto& one) { return one.name == who.name; });
+      if (where)
+        others.push_back({who.name, *where});
+      else if (given != plan.voters.end())
+        others.push_back(*given);
+    }
+    keeper->voters_are(std::move(others));
+  };
+}
+
+caf::error node::open_data(agent_setup& setup) {
+  const auto& path = plan_.options.data_dir;
+  if (path.empty())
+    return {};
+  auto opened = data_dir::open(path, plan_.options.name);
+  if (!opened)
+    return std::move(opened.error());
+  data_ = std::move(*opened);
+  if (!data_->forgotten().empty())
+    log_.warn("the data directory does not prove that the previous process has ended",
+              {{"path", path}, {"why", data_->forgotten()}});
+  for (const auto& life : data_->ended()) {
+    registry::certify_end proof;
+    proof.node = life.node;
+    proof.proof = registry::end_reason::store_reopened;
+    proof.secret = life.secret;
+    proof.detail = "node " + life.name + " was restarted";
+    setup.proofs.push_back(std::move(proof));
+  }
+  setup.proof_settled = [data = data_](node_id ended) { data->forget(ended); };
+  // What this process's owners have started may outlive it, and only the guardian knows how to wait
+  // for that: then the directory's lock proves nothing.
+  if (!plan_.options.guardian_awaits.empty())
+    return {};
+  auto secret = guardian_ ? guardian_->secret() : make_secret();
+  if (secret.empty())
+    return make_error(errc::cannot_open, "cannot get random bytes for a secret from the system");
+  setup.info.seal = sha256(secret);
+  return data_->begin({id_, std::move(secret), plan_.options.name});
+}
+
+caf::error node::start_voter() {
+  voter_setup setup;
+  setup.name = plan_.options.name;
+  for (const auto& one : plan_.voters) {
+    setup.initial_names.push_back(one.name);
+    // Where others find them, whatever those others' settings say in some years.
+    if (one.address.port != 0)
+      setup.addresses.emplace(one.name, to_string(one.address));
+  }
+  setup.peers = peers_;
+  generator random{random_number()};
+  const auto fresh = random.make_id<voter_id>();
+  if (data_)
+    setup.store = std::make_unique<storage::sqlite_store>(plan_.options.data_dir, fresh);
+  else
+    setup.store = std::make_unique<storage::memory_store>(fresh);
+  if (plan_.lacks_data_dir())
+    log_.warn("the log is not durable", {{"why", data_dir_warning(plan_.options.name)}});
+  log_.info("opened the voter's store", {{"store", setup.store->describe()}});
+  setup.times = plan_.times;
+  setup.leases = plan_.leases;
+  setup.seed = random.next();
+  setup.listener = agent_;
+  setup.history = {plan_.history_bytes, plan_.options.data_dir};
+  setup.may_found = founding_wait(plan_).count() == 0;
+  auto made = spawn_voter(*sys_, std::move(setup));
+  if (!made)
+    return std::move(made.error());
+  voter_ = std::move(*made);
+  if (voter_->cluster.valid()) {
+    std::vector<std::string> names;
+    for (const auto& member : voter_->stored.voters.members)
+      names.push_back(member.name);
+    progress_->formed();
+    progress_->voters_are(std::move(names));
+  }
+  return {};
+}
+
+caf::expected<std::uint16_t> node::start_hub(const session::hello_frame& hello) {
+  net::hub_options options;
+  options.self = hello;
+  for (const auto& one : plan_.voters)
+    if (one.name != plan_.options.name)
+      options.targets.push_back({one.name, one.address});
+  options.boxes[net::mailbox::agent] = caf::actor_cast<caf::strong_actor_ptr>(agent_);
+  options.boxes.host = caf::actor_cast<caf::strong_actor_ptr>(host_);
+  options.listener = agent_;
+  options.tls = plan_.tls;
+  options.check_names = plan_.options.tls_names;
+  if (!plan_.tls.empty() && !options.check_names && plan_.listen)
+    log_.warn(
+      "tls-names is off: anyone with a certificate from the CA can pose as any node or voter");
+  options.max_links = max_links();
+  options.founding_wait = founding_wait(plan_);
+  if (voter_) {
+    options.boxes[net::mailbox::acceptor] =
+      caf::actor_cast<caf::strong_actor_ptr>(voter_->acceptor);
+    options.boxes[net::mailbox::proposer] =
+      caf::actor_cast<caf::strong_actor_ptr>(voter_->proposer);
+    options.boxes[net::mailbox::learner] = caf::actor_cast<caf::strong_actor_ptr>(voter_->learner);
+    options.voter = voter_->supervisor;
+  }
+  hub_ = net::spawn_hub(*sys_, peers_, std::move(options));
+  if (!hub_) {
+    auto why = net::check_tls(plan_.tls);
+    return why ? why : make_error(errc::cannot_open, "the node's links cannot be set up");
+  }
+  if (!plan_.listen)
+    return std::uint16_t{0};
+  return net::listen(hub_, *plan_.listen);
+}
+
+caf::error node::start(net::parking_unit* unit, const std::function<void()>& started) {
+  if (auto problem = net::check_tls(plan_.tls))
+    return problem;
+  if (plan_.listen)
+    net::wait_for_port(*plan_.listen, plan_.options.join_timeout);
+  try {
+    dog_ = std::make_shared<watchdog>(plan_.options.name);
+  } catch (const std::exception& ex) {
+    return make_error(errc::cannot_open,
+                      std::string{"the watchdog cannot be started: "} + ex.what());
+  }
+  id_ = net::make_node_id(plan_.options.name, random_number());
+  agent_setup setup;
+  setup.info = {id_, plan_.options.name, {}, {}, plan_.labels, plan_.options.capacity, {}, {}};
+  setup.info.types = net::actor_types(*sys_);
+  // Nobody could reach what it hosts.
+  if (!plan_.listen)
+    setup.info.idle_types.swap(setup.info.types);
+  guardian_ = make_guardian();
+  if (guardian_)
+    setup.info.seal = guardian_->seal();
+  if (auto problem = open_data(setup))
+    return problem;
+  setup.voters_changed = guardian_news();
+  // Unless the next process proves the end of this one.
+  setup.strict_wanted = [guardian = std::weak_ptr<guardian_keeper>{guardian_},
+                         alone = !data_ || !data_->proves_ends()
+                                 || !plan_.options.guardian_awaits.empty()] {
+    if (const auto keeper = guardian.lock(); keeper && alone)
+      keeper->has_strict_owners();
+  };
+  setup.leases = plan_.leases;
+  setup.seed = random_number();
+  setup.peers = peers_;
+  setup.names = names_;
+  setup.lease = lease_;
+  setup.dog = dog_;
+  setup.progress = progress_;
+  if (canary("ROLES_SHARE_THREADS"))
+    agent_ = sys_->spawn<agent_actor, caf::hidden>(std::move(setup));
+  else
+    agent_ = net::spawn_own_thread<agent_actor>(*sys_, std::move(setup));
+  host_ = net::spawn_own_thread<host_actor>(*sys_, plan_.options.name, unit);
+  names_->resolver(agent_);
+  if (plan_.keeps_log())
+    if (auto problem = start_voter())
+      return problem;
+  session::hello_frame hello;
+  hello.cluster_name = plan_.options.cluster;
+  hello.node = id_;
+  hello.node_name = plan_.options.name;
+  hello.versions = session::own_versions();
+  hello.caf_version = net::caf_version;
+  hello.ttl_us = static_cast<std::uint64_t>(plan_.leases.ttl.count());
+  if (const auto where = plan_.reached_at())
+    hello.endpoint = to_string(*where);
+  for (const auto& one : plan_.voters)
+    hello.listed.members.push_back({{}, one.name, to_string(one.address)});
+  if (voter_) {
+    hello.voter = voter_->id;
+    // L5: from the first hello on, so that no caller can talk the node into another cluster.
+    hello.cluster = voter_->cluster;
+    hello.stored = voter_->stored;
+    hello.openings = voter_->openings;
+    // A standby waits for what has formed without it.
+    if (plan_.is_voter)
+      for (const auto& one : plan_.voters)
+        hello.initial_voters.push_back(one.name);
+  }
+  auto port = start_hub(hello);
+  if (!port)
+    return std::move(port.error());
+  port_ = *port;
+  std::string endpoint;
+  if (plan_.listen) {
+    auto where = plan_.reached_at().value_or(*plan_.listen);
+    if (where.port == 0)
+      where.port = port_;
+    endpoint = to_string(where);
+  }
+  if (guardian_)
+    guardian_->start(id_);
+  started();
+  const begin first{endpoint, agent_, hub_, host_, voter_ ? voter_->supervisor : caf::actor{}};
+  caf::anon_send(host_, first);
+  caf::anon_send(agent_, first);
+  log_.info("node started", {{"listen", endpoint.empty() ? std::string{"-"} : endpoint},
+                             {"role", plan_.is_voter      ? "voter"
+                                      : plan_.keeps_log() ? "standby"
+                                                          : "client"},
+                             {"ttl_ms", plan_.options.ttl.count()}});
+  return {};
+}
+
+// -- what paxtor::cluster calls -------------------------------------------------------------------
+
+caf::actor node::agent() const {
+  std::lock_guard guard{mutex_};
+  return leaving_ ? caf::actor{} : agent_;
+}
+
+caf::actor_system* node::system() const {
+  std::lock_guard guard{mutex_};
+  return stopped_ ? nullptr : sys_;
+}
+
+bool node::leaving() const {
+  std::lock_guard guard{mutex_};
+  return leaving_;
+}
+
+caf::strong_actor_ptr node::named(const key& k, const std::string& type, const caf::message& args,
+                                  const name_options& options,
+                                  const std::set<std::string>& interface) {
+  auto* sys = system();
+  if (sys == nullptr)
+    return nullptr;
+  registry::singleton_spec spec;
+  auto problem =
+    k.ok() ? make_spec(*sys, type, args, options, spec) : make_error(errc::invalid, k.problem());
+  if (!problem)
+    return names_->handle(term::from_canonical(k.text()), spec, interface);
+  // A handle all the same, so that the caller hears of it where answers are heard.
+  auto refusing = std::make_shared<name_table>(*sys);
+  refusing->close(problem);
+  return refusing->handle(term{}, spec, interface);
+}
+
+// -- the end --------------------------------------------------------------------------------------
+
+void node::leave() {
+  std::lock_guard one{leave_mutex_};
+  caf::actor agent;
+  {
+    std::lock_guard guard{mutex_};
+    if (stopped_ || std::exchange(leaving_, true))
+      return;
+    agent = agent_;
+  }
+  if (!agent)
+    return;
+  caf::anon_send(agent, leave_atom::value);
+  const auto patience = std::min<std::chrono::milliseconds>(plan_.options.ttl, leave_patience);
+  if (!progress_->wait_left(patience)) {
+    log_.warn("the session could not be closed in time: it will expire");
+    return;
+  }
+  send_proofs_away();
+}
+
+void node::send_proofs_away() {
+  // Else the guardian stays for the end of the process, and the life in the data directory for who
+  // has its lock next.
+  if (!progress_->told())
+    return;
+  if (guardian_)
+    guardian_->stop(true);
+  if (data_)
+    data_->forget(id_);
+}
+
+bool node::leave_and_wait(std::chrono::milliseconds timeout) {
+  leave();
+  return progress_->wait_ended(timeout);
+}
+
+void node::stop() {
+  leave();
+  std::lock_guard one{leave_mutex_};
+  {
+    std::lock_guard guard{mutex_};
+    if (std::exchange(stopped_, true))
+      return;
+    leaving_ = true;
+  }
+  // F2, F4: while an owner lives here, also one of a session that was lost, all that guards it and
+  // all that would prove its end stays: agent, watchdog, guardian, the data directory's lock. So it
+  // does while the agent is too busy to say that none does.
+  while (agent_ && !progress_->wait_ended(plan_.options.ttl))
+    log_.error("waiting for lock owners or singletons that have not stopped");
+  end_actors();
+  // The agent may have left after `leave` had lost its patience.
+  send_proofs_away();
+  if (guardian_)
+    guardian_->stop(false);
+  if (dog_)
+    dog_->stop();
+  dog_.reset();
+  // F4: whoever has its lock from here on may say that all owners of this node have ended.
+  data_.reset();
+  log_.info("node stopped");
+  net::flush_log(flush_patience);
+}
+
+void node::end_actors() {
+  caf::actor agent;
+  caf::actor host;
+  caf::actor hub;
+  std::optional<voter_handles> voter;
+  {
+    std::lock_guard guard{mutex_};
+    agent = std::exchange(agent_, {});
+    host = std::exchange(host_, {});
+    hub = std::exchange(hub_, {});
+    voter = std::exchange(voter_, std::nullopt);
+  }
+  names_->resolver({});
+  caf::scoped_actor self{*sys_, true};
+  std::size_t left = 0;
+  auto end = [&](caf::actor& who, auto order) {
+    if (!who)
+      return;
+    self->monitor(who);
+    self->send(who, order);
+    ++left;
+  };
+  auto watch = [&](const caf::actor& who) {
+    if (!who)
+      return;
+    self->monitor(who);
+    ++left;
+  };
+  // The host first: what it kills has ended before the links are cut.
+  end(host, quit_atom::value);
+  end(hub, net::stop_atom::value);
+  if (voter) {
+    for (const auto& role : {voter->acceptor, voter->proposer, voter->learner, voter->storage,
+                             voter->snapshots, voter->history})
+      watch(role);
+    end(voter->supervisor, net::stop_atom::value);
+  }
+  end(agent, quit_atom::value);
+  // CAF's system cannot end while one of them lives; a thread that hangs is better said than waited
+  // for in silence.
+  while (left > 0) {
+    auto timed_out = false;
+    self->receive([&](const caf::down_msg&) { --left; },
+                  caf::after(end_timeout) >> [&] { timed_out = true; });
+    if (timed_out) {
+      log_.error("actors of this node have not stopped", {{"left", left}});
+      break;
+    }
+  }
+  // What CAF's broker has not read when the system ends keeps the actors' threads for ever.
+  if (!net::settle(*sys_, end_timeout))
+    log_.error("CAF's I/O is still busy at shutdown");
+}
+
+} // namespace paxtor::actors

@@ -1,0 +1,139 @@
+#pragma once
+
+/// \file
+/// A node: everything behind paxtor::cluster, put together and taken apart again.
+
+#include <chrono>
+#include <cstdint>
+#include <functional>
+#include <memory>
+#include <mutex>
+#include <optional>
+#include <set>
+#include <string>
+#include <vector>
+
+#include <caf/actor.hpp>
+#include <caf/actor_system.hpp>
+#include <caf/expected.hpp>
+#include <nlohmann/json.hpp>
+
+#include <paxtor/key.hpp>
+#include <paxtor/options.hpp>
+#include <paxtor/reports.hpp>
+
+#include "actors/client/agent_actor.hpp"
+#include "actors/client/watchdog.hpp"
+#include "actors/common/join_progress.hpp"
+#include "actors/common/lease_view.hpp"
+#include "actors/config/data_dir.hpp"
+#include "actors/config/plan.hpp"
+#include "actors/guardian/guardian_keeper.hpp"
+#include "actors/node/metrics_sources.hpp"
+#include "actors/roles/voter_actor.hpp"
+#include "actors/singleton/host_actor.hpp"
+#include "actors/singleton/name_table.hpp"
+#include "net/links/peer_table.hpp"
+#include "net/telemetry/log.hpp"
+
+namespace paxtor::actors {
+
+/// Owned by the actor system's module, and by copies of `cluster`. Once it has stopped it holds no
+/// actor any more: a copy of `cluster` may outlive the actor system. (CAF waits at its end for
+/// every detached actor to be *destroyed*.)
+///
+/// I38 a node that could not be joined leaves nothing behind: no actor, no thread, no socket.
+class node {
+public:
+  using start_hook = std::function<void(const std::shared_ptr<node>&)>;
+
+  /// Starts everything, calls `started`, and waits until the session is open. ERRORS: as
+  /// paxtor::join.
+  [[nodiscard]] static caf::expected<std::shared_ptr<node>> join(caf::actor_system& sys,
+                                                                 const plan& what,
+                                                                 net::parking_unit* unit,
+                                                                 const start_hook& started);
+
+  node(caf::actor_system& sys, plan what);
+  ~node();
+
+  node(const node&) = delete;
+  node& operator=(const node&) = delete;
+
+  /// The session agent. Null once the node is leaving.
+  [[nodiscard]] caf::actor agent() const;
+  /// Null once it has stopped.
+  [[nodiscard]] caf::actor_system* system() const;
+  [[nodiscard]] caf::strong_actor_ptr named(const key& k, const std::string& type,
+                                            const caf::message& args, const name_options& options,
+                                            const std::set<std::string>& interface);
+  [[nodiscard]] const std::string& name() const { return plan_.options.name; }
+  [[nodiscard]] std::uint16_t port() const { return port_; }
+  [[nodiscard]] node_status status() const;
+  [[nodiscard]] nlohmann::json counters() const;
+
+  /// Safe to call by several threads, and twice.
+  void leave();
+
+  /// The actor system ends: as leave, and lets go of the last actor.
+  void stop();
+
+  /// Leaves; true as soon as all owners and singletons of this stay have ended, so that `stop` does
+  /// not wait for them. False: some have not within `timeout`.
+  [[nodiscard]] bool leave_and_wait(std::chrono::milliseconds timeout);
+
+  /// As all grants of this node read it.
+  [[nodiscard]] const detail::lease_view& lease() const { return *lease_; }
+
+  [[nodiscard]] http::metrics_sources numbers() const {
+    return {*peers_, *names_, *lease_, plan_.options.ttl, plan_.keeps_log()};
+  }
+
+  /// It leaves, or has left: nobody can use it any more.
+  [[nodiscard]] bool leaving() const;
+
+  /// Not empty: see node_status::cluster_replaced. Never waits for an actor.
+  [[nodiscard]] std::string why_replaced() const { return progress_->why_replaced(); }
+
+private:
+  /// `started`: called before anything can come from the cluster.
+  [[nodiscard]] caf::error start(net::parking_unit* unit, const std::function<void()>& started);
+  /// Tells the guardian of changes of the voters, as long as there is one.
+  [[nodiscard]] std::function<void(const paxos::configuration&)> guardian_news() const;
+  [[nodiscard]] caf::error start_voter();
+  /// Takes the data directory, if there is one. Its lives that have ended are proofs (F4).
+  [[nodiscard]] caf::error open_data(agent_setup& setup);
+  /// Null if it is off, or there can be none: then a line has said why.
+  [[nodiscard]] std::unique_ptr<guardian_keeper> make_guardian() const;
+  [[nodiscard]] caf::expected<std::uint16_t> start_hub(const session::hello_frame& hello);
+  /// F4: if the cluster has heard of every end, nobody needs to prove any.
+  void send_proofs_away();
+  /// Sends each its order to end and waits for it.
+  void end_actors();
+
+  caf::actor_system* sys_;
+  const plan plan_;
+  net::logger log_;
+  std::shared_ptr<net::peer_table> peers_;
+  std::shared_ptr<name_table> names_;
+  std::shared_ptr<detail::lease_view> lease_;
+  std::shared_ptr<watchdog> dog_;
+  std::shared_ptr<join_progress> progress_;
+  /// Shared with the agent, which tells it who votes.
+  std::shared_ptr<guardian_keeper> guardian_;
+  std::shared_ptr<data_dir> data_;
+
+  mutable std::mutex mutex_;
+  node_id id_;
+  std::uint16_t port_ = 0;
+  bool leaving_ = false;
+  bool stopped_ = false;
+  caf::actor agent_;
+  caf::actor host_;
+  caf::actor hub_;
+  std::optional<voter_handles> voter_;
+  /// One leave at a time; whoever comes second waits for the first.
+  std::mutex leave_mutex_;
+};
+
+} // namespace paxtor::actors

@@ -1,0 +1,88 @@
+#include "actors/singleton/host_links.hpp"
+
+#include <chrono>
+#include <utility>
+
+#include <caf/actor_cast.hpp>
+#include <caf/send.hpp>
+
+#include "actors/singleton/host_actor.hpp"
+#include "net/links/hello.hpp"
+#include "net/links/hub.hpp"
+#include "net/telemetry/log.hpp"
+
+namespace paxtor::actors {
+
+host_links::host_links(caf::event_based_actor* self, caf::actor hub,
+                       std::shared_ptr<net::peer_table> peers, std::shared_ptr<name_table> names,
+                       std::function<void(const answer&)> tell)
+    : self_(self),
+      hub_(std::move(hub)),
+      peers_(std::move(peers)),
+      names_(std::move(names)),
+      tell_(std::move(tell)) {}
+
+bool host_links::ask_host(std::uint64_t question, const registry::location& where) {
+  const auto node = peers_->find(where.node);
+  if (!node || !node->host)
+    return false;
+  asked_.emplace(question, node->host);
+  self_->send(caf::actor_cast<caf::actor>(node->host), ask_atom::value, question, where.name.text(),
+              where.grant.value);
+  return true;
+}
+
+caf::strong_actor_ptr host_links::take_answer(std::uint64_t question) {
+  const auto asked = asked_.find(question);
+  if (asked == asked_.end() || asked->second != self_->current_sender())
+    return nullptr;
+  return std::move(asked_.extract(asked).mapped());
+}
+
+void host_links::given(std::uint64_t question, const caf::strong_actor_ptr& actor,
+                       const std::set<std::string>& interface) {
+  const auto host = take_answer(question);
+  if (!host)
+    return;
+  tell_([&](time_point now, session::name_resolver& names) {
+    // I35: any peer can answer if it guesses the number, and invents the sender.
+    if (!actor || actor->node() != host->node())
+      names.not_given(now, question, false);
+    else
+      names.given(now, question, interface, [&](session::name_proxy& proxy) {
+        static_cast<proxy_state&>(proxy).connect(actor, names_->requests_to(host));
+      });
+  });
+}
+
+void host_links::not_given(std::uint64_t question) {
+  if (take_answer(question))
+    tell_([&](time_point now, auto& names) { names.not_given(now, question, true); });
+}
+
+void host_links::link_to(node_id node, const std::string& endpoint) {
+  if (hub_)
+    caf::anon_send(hub_, net::link_to_atom::value, node.value, endpoint);
+}
+
+void host_links::look_for(node_id node, const std::string& endpoint) {
+  constexpr std::chrono::seconds patience{3};
+  const auto heard = [this, node](const std::string& problem) {
+    tell_([&](time_point, auto& names) { names.looked_for(node, problem); });
+  };
+  if (!hub_)
+    return;
+  self_->request(hub_, patience, net::link_to_atom::value, node.value, endpoint)
+    .then(heard, [heard](const caf::error&) { heard("there is no answer yet"); });
+}
+
+std::string host_links::incompatibility(node_id node) const {
+  const auto peer = peers_->find(node);
+  return peer ? net::caf_mismatch(peers_->self(), peer->hello) : std::string{};
+}
+
+void host_links::warn(const std::string& why) {
+  net::log(net::level::warn, "messages to singletons are refused: " + why);
+}
+
+} // namespace paxtor::actors

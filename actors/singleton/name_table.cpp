@@ -1,0 +1,157 @@
+#include "actors/singleton/name_table.hpp"
+
+#include <utility>
+
+#include <caf/actor_config.hpp>
+#include <caf/exit_reason.hpp>
+#include <caf/make_actor.hpp>
+
+#include <paxtor/error.hpp>
+
+#include "actors/singleton/singleton_proxy.hpp"
+#include "libpaxtor/base/codec.hpp"
+#include "net/caf/remote_requests.hpp"
+
+namespace paxtor::actors {
+
+name_table::proxy_key name_table::key_of(const term& name, const registry::singleton_spec& spec,
+                                         const std::set<std::string>& interface) {
+  return {name.text(), encode(spec), interface};
+}
+
+caf::strong_actor_ptr name_table::handle(const term& name, const registry::singleton_spec& spec,
+                                         const std::set<std::string>& interface) {
+  // Whatever is destroyed here is destroyed after the mutex is free: an actor's end may call
+  // anything.
+  caf::strong_actor_ptr known;
+  caf::strong_actor_ptr result;
+  std::shared_ptr<proxy_state> proxy;
+  std::unique_lock guard{mutex_};
+  auto& entry = proxies_[key_of(name, spec, interface)];
+  if (!entry) {
+    entry = std::make_shared<proxy_state>(name, spec, interface, shared_from_this());
+    if (closed_)
+      entry->close(closed_);
+  }
+  proxy = entry;
+  if (closed_)
+    proxies_.erase(key_of(name, spec, interface));
+  known = caf::actor_cast<caf::strong_actor_ptr>(proxy->handle);
+  if (known && !static_cast<singleton_proxy*>(known->get())->is_left())
+    return known;
+  caf::actor_config cfg;
+  result = caf::make_actor<singleton_proxy, caf::strong_actor_ptr>(sys_.next_actor_id(),
+                                                                   sys_.node(), &sys_, cfg, proxy);
+  proxy->users.fetch_add(1);
+  proxy->handle = caf::actor_cast<caf::weak_actor_ptr>(result);
+  if (auto why = closed_) {
+    guard.unlock();
+    static_cast<singleton_proxy*>(result->get())->cleanup(std::move(why), nullptr);
+  }
+  return result;
+}
+
+void name_table::resolver(caf::actor who) {
+  std::deque<proxy_news> unheard; // Destroyed when the mutex is free.
+  std::lock_guard guard{resolver_mutex_};
+  resolver_ = std::move(who);
+  unheard.swap(news_);
+}
+
+void name_table::tell(proxy_news what) {
+  std::unique_lock guard{resolver_mutex_};
+  if (!resolver_)
+    return;
+  const auto to_wake = news_.empty() ? resolver_ : caf::actor{};
+  news_.push_back(std::move(what));
+  guard.unlock();
+  if (to_wake)
+    caf::anon_send(to_wake, proxy_news_atom::value);
+}
+
+std::vector<proxy_news> name_table::take_news() {
+  // CAF shares an actor between urgent messages and others by their number, not by their cost: with
+  // more, the answers to renewals would fall behind.
+  constexpr std::size_t most = 8;
+  std::vector<proxy_news> result;
+  std::unique_lock guard{resolver_mutex_};
+  for (; !news_.empty() && result.size() < most; news_.pop_front())
+    result.push_back(std::move(news_.front()));
+  const auto to_wake = news_.empty() ? caf::actor{} : resolver_;
+  guard.unlock();
+  if (to_wake)
+    caf::anon_send(to_wake, proxy_news_atom::value);
+  return result;
+}
+
+bool name_table::retire(const std::shared_ptr<proxy_state>& proxy) {
+  std::lock_guard guard{mutex_};
+  if (proxy->users.load() > 0)
+    return false;
+  auto i = proxies_.find(key_of(proxy->name(), proxy->spec(), proxy->interface()));
+  if (i != proxies_.end() && i->second == proxy)
+    proxies_.erase(i);
+  return true;
+}
+
+caf::strong_actor_ptr name_table::requests_to(const caf::strong_actor_ptr& host) {
+  if (!host || host->node() == sys_.node())
+    return nullptr;
+  caf::strong_actor_ptr made;
+  {
+    std::lock_guard guard{mutex_};
+    auto& known = links_[host.get()];
+    if (known)
+      return known;
+    caf::actor_config cfg;
+    known = made = caf::make_actor<net::remote_requests, caf::strong_actor_ptr>(
+      sys_.next_actor_id(), sys_.node(), &sys_, cfg, host);
+  }
+  // Called at once if the link has ended already.
+  host->get()->attach_functor([weak = weak_from_this(), raw = host.get()] {
+    if (auto self = weak.lock())
+      self->link_ended(raw);
+  });
+  return made;
+}
+
+void name_table::link_ended(const caf::actor_control_block* host) {
+  caf::strong_actor_ptr ended;
+  {
+    std::lock_guard guard{mutex_};
+    if (auto found = links_.extract(host))
+      ended = std::move(found.mapped());
+  }
+  if (ended)
+    lost_.fetch_add(static_cast<net::remote_requests*>(ended->get())->end());
+}
+
+void name_table::close(const caf::error& why) {
+  resolver({});
+  std::map<proxy_key, std::shared_ptr<proxy_state>> closing;
+  std::vector<caf::strong_actor_ptr> handles;
+  std::vector<const caf::actor_control_block*> links;
+  {
+    std::lock_guard guard{mutex_};
+    closed_ = why;
+    for (const auto& [host, requests] : links_)
+      links.push_back(host);
+    closing.swap(proxies_);
+    for (const auto& [key, proxy] : closing)
+      if (auto handle = caf::actor_cast<caf::strong_actor_ptr>(proxy->handle))
+        handles.push_back(std::move(handle));
+  }
+  for (const auto& [key, proxy] : closing)
+    proxy->close(why);
+  for (const auto* host : links)
+    link_ended(host);
+  for (const auto& handle : handles)
+    static_cast<singleton_proxy*>(handle->get())->cleanup(caf::error{why}, nullptr);
+}
+
+std::size_t name_table::size() const {
+  std::lock_guard guard{mutex_};
+  return proxies_.size();
+}
+
+} // namespace paxtor::actors

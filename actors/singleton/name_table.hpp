@@ -1,0 +1,104 @@
+#pragma once
+
+/// \file
+/// The names that this node uses: one proxy and one handle for each.
+
+#include <atomic>
+#include <cstdint>
+#include <deque>
+#include <map>
+#include <memory>
+#include <mutex>
+#include <set>
+#include <string>
+#include <tuple>
+#include <vector>
+
+#include <caf/actor.hpp>
+#include <caf/actor_cast.hpp>
+#include <caf/actor_system.hpp>
+#include <caf/send.hpp>
+
+#include <paxtor/message_type.hpp>
+
+#include "actors/singleton/proxy_state.hpp"
+
+namespace paxtor::actors {
+
+/// For the name resolver: what became of a proxy.
+struct proxy_news {
+  enum class kind : std::uint8_t {
+    wanted, ///< messages wait
+    lost,   ///< its target ended, or cannot be reached
+    idle,   ///< its last handle is gone
+  } what;
+  std::shared_ptr<proxy_state> proxy;
+};
+
+/// To the resolver's actor: call name_table::take_news.
+using proxy_news_atom = detail::atom<"pxProxies">;
+
+/// Thread-safe. Shared by the node, its session agent and all proxies; lives as long as the last
+/// handle.
+class name_table : public std::enable_shared_from_this<name_table> {
+public:
+  explicit name_table(caf::actor_system& sys) : sys_(sys) {}
+
+  [[nodiscard]] caf::actor_system& system() const { return sys_; }
+
+  /// The handle for this name, type, arguments and interface: the one that exists, or a new one.
+  [[nodiscard]] caf::strong_actor_ptr handle(const term& name, const registry::singleton_spec& spec,
+                                             const std::set<std::string>& interface);
+
+  /// Whom proxies tell what they need. Until `close`.
+  void resolver(caf::actor who);
+
+  /// Forgets the proxy if it has no handle. False if it has one (again).
+  [[nodiscard]] bool retire(const std::shared_ptr<proxy_state>& proxy);
+
+  /// This node leaves: every handle refuses messages with `why` and ends; so do those made later.
+  void close(const caf::error& why);
+
+  /// News waits here, not in the resolver's mailbox: there the node's locks would stand behind that
+  /// of all singletons of a host that has died.
+  void tell(proxy_news what);
+  /// The oldest few. If more is left, the resolver gets another proxy_news_atom.
+  [[nodiscard]] std::vector<proxy_news> take_news();
+
+  /// The remote_requests by which handles reach singletons of another node, as long as this link
+  /// lasts; null for this node. `host`: that node's host actor.
+  [[nodiscard]] caf::strong_actor_ptr requests_to(const caf::strong_actor_ptr& host);
+
+  void count_waited() { waited_.fetch_add(1, std::memory_order_relaxed); }
+  /// Messages that had to wait for their singleton.
+  [[nodiscard]] std::uint64_t waited() const { return waited_.load(std::memory_order_relaxed); }
+  void count_dropped() { dropped_.fetch_add(1, std::memory_order_relaxed); }
+  [[nodiscard]] std::uint64_t dropped() const { return dropped_.load(std::memory_order_relaxed); }
+  /// Messages that were on their way when a link ended.
+  [[nodiscard]] std::uint64_t lost() const { return lost_.load(std::memory_order_relaxed); }
+  [[nodiscard]] std::size_t size() const;
+
+private:
+  /// Name, encoded spec, interface.
+  using proxy_key = std::tuple<std::string, std::string, std::set<std::string>>;
+
+  [[nodiscard]] static proxy_key key_of(const term& name, const registry::singleton_spec& spec,
+                                        const std::set<std::string>& interface);
+  void link_ended(const caf::actor_control_block* host);
+
+  caf::actor_system& sys_;
+  std::atomic<std::uint64_t> waited_{0};
+  std::atomic<std::uint64_t> dropped_{0};
+  std::atomic<std::uint64_t> lost_{0};
+  mutable std::mutex mutex_;
+  std::map<proxy_key, std::shared_ptr<proxy_state>> proxies_;
+  /// By the host actor's proxy, which lives as long as the link.
+  std::map<const caf::actor_control_block*, caf::strong_actor_ptr> links_;
+  caf::error closed_;
+  /// A mutex of its own: proxies tell the resolver while they hold theirs.
+  mutable std::mutex resolver_mutex_;
+  caf::actor resolver_;
+  std::deque<proxy_news> news_;
+};
+
+} // namespace paxtor::actors

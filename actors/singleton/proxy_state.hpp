@@ -1,0 +1,147 @@
+#pragma once
+
+/// \file
+/// What a named handle and the node's name resolver share: the way to a singleton, or the messages
+/// that wait for one.
+
+#include <atomic>
+#include <cstddef>
+#include <cstdint>
+#include <deque>
+#include <memory>
+#include <mutex>
+#include <set>
+#include <string>
+#include <utility>
+
+#include <caf/actor_control_block.hpp>
+#include <caf/error.hpp>
+#include <caf/mailbox_element.hpp>
+
+#include <paxtor/message_type.hpp>
+
+#include "libpaxtor/base/term.hpp"
+#include "libpaxtor/registry/commands.hpp"
+#include "libpaxtor/session/singleton/name_resolver.hpp"
+#include "net/caf/open_request.hpp"
+#include "net/caf/types.hpp"
+#include "net/caf/version.hpp"
+
+namespace paxtor::actors {
+
+class name_table;
+
+/// The most messages that wait in one handle while its singleton is started or moves. Beyond, a
+/// request is answered with errc::overloaded; what is no request is dropped and counted
+/// (`dropped_messages` in cluster::status).
+inline constexpr std::size_t max_waiting_messages = 1024;
+
+/// One per name, type, arguments and interface that this node uses. `deliver` is called by any
+/// thread, the rest by the name resolver. Kept alive by handles, and by the resolver while messages
+/// wait or the name is in use.
+///
+/// I32 messages of one sender arrive in the order in which it sent them, also across a switch
+/// between waiting and direct.
+/// I33 when `disconnect` has returned, the old target gets no message any more.
+class proxy_state final : public session::name_proxy,
+                          public std::enable_shared_from_this<proxy_state> {
+public:
+  proxy_state(term name, registry::singleton_spec spec, std::set<std::string> interface,
+              std::shared_ptr<name_table> table);
+  ~proxy_state() override;
+
+  proxy_state(const proxy_state&) = delete;
+  proxy_state& operator=(const proxy_state&) = delete;
+
+  /// Passes `what` on to the singleton, or keeps it until there is one. The first message that
+  /// waits tells the resolver.
+  void deliver(caf::mailbox_element_ptr what, net::executor* context) {
+    // Direct: two atomic additions, no lock, no mailbox of our own. Whoever changes the target
+    // waits for `inside_` (I33), so that it cannot go while it is used here.
+    inside_.fetch_add(1);
+    auto* to = target_.load();
+    const auto passed = to != nullptr && pass_to(to, what, context);
+    inside_.fetch_sub(1);
+    if (!passed)
+      wait_or_refuse(std::move(what), context);
+  }
+
+  /// The singleton lives at `target`: hands over what waits, then everything goes there directly.
+  /// `by`: the remote_requests to its node, if that is another one.
+  void connect(const caf::strong_actor_ptr& target, caf::strong_actor_ptr by = nullptr);
+
+  /// Everything waits from now on. Returns when nobody is inside the old target any more (I33).
+  void disconnect() override;
+
+  void refuse(session::failure code, const std::string& why) override;
+  [[nodiscard]] bool retire() override;
+
+  /// This node leaves: refuses everything from now on.
+  void close(const caf::error& why);
+
+  [[nodiscard]] bool connected() const override { return target_.load() != nullptr; }
+  [[nodiscard]] std::size_t waiting() const override;
+  [[nodiscard]] bool in_use() const override { return users.load() > 0; }
+
+  [[nodiscard]] const term& name() const override { return name_; }
+  [[nodiscard]] const registry::singleton_spec& spec() const override { return spec_; }
+  [[nodiscard]] const std::set<std::string>& interface() const override { return interface_; }
+
+  /// A handle is gone; the last one tells the resolver. By the thread that dropped it.
+  void released();
+
+  // -- the name table's ---------------------------------------------------------------------------
+  /// Handles that exist: one, or none; for a moment two, when the last goes while a new one is
+  /// made.
+  std::atomic<int> users{0};
+  /// Guarded by the table's mutex.
+  caf::weak_actor_ptr handle;
+
+private:
+  using messages = std::deque<caf::mailbox_element_ptr>;
+
+  /// F6: they may hold the last reference to a user's object or actor.
+  void discard(messages dropped);
+  void refuse(const caf::error& why);
+  /// False: it has ended, or the link to its node is down, and `what` is as it was.
+  [[nodiscard]] bool pass_to(caf::actor_control_block* to, caf::mailbox_element_ptr& what,
+                             net::executor* context) {
+    if (by_)
+      return pass_by_link(to, what, context);
+    if (net::has_ended(to))
+      return false; // The news of it is on its way.
+    net::pass_on(std::move(what), to, context);
+    return true;
+  }
+  [[nodiscard]] bool pass_by_link(caf::actor_control_block* to, caf::mailbox_element_ptr& what,
+                                  net::executor* context);
+  /// The same for what has waited. A request whose sender has ended meanwhile counts as
+  /// passed, and stays in `what`.
+  [[nodiscard]] bool pass_waiting(caf::actor_control_block* to, caf::mailbox_element_ptr& what);
+  void wait_or_refuse(caf::mailbox_element_ptr what, net::executor* context);
+  void bounce(caf::mailbox_element& what, const caf::error& why, net::executor* context);
+  /// The singleton ended, or the link to it: called by its thread, perhaps while somebody is
+  /// inside.
+  void target_ended(caf::actor_control_block* which);
+
+  const term name_;
+  const registry::singleton_spec spec_;
+  const std::set<std::string> interface_;
+  const std::shared_ptr<name_table> table_;
+
+  /// Set only under mutex_, cleared by anybody. Owned by `held_`.
+  std::atomic<caf::actor_control_block*> target_{nullptr};
+  std::atomic<std::uint64_t> inside_{0};
+  /// How it is reached; changed only while there is no target and nobody inside.
+  caf::strong_actor_ptr by_;
+
+  /// Recursive: a target that is just ending destroys the message that it gets, and a destructor
+  /// may send to this name.
+  mutable std::recursive_mutex mutex_;
+  caf::strong_actor_ptr held_;
+  messages waiting_;
+  bool asked_ = false;
+  caf::error closed_;
+};
+
+} // namespace paxtor::actors

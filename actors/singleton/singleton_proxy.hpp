@@ -1,0 +1,45 @@
+#pragma once
+
+/// \file
+/// The actor behind a handle that `cluster::name` returns.
+
+#include <memory>
+#include <set>
+#include <string>
+#include <utility>
+
+#include <caf/actor_config.hpp>
+#include <caf/mailbox_element.hpp>
+
+#include "actors/singleton/proxy_state.hpp"
+#include "net/caf/passive_actor.hpp"
+
+namespace paxtor::actors {
+
+/// Forwards to the singleton on the sender's thread. It is an actor of this node: sent to another
+/// node in a message, it works there too, by way of this node. Monitors and links see the end of
+/// the handle (this node leaves), not that of the singleton, which may come back elsewhere. An exit
+/// message to it goes to the singleton if one runs; it starts none.
+class singleton_proxy : public net::passive_actor {
+public:
+  singleton_proxy(caf::actor_config& cfg, std::shared_ptr<proxy_state> proxy)
+      : net::passive_actor(cfg), proxy_(std::move(proxy)) {}
+
+  /// What waits in the proxy is still delivered: the resolver holds on to the proxy meanwhile.
+  ~singleton_proxy() override { proxy_->released(); }
+
+  void take(caf::mailbox_element_ptr what, net::executor* context) override {
+    proxy_->deliver(std::move(what), context);
+  }
+
+  const char* name() const override { return "paxtor.name"; }
+
+  std::set<std::string> message_types() const override { return proxy_->interface(); }
+
+  [[nodiscard]] const std::shared_ptr<proxy_state>& proxy() const { return proxy_; }
+
+private:
+  std::shared_ptr<proxy_state> proxy_;
+};
+
+} // namespace paxtor::actors

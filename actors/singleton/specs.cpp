@@ -1,0 +1,52 @@
+#include "actors/singleton/specs.hpp"
+
+#include <cstdint>
+#include <string>
+
+#include <paxtor/error.hpp>
+
+#include "libpaxtor/base/json.hpp"
+#include "net/caf/arguments.hpp"
+
+namespace paxtor::actors {
+
+caf::error check_note(const std::string& note) {
+  if (note.size() > registry::max_note_bytes)
+    return make_error(errc::invalid, "the note has " + std::to_string(note.size())
+                                       + " bytes: shorten it to "
+                                       + std::to_string(registry::max_note_bytes));
+  if (!is_utf8(note))
+    return make_error(errc::invalid, "the note is not UTF-8");
+  return {};
+}
+
+caf::error make_spec(caf::actor_system& sys, const std::string& type, const caf::message& args,
+                     const name_options& options, registry::singleton_spec& out) {
+  if (type.empty())
+    return make_error(errc::invalid,
+                      "the actor type is empty: name one that was registered with add_actor_type");
+  if (auto problem = check_note(options.note))
+    return problem;
+  out.type = type;
+  out.note = options.note;
+  out.labels = options.labels;
+  out.where = options.fewest ? registry::placement::fewest : registry::placement::rendezvous;
+  out.restart = options.restart_on_failure ? registry::restart_policy::on_failure
+                                           : registry::restart_policy::never;
+  if (!options.restart_on_failure)
+    return net::pack_arguments(sys, args, out.args);
+  const auto min = options.min_backoff.count();
+  const auto max = options.max_backoff.count();
+  if (min < 1 || max < min)
+    return make_error(
+      errc::invalid,
+      "min_backoff is " + std::to_string(min) + " ms and max_backoff " + std::to_string(max)
+        + " ms: min_backoff must be at least 1 ms, and max_backoff at least min_backoff");
+  // A host counts it in nanoseconds.
+  const auto most = std::chrono::milliseconds{std::chrono::years{1}}.count();
+  return net::pack_arguments(sys, args, out.args,
+                             {static_cast<std::uint64_t>(std::min(min, most)),
+                              static_cast<std::uint64_t>(std::min(max, most))});
+}
+
+} // namespace paxtor::actors

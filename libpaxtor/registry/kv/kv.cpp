@@ -1,0 +1,195 @@
+#include "libpaxtor/registry/kv/kv.hpp"
+
+#include "libpaxtor/base/canary.hpp"
+#include "libpaxtor/registry/commands.hpp"
+#include "libpaxtor/registry/image.hpp"
+#include "libpaxtor/registry/migrated_keys.hpp"
+
+namespace paxtor::registry {
+
+namespace {
+
+/// `who` with actor 0 is a whole session.
+bool is_of(owner_id owner, owner_id who) {
+  return who.actor.valid() ? owner == who : owner.session == who.session;
+}
+
+} // namespace
+
+const kv::entry* kv::put(index at, const std::string& name, const term& key,
+                         const std::string& value, std::optional<owner_id> owner) {
+  if (const auto* chosen = get(name, key))
+    return chosen;
+  if (size_ >= max_kv_entries
+      || (bytes_ + key.text().size() + value.size() > max_kv_bytes && !unlimited_))
+    return nullptr;
+  return add(name, key, {value, owner, at});
+}
+
+const kv::entry* kv::add(const std::string& name, const term& key, entry x) {
+  auto where = buckets_.try_emplace(name).first;
+  auto [what, fresh] = where->second.emplace(key, std::move(x));
+  if (!fresh)
+    return nullptr;
+  ++size_;
+  bytes_ += key.text().size() + what->second.value.size();
+  if (const auto& owner = what->second.owner)
+    owned_.insert({*owner, what->second.since, where, what});
+  return &what->second;
+}
+
+const kv::entry* kv::get(const std::string& name, const term& key) const {
+  const auto* all = list(name);
+  if (all == nullptr)
+    return nullptr;
+  auto pos = all->find(key);
+  return pos != all->end() && !has_ended(pos->second) ? &pos->second : nullptr;
+}
+
+const kv::bucket* kv::list(const std::string& name) const {
+  auto pos = buckets_.find(name);
+  return pos != buckets_.end() ? &pos->second : nullptr;
+}
+
+kv::owned_it kv::first_of(owner_id who) const {
+  const auto first = owned_.lower_bound(owned_entry{who, index{0}, {}, {}});
+  return first != owned_.end() && is_of(first->owner, who) ? first : owned_.end();
+}
+
+kv::owned_it kv::erase(owned_it one) {
+  bytes_ -= one->what->first.text().size() + one->what->second.value.size();
+  one->where->second.erase(one->what);
+  if (one->where->second.empty())
+    buckets_.erase(one->where); // R6
+  --size_;
+  return owned_.erase(one);
+}
+
+std::uint64_t kv::count(owner_id who) const {
+  constexpr std::uint64_t most = 1000;
+  std::uint64_t result = 0;
+  for (auto pos = first_of(who); pos != owned_.end() && is_of(pos->owner, who) && result < most;
+       ++pos)
+    ++result;
+  return result;
+}
+
+void kv::end(owner_id who) {
+  if (first_of(who) != owned_.end() && !canary("ENTRIES_OUTLIVE_NODES"))
+    to_reap_.insert(who);
+}
+
+void kv::reap(session_id who, std::uint64_t most) {
+  for (auto next = to_reap_.lower_bound({who, {}});
+       next != to_reap_.end() && next->session == who;) {
+    for (; most > 0 && first_of(*next) != owned_.end(); --most)
+      erase(first_of(*next));
+    next = first_of(*next) == owned_.end() ? to_reap_.erase(next) : std::next(next);
+  }
+}
+
+bool kv::has_to_reap(session_id who) const {
+  const auto first = to_reap_.lower_bound({who, {}});
+  return first != to_reap_.end() && first->session == who;
+}
+
+session_id kv::reap(const std::string& name, const term& key) {
+  const auto* all = to_reap_.empty() ? nullptr : list(name);
+  const auto pos = all != nullptr ? all->find(key) : bucket::const_iterator{};
+  if (all == nullptr || pos == all->end() || !has_ended(pos->second))
+    return {};
+  const auto owner = *pos->second.owner;
+  erase(owned_.find({owner, pos->second.since, {}, {}}));
+  reap(owner.session, 0);
+  return owner.session;
+}
+
+void kv::migrate_keys(std::vector<key_collision>& collisions) {
+  for (auto& [name, entries] : buckets_) {
+    std::vector<std::pair<term, term>> changed;
+    for (const auto& [key, x] : entries)
+      if (auto current = x.owner ? std::nullopt : current_form(key.text()))
+        changed.emplace_back(key, std::move(*current));
+    for (auto& [old, current] : changed) {
+      auto moved = entries.extract(old);
+      if (entries.contains(current)) {
+        auto number = moved.mapped().since.value;
+        while (entries.contains(spare_key(current, number)))
+          ++number;
+        collisions.push_back({name, old.text(), current, spare_key(current, number)});
+        current = collisions.back().spare;
+      }
+      bytes_ = bytes_ - old.text().size() + current.text().size();
+      moved.key() = std::move(current);
+      entries.insert(std::move(moved));
+    }
+  }
+}
+
+const char* kv::audit() const {
+  std::size_t count = 0;
+  std::size_t with_owner = 0;
+  for (const auto& [name, entries] : buckets_) {
+    if (entries.empty())
+      return "I13";
+    count += entries.size();
+    for (const auto& [key, x] : entries) {
+      if (x.owner) {
+        ++with_owner;
+        if (!owned_.contains(owned_entry{*x.owner, x.since, {}, {}}))
+          return "I13";
+      }
+    }
+  }
+  for (auto who : to_reap_) {
+    if (first_of(who) == owned_.end())
+      return "I65";
+  }
+  return count == size_ && with_owner == owned_.size() ? nullptr : "I13";
+}
+
+void kv::save(image_writer& out) const {
+  out.number(buckets_.size());
+  for (const auto& [name, entries] : buckets_) {
+    out.text(name);
+    out.number(entries.size());
+    for (const auto& [key, x] : entries) {
+      out.text(key.text());
+      out.text(x.value);
+      out.id(x.since);
+      out.number(!x.owner ? 0 : to_reap_.contains(*x.owner) ? 2 : 1);
+      if (x.owner) {
+        out.id(x.owner->session);
+        out.id(x.owner->actor);
+      }
+    }
+  }
+}
+
+bool kv::load(image_reader& in) {
+  auto buckets = in.count();
+  for (std::size_t i = 0; in.ok() && i < buckets; ++i) {
+    std::string name{in.text(max_text_bytes)};
+    auto entries = in.count();
+    for (std::size_t k = 0; in.ok() && k < entries; ++k) {
+      auto key = term::from_canonical(std::string{in.text(max_term_bytes)});
+      std::string value{in.text(max_value_bytes)};
+      auto since = in.id<index>();
+      std::optional<owner_id> owner;
+      if (const auto owned = in.number_upto(2); owned != 0) {
+        owner.emplace();
+        owner->session = in.id<session_id>();
+        owner->actor = in.id<local_actor_id>();
+        if (owned == 2)
+          to_reap_.insert(*owner);
+      }
+      if (!in.ok() || size_ >= max_kv_entries
+          || add(name, key, {std::move(value), owner, since}) == nullptr)
+        return false;
+    }
+  }
+  // Entries that share an owner and an index would have collapsed into one.
+  return in.ok() && audit() == nullptr;
+}
+
+} // namespace paxtor::registry

@@ -1,0 +1,219 @@
+#pragma once
+
+/// \file
+/// Locks: who owns what, who waits for what. Ends only with the owner: there is no release of one
+/// key.
+
+#include <cstdint>
+#include <functional>
+#include <limits>
+#include <map>
+#include <optional>
+#include <string>
+#include <vector>
+
+#include "libpaxtor/base/ids.hpp"
+#include "libpaxtor/base/term.hpp"
+#include "libpaxtor/registry/effects.hpp"
+#include "libpaxtor/registry/history/event_recorder.hpp"
+#include "libpaxtor/registry/locks/lock_state.hpp"
+#include "libpaxtor/registry/locks/wait_graph.hpp"
+
+namespace paxtor::registry {
+
+/// The keys that these locks are for.
+[[nodiscard]] std::vector<term> to_terms(const std::vector<lock_it>& keys);
+
+class image_reader;
+class image_writer;
+
+/// The most keys that one session's owners hold, and the most acquires that may wait, for a session
+/// and for one owner. Beyond, an acquire is refused as invalid.
+inline constexpr std::uint64_t max_keys_per_session = std::uint64_t{4} << 20;
+inline constexpr std::uint64_t max_waits_per_session = std::uint64_t{1} << 18;
+inline constexpr std::size_t max_waits_per_owner = 256;
+/// The most bytes of all keys that are held or waited for.
+inline constexpr std::size_t max_key_bytes = std::size_t{256} << 20;
+
+/// A wait that ended with a grant.
+struct grant_note {
+  owner_id who;
+  seq of;
+  token grant;
+  std::vector<term> keys;
+};
+
+struct acquire_result {
+  status code = status::granted;
+  token grant;
+  std::vector<cycle_hop> cycle;
+  const char* detail = "";
+};
+
+/// How much a session has.
+struct lock_tally {
+  std::uint64_t held = 0;
+  std::uint64_t waits = 0;
+};
+
+class locks {
+public:
+  /// REQUIRES: `events` lives as long as this.
+  explicit locks(event_recorder& events) : events_(events) {}
+  locks(const locks&) = delete;
+  locks& operator=(const locks&) = delete;
+
+  /// REQUIRES: `keys` are sorted and distinct, at least one; `at` is above all before. `notes`: the
+  /// owner's earlier requests that were granted with this one.
+  acquire_result acquire(index at, owner_id who, seq of, const std::vector<term>& keys,
+                         acquire_mode mode, ownership kind, std::vector<grant_note>& notes);
+
+  /// What an owner says of itself, for people: until it has nothing any more. Before its acquire;
+  /// if that was refused, `drop_note` forgets it unless the owner has something.
+  void describe(owner_id who, const std::string& note) { notes_.insert_or_assign(who, note); }
+  void drop_note(owner_id who);
+  [[nodiscard]] std::string_view note_of(owner_id who) const;
+
+  /// Ends the wait of acquire `of`, if it waits.
+  bool withdraw(index at, owner_id who, seq of, std::vector<grant_note>& notes);
+
+  /// The token of acquire `of`, if a lock of the owner still tells.
+  [[nodiscard]] std::optional<token> granted(owner_id who, seq of) const;
+
+  /// True if the owner holds a key that it got under this token.
+  [[nodiscard]] bool holds(owner_id who, token grant) const;
+
+  /// All of an owner ends. `dropped`: the acquires that waited.
+  void end_owner(index at, owner_id who, std::vector<seq>& dropped, std::vector<grant_note>& notes);
+
+  /// S5, F5: all owners of a session end; with `keep_strict` they keep what they hold strictly.
+  void end_session(index at, session_id who, bool keep_strict, std::vector<grant_note>& notes);
+
+  /// S5: from here on at most `most` locks and waits are freed per entry.
+  void reap_at_once(std::uint64_t most) { most_ = most; }
+  /// S5: goes on with an end in this session that was too large for its entry. Whose it was (actor
+  /// 0: the session's); not valid: nobody's.
+  owner_id reap(index at, session_id who, std::vector<grant_note>& notes);
+
+  /// Ends that are not done yet, by owner (lock_state.hpp).
+  [[nodiscard]] const remains_map& to_reap() const { return remains_; }
+  [[nodiscard]] std::uint64_t reaped_at_once() const {
+    return unlimited_ ? std::numeric_limits<std::uint64_t>::max() : most_;
+  }
+
+  /// B1: while paused, every request waits, also for a free key. Call `serve_all` after the pause.
+  void pause_grants(bool paused) { paused_ = paused; }
+  [[nodiscard]] bool paused() const { return paused_; }
+  /// Grants every free key to its first waiter.
+  void serve_all(index at, std::vector<grant_note>& notes);
+
+  /// V2: applies commands as the build 19d7842 did. One entry frees everything of an owner or a
+  /// session, and the keys have no limit in bytes.
+  void lift_limits(bool lifted) { unlimited_ = lifted; }
+  /// Returns the strict locks of a session, one key each, and each owner's oldest first.
+  [[nodiscard]] std::vector<grant_note> strict_locks(session_id session) const;
+  /// V2: gives each lock of an expired session its key in today's form. If that key is held too,
+  /// the lock gets a spare key, and the key itself stays held until both owners have ended.
+  void migrate_keys(const std::function<bool(session_id)>& has_expired,
+                    std::vector<key_collision>& collisions);
+
+  /// R4: every grant of the session above `above`, in a fixed order.
+  [[nodiscard]] std::vector<grant_note> grants(session_id who, token above) const;
+
+  [[nodiscard]] lock_tally tally(session_id who) const;
+  /// How many locks of this owner somebody waits for, and in how many queues somebody stands behind
+  /// it.
+  [[nodiscard]] std::uint64_t wanted_of(owner_id who) const;
+  /// How many keys it holds, counted up to `most`.
+  [[nodiscard]] std::uint64_t held_by(owner_id who, std::uint64_t most) const;
+  [[nodiscard]] std::uint64_t held() const { return held_; }
+  [[nodiscard]] std::uint64_t waiting() const { return waiting_; }
+  [[nodiscard]] std::size_t owners() const { return owners_.size(); }
+  [[nodiscard]] bool empty() const { return locks_.empty() && owners_.empty(); }
+
+  /// Null if nobody holds or waits for it.
+  [[nodiscard]] const lock* find(const term& key) const;
+  /// Nobody who lives holds it (or has ended silently and held it strictly, F5).
+  [[nodiscard]] bool is_free(const lock& x) const;
+  /// True if all that `x` holds is held strictly.
+  [[nodiscard]] bool all_strict(const owner& x) const;
+  [[nodiscard]] const owner_map& all_owners() const { return owners_; }
+  /// What is held, waited for or still to be reaped, by key.
+  [[nodiscard]] const lock_map& all() const { return locks_; }
+
+  /// The cheap part of I11 and I13.
+  [[nodiscard]] bool counts_agree() const;
+  /// All of I11, I13, I14, I15 as far as locks go: the broken one, or null. O(state).
+  [[nodiscard]] const char* audit() const;
+
+  void save(image_writer& out) const;
+  /// REQUIRES: empty. Checks references, not yet the invariants.
+  [[nodiscard]] bool load(image_reader& in);
+
+private:
+  [[nodiscard]] bool may_take(lock_it key, owner_it me) const;
+  [[nodiscard]] bool is_next(lock_it key, owner_it me) const;
+  [[nodiscard]] owner_map::const_iterator find_alive(owner_id who) const;
+  [[nodiscard]] bool ready(const request& req, owner_it me) const;
+  [[nodiscard]] std::optional<place_it> own_place(lock_it key, owner_it me) const;
+  /// Why a session gets no more keys; null: it may have these.
+  [[nodiscard]] const char* no_room(session_id who, const std::vector<term>& keys) const;
+  lock_it add(lock_it before, const std::string& key);
+  void drop(lock_it key);
+  owner_extra& extra_of(owner_it me);
+  owner_it ensure_owner(owner_id who);
+  void note_granted(lock_it key, std::uint64_t asked);
+  void link(lock_it key, owner_it me, token grant, seq of, ownership kind);
+  static void make_strict(lock_it key, ownership wanted);
+  void take(lock_it key, owner_it me, token grant, seq of, ownership kind);
+  acquire_result grant_now(index at, owner_id who, seq of, const std::vector<term>& keys,
+                           ownership kind, std::vector<grant_note>& notes);
+  acquire_result enqueue(index at, owner_id who, seq of, const std::vector<term>& keys,
+                         ownership kind);
+  void grant_request(index at, owner_it me, std::size_t which, std::vector<grant_note>& notes);
+  void settle(index at, owner_it me, std::vector<grant_note>& notes);
+  void leave(const wait& from, owner_it me, std::vector<lock_it>& touched);
+  void drop_waits(owner_it me, std::vector<lock_it>& touched);
+  void end(index at, owner_id who, bool keep_strict, std::vector<grant_note>& notes);
+  void free_some(index at, owner_id who, remains what, std::uint64_t most,
+                 std::vector<grant_note>& notes);
+  bool free_some(owner_id who, remains& what, std::uint64_t left, std::vector<lock_it>& touched);
+  bool release(owner_it me, remains& what, std::uint64_t& left, std::vector<lock_it>& touched);
+  void serve(index at, std::vector<lock_it>& touched, std::vector<grant_note>& notes);
+  void forget_if_idle(owner_it me);
+  void drop_tally(session_id who);
+  /// REQUIRES: `old` is held and has no waiters, and nobody holds `key`.
+  void rename(lock_it old, const term& key);
+  /// V2: hands a key that `from` has let go to the owner of one of its spare keys, if there is one.
+  [[nodiscard]] bool pass_to_other_holder(lock_it key, owner_it from);
+
+  [[nodiscard]] const char* audit_owner(owner_map::const_iterator me) const;
+  [[nodiscard]] const char* audit_queues() const;
+  [[nodiscard]] const char* audit_cycles() const;
+  [[nodiscard]] const char* audit_remains() const;
+  [[nodiscard]] bool load_owners(image_reader& in);
+  [[nodiscard]] bool load_queues(image_reader& in);
+  [[nodiscard]] bool load_requests(image_reader& in);
+  void save_notes(image_writer& out) const;
+  [[nodiscard]] bool load_notes(image_reader& in);
+  void save_remains(image_writer& out) const;
+  [[nodiscard]] bool load_remains(image_reader& in);
+
+  event_recorder& events_;
+  lock_map locks_;
+  owner_map owners_;
+  std::map<session_id, lock_tally> tallies_;
+  std::size_t key_bytes_ = 0;
+  std::uint64_t held_ = 0;
+  std::uint64_t waiting_ = 0;
+  remains_map remains_;
+  std::uint64_t most_ = reaped_at_first;
+  bool paused_ = false;
+  bool unlimited_ = false;
+  /// False only if no lock has a spare key. It saves each release a look-up.
+  bool has_spare_keys_ = false;
+  std::map<owner_id, std::string> notes_; ///< of those who have said something
+  std::vector<lock_it> found_;            // of the acquire at hand; kept for its memory
+};
+
+} // namespace paxtor::registry

@@ -1,0 +1,86 @@
+// How much work a command or question makes, known before it is carried out. A command of ten bytes
+// may free, grant and place very much.
+
+#include <algorithm>
+#include <type_traits>
+
+#include "libpaxtor/registry/machine/machine_impl.hpp"
+
+namespace paxtor::registry {
+
+std::uint64_t effort(const query& what) {
+  return std::visit(
+    [](const auto& x) -> std::uint64_t {
+      using type = std::decay_t<decltype(x)>;
+      if constexpr (std::is_same_v<type, query_events>)
+        return 1; // Who keeps the past has a thread of its own.
+      // These may walk a whole queue, or all sessions.
+      else if constexpr (
+        std::is_same_v<
+          type,
+          query_why> || std::is_same_v<type, query_history> || std::is_same_v<type, query_counts>)
+        return max_listed;
+      // What does not fit is looked at, too.
+      else if constexpr (requires { x.prefix; })
+        return max_listed;
+      else if constexpr (requires { x.limit; })
+        return std::max<std::uint64_t>(1, std::min(x.limit, max_listed));
+      return 1;
+    },
+    what);
+}
+
+std::uint64_t machine::impl::effort_of_end(const session& whose) const {
+  const auto has = held.tally(whose.id);
+  const auto at_once = [this](std::uint64_t all) { return std::min(all, held.reaped_at_once()); };
+  return 1 + at_once(has.held + has.waits) + at_once(whose.hosted.size()) + whose.incoming.size()
+         + whose.watching.size() + at_once(entries.count({whose.id, {}}));
+}
+
+std::uint64_t machine::effort(const command& what) const {
+  const auto& who = impl_->who;
+  const auto of = [&](const session* whose) {
+    return whose != nullptr ? impl_->effort_of_end(*whose) : 1;
+  };
+  if (const auto* x = std::get_if<close_session>(&what))
+    return of(who.find(x->session));
+  if (const auto* x = std::get_if<expire_session>(&what))
+    return of(who.find(x->session));
+  std::uint64_t result = 1;
+  if (const auto* x = std::get_if<certify_end>(&what)) {
+    for (auto id : who.of_node(x->node))
+      result += of(who.find(id));
+  } else if (const auto* y = std::get_if<owner_exited>(&what)) {
+    const owner_id ended{y->owner_session, y->actor};
+    const auto most = impl_->held.reaped_at_once();
+    const auto has = std::max(impl_->held.wanted_of(ended), impl_->held.held_by(ended, most));
+    result += std::min(has, most) + std::min(impl_->entries.count(ended), most);
+  } else if (const auto* w = std::get_if<withdraw>(&what)) {
+    // If it waits no more, its grant is looked for among its owner's.
+    result += impl_->held.held_by({w->from.session, w->actor}, reaped_at_first);
+  } else if (std::holds_alternative<resolve>(what) || std::holds_alternative<started>(what)
+             || std::holds_alternative<start_failed>(what)
+             || std::holds_alternative<singleton_exited>(what)) {
+    // Each session may be a host to consider, or a watcher to tell.
+    result += who.all().size() / 4;
+  } else if (const auto* a = std::get_if<acquire>(&what)) {
+    // Who has something already may close a cycle: it is looked for among all who wait.
+    if (impl_->held.wanted_of({a->from.session, a->actor}) > 0)
+      result += std::min<std::uint64_t>(impl_->held.waiting(), max_cycle_steps);
+  } else if (const auto* z = std::get_if<reap>(&what)) {
+    // Of locks, singletons and entries, and of drains.
+    result += has_to_reap() ? 4 * z->most : 0;
+  } else if (const auto* u = std::get_if<drain>(&what)) {
+    if (const auto* whose = who.find_named(u->node))
+      result += whose->load();
+    // A drain that is taken back makes room for what stays on other drained nodes.
+    result += !u->on || impl_->singletons.to_sweep() > 0 ? impl_->held.reaped_at_once() : 0;
+  } else if (std::holds_alternative<open_session>(what)) {
+    // What stays on drained nodes for want of another may move to the new one.
+    for (auto id : who.drained())
+      result += who.find(id)->hosted.size();
+  }
+  return result;
+}
+
+} // namespace paxtor::registry

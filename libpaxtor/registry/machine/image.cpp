@@ -1,0 +1,85 @@
+#include "libpaxtor/registry/image.hpp"
+
+#include "libpaxtor/base/canary.hpp"
+#include "libpaxtor/registry/machine/machine_impl.hpp"
+
+namespace paxtor::registry {
+
+namespace {
+
+constexpr std::string_view magic = "paxtor registry";
+
+std::uint64_t read_version(image_reader& in) {
+  return in.text(magic.size()) == magic ? in.number() : 0;
+}
+
+/// Versions 4 to 7 were never released.
+bool is_readable(std::uint64_t version) {
+  return (version >= oldest_image && version <= legacy_image)
+         || (version >= level_0_image && version <= image_version);
+}
+
+} // namespace
+
+std::uint64_t version_of_image(std::string_view bytes) {
+  image_reader in{bytes};
+  return read_version(in);
+}
+
+bool is_image(std::string_view bytes) {
+  return is_readable(version_of_image(bytes));
+}
+
+std::string machine::impl::save() const {
+  image_writer out;
+  out.text(magic);
+  if (level == 0 && phase == cluster_phase::serving && !canary("IMAGE_ABOVE_LEVEL")) {
+    out.number(level_0_image);
+  } else {
+    out.number(image_version);
+    out.number(level);
+    out.number(static_cast<std::uint64_t>(phase));
+  }
+  out.id(last);
+  out.number(epoch.round);
+  out.id(epoch.voter);
+  events.save(out);
+  who.save(out);
+  held.save(out);
+  singletons.save(out);
+  entries.save(out);
+  return out.take();
+}
+
+bool machine::impl::load(std::string_view image) {
+  image_reader in{image};
+  const auto version = read_version(in);
+  if (!is_readable(version))
+    return false;
+  in.version_is(version);
+  if (in.has(image_version)) {
+    level = in.number_upto(newest_level);
+    enter(static_cast<cluster_phase>(
+      in.number_upto(static_cast<std::uint64_t>(cluster_phase::restored))));
+    if ((level == 0) != (phase == cluster_phase::legacy) && !canary("IMAGE_ABOVE_LEVEL"))
+      return false;
+  } else if (!in.has(level_0_image)) {
+    enter(cluster_phase::legacy);
+  }
+  last = in.id<index>();
+  epoch.round = in.number();
+  epoch.voter = in.id<voter_id>();
+  if (in.has(level_0_image))
+    events.load(in);
+  // The bytes came from a peer or a disk: every reference is checked, then every invariant.
+  if (!in.ok() || !who.load(in) || !held.load(in) || !singletons.load(in) || !entries.load(in)
+      || !in.done())
+    return false;
+  for (const auto& [id, x] : who.all()) {
+    if (!x.open)
+      entries.end({id, {}});
+  }
+  return held.counts_agree() && audit() == nullptr;
+}
+
+} // namespace paxtor::registry

@@ -1,0 +1,244 @@
+#pragma once
+
+/// \file
+/// The registry: the state machine that the log drives. Deterministic: the same entries give the
+/// same state, answers and effects on every replica.
+
+#include <cstdint>
+#include <map>
+#include <memory>
+#include <optional>
+#include <string>
+#include <string_view>
+#include <variant>
+#include <vector>
+
+#include "libpaxtor/base/blob.hpp"
+#include "libpaxtor/base/fields.hpp"
+#include "libpaxtor/base/ids.hpp"
+#include "libpaxtor/base/term.hpp"
+#include "libpaxtor/base/time.hpp"
+#include "libpaxtor/registry/commands.hpp"
+#include "libpaxtor/registry/effects.hpp"
+#include "libpaxtor/registry/level.hpp"
+#include "libpaxtor/registry/reports.hpp"
+
+namespace paxtor::registry {
+
+/// Questions that change nothing, each with the type of its answer.
+struct query_get {
+  using reply = std::optional<stored_entry>;
+  std::string bucket;
+  term key;
+  void fields(auto& archive) { archive(bucket, key); }
+};
+/// As list_options says; `after`: a key's canonical text, only later ones.
+struct query_entries {
+  using reply = entry_list;
+  std::string bucket{};
+  std::string prefix{};
+  std::string after{};
+  std::uint64_t limit = 100;
+  void fields(auto& archive) { archive(bucket, prefix, after, limit); }
+};
+struct query_locks {
+  using reply = lock_list;
+  std::string prefix{};
+  std::string node{};
+  bool waited = false;
+  std::string after{};
+  std::uint64_t limit = 100;
+  void fields(auto& archive) { archive(prefix, node, waited, after, limit); }
+};
+struct query_names {
+  using reply = name_list;
+  std::string prefix{};
+  std::string node{};
+  std::string after{};
+  std::uint64_t limit = 100;
+  void fields(auto& archive) { archive(prefix, node, after, limit); }
+};
+/// R7: who holds the key, since which token, who waits.
+struct query_why {
+  using reply = lock_report;
+  term key;
+  void fields(auto& archive) { archive(key); }
+};
+/// Sessions: name, node, types, how many locks, waits and singletons.
+struct query_members {
+  using reply = member_list;
+  std::uint64_t limit = 1000;
+  void fields(auto& archive) { archive(limit); }
+};
+/// Where a name is, without starting it.
+struct query_name {
+  using reply = std::optional<singleton_report>;
+  term name;
+  void fields(auto& archive) { archive(name); }
+};
+/// Counts of all that the registry holds.
+struct query_counts {
+  using reply = cluster_counts;
+  std::uint64_t unused = 0;
+  /// Asks for a backup_part instead of the counts (session/voter/backup.hpp). This is a field and
+  /// not a query of its own, so that a leader of an older version answers, and does not drop the
+  /// frame.
+  std::optional<backup_cursor> backup{};
+  void fields(auto& archive) { archive(unused, unless_default{backup}); }
+};
+/// As event_options says. The registry knows the present alone, so it answers this and the next
+/// with what it has; whoever keeps the past completes that (`is_of_the_past`).
+struct query_events {
+  using reply = event_list;
+  std::string prefix{};
+  std::uint64_t after_index = 0;
+  std::uint64_t after_part = 0;
+  std::uint64_t limit = 100;
+  std::uint64_t after_number = 0;
+  void fields(auto& archive) { archive(prefix, after_index, after_part, limit, after_number); }
+};
+/// `since_ms`: see cluster::history, since 1970; 0: all.
+struct query_history {
+  using reply = key_history;
+  term key;
+  std::uint64_t since_ms = 0;
+  std::uint64_t limit = 100;
+  void fields(auto& archive) { archive(key, since_ms, limit); }
+};
+/// Append only.
+using query = std::variant<query_get, query_entries, query_why, query_members, query_name,
+                           query_counts, query_locks, query_names, query_events, query_history>;
+
+[[nodiscard]] inline bool is_of_the_past(const query& what) {
+  return std::holds_alternative<query_events>(what) || std::holds_alternative<query_history>(what);
+}
+
+/// The cursor if `what` asks for a part of a backup, else null.
+[[nodiscard]] inline const backup_cursor* backup_cursor_of(const query& what) {
+  const auto* counts = std::get_if<query_counts>(&what);
+  return counts != nullptr && counts->backup ? &*counts->backup : nullptr;
+}
+
+/// What list_options::prefix means: canonical texts that begin with it, and those of arrays whose
+/// first part does. Empty: all.
+[[nodiscard]] std::string key_head(const std::string& prefix);
+[[nodiscard]] inline bool begins_with(std::string_view key, std::string_view head) {
+  return key.starts_with(head) || (key.starts_with('[') && key.substr(1).starts_with(head));
+}
+
+/// Whether `answer` is of the type that the question wants: a peer may say anything.
+[[nodiscard]] bool is_answer_to(const query& what, const report& answer);
+
+/// The most that one answer lists.
+inline constexpr std::uint64_t max_listed = 1000;
+/// The most that one question about a list looks at, to find what fits.
+inline constexpr std::uint64_t max_looked_at = 10000;
+
+/// About how much work the answer is, in commands of one lock.
+[[nodiscard]] std::uint64_t effort(const query& what);
+
+/// What only the leader knows of a session, for `why` and `members`: microseconds.
+struct silence {
+  duration silent{0};
+  /// Until it may be expired, if it stays silent.
+  duration release_due_in{0};
+};
+
+using silences = std::map<session_id, silence>;
+
+/// I11 at most one owner per key; an owner's session is open, or expired with a strict lock.
+/// I12 a token granted now is larger than any granted before.
+/// I13 nothing refers to an owner, a session or a key that has nothing: no residue (R6).
+/// I14 each waiting request stands in the queue of each key that it waits for, in log order, and is
+/// first in not all.
+/// I15 the wait graph has no cycle (R3).
+/// I65 who is still to be reaped (S5) has something left, and gets nothing more.
+/// I55 what moves runs, and has room where it goes: names.hpp.
+class machine {
+public:
+  machine();
+  ~machine();
+  machine(machine&&) noexcept;
+  machine& operator=(machine&&) noexcept;
+
+  /// Applies the command at position `at`. REQUIRES: `at` is larger than any before.
+  /// A command that is malformed, repeated, late or from a session that is not open changes nothing
+  /// (R1).
+  void apply(index at, const command& what, outcome& out);
+
+  /// About how much work `apply` would have with it now, in commands of one lock.
+  [[nodiscard]] std::uint64_t effort(const command& what) const;
+
+  /// A new epoch starts here (S2, S3).
+  void begin_epoch(index at, ballot by, outcome& out);
+
+  /// B1: applies a `begin` entry. A new cluster now grants the locks and starts the singletons that
+  /// were asked for.
+  void begin_granting(index at, outcome& out);
+
+  /// V2: the log begins with entries of the build 19d7842. REQUIRES: nothing is applied yet.
+  void expect_legacy_log();
+
+  /// Makes this the state of a new cluster, at the newest level, which waits for its `begin` (B1).
+  void refound();
+
+  [[nodiscard]] registry::standing standing() const;
+
+  /// For people, as all that follows from it (I66): the leader's clock, as the log has it. Unix
+  /// time in ms.
+  void time_is(std::uint64_t unix_ms);
+  /// The entry `at` named other voters: "a, b, c".
+  void voters_are(index at, std::string names, outcome& out);
+  /// False: outcomes have no events. The image does not differ.
+  void tell_events(bool on);
+
+  /// R4: what `session` should know and may have missed since `watermark`, from state. nullopt: it
+  /// is not open.
+  [[nodiscard]] std::optional<effects_for> sync(session_id session, index watermark) const;
+
+  /// The watermark of a session that has missed nothing; not valid() if the session is not open.
+  [[nodiscard]] index last_effect(session_id session) const;
+
+  [[nodiscard]] bool is_open(session_id session) const;
+  [[nodiscard]] std::vector<session_opened> open_sessions() const;
+  [[nodiscard]] ballot epoch() const;
+  /// Acquires that wait for a lock.
+  [[nodiscard]] std::uint64_t waiting() const;
+  /// S5: an end, or a drain, left more than one entry does; `reap` goes on with it.
+  [[nodiscard]] bool has_to_reap() const;
+  [[nodiscard]] std::uint64_t reaped_at_once() const;
+
+  /// `silent` gives what the leader knows of each session; may be empty.
+  [[nodiscard]] report ask(const query& what, const silences& silent = {}) const;
+  /// The same of one question, with its own type of answer.
+  template <class Query>
+  [[nodiscard]] typename Query::reply ask(const Query& what, const silences& silent = {}) const {
+    return std::get<typename Query::reply>(ask(query{what}, silent));
+  }
+
+  /// The image: everything, versioned (L4). `restore` returns false, and changes nothing, if it
+  /// cannot be read.
+  [[nodiscard]] blob image() const;
+  [[nodiscard]] bool restore(const blob& image);
+
+  /// Full check of I11-I15, I55 and I65, for tests and the simulator: O(state). The cheap parts are
+  /// checked after every command.
+  void check_all() const;
+
+  /// For checkers: the owner of a key, if any.
+  struct holder {
+    owner_id owner;
+    token grant;
+    ownership kind = ownership::bounded;
+  };
+  [[nodiscard]] std::optional<holder> holder_of(const term& key) const;
+  /// True if nothing is held, waited for, hosted or open (R6). KV entries without an owner do not
+  /// count.
+  [[nodiscard]] bool nothing_left() const;
+
+private:
+  struct impl;
+  std::unique_ptr<impl> impl_;
+};
+
+} // namespace paxtor::registry

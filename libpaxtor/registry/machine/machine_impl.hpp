@@ -1,0 +1,115 @@
+#pragma once
+
+/// \file
+/// The machine's parts and what it does per command. Private to machine, query and image.
+
+#include <string>
+#include <string_view>
+#include <vector>
+
+#include "libpaxtor/registry/kv/kv.hpp"
+#include "libpaxtor/registry/locks/locks.hpp"
+#include "libpaxtor/registry/machine/machine.hpp"
+#include "libpaxtor/registry/sessions.hpp"
+#include "libpaxtor/registry/singletons/names.hpp"
+
+namespace paxtor::registry {
+
+struct machine::impl {
+  sessions who;
+  event_recorder events{who};
+  locks held{events};
+  names singletons{who, events};
+  kv entries;
+  ballot epoch;
+  index last;
+  std::uint64_t level = 0;
+  /// Never `blank`. Only `enter` changes it.
+  cluster_phase phase = cluster_phase::serving;
+  /// Of this epoch, as far as it was applied here: see `lock_wanted`. Not in the image.
+  std::uint64_t ends = 0;
+
+  void apply(index at, const command& what, outcome& out);
+
+  // machine_run.cpp: one per command. Those with an origin are called once per command (R1).
+  void run(index at, const open_session& what, outcome& out);
+  void run(index at, const close_session& what, outcome& out);
+  void run(index at, const expire_session& what, outcome& out);
+  void run(index at, const certify_end& what, outcome& out);
+  void run(index at, const reap& what, outcome& out);
+  void run(index at, session& from, const acquire& what, answer& reply, effect_list& out);
+  void run(index at, session& from, const withdraw& what, answer& reply, effect_list& out);
+  void run(index at, session& from, const owner_exited& what, answer& reply, effect_list& out);
+  void run(index at, session& from, const resolve& what, answer& reply, effect_list& out);
+  void run(index at, session& from, const forget& what, answer& reply, effect_list& out);
+  void run(index at, session& from, const started& what, answer& reply, effect_list& out);
+  void run(index at, session& from, const start_failed& what, answer& reply, effect_list& out);
+  void run(index at, session& from, const singleton_exited& what, answer& reply, effect_list& out);
+  void run(index at, session& from, const put& what, answer& reply, effect_list& out);
+  void run(index at, session& from, const drain& what, answer& reply, effect_list& out);
+
+  // machine_levels.cpp
+  void run(index at, const set_level& command, outcome& out);
+  void raise_level(std::uint64_t next, outcome& out);
+  void enter(cluster_phase next);
+  [[nodiscard]] cluster_phase current_phase() const;
+  /// V2: returns a registry with only the strict locks and the entries without an owner. All
+  /// sessions end with the entry `at`. This registry is of no use afterwards.
+  [[nodiscard]] std::unique_ptr<impl> carry_over(index at, outcome& out);
+
+  /// The answer to a repeat, from state and what the window keeps.
+  void repeat(session& from, const command& what, const record& known, answer& reply) const;
+
+  /// It has ended for good, though not all that it had is reaped yet.
+  [[nodiscard]] bool is_over(const session& whose) const;
+  void end_session(index at, session& whose, end_reason reason, const std::string& detail,
+                   outcome& out);
+  /// Forgets a session that has ended, if nothing of it is left.
+  void forget_if_over(session_id whose);
+  /// S5: singletons or entries of a session that has ended wait for `reap`.
+  [[nodiscard]] bool has_rest(const session& whose) const;
+  /// S5: as many of them as one entry may do. Returns how many singletons.
+  std::uint64_t reap_hosted(index at, session& whose, effect_list& out);
+  /// S5: the oldest session of which something is to be reaped; not valid(): none.
+  [[nodiscard]] session_id next_to_reap() const;
+  void note_grants(const std::vector<grant_note>& notes, effect_list& out);
+  /// An acquire of `key` was queued.
+  void note_wanted(const term& key, outcome& out) const;
+  /// One effects_for per session, chained (R4).
+  void send(index at, effect_list& effects, outcome& out);
+  /// R3's error: the cycle as JSON.
+  [[nodiscard]] std::string describe(const std::vector<cycle_hop>& cycle) const;
+
+  [[nodiscard]] std::uint64_t effort_of_end(const session& whose) const;
+
+  // query.cpp
+  /// What is left on a node that is drained: an encoded report.
+  [[nodiscard]] std::string describe_drain(const session& whose) const;
+  [[nodiscard]] std::optional<stored_entry> ask(const query_get& what, const silences&) const;
+  [[nodiscard]] lock_report ask(const query_why& what, const silences& silent) const;
+  [[nodiscard]] member_list ask(const query_members& what, const silences& silent) const;
+  [[nodiscard]] std::optional<singleton_report> ask(const query_name& what, const silences&) const;
+  [[nodiscard]] cluster_counts ask(const query_counts&, const silences&) const;
+  [[nodiscard]] lock_report report_of(const std::string& key, const lock& x, const silences& silent,
+                                      std::size_t most_waiting) const;
+  [[nodiscard]] singleton_report report_of(const term& name, const singleton& x) const;
+  [[nodiscard]] stored_entry report_of(const term& key, const kv::entry& x) const;
+
+  [[nodiscard]] event_list ask(const query_events& what, const silences&) const;
+  [[nodiscard]] key_history ask(const query_history& what, const silences& silent) const;
+
+  // query_lists.cpp
+  [[nodiscard]] entry_list ask(const query_entries& what, const silences&) const;
+  [[nodiscard]] lock_list ask(const query_locks& what, const silences& silent) const;
+  [[nodiscard]] name_list ask(const query_names& what, const silences&) const;
+
+  /// The cheap part of I11-I13, after every command.
+  void check_quick() const;
+  /// The broken invariant, or null. O(state).
+  [[nodiscard]] const char* audit() const;
+
+  [[nodiscard]] std::string save() const;
+  [[nodiscard]] bool load(std::string_view image);
+};
+
+} // namespace paxtor::registry

@@ -1,0 +1,118 @@
+// How the registry moves to a higher feature level (V1), takes over the data of the build 19d7842
+// (V2), and starts to grant in a new cluster (B1).
+
+#include <algorithm>
+#include <limits>
+#include <utility>
+
+#include "libpaxtor/base/canary.hpp"
+#include "libpaxtor/base/check.hpp"
+#include "libpaxtor/registry/machine/machine_impl.hpp"
+
+namespace paxtor::registry {
+
+cluster_phase machine::impl::current_phase() const {
+  const bool unused = level == 0 && who.all().empty() && who.ended().empty();
+  return phase == cluster_phase::serving && unused ? cluster_phase::blank : phase;
+}
+
+void machine::impl::enter(cluster_phase next) {
+  phase = next;
+  held.pause_grants(awaits_begin(next) && !canary("NEW_CLUSTER_GRANTS_AT_ONCE"));
+  held.lift_limits(next == cluster_phase::legacy && !canary("OLD_LOG_NEW_RULES"));
+  entries.lift_limits(next == cluster_phase::legacy);
+}
+
+void machine::impl::run(index, const set_level& command, outcome& out) {
+  // As in S3: an entry of an old epoch was judged by voters that may have changed since.
+  if (command.at != epoch || command.level <= level)
+    return;
+  if (const auto now = current_phase(); now == cluster_phase::blank)
+    enter(cluster_phase::founded);
+  else if (now == cluster_phase::legacy)
+    enter(cluster_phase::serving);
+  raise_level(command.level, out);
+}
+
+void machine::impl::raise_level(std::uint64_t next, outcome& out) {
+  if (level == 0) {
+    std::vector<key_collision> collisions;
+    entries.migrate_keys(collisions);
+    held.migrate_keys([this](session_id id) { return who.find_open(id) == nullptr; }, collisions);
+    out.events.insert(out.events.end(), collisions.begin(), collisions.end());
+  }
+  level = next;
+}
+
+// Voters hold snapshots of different moments, and today's rules for singletons are not those of
+// 19d7842. So only what all voters agree on and what outlives a session is carried over.
+std::unique_ptr<machine::impl> machine::impl::carry_over(index at, outcome& out) {
+  auto next = std::make_unique<impl>();
+  next->last = last;
+  next->epoch = epoch;
+  next->events.tell(events.tells());
+  next->held.lift_limits(true);
+  const std::string why = "the cluster was stopped for an upgrade";
+  std::vector<grant_note> no_waiters;
+  for (const auto& [id, old] : who.all()) {
+    if (old.open)
+      out.events.emplace_back(session_closed{id, old.node, end_reason::expired, old.name, why});
+    entries.end({id, {}});
+    entries.reap(id, std::numeric_limits<std::uint64_t>::max());
+    const auto strict = held.strict_locks(id);
+    if (strict.empty())
+      continue;
+    answer refusal;
+    bool fresh = false;
+    auto* kept = next->who.open(index{id.value},
+                                {old.node, old.nth, old.name, old.endpoint, {}, {}, 0, old.seal},
+                                refusal, fresh);
+    PAXTOR_CHECK("I13", kept != nullptr);
+    next->who.shut(*kept);
+    for (const auto& lock : strict)
+      next->held.acquire(index{lock.grant.value}, lock.who, lock.of, lock.keys, acquire_mode::wait,
+                         ownership::strict, no_waiters);
+  }
+  for (const auto& [id, kept] : next->who.all())
+    next->who.note_end(kept, at, end_reason::expired, why);
+  next->entries = std::move(entries);
+  next->events.time_is(events.now());
+  next->enter(cluster_phase::restored);
+  return next;
+}
+
+void machine::begin_granting(index at, outcome& out) {
+  auto& self = *impl_;
+  PAXTOR_CHECK("I12", at > self.last);
+  self.last = at;
+  if (!awaits_begin(self.phase))
+    return;
+  self.enter(cluster_phase::serving);
+  self.events.begin(at);
+  effect_list effects;
+  std::vector<grant_note> notes;
+  self.held.serve_all(at, notes);
+  self.note_grants(notes, effects);
+  self.singletons.start_all(at, effects);
+  self.send(at, effects, out);
+  self.events.take(out.told);
+}
+
+void machine::expect_legacy_log() {
+  impl_->enter(cluster_phase::legacy);
+}
+
+void machine::refound() {
+  // A legacy registry stays as it is: the first leader migrates it, with the same result.
+  if (impl_->phase == cluster_phase::legacy)
+    return;
+  outcome nobody_listens;
+  impl_->raise_level(newest_level, nobody_listens);
+  impl_->enter(cluster_phase::restored);
+}
+
+registry::standing machine::standing() const {
+  return {impl_->level, impl_->current_phase(), impl_->last};
+}
+
+} // namespace paxtor::registry

@@ -1,0 +1,325 @@
+// R7: answers from state.
+
+#include <algorithm>
+#include <chrono>
+#include <tuple>
+#include <utility>
+
+#include <nlohmann/json.hpp>
+
+#include "libpaxtor/base/canary.hpp"
+#include "libpaxtor/base/json.hpp"
+#include "libpaxtor/registry/machine/machine_impl.hpp"
+
+namespace paxtor::registry {
+
+namespace {
+
+/// How much of a long queue, list or cycle is shown.
+constexpr std::size_t max_waiting_shown = 100;
+constexpr std::size_t max_hops_shown = 16;
+constexpr std::size_t max_ended_shown = 20;
+constexpr std::size_t max_key_shown = 256;
+
+std::chrono::milliseconds milliseconds(duration x) {
+  return std::chrono::duration_cast<std::chrono::milliseconds>(x);
+}
+
+/// What the leader knows of a session's silence. `to`: a lock_holder or a node_report.
+template <class Report>
+void add_silence(Report& to, session_id of, const silences& silent, bool only_proof) {
+  const auto known = silent.find(of);
+  if (known == silent.end())
+    return;
+  to.silent = milliseconds(known->second.silent);
+  if (!only_proof)
+    to.release_due_in = milliseconds(known->second.release_due_in);
+}
+
+node_end describe_end(const ended_session& x) {
+  return {x.name, x.node.value, x.session.value, x.reason, x.detail, x.at.value};
+}
+
+/// Whose end made this grant: the token is the index of the entry that ended it (S5). None if the
+/// owner before exited on a node that lives on, or there was none.
+std::optional<node_end> taken_from(token grant, const sessions& who) {
+  const auto* before = who.ended_by(index{grant.value});
+  return before != nullptr ? std::optional{describe_end(*before)} : std::nullopt;
+}
+
+owner_info describe_owner(const owner_id& id, const session* of, std::string_view note = {}) {
+  owner_info result;
+  result.note = note;
+  result.session = id.session.value;
+  result.actor = id.actor.value;
+  if (of != nullptr) {
+    result.node = of->name;
+    result.node_id = of->node.value;
+  }
+  return result;
+}
+
+singleton_state state_of(const singleton& x) {
+  if (x.moving.valid())
+    return singleton_state::moving;
+  return x.actor.valid() ? singleton_state::running : singleton_state::starting;
+}
+
+/// A key for people: whole if it is short.
+std::string brief(const std::string& key) {
+  if (key.size() <= max_key_shown)
+    return key;
+  auto end = max_key_shown - 3;
+  while (end > 0 && (static_cast<unsigned char>(key[end]) & 0xc0) == 0x80)
+    --end; // not within a character
+  return key.substr(0, end) + "...";
+}
+
+/// A term as JSON; one that was cut, or that a peer made up, as a text.
+nlohmann::json value_of(const std::string& text) {
+  auto result = nlohmann::json::parse(text, nullptr, false);
+  return result.is_discarded() ? nlohmann::json(text) : result;
+}
+
+} // namespace
+
+bool is_answer_to(const query& what, const report& answer) {
+  if (backup_cursor_of(what) != nullptr)
+    return std::holds_alternative<backup_part>(answer);
+  return std::visit(
+    [&answer]<class Query>(const Query&) {
+      return std::holds_alternative<typename Query::reply>(answer);
+    },
+    what);
+}
+
+// The one text that stays JSON: an error's, which the session's window keeps for a repeat.
+std::string machine::impl::describe(const std::vector<cycle_hop>& cycle) const {
+  auto result = nlohmann::json::array();
+  for (std::size_t i = 0; i < cycle.size(); ++i) {
+    if (cycle.size() > max_hops_shown && i == max_hops_shown - 1) {
+      result.push_back({{"omitted", cycle.size() - max_hops_shown}});
+      i = cycle.size() - 1;
+    }
+    const auto& hop = cycle[i];
+    // What the one before in the cycle waits for: held by this owner, or wanted earlier by it.
+    const auto& wanted = cycle[i > 0 ? i - 1 : cycle.size() - 1].key->second;
+    bool holds = !held.is_free(wanted) && wanted.who->first == hop.who;
+    const auto* of = who.find(hop.who.session);
+    nlohmann::json x;
+    x["owner"] = to_string(hop.who);
+    x["node"] = of != nullptr ? nlohmann::json(of->name) : nlohmann::json(nullptr);
+    x["waits_for"] = value_of(brief(hop.key->first));
+    x["token"] =
+      holds ? nlohmann::json(static_cast<std::uint64_t>(wanted.grant)) : nlohmann::json(nullptr);
+    result.push_back(std::move(x));
+  }
+  return json_text(result);
+}
+
+std::string machine::impl::describe_drain(const session& whose) const {
+  drain_report result;
+  result.node = whose.name;
+  result.node_id = whose.node.value;
+  result.session = whose.id.value;
+  result.drained = whose.drained;
+  result.singletons = whose.hosted.size();
+  const bool searched = whose.drained && (whose.sweep.left == 0 || whose.sweep.repeated);
+  result.moving = whose.of_hosted.moving;
+  result.staying = searched ? whose.of_hosted.started - result.moving : 0;
+  for (auto what : whose.hosted) {
+    if (result.left.size() >= max_waiting_shown)
+      break;
+    const auto& x = what->second;
+    const bool stays = searched && x.actor.valid() && !x.moving.valid();
+    const auto* next = who.find_open(x.next);
+    result.left.push_back({brief(what->first.text()), x.spec.type, state_of(x),
+                           next != nullptr ? next->name : std::string{}, stays});
+  }
+  result.more = whose.hosted.size() > result.left.size();
+  return encode(report{std::move(result)});
+}
+
+singleton_report machine::impl::report_of(const term& name, const singleton& x) const {
+  singleton_report result;
+  result.name = name.text();
+  result.type = x.spec.type;
+  // S5: its host may have ended, and its turn to be started elsewhere not have come.
+  if (const auto* host = singletons.host_of(x)) {
+    result.state = state_of(x);
+    result.node = host->name;
+    result.node_id = host->node.value;
+    result.endpoint = host->endpoint;
+    result.session = host->id.value;
+    result.actor = x.actor.value;
+  }
+  result.token = x.grant.value;
+  result.note = x.spec.note;
+  result.at = wall_time_of(x.at);
+  result.taken_from = taken_from(x.grant, who);
+  for (auto id : x.watchers) {
+    if (result.watchers.size() >= max_waiting_shown)
+      break;
+    result.watchers.push_back(who.find(id)->name);
+  }
+  result.watcher_count = x.watchers.size();
+  return result;
+}
+
+stored_entry machine::impl::report_of(const term& key, const kv::entry& x) const {
+  stored_entry result{key.text(), x.value, x.since.value, {}};
+  if (x.owner)
+    result.owned_by = describe_owner(*x.owner, who.find(x.owner->session));
+  return result;
+}
+
+std::optional<stored_entry> machine::impl::ask(const query_get& what, const silences&) const {
+  const auto* x = entries.get(what.bucket, what.key);
+  return x != nullptr ? std::optional{report_of(what.key, *x)} : std::nullopt;
+}
+
+lock_report machine::impl::report_of(const std::string& key, const lock& x, const silences& silent,
+                                     std::size_t most_waiting) const {
+  lock_report result;
+  result.key = key;
+  if (!held.is_free(x)) {
+    result.state = lock_state::held;
+    const auto* of = who.find(x.who->first.session);
+    auto& holder = result.holder.emplace(
+      lock_holder{describe_owner(x.who->first, of, held.note_of(x.who->first))});
+    holder.token = x.grant;
+    holder.at = wall_time_of(x.at);
+    holder.kind = x.strict == 1 ? ownership::strict : ownership::bounded;
+    holder.taken_from = taken_from(token{x.grant}, who);
+    holder.session_open = of != nullptr && who.is_here(of->node);
+    if (canary("WHY_LIES"))
+      holder.actor = 0;
+    add_silence(holder, x.who->first.session, silent, x.strict == 1);
+  }
+  if (x.queue) {
+    // S5: who has ended does not wait, though its place is still to be reaped.
+    const auto& ended = held.to_reap();
+    const auto waits = [&](const place& p) { return !has_ended(ended, p.who->first); };
+    const auto& queue = *x.queue;
+    result.waiting_count =
+      ended.empty() ? queue.size()
+                    : static_cast<std::uint64_t>(std::count_if(queue.begin(), queue.end(), waits));
+    for (auto p = queue.begin(); p != queue.end() && result.waiting.size() < most_waiting; ++p) {
+      if (!waits(*p))
+        continue;
+      const auto& id = p->who->first;
+      lock_waiter waiter{describe_owner(id, who.find(id.session), held.note_of(id))};
+      waiter.position = result.waiting.size() + 1;
+      waiter.since = p->since.value;
+      waiter.at = wall_time_of(p->at);
+      result.waiting.push_back(std::move(waiter));
+    }
+  }
+  // Its first waiter waits for another key as well, or for the reaping.
+  if (held.is_free(x) && !result.waiting.empty())
+    result.state = lock_state::reserved;
+  return result;
+}
+
+lock_report machine::impl::ask(const query_why& what, const silences& silent) const {
+  lock_report result;
+  if (const auto* x = held.find(what.key))
+    result = report_of(what.key.text(), *x, silent, max_waiting_shown);
+  else
+    result.key = what.key.text();
+  result.singleton = ask(query_name{what.key}, silent);
+  return result;
+}
+
+member_list machine::impl::ask(const query_members& what, const silences& silent) const {
+  member_list result;
+  for (const auto& [id, x] : who.all()) {
+    if (result.members.size() >= std::min(what.limit, max_listed)) {
+      result.more = true;
+      break;
+    }
+    auto& member = result.members.emplace_back();
+    member.node = x.name;
+    member.node_id = x.node.value;
+    member.session = id.value;
+    member.endpoint = x.endpoint;
+    member.open = x.open;
+    member.types = x.types;
+    member.labels = x.labels;
+    member.capacity = x.capacity;
+    const auto has = held.tally(id);
+    member.locks = has.held;
+    member.waits = has.waits;
+    member.singletons = x.open ? x.hosted.size() : 0;
+    member.drained = x.drained;
+    add_silence(member, id, silent, !x.open);
+  }
+  const auto& ended = who.ended();
+  for (auto x = ended.rbegin(); x != ended.rend() && result.ended.size() < max_ended_shown; ++x) {
+    // Commands come and go all day: only those that did not leave by themselves are news.
+    if (x->reason != end_reason::left)
+      result.ended.push_back(describe_end(*x));
+  }
+  return result;
+}
+
+std::optional<singleton_report> machine::impl::ask(const query_name& what, const silences&) const {
+  const auto* x = singletons.find(what.name);
+  return x != nullptr ? std::optional{report_of(what.name, *x)} : std::nullopt;
+}
+
+event_list machine::impl::ask(const query_events& what, const silences&) const {
+  event_list result;
+  result.next_index = what.after_index;
+  result.next_part = what.after_part;
+  result.next_number = what.after_number;
+  // Told by a log that is lost: this one has not come so far.
+  if (const auto last = events.last(); std::pair{what.after_index, what.after_part} > last)
+    std::tie(result.next_index, result.next_part, result.next_number, result.missed) =
+      std::tuple{last.first, last.second, std::uint64_t{0}, std::uint64_t{1}};
+  return result;
+}
+
+key_history machine::impl::ask(const query_history& what, const silences& silent) const {
+  const auto now = ask(query_why{what.key}, silent);
+  key_history result;
+  result.key = what.key.text();
+  if (now.holder) {
+    auto& holder = result.owners.emplace_back();
+    static_cast<owner_info&>(holder) = *now.holder;
+    holder.token = now.holder->token;
+    holder.from = now.holder->at;
+  }
+  if (now.singleton && now.singleton->actor != 0) {
+    const auto& x = *now.singleton;
+    auto& running = result.owners.emplace_back();
+    static_cast<owner_info&>(running) = {x.node, x.node_id, x.session, x.actor, x.note};
+    running.token = x.token;
+    running.kind = event_kind::singleton_started;
+    running.from = x.at;
+  }
+  std::sort(result.owners.begin(), result.owners.end(),
+            [](const past_owner& x, const past_owner& y) { return x.token > y.token; });
+  return result;
+}
+
+cluster_counts machine::impl::ask(const query_counts&, const silences&) const {
+  cluster_counts result;
+  for (const auto& [id, x] : who.all()) {
+    result.sessions += x.open ? 1 : 0;
+    result.expired_with_strict_locks += x.open || is_over(x) ? 0 : 1;
+  }
+  result.locks = held.held();
+  result.owners = held.owners();
+  result.waiters = held.waiting();
+  result.names = singletons.all().size();
+  result.entries = entries.size();
+  result.last_index = last.value;
+  result.round = epoch.round;
+  result.leader = epoch.voter.value;
+  result.level = level;
+  result.granting = !awaits_begin(phase);
+  return result;
+}
+
+} // namespace paxtor::registry

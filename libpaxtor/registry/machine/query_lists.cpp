@@ -1,0 +1,149 @@
+// R7: lists, a page at a time. One question looks at a bounded number of things, however many there
+// are and however few of them fit: what passes here holds up renewals.
+
+#include <algorithm>
+#include <type_traits>
+
+#include <nlohmann/json.hpp>
+
+#include "libpaxtor/base/json.hpp"
+#include "libpaxtor/registry/machine/machine_impl.hpp"
+
+namespace paxtor::registry {
+
+namespace {
+
+constexpr std::size_t max_waiting_listed = 10;
+
+/// Keys in canonical form, from one up to before another; no `to`: up to the last.
+struct key_range {
+  std::string from;
+  std::string to;
+};
+
+/// See key_head. Canonical texts are UTF-8, so no last byte is 0xff.
+std::vector<key_range> ranges_of(const std::string& prefix) {
+  if (prefix.empty())
+    return {{}};
+  const auto from = key_head(prefix);
+  auto to = from;
+  ++to.back();
+  return {{from, to}, {"[" + from, "[" + to}};
+}
+
+const std::string& text_of(const std::string& key) {
+  return key;
+}
+
+const std::string& text_of(const term& key) {
+  return key.text();
+}
+
+template <class Map>
+typename Map::key_type key_for(const std::string& text) {
+  if constexpr (std::is_same_v<typename Map::key_type, term>)
+    return term::from_canonical(text);
+  else
+    return text;
+}
+
+/// Calls `look(key, value, looked)` for what fits the prefix and comes behind `what.after`, until
+/// it has said true `what.limit` times. `looked` counts what was looked at; it may add to that.
+/// Returns where the next page begins; empty: there is none.
+template <class Map, class Query, class Look>
+std::string walk(const Map& all, const Query& what, Look look) {
+  const auto limit = std::clamp<std::uint64_t>(what.limit, 1, max_listed);
+  std::uint64_t listed = 0;
+  std::uint64_t looked = 0;
+  std::string last;
+  for (const auto& range : ranges_of(what.prefix)) {
+    auto pos = what.after < range.from || what.after.empty()
+                 ? all.lower_bound(key_for<Map>(range.from))
+                 : all.upper_bound(key_for<Map>(what.after));
+    for (; pos != all.end() && (range.to.empty() || text_of(pos->first) < range.to); ++pos) {
+      if (listed >= limit || looked >= max_looked_at)
+        return last;
+      ++looked;
+      const auto before = std::exchange(last, text_of(pos->first));
+      const bool there = look(pos->first, pos->second, looked);
+      // Its queue was too long for what was left of this page: the next begins with it.
+      if (!there && looked > max_looked_at && !before.empty())
+        return before;
+      listed += there ? 1 : 0;
+    }
+  }
+  return {};
+}
+
+} // namespace
+
+std::string key_head(const std::string& prefix) {
+  if (prefix.empty())
+    return {};
+  auto result = json_text(prefix);
+  result.pop_back(); // the quote behind it
+  return result;
+}
+
+entry_list machine::impl::ask(const query_entries& what, const silences&) const {
+  entry_list result;
+  result.bucket = what.bucket;
+  if (const auto* all = entries.list(what.bucket))
+    result.next = walk(*all, what, [&](const term& key, const kv::entry& x, std::uint64_t& looked) {
+      if (entries.has_ended(x))
+        return false;
+      // So a page has a MiB or two, however large its values are.
+      looked += x.value.size() / 128;
+      result.entries.push_back(report_of(key, x));
+      return true;
+    });
+  return result;
+}
+
+lock_list machine::impl::ask(const query_locks& what, const silences& silent) const {
+  const auto is_there = [&](const owner_id& id) {
+    const auto* of = who.find(id.session);
+    return of != nullptr && of->name == what.node && !has_ended(held.to_reap(), id);
+  };
+  const auto fits = [&](const lock& x, std::uint64_t& looked) {
+    if (what.waited && !x.queue)
+      return false;
+    if (what.node.empty() || (!held.is_free(x) && is_there(x.who->first)))
+      return true;
+    const bool first = looked == 1;
+    return x.queue && std::any_of(x.queue->begin(), x.queue->end(), [&](const place& p) {
+             return (++looked <= max_looked_at || first) && is_there(p.who->first);
+           });
+  };
+  lock_list result;
+  result.next =
+    walk(held.all(), what, [&](const std::string& key, const lock& x, std::uint64_t& looked) {
+      if (!fits(x, looked))
+        return false;
+      auto told = report_of(key, x, silent, max_waiting_listed);
+      // S5: what an owner had who has ended is free before it is reaped.
+      if (told.state == lock_state::free || (what.waited && told.waiting_count == 0))
+        return false;
+      looked += 4 * told.waiting.size(); // Their notes make a page long.
+      result.locks.push_back(std::move(told));
+      return true;
+    });
+  return result;
+}
+
+name_list machine::impl::ask(const query_names& what, const silences&) const {
+  name_list result;
+  result.next =
+    walk(singletons.all(), what, [&](const term& name, const singleton& x, std::uint64_t&) {
+      if (!what.node.empty()) {
+        const auto* host = singletons.host_of(x);
+        if (host == nullptr || host->name != what.node)
+          return false;
+      }
+      result.names.push_back(report_of(name, x));
+      return true;
+    });
+  return result;
+}
+
+} // namespace paxtor::registry

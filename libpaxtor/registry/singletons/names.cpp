@@ -1,0 +1,376 @@
+#include "libpaxtor/registry/singletons/names.hpp"
+
+#include <vector>
+
+#include "libpaxtor/base/canary.hpp"
+#include "libpaxtor/base/check.hpp"
+#include "libpaxtor/registry/image.hpp"
+#include "libpaxtor/registry/singletons/placement.hpp"
+
+namespace paxtor::registry {
+
+namespace {
+
+std::string describe_no_host(const sessions& among, const singleton_spec& spec) {
+  auto result = "no node in the cluster hosts the type " + spec.type
+                + (spec.labels.empty() ? "" : " with the required labels")
+                + " and has free capacity";
+  for (auto id : among.drained()) {
+    const auto* who = among.find_open(id);
+    if (who != nullptr && can_host(*who, spec))
+      return result + " but " + who->name
+             + ", which is drained; start another, or run paxtor drain " + who->name + " --undo";
+  }
+  return result + "; start one that does, or check the type's name and its add_actor_type";
+}
+
+std::size_t bytes_of(const name_map::value_type& x) {
+  const auto& [name, one] = x;
+  auto result =
+    name.text().size() + one.spec.type.size() + one.spec.args.size() + one.spec.note.size();
+  for (const auto& [key, value] : one.spec.labels)
+    result += key.size() + value.size();
+  return result;
+}
+
+bool check_type(const resolve& what, const singleton& x, answer& reply) {
+  if (x.spec.type == what.spec.type)
+    return true;
+  reply.code = status::type_mismatch;
+  reply.detail = "it runs as type " + x.spec.type + ", not " + what.spec.type
+                 + "; use another name, or that type";
+  return false;
+}
+
+} // namespace
+
+const singleton* names::find(const term& name) const {
+  auto pos = all_.find(name);
+  return pos != all_.end() ? &pos->second : nullptr;
+}
+
+const session* names::host_of(const singleton& x) const {
+  return sessions_.find_open(x.host);
+}
+
+bool names::can_be_told(const singleton& x) const {
+  return x.actor.valid() && !x.moving.valid() && host_of(x) != nullptr;
+}
+
+location names::where(const term& name, const singleton& x) const {
+  const auto* host = host_of(x);
+  PAXTOR_CHECK("I13", host != nullptr);
+  return {name, x.grant, host->id, host->node, host->name, host->endpoint, x.actor, x.spec.type};
+}
+
+void names::watch(session& who, name_it what, seq since) {
+  what->second.watchers.insert(who.id);
+  auto& known = who.watching[what];
+  known = std::max(known, since);
+}
+
+/// R5: placed by what all replicas know. The start order is derived from this state (R4).
+bool names::place(index at, name_it what, effect_list& out) {
+  auto* host = sessions_.find_open(what->second.next);
+  if (host == nullptr)
+    host = choose_host(sessions_, what->first, what->second.spec);
+  if (host == nullptr)
+    return false;
+  start_at(at, what, *host, out);
+  return true;
+}
+
+/// Forgets the name, and says so to all who wait for it or use it. R6.
+void names::gone(name_it what, bool failed, const std::string& reason, effect_list& out) {
+  for (auto id : what->second.watchers) {
+    auto* watcher = sessions_.find(id);
+    PAXTOR_CHECK("I13", watcher != nullptr);
+    watcher->watching.erase(what);
+    out.add(id, name_gone{what->first, what->second.grant, failed, reason});
+  }
+  vacate(what);
+  if (auto* host = sessions_.find(what->second.host))
+    host->hosted.erase(what);
+  bytes_ -= bytes_of(*what);
+  all_.erase(what);
+}
+
+void names::resolve(index at, session& from, const registry::resolve& what, answer& reply,
+                    effect_list& out) {
+  auto [pos, fresh] = all_.try_emplace(what.name);
+  if (fresh) {
+    pos->second.spec = what.spec;
+    const auto bytes = bytes_of(*pos);
+    bool full = all_.size() > max_names || bytes_ + bytes > max_names_bytes;
+    if (full || !place(at, pos, out)) {
+      all_.erase(pos);
+      reply.code = full ? status::invalid : status::no_host;
+      reply.detail = full ? "the limit on the number of singletons, or on the total size of their "
+                            "arguments, is reached"
+                          : describe_no_host(sessions_, what.spec);
+      return;
+    }
+    bytes_ += bytes;
+  } else if (!check_type(what, pos->second, reply)) {
+    return;
+  }
+  watch(from, pos, what.from.number);
+  locate(from, what, reply);
+}
+
+void names::locate(const session& from, const registry::resolve& what, answer& reply) const {
+  const auto* x = find(what.name);
+  // R1: a repeated resolve watches nothing anew, so what runs now under the name is no answer to
+  // it: the session would wait for news that never comes.
+  if (x == nullptr || !x->watchers.contains(from.id)) {
+    reply.code = status::ended;
+    reply.detail = "it has ended since it was resolved; resolve it again";
+    return;
+  }
+  if (!check_type(what, *x, reply))
+    return;
+  reply.grant = x->grant;
+  // One that moves takes no new senders where it still runs.
+  if (!can_be_told(*x)) {
+    reply.code = status::starting;
+    return;
+  }
+  reply.code = status::located;
+  reply.where.push_back(where(what.name, *x));
+}
+
+void names::forget(session& from, const registry::forget& what) {
+  auto pos = all_.find(what.name);
+  if (pos == all_.end())
+    return;
+  auto watched = from.watching.find(pos);
+  // R1: an old forget does not undo a newer resolve.
+  if (watched == from.watching.end() || watched->second > what.from.number)
+    return;
+  from.watching.erase(watched);
+  pos->second.watchers.erase(from.id);
+}
+
+/// The name, if `from` hosts it under this token. A report about an older run is nobody's.
+name_it names::hosted_by(const session& from, const term& name, token grant) {
+  auto pos = all_.find(name);
+  if (pos != all_.end() && (pos->second.host != from.id || pos->second.grant != grant))
+    return all_.end();
+  return pos;
+}
+
+status names::started(index at, session& from, const registry::started& what, effect_list& out) {
+  auto pos = hosted_by(from, what.name, what.grant);
+  if (pos == all_.end())
+    return status::not_owner;
+  auto& x = pos->second;
+  if (x.actor.valid()) // after a sync the host says it again
+    return x.actor == what.actor ? status::ok : status::not_owner;
+  x.actor = what.actor;
+  ++from.of_hosted.started;
+  x.lost_starts = 0;
+  events_.add(event_kind::singleton_started, pos->first, x);
+  if (from.drained && try_to_move(at, pos, out))
+    return status::ok; // Those who wait are told when it has arrived.
+  for (auto id : x.watchers)
+    out.add(id, name_located{where(pos->first, x)});
+  return status::ok;
+}
+
+status names::start_failed(session& from, const registry::start_failed& what, effect_list& out) {
+  auto pos = hosted_by(from, what.name, what.grant);
+  if (pos == all_.end() || pos->second.actor.valid())
+    return status::not_owner;
+  gone(pos, true, what.error, out);
+  return status::ok;
+}
+
+status names::exited(index at, session& from, const singleton_exited& what, effect_list& out) {
+  auto pos = hosted_by(from, what.name, what.grant);
+  if (pos == all_.end())
+    return status::not_owner;
+  auto& x = pos->second;
+  events_.because(end_reason::exited, what.reason);
+  if (x.actor.valid())
+    events_.add(event_kind::singleton_ended, pos->first, x);
+  if (x.moving.valid()) {
+    // However it ended: it was to be started elsewhere, and that is no restart by policy.
+    from.hosted.erase(pos);
+    if (!place(at, pos, out))
+      start_at(at, pos, from, out); // Rather where it was than nowhere.
+    return status::ok;
+  }
+  // It did start, however it ended: a message that waits already starts a new one. Its host has
+  // started it again where its policy wants that (actors/singleton/host_restarts.cpp).
+  gone(pos, false, what.reason, out);
+  return status::ok;
+}
+
+void names::end_session(session& who) {
+  for (const auto& [what, since] : who.watching)
+    what->second.watchers.erase(who.id);
+  who.watching.clear();
+  turn_away(who);
+  if (!who.hosted.empty())
+    to_reap_.insert(who.id);
+}
+
+std::uint64_t names::reap(index at, session& who, std::uint64_t most, effect_list& out) {
+  std::uint64_t done = 0;
+  const auto* end = sessions_.end_of(who.id);
+  // One that only was silent may have ended before it was placed there.
+  const bool died = end != nullptr && end->reason == end_reason::process_died;
+  for (; done < most && !who.hosted.empty(); ++done) {
+    auto what = *who.hosted.begin();
+    who.hosted.erase(who.hosted.begin());
+    auto& x = what->second;
+    if (x.actor.valid())
+      events_.add(event_kind::singleton_ended, what->first, x);
+    else if (died)
+      ++x.lost_starts;
+    // R5: a constructor that kills its process must not end one node after the other.
+    if (x.lost_starts >= max_lost_starts && !canary("KILLERS_GO_ON")) {
+      x.host = {};
+      gone(what, true,
+           "the last " + std::to_string(max_lost_starts)
+             + " nodes that were to start it died before it had started: see their logs",
+           out);
+    } else if (!place(at, what, out)) {
+      what->second.host = {};
+      gone(what, false,
+           "its node " + who.name + " " + std::string{sessions_.how_ended(who.id)}
+             + ", and no other can host it",
+           out);
+    }
+  }
+  if (who.hosted.empty())
+    to_reap_.erase(who.id);
+  return done;
+}
+
+void names::start_all(index at, effect_list& out) {
+  for (auto pos = all_.begin(); pos != all_.end(); ++pos)
+    if (auto* host = sessions_.find_open(pos->second.host); host && !pos->second.actor.valid())
+      start_at(at, pos, *host, out);
+}
+
+const char* names::audit() const {
+  std::size_t hosted = 0;
+  std::size_t watching = 0;
+  std::size_t bytes = 0;
+  for (const auto& [id, who] : sessions_.all()) {
+    hosted += who.hosted.size();
+    watching += who.watching.size();
+  }
+  for (auto pos = all_.begin(); pos != all_.end(); ++pos) {
+    const auto& x = pos->second;
+    bytes += bytes_of(*pos);
+    const auto* host = sessions_.find(x.host);
+    auto me = const_cast<name_map&>(all_).find(pos->first);
+    if (host == nullptr || !host->hosted.contains(me) || !x.grant.valid())
+      return "I13";
+    if (host->open == to_reap_.contains(x.host))
+      return "I65";
+    --hosted;
+    for (auto id : x.watchers) {
+      const auto* watcher = sessions_.find_open(id);
+      if (watcher == nullptr || !watcher->watching.contains(me))
+        return "I13";
+      --watching;
+    }
+  }
+  for (auto id : to_reap_) {
+    const auto* who = sessions_.find(id);
+    if (who == nullptr || who->hosted.empty())
+      return "I65";
+  }
+  return hosted == 0 && watching == 0 && bytes == bytes_ ? audit_moves() : "I13";
+}
+
+void names::save(image_writer& out) const {
+  out.number(all_.size());
+  for (auto pos = all_.begin(); pos != all_.end(); ++pos) {
+    const auto& x = pos->second;
+    out.text(pos->first.text());
+    out.text(x.spec.type);
+    out.text(x.spec.args.view());
+    out.number(x.spec.labels.size());
+    for (const auto& [key, value] : x.spec.labels) {
+      out.text(key);
+      out.text(value);
+    }
+    out.number(static_cast<std::uint64_t>(x.spec.where));
+    out.number(static_cast<std::uint64_t>(x.spec.restart));
+    out.id(x.host);
+    out.id(x.grant);
+    out.number(x.at);
+    out.text(x.spec.note);
+    out.id(x.actor);
+    out.number(x.lost_starts);
+    out.id(x.moving);
+    out.id(x.next);
+    out.number(x.watchers.size());
+    auto me = const_cast<name_map&>(all_).find(pos->first);
+    for (auto id : x.watchers) {
+      out.id(id);
+      out.id(sessions_.find(id)->watching.at(me));
+    }
+  }
+}
+
+bool names::load(image_reader& in) {
+  auto size = in.count();
+  for (std::size_t i = 0; in.ok() && i < size; ++i) {
+    auto [pos, fresh] =
+      all_.try_emplace(term::from_canonical(std::string{in.text(max_term_bytes)}));
+    if (!fresh)
+      return false;
+    auto& x = pos->second;
+    x.spec.type = in.text(max_text_bytes);
+    x.spec.args = blob{std::string{in.text(max_value_bytes)}};
+    auto labels = in.count();
+    for (std::size_t k = 0; in.ok() && k < labels; ++k) {
+      std::string key{in.text(max_text_bytes)};
+      std::string value{in.text(max_text_bytes)};
+      if (!x.spec.labels.emplace(std::move(key), std::move(value)).second)
+        return false;
+    }
+    x.spec.where =
+      static_cast<placement>(in.number_upto(static_cast<std::uint64_t>(placement::fewest)));
+    x.spec.restart = static_cast<restart_policy>(
+      in.number_upto(static_cast<std::uint64_t>(restart_policy::always)));
+    x.host = in.id<session_id>();
+    x.grant = in.id<token>();
+    x.at = in.number_since(level_0_image);
+    if (in.has(level_0_image))
+      x.spec.note = in.text(max_note_bytes);
+    x.actor = in.id<local_actor_id>();
+    x.lost_starts = in.number();
+    x.moving = index{in.number_since(legacy_image)};
+    x.next = session_id{in.number_since(legacy_image)};
+    auto* host = sessions_.find(x.host);
+    auto* next = sessions_.find_open(x.next);
+    if (!in.ok() || host == nullptr || (x.next.valid() && next == nullptr))
+      return false;
+    bytes_ += bytes_of(*pos);
+    host->hosted.insert(pos);
+    host->of_hosted.started += x.actor.valid() ? 1 : 0;
+    host->of_hosted.moving += x.moving.valid() ? 1 : 0;
+    if (!host->open)
+      to_reap_.insert(host->id);
+    if (next != nullptr)
+      next->incoming.insert(pos);
+    auto watchers = in.count();
+    for (std::size_t k = 0; in.ok() && k < watchers; ++k) {
+      auto id = in.id<session_id>();
+      auto since = in.id<seq>();
+      auto* watcher = sessions_.find_open(id);
+      if (watcher == nullptr || !x.watchers.insert(id).second)
+        return false;
+      watcher->watching.emplace(pos, since);
+    }
+  }
+  return in.ok();
+}
+
+} // namespace paxtor::registry

@@ -1,0 +1,69 @@
+#include "libpaxtor/registry/singletons/placement.hpp"
+
+#include "libpaxtor/base/canary.hpp"
+#include "libpaxtor/registry/sessions.hpp"
+
+namespace paxtor::registry {
+
+namespace {
+
+/// A machine that stands still costs the node that hosts there: with a voter the cluster would lose
+/// a part of its majority.
+bool votes(const session& who) {
+  const auto pos = who.labels.find(votes_label);
+  return pos != who.labels.end() && pos->second == "yes" && !canary("VOTERS_HOST_TOO");
+}
+
+} // namespace
+
+std::uint64_t rendezvous_score(std::uint64_t name_hash, std::uint64_t node_hash) {
+  // splitmix64's finalizer: FNV alone leaves similar texts with similar hashes.
+  std::uint64_t z = name_hash ^ (node_hash * 0x9e3779b97f4a7c15ULL);
+  z = (z ^ (z >> 30)) * 0xbf58476d1ce4e5b9ULL;
+  z = (z ^ (z >> 27)) * 0x94d049bb133111ebULL;
+  return z ^ (z >> 31);
+}
+
+bool can_host(const session& who, const singleton_spec& spec) {
+  if (canary("ANY_NODE_HOSTS") && who.open)
+    return true;
+  if (!who.open || !who.hosts_type(spec.type))
+    return false;
+  if (who.capacity != 0 && who.load() >= who.capacity)
+    return false;
+  for (const auto& [key, value] : spec.labels) {
+    auto pos = who.labels.find(key);
+    if (pos == who.labels.end() || pos->second != value)
+      return false;
+  }
+  return true;
+}
+
+session* choose_host(sessions& among, const term& name, const singleton_spec& spec) {
+  auto name_hash = hash_text(name.text());
+  session* best = nullptr;
+  std::uint64_t best_score = 0;
+  bool best_votes = false;
+  for (auto& [id, who] : among.all()) {
+    if (who.drained || !can_host(who, spec))
+      continue;
+    auto score = rendezvous_score(name_hash, who.name_hash);
+    // Each voter has its registry at a place of its own.
+    if (canary("VOTERS_PLACE_APART"))
+      score ^= rendezvous_score(name_hash, reinterpret_cast<std::uintptr_t>(&among));
+    bool better = best == nullptr || score > best_score;
+    if (best != nullptr && spec.where == placement::fewest && who.load() != best->load())
+      better = who.load() < best->load();
+    const bool who_votes = votes(who);
+    if (best != nullptr && who_votes != best_votes)
+      better = best_votes;
+    if (better) {
+      best = &who;
+      best_score = score;
+      best_votes = who_votes;
+    }
+  }
+  return best;
+}
+
+} // namespace paxtor::registry

@@ -1,0 +1,235 @@
+#include "libpaxtor/session/client/agent.hpp"
+
+#include <algorithm>
+#include <chrono>
+#include <utility>
+
+namespace paxtor::session {
+
+agent::agent(node_info info, lease_options options, std::vector<voter_id> voters, generator random,
+             time_point now)
+    : io_{now, leader_finder{std::move(voters), timing_for(options.ttl).heartbeat,
+                             options.renew_every(), random, now}},
+      session_{session_lease{options}},
+      owners_(io_, session_),
+      hosted_(io_, session_),
+      table_(io_),
+      names_(io_, session_, table_, options, info.idle_types),
+      requests_(io_, session_, owners_, names_, table_, options.tick),
+      cycle_(io_, session_, {owners_, hosted_, names_, requests_}, info, options),
+      inbox_(io_, session_, {owners_, hosted_, names_, requests_}, cycle_, info.id) {}
+
+void agent::begin(time_point now) {
+  io_.now = std::max(io_.now, now);
+  cycle_.fence_if_due();
+}
+
+// -- the node's actors ----------------------------------------------------------------------------
+
+request_id agent::acquire(time_point now, local_actor_id actor, std::vector<term> keys,
+                          acquire_options options) {
+  begin(now);
+  std::sort(keys.begin(), keys.end());
+  keys.erase(std::unique(keys.begin(), keys.end()), keys.end());
+  return requests_.admit(acquire_request{actor, std::move(keys), options});
+}
+
+void agent::owner_exited(time_point now, local_actor_id actor, std::string reason) {
+  begin(now);
+  cycle_.owner_ended(actor, std::move(reason));
+}
+
+request_id agent::resolve(time_point now, term name, registry::singleton_spec spec,
+                          std::optional<time_point> deadline) {
+  begin(now);
+  return requests_.admit(resolve_request{std::move(name), std::move(spec), deadline});
+}
+
+bool agent::forget(time_point now, const term& name) {
+  begin(now);
+  return names_.forget(name);
+}
+
+void agent::suspect(time_point now, const term& name, token over) {
+  begin(now);
+  names_.suspect(name, over);
+}
+
+void agent::started(time_point now, const term& name, token grant, local_actor_id actor) {
+  begin(now);
+  hosted_.started(name, grant, actor);
+}
+
+void agent::start_failed(time_point now, const term& name, token grant, std::string error) {
+  begin(now);
+  error.resize(std::min(error.size(), registry::max_text_bytes));
+  if (hosted_.ended(name, grant, registry::start_failed{{}, name, grant, std::move(error)}))
+    cycle_.progress();
+}
+
+void agent::singleton_exited(time_point now, const term& name, token grant, bool failed,
+                             std::string reason) {
+  begin(now);
+  reason.resize(std::min(reason.size(), registry::max_text_bytes));
+  if (hosted_.ended(name, grant,
+                    registry::singleton_exited{{}, name, grant, failed, std::move(reason)}))
+    cycle_.progress();
+}
+
+request_id agent::put(time_point now, std::string bucket, term key, std::string value,
+                      std::optional<local_actor_id> owner, std::optional<time_point> deadline) {
+  begin(now);
+  put_request what{{}, deadline};
+  what.what.bucket = std::move(bucket);
+  what.what.key = std::move(key);
+  what.what.value = std::move(value);
+  if (owner)
+    what.what.owner = owner->value;
+  return requests_.admit(std::move(what));
+}
+
+request_id agent::ask(time_point now, registry::query what, std::optional<time_point> deadline) {
+  begin(now);
+  return requests_.admit(ask_request{std::move(what), deadline});
+}
+
+request_id agent::drain(time_point now, std::string node, bool on,
+                        std::optional<time_point> deadline) {
+  begin(now);
+  return requests_.admit(drain_request{std::move(node), on, deadline});
+}
+
+request_id agent::prove_end(time_point now, registry::certify_end proof,
+                            std::optional<time_point> deadline) {
+  begin(now);
+  return requests_.admit(ask_request{std::move(proof), deadline});
+}
+
+request_id agent::change(time_point now, change_voters what, std::optional<time_point> deadline) {
+  begin(now);
+  return requests_.admit(ask_request{std::move(what), deadline});
+}
+
+void agent::cancel(time_point now, request_id id) {
+  begin(now);
+  requests_.give_up(id, "cancelled");
+}
+
+void agent::cancel_all(time_point now, const std::string& why) {
+  begin(now);
+  for (const auto id : table_.ids())
+    requests_.give_up(id, why);
+}
+
+void agent::leave(time_point now) {
+  begin(now);
+  cycle_.leave();
+}
+
+// -- the cluster ----------------------------------------------------------------------------------
+
+void agent::step(time_point now, voter_id from, const voter_message& what) {
+  begin(now);
+  inbox_.take(from, what);
+}
+
+void agent::link_up(time_point now, voter_id voter) {
+  begin(now);
+  if (io_.finder.link_up(io_.now, voter))
+    inbox_.probe();
+}
+
+void agent::link_down(time_point now, voter_id voter) {
+  begin(now);
+  if (io_.finder.link_down(io_.now, voter))
+    inbox_.probe();
+}
+
+void agent::voters_are(time_point now, std::vector<voter_id> voters) {
+  begin(now);
+  if (io_.finder.voters_are(io_.now, std::move(voters)))
+    inbox_.probe();
+}
+
+void agent::tick(time_point now) {
+  begin(now);
+  cycle_.leave_if_due();
+  if (session_.at == session_phase::left)
+    return;
+  if (io_.hold_until && io_.now >= *io_.hold_until) {
+    io_.hold_until.reset();
+    io_.commands.send_again();
+  }
+  if (io_.finder.tick(io_.now))
+    inbox_.probe();
+  else
+    cycle_.drive_if_due();
+  if (session_.connected())
+    io_.commands.send_again_if_due(io_.now, io_.finder.quick(), io_.finder.slow());
+  requests_.tick();
+  names_.tick();
+}
+
+agent_output agent::take_output() {
+  if (session_.at != session_phase::left && io_.finder.target().valid()) {
+    const bool ready = session_.usable(io_.now) || session_.at == session_phase::leaving;
+    if (ready && io_.finder.known() && !io_.hold_until)
+      requests_.flush();
+    requests_.flush_questions();
+  }
+  return std::exchange(io_.out, {});
+}
+
+time_point agent::next_wake() const {
+  auto result = time_point::max();
+  if (session_.at == session_phase::left)
+    return result;
+  const auto at_latest = [&result](std::optional<time_point> x) {
+    if (x)
+      result = std::min(result, *x);
+  };
+  at_latest(cycle_.next_wake());
+  at_latest(io_.finder.next_wake());
+  at_latest(io_.hold_until);
+  if (session_.connected())
+    at_latest(io_.commands.next_wake(io_.finder.quick()));
+  at_latest(table_.next_deadline());
+  at_latest(names_.next_look());
+  if (!table_.asks().empty())
+    at_latest(io_.now + 2 * io_.finder.quick());
+  // A driver that wakes exactly then must not spin.
+  return std::max(result, io_.now + std::chrono::milliseconds{1});
+}
+
+// -- how it stands --------------------------------------------------------------------------------
+
+lease_state agent::lease() const {
+  const auto guarded = cycle_.guarded();
+  return {session_.lease.ends_at().value_or(time_point{}), guarded > 0, guarded};
+}
+
+bool agent::all_ended() const {
+  return cycle_.all_ended({});
+}
+
+session_id agent::session() const {
+  return session_.up() ? session_.id : session_id{};
+}
+
+bool agent::valid(time_point now) const {
+  return session_.usable(std::max(now, io_.now));
+}
+
+duration agent::least_left() const {
+  return session_.lease.least_left();
+}
+
+voter_id agent::leader() const {
+  return io_.finder.leader();
+}
+
+std::uint64_t agent::dropped() const {
+  return io_.dropped;
+}
+
+} // namespace paxtor::session

@@ -1,0 +1,134 @@
+#pragma once
+
+#include <cstdint>
+#include <optional>
+#include <string>
+#include <vector>
+
+#include "libpaxtor/base/ids.hpp"
+#include "libpaxtor/base/random.hpp"
+#include "libpaxtor/base/time.hpp"
+#include "libpaxtor/session/client/agent_inbox.hpp"
+#include "libpaxtor/session/client/agent_io.hpp"
+#include "libpaxtor/session/client/agent_messages.hpp"
+#include "libpaxtor/session/client/agent_requests.hpp"
+#include "libpaxtor/session/client/request_table.hpp"
+#include "libpaxtor/session/client/session_cycle.hpp"
+#include "libpaxtor/session/client/session_owners.hpp"
+#include "libpaxtor/session/client/session_state.hpp"
+#include "libpaxtor/session/client/used_names.hpp"
+#include "libpaxtor/session/wire/lease_options.hpp"
+
+namespace paxtor::session {
+
+/// The session agent: a node's end of its session (S4, F1, F3), the queue of its commands (R1), and
+/// what it owns. Pure; owned by the agent actor, one per node, on voters and client nodes alike.
+///
+/// When the session is lost, what it had not yet effected goes over into the next one, in the order
+/// it was asked for: waiting acquires (at the end of their queues), resolves, and puts without an
+/// owner. The old session is over in the log before the next one opens, so no copy left there can
+/// take effect.
+///
+/// I18 no owner is told `granted` after the fence of its session (F1), nor with a lease that has
+/// ended.
+/// I19 lease_end = time of sending of the last answered renewal + ttl; never later (S4).
+/// I20 commands are numbered in the order they were asked for; each request gets exactly one
+///     outcome; at most max_window undone.
+/// I21 a new session is asked for only when every bounded owner and singleton of the old one has
+///     ended (F3).
+///     A session is closed only when every owner of it has ended, and `session_left` says `told`
+///     only when every owner of all of them has (F4).
+class agent {
+public:
+  agent(node_info info, lease_options options, std::vector<voter_id> voters, generator random,
+        time_point now);
+  agent(const agent&) = delete;
+  agent& operator=(const agent&) = delete;
+
+  // -- the node's actors -------------------------------------------------------------------------
+  /// REQUIRES: the caller watches the actor and calls owner_exited once when it ends.
+  request_id acquire(time_point now, local_actor_id actor, std::vector<term> keys,
+                     acquire_options options);
+  void owner_exited(time_point now, local_actor_id actor, std::string reason);
+  request_id resolve(time_point now, term name, registry::singleton_spec spec,
+                     std::optional<time_point> deadline = {});
+  /// No handle of this node uses the name any more. False: a request still waits for it, so nothing
+  /// is forgotten.
+  bool forget(time_point now, const term& name);
+  /// Messages to the singleton fail: look again. A `name_moved` follows: to where it lives now,
+  /// which may be where it lived before. Does nothing if the last news was that it does not run.
+  /// `over`: this life takes no more messages, so only news of another one counts.
+  void suspect(time_point now, const term& name, token over = {});
+  /// Each start_singleton is answered by exactly one of these two; a start that was answered by
+  /// `started` by one singleton_exited when the actor ends.
+  void started(time_point now, const term& name, token grant, local_actor_id actor);
+  void start_failed(time_point now, const term& name, token grant, std::string error);
+  void singleton_exited(time_point now, const term& name, token grant, bool failed,
+                        std::string reason);
+  request_id put(time_point now, std::string bucket, term key, std::string value,
+                 std::optional<local_actor_id> owner, std::optional<time_point> deadline);
+  request_id ask(time_point now, registry::query what, std::optional<time_point> deadline);
+  /// Wants a node empty of singletons, or takes that back. `replied` with a drain_report.
+  request_id drain(time_point now, std::string node, bool on, std::optional<time_point> deadline);
+  /// F4: brings a proof that owners of another node have ended. Needs no session. `replied` with a
+  /// release_report that names no holder, or `failed` as invalid with what is wrong with it.
+  request_id prove_end(time_point now, registry::certify_end proof,
+                       std::optional<time_point> deadline);
+
+  /// L6: asks the leader for a change of the voters, or who they are. Needs no session. `replied`
+  /// with a voter_set: how things stand now.
+  request_id change(time_point now, change_voters what, std::optional<time_point> deadline);
+  void cancel(time_point now, request_id id);
+  /// Cancels every request that has no outcome yet; `why` becomes the detail of its failure.
+  void cancel_all(time_point now, const std::string& why);
+  /// Stops everything that this node owns (as a fence does, strict owners too), closes the session,
+  /// then `session_left`: after one ttl in any case; what is left then expires by itself.
+  void leave(time_point now);
+
+  // -- the cluster -------------------------------------------------------------------------------
+  void step(time_point now, voter_id from, const voter_message& what);
+  void link_up(time_point now, voter_id voter);
+  void link_down(time_point now, voter_id voter);
+  /// The voters changed (or became known).
+  void voters_are(time_point now, std::vector<voter_id> voters);
+  void tick(time_point now);
+
+  [[nodiscard]] agent_output take_output();
+
+  [[nodiscard]] lease_state lease() const;
+  /// F4: no owner, strict or bounded, and no singleton of any session of this node may still act.
+  /// Who proves the end of this node's owners by anything but the end of its process asks this
+  /// first. Meant for after `leave`: before it, owners may come.
+  [[nodiscard]] bool all_ended() const;
+  /// Not valid() while there is none that may be used.
+  [[nodiscard]] session_id session() const;
+  /// True while a grant of this session is worth something at `now`: before the fence.
+  [[nodiscard]] bool valid(time_point now) const;
+  /// How near a lease came to its end: the least that one had left when it was renewed or lost; the
+  /// ttl before any was.
+  [[nodiscard]] duration least_left() const;
+  /// The voter that leads, as far as this node knows; not valid() while it looks for one. For
+  /// status.
+  [[nodiscard]] voter_id leader() const;
+  /// When tick must be called at the latest.
+  [[nodiscard]] time_point next_wake() const;
+  /// Messages that were late, foreign or malformed.
+  [[nodiscard]] std::uint64_t dropped() const;
+
+private:
+  /// Every input comes through here first.
+  void begin(time_point now);
+
+  // Each refers to some of those above it.
+  agent_io io_;
+  session_state session_;
+  session_owners owners_;
+  hosted_singletons hosted_;
+  request_table table_;
+  used_names names_;
+  agent_requests requests_;
+  session_cycle cycle_;
+  agent_inbox inbox_;
+};
+
+} // namespace paxtor::session

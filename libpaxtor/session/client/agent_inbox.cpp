@@ -1,0 +1,177 @@
+#include "libpaxtor/session/client/agent_inbox.hpp"
+
+#include <utility>
+
+#include "libpaxtor/paxos/visit.hpp"
+
+namespace paxtor::session {
+
+agent_inbox::agent_inbox(agent_io& io, session_state& session, session_cycle::parts all,
+                         session_cycle& cycle, node_id self)
+    : io_(io), session_(session), all_(all), cycle_(cycle), self_(self) {}
+
+void agent_inbox::take(voter_id from, const voter_message& what) {
+  std::visit(paxos::overloaded{
+               [&](const answers& x) { on_answers(from, x); },
+               [&](const registry::effects_for& x) { on_effects(from, x); },
+               [&](const renewed& x) {
+                 if (x.session != session_.id) {
+                   ++io_.dropped;
+                   return;
+                 }
+                 // First the lease: what is answered need not be sent again to a leader just found.
+                 cycle_.renewed(x.n);
+                 heard_leader(from, x.by);
+               },
+               [&](const session_over& x) {
+                 if (!x.session.valid() || x.session != session_.id) {
+                   ++io_.dropped;
+                   return;
+                 }
+                 heard_leader(from);
+                 cycle_.over();
+               },
+               [&](const read_answer& x) {
+                 heard_leader(from);
+                 all_.requests.answered(x);
+               },
+               [&](const certified& x) {
+                 heard_leader(from);
+                 all_.requests.answered(x);
+               },
+               [&](const not_leading& x) { on_not_leading(from, x); },
+               [&](const overloaded&) {
+                 heard_leader(from);
+                 io_.hold_until = io_.now + 2 * io_.finder.quick();
+               },
+             },
+             what);
+}
+
+// -- who leads ------------------------------------------------------------------------------------
+
+void agent_inbox::probe() {
+  all_.requests.ask_again();
+  cycle_.drive();
+}
+
+void agent_inbox::heard_leader(voter_id from, ballot by) {
+  const bool looked_for = !io_.finder.known();
+  const bool other = io_.finder.heard_leader(from, by);
+  if (other || (looked_for && io_.finder.known()))
+    cycle_.found_leader(other);
+  if (!other)
+    return;
+  io_.commands.send_again();
+  all_.requests.ask_again();
+}
+
+void agent_inbox::on_not_leading(voter_id from, const not_leading& what) {
+  cycle_.renewal_unheard();
+  if (io_.finder.heard_not_leading(io_.now, from, what.leader, what.at))
+    probe();
+}
+
+// -- answers --------------------------------------------------------------------------------------
+
+void agent_inbox::on_answers(voter_id from, const answers& what) {
+  for (const auto& item : what.items) {
+    // Looked at for each: an answer can open a session, and end it.
+    if (!what.session.valid()) {
+      const bool ours = !item.number.valid() || item.number == seq{session_.nth};
+      const bool stale = item.opened.valid() && item.opened <= session_.newest;
+      if (session_.at != session_phase::opening || !ours || stale) {
+        ++io_.dropped;
+        continue;
+      }
+      heard_leader(from);
+      cycle_.opened(item);
+    } else if (what.session == session_.id
+               && (session_.at == session_phase::leaving || session_.usable(io_.now))) {
+      heard_leader(from);
+      answered(item);
+    } else {
+      ++io_.dropped; // I18
+    }
+  }
+  if (what.session.valid() && session_.at == session_phase::leaving)
+    cycle_.progress();
+}
+
+void agent_inbox::answered(const registry::answer& what) {
+  const auto item = io_.commands.done(io_.now, what.number);
+  if (!item) {
+    ++io_.dropped; // Repeated, or dropped by us.
+    return;
+  }
+  if (what.code == registry::status::no_session) {
+    // The log has refused it: nothing was done.
+    cycle_.over();
+    return;
+  }
+  const auto id = item->request;
+  // These have no number of a session, so no answer leads here.
+  const auto none = [this](const auto&) { ++io_.dropped; };
+  // Told once; nobody waits for it.
+  const auto told = [](const auto&) {};
+  std::visit(
+    paxos::overloaded{
+      [&](const registry::open_session& was) { none(was); },
+      [&](const registry::close_session& was) { none(was); },
+      [&](const registry::expire_session& was) { none(was); },
+      [&](const registry::certify_end& was) { none(was); },
+      [&](const registry::reap& was) { none(was); },
+      [&](const registry::set_level& was) { none(was); },
+      [&](const registry::acquire& was) { all_.requests.answered(id, was, what); },
+      [&](const registry::withdraw& was) { all_.requests.answered(id, was, what); },
+      [&](const registry::put& was) { all_.requests.answered(id, was, what); },
+      [&](const registry::drain& was) { all_.requests.answered(id, was, what); },
+      [&](const registry::owner_exited& was) { told(was); },
+      [&](const registry::forget& was) { told(was); },
+      [&](const registry::resolve& was) { all_.names.answered(was, what); },
+      [&](const registry::started& was) { all_.hosted.answered(was, what); },
+      [&](const registry::start_failed& was) { all_.hosted.forget(was.name, was.grant); },
+      [&](const registry::singleton_exited& was) { all_.hosted.forget(was.name, was.grant); },
+    },
+    item->what);
+}
+
+// -- effects --------------------------------------------------------------------------------------
+
+void agent_inbox::on_effects(voter_id from, const registry::effects_for& what) {
+  if (what.session != session_.id || what.node != self_ || !session_.usable(io_.now)) {
+    ++io_.dropped; // I18
+    return;
+  }
+  heard_leader(from);
+  switch (session_.seen.look_at(what, [this](const term& name) { return all_.names.has(name); })) {
+    case effect_cursor::verdict::old:
+      return;
+    case effect_cursor::verdict::gap:
+      cycle_.ask_for_sync();
+      return;
+    case effect_cursor::verdict::take:
+      break;
+  }
+  for (const auto& x : what.effects)
+    carry_out(x);
+  if (auto listed = session_.seen.taken(what))
+    all_.names.synced(std::move(*listed), what.at);
+}
+
+void agent_inbox::carry_out(const registry::effect& what) {
+  std::visit(paxos::overloaded{
+               [&](const registry::lock_granted& x) { all_.requests.granted(x); },
+               [&](const registry::start_singleton& x) {
+                 if (session_.seen.is_new(x))
+                   all_.hosted.start(x);
+               },
+               [&](const registry::name_located& x) { all_.names.located(x.where); },
+               [&](const registry::name_gone& x) { all_.names.gone(x); },
+               [&](const registry::hand_over& x) { all_.hosted.hand_over(x); },
+               [](const registry::name_pending&) {}, // It is listed: that is all it says.
+             },
+             what);
+}
+
+} // namespace paxtor::session

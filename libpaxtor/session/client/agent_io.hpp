@@ -1,0 +1,36 @@
+#pragma once
+
+#include <cstdint>
+#include <optional>
+#include <utility>
+
+#include "libpaxtor/base/time.hpp"
+#include "libpaxtor/session/client/agent_messages.hpp"
+#include "libpaxtor/session/client/command_queue.hpp"
+#include "libpaxtor/session/client/leader_finder.hpp"
+
+namespace paxtor::session {
+
+/// What all parts of an agent use: the time of the input that is handled, the leader, and what goes
+/// out. Owned by the agent.
+struct agent_io {
+  time_point now;
+  leader_finder finder;
+  /// Commands for the log, which are sent when the input is handled.
+  command_queue commands{};
+  agent_output out{};
+  /// The leader is full: no command is sent before this.
+  std::optional<time_point> hold_until{};
+  /// Messages that were late, foreign or malformed.
+  std::uint64_t dropped = 0;
+
+  void tell(notice what) { out.notices.push_back(std::move(what)); }
+
+  /// Does nothing while there is nobody to talk to.
+  void send(node_message what) {
+    if (finder.target().valid())
+      out.send.push_back({finder.target(), std::move(what)});
+  }
+};
+
+} // namespace paxtor::session

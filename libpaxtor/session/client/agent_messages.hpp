@@ -1,0 +1,151 @@
+#pragma once
+
+/// \file
+/// What a node and its session agent say to each other.
+
+#include <cstdint>
+#include <map>
+#include <memory>
+#include <optional>
+#include <string>
+#include <variant>
+#include <vector>
+
+#include "libpaxtor/base/ids.hpp"
+#include "libpaxtor/base/time.hpp"
+#include "libpaxtor/registry/reports.hpp"
+#include "libpaxtor/session/client/command_queue.hpp"
+#include "libpaxtor/session/wire/messages.hpp"
+
+namespace paxtor::session {
+
+/// What a node is, as it tells the cluster.
+struct node_info {
+  node_id id;
+  std::string name;
+  std::string endpoint;
+  std::vector<std::string> types;
+  std::map<std::string, std::string> labels;
+  std::uint64_t capacity = 0;
+  /// F4: the SHA-256 of the secret that this process's guardian was given; empty: it has none.
+  std::string seal;
+  /// Types that it has and does not host: it has no endpoint.
+  std::vector<std::string> idle_types;
+};
+
+enum class failure : std::uint8_t {
+  deadlock,      ///< waiting would never end; `detail` is the cycle
+  timed_out,     ///< the deadline passed, or it was cancelled: nothing is held, nothing was done
+  busy,          ///< try: somebody else holds it
+  no_host,       ///< no node hosts this actor type
+  type_mismatch, ///< the name runs with another type
+  start_failed,  ///< the host could not start it
+  name_taken,    ///< another node is in the cluster under this node's name
+  /// The node lost its session before the outcome was known to be nothing: nothing is held.
+  session_lost,
+  /// It may or may not have been done. put: no answer by the deadline, or by the end of the
+  /// session. acquire: `withdraw_patience` after its deadline nobody had said whether the grant or
+  /// the withdrawal came first; if it was the grant, the keys stay with the actor until it ends, so
+  /// end it.
+  outcome_unknown,
+  not_joined, ///< leaving, or not in the cluster
+  overloaded, ///< too many requests wait on this node
+  owner_gone, ///< the actor that asked ended
+  invalid,    ///< out of bounds; `detail` says what
+  /// A message never reached its singleton, whose host cannot be reached.
+  not_delivered,
+  /// L5: the node's voters now belong to another cluster. Nothing is held, nothing was done.
+  cluster_replaced,
+};
+
+struct failed {
+  request_id id;
+  failure code = failure::invalid;
+  std::string detail;
+};
+struct granted {
+  request_id id;
+  local_actor_id actor;
+  token grant;
+  std::vector<term> keys;
+  registry::ownership kind = registry::ownership::bounded;
+};
+struct located {
+  request_id id;
+  registry::location where;
+};
+struct stored {
+  request_id id;
+  std::string value;
+};
+struct replied {
+  request_id id;
+  /// Never null; of the type that the question wants.
+  std::shared_ptr<const registry::report> what;
+};
+/// How a request of an actor ended. Exactly one per request.
+using completion = std::variant<failed, granted, located, stored, replied>;
+
+/// News about a name that some handle of this node uses.
+struct name_moved {
+  term name;
+  std::optional<registry::location> where; ///< nullopt: it does not run; the next message starts it
+  /// Why nothing can be started: what waits already is refused. nullopt: it starts a new one.
+  std::optional<failure> failed{};
+  std::string reason{};
+};
+
+/// F1: stop these now with exit_reason::kill and report each end by owner_exited /
+/// singleton_exited.
+struct fence {
+  std::vector<local_actor_id> owners; ///< bounded owners
+  std::vector<local_actor_id> singletons;
+  std::string reason;
+};
+
+struct session_up {
+  session_id session;
+};
+/// Not valid() `session`: the cluster does not take this node, with `code` name_taken (that may
+/// change) or invalid.
+struct session_down {
+  session_id session;
+  std::string reason;
+  failure code = failure::session_lost;
+};
+/// The agent has left: it asks for no session any more.
+struct session_left {
+  /// Every end has been told, so nobody needs to prove any. False: the agent gave up after a ttl,
+  /// and what the cluster has not heard of is freed by silence, strict locks only by proof (F4).
+  bool told = false;
+};
+
+/// A singleton of this node moves to another one: actors/singleton/host_actor.hpp says how no
+/// message is lost. Its end is reported by singleton_exited, as any other.
+using notice = std::variant<completion, registry::start_singleton, name_moved, fence, session_up,
+                            session_down, session_left, registry::hand_over>;
+
+/// For the watchdog (F2): while `armed`, the process must not outlive `lease_end`.
+struct lease_state {
+  time_point lease_end{};
+  /// Bounded owners and singletons (including starting ones) live on this node.
+  bool armed = false;
+  /// How many they are.
+  std::uint64_t guarded = 0;
+
+  bool operator==(const lease_state&) const = default;
+};
+
+struct agent_output {
+  std::vector<to_voter> send;
+  std::vector<notice> notices;
+};
+
+struct acquire_options {
+  registry::acquire_mode mode = registry::acquire_mode::wait;
+  registry::ownership kind = registry::ownership::bounded;
+  std::optional<time_point> deadline;
+  std::string note{}; ///< see registry::acquire
+};
+
+} // namespace paxtor::session

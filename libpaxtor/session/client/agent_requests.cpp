@@ -1,0 +1,406 @@
+#include "libpaxtor/session/client/agent_requests.hpp"
+
+#include <cstdint>
+#include <memory>
+#include <set>
+#include <utility>
+#include <vector>
+
+#include "libpaxtor/base/check.hpp"
+#include "libpaxtor/paxos/visit.hpp"
+
+namespace paxtor::session {
+
+namespace {
+
+registry::acquire command_of(const acquire_request& x) {
+  return {{}, x.actor, x.keys, x.options.mode, x.options.kind, x.options.note};
+}
+
+registry::resolve command_of(const resolve_request& x) {
+  return {{}, x.name, x.spec};
+}
+
+registry::put command_of(const put_request& x) {
+  return x.what;
+}
+
+registry::drain command_of(const drain_request& x) {
+  return {{}, x.node, x.on};
+}
+
+/// Questions are checked by the registry, which answers them with an error text.
+bool well_formed(const ask_request& x, std::string& why) {
+  const auto* proof = std::get_if<registry::certify_end>(&x.what);
+  return proof == nullptr || registry::validate(*proof, why);
+}
+
+template <class T>
+bool well_formed(const T& x, std::string& why) {
+  auto command = command_of(x);
+  // Any valid one, as it has none of its own yet.
+  command.from = {session_id{1}, seq{1}, seq{1}};
+  return registry::validate(command, why);
+}
+
+} // namespace
+
+agent_requests::agent_requests(agent_io& io, const session_state& session, session_owners& owners,
+                               used_names& names, request_table& table, duration tick)
+    : io_(io), session_(session), owners_(owners), names_(names), table_(table), tick_(tick) {}
+
+// -- in and out -----------------------------------------------------------------------------------
+
+request_id agent_requests::admit(request what) {
+  const auto id = table_.next_id();
+  const auto refuse = [&](failure code, std::string detail) {
+    io_.tell(completion{failed{id, code, std::move(detail)}});
+    return id;
+  };
+  if (session_.leave_by || session_.at == session_phase::left)
+    return refuse(failure::not_joined, "this node is leaving the cluster, or has left it");
+  if (io_.commands.full() || table_.size() >= request_table::max_requests)
+    return refuse(failure::overloaded,
+                  "too many requests are pending on this node: try again later");
+  std::string why;
+  if (!std::visit([&](const auto& x) { return well_formed(x, why); }, what))
+    return refuse(failure::invalid, why);
+  if (const auto deadline = deadline_of(what); deadline && *deadline <= io_.now)
+    return refuse(failure::timed_out, "the deadline had passed before the request was made");
+  if (const auto* lock = std::get_if<acquire_request>(&what))
+    if (auto lost = owners_.why_not(lock->actor))
+      return refuse(failure::session_lost, std::move(*lost));
+  if (const auto* name = std::get_if<resolve_request>(&what);
+      name != nullptr && names_.size() >= used_names::max_names && !names_.has(name->name))
+    return refuse(failure::overloaded, "too many names are in use on this node");
+  queue(id, table_.add(id, std::move(what)));
+  return id;
+}
+
+void agent_requests::queue(request_id id, const request& what) {
+  if (const auto* name = std::get_if<resolve_request>(&what))
+    names_.resolve(*name);
+  else if (const auto* lock = std::get_if<acquire_request>(&what))
+    io_.commands.push(command_of(*lock), id);
+  else if (const auto* put = std::get_if<put_request>(&what))
+    io_.commands.push(command_of(*put), id);
+  else if (const auto* drain = std::get_if<drain_request>(&what))
+    io_.commands.push(command_of(*drain), id);
+  else
+    to_ask_.insert(id);
+}
+
+void agent_requests::grant(request_id id, token with) {
+  const auto what = std::get<acquire_request>(*table_.find(id));
+  // I18: checked when each message is decoded, and here.
+  PAXTOR_CHECK("I18", session_.usable(io_.now));
+  owners_.granted(what.actor, with, what.options.kind);
+  table_.complete(id, session::granted{id, what.actor, with, what.keys, what.options.kind});
+}
+
+void agent_requests::owner_ended(local_actor_id actor) {
+  for (const auto id : table_.of_actor(actor)) {
+    // R1: never sent (again); a copy on its way finds its owner ended.
+    io_.commands.drop(id);
+    table_.fail(id, failure::owner_gone, "the actor has ended");
+  }
+}
+
+void agent_requests::fail_all(failure code, const std::string& detail) {
+  for (const auto id : table_.ids()) {
+    io_.commands.drop(id);
+    table_.fail(id, code, detail);
+  }
+  to_ask_.clear();
+}
+
+void agent_requests::session_lost() {
+  std::set<request_id> sent;
+  for (auto& x : io_.commands.start_over()) {
+    if (x.ever_sent)
+      sent.insert(x.request);
+    // F5: proof of an end is told even if its session is over by then: it may have held strictly.
+    if (std::holds_alternative<registry::owner_exited>(x.what))
+      io_.commands.push(std::move(x.what));
+  }
+  table_.unqueue_all();
+  for (const auto id : table_.ids()) {
+    const auto& what = *table_.find(id);
+    if (const auto* lock = std::get_if<acquire_request>(&what)) {
+      // First: a grant that nobody heard of stays with a strict owner (F5).
+      if (auto why = owners_.why_not(lock->actor)) {
+        table_.fail(id, failure::session_lost, std::move(*why));
+        continue;
+      }
+      if (lock->withdrawing) {
+        table_.fail(id, failure::timed_out, lock->why); // The session's end has withdrawn it.
+        continue;
+      }
+    } else if (const auto* put = std::get_if<put_request>(&what)) {
+      // Without an owner it can be done again: the value chosen first stays.
+      if (put->what.owner && sent.count(id) != 0) {
+        table_.fail(id, failure::outcome_unknown, "the session ended before the answer");
+        continue;
+      }
+    }
+    queue(id, what);
+  }
+}
+
+// -- deadlines ------------------------------------------------------------------------------------
+
+void agent_requests::tick() {
+  for (auto id = table_.take_due(); id.valid(); id = table_.take_due())
+    give_up(id, "the deadline passed");
+  if (io_.now < look_again_at_)
+    return;
+  look_again_at_ = io_.now + io_.finder.quick();
+  for (const auto id : table_.asks()) {
+    const auto& asked = question(id);
+    if (rule_.due(io_.now, asked.sent_at, asked.tries, io_.finder.quick(), io_.finder.slow()))
+      to_ask_.insert(id);
+  }
+}
+
+void agent_requests::give_up(request_id id, std::string why) {
+  auto* what = table_.find(id);
+  if (what == nullptr)
+    return; // It has its outcome.
+  if (std::holds_alternative<resolve_request>(*what)
+      || std::holds_alternative<ask_request>(*what)) {
+    to_ask_.erase(id);
+    table_.fail(id, failure::timed_out, std::move(why));
+    return;
+  }
+  const auto number = io_.commands.number_of(id);
+  const bool sent = number && io_.commands.find(*number)->ever_sent;
+  auto* lock = std::get_if<acquire_request>(what);
+  if (lock == nullptr) {
+    if (!sent)
+      io_.commands.drop(id);
+    // A put or drain that was sent stays on its way; nobody hears how it ends.
+    table_.fail(id, sent ? failure::outcome_unknown : failure::timed_out, std::move(why));
+    return;
+  }
+  if (lock->withdrawing) {
+    // A second cancel comes to nothing; the clock ends the patience.
+    if (io_.now >= lock->give_up)
+      table_.fail(id, failure::outcome_unknown,
+                  why
+                    + ", and the cluster has not confirmed whether the lock was granted first: "
+                      "stop the actor to be sure that it holds nothing");
+    return;
+  }
+  if (!sent && !lock->queued_as.valid()) {
+    io_.commands.drop(id);
+    table_.fail(id, failure::timed_out, std::move(why));
+    return;
+  }
+  table_.withdraw(id, io_.now + withdraw_patience, std::move(why));
+  withdraw_if_queued(id, *lock);
+}
+
+void agent_requests::withdraw_if_queued(request_id id, acquire_request& what) {
+  // Only after the acquire's own answer: until then nothing tells whether there is a wait to end.
+  if (!what.withdrawing || what.withdraw_sent || !what.queued_as.valid())
+    return;
+  what.withdraw_sent = true;
+  io_.commands.push(registry::withdraw{{}, what.actor, what.queued_as}, id);
+}
+
+// -- answers --------------------------------------------------------------------------------------
+
+void agent_requests::answered(request_id id, const registry::acquire& was,
+                              const registry::answer& what) {
+  auto* asked = table_.find(id);
+  if (asked == nullptr) {
+    // Given up after `withdraw_patience`, and now it waits: it must not be granted to nobody.
+    if (what.code == registry::status::queued && owners_.is_known(was.actor))
+      io_.commands.push(registry::withdraw{{}, was.actor, what.number});
+    return;
+  }
+  auto& lock = std::get<acquire_request>(*asked);
+  switch (what.code) {
+    case registry::status::granted:
+      grant(id, what.grant);
+      return;
+    case registry::status::queued:
+      table_.queued(id, what.number);
+      withdraw_if_queued(id, lock);
+      return;
+    case registry::status::withdrawn:
+      table_.fail(id, failure::timed_out, lock.withdrawing ? lock.why : "the wait was withdrawn");
+      return;
+    case registry::status::busy:
+      table_.fail(id, failure::busy, what.detail);
+      return;
+    case registry::status::deadlock:
+      table_.fail(id, failure::deadlock, what.detail);
+      return;
+    case registry::status::not_owner:
+      table_.fail(id, failure::owner_gone, what.detail);
+      return;
+    case registry::status::ok:
+    case registry::status::located:
+    case registry::status::starting:
+    case registry::status::no_host:
+    case registry::status::type_mismatch:
+    case registry::status::name_taken:
+    case registry::status::no_session:
+    case registry::status::ended:
+    case registry::status::no_node:
+    case registry::status::invalid:
+      break;
+  }
+  table_.fail(id, failure::invalid, what.detail);
+}
+
+void agent_requests::answered(request_id id, const registry::withdraw&,
+                              const registry::answer& what) {
+  const auto* asked = table_.find(id);
+  if (asked == nullptr)
+    return; // The grant was told already, or the patience had ended.
+  if (what.code == registry::status::granted)
+    grant(id, what.grant);
+  else
+    table_.fail(id, failure::timed_out, std::get<acquire_request>(*asked).why);
+}
+
+void agent_requests::answered(request_id id, const registry::put&, const registry::answer& what) {
+  const auto* asked = table_.find(id);
+  if (asked == nullptr)
+    return;
+  if (what.code == registry::status::ok)
+    table_.complete(id, stored{id, what.value});
+  // The value that it had found was another owner's, and has gone since. This one's owner lives:
+  // else owner_ended had failed the request.
+  else if (what.code == registry::status::not_owner)
+    queue(id, *asked);
+  else
+    table_.fail(id, failure::invalid, what.detail);
+}
+
+void agent_requests::answered(request_id id, const registry::drain&, const registry::answer& what) {
+  if (table_.find(id) == nullptr)
+    return;
+  if (what.code == registry::status::ok)
+    table_.reply(id, what.value);
+  else
+    table_.fail(id, failure::invalid, what.detail);
+}
+
+void agent_requests::granted(const registry::lock_granted& what) {
+  // By the number of its acquire, whether or not its `queued` has arrived.
+  auto id = table_.queued_as(what.of);
+  if (const auto* item = io_.commands.find(what.of); !id.valid() && item != nullptr)
+    id = item->request;
+  const auto* asked = table_.find(id);
+  if (asked != nullptr && std::holds_alternative<acquire_request>(*asked))
+    grant(id, what.grant);
+  // Else it was told already, or its owner has ended and its report is on its way.
+}
+
+// -- commands -------------------------------------------------------------------------------------
+
+bool agent_requests::first_sent(const command_queue::item& one) {
+  if (const auto* lock = std::get_if<registry::acquire>(&one.what)) {
+    const bool first = owners_.sent(lock->actor, lock->kind);
+    const auto* asked = table_.find(one.request);
+    if (!first || asked == nullptr)
+      return false;
+    // It has time if it is answered in time though it rests.
+    const auto& wish = std::get<acquire_request>(*asked).options;
+    return wish.mode == registry::acquire_mode::wait
+           && (!wish.deadline || *wish.deadline - io_.now >= 4 * tick_);
+  }
+  if (const auto* put = std::get_if<registry::put>(&one.what); put != nullptr && put->owner)
+    owners_.sent(local_actor_id{*put->owner}, std::nullopt);
+  return false;
+}
+
+void agent_requests::flush() {
+  submit batch;
+  std::size_t bytes = 0;
+  for (auto& [command, patient] : io_.commands.take(
+         io_.now, session_.id, [this](const auto& one) { return first_sent(one); })) {
+    if (!batch.commands.empty() && bytes + command.size() > max_submit_bytes) {
+      io_.send(std::exchange(batch, {}));
+      bytes = 0;
+    }
+    bytes += command.size();
+    if (patient)
+      batch.patient.push_back(static_cast<std::uint32_t>(batch.commands.size()));
+    batch.commands.push_back(std::move(command));
+  }
+  if (batch.commands.empty())
+    return;
+  io_.send(std::move(batch));
+  io_.finder.sent(io_.now);
+}
+
+// -- what needs no session ------------------------------------------------------------------------
+
+ask_request& agent_requests::question(request_id id) {
+  return std::get<ask_request>(*table_.find(id));
+}
+
+void agent_requests::answered(const read_answer& what) {
+  const request_id id{what.id};
+  if (table_.asks().count(id) == 0) {
+    ++io_.dropped;
+    return;
+  }
+  rule_.answered(io_.now, question(id).sent_at);
+  table_.reply(id, what.what);
+}
+
+void agent_requests::answered(const certified& what) {
+  std::vector<request_id> ours;
+  for (const auto id : table_.asks()) {
+    const auto* proof = std::get_if<registry::certify_end>(&question(id).what);
+    if (proof != nullptr && proof->node == what.node && proof->session == what.session)
+      ours.push_back(id);
+  }
+  if (ours.empty())
+    ++io_.dropped;
+  for (const auto id : ours) {
+    if (what.problem.empty())
+      table_.complete(
+        id, replied{id, std::make_shared<registry::report>(release_report{what.closed, {}})});
+    else
+      table_.fail(id, failure::invalid, what.problem);
+  }
+}
+
+void agent_requests::ask_again() {
+  to_ask_ = table_.asks();
+}
+
+void agent_requests::flush_questions() {
+  while (!io_.hold_until && !to_ask_.empty()) {
+    const auto id = to_ask_.extract(to_ask_.begin()).value();
+    if (table_.asks().count(id) == 0)
+      continue;
+    auto& asked = question(id);
+    asked.sent_at = io_.now;
+    ++asked.tries;
+    std::visit(paxos::overloaded{
+                 [&](const registry::query& x) {
+                   io_.send(read{id.value, x});
+                 },
+                 [&](const registry::certify_end& x) { io_.send(certify{x}); },
+                 [&](change_voters& x) {
+                   x.id = id.value;
+                   io_.send(x);
+                 },
+               },
+               asked.what);
+    io_.finder.sent(io_.now);
+    // Who does not lead says so, however many are asked. The others have their turn when a leader
+    // is found.
+    if (!io_.finder.known())
+      to_ask_.clear();
+  }
+}
+
+} // namespace paxtor::session

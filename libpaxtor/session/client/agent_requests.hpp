@@ -1,0 +1,85 @@
+#pragma once
+
+#include <chrono>
+#include <cstddef>
+#include <set>
+#include <string>
+
+#include "libpaxtor/base/ids.hpp"
+#include "libpaxtor/base/time.hpp"
+#include "libpaxtor/session/client/agent_io.hpp"
+#include "libpaxtor/session/client/request_table.hpp"
+#include "libpaxtor/session/client/resend_rule.hpp"
+#include "libpaxtor/session/client/session_owners.hpp"
+#include "libpaxtor/session/client/session_state.hpp"
+#include "libpaxtor/session/client/used_names.hpp"
+
+namespace paxtor::session {
+
+/// What becomes of a node's requests: locks with their deadlines, entries, drains. Each is a
+/// command of the session, sent again in the next one if it had no effect. What needs no session is
+/// sent to the leader until it is answered: questions, proofs of others' ends (F4), wishes for
+/// other voters (L6). Owned by the agent.
+class agent_requests {
+public:
+  /// After its deadline an acquire waits at most this long to hear whether it was withdrawn.
+  static constexpr duration withdraw_patience = std::chrono::seconds{2};
+  /// Bytes of one submit message.
+  static constexpr std::size_t max_submit_bytes = std::size_t{1} << 20;
+
+  /// REQUIRES: all outlive this.
+  agent_requests(agent_io& io, const session_state& session, session_owners& owners,
+                 used_names& names, request_table& table, duration tick);
+
+  /// Its outcome is told, also if it is refused at once.
+  request_id admit(request what);
+  /// The deadline has passed, or it was cancelled.
+  void give_up(request_id id, std::string why);
+  /// No actor is left that wants the outcome.
+  void owner_ended(local_actor_id actor);
+  void fail_all(failure code, const std::string& detail);
+  /// F3: what had no effect in the session that is lost goes over into the next one.
+  void session_lost();
+
+  // One per command that is answered, and a lock that was waited for.
+  void answered(request_id id, const registry::acquire& was, const registry::answer& what);
+  void answered(request_id id, const registry::withdraw& was, const registry::answer& what);
+  void answered(request_id id, const registry::put& was, const registry::answer& what);
+  void answered(request_id id, const registry::drain& was, const registry::answer& what);
+  void granted(const registry::lock_granted& what);
+
+  // What needs no session.
+  void answered(const read_answer& what);
+  void answered(const certified& what);
+  /// Another voter may lead: all questions are sent again.
+  void ask_again();
+  void flush_questions();
+
+  /// Deadlines; and questions that have waited for long are sent again.
+  void tick();
+  /// Sends the commands that are due. REQUIRES: there is a session.
+  void flush();
+
+private:
+  void queue(request_id id, const request& what);
+  void grant(request_id id, token with);
+  void withdraw_if_queued(request_id id, acquire_request& what);
+  /// Notes whose command is sent, and returns whether the leader may let it rest for a tick
+  /// (submit::patient).
+  bool first_sent(const command_queue::item& one);
+  /// REQUIRES: it is one.
+  [[nodiscard]] ask_request& question(request_id id);
+
+  agent_io& io_;
+  const session_state& session_;
+  session_owners& owners_;
+  used_names& names_;
+  request_table& table_;
+  duration tick_;
+  /// Questions to be sent, for the first time or again.
+  std::set<request_id> to_ask_;
+  resend_rule rule_;
+  time_point look_again_at_{};
+};
+
+} // namespace paxtor::session

@@ -1,0 +1,156 @@
+#include "libpaxtor/session/client/request_table.hpp"
+
+#include <memory>
+
+#include "libpaxtor/base/check.hpp"
+#include "libpaxtor/paxos/visit.hpp"
+
+namespace paxtor::session {
+
+namespace {
+
+/// Whose request it is, if it is an actor's.
+std::optional<local_actor_id> actor_of(const request& what) {
+  if (const auto* lock = std::get_if<acquire_request>(&what))
+    return lock->actor;
+  if (const auto* put = std::get_if<put_request>(&what); put != nullptr && put->what.owner)
+    return local_actor_id{*put->what.owner};
+  return std::nullopt;
+}
+
+/// Whether this is what the request wants: a peer may say anything.
+bool answers_to(const request& asked, const registry::report& told) {
+  if (std::holds_alternative<drain_request>(asked))
+    return std::holds_alternative<drain_report>(told);
+  const auto* question = std::get_if<ask_request>(&asked);
+  if (question == nullptr)
+    return false;
+  if (const auto* query = std::get_if<registry::query>(&question->what))
+    return registry::is_answer_to(*query, told);
+  return std::holds_alternative<change_voters>(question->what)
+         && std::holds_alternative<voter_set>(told);
+}
+
+/// The second of all pairs that begin with `first`.
+template <class T>
+std::set<request_id> all_with(const std::set<std::pair<T, request_id>>& pairs, const T& first) {
+  std::set<request_id> result;
+  for (auto i = pairs.lower_bound({first, request_id{}}); i != pairs.end() && i->first == first;
+       ++i)
+    result.insert(result.end(), i->second);
+  return result;
+}
+
+} // namespace
+
+std::optional<time_point> deadline_of(const request& what) {
+  return std::visit(paxos::overloaded{
+                      [](const acquire_request& x) {
+                        return x.withdrawing ? std::optional{x.give_up} : x.options.deadline;
+                      },
+                      [](const auto& x) { return x.deadline; },
+                    },
+                    what);
+}
+
+const request& request_table::add(request_id id, request what) {
+  if (const auto deadline = deadline_of(what))
+    deadlines_.insert({*deadline, id});
+  if (const auto actor = actor_of(what))
+    of_actors_.insert({*actor, id});
+  if (const auto* name = std::get_if<resolve_request>(&what))
+    of_names_.insert({name->name, id});
+  if (std::holds_alternative<ask_request>(what))
+    asks_.insert(id);
+  return all_.emplace(id, std::move(what)).first->second;
+}
+
+request* request_table::find(request_id id) {
+  const auto i = all_.find(id);
+  return i != all_.end() ? &i->second : nullptr;
+}
+
+std::vector<request_id> request_table::ids() const {
+  std::vector<request_id> result;
+  for (const auto& [id, what] : all_)
+    result.push_back(id);
+  return result;
+}
+
+void request_table::complete(request_id id, completion what) {
+  const auto done = all_.extract(id);
+  PAXTOR_CHECK("I20", !done.empty());
+  const auto& was = done.mapped();
+  if (const auto deadline = deadline_of(was))
+    deadlines_.erase({*deadline, id});
+  if (const auto actor = actor_of(was))
+    of_actors_.erase({*actor, id});
+  if (const auto* lock = std::get_if<acquire_request>(&was))
+    queued_.erase(lock->queued_as);
+  if (const auto* name = std::get_if<resolve_request>(&was))
+    of_names_.erase({name->name, id});
+  asks_.erase(id);
+  io_.tell(std::move(what));
+}
+
+void request_table::fail(request_id id, failure code, std::string detail) {
+  complete(id, failed{id, code, std::move(detail)});
+}
+
+void request_table::reply(request_id id, const std::string& encoded) {
+  auto told = std::make_shared<registry::report>();
+  if (registry::decode(encoded, *told) && answers_to(all_.at(id), *told))
+    complete(id, replied{id, std::move(told)});
+  else
+    fail(id, failure::invalid,
+         "the cluster sent an unexpected reply: do all nodes run the same version?");
+}
+
+std::set<request_id> request_table::of_actor(local_actor_id actor) const {
+  return all_with(of_actors_, actor);
+}
+
+std::set<request_id> request_table::of_name(const term& name) const {
+  return all_with(of_names_, name);
+}
+
+void request_table::queued(request_id id, seq number) {
+  std::get<acquire_request>(all_.at(id)).queued_as = number;
+  queued_[number] = id;
+}
+
+request_id request_table::queued_as(seq number) const {
+  const auto i = queued_.find(number);
+  return i != queued_.end() ? i->second : request_id{};
+}
+
+void request_table::unqueue_all() {
+  queued_.clear();
+  for (auto& [id, what] : all_)
+    if (auto* lock = std::get_if<acquire_request>(&what))
+      lock->queued_as = {};
+}
+
+void request_table::withdraw(request_id id, time_point give_up, std::string why) {
+  auto& lock = std::get<acquire_request>(all_.at(id));
+  if (lock.options.deadline)
+    deadlines_.erase({*lock.options.deadline, id});
+  lock.withdrawing = true;
+  lock.why = std::move(why);
+  lock.give_up = give_up;
+  deadlines_.insert({give_up, id});
+}
+
+request_id request_table::take_due() {
+  if (deadlines_.empty() || deadlines_.begin()->first > io_.now)
+    return {};
+  return deadlines_.extract(deadlines_.begin()).value().second;
+}
+
+std::optional<time_point> request_table::next_deadline() const {
+  if (deadlines_.empty())
+    return std::nullopt;
+  return deadlines_.begin()->first;
+}
+
+} // namespace paxtor::session

@@ -1,0 +1,123 @@
+#pragma once
+
+#include <cstddef>
+#include <map>
+#include <optional>
+#include <set>
+#include <string>
+#include <utility>
+#include <variant>
+#include <vector>
+
+#include "libpaxtor/base/ids.hpp"
+#include "libpaxtor/base/term.hpp"
+#include "libpaxtor/base/time.hpp"
+#include "libpaxtor/session/client/agent_io.hpp"
+
+namespace paxtor::session {
+
+struct acquire_request {
+  local_actor_id actor;
+  std::vector<term> keys;
+  acquire_options options;
+  /// Set once the registry has queued it, under this number.
+  seq queued_as{};
+  /// The deadline has passed, or it was cancelled: it ends as withdrawn unless the grant came
+  /// first.
+  bool withdrawing = false;
+  bool withdraw_sent = false;
+  time_point give_up{};
+  std::string why{};
+};
+
+struct resolve_request {
+  term name;
+  registry::singleton_spec spec;
+  std::optional<time_point> deadline{};
+};
+
+struct put_request {
+  registry::put what;
+  std::optional<time_point> deadline;
+};
+
+/// A question, a proof of another's end (F4), or a wish for other voters (L6): sent again until it
+/// is answered.
+struct ask_request {
+  std::variant<registry::query, registry::certify_end, change_voters> what;
+  std::optional<time_point> deadline;
+  time_point sent_at{};
+  unsigned tries = 0;
+};
+
+struct drain_request {
+  std::string node;
+  bool on = true;
+  std::optional<time_point> deadline;
+};
+
+using request =
+  std::variant<acquire_request, resolve_request, put_request, ask_request, drain_request>;
+
+/// Until when it may take; nullopt: for ever.
+[[nodiscard]] std::optional<time_point> deadline_of(const request& what);
+
+/// The requests of a node that have no outcome yet. Owned by the agent.
+///
+/// I20 each gets exactly one outcome.
+class request_table {
+public:
+  /// One more fails as `overloaded`. (command_queue::max_backlog bounds those among them that are
+  /// not yet sent.)
+  static constexpr std::size_t max_requests = 1'000'000;
+
+  /// REQUIRES: `io` outlives this.
+  explicit request_table(agent_io& io) : io_(io) {}
+
+  [[nodiscard]] request_id next_id() { return last_ = last_.next(); }
+  const request& add(request_id id, request what);
+  /// Null: it has its outcome.
+  [[nodiscard]] request* find(request_id id);
+  [[nodiscard]] std::size_t size() const { return all_.size(); }
+  /// In the order they were asked for.
+  [[nodiscard]] std::vector<request_id> ids() const;
+
+  // REQUIRES, for these three: it has no outcome.
+  void complete(request_id id, completion what);
+  void fail(request_id id, failure code, std::string detail);
+  /// With an encoded report, if it is what the request wants.
+  void reply(request_id id, const std::string& encoded);
+
+  /// Those of this actor: its locks and the entries that it owns.
+  [[nodiscard]] std::set<request_id> of_actor(local_actor_id actor) const;
+  /// Those that wait to hear where this singleton lives.
+  [[nodiscard]] std::set<request_id> of_name(const term& name) const;
+  [[nodiscard]] bool is_awaited(const term& name) const { return !of_name(name).empty(); }
+  /// Each is an ask_request.
+  [[nodiscard]] const std::set<request_id>& asks() const { return asks_; }
+
+  /// The registry queued this acquire under `number`.
+  void queued(request_id id, seq number);
+  /// Not valid(): none.
+  [[nodiscard]] request_id queued_as(seq number) const;
+  /// The session is over, and so are its queues.
+  void unqueue_all();
+
+  /// An acquire is withdrawn: it has no outcome before the cluster says which, until `give_up`.
+  void withdraw(request_id id, time_point give_up, std::string why);
+  /// Takes one whose deadline has passed; not valid(): there is none.
+  [[nodiscard]] request_id take_due();
+  [[nodiscard]] std::optional<time_point> next_deadline() const;
+
+private:
+  agent_io& io_;
+  request_id last_;
+  std::map<request_id, request> all_;
+  std::set<std::pair<time_point, request_id>> deadlines_;
+  std::set<std::pair<local_actor_id, request_id>> of_actors_;
+  std::set<std::pair<term, request_id>> of_names_;
+  std::set<request_id> asks_;
+  std::map<seq, request_id> queued_;
+};
+
+} // namespace paxtor::session

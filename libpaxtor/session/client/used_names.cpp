@@ -1,0 +1,341 @@
+#include "libpaxtor/session/client/used_names.hpp"
+
+#include <algorithm>
+
+namespace paxtor::session {
+
+namespace {
+
+const registry::singleton_spec& wanted_by(const request* what) {
+  return std::get<resolve_request>(*what).spec;
+}
+
+} // namespace
+
+used_names::used_names(agent_io& io, const session_state& session, request_table& requests,
+                       const lease_options& options, std::vector<std::string> idle_types)
+    : io_(io),
+      session_(session),
+      requests_(requests),
+      options_(options),
+      idle_types_(std::move(idle_types)) {}
+
+// -- what concerns all names ----------------------------------------------------------------------
+
+auto used_names::find(const term& name) -> use* {
+  const auto i = all_.find(name);
+  if (i == all_.end())
+    return nullptr;
+  refresh(name, i->second);
+  return &i->second;
+}
+
+bool used_names::refresh(const term& name, use& one) {
+  if (std::exchange(one.losses, losses_) != losses_) {
+    one.watched = false;
+    one.asked = false;
+    one.stale = one.where.has_value();
+    look_no_more(name, one);
+  }
+  if (one.stale && session_.up()) {
+    // The next message asks anew.
+    one.stale = false;
+    one.suspect = false;
+    one.where.reset();
+    look_no_more(name, one);
+    io_.tell(name_moved{name, std::nullopt, std::nullopt, "this node has a new session"});
+    one.syncs = syncs_;
+    return true;
+  }
+  if (std::exchange(one.syncs, syncs_) == syncs_)
+    return false;
+  // R4: a sync holds all names that this session resolved; the others are gone. What
+  // was started after the sync was made may be missing in it.
+  const bool older = !one.where || one.where->grant.value <= synced_upto_.value;
+  if (!one.watched || !older || (!one.where && !one.asked) || listed_.count(name) != 0)
+    return false;
+  // No proof that this life has ended: the sync may have been overtaken by the answer to a resolve
+  // that it is older than.
+  is_nowhere(name, one, std::nullopt, false, "it is no longer running");
+  return true;
+}
+
+void used_names::synced(std::set<term> listed, index upto) {
+  ++syncs_;
+  listed_ = std::move(listed);
+  synced_upto_ = upto;
+  sweep(term::from_canonical({}));
+}
+
+void used_names::sweep(const term& from) {
+  auto i = all_.lower_bound(from);
+  for (std::size_t n = 0; n < options_.names_at_once && i != all_.end(); ++n, ++i)
+    refresh(i->first, i->second);
+  sweep_from_ = i != all_.end() ? std::optional{i->first} : std::nullopt;
+  if (!sweep_from_)
+    listed_.clear();
+}
+
+// -- from the node --------------------------------------------------------------------------------
+
+void used_names::resolve(const resolve_request& what) {
+  if (const auto [i, first] = all_.try_emplace(what.name); first) {
+    i->second.losses = losses_;
+    i->second.syncs = syncs_;
+  }
+  auto& one = *find(what.name);
+  if (one.where && !one.suspect && session_.usable(io_.now)) {
+    serve(one); // No round trip: the registry tells every move.
+    return;
+  }
+  if (one.asked)
+    return;
+  one.spec = what.spec;
+  ask(what.name, one);
+}
+
+void used_names::ask(const term& name, use& one) {
+  one.asked = true;
+  one.syncs_when_asked = syncs_;
+  io_.commands.push(registry::resolve{{}, name, one.spec});
+}
+
+bool used_names::is_wanted(const term& name, const use& one) const {
+  return one.suspect || requests_.is_awaited(name);
+}
+
+void used_names::serve(const use& one) {
+  const auto where = *one.where;
+  for (const auto id : requests_.of_name(where.name)) {
+    const auto& type = wanted_by(requests_.find(id)).type;
+    if (type == where.type)
+      requests_.complete(id, session::located{id, where});
+    else
+      requests_.fail(id, failure::type_mismatch,
+                     where.name.text() + " runs as type " + where.type + ", not " + type);
+  }
+}
+
+bool used_names::forget(const term& name) {
+  if (requests_.is_awaited(name))
+    return false;
+  auto* one = find(name);
+  if (one == nullptr)
+    return true;
+  const bool known_there = one->watched || one->asked;
+  look_no_more(name, *one);
+  all_.erase(name);
+  if (known_there && session_.at != session_phase::leaving && session_.at != session_phase::left)
+    io_.commands.push(registry::forget{{}, name});
+  return true;
+}
+
+void used_names::suspect(const term& name, token over) {
+  auto* known = find(name);
+  if (known == nullptr || !known->where)
+    return; // Unknown, or there will be news anyway.
+  auto& one = *known;
+  // R4: the end of a life is told, however busy its host and the log are.
+  const bool told = one.sure && over == one.where->grant;
+  if (std::exchange(one.suspect, true)) {
+    if (told)
+      look_no_more(name, one);
+    return;
+  }
+  // Longer each time: the host may be dying, and the registry moves the name when its session ends.
+  if (io_.now - one.suspected_at > 2 * options_.ttl)
+    one.suspicions = 0;
+  one.suspected_at = io_.now;
+  if (!told)
+    look_later(name, one);
+}
+
+// -- from the cluster -----------------------------------------------------------------------------
+
+void used_names::answered(const registry::resolve& was, const registry::answer& what) {
+  auto* known = find(was.name);
+  if (known == nullptr)
+    return; // Forgotten meanwhile; the registry has been told.
+  auto& one = *known;
+  const bool current = std::exchange(one.asked, false) && one.syncs_when_asked == syncs_;
+  one.sure = false;
+  switch (what.code) {
+    case registry::status::located:
+      one.watched = true;
+      if (what.where.empty())
+        return;
+      is_at(one, what.where.front());
+      one.sure = current && one.where == what.where.front();
+      return;
+    case registry::status::starting:
+      one.watched = true;
+      // Unless the news has overtaken this answer, it follows.
+      if (what.grant > one.gone) {
+        one.asked = !one.where || one.suspect;
+        // R4: a sync that overtook this answer may have covered the news, by not naming it. And a
+        // part of one brings it before the watermark moves.
+        const bool covered = what.grant.value <= session_.seen.watermark().value
+                             || (one.where && one.where->grant >= what.grant);
+        if (one.asked && !current && covered) {
+          one.asked = false;
+          look_later(was.name, one);
+        }
+      } else if (is_wanted(was.name, one)) {
+        ask(was.name, one);
+      }
+      return;
+    case registry::status::no_host: {
+      const bool here =
+        std::find(idle_types_.begin(), idle_types_.end(), was.spec.type) != idle_types_.end();
+      refused(was, failure::no_host,
+              what.detail
+                + (here ? " (this node has the type, but cannot host singletons without an "
+                          "address: set its listen option)"
+                        : ""));
+      return;
+    }
+    case registry::status::type_mismatch:
+      refused(was, failure::type_mismatch, what.detail);
+      return;
+    case registry::status::ended:
+      // The first answer was lost, and so is what it said.
+      if (is_wanted(was.name, one))
+        ask(was.name, one);
+      return;
+    case registry::status::ok:
+    case registry::status::granted:
+    case registry::status::queued:
+    case registry::status::withdrawn:
+    case registry::status::busy:
+    case registry::status::deadlock:
+    case registry::status::name_taken:
+    case registry::status::no_session:
+    case registry::status::not_owner:
+    case registry::status::no_node:
+    case registry::status::invalid:
+      break;
+  }
+  refused(was, failure::invalid, what.detail);
+}
+
+void used_names::refused(const registry::resolve& was, failure code, const std::string& detail) {
+  auto& one = all_.at(was.name);
+  if (std::exchange(one.suspect, false)) {
+    one.where.reset();
+    look_no_more(was.name, one);
+    io_.tell(name_moved{was.name, std::nullopt, code, detail});
+  }
+  for (const auto id : requests_.of_name(was.name))
+    if (wanted_by(requests_.find(id)) == was.spec)
+      requests_.fail(id, code, detail);
+  const auto others = requests_.of_name(was.name);
+  if (others.empty() || one.asked)
+    return;
+  // They want it made in another way.
+  one.spec = wanted_by(requests_.find(*others.begin()));
+  ask(was.name, one);
+}
+
+void used_names::is_at(use& one, const registry::location& where) {
+  if (one.where && one.where->grant > where.grant)
+    return; // Late news of an older life.
+  if (where.grant <= one.gone) {
+    // Its end has overtaken this answer.
+    if (!one.asked && is_wanted(where.name, one))
+      ask(where.name, one);
+    return;
+  }
+  // The same place again is news for whoever suspected it: it may try again.
+  const bool news = std::exchange(one.suspect, false) || one.where != where;
+  one.where = where;
+  one.watched = true;
+  one.asked = false;
+  look_no_more(where.name, one);
+  serve(one);
+  if (news)
+    io_.tell(name_moved{where.name, where});
+}
+
+void used_names::is_nowhere(const term& name, use& one, std::optional<token> ended, bool failed,
+                            const std::string& reason) {
+  if (ended && one.where && one.where->grant > *ended)
+    return; // Late news of an older life.
+  const bool news = std::exchange(one.suspect, false) || one.where || failed;
+  if (ended)
+    one.gone = std::max(one.gone, *ended);
+  one.where.reset();
+  look_no_more(name, one);
+  if (news)
+    io_.tell(name_moved{name, std::nullopt,
+                        failed ? std::optional{failure::start_failed} : std::nullopt, reason});
+  if (failed)
+    for (const auto id : requests_.of_name(name))
+      requests_.fail(id, failure::start_failed, reason);
+  if (requests_.is_awaited(name))
+    ask(name, one);
+  else
+    one.asked = false;
+}
+
+void used_names::located(const registry::location& where) {
+  if (auto* one = find(where.name)) {
+    is_at(*one, where);
+    one->sure = one->where == where;
+  }
+}
+
+void used_names::gone(const registry::name_gone& what) {
+  if (auto* one = find(what.name))
+    is_nowhere(what.name, *one, what.grant, what.failed, what.reason);
+}
+
+// -- looking again --------------------------------------------------------------------------------
+
+void used_names::look_later(const term& name, use& one) {
+  look_no_more(name, one);
+  // One that moves may take its time to end: less often each time.
+  one.look_at =
+    io_.now + std::min(io_.finder.quick() * (1 << std::min(one.suspicions, 6U)), options_.ttl / 2);
+  ++one.suspicions;
+  looks_.emplace(*one.look_at, name);
+}
+
+void used_names::look_no_more(const term& name, use& one) {
+  if (one.look_at)
+    looks_.erase({*one.look_at, name});
+  one.look_at.reset();
+}
+
+void used_names::tick() {
+  if (!session_.up())
+    return; // The next session_up tells them all to ask anew.
+  if (sweep_from_)
+    sweep(term{*sweep_from_});
+  for (std::size_t n = 0; n < options_.names_at_once; ++n) {
+    if (looks_.empty() || looks_.begin()->first > io_.now)
+      return;
+    const auto name = looks_.begin()->second;
+    auto& one = all_.at(name);
+    look_no_more(name, one);
+    if (refresh(name, one) || one.asked)
+      continue;
+    if (one.sure && one.where && !requests_.is_awaited(name)) {
+      // R4: had it moved, this session would have been told, or will be. To ask the log as well
+      // would load it most when thousands move at once, and tell nothing else.
+      one.suspect = false;
+      io_.tell(name_moved{name, one.where});
+    } else {
+      ask(name, one);
+    }
+  }
+}
+
+std::optional<time_point> used_names::next_look() const {
+  if (!session_.up())
+    return std::nullopt;
+  if (sweep_from_)
+    return io_.now;
+  return looks_.empty() ? std::nullopt : std::optional{looks_.begin()->first};
+}
+
+} // namespace paxtor::session

@@ -1,0 +1,128 @@
+#pragma once
+
+#include <cstddef>
+#include <cstdint>
+#include <map>
+#include <optional>
+#include <set>
+#include <string>
+#include <utility>
+#include <vector>
+
+#include "libpaxtor/base/ids.hpp"
+#include "libpaxtor/base/term.hpp"
+#include "libpaxtor/base/time.hpp"
+#include "libpaxtor/session/client/agent_io.hpp"
+#include "libpaxtor/session/client/request_table.hpp"
+#include "libpaxtor/session/client/session_state.hpp"
+#include "libpaxtor/session/wire/lease_options.hpp"
+
+namespace paxtor::session {
+
+/// Where the singletons live that handles of this node use, as far as the cluster has told (R4).
+/// Owned by the agent.
+///
+/// What concerns all names, a new session or a sync, reaches each of them when it is used next, or
+/// when `tick` comes to it: one input never handles more than lease_options::names_at_once.
+class used_names {
+public:
+  /// A request for one more fails as `overloaded`.
+  static constexpr std::size_t max_names = 1'000'000;
+
+  /// `idle_types`: those that this node has and does not host. REQUIRES: `io`, `session` and
+  /// `requests` outlive this.
+  used_names(agent_io& io, const session_state& session, request_table& requests,
+             const lease_options& options, std::vector<std::string> idle_types);
+
+  [[nodiscard]] std::size_t size() const { return all_.size(); }
+  [[nodiscard]] bool has(const term& name) const { return all_.count(name) != 0; }
+
+  // -- from the node ------------------------------------------------------------------------------
+  /// Answers the request, now or once the cluster has.
+  void resolve(const resolve_request& what);
+  /// False: a request still waits for it.
+  bool forget(const term& name);
+  /// See agent::suspect.
+  void suspect(const term& name, token over);
+
+  // -- from the cluster ---------------------------------------------------------------------------
+  void answered(const registry::resolve& was, const registry::answer& what);
+  void located(const registry::location& where);
+  void gone(const registry::name_gone& what);
+  /// `listed`: the names in a sync up to entry `upto`.
+  void synced(std::set<term> listed, index upto);
+
+  // -- from the session ---------------------------------------------------------------------------
+  void session_lost() { ++losses_; }
+  /// It hears no news of the names that older ones resolved.
+  void session_up() { sweep(term::from_canonical({})); }
+
+  /// Goes on with what concerns all names, and looks again at those whose time has come.
+  void tick();
+  /// When tick has something to do; nullopt: nothing.
+  [[nodiscard]] std::optional<time_point> next_look() const;
+
+private:
+  struct use {
+    registry::singleton_spec spec{};
+    std::optional<registry::location> where{};
+    /// The last life that is known to have ended: answers about it that come later are old.
+    token gone{};
+    /// This session resolved it, so it gets news.
+    bool watched = false;
+    /// A resolve of it is on its way, or was answered `starting`: there will be news.
+    bool asked = false;
+    /// News will tell when it is not at `where` any more (R4). Not so after an answer that a sync
+    /// may have overtaken: a sync tells of an end only by not naming it.
+    bool sure = false;
+    /// Somebody waits for a name_moved.
+    bool suspect = false;
+    unsigned suspicions = 0;
+    time_point suspected_at{};
+    /// Its place in `looks_`.
+    std::optional<time_point> look_at{};
+    /// `where` was told to a session that is lost.
+    bool stale = false;
+    // What it is up to date with.
+    std::uint64_t losses = 0;
+    std::uint64_t syncs = 0;
+    std::uint64_t syncs_when_asked = 0;
+  };
+
+  /// Up to date; null: no handle uses the name.
+  [[nodiscard]] use* find(const term& name);
+  /// Brings a name up to date. Returns true if that was news.
+  bool refresh(const term& name, use& one);
+  /// Brings up to date as many as one input may, from this name on; `tick` does the others.
+  void sweep(const term& from);
+
+  void ask(const term& name, use& one);
+  /// There is a request for it, or a suspicion.
+  [[nodiscard]] bool is_wanted(const term& name, const use& one) const;
+  /// Answers all requests that `where` answers.
+  void serve(const use& one);
+  void refused(const registry::resolve& was, failure code, const std::string& detail);
+  void is_at(use& one, const registry::location& where);
+  /// `ended`: the life that is known to have ended, if it is known; news of it comes too late.
+  void is_nowhere(const term& name, use& one, std::optional<token> ended, bool failed,
+                  const std::string& reason);
+  void look_later(const term& name, use& one);
+  void look_no_more(const term& name, use& one);
+
+  agent_io& io_;
+  const session_state& session_;
+  request_table& requests_;
+  lease_options options_;
+  std::vector<std::string> idle_types_;
+  std::map<term, use> all_;
+  std::set<std::pair<time_point, term>> looks_; ///< when to look at a name again, soonest first
+
+  std::uint64_t losses_ = 0; ///< sessions that were lost
+  std::uint64_t syncs_ = 0;
+  std::set<term> listed_; ///< by the last sync, up to entry `synced_upto_`
+  index synced_upto_;
+  /// From where `tick` goes on; nullopt: all names are up to date.
+  std::optional<term> sweep_from_;
+};
+
+} // namespace paxtor::session

@@ -1,0 +1,81 @@
+#pragma once
+
+/// \file
+/// What a leader does before a new, restored or migrated cluster grants anything (B1, B2, V2).
+
+#include <cstdint>
+#include <optional>
+#include <string>
+#include <vector>
+
+#include "libpaxtor/base/ids.hpp"
+#include "libpaxtor/base/time.hpp"
+#include "libpaxtor/paxos/messages.hpp"
+#include "libpaxtor/registry/level.hpp"
+#include "libpaxtor/session/wire/lease_options.hpp"
+
+namespace paxtor::session {
+
+/// What the leader has heard of the feature levels of the voters' builds.
+struct voter_levels {
+  /// The lowest level that a voter has reported, the leader included.
+  std::uint64_t lowest = 0;
+  /// The names of the voters that have not reported yet.
+  std::vector<std::string> unheard;
+};
+
+/// Decides which entries found a cluster, and when nodes may join it. It keeps nothing that a new
+/// leader would miss. Each voter has one, beside its lessor.
+///
+/// I121 `begin` is proposed only after this voter has been up for longer than a lease, unless the
+///      cluster is new and the operator has said that it has no predecessor.
+class founding {
+public:
+  /// `now`: when this voter started. No earlier cluster at its address renews a lease after that.
+  founding(const lease_options& leases, time_point now);
+
+  /// Forgets what was proposed: it is decided in its epoch, or never.
+  void leadership_changed() { proposed_.reset(); }
+
+  void applied(const registry::standing& standing);
+
+  /// Returns whether this leader has an entry to propose now or later.
+  [[nodiscard]] bool has_work() const;
+
+  /// Returns the entry to propose now, if there is one. `unix_ms`: the time of day; 0: not known.
+  /// REQUIRES: this voter leads in `epoch`, and has applied that epoch's entry.
+  [[nodiscard]] std::optional<paxos::entry> next(time_point now, std::uint64_t unix_ms,
+                                                 ballot epoch, const voter_levels& voters);
+
+  /// Returns whether an entry that raises the level is on its way.
+  [[nodiscard]] bool raises_level() const { return proposed_ && standing_.level == 0; }
+
+  /// The proposer did not take the entry.
+  void refused() { proposed_.reset(); }
+
+  /// Returns whether a node may open a session.
+  [[nodiscard]] bool admits_sessions() const;
+
+  /// Returns the lines for the operator's log that have come up since the last call.
+  [[nodiscard]] std::vector<std::string> take_notices();
+
+private:
+  [[nodiscard]] std::optional<paxos::entry> set_level(time_point now, ballot epoch,
+                                                      const voter_levels& voters);
+  [[nodiscard]] std::optional<paxos::entry> begin(time_point now, std::uint64_t unix_ms);
+  [[nodiscard]] bool must_wait() const;
+  void notice(std::string text);
+
+  founding_options options_;
+  duration lease_;
+  time_point started_;
+  registry::standing standing_;
+  /// The phase in which the entry in flight was proposed.
+  std::optional<registry::cluster_phase> proposed_;
+  /// A founder runs a build of level 0, so the cluster starts as that build starts one.
+  bool stays_at_level_0_ = false;
+  std::string last_notice_;
+  std::vector<std::string> notices_;
+};
+
+} // namespace paxtor::session

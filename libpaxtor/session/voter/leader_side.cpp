@@ -1,0 +1,217 @@
+#include "libpaxtor/session/voter/leader_side.hpp"
+
+#include <algorithm>
+#include <iterator>
+#include <utility>
+#include <variant>
+
+#include "libpaxtor/base/codec.hpp"
+
+namespace paxtor::session {
+
+namespace {
+
+template <class T>
+void move_behind(std::vector<T>& to, std::vector<T>&& from) {
+  to.insert(to.end(), std::make_move_iterator(from.begin()), std::make_move_iterator(from.end()));
+}
+
+/// The highest ballot that an acceptor with this store has promised.
+ballot promised_in(const paxos::recovered& state) {
+  auto highest = state.promised;
+  for (const auto& [where, value] : state.accepted)
+    highest = std::max(highest, value.at);
+  return highest;
+}
+
+paxos::proposer make_proposer(const paxos::recovered& state, const paxos::configuration& initial,
+                              const paxos::timing& times, const paxos::limits& bounds,
+                              generator random, time_point now) {
+  // It must not propose below a snapshot that was recovered.
+  auto begin = paxos::position_of(state, initial);
+  return {state.self,
+          std::move(begin.voters),
+          begin.decided_upto,
+          promised_in(state),
+          times,
+          bounds,
+          random,
+          now};
+}
+
+} // namespace
+
+leader_side::leader_side(const paxos::recovered& state, const paxos::configuration& initial,
+                         const paxos::timing& times, const paxos::limits& bounds,
+                         const lease_options& leases, generator random, time_point now)
+    : self_(state.self),
+      now_(now),
+      proposer_(make_proposer(state, initial, times, bounds, random, now)),
+      lessor_(state.self, leases),
+      membership_(state.self, times, leases.founding.level),
+      founding_(leases, now) {
+  lessor_.admit_sessions(founding_.admits_sessions());
+}
+
+void leader_side::step(time_point now, voter_id from, const paxos::message& message) {
+  now_ = std::max(now_, now);
+  proposer_.step(now_, from, message);
+}
+
+void leader_side::step(time_point now, const node_frame& frame) {
+  now_ = std::max(now_, now);
+  // Sessions: "through any voter, if it cannot reach the leader"; at most once. The node is told of
+  // the leader all the same (by the lessor), so that it goes direct from now on if it can.
+  const auto& known = state();
+  if (!known.leading && known.leader.valid() && known.leader != self_
+      && !frame.relayed_by.valid()) {
+    auto& passed_on = out_.relays.emplace_back(leader_output::relay{known.leader, frame});
+    passed_on.frame.relayed_by = self_;
+    ++relayed_;
+  }
+  if (const auto* change = std::get_if<change_voters>(&frame.what))
+    membership_.step(now_, frame.from, *change);
+  else if (const auto* report = std::get_if<voter_report>(&frame.what))
+    membership_.step(now_, *report);
+  else
+    lessor_.step(now_, frame.from, frame.what);
+}
+
+void leader_side::applied(time_point now, const std::vector<applied_note>& notes) {
+  now_ = std::max(now_, now);
+  for (const auto& note : notes) {
+    lessor_.applied(now_, note);
+    founding_.applied(note.standing);
+    level_ = note.standing.level;
+  }
+  proposer_.epoch_in_force(now_, lessor_.epoch());
+}
+
+void leader_side::log_is(const log_news& news) {
+  stored_upto_ = news.stored_upto;
+  log_voters_ = news.voters.voters;
+  membership_.voters_are(news.voters.since, news.voters.voters);
+}
+
+void leader_side::introduce(std::string name, std::string address) {
+  membership_.introduce(std::move(name), std::move(address));
+}
+
+void leader_side::tick(time_point now, std::uint64_t unix_ms) {
+  now_ = std::max(now_, now);
+  unix_ms_ = unix_ms;
+  told_at_ = now_;
+  proposer_.time_of_day(unix_ms);
+  proposer_.tick(now_);
+  // What the log did in this tick (a leader that steps down) comes before what silence tells.
+  pump();
+  lessor_.tick(now_);
+  membership_.tick(now_);
+}
+
+leader_output leader_side::take_output() {
+  pump();
+  if (!out_.news.empty() && out_.news.back().empty())
+    out_.news.pop_back();
+  return std::exchange(out_, {});
+}
+
+void leader_side::pump() {
+  for (bool busy = true; busy;) {
+    busy = pump_proposer();
+    busy = pump_founding() || busy;
+    busy = pump_lessor() || busy;
+    busy = pump_membership() || busy;
+  }
+}
+
+leader_news& leader_side::news() {
+  return out_.news.empty() ? out_.news.emplace_back() : out_.news.back();
+}
+
+bool leader_side::pump_proposer() {
+  auto proposed = proposer_.take_output();
+  const bool busy = proposed.changed || !proposed.confirmations.empty();
+  // Leadership first: what is proposed, decided or confirmed in the same turn belongs to the new
+  // state.
+  if (proposed.changed) {
+    if (!news().empty())
+      out_.news.emplace_back();
+    news().leading = proposed.changed->leading;
+    news().at = proposed.changed->at;
+    lessor_.leadership_changed(now_, *proposed.changed);
+    membership_.leadership_changed(now_, *proposed.changed);
+    founding_.leadership_changed();
+  }
+  move_behind(out_.send, std::move(proposed.send));
+  for (const auto& done : proposed.confirmations)
+    lessor_.confirmed(now_, done);
+  return busy;
+}
+
+bool leader_side::propose(paxos::entry what) {
+  const bool due = unix_ms_ != 0 && (!stamped_at_ || now_ - *stamped_at_ >= stamp_every);
+  if (due) {
+    const auto since = std::chrono::duration_cast<std::chrono::milliseconds>(now_ - told_at_);
+    what.unix_ms = unix_ms_ + static_cast<std::uint64_t>(since.count());
+  }
+  const bool taken = proposer_.propose(std::move(what));
+  if (due && taken)
+    stamped_at_ = now_;
+  return taken;
+}
+
+bool leader_side::pump_founding() {
+  std::optional<paxos::entry> entry;
+  if (founding_.has_work() && lessor_.barrier_passed() && voters_are_settled()) {
+    entry = founding_.next(now_, unix_ms_, state().at, membership_.levels());
+    move_behind(out_.notices, founding_.take_notices());
+  }
+  const bool proposed = entry && propose(std::move(*entry));
+  if (entry && !proposed)
+    founding_.refused();
+  lessor_.admit_sessions(founding_.admits_sessions());
+  membership_.level_is(level_, lessor_.barrier_passed() && !founding_.raises_level());
+  return proposed;
+}
+
+bool leader_side::voters_are_settled() const {
+  // I45: not from the voters before the last change, of which the log has not told yet.
+  return proposer_.settled() && proposer_.voters() == log_voters_;
+}
+
+bool leader_side::pump_lessor() {
+  lessor_.log_is_idle(proposer_.idle());
+  auto wanted = lessor_.take_output();
+  for (auto& proposal : wanted.proposals)
+    if (!propose({paxos::entry_kind::command, proposal.command})) {
+      ++refused_;
+      lessor_.refused(proposal);
+    }
+  for (auto id : wanted.confirms)
+    if (state().leading)
+      proposer_.confirm(now_, id);
+  move_behind(news().watermarks, std::move(wanted.watermarks));
+  move_behind(news().reads, std::move(wanted.reads));
+  move_behind(out_.to_nodes, std::move(wanted.send));
+  return !wanted.proposals.empty() || !wanted.confirms.empty();
+}
+
+bool leader_side::pump_membership() {
+  membership_.progress(proposer_.decided_upto(), stored_upto_, voters_are_settled());
+  auto wanted = membership_.take_output();
+  if (wanted.proposal && !propose({paxos::entry_kind::configure, encode(*wanted.proposal)})) {
+    ++refused_;
+    membership_.refused();
+  }
+  if (wanted.level) {
+    const registry::command raise = registry::set_level{*wanted.level, state().at};
+    if (!propose({paxos::entry_kind::command, encode(raise)}))
+      membership_.refused();
+  }
+  move_behind(out_.to_nodes, std::move(wanted.send));
+  move_behind(out_.to_voters, std::move(wanted.reports));
+  return wanted.proposal || wanted.level;
+}
+
+} // namespace paxtor::session

@@ -1,0 +1,102 @@
+#include "libpaxtor/session/voter/new_cluster.hpp"
+
+#include <algorithm>
+#include <utility>
+
+#include "libpaxtor/base/check.hpp"
+#include "libpaxtor/paxos/batches.hpp"
+#include "libpaxtor/paxos/formation.hpp"
+#include "libpaxtor/registry/image.hpp"
+#include "libpaxtor/session/voter/replay.hpp"
+
+namespace paxtor::session {
+
+bool can_go_on(const paxos::recovered& state) {
+  const auto& stored = state.seed ? state.seed : state.snapshot;
+  return !stored || registry::is_image(stored->image.view());
+}
+
+std::string name_of(const paxos::recovered& state) {
+  std::string result;
+  const auto look = [&](const paxos::configuration& voters) {
+    for (const auto& who : voters.members)
+      if (who.id == state.self)
+        result = who.name;
+  };
+  // The newest last.
+  if (state.formation)
+    look(state.formation->voters);
+  if (state.snapshot)
+    look(state.snapshot->voters);
+  for (const auto& [where, value] : state.accepted)
+    if (const auto voters = paxos::configuration_after(value.value))
+      look(*voters);
+  return result;
+}
+
+std::optional<blob> first_image(const blob& old) {
+  registry::machine state;
+  if (!state.restore(old))
+    return std::nullopt;
+  state.refound();
+  return state.image();
+}
+
+new_cluster force_new_cluster(const paxos::recovered& old, voter_id fresh, std::string name) {
+  new_cluster result;
+  if (!old.formation || !old.formation->formed) {
+    result.why = "this voter's cluster has not formed yet: it has decided nothing that could be "
+                 "saved. Start its node with all its voters";
+    return result;
+  }
+  if (!can_go_on(old)) {
+    result.why = "the store's snapshot is of another version of paxtor: use that version";
+    return result;
+  }
+  if (const auto known = name_of(old); name.empty()) {
+    name = known;
+  } else if (!known.empty() && known != name) {
+    result.why = "the store is of node '" + known + "', not of '" + name + "': leave --name out";
+    return result;
+  }
+  if (name.empty()) {
+    result.why = "the store does not tell its node's name: give it with --name";
+    return result;
+  }
+  result.old_cluster = old.formation->cluster;
+  replay log{old.snapshot || !old.formation->legacy ? old.snapshot
+                                                    : legacy_origin(old.formation->voters)};
+  for (auto next = old.accepted.upper_bound(log.upto()); next != old.accepted.end(); ++next) {
+    if (next->first != log.upto().next()) {
+      result.left_out = static_cast<std::uint64_t>(std::distance(next, old.accepted.end()));
+      break;
+    }
+    log.apply(next->second.value);
+    ++result.applied;
+  }
+  if (const auto where = log.unreadable()) {
+    result.why =
+      "entry " + to_string(*where) + " was written by a newer version of paxtor; use that version";
+    return result;
+  }
+  const paxos::configuration alone{{{fresh, std::move(name)}}};
+  auto& made = result.state;
+  made.self = fresh;
+  made.formation = paxos::write_formation{paxos::cluster_of(alone), alone, true};
+  made.promised = old.promised;
+  for (const auto& [where, value] : old.accepted)
+    made.promised = std::max(made.promised, value.at);
+  // S3: an image that came from another voter may hold a later epoch than this one ever promised.
+  made.promised = std::max(made.promised, log.state().epoch());
+  if (log.upto().valid()) {
+    made.snapshot = paxos::write_snapshot{log.upto(), log.last(), alone,
+                                          *first_image(log.state().image()), log.upto()};
+    made.truncated_upto = log.upto();
+  }
+  PAXTOR_CHECK("I53", made.formation->cluster != result.old_cluster && made.self != old.self
+                        && !old.formation->voters.contains(fresh));
+  PAXTOR_CHECK("I54", made.promised >= log.state().epoch());
+  return result;
+}
+
+} // namespace paxtor::session

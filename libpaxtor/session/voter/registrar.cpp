@@ -1,0 +1,273 @@
+#include "libpaxtor/session/voter/registrar.hpp"
+
+#include <algorithm>
+#include <bit>
+#include <string>
+#include <utility>
+#include <variant>
+
+#include "libpaxtor/base/canary.hpp"
+#include "libpaxtor/base/check.hpp"
+#include "libpaxtor/base/codec.hpp"
+#include "libpaxtor/paxos/batches.hpp"
+#include "libpaxtor/registry/image.hpp"
+#include "libpaxtor/session/voter/replay.hpp"
+#include "libpaxtor/session/voter/sync_parts.hpp"
+
+namespace paxtor::session {
+
+namespace {
+
+/// A session that stays behind is sent a sync again after so many renewals at most.
+constexpr std::uint32_t sync_again_after = 8;
+
+/// The longest answer that a frame has room for.
+constexpr std::size_t max_report_bytes = max_frame_bytes - 1024;
+
+/// False: it asks for one thing already.
+bool ask_for_less(registry::query& what) {
+  return std::visit(
+    [](auto& x) {
+      if constexpr (requires { x.limit; }) {
+        x.limit = std::min<std::uint64_t>(x.limit, registry::max_listed) / 2;
+        return x.limit > 0;
+      }
+      return false;
+    },
+    what);
+}
+
+/// About how many bytes an answer takes on the wire.
+std::size_t weight(const registry::answer& what) {
+  std::size_t result = 64 + what.value.size() + what.detail.size();
+  for (auto& where : what.where)
+    result += 64 + where.name.text().size() + where.node_name.size() + where.endpoint.size()
+              + where.type.size();
+  return result;
+}
+
+} // namespace
+
+registrar::registrar(std::size_t effect_bytes) : effect_bytes_(effect_bytes) {}
+
+void registrar::lead(bool leading) {
+  // Nothing is sent again here: the agents' renewals carry their watermarks (R4), and they send
+  // their unanswered commands again when they learn of the new leader (R1).
+  leading_ = leading;
+  lags_.clear();
+}
+
+void registrar::install(const paxos::write_snapshot& snapshot) {
+  if (registry::version_of_image(snapshot.image.view()) > registry::image_version) {
+    unreadable_ = unreadable_.value_or(snapshot.last);
+    return;
+  }
+  auto before = machine_.open_sessions();
+  auto epoch_before = machine_.epoch();
+  bool readable = machine_.restore(snapshot.image);
+  PAXTOR_CHECK("I22", readable);
+  voters_ = snapshot.voters;
+  told_upto_.reset();
+  note_progress(snapshot.upto, snapshot.last);
+  // The lessor learns of sessions by events alone, so a jump in the log is told as events.
+  auto& events = out_.notes.front().events;
+  auto after = machine_.open_sessions();
+  auto holds = [](const auto& list, session_id id) {
+    return std::any_of(list.begin(), list.end(), [id](const auto& x) { return x.session == id; });
+  };
+  for (auto& x : before)
+    if (!holds(after, x.session))
+      // How it ended was in entries that were never seen here: only that it did is known.
+      events.push_back(registry::session_closed{x.session, x.node, registry::end_reason::left,
+                                                x.name, "before a snapshot", 0, 0, 0, 0});
+  for (auto& x : after)
+    if (!holds(before, x.session))
+      events.push_back(x);
+  if (machine_.epoch() != epoch_before)
+    events.push_back(registry::epoch_began{machine_.epoch()});
+  answer_reads();
+}
+
+void registrar::apply(const std::vector<paxos::decided_entry>& entries) {
+  if (entries.empty())
+    return;
+  registry::outcome result;
+  for (auto& entry : entries) {
+    if (!apply_entry(machine_, entry, result))
+      cannot_read(entry);
+    if (entry.what.kind == paxos::entry_kind::configure)
+      if (auto voters = paxos::configuration_of(entry.what))
+        voters_ = std::move(*voters);
+    if (!result.told.empty())
+      gather(std::exchange(result.told, {}));
+  }
+  note_progress(entries.back().where, entries.back().at);
+  gather(std::move(result));
+  answer_reads();
+}
+
+std::uint64_t registrar::effort(const std::vector<paxos::decided_entry>& entries) const {
+  std::uint64_t result = 0;
+  for (const auto& entry : entries) {
+    registry::command what;
+    result += entry.what.kind == paxos::entry_kind::command && decode(entry.what.data, what)
+                ? machine_.effort(what)
+                : 1;
+  }
+  for (const auto& [upto, question] : reads_)
+    result += registry::effort(question.what);
+  return result;
+}
+
+void registrar::cannot_read(const paxos::decided_entry& entry) {
+  ++dropped_;
+  if (!unreadable_)
+    unreadable_ = entry.at;
+}
+
+void registrar::gather(std::vector<registry::told_event>&& told) {
+  for (auto& x : told) {
+    if (x.previous_index == 0) // V2: a migration starts the events anew.
+      told_upto_.reset();
+    PAXTOR_CHECK("I67", !told_upto_ || *told_upto_ == std::pair(x.previous_index, x.previous_part));
+    told_upto_ = {x.what.index, x.what.part};
+    for (const auto& who : voters_.members)
+      if (x.voter.valid() && who.id == x.voter)
+        x.what.who.node = who.name;
+    events_.push_back(std::move(x));
+  }
+}
+
+void registrar::gather(registry::outcome&& result) {
+  for (const auto& x : result.events)
+    if (const auto* closed = std::get_if<registry::session_closed>(&x))
+      lags_.erase(closed->session);
+  auto& events = out_.notes.front().events;
+  events.insert(events.end(), std::make_move_iterator(result.events.begin()),
+                std::make_move_iterator(result.events.end()));
+  if (!leading_)
+    return;
+  for (auto& x : result.answers)
+    // To a session that has ended there is no node; it learns that from its renewal.
+    if (x.node.valid())
+      answers_[{x.node, x.session}].push_back(std::move(x.what));
+  for (auto& x : result.effects) {
+    auto node = x.node;
+    if (weight(x) > effect_bytes_) {
+      // One entry can grant very many at once (S5). A sync says all of them too, in parts.
+      send_sync(x.session, x.previous);
+      continue;
+    }
+    out_.send.push_back({node, std::move(x)});
+  }
+}
+
+void registrar::note_progress(slot upto, index last) {
+  applied_ = std::max(applied_, upto);
+  last_ = std::max(last_, last);
+  if (out_.notes.empty())
+    out_.notes.emplace_back();
+  out_.notes.front().upto = applied_;
+  out_.notes.front().waiting = machine_.waiting();
+  out_.notes.front().to_reap = machine_.has_to_reap();
+  out_.notes.front().reaped_at_once = machine_.reaped_at_once();
+  out_.notes.front().standing = machine_.standing();
+}
+
+void registrar::read(ready_read what) {
+  if (what.upto <= applied_)
+    answer(what);
+  else if (reads_.size() < max_reads_waiting)
+    reads_.emplace(what.upto, std::move(what));
+  else
+    ++dropped_;
+}
+
+void registrar::answer_reads() {
+  auto end = reads_.upper_bound(applied_);
+  for (auto i = reads_.begin(); i != end; ++i)
+    answer(i->second);
+  reads_.erase(reads_.begin(), end);
+}
+
+void registrar::answer(const ready_read& what) {
+  if (registry::backup_cursor_of(what.what) != nullptr) {
+    out_.backups.push_back(what);
+    return;
+  }
+  const registry::silences none;
+  const auto& silent = what.silent ? *what.silent : none;
+  auto known = machine_.ask(what.what, silent);
+  if (registry::is_of_the_past(what.what)) {
+    out_.past.questions.push_back({what.node, what.id, what.what, std::move(known)});
+    return;
+  }
+  auto report = registry::encode(known);
+  // Longer texts than anybody has: better a shorter answer than none.
+  for (auto less = what.what; report.size() > max_report_bytes && ask_for_less(less);)
+    report = registry::encode(machine_.ask(less, silent));
+  out_.send.push_back({what.node, read_answer{what.id, std::move(report)}});
+}
+
+void registrar::sync(const watermark_note& note) {
+  if (!leading_ || !machine_.is_open(note.session))
+    return;
+  auto [i, fresh] = lags_.try_emplace(note.session, lag{note.watermark, 0});
+  const bool moves = !fresh && note.watermark > i->second.watermark;
+  if (moves)
+    i->second = {note.watermark, 0};
+  // A node that goes on taking effects misses none: it sees a gap by itself. The newest are on
+  // their way, and a sync, which has all that the session ever resolved, would hold them up.
+  if (moves || machine_.last_effect(note.session) <= note.watermark || canary("NOTHING_SENT_AGAIN"))
+    return;
+  // One that is slow to take a sync is not sent one after the other; but a part of it may be lost.
+  const auto stuck = ++i->second.stuck;
+  if (std::has_single_bit(stuck) || stuck % sync_again_after == 0)
+    send_sync(note.session, note.watermark);
+}
+
+void registrar::send_sync(session_id session, index watermark) {
+  auto effects = machine_.sync(session, watermark);
+  if (!effects)
+    return;
+  for (auto& part : split(std::move(*effects), last_, effect_bytes_)) {
+    auto node = part.node;
+    out_.send.push_back({node, std::move(part)});
+  }
+}
+
+registrar_output registrar::take_output() {
+  std::vector<to_node> send;
+  for (auto& [key, items] : answers_) {
+    answers batch{key.second, {}};
+    std::size_t bytes = 0;
+    for (auto& item : items) {
+      bytes += weight(item);
+      if (bytes > max_answer_bytes && !batch.items.empty()) {
+        send.push_back({key.first, std::exchange(batch, answers{key.second, {}})});
+        bytes = weight(item);
+      }
+      batch.items.push_back(std::move(item));
+    }
+    send.push_back({key.first, std::move(batch)});
+  }
+  answers_.clear();
+  // Answers first: `queued` before the grant that follows it.
+  send.insert(send.end(), std::make_move_iterator(out_.send.begin()),
+              std::make_move_iterator(out_.send.end()));
+  out_.send.clear();
+  registrar_output result{std::move(send), std::move(out_.notes), std::exchange(out_.past, {})};
+  out_.notes.clear();
+  result.backups = std::exchange(out_.backups, {});
+  if (events_due_ || events_.size() >= many_events || !result.past.questions.empty()) {
+    result.past.events = std::exchange(events_, {});
+    events_due_ = false;
+  }
+  return result;
+}
+
+const registry::machine& registrar::machine() const {
+  return machine_;
+}
+
+} // namespace paxtor::session

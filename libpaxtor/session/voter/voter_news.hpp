@@ -1,0 +1,51 @@
+#pragma once
+
+/// \file
+/// What a voter's leader side and applier tell each other, and the applier whoever keeps the past:
+/// local, in the order in which it is said.
+
+#include <optional>
+#include <vector>
+
+#include "libpaxtor/base/ids.hpp"
+#include "libpaxtor/session/voter/lessor.hpp"
+#include "libpaxtor/session/wire/messages.hpp"
+
+namespace paxtor::session {
+
+/// leader side -> applier: leadership first, then what was asked under it.
+struct leader_news {
+  std::optional<bool> leading;
+  /// With `leading`: the ballot that is led, or followed.
+  ballot at;
+  std::vector<watermark_note> watermarks;
+  std::vector<ready_read> reads;
+
+  [[nodiscard]] bool empty() const { return !leading && watermarks.empty() && reads.empty(); }
+};
+
+/// applier -> leader side, and whoever follows who votes; when one of them changes.
+struct log_news {
+  voters_now voters;
+  /// The last slot that a durable snapshot covers.
+  slot stored_upto;
+};
+
+/// A question about the past, with what the registry can say to it: the present.
+struct past_question {
+  node_id node;
+  std::uint64_t id = 0;
+  registry::query what;
+  registry::report known;
+};
+
+/// For whoever keeps what has happened, in the order of the log: a question is about all events
+/// that came before it.
+struct past_news {
+  std::vector<registry::told_event> events;
+  std::vector<past_question> questions;
+
+  [[nodiscard]] bool empty() const { return events.empty() && questions.empty(); }
+};
+
+} // namespace paxtor::session

@@ -1,0 +1,165 @@
+#pragma once
+
+/// \file
+/// What nodes and voters say to each other, above the log.
+
+#include <cstdint>
+#include <optional>
+#include <string>
+#include <variant>
+#include <vector>
+
+#include "libpaxtor/base/blob.hpp"
+#include "libpaxtor/base/codec.hpp"
+#include "libpaxtor/base/ids.hpp"
+#include "libpaxtor/paxos/config.hpp"
+#include "libpaxtor/registry/commands.hpp"
+#include "libpaxtor/registry/effects.hpp"
+#include "libpaxtor/registry/machine/machine.hpp"
+
+namespace paxtor::session {
+
+/// Commands of one node, each encode(registry::command), to be proposed in this order.
+struct submit {
+  std::vector<std::string> commands;
+  /// Positions in `commands`, rising: acquires that may rest if they can only be queued. The
+  /// cluster has not heard of their owners before, and they have time.
+  std::vector<std::uint32_t> patient{};
+  void fields(auto& archive) { archive(commands, patient); }
+};
+
+/// S1: keep my session open. `watermark`: the last effects_for::at that was taken.
+struct renew {
+  session_id session;
+  std::uint64_t n = 0;
+  index watermark;
+  void fields(auto& archive) { archive(session, n, watermark); }
+};
+
+/// A linearizable question.
+struct read {
+  std::uint64_t id = 0;
+  registry::query what;
+  void fields(auto& archive) { archive(id, what); }
+};
+
+/// F4: a proof that owners of another node have ended: of a guardian, of a process that has taken
+/// over a data directory, of an operator. Answered by `certified`, once for every asker; asking
+/// again does no harm.
+struct certify {
+  registry::certify_end proof;
+  void fields(auto& archive) { archive(proof); }
+};
+
+using paxtor::voter_change;
+
+/// L6: how the voters should change, or (look) who they are. Answered by `read_answer` as things
+/// stand now; who wants it done asks again until it is.
+struct change_voters {
+  std::uint64_t id = 0;
+  voter_change kind = voter_change::look;
+  /// The node's name.
+  std::string name;
+  /// add, replace: where others reach it, HOST:PORT; empty: where it says that it listens.
+  std::string address;
+  /// replace: the node that comes; empty: the same, with a new store or at a new address.
+  std::string with;
+  void fields(auto& archive) { archive(id, kind, name, address, with); }
+};
+
+/// What a voter or a standby says of itself to the leader.
+struct voter_report {
+  voter_id voter;
+  std::string name;
+  std::string address;
+  slot decided_upto;
+  /// The last slot that a durable snapshot covers.
+  slot stored_upto;
+  /// V1: the highest feature level that its build applies. Paxtor 0.1.0 says nothing, which is 0.
+  std::uint64_t level = 0;
+  void fields(auto& archive) {
+    archive(voter, name, address, decided_upto, stored_upto, unless_default{level});
+  }
+};
+
+/// Node -> leader (or through any voter that knows one). Append only.
+using node_message = std::variant<submit, renew, read, certify, change_voters, voter_report>;
+
+struct answers {
+  session_id session; ///< not valid() for open_session
+  std::vector<registry::answer> items;
+  void fields(auto& archive) { archive(session, items); }
+};
+
+/// `by`: the ballot that was confirmed by a majority after renew(n) arrived (S1).
+struct renewed {
+  session_id session;
+  std::uint64_t n = 0;
+  ballot by;
+  void fields(auto& archive) { archive(session, n, by); }
+};
+
+/// The session is not open in the registry (any more), as of the confirmed ballot.
+struct session_over {
+  session_id session;
+  void fields(auto& archive) { archive(session); }
+};
+
+struct read_answer {
+  std::uint64_t id = 0;
+  std::string what; ///< encode(registry::report)
+  void fields(auto& archive) { archive(id, what); }
+};
+
+/// I do not lead; try `leader` if it is valid(). `at`: the highest ballot known there.
+struct not_leading {
+  voter_id leader;
+  ballot at;
+  void fields(auto& archive) { archive(leader, at); }
+};
+
+/// The leader is full: send again later.
+struct overloaded {
+  std::uint64_t unused = 0;
+  void fields(auto& archive) { archive(unused); }
+};
+
+/// A proof was decided and applied: nothing of what it names is left, unless `problem` says why not
+/// (one line). `closed`: the sessions that this very one ended; a repeated one ends none.
+struct certified {
+  node_id node;
+  session_id session;
+  std::uint64_t closed = 0;
+  std::string problem;
+  void fields(auto& archive) { archive(node, session, closed, problem); }
+};
+
+/// Voter -> node. Append only.
+using voter_message = std::variant<answers, registry::effects_for, renewed, session_over,
+                                   read_answer, not_leading, overloaded, certified>;
+
+/// Who votes, as of the slot that made it so. The higher slot is the newer.
+struct voters_now {
+  slot since;
+  paxos::configuration voters;
+
+  [[nodiscard]] bool known() const { return !voters.members.empty(); }
+  [[nodiscard]] bool newer_than(const voters_now& other) const {
+    return known() && (!other.known() || since > other.since);
+  }
+  void fields(auto& archive) { archive(since, voters); }
+};
+
+/// A message for a node; the driver knows by which link (or through which voter) it was last heard.
+struct to_node {
+  node_id node;
+  voter_message what;
+};
+
+/// A message of a node for a voter.
+struct to_voter {
+  voter_id voter;
+  node_message what;
+};
+
+} // namespace paxtor::session

@@ -1,0 +1,15 @@
+#pragma once
+
+/// \file
+/// The messages that all of Paxtor's own actors understand.
+
+#include <paxtor/message_type.hpp>
+
+namespace paxtor::net {
+
+/// Tells the actor to end.
+using stop_atom = detail::atom<"pxStop">;
+/// (frame_atom, bytes): a frame from another node, or from another role of this node.
+using frame_atom = detail::atom<"pxFrame">;
+
+} // namespace paxtor::net

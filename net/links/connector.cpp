@@ -1,0 +1,127 @@
+#include "net/links/connector.hpp"
+
+#include <algorithm>
+#include <fstream>
+#include <utility>
+
+#include "net/telemetry/log.hpp"
+
+namespace paxtor::net {
+
+namespace {
+
+/// The end of a certificate is warned of also in a cluster to which nobody comes.
+constexpr std::chrono::minutes check_certificate_every{1};
+
+/// Once the node is away, its port may go to any program that calls somebody.
+void warn_of_port(std::uint16_t port) {
+  std::ifstream range{"/proc/sys/net/ipv4/ip_local_port_range"};
+  unsigned first = 0;
+  unsigned last = 0;
+  if (range >> first >> last && port >= first && port <= last)
+    log(level::warn,
+        "port " + std::to_string(port) + " is in this host's ephemeral port range ("
+          + std::to_string(first) + " to " + std::to_string(last)
+          + "): another program may take it while this node is down; choose a port outside the "
+            "range, or reserve it (sysctl net.ipv4.ip_local_reserved_ports)");
+}
+
+} // namespace
+
+connector::connector(std::uint64_t self, std::unique_ptr<certificates> tls, events callbacks)
+    : self_(self), tls_(std::move(tls)), events_(std::move(callbacks)) {
+  if (tls_ && events_.certificate_lasts)
+    loop_.post([this] {
+      certificate_check_.emplace(loop_, [this] {
+        events_.certificate_lasts(time_left(context()));
+        certificate_check_->set(timer::clock::now() + check_certificate_every);
+      });
+      certificate_check_->set(timer::clock::now());
+    });
+  loop_.start("paxtor.connect");
+}
+
+void connector::stop() {
+  loop_.stop([this] {
+    listener_.reset();
+    dialers_.clear();
+    certificate_check_.reset();
+  });
+}
+
+SSL_CTX* connector::context() {
+  std::string news;
+  auto* const result = tls_->context(news);
+  if (!news.empty())
+    log(level::warn, news);
+  return result;
+}
+
+handshake::securing connector::securing() {
+  if (!tls_)
+    return nullptr;
+  return [this](int fd, bool accepted) { return make_tls_session(context(), fd, accepted); };
+}
+
+bool connector::listen(const endpoint& where, std::atomic<std::uint16_t>& port, std::string& why) {
+  std::uint16_t got = 0;
+  auto socket = open_listener(where, got, why);
+  if (socket.fd() < 0)
+    return false;
+  port = got;
+  if (where.port != 0)
+    warn_of_port(where.port);
+  // A task must be copyable.
+  const auto both =
+    std::make_shared<std::pair<channel, channel>>(std::move(socket), listener::open_reserve());
+  loop_.post([this, both] {
+    listener_.emplace(loop_, std::move(both->first), std::move(both->second), securing(),
+                      listener::events{std::bind_front(&connector::judge, this), events_.accepted,
+                                       events_.turned_away});
+  });
+  return true;
+}
+
+void connector::dial(call wanted, std::function<void(dial_result)> done) {
+  loop_.post(
+    [this, wanted = std::move(wanted), done = std::move(done)] { start_dialer(wanted, done); });
+}
+
+void connector::start_dialer(const call& wanted, const std::function<void(dial_result)>& done) {
+  const auto place = dialers_.emplace(dialers_.end());
+  const dial_options options{to_string(wanted.where), wanted.preamble, wanted.caller,
+                             wanted.timeout, securing()};
+  auto& made = place->emplace(loop_, options, [this, place, done](dial_result result) {
+    dialers_.erase(place);
+    done(std::move(result));
+  });
+  look_up_apart(wanted.where, [made = &made, tasks = loop_.tasks(),
+                               first = wanted.first_address](addresses found) {
+    if (auto& all = found.all; !all.empty())
+      std::ranges::rotate(all, all.begin() + static_cast<std::ptrdiff_t>(first % all.size()));
+    // The resolver may answer after `stop`: then the queue drops the task.
+    tasks->post([made, found] { made->start(found); });
+  });
+}
+
+char connector::judge(std::string_view what, std::uint64_t caller, std::string& why) const {
+  // With none it would pass for a connection that this node has made.
+  if (caller == 0) {
+    why = "a peer sent no node id";
+    return unknown;
+  }
+  if (what == guardian_preamble && !guardians_) {
+    why = "a guardian connected, but this node is not a voter";
+    return no_voter;
+  }
+  if (what == guardian_preamble && caller > most_guardian_id) {
+    why = "a guardian connected with the id of a node";
+    return unknown;
+  }
+  if (what == node_preamble && caller == self_)
+    return ourselves;
+  // It may come before its ticket: then it comes again.
+  return what == users_preamble && !events_.is_expected(caller) ? unknown : welcome;
+}
+
+} // namespace paxtor::net

@@ -1,0 +1,54 @@
+#pragma once
+
+/// \file
+/// Who may be linked with whom, and whom a certificate stands for. Pure.
+
+#include <cstdint>
+#include <string>
+#include <vector>
+
+#include "libpaxtor/session/wire/frame.hpp"
+
+namespace paxtor::net {
+
+enum class verdict : std::uint8_t { link, refuse, ourselves };
+
+/// Whether a node that says `mine` links with one that says `theirs`. `why` is set on refuse: one
+/// line, as this node tells it, that says what to do. Both sides come to the same verdict.
+[[nodiscard]] verdict judge(const session::hello_frame& mine, const session::hello_frame& theirs,
+                            std::string& why);
+
+/// Whether `why`, a reason that `judge` gave on either side, is that the ttls differ.
+[[nodiscard]] bool is_ttl_refusal(const std::string& why);
+
+/// Why two linked nodes cannot exchange users' messages: CAF 0.17 and 1.x encode them differently.
+/// Empty if they can, or if one of them does not tell its version.
+[[nodiscard]] std::string caf_mismatch(const session::hello_frame& mine,
+                                       const session::hello_frame& theirs);
+
+/// Each allows more than the one before. `as_client`: not as a voter or standby. `as_listed`: also
+/// as a voter, if the voters' list has this name. `yes`: also as a standby.
+enum class allowed : std::uint8_t { no, as_client, as_listed, yes };
+
+/// What a node's certificate must allow. `listed`: the voters' list has its name. A standby needs
+/// most: others believe it as they believe a voter, and no operator has named it.
+[[nodiscard]] constexpr allowed needed_by(bool keeps_log, bool listed) {
+  return listed ? allowed::as_listed : keeps_log ? allowed::yes : allowed::as_client;
+}
+
+/// Whether a certificate with these subjectAltNames may speak as this node of this cluster. Each is
+/// a URI, "paxtor://CLUSTER/NODE" ("*" for any cluster; "*" for any node that does not vote), or a
+/// DNS name, whose first part or whole is the node's name. A DNS name makes no standby: a
+/// company's CA gives one to every host.
+[[nodiscard]] allowed may_speak_as(const std::vector<std::string>& names,
+                                   const std::string& cluster, const std::string& node);
+
+/// An id for a node of this name. It shows the name, so a certificate decides who may have it: an
+/// id is what others' sessions are told apart by.
+[[nodiscard]] node_id make_node_id(const std::string& node_name, std::uint64_t random);
+[[nodiscard]] bool is_id_of(node_id node, const std::string& node_name);
+
+/// What to do about a certificate that does not allow it: the rest of a sentence.
+[[nodiscard]] std::string remedy(const std::string& cluster, const std::string& node, bool votes);
+
+} // namespace paxtor::net

@@ -1,0 +1,58 @@
+#include "net/links/hub.hpp"
+
+#include <thread>
+#include <utility>
+
+#include <caf/actor_cast.hpp>
+#include <caf/send.hpp>
+
+#include "net/caf/broker.hpp"
+#include "net/caf/version.hpp"
+#include "net/links/hub_actor.hpp"
+#include "net/telemetry/log.hpp"
+
+namespace paxtor::net {
+
+caf::error check_tls(const tls_files& files) {
+  std::string why;
+  if (files.empty() || make_tls_context(files, why))
+    return {};
+  return make_error(errc::cannot_open, why);
+}
+
+caf::actor spawn_hub(caf::actor_system& sys, std::shared_ptr<peer_table> peers,
+                     hub_options options) {
+  std::unique_ptr<certificates> tls;
+  if (!options.tls.empty()) {
+    std::string why;
+    tls = certificates::open(options.tls, why);
+    if (!tls) {
+      log(level::error, why);
+      return {};
+    }
+  }
+  return spawn_own_thread<hub_actor>(sys, std::move(peers), std::move(options), std::move(tls),
+                                     broker_of(sys));
+}
+
+void wait_for_port(const endpoint& where, std::chrono::milliseconds patience) {
+  if (where.port == 0 || !is_taken_by_a_call(where))
+    return;
+  log(level::warn, "another connection of this host has the port: waiting until it ends",
+      {{"listen", to_string(where)}, {"at_most_ms", patience.count()}});
+  for (constexpr std::chrono::milliseconds pause{100};
+       patience >= pause && is_taken_by_a_call(where); patience -= pause)
+    std::this_thread::sleep_for(pause);
+}
+
+caf::expected<std::uint16_t> listen(const caf::actor& hub, const endpoint& where) {
+  auto inside = dynamic_cast<hub_actor*>(caf::actor_cast<caf::abstract_actor*>(hub));
+  if (inside == nullptr)
+    return make_error(errc::cannot_open, "there is no hub to listen with");
+  std::string why;
+  if (!inside->open_port(where, why))
+    return make_error(errc::cannot_open, why);
+  return inside->port();
+}
+
+} // namespace paxtor::net

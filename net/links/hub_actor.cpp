@@ -1,0 +1,425 @@
+#include "net/links/hub_actor.hpp"
+
+#include <algorithm>
+#include <random>
+#include <set>
+#include <utility>
+
+#include <caf/actor_cast.hpp>
+#include <caf/send.hpp>
+
+#include <paxtor/message_type.hpp>
+
+#include "libpaxtor/base/codec.hpp"
+#include "net/caf/version.hpp"
+
+namespace paxtor::net {
+
+namespace {
+
+using dialed_atom = detail::atom<"pxDialed">;
+using accepted_atom = detail::atom<"pxAccepted">;
+/// As these, but of connections for users' messages: the number is the other node's id.
+using wired_atom = detail::atom<"pxWired">;
+using unwired_atom = detail::atom<"pxUnwired">;
+using dial_failed_atom = detail::atom<"pxNoDial">;
+using reached_self_atom = detail::atom<"pxSelf">;
+using turned_away_atom = detail::atom<"pxTurned">;
+using listening_atom = detail::atom<"pxListen">;
+using wake_atom = detail::atom<"pxWake">;
+using closed_atom = detail::atom<"pxClosed">;
+/// That node cannot call this one for users' messages: call it.
+using call_atom = detail::atom<"pxCall">;
+
+/// An address at which this node found itself may be another's later.
+constexpr std::chrono::seconds look_again{5};
+
+/// A node that has no cluster, or one that cannot go on, for longer says why.
+constexpr std::chrono::seconds hindered_for{2};
+
+/// `hub` is weak: another thread must not keep the hub, nor end it (see keep_ and on_exit).
+template <class... Ts>
+void post_to(const caf::actor_addr& hub, Ts&&... xs) {
+  if (auto alive = caf::actor_cast<caf::actor>(hub))
+    caf::anon_send(alive, std::forward<Ts>(xs)...);
+}
+
+/// Takes frames of nodes to their mailboxes; only the hub's own go by way of the hub.
+class frame_router final : public receiver {
+public:
+  frame_router(std::shared_ptr<peer_table> peers, std::shared_ptr<wire_table> wires,
+               caf::actor_addr hub)
+      : peers_(std::move(peers)), wires_(std::move(wires)), hub_(std::move(hub)) {}
+
+  void heard(const connection_ptr& from, mailbox to, std::string frame) override {
+    peers_->numbers().net.received.add(to, frame.size());
+    const auto known = from->admitted().valid();
+    if (to == mailbox::hub) {
+      // What follows a hello waits until it is judged.
+      if (!known)
+        from->pause();
+      post_to(hub_, frame_atom::value, from, std::move(frame));
+    } else if (!known) {
+      from->cut("it did not say hello first");
+    } else if (to == mailbox::users) {
+      hear_of_wire(from, frame);
+    } else if (!session::may_come_from(frame, from->admitted(), from->voter())) {
+      // Also of a voter that has just become another one: then its hello is on its way.
+      peers_->numbers().net.forged.add();
+    } else {
+      peers_->deliver(to, peer_table::wrap(std::move(frame)));
+    }
+  }
+
+  void closed(const connection_ptr& from, const std::string& why) override {
+    post_to(hub_, closed_atom::value, from, why);
+  }
+
+private:
+  void hear_of_wire(const connection_ptr& from, const std::string& what) {
+    if (what.empty())
+      post_to(hub_, call_atom::value, from->admitted().value);
+    else if (what.size() == sizeof(std::uint64_t))
+      wires_->expect(from->admitted(), id_in(what));
+    else
+      from->cut("it sent a ticket that is none");
+  }
+
+  std::shared_ptr<peer_table> peers_;
+  std::shared_ptr<wire_table> wires_;
+  caf::actor_addr hub_;
+};
+
+} // namespace
+
+hub_actor::hub_actor(caf::actor_config& cfg, std::shared_ptr<peer_table> peers, hub_options options,
+                     std::unique_ptr<certificates> tls, caf::actor broker)
+    : own_actor(cfg),
+      peers_(std::move(peers)),
+      options_(std::move(options)),
+      log_(options_.self.node_name),
+      broker_(std::move(broker)),
+      random_((std::uint64_t{std::random_device{}()} << 32) ^ options_.self.node.value) {
+  const auto me = address();
+  connector::events events;
+  events.is_expected = [wires = wires_](std::uint64_t ticket) {
+    return wires->expected(ticket).valid();
+  };
+  events.accepted = [this, me](channel socket, std::string_view what, std::uint64_t caller) {
+    if (what == guardian_preamble) {
+      guardians_->adopt(*transport_, std::move(socket), paxtor::node_id{caller});
+    } else if (what == users_preamble) {
+      auto made = make_wire(home_system(), wires_, std::move(socket), wires_->expected(caller));
+      // What CAF's own doorman does with a new connection.
+      caf::anon_send(broker_, caf::publish_atom_v, std::move(made.scribe), port_.load(),
+                     caf::actor_cast<caf::strong_actor_ptr>(me), std::set<std::string>{});
+    } else if (strangers_at_door_ >= max_ungreeted) {
+      post_to(me, turned_away_atom::value, "too many connections have not said hello yet");
+    } else {
+      ++strangers_at_door_;
+      post_to(me, accepted_atom::value, std::make_shared<connection>(std::move(socket), caller));
+    }
+  };
+  events.turned_away = [me](std::string why) {
+    post_to(me, turned_away_atom::value, std::move(why));
+  };
+  events.certificate_lasts = [peers = peers_](std::chrono::seconds left) {
+    peers->numbers().net.certificate_ends.set(std::time(nullptr) + left.count());
+  };
+  transport_ = std::make_unique<transport>();
+  router_ = std::make_shared<frame_router>(peers_, wires_, me);
+  guardians_ =
+    std::make_shared<guardian_server>(peers_, options_.self.node_name, options_.max_links);
+  connector_ =
+    std::make_unique<connector>(options_.self.node.value, std::move(tls), std::move(events));
+  users_ = std::make_unique<user_wires>(
+    this, broker_, peers_, wires_, options_.dial_timeout,
+    user_wires::services{std::bind_front(&hub_actor::dial_wire, this),
+                         [this](paxtor::node_id who) {
+                           if (const auto one = links_.find(who); one != links_.end())
+                             tell(caf::make_message(link_up_atom::value,
+                                                    session::encode_frame(one->second.hello)),
+                                  false);
+                         },
+                         [this](paxtor::node_id who) {
+                           finish(who);
+                           drop_link(who, "the connection for users' messages was lost", true);
+                         }});
+  connector_->admit_guardians(options_.self.voter.valid());
+  for (const auto& one : options_.targets)
+    if (!one.name.empty())
+      given_.push_back(one.name);
+  const auto& initial = options_.self.initial_voters;
+  if (std::find(initial.begin(), initial.end(), options_.self.node_name) != initial.end())
+    given_.push_back(options_.self.node_name);
+  may_found_ = options_.founding_wait.count() == 0;
+  if (options_.voter && !options_.self.cluster.valid())
+    founding_.emplace(options_.self, options_.founding_wait);
+}
+
+void hub_actor::dial_wire(paxtor::node_id node, std::uint64_t ticket, const endpoint& where) {
+  const connector::call wanted{where, users_preamble, ticket, options_.dial_timeout};
+  connector_->dial(wanted, [this, me = address(), node](dial_result result) {
+    if (result.socket.fd() < 0)
+      return post_to(me, unwired_atom::value, node.value, std::move(result.why));
+    auto made = make_wire(home_system(), wires_, std::move(result.socket), node);
+    post_to(me, wired_atom::value, node.value, std::move(made.scribe), made.id);
+  });
+}
+
+void hub_actor::try_target(std::uint64_t id, target& one) {
+  one.state = phase::dialing;
+  one.link = nullptr;
+  const connector::call wanted{one.address, node_preamble, options_.self.node.value,
+                               options_.dial_timeout, one.first_address};
+  connector_->dial(wanted, [me = address(), id](dial_result result) {
+    if (result.socket.fd() >= 0)
+      post_to(me, dialed_atom::value, id,
+              std::make_shared<connection>(std::move(result.socket), 0));
+    else if (result.reached_self)
+      post_to(me, reached_self_atom::value, id);
+    else
+      post_to(me, dial_failed_atom::value, id, std::move(result.why));
+  });
+}
+
+bool hub_actor::takes_from_afar(const caf::mailbox_element& what) const {
+  const auto& content = what.content();
+  if (what.mid.is_response())
+    return content.match_elements<caf::strong_actor_ptr>() || content.match_elements<caf::error>();
+  return content.match_elements<host_atom, std::uint64_t, caf::strong_actor_ptr>();
+}
+
+bool hub_actor::open_port(const endpoint& where, std::string& why) {
+  if (!connector_->listen(where, port_, why))
+    return false;
+  caf::anon_send(caf::actor{this}, listening_atom::value, to_string(endpoint{where.host, port_}));
+  return true;
+}
+
+caf::behavior hub_actor::make_behavior() {
+  keep_ = caf::strong_actor_ptr{ctrl()};
+  monitor(broker_);
+  set_down_handler([this](caf::down_msg& dm) {
+    // Without it nothing comes and goes any more.
+    if (broker_ && dm.source == broker_.address())
+      die("CAF's broker", "it ended unbidden: " + describe(dm.reason));
+    users_->on_down(dm.source);
+  });
+  refuse_others(
+    [this] { bad_frames_.log(level::warn, "a message that is none of ours was dropped"); });
+  set_error_handler([](caf::error&) {});
+  publish_self(true);
+  for (auto& one : options_.targets)
+    add_target(one.name, one.address, true);
+  next_ping_ = clock::now() + options_.ping_every;
+  arm();
+  return {
+    [this](frame_atom, const connection_ptr& from, const std::string& bytes) {
+      on_frame(from, bytes);
+    },
+    [this](closed_atom, const connection_ptr& which, const std::string& why) {
+      on_closed(which, why);
+    },
+    [this](accepted_atom, const connection_ptr& from) {
+      ungreeted_.emplace(from, clock::now() + hello_timeout);
+      transport_->adopt(from, router_);
+    },
+    [this](wake_atom, std::uint64_t number) {
+      if (number == wake_number_)
+        tick();
+    },
+    [this](dialed_atom, std::uint64_t id, const connection_ptr& by) { on_dialed(id, by); },
+    [this](wired_atom, std::uint64_t node, scribe_ptr& scribe, std::uint64_t wire) {
+      users_->on_dialed(paxtor::node_id{node}, std::move(scribe), wire);
+    },
+    [this](unwired_atom, std::uint64_t node, const std::string& why) {
+      users_->on_dial_failed(paxtor::node_id{node}, why);
+    },
+    [this](users_again_atom, std::uint64_t node) { users_->again(paxtor::node_id{node}); },
+    [this](call_atom, std::uint64_t node) {
+      const auto who = links_.find(paxtor::node_id{node});
+      if (who == links_.end())
+        return;
+      if (const auto where = parse_endpoint(who->second.hello.endpoint))
+        users_->want(who->first, *where, {});
+    },
+    [this](host_atom, std::uint64_t ticket,
+           const caf::strong_actor_ptr& host) -> caf::result<caf::strong_actor_ptr> {
+      if (!users_->on_told(wires_->expected(ticket), current_sender(), host))
+        return make_error(errc::not_joined, "that ticket is not known here");
+      return options_.boxes.host;
+    },
+    [this](dial_failed_atom, std::uint64_t id, const std::string& why) {
+      if (auto i = targets_.find(id); i != targets_.end() && i->second.state == phase::dialing)
+        retry(i->second, why);
+    },
+    [this](reached_self_atom, std::uint64_t id) {
+      ++reached_self_;
+      if (auto i = targets_.find(id); i != targets_.end() && i->second.state == phase::dialing) {
+        auto& one = i->second;
+        one.state = phase::waiting;
+        one.next_try = clock::now() + look_again;
+        if (one.name.empty())
+          one.last_problem = to_string(one.address) + " is this node itself";
+        tell_outcome(one);
+        take_turns(one);
+        arm();
+      }
+    },
+    [this](turned_away_atom, const std::string& why) {
+      turned_away_.log(level::warn, "a connection was turned away",
+                       {{"node", options_.self.node_name}, {"why", why}});
+    },
+    [this](listening_atom, const std::string& where) { on_listening(where); },
+    [this](link_to_atom, std::uint64_t node, const std::string& text) {
+      return link_to(paxtor::node_id{node}, text);
+    },
+    [this](cluster_is_atom, std::uint64_t id, const founders& by) {
+      auto& known = options_.self.initial_voters;
+      for (const auto& name : by.names)
+        if (std::find(known.begin(), known.end(), name) == known.end())
+          known.push_back(name);
+      founder_ = by.by_this_store;
+      set_cluster(cluster_id{id});
+    },
+    [this](voters_atom, const std::string& bytes) {
+      session::voters_now news;
+      if (decode(bytes, news))
+        take_voters(news);
+    },
+    [this](openings_atom, const std::string& bytes) {
+      paxos::openings_note news;
+      if (!decode(bytes, news) || news == options_.self.openings)
+        return;
+      options_.self.openings = std::move(news);
+      publish_self(false);
+      greet_all();
+    },
+    [this](outsider_atom) {
+      options_.self.voter = voter_id{};
+      connector_->admit_guardians(false);
+      guardians_->dismiss();
+      for (const auto role : {mailbox::acceptor, mailbox::proposer, mailbox::learner})
+        options_.boxes[role] = nullptr;
+      publish_self(false);
+      greet_all();
+      // From now on it takes the cluster as a client node does.
+      if (const auto id = std::exchange(chosen_, {}); id.valid() && !options_.self.cluster.valid())
+        choose(id);
+      decide();
+    },
+    [this](status_atom) { return status(); },
+    [this](stop_atom) { stop(); },
+  };
+}
+
+void hub_actor::tick() {
+  const auto now = clock::now();
+  if (now - wake_at_ > options_.silent_after / 2)
+    awake_since_ = now;
+  look_at_links(now);
+  if (std::exchange(decide_soon_, false))
+    decide();
+  review_cluster(now);
+  if (hindrance_ != hindrance_logged_
+      && (hindrance_.empty() || now - hindered_since_ > hindered_for)) {
+    hindrance_logged_ = hindrance_;
+    if (!hindrance_.empty())
+      log_.warn(hindrance_);
+  }
+  if (now >= next_ping_) {
+    next_ping_ = now + options_.ping_every;
+    // So a living peer is never silent for twice ping_every, which replaces() takes for its end.
+    for (const auto& [node, one] : links_)
+      one.by->ping(now - options_.ping_every / 2);
+  }
+  std::erase_if(targets_, [now](const auto& entry) {
+    return entry.second.forget_at && now > *entry.second.forget_at
+           && entry.second.state == phase::waiting;
+  });
+  for (auto& [id, one] : targets_) {
+    if (one.state == phase::waiting && now >= one.next_try) {
+      try_target(id, one);
+    } else if (one.state == phase::greeting && now >= one.next_try) {
+      retry(one, to_string(one.address) + " does not answer a hello");
+    }
+  }
+  arm();
+}
+
+void hub_actor::look_at_links(clock::time_point now) {
+  std::vector<std::pair<paxtor::node_id, clock::duration>> silent;
+  for (const auto& [node, one] : links_)
+    if (const auto heard = std::max({one.by->last_heard(), one.since, awake_since_});
+        now - heard > options_.silent_after)
+      silent.emplace_back(node, now - heard);
+  for (const auto& [node, how_long] : silent)
+    drop_link(node,
+              "it has been silent for " + std::to_string(how_long / std::chrono::milliseconds{1})
+                + " ms",
+              true);
+  std::vector<paxtor::node_id> over;
+  for (const auto& [node, one] : ending_)
+    if (now >= one.until)
+      over.push_back(node);
+  for (const auto node : over)
+    finish(node);
+  for (const auto& [who, until] : ungreeted_)
+    if (now >= until)
+      who->cut("it did not say hello in time");
+}
+
+void hub_actor::arm() {
+  if (stopped_)
+    return;
+  auto first = decide_soon_ ? clock::now() : next_ping_;
+  first = std::min(first, founding_due_.value_or(first));
+  for (const auto& [id, one] : targets_)
+    if (one.state == phase::waiting || one.state == phase::greeting)
+      first = std::min(first, one.next_try);
+  const auto now = clock::now();
+  wake_at_ = std::max(first, now);
+  auto delay = std::chrono::ceil<std::chrono::milliseconds>(wake_at_ - now);
+  delayed_send(this, std::max(delay, std::chrono::milliseconds{1}), wake_atom::value,
+               ++wake_number_);
+}
+
+void hub_actor::stop() {
+  if (stopped_)
+    return;
+  stopped_ = true;
+  connector_->stop();
+  if (port_ != 0)
+    caf::anon_send(broker_, caf::close_atom_v, port_.load());
+  // What was sent before, such as a singleton's last answers, is in the broker's mailbox or
+  // buffers: the cut goes behind it.
+  cut_all_at_last(home_system(), wires_);
+  transport_->stop();
+  demonitor(broker_.address());
+  users_->clear();
+  links_.clear();
+  ending_.clear();
+  ungreeted_.clear();
+  targets_.clear();
+  peers_->clear();
+  end();
+}
+
+void hub_actor::on_exit() {
+  connector_->stop();
+  transport_->stop();
+  users_->clear();
+  peers_->clear();
+  links_.clear();
+  ending_.clear();
+  ungreeted_.clear();
+  targets_.clear();
+  broker_ = nullptr;
+  options_.boxes = {};
+  options_.listener = nullptr;
+  options_.voter = nullptr;
+  keep_ = nullptr;
+}
+
+} // namespace paxtor::net

@@ -1,0 +1,470 @@
+// The hub's links: hellos, and what follows from them.
+
+#include <algorithm>
+#include <utility>
+
+#include <nlohmann/json.hpp>
+
+#include "libpaxtor/base/codec.hpp"
+#include "libpaxtor/registry/commands.hpp"
+#include "net/caf/version.hpp"
+#include "net/links/hello.hpp"
+#include "net/links/hub_actor.hpp"
+
+namespace paxtor::net {
+
+namespace {
+
+/// The same line is told again after this time only.
+constexpr std::chrono::seconds tell_again{10};
+/// Lines about different nodes that are remembered for that.
+constexpr std::size_t max_told = 256;
+
+/// What a peer says of why it refuses is kept and logged.
+constexpr std::size_t max_reason = 2000;
+
+} // namespace
+
+void hub_actor::publish_self(bool first) {
+  auto boxes = options_.boxes;
+  boxes[mailbox::hub] = caf::strong_actor_ptr{ctrl()};
+  peers_->set_self(options_.self, std::move(boxes));
+  if (first)
+    tell(caf::make_message(link_up_atom::value, session::encode_frame(options_.self)), true);
+}
+
+void hub_actor::take_voters(const session::voters_now& news) {
+  auto& known = options_.self.voters;
+  // A new store reports the founders until it has caught up. A restarted voter must not wait for
+  // them to confirm its opening (L5) if its own store knows better.
+  if (!news.newer_than(known) || options_.self.stored.newer_than(news))
+    return;
+  known = news;
+  check_all_lists();
+  publish_self(false);
+  // Only a voter's word counts.
+  if (options_.self.voter.valid())
+    greet_all();
+  follow_voters();
+  tell(caf::make_message(voters_atom::value, encode(known)), true);
+  decide_soon_ = true;
+}
+
+void hub_actor::on_listening(const std::string& where) {
+  listen_before_founding();
+  auto& said = options_.self.endpoint;
+  auto advertised = parse_endpoint(said);
+  if (!advertised)
+    said = where;
+  else if (advertised->port == 0)
+    said = to_string(endpoint{advertised->host, port_});
+  else
+    return;
+  publish_self(false);
+  greet_all();
+}
+
+void hub_actor::tell(const caf::message& event, bool formation_too) {
+  if (options_.listener)
+    send(options_.listener, event);
+  if (formation_too && options_.voter)
+    send(options_.voter, event);
+}
+
+void hub_actor::greet(const connection_ptr& whom) {
+  whom->send(mailbox::hub, session::encode_frame(own_hello()));
+}
+
+void hub_actor::greet_all() {
+  for (const auto& [node, one] : links_)
+    greet(one.by);
+}
+
+void hub_actor::on_hello(const connection_ptr& from, session::hello_frame hello) {
+  if (stopped_ || !is_certified(from, hello))
+    return;
+  // Who votes, and what was seen of whose store (L5), is for voters to say.
+  if (!hello.voter.valid()) {
+    hello.voters = {};
+    hello.openings = {};
+    hello.stored = {};
+    hello.outdated = {};
+    hello.warnings = {};
+  }
+  if (const auto before = links_.find(hello.node);
+      hello.node_name.size() > registry::max_text_bytes
+      || hello.cluster_name.size() > registry::max_text_bytes
+      || (before != links_.end() && before->second.by == from
+          && before->second.hello.node_name != hello.node_name)) {
+    from->cut("it says a name that no node has, or another one than before");
+    return;
+  }
+  if (!is_genuine(from, hello)) {
+    bad_frames_.log(level::warn, "a hello that speaks for another node was dropped",
+                    {{"node", options_.self.node_name}, {"for", hello.node_name}});
+    from->cut("it speaks for another node");
+    return;
+  }
+  const auto known = links_.find(hello.node);
+  const auto second = known != links_.end() && known->second.by != from;
+  if (second && !replaces(from, known->second)) {
+    const auto& name = known->second.hello.node_name;
+    // Both may have called at once: nothing is wrong with that.
+    if (hello.node_name == name)
+      log_.info("a second connection with a linked node was closed", {{"with", name}});
+    else
+      bad_frames_.log(level::warn, "a hello with the id of another node was dropped",
+                      {{"node", options_.self.node_name}, {"for", name}});
+    if (is_another(from, hello))
+      return;
+    from->cut("it is linked already");
+    for (auto& [id, one] : targets_)
+      if (one.link == from)
+        linked(one, hello.node, known->second.by);
+    return;
+  }
+  if (founding_ && hello.cluster_name == options_.self.cluster_name)
+    founding_->heard(hello);
+  std::string why;
+  switch (judge(options_.self, hello, why)) {
+    case verdict::ourselves:
+      from->cut("it is this node");
+      return;
+    case verdict::refuse:
+      on_refused_hello(from, hello);
+      refuse(from, hello, why);
+      return;
+    case verdict::link:
+      break;
+  }
+  if (is_another(from, hello))
+    return;
+  if (second)
+    // Both have called at once, or the first is dead. `adopt` tells everybody of the new one.
+    known->second.by->cut("another connection takes its place");
+  if (links_.size() >= options_.max_links && known == links_.end()
+      && !(hello.voter.valid() && names_voter(hello.node_name))) {
+    why = "node '" + options_.self.node_name + "' is linked with "
+          + std::to_string(options_.max_links) + " nodes, and takes no more: it takes up to "
+          + std::to_string(hub_options{}.max_links) + " if it may open more files (ulimit -n)";
+    from->send(mailbox::hub, session::encode_frame(session::refuse_frame{why}));
+    tell_refused(why);
+    from->cut("too many nodes are linked");
+    return;
+  }
+  // Before anybody can send it a frame.
+  if (forget_stranger(from))
+    greet(from);
+  const auto node = hello.node;
+  const auto voter = hello.voter;
+  adopt(from, std::move(hello));
+  from->admit(node, voter);
+  decide();
+}
+
+bool hub_actor::is_another(const connection_ptr& from, const session::hello_frame& hello) {
+  for (auto& [id, one] : targets_)
+    if (one.link == from && !one.name.empty() && one.name != hello.node_name) {
+      const auto why = "the node at " + to_string(one.address) + " is named '" + hello.node_name
+                       + "', but this node's list of voters calls it '" + one.name
+                       + "': correct --voters";
+      tell_refused(why);
+      retry(one, why);
+      return true;
+    }
+  return false;
+}
+
+bool hub_actor::is_certified(const connection_ptr& from, const session::hello_frame& hello) {
+  if (!from->names() || !options_.check_names)
+    return true;
+  // Nor does a client take a voter's name, with which it could take its id.
+  auto needed = needed_by(hello.voter.valid(), names_voter(hello.node_name));
+  // A voter that was removed goes on as a standby.
+  if (std::ranges::find(given_, hello.node_name) != given_.end())
+    needed = std::min(needed, allowed::as_listed);
+  const auto may = may_speak_as(*from->names(), hello.cluster_name, hello.node_name);
+  if (may >= needed)
+    return true;
+  // L5: a voter that this node's list lacks is not linked, but it still forbids founding.
+  if (founding_ && may == allowed::as_listed && hello.cluster_name == options_.self.cluster_name) {
+    founding_->heard(hello);
+    decide();
+  }
+  const auto votes = needed != allowed::as_client;
+  const auto why =
+    "the certificate of " + std::string{votes ? "voter '" : "node '"} + hello.node_name
+    + "' does not have that name: " + remedy(hello.cluster_name, hello.node_name, votes);
+  from->send(mailbox::hub, session::encode_frame(session::refuse_frame{why}));
+  tell_refused(why);
+  for (auto& [id, one] : targets_)
+    if (one.link == from)
+      retry(one, why);
+  from->cut(why);
+  return false;
+}
+
+bool hub_actor::names_voter(const std::string& name) const {
+  const auto& now = options_.self.voters;
+  if (!now.known())
+    return std::find(given_.begin(), given_.end(), name) != given_.end();
+  return now.voters.contains(name);
+}
+
+bool hub_actor::is_genuine(const connection_ptr& from, const session::hello_frame& hello) const {
+  if (from->names() && options_.check_names && !is_id_of(hello.node, hello.node_name))
+    return false;
+  if (from->peer() != 0 && from->peer() != hello.node.value)
+    return false;
+  if (hello.voter.valid() && hello.voter == options_.self.voter)
+    return false;
+  return std::none_of(links_.begin(), links_.end(), [&](const auto& entry) {
+    const auto& [node, known] = entry;
+    return node == hello.node
+             ? false
+             : known.by == from || (hello.voter.valid() && known.hello.voter == hello.voter);
+  });
+}
+
+bool hub_actor::replaces(const connection_ptr& fresh, const link& known) const {
+  const auto now = clock::now();
+  if (now - known.by->last_heard() > 2 * options_.ping_every)
+    return true;
+  // They crossed: both sides keep the one that the smaller id has made.
+  const auto by_us = fresh->peer() == 0;
+  const auto crossed =
+    by_us != (known.by->peer() == 0) && now - known.since < options_.dial_timeout;
+  return crossed && by_us == (options_.self.node < known.hello.node);
+}
+
+void hub_actor::hindered(std::string why) {
+  if (why == hindrance_)
+    return;
+  hindered_since_ = clock::now();
+  hindrance_ = std::move(why);
+  tell(caf::make_message(hindered_atom::value, hindrance_), false);
+}
+
+void hub_actor::choose(cluster_id id) {
+  chosen_ = id;
+  if (options_.voter && options_.self.voter.valid()) {
+    // L5: a store that is new to the cluster has to form first.
+    send(options_.voter, cluster_is_atom::value, id.value);
+  } else {
+    set_cluster(id);
+    tell(caf::make_message(cluster_is_atom::value, id.value), false);
+  }
+  take_home_voters();
+}
+
+void hub_actor::set_cluster(cluster_id id) {
+  if (options_.self.cluster == id)
+    return;
+  options_.self.cluster = id;
+  founding_.reset();
+  hindered({});
+  publish_self(false);
+  greet_all();
+  const auto before = links_;
+  for (const auto& [node, one] : before)
+    if (std::string why; judge(options_.self, one.hello, why) == verdict::refuse)
+      refuse(one.by, one.hello, why);
+  for (auto& [number, goal] : targets_)
+    for (const auto& [node, one] : links_)
+      if (goal.state == phase::waiting && !goal.name.empty() && goal.name == one.hello.node_name)
+        linked(goal, node, one.by);
+  take_home_voters();
+  decide_soon_ = true;
+}
+
+void hub_actor::take_home_voters() {
+  const auto before = links_;
+  for (const auto& [node, one] : before)
+    if (one.hello.cluster == home())
+      take_voters(one.hello.voters);
+}
+
+void hub_actor::adopt(const connection_ptr& by, session::hello_frame hello) {
+  const auto node = hello.node;
+  finish(node);
+  auto bytes = session::encode_frame(hello);
+  auto [i, fresh] = links_.try_emplace(node);
+  auto& one = i->second;
+  const auto changed = fresh || one.by != by || session::encode_frame(one.hello) != bytes;
+  if (fresh)
+    one.since = clock::now();
+  one.by = by;
+  one.hello = hello;
+  const auto ours = hello.cluster.valid() && hello.cluster == home();
+  const auto news = hello.voters;
+  const auto name = hello.node_name;
+  // L5: a caller from another cluster may have the name of a listed voter. While this node has no
+  // cluster, it finds that out by calling the listed address.
+  const auto by_name = ours || !hello.cluster.valid() || is_listed_address(hello);
+  if (by_name)
+    rivals_.linked(name);
+  check_list(hello);
+  if (changed) {
+    if (fresh)
+      log_.info("linked", {{"with", name}, {"version", session::version_for(hello.versions)}});
+    peers_->linked({std::move(hello), by, nullptr});
+    tell(caf::make_message(link_up_atom::value, std::move(bytes)), true);
+  }
+  for (auto& [id, goal] : targets_)
+    // By its endpoint alone none is told: another may advertise the same by mistake.
+    if (goal.link == by || (by_name && !goal.name.empty() && goal.name == name))
+      linked(goal, node, by);
+  // Another cluster's voters are none of ours, and before it is known which is ours nobody's are.
+  if (changed && ours)
+    take_voters(news);
+}
+
+void hub_actor::drop_link(paxtor::node_id node, const std::string& why, bool cut) {
+  const auto i = links_.find(node);
+  if (i == links_.end())
+    return;
+  const auto gone = std::move(i->second);
+  links_.erase(i);
+  outdated_.erase(node);
+  decide_soon_ = decide_soon_ || gone.hello.voter.valid();
+  peers_->unlinked(node);
+  gone.by->cut(why);
+  log_.info("a link is down", {{"with", gone.hello.node_name}, {"why", why}});
+  for (auto& [id, one] : targets_)
+    if (one.state == phase::linked && one.node == node)
+      retry_soon(one);
+  ending_[node] = {gone.hello, clock::now() + options_.silent_after};
+  if (cut || !users_->is_up(node))
+    finish(node);
+  arm();
+}
+
+void hub_actor::finish(paxtor::node_id node) {
+  const auto gone = ending_.extract(node);
+  if (gone.empty())
+    return;
+  users_->cut(node);
+  tell(caf::make_message(link_down_atom::value, session::encode_frame(gone.mapped().hello)), true);
+}
+
+void hub_actor::refuse(const connection_ptr& whom, const session::hello_frame& theirs,
+                       const std::string& why) {
+  const auto& mine = options_.self;
+  // Each judges for itself: whoever was restored sees in our hello what it has lost.
+  // A caller from another cluster learns from it which cluster this node is in.
+  const auto rival = mine.voter.valid() && whom->peer() != 0 && mine.cluster.valid()
+                     && theirs.cluster.valid() && mine.cluster != theirs.cluster;
+  std::string as_they_see_it;
+  if (rival || paxos::lacks_opening(theirs.voter, theirs.openings, mine.openings))
+    greet(whom);
+  else if (judge(theirs, mine, as_they_see_it) == verdict::refuse)
+    whom->send(mailbox::hub, session::encode_frame(session::refuse_frame{as_they_see_it}));
+  tell_refused(why);
+  if (options_.voter && paxos::lacks_opening(mine.voter, mine.openings, theirs.openings))
+    send(options_.voter, refused_atom::value, why);
+  for (auto& [id, one] : targets_)
+    if (one.link == whom) {
+      one.backoff = options_.reconnect_max;
+      retry(one, why);
+    }
+  // A link that was right when it was made may be wrong now that both know their cluster.
+  // But a hello that names another's node does not end that one's.
+  if (const auto known = links_.find(theirs.node);
+      known != links_.end() && known->second.by == whom)
+    drop_link(theirs.node, why, true);
+  whom->cut(why);
+}
+
+void hub_actor::tell_refused(const std::string& what) {
+  const auto why = what.substr(0, max_reason);
+  const auto now = clock::now();
+  if (told_.size() > max_told)
+    told_.clear();
+  // Both ends judge, each for both, and say the same.
+  const auto [last, news] = told_.emplace(why, now);
+  if (!news && now - last->second < tell_again)
+    return;
+  last->second = now;
+  tell(caf::make_message(refused_atom::value, why), false);
+}
+
+void hub_actor::on_frame(const connection_ptr& from, const std::string& bytes) {
+  session::frame decoded;
+  const auto problem = session::decode_frame(bytes, decoded);
+  if (problem != session::frame_error::none) {
+    bad_frames_.log(level::warn, "a frame was dropped by the hub",
+                    {{"node", options_.self.node_name}, {"why", session::to_string(problem)}});
+    from->cut("it sent what is no frame");
+  } else if (auto* hello = std::get_if<session::hello_frame>(&decoded)) {
+    on_hello(from, std::move(*hello));
+  } else if (auto* no = std::get_if<session::refuse_frame>(&decoded)) {
+    no->why.resize(std::min(no->why.size(), max_reason));
+    for (auto& [id, one] : targets_)
+      if (one.link == from) {
+        tell_refused(no->why);
+        one.backoff = options_.reconnect_max;
+        retry(one, no->why);
+      }
+    // Also one that no target waits for any more.
+    from->cut(no->why);
+  } else if (!from->admitted().valid()) {
+    from->cut("it did not say hello first");
+  } else if (!from->voter().valid()) {
+    bad_frames_.log(level::warn, "a node that does not vote spoke as a voter",
+                    {{"node", options_.self.node_name}});
+  } else if (std::holds_alternative<session::formation_frame>(decoded)) {
+    tell(caf::make_message(formation_atom::value, bytes), true);
+  } else if (const auto* passed_on = std::get_if<session::voter_frame>(&decoded)) {
+    // Only to nodes and guardians linked here: a relay never relays to a relay.
+    if (peers_->to_linked(passed_on->to, peer_table::wrap(bytes)))
+      ++relayed_;
+  } else {
+    // paxos_frame and node_frame go to roles.
+    bad_frames_.log(level::warn, "a frame that is not for the hub was dropped",
+                    {{"node", options_.self.node_name}});
+  }
+}
+
+void hub_actor::on_closed(const connection_ptr& which, const std::string& why) {
+  (void)forget_stranger(which);
+  for (auto& [id, one] : targets_)
+    if (one.link == which && one.state == phase::greeting)
+      retry(one,
+            to_string(one.address) + " closed the connection: " + (why.empty() ? "no hello" : why));
+  for (const auto& [node, one] : links_)
+    if (one.by == which)
+      return drop_link(node, why.empty() ? "the connection was lost" : why, false);
+}
+
+std::string hub_actor::status() const {
+  nlohmann::json result;
+  result["port"] = port_.load();
+  result["links"] = nlohmann::json::array();
+  for (const auto& [node, one] : links_)
+    result["links"].push_back({{"name", one.hello.node_name},
+                               {"node", to_string(node)},
+                               {"voter", one.hello.voter.valid()},
+                               {"version", session::version_for(one.hello.versions)},
+                               {"endpoint", one.hello.endpoint}});
+  result["targets"] = nlohmann::json::array();
+  for (const auto& [id, one] : targets_)
+    result["targets"].push_back({{"name", one.name},
+                                 {"endpoint", to_string(one.address)},
+                                 {"linked", one.state == phase::linked},
+                                 {"problem", one.last_problem}});
+  result["hindered"] = hindrance_;
+  add_warnings(result);
+  result["wires"] = wires_->size();
+  result["bad_frames"] = bad_frames_.count() + strangers();
+  result["ungreeted"] = ungreeted_.size();
+  result["turned_away"] = turned_away_.count();
+  result["guardians"] = guardians_->linked();
+  result["guardians_cut"] = guardians_->cut();
+  result["relayed"] = relayed_;
+  result["reached_self"] = reached_self_;
+  result["dropped"] = peers_->dropped();
+  // A peer's name may hold bytes that are not UTF-8: shown with a replacement, never thrown over.
+  return result.dump(-1, ' ', false, nlohmann::json::error_handler_t::replace);
+}
+
+} // namespace paxtor::net

@@ -1,0 +1,178 @@
+#include "net/links/user_wires.hpp"
+
+#include <algorithm>
+#include <random>
+#include <set>
+#include <utility>
+
+#include <caf/actor_cast.hpp>
+
+#include <paxtor/error.hpp>
+
+#include "net/links/hello.hpp"
+#include "net/links/hub.hpp"
+
+namespace paxtor::net {
+
+user_wires::user_wires(caf::event_based_actor* self, caf::actor broker,
+                       std::shared_ptr<peer_table> peers, std::shared_ptr<wire_table> table,
+                       std::chrono::milliseconds patience, services hub)
+    : self_(self),
+      broker_(std::move(broker)),
+      peers_(std::move(peers)),
+      table_(std::move(table)),
+      patience_(patience),
+      hub_(std::move(hub)),
+      random_(std::random_device{}()) {}
+
+bool user_wires::is_up(node_id who) const {
+  const auto known = ways_.find(who);
+  return known != ways_.end() && known->second.hub != nullptr;
+}
+
+void user_wires::settle(way& one, const std::string& problem) {
+  for (auto& who : std::exchange(one.asked, {}))
+    who.deliver(problem);
+}
+
+void user_wires::want(node_id who, const endpoint& where, const caf::response_promise& asked) {
+  auto& one = ways_[who];
+  one.where = where;
+  if (asked.pending()) {
+    one.asked.push_back(asked);
+    one.wanted = true;
+  }
+  if (one.hub)
+    return settle(one, {});
+  if (const auto peer = peers_->find(who))
+    if (const auto why = caf_mismatch(peers_->self(), peer->hello); !why.empty())
+      return settle(one, why);
+  if (std::exchange(one.busy, true))
+    return;
+  one.tries = 0;
+  // A secret: not of the generator.
+  std::random_device random;
+  one.ticket = (std::uint64_t{random()} << 32) | random();
+  dial(who, one);
+}
+
+void user_wires::dial(node_id who, way& one) {
+  if (const auto peer = peers_->find(who); peer && peer->link)
+    peer->link->send(mailbox::users, words_of({}, one.ticket));
+  hub_.dial(who, one.ticket, one.where);
+}
+
+void user_wires::on_dial_failed(node_id who, const std::string& why) {
+  fail(who, 0, why);
+}
+
+void user_wires::on_dialed(node_id who, scribe_ptr scribe, std::uint64_t wire) {
+  const auto known = ways_.find(who);
+  if (known == ways_.end() || known->second.hub)
+    return table_->cut(wire);
+  self_
+    ->request(broker_, patience_, caf::connect_atom_v, std::move(scribe), known->second.where.port)
+    .then([this, who, wire](const caf::node_id&, const caf::strong_actor_ptr& hub,
+                            const std::set<std::string>&) { joined(who, wire, hub); },
+          [this, who, wire](const caf::error& problem) {
+            fail(who, wire, "no answer: " + describe(problem));
+          });
+}
+
+void user_wires::joined(node_id who, std::uint64_t wire, const caf::strong_actor_ptr& hub) {
+  if (!hub)
+    return fail(who, wire, "it hosts no singletons");
+  self_
+    ->request(caf::actor_cast<caf::actor>(hub), patience_, host_atom::value, ways_[who].ticket,
+              peers_->own().host)
+    .then(
+      [this, who, wire, hub](const caf::strong_actor_ptr& host) {
+        if (!on_told(who, hub, host))
+          fail(who, wire, "it is no longer connected");
+      },
+      [this, who, wire](const caf::error& problem) {
+        fail(who, wire, "no answer: " + describe(problem));
+      });
+}
+
+void user_wires::fail(node_id who, std::uint64_t wire, const std::string& why) {
+  const auto known = ways_.find(who);
+  // The other node may have been faster.
+  if (known == ways_.end() || known->second.hub)
+    return;
+  table_->cut(wire);
+  auto& one = known->second;
+  // It may be behind a wall, or say a wrong address. But it has reached this node. If it has asked
+  // for this connection itself, it would only ask again.
+  if (const auto peer = peers_->find(who); one.wanted && peer && peer->link)
+    peer->link->send(mailbox::users, {});
+  if (++one.tries < max_tries) {
+    const auto most = static_cast<std::uint64_t>(first_wait.count()) << one.tries;
+    self_->delayed_send(self_, std::chrono::milliseconds{random_.between(most / 2, most)},
+                        users_again_atom::value, who.value);
+    return;
+  }
+  one.busy = false;
+  one.wanted = false;
+  settle(one, to_string(one.where) + ": " + why);
+}
+
+void user_wires::again(node_id who) {
+  if (const auto known = ways_.find(who);
+      known != ways_.end() && known->second.busy && !known->second.hub)
+    dial(who, known->second);
+}
+
+bool user_wires::on_told(node_id who, const caf::strong_actor_ptr& hub,
+                         const caf::strong_actor_ptr& host) {
+  if (!hub || (host && host->node() != hub->node()) || !peers_->find(who))
+    return false;
+  auto& one = ways_[who];
+  if (one.hub != hub) {
+    if (one.hub)
+      self_->demonitor(one.hub->address());
+    self_->monitor(caf::actor_cast<caf::actor>(hub));
+  }
+  one.hub = hub;
+  one.busy = false;
+  peers_->set_host(who, host);
+  // Whoever asked looks into the peers.
+  settle(one, {});
+  hub_.up(who);
+  return true;
+}
+
+bool user_wires::on_down(const caf::actor_addr& hub) {
+  const auto known = std::find_if(ways_.begin(), ways_.end(), [&hub](const auto& entry) {
+    return entry.second.hub && entry.second.hub->address() == hub;
+  });
+  if (known == ways_.end())
+    return false;
+  const auto who = known->first;
+  settle(known->second, "the connection was lost");
+  ways_.erase(known);
+  peers_->set_host(who, nullptr);
+  hub_.lost(who);
+  return true;
+}
+
+void user_wires::cut(node_id who) {
+  table_->cut(who);
+  const auto known = ways_.find(who);
+  if (known == ways_.end())
+    return;
+  if (known->second.hub)
+    self_->demonitor(known->second.hub->address());
+  settle(known->second, "the link was lost");
+  ways_.erase(known);
+}
+
+void user_wires::clear() {
+  for (auto& [who, one] : ways_)
+    if (one.hub)
+      self_->demonitor(one.hub->address());
+  ways_.clear();
+  broker_ = nullptr;
+}
+
+} // namespace paxtor::net

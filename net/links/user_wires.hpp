@@ -1,0 +1,90 @@
+#pragma once
+
+/// \file
+/// The ways by which users' messages go to other nodes.
+
+#include <chrono>
+#include <cstdint>
+#include <functional>
+#include <map>
+#include <memory>
+#include <string>
+#include <vector>
+
+#include <caf/actor.hpp>
+#include <caf/event_based_actor.hpp>
+#include <caf/response_promise.hpp>
+
+#include "libpaxtor/base/random.hpp"
+#include "net/caf/wire.hpp"
+#include "net/links/peer_table.hpp"
+#include "net/transport/endpoint.hpp"
+
+namespace paxtor::net {
+
+/// CAF carries users' messages, over connections of its own: what users send delays no frame, and
+/// a node that uses no singleton of another's has none. One is made when somebody here wants to
+/// reach a linked node's host; then both nodes tell each other theirs. A ticket that goes by the
+/// link proves that it is the same node. A part of the hub's actor; runs on its thread.
+class user_wires {
+public:
+  struct services {
+    /// Starts to connect: on_dialed or on_dial_failed tells how that went.
+    std::function<void(node_id, std::uint64_t ticket, const endpoint&)> dial;
+    /// The other node's host can be reached.
+    std::function<void(node_id)> up;
+    /// The connection is gone, and with it all handles of that node's actors.
+    std::function<void(node_id)> lost;
+  };
+
+  user_wires(caf::event_based_actor* self, caf::actor broker, std::shared_ptr<peer_table> peers,
+             std::shared_ptr<wire_table> table, std::chrono::milliseconds patience, services hub);
+
+  /// REQUIRES: it is linked. `asked` hears why there is no way; empty: there is one.
+  void want(node_id who, const endpoint& where, const caf::response_promise& asked);
+
+  void on_dialed(node_id who, scribe_ptr scribe, std::uint64_t wire);
+  void on_dial_failed(node_id who, const std::string& why);
+  /// Another node tells its host. False: it is not linked, or speaks for somebody else.
+  [[nodiscard]] bool on_told(node_id who, const caf::strong_actor_ptr& hub,
+                             const caf::strong_actor_ptr& host);
+  /// Another node's hub cannot be reached any more. False: it is none that is known here.
+  bool on_down(const caf::actor_addr& hub);
+  void again(node_id who);
+
+  [[nodiscard]] bool is_up(node_id who) const;
+  /// Ends the way to this node.
+  void cut(node_id who);
+  void clear();
+
+private:
+  /// Both nodes may begin at once; CAF then closes both connections.
+  static constexpr int max_tries = 6;
+  static constexpr std::chrono::milliseconds first_wait{10};
+
+  struct way {
+    endpoint where;
+    caf::strong_actor_ptr hub; ///< known: it is up
+    std::vector<caf::response_promise> asked;
+    std::uint64_t ticket = 0;
+    int tries = 0;
+    bool busy = false;
+    bool wanted = false; ///< by somebody here, not only by the other node
+  };
+
+  void dial(node_id who, way& one);
+  void fail(node_id who, std::uint64_t wire, const std::string& why);
+  void joined(node_id who, std::uint64_t wire, const caf::strong_actor_ptr& hub);
+  void settle(way& one, const std::string& problem);
+
+  caf::event_based_actor* self_;
+  caf::actor broker_;
+  std::shared_ptr<peer_table> peers_;
+  std::shared_ptr<wire_table> table_;
+  std::chrono::milliseconds patience_;
+  services hub_;
+  generator random_;
+  std::map<node_id, way> ways_;
+};
+
+} // namespace paxtor::net

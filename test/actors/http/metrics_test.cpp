@@ -1,0 +1,112 @@
+// /metrics: what it says, and that it is what the manual, board and alerts say.
+
+#include <cstdio>
+#include <cstdlib>
+#include <filesystem>
+#include <fstream>
+#include <string>
+
+#include <paxtor/error.hpp>
+
+#include "test/actors/http/web.hpp"
+
+namespace http_metrics_test {
+
+using namespace test;
+
+namespace {
+
+/// Of the first sample that begins so; -1: there is none.
+double value_of(const std::string& page, const std::string& name) {
+  const auto at = page.find("\n" + name + " ");
+  return at == std::string::npos ? -1 : std::stod(page.substr(at + name.size() + 2));
+}
+
+/// A voter with its log on a disk.
+struct on_disk {
+  std::filesystem::path folder =
+    std::filesystem::temp_directory_path() / ("paxtor-http-" + std::to_string(::getpid()));
+  paxtor::node_options options = alone_with_http();
+
+  on_disk() {
+    std::filesystem::remove_all(folder);
+    options.memory = false;
+    options.data_dir = folder / "a";
+  }
+  ~on_disk() { std::filesystem::remove_all(folder); }
+};
+
+} // namespace
+
+TEST_CASE("http, metrics: names, types and meanings are those of the table, board and alerts") {
+  on_disk store;
+  {
+    web_node a{store.options};
+    const auto page = get(a.port, "/metrics");
+    CHECK(page.header("Content-Type") == "text/plain; version=0.0.4; charset=utf-8");
+    const auto file = store.folder / "metrics";
+    std::ofstream{file} << page.body;
+    const std::string root = PAXTOR_ROOT;
+    const auto check = "/usr/bin/python3 '" + root + "/test/actors/http/metrics.py' '"
+                       + file.string() + "' '" + root + "'";
+    CHECK(std::system(check.c_str()) == 0);
+  }
+}
+
+TEST_CASE("http, metrics: locks, refusals, waits and commits are counted") {
+  on_disk store;
+  {
+    web_node a{store.options};
+    const auto page = [&] { return get(a.port, "/metrics").body; };
+    CHECK(value_of(page(), "paxtor_is_leader") == 1);
+    {
+      owner first{a, "a"};
+      REQUIRE(first.result().ok());
+      owner second{a, "a"};
+      paxtor::lock_options once;
+      once.try_once = true;
+      owner third{a, "a", once};
+      CHECK(third.result().code == paxtor::errc::busy);
+      CHECK(eventually([&] { return value_of(page(), "paxtor_cluster_waiters") == 1; }));
+      CHECK(eventually([&] { return value_of(page(), "paxtor_oldest_request_seconds") > 0; }));
+      first.end();
+      REQUIRE(second.result().ok());
+    }
+    CHECK(eventually([&] { return value_of(page(), "paxtor_lock_hold_seconds_count") == 2; }));
+    CHECK(eventually([&] { return value_of(page(), "paxtor_oldest_request_seconds") == 0; }));
+    const auto last = page();
+    CHECK(value_of(last, "paxtor_lock_grants_total") == 2);
+    CHECK(value_of(last, "paxtor_lock_wait_seconds_count") == 2);
+    CHECK(value_of(last, "paxtor_requests_refused_total{code=\"busy\"}") == 1);
+    CHECK(value_of(last, "paxtor_commit_seconds_count") >= 4);
+    CHECK(value_of(last, "paxtor_sync_seconds_count") > 0);
+    CHECK(value_of(last, "paxtor_lease_renewals_total") > 0);
+    CHECK(value_of(last, "paxtor_voter_linked{voter=\"a\"}") == 1);
+    // Of each histogram the last range has all.
+    CHECK(value_of(last, "paxtor_commit_seconds_bucket{le=\"+Inf\"}")
+          == value_of(last, "paxtor_commit_seconds_count"));
+  }
+}
+
+TEST_CASE("http, metrics: singletons, links and frames between nodes") {
+  nodes all{1};
+  auto options = all.client_options("b");
+  options.http = "127.0.0.1:0";
+  auto& b = all.add(options);
+  const auto port = http_port(b.api);
+  caf::scoped_actor self{*b.sys};
+  const auto sum =
+    wait<int>(self->request(b.api.name("n", "counter"), patience, inc_atom::value, 2));
+  CHECK(sum.value == 2);
+  const auto page = get(port, "/metrics").body;
+  CHECK(value_of(page, "paxtor_links") == 1);
+  CHECK(value_of(page, "paxtor_singletons_started_total")
+        == value_of(page, "paxtor_singletons_running"));
+  CHECK(value_of(page, "paxtor_handle_messages_waited_total") == 1);
+  CHECK(value_of(page, "paxtor_frames_sent_total{to=\"proposer\"}") > 0);
+  CHECK(value_of(page, "paxtor_frames_received_total{to=\"agent\"}") > 0);
+  // It keeps no log.
+  CHECK(value_of(page, "paxtor_is_leader") == -1);
+}
+
+} // namespace http_metrics_test

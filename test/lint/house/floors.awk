@@ -1,0 +1,190 @@
+# Reads C++ sources; prints violations of the rules of floors, purity and the public API.
+
+BEGIN {
+  low = " base paxos registry session storage transport guardian netcaf net api caf "
+  may["base"] = " base "
+  may["paxos"] = " base paxos "
+  may["registry"] = " base registry "
+  may["storage"] = " base paxos registry storage "
+  may["session"] = " base paxos registry session "
+  may["transport"] = " base transport "
+  may["guardian"] = " base registry session transport guardian "
+  may["netcaf"] = low "cafio "
+  may["net"] = low
+  may["actors"] = low "actors "
+  may["api"] = " api caf "
+  may["examples"] = " examples api caf cafio "
+  may["tools"] = low "actors tools "
+  may["test"] = low "cafio actors tools test "
+
+  # An actor holds no rule of the protocol: it drives the class that does. All else that it knows of the pure floors
+  # above base is data.
+  data = " paxos/bounds paxos/config paxos/messages paxos/output session/wire/frame session/wire/lease_options " \
+         "session/voter/voter_news registry/commands registry/effects registry/level registry/reports "
+  drives["acceptor_actor"] = " paxos/acceptor "
+  drives["proposer_actor"] = " session/voter/leader_side "
+  drives["learner_actor"] = " session/voter/applier "
+  drives["snapshot_actor"] = " session/voter/replay "
+  drives["supervisor_actor"] = " paxos/formation paxos/openings "
+  drives["voter_actor"] = " session/voter/new_cluster "
+  drives["agent_actor"] = drives["answers"] = " session/client/agent "
+  drives["host_links"] = drives["proxy_state"] = " session/singleton/name_resolver "
+  drives["host_actor"] = " session/singleton/migration "
+
+  may["values"] = " values "
+
+  # The subfolders of a floor, lowest first; "." is the floor's own folder. A file includes only its own subfolder and
+  # earlier ones, so no cycle can form.
+  rooms["libpaxtor/registry"] = " . history locks singletons kv machine "
+  rooms["libpaxtor/session"] = " wire join voter client singleton "
+  rooms["net"] = " transport guardian telemetry caf links "
+  rooms["actors"] = " common config roles singleton client guardian node http api "
+  rooms["tools"] = " cli lock_runner commands . "
+
+  split("base paxos registry session values", names, " ")
+  for (i in names) pure[names[i]] = 1
+  headers = "^(atomic|barrier|chrono_clock|condition_variable|cstdio|ctime|filesystem|fstream|future|iostream|latch|" \
+            "mutex|random|semaphore|shared_mutex|stop_token|syncstream|thread|unordered_map|unordered_set|" \
+            "time\\.h|stdio\\.h|unistd\\.h|pthread\\.h|signal\\.h|csignal|fcntl\\.h|sys/.*|netinet/.*|arpa/.*|" \
+            "linux/.*|spdlog/.*|sqlite3\\.h|fmt/.*|boost/.*)$"
+  words = "system_clock|steady_clock|high_resolution_clock|utc_clock|file_clock|clock_gettime|gettimeofday|" \
+          "random_device|mt19937|thread_local|unordered_map|unordered_set|unordered_multimap|" \
+          "unordered_multiset|getenv|setenv"
+  std_words = "jthread|thread|this_thread|atomic|atomic_ref|mutex|shared_mutex|recursive_mutex|condition_variable|" \
+              "scoped_lock|lock_guard|unique_lock|shared_lock|future|promise|async|ifstream|ofstream|fstream|" \
+              "cout|cerr|clog|cin|filesystem|rand|time|fopen|printf|call_once|once_flag"
+  # `open(` may be a method of ours, `::open(` is the system's; symbols.sh sees what is called in the end.
+  calls = "::(time|rand|random|open|socket|connect|bind|listen|read|write|send|recv|close|fork)|srand|fopen|usleep|" \
+          "nanosleep|pthread_create|epoll_wait|sleep_for|sleep_until"
+}
+
+FNR == 1 {
+  floor = floor_of(FILENAME)
+  in_comment = 0
+  if (rank_of(FILENAME) == 0) report("room", "floors.awk does not list this folder among the rooms of " parent)
+  own_parent = parent
+  own_rank = rank_of(FILENAME)
+}
+
+{ line = strip($0) }
+
+line ~ /^ *# *include/ {
+  target = $0
+  sub(/^ *# *include *[<"]/, "", target)
+  sub(/[>"].*$/, "", target)
+  quoted = ($0 ~ /# *include *"/)
+  check_include(target, quoted)
+  next
+}
+
+floor in pure {
+  # Words with their neighbours, so that `run_time` or `x.time` is not `time`.
+  if (match(line, "(^|[^A-Za-z0-9_])(" words ")([^A-Za-z0-9_]|$)"))
+    report("purity", "a pure floor uses " token())
+  else if (match(line, "(^|[^A-Za-z0-9_])std::(" std_words ")([^A-Za-z0-9_]|$)"))
+    report("purity", "a pure floor uses " token())
+  else if (match(line, "(^|[^A-Za-z0-9_:])(" calls ")\\("))
+    report("purity", "a pure floor calls " token())
+  else if (match(line, /(^|[^A-Za-z0-9_])caf::/))
+    report("purity", "a pure floor uses caf")
+}
+
+# Public headers of plain values are a floor below all: what the registry answers is what users read.
+function floor_of(path) {
+  if (path ~ /(^|\/)paxtor\/(options|reports|detail\/legacy_status)\.hpp$/) return "values"
+  if (path ~ /^net\/transport\//) return "transport"
+  if (path ~ /^net\/guardian\//) return "guardian"
+  if (path ~ /^net\/caf\//) return "netcaf"
+  if (path ~ /^libpaxtor\/include\//) return "api"
+  if (path ~ /^libpaxtor\//) {
+    sub(/^libpaxtor\//, "", path)
+    sub(/\/.*/, "", path)
+    return path
+  }
+  sub(/\/.*/, "", path)
+  return path
+}
+
+# The position of a file's subfolder in `rooms`: 0 if it is not listed, -1 if its floor has no rooms. Sets `parent`.
+function rank_of(path,    room) {
+  for (parent in rooms) {
+    if (index(path, parent "/") != 1) continue
+    room = substr(path, length(parent) + 2)
+    if (!sub(/\/.*/, "", room)) room = "."
+    return index(rooms[parent], " " room " ")
+  }
+  parent = ""
+  return -1
+}
+
+function check_include(target, quoted,    to, actor) {
+  if (quoted) to = floor_of(target)
+  else if (target ~ /^paxtor\//) to = floor_of(target) == "values" ? "values" : "api"
+  else if (target ~ /^caf\/(io|openssl|detail|scheduler)(\/|$)/) to = "cafio"
+  else if (target ~ /^caf\//) to = "caf"
+  else {
+    if ((floor in pure) && target ~ headers && !(FILENAME == "libpaxtor/base/check.cpp" && target == "cstdio"))
+      report("purity", "a pure floor includes <" target ">")
+    return
+  }
+  if (to == "values") return
+  if (!(floor in may)) report("floor", "no floor is called " floor)
+  else if ((floor == "api" || floor == "values") && quoted) report("api", "a public header includes \"" target "\"")
+  else if (index(may[floor], " " to " ") == 0)
+    report("floor", floor " includes " target ", which is " to)
+  else if (quoted && rank_of(target) > own_rank && parent == own_parent)
+    report("room", "includes " target ", which lies in a higher subfolder of " parent)
+  else if (floor == "actors" && to ~ /^(paxos|session|registry)$/) {
+    actor = FILENAME
+    gsub(/^.*\/|\.[hc]pp$/, "", actor)
+    gsub(/^libpaxtor\/|\.hpp$/, "", target)
+    if (index(data drives[actor], " " target " ") == 0)
+      report("rule", "this actor does not drive " target ": what decides belongs into the class that it drives")
+  }
+}
+
+function token(    text) {
+  text = substr(line, RSTART, RLENGTH)
+  gsub(/^[^A-Za-z_]+|[^A-Za-z0-9_]+$/, "", text)
+  return text
+}
+
+function report(rule, text) {
+  print FILENAME ":" FNR ": " rule ": " text
+}
+
+# The line without comments, string and character literals. Raw strings are not known: keep them out of pure floors.
+function strip(text,    out, at, two) {
+  out = ""
+  while (text != "") {
+    if (in_comment) {
+      at = index(text, "*/")
+      if (at == 0) return out
+      text = substr(text, at + 2)
+      in_comment = 0
+      continue
+    }
+    if (!match(text, /\/\/|\/\*|"|'/)) return out text
+    two = substr(text, RSTART, 2)
+    out = out substr(text, 1, RSTART - 1)
+    if (two == "//") return out
+    if (two == "/*") {
+      in_comment = 1
+      text = substr(text, RSTART + 2)
+    } else if (substr(two, 1, 1) == "'" && out ~ /[0-9a-fA-F]$/) {
+      text = substr(text, RSTART + 1)  # a digit separator
+    } else {
+      text = after_literal(substr(text, RSTART + 1), substr(two, 1, 1))
+    }
+  }
+  return out
+}
+
+function after_literal(text, quote,    i, c) {
+  for (i = 1; i <= length(text); i++) {
+    c = substr(text, i, 1)
+    if (c == "\\") i++
+    else if (c == quote) return substr(text, i + 1)
+  }
+  return ""
+}

@@ -1,0 +1,65 @@
+# Part of run.cmake: configures small projects that use Paxtor, and compiles nothing. Paxtor is installed in
+# WORK/prefix, and was built with CAF_VERSION from CAF_DIR.
+cmake_path(SET paxtor NORMALIZE "${SOURCE}/../../..")
+string(REGEX REPLACE "/$" "" paxtor "${paxtor}")
+
+# configure_project(NAME ERROR CODE OPTIONS...): a project with this CMake code must fail with a message that matches
+# ERROR. If ERROR is empty, it must succeed.
+function(configure_project name error code)
+  set(folder "${WORK}/${name}")
+  file(WRITE "${folder}/CMakeLists.txt" "cmake_minimum_required(VERSION 3.25)\nproject(user LANGUAGES CXX)\n${code}\n")
+  execute_process(COMMAND "${CMAKE_COMMAND}" -S "${folder}" -B "${folder}/build" -G Ninja
+                          "-DCMAKE_CXX_COMPILER=${COMPILER}" "-DCMAKE_PREFIX_PATH=${WORK}/prefix" ${ARGN}
+                  RESULT_VARIABLE status OUTPUT_VARIABLE output ERROR_VARIABLE output)
+  string(REGEX REPLACE "[ \n]+" " " one_line "${output}")
+  if(error STREQUAL "" AND NOT status EQUAL 0)
+    message(FATAL_ERROR "${name}: configuring failed:\n${output}")
+  elseif(NOT error STREQUAL "" AND (status EQUAL 0 OR NOT one_line MATCHES "${error}"))
+    message(FATAL_ERROR "${name}: configuring should fail with '${error}':\n${output}")
+  endif()
+endfunction()
+
+# fake_caf(NAME VERSION HEADERS...): a CMake package of CAF in WORK/NAME, with empty headers.
+function(fake_caf name version)
+  foreach(header IN LISTS ARGN)
+    file(WRITE "${WORK}/${name}/caf/${header}.hpp" "")
+  endforeach()
+  file(WRITE "${WORK}/${name}/CAFConfigVersion.cmake" "set(PACKAGE_VERSION ${version})\n")
+  file(WRITE "${WORK}/${name}/CAFConfig.cmake" [[
+    add_library(CAF::core INTERFACE IMPORTED)
+    add_library(CAF::io INTERFACE IMPORTED)
+    target_include_directories(CAF::core INTERFACE "${CMAKE_CURRENT_LIST_DIR}")
+  ]])
+endfunction()
+
+set(find "find_package(paxtor REQUIRED)\n")
+set(fetch "add_subdirectory(\"${paxtor}\" paxtor)\n")
+
+file(WRITE "${WORK}/twice/part/CMakeLists.txt" "${find}")
+configure_project(twice "" "${find}${find}add_subdirectory(part)")
+
+set(other_version 1.1.0)
+if(CAF_VERSION VERSION_GREATER_EQUAL 1)
+  set(other_version 0.17.6)
+endif()
+fake_caf(other_caf ${other_version} all response_handle default_attachable)
+configure_project(mismatch "was built with CAF ${CAF_VERSION}, but this project found CAF ${other_version} in"
+                  "${find}" "-DCAF_DIR=${WORK}/other_caf")
+
+fake_caf(main_caf 1.1.0 all)
+configure_project(main_installed "CAF's main branch" "${find}" "-DCAF_DIR=${WORK}/main_caf")
+configure_project(main_fetched "CAF's main branch" "${fetch}" "-DCAF_DIR=${WORK}/main_caf")
+
+# As a part of a project, Paxtor is a unity build and passes on only its public headers.
+file(WRITE "${WORK}/part/user.cpp" "")
+configure_project(part "" "${fetch}add_executable(user user.cpp)\ntarget_link_libraries(user PRIVATE paxtor::paxtor)"
+                  "-DCAF_DIR=${CAF_DIR}" -DCMAKE_EXPORT_COMPILE_COMMANDS=ON)
+file(STRINGS "${WORK}/part/build/compile_commands.json" unity REGEX "paxtor_actors.dir/Unity")
+file(STRINGS "${WORK}/part/build/compile_commands.json" command REGEX "\"command\".*user[.]cpp")
+string(REPLACE "${paxtor}/libpaxtor/include" "PUBLIC_HEADERS" command "${command}")
+string(FIND "${command}" "-I${paxtor} " root_at)
+if(NOT unity)
+  message(FATAL_ERROR "part: Paxtor is not a unity build")
+elseif(NOT command MATCHES "PUBLIC_HEADERS" OR command MATCHES "MSGPACK" OR NOT root_at EQUAL -1)
+  message(FATAL_ERROR "part: the user's flags should name Paxtor's public headers and nothing private: ${command}")
+endif()

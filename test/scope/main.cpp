@@ -1,5 +1,0 @@
-#include "test/scope/program.hpp"
-
-int main(int argc, char** argv) {
-  return paxtor::scope::run_program(argc, argv);
-}

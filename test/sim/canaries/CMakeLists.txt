@@ -1,0 +1,64 @@
+# Canaries: README.md. One program, and a CTest test for each row of the table.
+
+# Of what needs CAF, only the files that ask for a canary: the linker takes the first definition.
+foreach(file IN ITEMS actors/node/node actors/client/watchdog net/caf/remote_requests net/caf/modules net/caf/broker)
+  target_sources(paxtor_canary_floors PRIVATE "${PROJECT_SOURCE_DIR}/${file}.cpp")
+endforeach()
+target_link_libraries(paxtor_canary_floors PRIVATE paxtor_actors)
+
+add_executable(paxtor-canaries EXCLUDE_FROM_ALL main.cpp)
+foreach(program IN ITEMS paxtor-unit-tests paxtor-actor-tests paxtor-scope)
+  target_sources(paxtor-canaries PRIVATE "$<FILTER:$<TARGET_OBJECTS:${program}>,EXCLUDE,/main[.]cpp[.]o$>")
+endforeach()
+target_link_libraries(paxtor-canaries PRIVATE paxtor_canary_floors paxtor_sim paxtor_actors SQLite::SQLite3
+                      doctest::doctest paxtor_options)
+target_link_options(paxtor-canaries PRIVATE -Wl,--allow-multiple-definition)
+paxtor_quickly_compiled(paxtor-canaries)
+
+# paxtor_canary_test(PROGRAM RULE STATUS ARGUMENTS): `paxtor-canaries PROGRAM` without this rule must end with STATUS.
+function(paxtor_canary_test program rule status arguments)
+  string(TOLOWER "${program}.canary.${rule}" name)
+  string(REPLACE "_" "-" name "${name}")
+  add_test(NAME ${name}
+           COMMAND "${CMAKE_COMMAND}" -DEXPECTED=${status}
+                   "-DCOMMAND=$<TARGET_FILE:paxtor-canaries> ${program} ${arguments}"
+                   -P "${PROJECT_SOURCE_DIR}/test/sim/expect_exit.cmake")
+  set_tests_properties(${name} PROPERTIES LABELS canary TIMEOUT 300 ENVIRONMENT "PAXTOR_CANARY=${rule}")
+endfunction()
+
+set(table "${CMAKE_CURRENT_SOURCE_DIR}/canaries.md")
+set_property(DIRECTORY APPEND PROPERTY CMAKE_CONFIGURE_DEPENDS "${table}")
+file(STRINGS "${table}" rows REGEX "^\\| [LSFRBV][0-9] \\|")
+foreach(row IN LISTS rows)
+  set(cell "\\| ([^|]+) ")
+  if(NOT row MATCHES "^\\| [LSFRBV][0-9] \\| `([A-Z0-9_]+)` \\| [^|]+ ${cell}${cell}\\| [^|]+ \\| ([0-9]+) \\|$")
+    message(FATAL_ERROR "${table}: not a row of the table: ${row}")
+  endif()
+  set(rule "${CMAKE_MATCH_1}")
+  set(finder "${CMAKE_MATCH_2}")
+  string(REPLACE "`" "" knobs "${CMAKE_MATCH_3}")
+  set(status "${CMAKE_MATCH_4}")
+  if(finder MATCHES "^(unit|actors): (.+)$")
+    paxtor_canary_test(tests ${rule} ${status} "'-tc=${CMAKE_MATCH_2}'")
+    continue()
+  endif()
+  # Goes on to the first finding of the right kind: what is stuck may come before the harm.
+  set(arguments "--seeds 1-1000 --expect ${status}")
+  if(NOT knobs STREQUAL "-")
+    string(APPEND arguments " --set ${knobs}")
+  endif()
+  paxtor_canary_test(sim ${rule} ${status} "${arguments}")
+endforeach()
+
+# Another way to find one of them.
+paxtor_canary_test(scope ACCEPTOR_FORGETS_PROMISE 1 "--crashes 0 --commands 0")
+
+# The minimiser needs a finding: this one comes early.
+add_test(NAME sim.minimise COMMAND "${PROJECT_SOURCE_DIR}/test/sim/minimise.sh" $<TARGET_FILE:paxtor-canaries>)
+set_tests_properties(sim.minimise PROPERTIES LABELS canary TIMEOUT 300
+                     ENVIRONMENT "PAXTOR_CANARY=ACCEPTOR_FORGETS_PROMISE")
+
+# A name that nothing asks for is told.
+add_test(NAME sim.canary-misspelt COMMAND paxtor-canaries sim --seeds 1)
+set_tests_properties(sim.canary-misspelt PROPERTIES LABELS canary TIMEOUT 60 ENVIRONMENT "PAXTOR_CANARY=NO_SUCH_RULE"
+                     PASS_REGULAR_EXPRESSION "PAXTOR_CANARY=NO_SUCH_RULE: no code that ran here")

@@ -1,0 +1,170 @@
+// Keys on the command line: one word is one key, whatever its characters. Judged by `why`, which
+// asks the cluster, and not by what the command was told.
+
+#include <doctest/doctest.h>
+
+#include "test/system/cluster/support.hpp"
+#include "tools/cli/text.hpp"
+
+namespace key_test {
+
+using namespace paxtor::test;
+
+namespace {
+
+std::string state(const three_nodes& nodes, const std::string& key) {
+  return nodes.run("why", {key, "--json"}).json().value("state", "?");
+}
+
+} // namespace
+
+TEST_CASE("key: one word is one key, whatever its characters") {
+  three_nodes nodes;
+  // Each with what another reading of the word would have locked.
+  const std::vector<std::pair<std::string, words>> cases{
+    {R"(["invoice",7])", {"invoice", "7", R"("7")"}},
+    {R"( ["invoice",8])", {"invoice", "8", R"(" [\"invoice\",8]")"}},
+    {R"(["a",{"x":1,"y":2}])", {"a", R"({"x":1,"y":2})"}},
+    {"[]", {}},
+    {"-7", {R"("-7")"}},
+    {"12e4", {"120000"}},
+    {"a,b", {"a", "b"}},
+    {"status", {}},
+    {"{}", {}},
+    {"key=value", {"key"}},
+    {"'q'", {"q"}},
+    {"%%", {}},
+  };
+  for (const auto& [word, others] : cases) {
+    CAPTURE(word);
+    const auto holder = nodes.start("lock", {word, "--", "sh", "-c", "echo held; exec cat"});
+    REQUIRE(holder->read_line(in_time) == "held");
+    CHECK(state(nodes, word) == "held");
+    for (const auto& other : others)
+      CHECK_MESSAGE(state(nodes, other) == "free", other);
+    CHECK(nodes.run("lock", {"--try", word, "--", "true"}).status == 77);
+    holder->close_stdin();
+    CHECK(holder->wait(in_time) == 0);
+  }
+  // Several words are several keys, with flags anywhere between them.
+  const auto several =
+    nodes.start("lock", {"one", R"(["t",2])", "--timeout", "20s", "-3", "--", "sh", "-c",
+                         "printf '%s|' \"$PAXTOR_KEY\"; echo; exec cat"});
+  CHECK(several->read_line(in_time) == R"("one")");
+  CHECK(several->read_line(in_time) == R"(["t",2])");
+  CHECK(several->read_line(in_time) == "-3|");
+  for (auto* key : {"one", R"(["t",2])", "-3"})
+    CHECK(state(nodes, key) == "held");
+  several->close_stdin();
+  CHECK(several->wait(in_time) == 0);
+}
+
+TEST_CASE("key: equal numbers are one key, and nothing is rounded") {
+  three_nodes nodes;
+  const auto holder = nodes.start("lock", {"1", "--", "sh", "-c", "echo held; exec cat"});
+  REQUIRE(holder->read_line(in_time) == "held");
+  CHECK(nodes.run("lock", {"--try", "1.0", "--", "true"}).status == 77);
+  CHECK(nodes.run("lock", {"--try", "1e0", "--", "true"}).status == 0);
+  holder->close_stdin();
+  CHECK(holder->wait(in_time) == 0);
+  for (auto* large : {"18446744073709551616", "[18446744073709551617]"}) {
+    const auto refused = nodes.run("lock", {large, "--", "true"});
+    CHECK(refused.status == 64);
+    CHECK(contains(refused.err, "quote it"));
+    CHECK(nodes.run("put", {"bucket", "large", large}).status == 64);
+  }
+  CHECK(nodes.run("put", {"bucket", "1.0", R"({"a":1,"a":2})"}).status == 64);
+  CHECK(nodes.run("put", {"bucket", "1.0", "0.1"}).out == "0.1\n");
+  CHECK(nodes.run("get", {"bucket", "1"}).out == "0.1\n");
+  CHECK(nodes.run("put", {"bucket", "hash", "12e4"}).out == "\"12e4\"\n");
+}
+
+TEST_CASE("key: a value of a JSON document, in C++, is the word that people type") {
+  const three_nodes nodes;
+  const auto values = nlohmann::json::parse(
+    R"(["text", "42", "1e5", "", " a b ", "x\"y\\z", "\u00e9\n", "true", "[]", 42, -7, 1.50,
+        1.0, 1e2, 0, true, false, null, [], {}, [1, [2.0, "3"]], {"b": 1, "a": [null]}, [1e300],
+        {"a": {"z": 0.1, "y": -0.0}}, [18446744073709551615]])");
+  const auto holder = nodes.client("holder");
+  int id = 0;
+  for (const auto& value : values) {
+    const auto typed = value.dump();
+    CAPTURE(typed);
+    // So it is none of those before.
+    CHECK(state(nodes, typed) == "free");
+    holder->write_json({{"op", "hold"}, {"id", ++id}, {"key", value}});
+    CHECK(answer(*holder, id, 20s).contains("token"));
+    CHECK(state(nodes, typed) == "held");
+  }
+  // A text needs no quotes if it is nothing else.
+  CHECK(state(nodes, "text") == "held");
+  CHECK(state(nodes, "1e5") == "held");
+}
+
+TEST_CASE("key: a time-out of zero does not wait, and takes what is free") {
+  three_hosts nodes;
+  CHECK(nodes.run("lock", {"--timeout", "0", "k", "--", "true"}).status == 0);
+  CHECK(nodes.run("put", {"--timeout", "0", "bucket", "k", "1"}).status == 0);
+  CHECK(nodes.run("get", {"--timeout", "0", "bucket", "k"}).out == "1\n");
+  for (auto* question : {"status", "members", "why k", "whereis apple --type counter"}) {
+    const auto asked = paxtor::tools::split(question, ' ');
+    words rest{asked.begin() + 1, asked.end()};
+    rest.insert(rest.end(), {"--timeout", "0"});
+    CHECK_MESSAGE(nodes.run(asked.front(), rest).status == 0, question);
+  }
+  const auto holder = nodes.start("lock", {"k", "--", "sh", "-c", "echo held; exec cat"});
+  REQUIRE(holder->read_line(in_time) == "held");
+  CHECK(nodes.run("lock", {"--timeout", "0", "k", "--", "true"}).status == 75);
+  CHECK(nodes.run("why", {"k", "--json"}).json()["waiting_count"] == 0);
+  holder->close_stdin();
+  CHECK(holder->wait(in_time) == 0);
+}
+
+TEST_CASE("key: a lock within the command of a lock on the same key is warned") {
+  three_nodes nodes;
+  const auto inner = nodes.mark().run(
+    {"lock", "--voters", nodes.voters(), "--ttl", nodes.ttl(), "k", "other", "--", "true"},
+    {"PAXTOR_KEY=[\"x\"]\n\"k\""});
+  CHECK(inner.status == 0);
+  CHECK(contains(inner.err, "already"));
+  const auto stranger =
+    nodes.mark().run({"lock", "--voters", nodes.voters(), "--ttl", nodes.ttl(), "k", "--", "true"},
+                     {"PAXTOR_KEY=[\"k\"]"});
+  CHECK(stranger.status == 0);
+  CHECK(stranger.err.empty());
+}
+
+TEST_CASE("key: what cannot be said is no success") {
+  three_nodes nodes;
+  const auto voters = "--ttl " + nodes.ttl() + " --voters " + nodes.voters();
+  for (const auto& command :
+       {"put bucket full 1 ", "status ", "members ", "why k ", "top --times 1 "}) {
+    for (auto* where : {"> /dev/full", ">&-"}) {
+      const auto script = std::string{"exec \"$0\" "} + command + voters + " " + where;
+      const auto run = nodes.mark().start_under({"sh", "-c", script}, {});
+      CHECK_MESSAGE(run->wait(in_time) == 1, script);
+      CHECK(contains(run->read_errors(1s), "cannot write to stdout: "));
+    }
+  }
+}
+
+TEST_CASE("key: flags before a subcommand count, and blanks in a list do not") {
+  three_nodes nodes;
+  const auto missing = nodes.mark().run({"members", "--voters", nodes.voters(), "--ttl",
+                                         nodes.ttl(), "--timeout", "1s", "promote", "nobody"});
+  CHECK(missing.status == 75);
+  CHECK(contains(missing.err, "no standby named nobody"));
+  const auto early = nodes.mark().run({"--voters", nodes.voters(), "status"});
+  CHECK(early.status == 64);
+  CHECK(contains(early.err, "'--voters' must come after 'status'"));
+  const auto blank = nodes.run("members", {"add", "nobody = 127.0.0.1:1", "--timeout", "1s"});
+  CHECK(contains(blank.err, "no standby named nobody has"));
+  auto spaced = nodes.voters();
+  for (std::size_t at = 0; (at = spaced.find(',', at)) != std::string::npos; at += 2)
+    spaced.replace(at, 1, " , ");
+  CHECK(nodes.mark().run({"status", "--ttl", nodes.ttl(), "--voters", spaced}).status == 0);
+  CHECK(nodes.mark().run({"status", "--ttl", nodes.ttl()}, {"PAXTOR_VOTERS=" + spaced}).status
+        == 0);
+}
+
+} // namespace key_test

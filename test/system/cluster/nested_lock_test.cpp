@@ -1,0 +1,116 @@
+// `paxtor lock` inside the command of another `paxtor lock`.
+
+#include <csignal>
+#include <filesystem>
+
+#include <doctest/doctest.h>
+
+#include "test/system/cluster/support.hpp"
+
+namespace nested_lock_test {
+
+using namespace paxtor::test;
+
+namespace {
+
+/// The arguments of `paxtor lock outer` whose command is `paxtor lock INNER` in `cluster`.
+words around(const three_nodes& cluster, const words& inner, const std::string& outer = "outer") {
+  words result{outer,   "--",         PAXTOR_PROGRAM, "lock", "--voters", cluster.voters(),
+               "--ttl", cluster.ttl()};
+  result.insert(result.end(), inner.begin(), inner.end());
+  return result;
+}
+
+/// Only a guardian's proof frees a strict lock. Prints the ids of a child and of the guard.
+words strict_inner() {
+  return {"inner", "--strict", "--", "sh", "-c", "setsid sleep 1000 & echo $!; echo $PPID; wait"};
+}
+
+pid_t read_pid(process& from) {
+  const auto line = from.read_line(in_time);
+  REQUIRE(line);
+  return std::stoi(line.value_or(""));
+}
+
+/// True if `key` is granted, and the process `previous` is gone by then.
+bool granted_after(const three_nodes& nodes, const std::string& key, pid_t previous) {
+  const auto entry = "/proc/" + std::to_string(previous);
+  return nodes.run("lock", {key, "--timeout", "30s", "--", "test", "!", "-e", entry}).status == 0;
+}
+
+void signal_voters(three_nodes& nodes, int number) {
+  for (const auto* name : {"a", "b", "c"})
+    nodes.node(name).signal(number);
+}
+
+} // namespace
+
+TEST_CASE("nested lock: the inner lock is freed when the outer one ends by force") {
+  three_nodes nodes;
+  const auto outer = nodes.start("lock", around(nodes, strict_inner()));
+  const auto child = read_pid(*outer);
+  const auto inner_guard = read_pid(*outer);
+  SUBCASE("the outer holder is killed") {
+    outer->kill_now();
+  }
+  SUBCASE("the outer holder is killed while the inner guard is stopped") {
+    kill(parent_of(inner_guard), SIGSTOP);
+    kill(inner_guard, SIGSTOP);
+    outer->kill_now();
+  }
+  SUBCASE("the outer guard is killed") {
+    kill(parent_of(parent_of(inner_guard)), SIGKILL);
+    CHECK(outer->wait(in_time) == 1);
+  }
+  SUBCASE("the outer lock is lost") {
+    signal_voters(nodes, SIGSTOP);
+    // It does not wait for the inner guardian, which still has nobody to tell.
+    CHECK(outer->wait(in_time) == 76);
+    CHECK_FALSE(alive(child));
+    signal_voters(nodes, SIGCONT);
+  }
+  CHECK(granted_after(nodes, "inner", child));
+  CHECK(granted_after(nodes, "outer", child));
+}
+
+TEST_CASE("nested lock: the guardian of a crashed inner holder does not keep the outer lock") {
+  three_nodes nodes;
+  three_nodes inner_nodes;
+  const auto outer = nodes.start("lock", around(inner_nodes, strict_inner()));
+  const auto child = read_pid(*outer);
+  const auto inner_holder = parent_of(read_pid(*outer));
+  signal_voters(inner_nodes, SIGSTOP);
+  kill(inner_holder, SIGKILL);
+  CHECK(outer->wait(in_time) == 128 + SIGKILL);
+  CHECK(granted_after(nodes, "outer", child));
+  signal_voters(inner_nodes, SIGCONT);
+  CHECK(granted_after(inner_nodes, "inner", child));
+}
+
+TEST_CASE("nested lock: a program that is merely named like a guard or guardian is killed") {
+  three_nodes nodes;
+  const scratch dir;
+  for (const auto* name : {"paxtor-guard", "paxtor-guardian"}) {
+    const auto script = dir.write(name, "#!/bin/sh\necho $$\nwhile :; do sleep 1; done\n");
+    std::filesystem::permissions(script, std::filesystem::perms::owner_all);
+    const auto holder = nodes.start("lock", {"k", "--", "sh", "-c", "setsid $0 & wait", script});
+    const auto pid = read_pid(*holder);
+    holder->kill_now();
+    CHECK(granted_after(nodes, "k", pid));
+  }
+}
+
+TEST_CASE("nested lock: asking for a key that any enclosing lock holds warns") {
+  three_nodes nodes;
+  const words innermost{"k", "--timeout", "1ms", "--", "true"};
+  const auto result =
+    nodes.run("lock", around(nodes, around(nodes, around(nodes, innermost, "m"), "l"), "k"));
+  CHECK(result.status == 75);
+  CHECK(contains(result.err, "already holds \"k\""));
+  const auto distinct = nodes.run(
+    "lock", around(nodes, around(nodes, {"m", "--", "printenv", "PAXTOR_OUTER_KEYS"}, "l"), "k"));
+  CHECK(distinct.out == "\"k\"\n\"l\"\n");
+  CHECK(distinct.err.empty());
+}
+
+} // namespace nested_lock_test

@@ -1,0 +1,167 @@
+// Data directories that the releases wrote open whole. test/compat/data/make.sh made them.
+
+#include <csignal>
+#include <filesystem>
+#include <random>
+#include <set>
+#include <thread>
+
+#include <doctest/doctest.h>
+
+#include "test/system/cluster/kept_nodes.hpp"
+
+namespace old_data_test {
+
+using namespace paxtor::test;
+
+namespace {
+
+/// Above every index of the stored logs.
+constexpr std::uint64_t old_tokens = 1000;
+
+/// The directories of the voters a, b and c, unpacked.
+class stored_cluster {
+public:
+  explicit stored_cluster(const std::string& name) {
+    const auto archive = PAXTOR_ROOT "/test/compat/data/" + name + ".tar.xz";
+    REQUIRE(process{{"tar", "-xf", archive, "-C", files_.file(".")}}.wait(in_time) == 0);
+  }
+
+  [[nodiscard]] std::map<std::string, std::string> directories() const {
+    return {{"a", files_.file("a")}, {"b", files_.file("b")}, {"c", files_.file("c")}};
+  }
+
+private:
+  scratch files_;
+};
+
+std::string value_of(const kept_nodes& nodes, const std::string& key) {
+  auto text = nodes.run("get", {"kinds", key}).out;
+  return text.substr(0, text.find('\n'));
+}
+
+std::uint64_t next_token(const kept_nodes& nodes, const std::string& key) {
+  const auto held = nodes.run("lock", {key, "--", "printenv", "PAXTOR_TOKEN"});
+  REQUIRE_MESSAGE(held.status == 0, held.err);
+  return std::stoull(held.out);
+}
+
+/// `hundred`: how today's command line names the key that the release stored for `1e2`.
+void check_contents(const kept_nodes& nodes, const std::string& hundred) {
+  const std::map<std::string, std::string> entries{
+    {"text", R"("text")"},     {"42", "1.5"},           {"2.5", "null"},
+    {hundred, R"("hundred")"}, {"1.0", R"("integer")"}, {R"(["v",1.0])", R"({"price":0.1})"},
+    {"7.0", R"("tail")"}};
+  for (const auto& [key, value] : entries)
+    CHECK(value_of(nodes, key) == value);
+  // The old sessions have ended by the time that this lock is free.
+  CHECK(next_token(nodes, "bounded") > nodes.why("plain")["holder"]["token"].get<std::uint64_t>());
+  for (const auto* key : {"plain", "3.0", R"({"shard":2})"}) {
+    CAPTURE(key);
+    CHECK(nodes.run("lock", {"--try", key, "--", "true"}).status == 77);
+    CHECK(nodes.why(key)["holder"]["ownership"] == "strict");
+  }
+}
+
+void check_migrated(const kept_nodes& nodes) {
+  check_contents(nodes, "100");
+  CHECK(next_token(nodes, "new") > old_tokens);
+  const auto spare = nodes.run("entries", {"kinds", "paxtor.migrated"});
+  CHECK(contains(spare.out, R"(["paxtor.migrated",1,)"));
+  CHECK(contains(spare.out, R"("float")"));
+  CHECK(nodes.run("status", {"--json"}).json()["level"] == 1);
+}
+
+void open_19d7842(const std::string& kind) {
+  const stored_cluster stored{"19d7842-" + kind};
+  kept_nodes nodes{{}, "node", stored.directories()};
+  check_migrated(nodes);
+  CHECK(nodes.run("release", {"3", "--force"}).status == 0);
+  CHECK(next_token(nodes, "3") > old_tokens);
+  nodes.running["a"]->signal(SIGTERM);
+  const auto log = nodes.running["a"]->read_errors(in_time);
+  CHECK_MESSAGE(contains(log, "one value has moved to a spare key"), log);
+}
+
+void open_a24e44a(const std::string& kind) {
+  const stored_cluster stored{"a24e44a-" + kind};
+  const kept_nodes nodes{{}, "node", stored.directories()};
+  check_contents(nodes, "1e2");
+  // The level stays, so that a24e44a can still open the directories.
+  CHECK(nodes.run("status", {"--json"}).json()["level"] == 0);
+  CHECK(contains(nodes.run("history", {"finished"}).out, "true"));
+}
+
+} // namespace
+
+TEST_CASE("old data: 19d7842 without a snapshot") {
+  open_19d7842("log");
+}
+
+TEST_CASE("old data: 19d7842 with a snapshot of version 2") {
+  open_19d7842("snapshot");
+}
+
+TEST_CASE("old data: 19d7842 with a snapshot of version 3") {
+  open_19d7842("drained");
+}
+
+TEST_CASE("old data: a24e44a without a snapshot") {
+  open_a24e44a("log");
+}
+
+TEST_CASE("old data: a24e44a with a snapshot") {
+  open_a24e44a("drained");
+}
+
+TEST_CASE("old data: a backup of a migrated log restores the migrated state") {
+  const stored_cluster stored{"19d7842-log"};
+  kept_nodes nodes{{}, "node", stored.directories()};
+  const auto file = nodes.files.file("backup");
+  REQUIRE(nodes.mark.run({"snapshot", "save", file, "--voters", nodes.voters}).status == 0);
+  nodes.running.clear();
+  nodes.elsewhere.clear();
+  for (const auto& name : nodes.names) {
+    REQUIRE(nodes.mark.run({"snapshot", "restore", file, "--data-dir", nodes.dir(name)}).status
+            == 0);
+    nodes.begin(name);
+  }
+  for (const auto& name : nodes.names)
+    nodes.wait_ready(name);
+  check_migrated(nodes);
+}
+
+TEST_CASE("old data: the migration survives kills, and a blank voter gets the same state") {
+  const stored_cluster stored{"19d7842-log"};
+  const auto seed = std::random_device{}();
+  CAPTURE(seed);
+  std::mt19937 random{seed};
+  const auto ports = paxtor::tools::free_ports(3);
+  const auto voters = "a=127.0.0.1:" + std::to_string(ports[0]) + ",b=127.0.0.1:"
+                      + std::to_string(ports[1]) + ",c=127.0.0.1:" + std::to_string(ports[2]);
+  // Each start lasts longer, so the kills fall before, into and after the migration.
+  for (unsigned most_ms = 20; most_ms < 1500; most_ms += most_ms / 2) {
+    const marked mark;
+    std::vector<std::unique_ptr<process>> running;
+    for (const auto& [name, directory] : stored.directories())
+      running.push_back(mark.start({"node", "--name", name, "--data-dir", directory, "--voters",
+                                    voters, "--guardian", "off"}));
+    std::this_thread::sleep_for(milliseconds{most_ms / 2 + random() % (most_ms / 2)});
+  }
+  kept_nodes nodes{{}, "node", stored.directories()};
+  check_migrated(nodes);
+
+  // The blank voter replays the old log from its first slot, and then answers alone.
+  nodes.running.erase("c");
+  std::filesystem::remove_all(nodes.dir("c"));
+  nodes.begin("c");
+  REQUIRE(nodes.running["c"]->read_json(in_time));
+  REQUIRE(
+    nodes.run("members", {"replace", "c", nodes.voters.substr(nodes.voters.rfind('=') + 1)}).status
+    == 0);
+  for (const auto* name : {"a", "b"})
+    REQUIRE(nodes.run("members", {"remove", name}).status == 0);
+  check_migrated(nodes);
+}
+
+} // namespace old_data_test

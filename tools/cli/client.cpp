@@ -1,0 +1,102 @@
+#include "tools/cli/client.hpp"
+
+#include <string_view>
+
+#include "actors/common/limits.hpp"
+#include "actors/guardian/guardian_program.hpp"
+#include "net/caf/modules.hpp"
+#include "tools/cli/exit_status.hpp"
+
+namespace paxtor::tools {
+
+namespace {
+
+struct tool_config : caf::actor_system_config {
+  explicit tool_config(const node_options& options) {
+    paxtor::load(*this, options);
+    // CAF's default looks for work every 50 us when it has had some lately, and every 10 ms else: a
+    // grant would wait for that, and each process would pay for the looking.
+    net::set_scheduler(*this, "sharing");
+  }
+};
+
+/// Options as the program's flags: paxtor.name is --name.
+std::string as_flags(std::string_view text) {
+  const std::string_view option = "paxtor.";
+  std::string result;
+  for (std::size_t at = 0; at < text.size();) {
+    // Not within a word: that may be the name of a host.
+    const bool begins = at == 0 || text[at - 1] == ' ';
+    const auto rest = text.substr(at);
+    if (begins && rest.starts_with(option)) {
+      result += "--";
+      at += option.size();
+    } else if (begins && rest.starts_with("--paxtor.")) {
+      result += "--";
+      at += 2 + option.size();
+    } else {
+      result += text[at++];
+    }
+  }
+  return result;
+}
+
+} // namespace
+
+void check_may_start_enough() {
+  static const auto problem = actors::check_limits(actors::program_threads());
+  if (problem)
+    throw failure{problem};
+}
+
+std::unique_ptr<client> client::join(const node_options& options, caf::error& problem,
+                                     const std::function<void(caf::actor_system_config&)>& more) {
+  std::unique_ptr<client> result{new client{options}};
+  result->config_ = std::make_unique<tool_config>(options);
+  if (more)
+    more(*result->config_);
+  result->system_ = std::make_unique<caf::actor_system>(*result->config_);
+  auto api = paxtor::join(*result->system_, options);
+  if (!api) {
+    problem = api.error();
+    return nullptr;
+  }
+  result->api_ = *api;
+  return result;
+}
+
+client::~client() {
+  if (api_)
+    api_.leave();
+  api_ = {};
+}
+
+std::string why_not_joined(const caf::error& problem) {
+  return as_flags(describe(problem));
+}
+
+std::unique_ptr<client> join_for_command(const settings& given, const std::string& tool, stay kind,
+                                         std::vector<int> guardian_awaits) {
+  auto usual = actors::default_options(kind);
+  usual.name = unique_name(tool);
+  usual.guardian_awaits = std::move(guardian_awaits);
+  const auto options = given.resolve(kind, std::move(usual));
+  if (!options)
+    throw failure{options.why(), exit_usage};
+  check_may_start_enough();
+  if (std::string why; kind == stay::owner && options->guardian
+                       && actors::find_guardian(options->guardian_program, why).empty())
+    mention("no guardian: " + as_flags(why)
+            + ". If this process is killed, its lock is free only after the ttl, and a "
+              "strict one after 'paxtor release --force'");
+  caf::error problem;
+  auto result = client::join(*options, problem);
+  // Here a time that ran out says that this node cannot join: scripts should not take it for a
+  // lock's timeout.
+  if (!result)
+    throw failure{"cannot join: " + why_not_joined(problem),
+                  code_of(problem) == errc::timed_out ? exit_unavailable : status_of(problem)};
+  return result;
+}
+
+} // namespace paxtor::tools

@@ -1,0 +1,68 @@
+#include "tools/cli/owners.hpp"
+
+#include <algorithm>
+#include <ctime>
+
+#include <unistd.h>
+
+#include "libpaxtor/base/json.hpp"
+#include "tools/cli/text.hpp"
+
+namespace paxtor::tools {
+
+namespace {
+
+std::string format(const char* how, const std::tm& when) {
+  char text[64];
+  return {text, std::strftime(text, sizeof text, how, &when)};
+}
+
+std::tm local(wall_time when) {
+  const auto seconds = std::chrono::system_clock::to_time_t(when);
+  std::tm result{};
+  ::localtime_r(&seconds, &result);
+  return result;
+}
+
+} // namespace
+
+wall_time now() {
+  return std::chrono::floor<std::chrono::milliseconds>(std::chrono::system_clock::now());
+}
+
+std::string note_of(const std::string& command) {
+  constexpr std::size_t most = 100;
+  char host[65] = {};
+  ::gethostname(host, sizeof host - 1);
+  auto name = command.substr(command.rfind('/') + 1);
+  // A name may have any bytes; a note is text.
+  if (name.size() > most || !is_utf8(name))
+    name = "a command";
+  const auto place = is_utf8(host) ? " on " + std::string{host} : std::string{};
+  return name + " (pid " + std::to_string(::getpid()) + place + ")";
+}
+
+std::string name_of(const owner_info& who) {
+  return who.note.empty() ? "actor " + std::to_string(who.actor) : printable(who.note);
+}
+
+std::string show_owner(const owner_info& who) {
+  return name_of(who) + (who.note.empty() ? " of node " : ", node ") + printable(who.node);
+}
+
+std::string show_time(wall_time when) {
+  const auto then = local(when);
+  const auto today = local(now());
+  const bool same_day = then.tm_yday == today.tm_yday && then.tm_year == today.tm_year;
+  return format(same_day ? "%H:%M:%S" : "%Y-%m-%d %H:%M:%S", then);
+}
+
+std::string show_age(const std::optional<wall_time>& when) {
+  return when ? show_duration(std::max(now() - *when, std::chrono::milliseconds{0})) : "-";
+}
+
+std::string show_since(const std::optional<wall_time>& when) {
+  return when ? ", since " + show_time(*when) + " (" + show_age(when) + ")" : std::string{};
+}
+
+} // namespace paxtor::tools

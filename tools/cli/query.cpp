@@ -1,0 +1,68 @@
+#include "tools/cli/query.hpp"
+
+#include <cstdio>
+#include <iostream>
+
+#include "tools/cli/text.hpp"
+
+namespace paxtor::tools {
+
+void add_query_flags(CLI::App& app, query_args& args) {
+  app.add_option("--timeout", args.timeout, "give up after this time (status 75)")
+    ->type_name("TIME")
+    ->capture_default_str();
+  args.given.add_to(app, stay::command);
+}
+
+std::chrono::milliseconds patience_of(const query_args& args) {
+  const auto patience = parse_duration(args.timeout);
+  if (!patience)
+    throw failure{"--timeout: " + patience.why(), exit_usage};
+  return *patience;
+}
+
+key typed_key(const std::string& text) {
+  auto result = key::from_user(text);
+  if (!result.ok())
+    throw failure{result.problem(), exit_usage};
+  return result;
+}
+
+std::string json_line(const nlohmann::json& value) {
+  // A path may have any bytes.
+  auto text = value.dump(-1, ' ', false, nlohmann::json::error_handler_t::replace);
+  for (std::size_t at = 0; (at = text.find_first_of("\x7f\xc2", at)) != std::string::npos; ++at) {
+    const std::size_t bytes = text[at] == '\xc2' ? 2 : 1;
+    const auto code = static_cast<unsigned char>(text[at + bytes - 1]);
+    // U+00A0 and up are letters and signs.
+    if (code >= 0xa0)
+      continue;
+    char escaped[8];
+    std::snprintf(escaped, sizeof escaped, "\\u%04x", code);
+    text.replace(at, bytes, escaped);
+  }
+  return text;
+}
+
+void print_json(const nlohmann::json& value) {
+  std::cout << json_line(value) << '\n';
+  flush_output();
+}
+
+link_warnings link_warnings_of(const client& node) {
+  const nlohmann::json hub = node.api().counters()["net"];
+  if (!hub.is_object())
+    return {};
+  const std::vector<std::string> none;
+  return {hub.value("warnings", none), hub.value("outdated_lists", none)};
+}
+
+std::string show(const std::string& text) {
+  return text.empty() ? "-" : text;
+}
+
+std::string show(const std::optional<std::chrono::milliseconds>& time) {
+  return time ? show_duration(*time) : "-";
+}
+
+} // namespace paxtor::tools

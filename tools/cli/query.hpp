@@ -1,0 +1,83 @@
+#pragma once
+
+/// \file
+/// What the commands that ask one question share.
+
+#include <functional>
+#include <memory>
+#include <string>
+#include <utility>
+#include <vector>
+
+#include <CLI/CLI.hpp>
+#include <nlohmann/json.hpp>
+
+#include "tools/cli/client.hpp"
+#include "tools/cli/command_line.hpp"
+#include "tools/cli/exit_status.hpp"
+#include "tools/cli/settings.hpp"
+
+namespace paxtor::tools {
+
+struct query_args {
+  settings given;
+  std::string timeout = "10s";
+};
+
+/// Adds the flags of a node and --timeout.
+void add_query_flags(CLI::App& app, query_args& args);
+
+/// The deadline. Throws a `failure` if it is none.
+[[nodiscard]] std::chrono::milliseconds patience_of(const query_args& args);
+
+/// Adds a command, which `run(args, patience)` does unless a subcommand of its own was picked.
+/// Returns it and its arguments, for their options.
+template <class Args>
+auto add_query(CLI::App& app, command_line& line, const char* name, const char* help,
+               int (*run)(const Args&, std::chrono::milliseconds)) {
+  auto args = std::make_shared<Args>();
+  auto* sub = app.add_subcommand(name, help);
+  sub->callback([args, sub, run, &line] {
+    if (sub->get_subcommands().empty())
+      line.chosen = [args, run] { return run(*args, patience_of(*args)); };
+  });
+  return std::pair{sub, args};
+}
+
+/// What is said of words that typed_key and others take.
+inline constexpr const char* typed_help = "JSON, or text that is taken as a JSON string";
+
+/// The key that was typed. Throws a `failure` if it is none.
+[[nodiscard]] key typed_key(const std::string& text);
+
+/// Asks the cluster by `ask(self)`, as await does. Throws a `failure`.
+template <class Answer, class Ask>
+[[nodiscard]] Answer ask_cluster(client& node, std::chrono::milliseconds patience, Ask ask) {
+  auto answer = await<Answer>(node.system(), patience + std::chrono::seconds{1}, ask);
+  if (!answer)
+    throw failure{answer.error()};
+  return std::move(*answer);
+}
+
+/// One line. The control characters that JSON lets stand in a text (DEL, U+0080 to U+009F) are
+/// escaped: the value is the same, and what others have put cannot steer a terminal.
+[[nodiscard]] std::string json_line(const nlohmann::json& value);
+
+/// --json: one line.
+void print_json(const nlohmann::json& value);
+
+/// What a command has learned from the hellos of the voters.
+struct link_warnings {
+  /// For people: --voters lists that are out of date, and other clusters of the same name.
+  std::vector<std::string> lines;
+  /// The other nodes whose list is out of date.
+  std::vector<std::string> outdated;
+};
+
+[[nodiscard]] link_warnings link_warnings_of(const client& node);
+
+/// For people: "-" for what there is none of.
+[[nodiscard]] std::string show(const std::string& text);
+[[nodiscard]] std::string show(const std::optional<std::chrono::milliseconds>& time);
+
+} // namespace paxtor::tools

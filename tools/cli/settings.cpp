@@ -1,0 +1,135 @@
+#include "tools/cli/settings.hpp"
+
+#include <algorithm>
+#include <cctype>
+#include <cstdio>
+#include <cstdlib>
+#include <random>
+
+#include <unistd.h>
+
+#include <CLI/CLI.hpp>
+
+#include "tools/cli/config_file.hpp"
+#include "tools/cli/text.hpp"
+
+// CLI11 could read variables and config files, too. Its errors do not name the variable, nor the
+// line of a file, and it would not know which of them a command ignores.
+
+namespace paxtor::tools {
+
+namespace {
+
+using actors::option;
+
+/// One setting as given somewhere.
+struct given {
+  nlohmann::json value;
+  std::string origin; ///< "--ttl", "PAXTOR_TTL", "paxtor.json:4: \"ttl\""
+};
+
+result<std::map<std::string, given>> from_file(const std::string& file) {
+  const auto entries = read_config(file);
+  if (!entries)
+    return problem{entries.why()};
+  std::map<std::string, given> found;
+  for (const auto& entry : *entries) {
+    if (actors::find_option(entry.key) == nullptr)
+      return problem{entry.origin + ": unknown key \"" + entry.key + "\"; "
+                     + actors::suggest_option(entry.key)};
+    found[entry.key] = {entry.value, entry.origin + ": \"" + entry.key + "\""};
+  }
+  return found;
+}
+
+} // namespace
+
+void settings::add_to(CLI::App& app, stay kind) {
+  for (const auto& one : actors::all_options()) {
+    if (kind > one.scope)
+      continue;
+    auto* const into = &flags;
+    const std::string key{one.name};
+    const auto help = one.explain(one.usual.of(kind));
+    if (one.is_flag()) {
+      // The table reads the value after "=". CLI11 would take every number but 0 for on.
+      app.add_flag("--" + one.dashed())
+        ->description(help)
+        ->each([into, key](const std::string& given) { (*into)[key] = {given}; })
+        ->group("Node");
+      continue;
+    }
+    const CLI::callback_t take = [into, key](const CLI::results_t& values) {
+      (*into)[key] = values;
+      return true;
+    };
+    const bool is_list = one.write({}).is_array();
+    app.add_option("--" + one.dashed(), take, help)
+      ->type_name(std::string{one.form})
+      ->type_size(1)
+      ->expected(1, is_list ? CLI::detail::expected_max_vector_size : 1)
+      ->allow_extra_args(false)
+      ->group("Node");
+  }
+  app
+    .add_option("--config", config_file,
+                "a JSON file with the settings above as keys (join_timeout)")
+    ->type_name("FILE")
+    ->group("Node");
+  app.add_flag("--json", json, "print JSON");
+}
+
+void settings::inherit(const settings& outer) {
+  // Both leave what is there alone.
+  auto theirs = outer.flags;
+  flags.merge(theirs);
+  if (config_file.empty())
+    config_file = outer.config_file;
+  json = json || outer.json;
+}
+
+result<node_options> settings::resolve(stay kind, node_options usual) const {
+  auto path = config_file;
+  if (path.empty()) {
+    if (const char* text = std::getenv("PAXTOR_CONFIG"); text != nullptr)
+      path = text;
+  }
+  const auto file = path.empty() ? std::map<std::string, given>{} : from_file(path);
+  if (!file)
+    return problem{file.why()};
+  for (const auto& one : actors::all_options()) {
+    const std::string key{one.name};
+    const bool own_only = kind > one.scope || (kind != stay::node && key == "name");
+    const char* text = own_only ? nullptr : std::getenv(one.variable().c_str());
+    given item;
+    if (const auto flag = flags.find(key); flag != flags.end())
+      item = {join_text(flag->second, ","), "--" + one.dashed()};
+    else if (text != nullptr && *text != '\0')
+      item = {text, one.variable()};
+    else if (const auto found = file->find(key); found != file->end() && !own_only)
+      item = found->second;
+    else
+      continue;
+    if (const auto why = one.read(item.value, usual); !why.empty())
+      return problem{item.origin + ": " + why};
+  }
+  if (usual.voters.empty())
+    return problem{"no cluster given: pass --voters a=HOST:PORT,b=HOST:PORT,c=HOST:PORT (or "
+                   "PAXTOR_VOTERS, or \"voters\" in a --config file)"};
+  return usual;
+}
+
+std::string unique_name(const std::string& tool) {
+  char host[64] = "host";
+  gethostname(host, sizeof host - 1);
+  // A name is part of NAME=HOST:PORT,.. and of lines: what a host may be called is not always fit.
+  for (char* c = host; *c != '\0'; ++c) {
+    if (std::isalnum(static_cast<unsigned char>(*c)) == 0 && *c != '.' && *c != '-')
+      *c = '-';
+  }
+  char tail[8];
+  std::snprintf(tail, sizeof tail, "%06x", std::random_device{}() & 0xffffff);
+  return tool + "-" + host + "-" + std::to_string(getpid()) + "-" + tail;
+}
+
+} // namespace paxtor::tools

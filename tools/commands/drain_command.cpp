@@ -1,0 +1,134 @@
+/// `paxtor drain NODE`: moves the singletons off a node, before it is stopped.
+
+#include <algorithm>
+#include <iostream>
+#include <string>
+#include <thread>
+
+#include <CLI/CLI.hpp>
+#include <paxtor/admin.hpp>
+
+#include "tools/cli/exit_status.hpp"
+#include "tools/cli/query.hpp"
+#include "tools/commands/commands.hpp"
+
+namespace paxtor::tools {
+
+namespace {
+
+using clock = std::chrono::steady_clock;
+using std::chrono::milliseconds;
+
+struct drain_args : query_args {
+  std::string node;
+  bool undo = false;
+};
+
+/// What is left is looked at again after this time, and with it what has found no host so far.
+constexpr milliseconds look_every{150};
+
+/// A name as people type it: a JSON string without its quotes.
+std::string bare(const std::string& name) {
+  const auto value = nlohmann::json::parse(name, nullptr, false);
+  return value.is_string() ? value.get<std::string>() : name;
+}
+
+/// The names that are left and fit, as "apple (counter), pear (echo)", a few of them.
+std::string names_of(const drain_report& found, bool staying) {
+  constexpr std::size_t most = 5;
+  std::string result;
+  std::size_t count = 0;
+  for (const auto& one : found.left) {
+    if (staying && !one.stays)
+      continue;
+    if (++count > most)
+      continue;
+    result += (count > 1 ? ", " : "") + bare(one.name) + " (" + one.type + ")";
+  }
+  return (staying ? found.staying : found.singletons) > most ? result + ", and more" : result;
+}
+
+/// Says, once each, what begins to move.
+void show_progress(const drain_report& found, drain_report& before) {
+  const auto& known = before.left;
+  for (const auto& one : found.left)
+    if (one.state == singleton_state::moving
+        && std::find(known.begin(), known.end(), one) == known.end())
+      mention(bare(one.name) + " (" + one.type + ") moves to " + show(one.to));
+  before = found;
+}
+
+int finish(const drain_args& args, const drain_report& found) {
+  if (args.given.json)
+    print_json(found);
+  else if (args.undo)
+    std::cout << "Node " << args.node << " accepts singletons again.\n";
+  else
+    std::cout << "Node " << args.node
+              << " hosts no singletons and accepts no new ones; stop it, or run "
+              << "paxtor drain " << args.node << " --undo.\n";
+  flush_output();
+  return exit_ok;
+}
+
+int fail_with(const drain_args& args, const drain_report& found, const std::string& why,
+              int status) {
+  if (args.given.json)
+    print_json(found);
+  return complain(why, status);
+}
+
+int run_drain(const drain_args& args, std::chrono::milliseconds patience) {
+  const auto node = join_for_command(args.given, "drain");
+  const auto deadline = clock::now() + patience;
+  drain_report before;
+  while (true) {
+    const auto left =
+      std::max(std::chrono::ceil<milliseconds>(deadline - clock::now()), milliseconds{1000});
+    const auto found = ask_cluster<drain_report>(*node, left, [&](caf::event_based_actor* self) {
+      return admin{node->api()}.drain(self, args.node, {.undo = args.undo, .deadline = left});
+    });
+    // One that is not drained has joined since it was.
+    if (args.undo || (found.drained && found.singletons == 0))
+      return finish(args, found);
+    if (!args.given.json)
+      show_progress(found, before);
+    if (found.singletons > 0 && found.singletons == found.staying)
+      return fail_with(
+        args, found,
+        names_of(found, true) + (found.staying == 1 ? " stays" : " stay") + " on node " + args.node
+          + ": no other node hosts the type and has the required labels and free capacity. Start "
+            "such a node to move the singleton, or stop this node to end it",
+        exit_failure);
+    if (clock::now() >= deadline)
+      return fail_with(args, found,
+                       names_of(found, false) + " did not leave node " + args.node + " within "
+                         + args.timeout + "; moves in progress continue: see paxtor members",
+                       exit_timed_out);
+    std::this_thread::sleep_for(look_every);
+  }
+}
+
+} // namespace
+
+void add_drain_command(CLI::App& app, command_line& line) {
+  const auto [sub, args] =
+    add_query(app, line, "drain", "Move all singletons off a node before you stop it", run_drain);
+  args->timeout = "60s";
+  sub->add_option("NODE", args->node, "the node's name")->required();
+  sub->add_flag("--undo", args->undo, "let the node accept singletons again");
+  add_query_flags(*sub, *args);
+  sub->footer(
+    R"(The node accepts no new singletons until it is restarted or you run --undo. Each singleton
+on it moves: senders buffer their messages, the singleton handles those it already has, gets
+an exit message (so it can save its state), and a new instance starts on another node. No
+message is lost, and two instances never run at once. An instance that still runs 30 s after
+the exit message is killed. A singleton that no other node can host keeps running (status 1,
+with its name on stderr). Locks do not move: the node's own actors hold them, and they are
+released when the node leaves.
+
+Example, to restart a program that hosts singletons:
+  paxtor drain shop-1 && systemctl restart shop)");
+}
+
+} // namespace paxtor::tools

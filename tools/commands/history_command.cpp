@@ -1,0 +1,84 @@
+/// `paxtor history`: who had a lock, or was the singleton of a name.
+
+#include <iostream>
+
+#include <CLI/CLI.hpp>
+
+#include "tools/cli/exit_status.hpp"
+#include "tools/cli/owners.hpp"
+#include "tools/cli/query.hpp"
+#include "tools/cli/text.hpp"
+#include "tools/commands/commands.hpp"
+
+namespace paxtor::tools {
+
+namespace {
+
+struct history_args : query_args {
+  std::string key;
+  std::string since;
+};
+
+std::string how_it_ended(const past_owner& one) {
+  if (!one.to)
+    return one.kind == event_kind::singleton_started ? "still running" : "still held";
+  return to_string(one.reason) + (one.detail.empty() ? "" : ": " + one.detail);
+}
+
+void print(const key_history& all) {
+  if (all.owners.empty()) {
+    std::cout << "No owner is recorded for " << printable(all.key) << ".\n";
+  } else {
+    table out{{"FROM", "TO", ">FOR", ">WAITED", "WHO", "NODE", "HOW IT ENDED"}};
+    for (const auto& one : all.owners)
+      out.add({one.from ? show_time(*one.from) : "?", one.to ? show_time(*one.to) : "now",
+               one.to && one.from ? show_duration(*one.to - *one.from) : show_age(one.from),
+               one.waited == std::chrono::milliseconds{0} ? "-" : show(one.waited), name_of(one),
+               one.node, how_it_ended(one)});
+    out.print(std::cout);
+  }
+  if (all.more)
+    std::cout << "Earlier owners are not shown.\n";
+  if (all.known_since)
+    std::cout << "History before " << show_time(*all.known_since) << " is not available.\n";
+  else
+    std::cout << "The leader keeps no history.\n";
+  flush_output();
+}
+
+int run_history(const history_args& args, std::chrono::milliseconds patience) {
+  const auto about = typed_key(args.key);
+  std::optional<wall_time> since;
+  if (!args.since.empty()) {
+    const auto ago = parse_duration(args.since);
+    if (!ago)
+      return complain("--since takes a duration, such as 2h: " + ago.why(), exit_usage);
+    since = now() - *ago;
+  }
+  const auto node = join_for_command(args.given, "history");
+  const auto answer = ask_cluster<key_history>(*node, patience, [&](caf::event_based_actor* self) {
+    return node->api().history(self, about, {.since = since, .deadline = patience});
+  });
+  if (args.given.json)
+    print_json(answer);
+  else
+    print(answer);
+  return exit_ok;
+}
+
+} // namespace
+
+void add_history_command(CLI::App& app, command_line& line) {
+  const auto [sub, args] =
+    add_query(app, line, "history",
+              "Show the past owners of a lock, and how each one lost or released it", run_history);
+  sub->add_option("KEY", args->key, typed_help)->required();
+  sub
+    ->add_option("--since", args->since,
+                 "only owners that held the lock within this time before now")
+    ->type_name("TIME");
+  add_query_flags(*sub, *args);
+  sub->footer("Example:\n  paxtor history backup --since 24h");
+}
+
+} // namespace paxtor::tools

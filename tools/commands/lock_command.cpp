@@ -1,0 +1,334 @@
+/// `paxtor lock`: runs a command while it holds one lock or several.
+
+#include <algorithm>
+#include <cctype>
+#include <csignal>
+#include <cstdlib>
+#include <future>
+#include <memory>
+#include <mutex>
+#include <thread>
+#include <utility>
+
+#include <poll.h>
+#include <sys/eventfd.h>
+#include <unistd.h>
+
+#include <CLI/CLI.hpp>
+
+#include "libpaxtor/registry/commands.hpp"
+#include "tools/cli/client.hpp"
+#include "tools/cli/exit_status.hpp"
+#include "tools/cli/owners.hpp"
+#include "tools/cli/query.hpp"
+#include "tools/cli/signals.hpp"
+#include "tools/cli/text.hpp"
+#include "tools/commands/commands.hpp"
+#include "tools/lock_runner/guard.hpp"
+#include "tools/lock_runner/runnable.hpp"
+#include "tools/lock_runner/supervision.hpp"
+
+namespace paxtor::tools {
+
+namespace {
+
+struct lock_args {
+  settings given;
+  std::string first_key;
+  std::vector<std::string> keys;
+  std::string timeout;
+  std::string note;
+  bool try_once = false;
+  bool strict = false;
+};
+
+/// What the owner actor and the main thread share. The owner holds the lock and, once granted,
+/// stands still in its handler until the main thread has seen the last process of the command go.
+/// So the lock cannot be released, nor its session closed, before that; and if it comes to the
+/// worst the library's watchdog ends this process (F2), and the guard the command.
+struct holding {
+  std::promise<caf::expected<grant>> answer;
+  std::once_flag once;
+  std::promise<void> done;
+  std::shared_future<void> is_done{done.get_future()};
+  int wake = eventfd(0, EFD_CLOEXEC | EFD_NONBLOCK);
+
+  void answered(caf::expected<grant> what) {
+    std::call_once(once, [&] {
+      answer.set_value(std::move(what));
+      const std::uint64_t one = 1;
+      // An eventfd with room for one cannot fail.
+      if (write(wake, &one, sizeof one) < 0)
+        std::abort();
+    });
+  }
+  ~holding() { close(wake); }
+};
+
+caf::behavior owner(caf::event_based_actor* self, const std::shared_ptr<holding>& shared,
+                    const cluster& api, const std::vector<key>& wanted,
+                    const lock_options& options) {
+  api.lock(self, keys{wanted}, options)
+    .then(
+      [self, shared](const grant& held) {
+        shared->answered(held);
+        shared->is_done.wait();
+        self->quit();
+      },
+      [self, shared](const caf::error& err) {
+        shared->answered(err);
+        self->quit();
+      });
+  return {[](caf::ok_atom) {}};
+}
+
+/// Waits for the grant or a signal. Returns the signal, or 0.
+/// THROWS: failure, if the guard of the command has ended: nothing could be run.
+int wait_for_answer(const holding& shared, signals& incoming, const guard& child) {
+  for (;;) {
+    pollfd ready[3] = {
+      {shared.wake, POLLIN, 0}, {incoming.fd(), POLLIN, 0}, {child.fd(), POLLIN, 0}};
+    poll(ready, 3, -1);
+    if ((ready[2].revents & POLLHUP) != 0)
+      throw failure{"the guard of the command was killed; the command was not run", exit_failure};
+    if (const int number = incoming.take(); number != 0 && number != SIGCONT)
+      return number;
+    if (ready[0].revents != 0)
+      return 0;
+  }
+}
+
+/// The actor that owns the lock. It has ended when this has, also by an exception: the actor system
+/// waits for it.
+class lock_owner {
+public:
+  lock_owner(client& node, std::shared_ptr<holding> shared, const std::vector<key>& wanted,
+             const lock_options& options)
+      : node_(node),
+        shared_(std::move(shared)),
+        actor_(node.system().spawn<caf::detached>(owner, shared_, node.api(), wanted, options)) {
+    // An owner that is stopped before it is answered answers too.
+    actor_->attach_functor([shared = shared_](const caf::error& reason) {
+      shared->answered(make_error(errc::ownership_lost,
+                                  "stopped while waiting for the lock: " + describe(reason)));
+    });
+  }
+  ~lock_owner() { end(); }
+  lock_owner(const lock_owner&) = delete;
+  lock_owner& operator=(const lock_owner&) = delete;
+
+  /// Releases or withdraws, and waits for its end. Lets go of the last handle: the thread of a
+  /// detached actor ends with its last reference.
+  void end() {
+    if (!actor_)
+      return;
+    shared_->done.set_value();
+    const auto actor = std::exchange(actor_, {});
+    caf::scoped_actor self{node_.system()};
+    self->send_exit(actor, caf::exit_reason::user_shutdown);
+    self->wait_for(actor);
+  }
+
+private:
+  client& node_;
+  std::shared_ptr<holding> shared_;
+  caf::actor actor_;
+};
+
+/// Each key on a line of its own. Their JSON has no line breaks, so two keys are never taken for
+/// one that is an array.
+std::string variable_of(const std::vector<key>& wanted) {
+  std::string result = "PAXTOR_KEY=";
+  for (const auto& one : wanted)
+    result += (&one == &wanted.front() ? "" : "\n") + one.text();
+  return result;
+}
+
+/// The keys of all enclosing `paxtor lock` commands, one on each line, the outermost first.
+std::string enclosing_keys() {
+  std::vector<std::string> parts;
+  for (const auto* name : {"PAXTOR_OUTER_KEYS", "PAXTOR_KEY"})
+    if (const char* value = std::getenv(name); value != nullptr && *value != '\0')
+      parts.emplace_back(value);
+  return join_text(parts, "\n");
+}
+
+/// A lock within the command of a lock on the same key waits until that command ends: for ever.
+void warn_of_own_parent(const std::vector<key>& wanted) {
+  for (const auto& text : split(enclosing_keys(), '\n')) {
+    if (std::any_of(wanted.begin(), wanted.end(),
+                    [&](const key& one) { return one.text() == text; }))
+      complain("an enclosing 'paxtor lock' already holds " + text
+                 + ": if both use the same cluster, this is a deadlock",
+               0);
+  }
+}
+
+/// Nothing but the word of this node frees a strict lock, so one that the cluster has not heard yet
+/// is no reason to go. A signal ends the wait, and this process.
+void see_it_freed(client& node, const key& wanted, const grant& held) {
+  for (auto told = false;; std::this_thread::sleep_for(std::chrono::milliseconds{100})) {
+    // A host of a singleton of that name may be asked, too, and be slow.
+    const auto now = await<lock_report>(node.system(), std::chrono::seconds{10}, [&](auto* self) {
+      return node.api().why(self, wanted, {.deadline = std::chrono::seconds{1}});
+    });
+    if (now && (!now->holder || now->holder->token != held.token()))
+      return;
+    if (!now && !std::exchange(told, true))
+      complain("lock: the command has ended, but the cluster does not answer; waiting for it to "
+               "confirm the release of the strict lock (a signal ends the wait; the lock may then "
+               "need 'paxtor release --force')",
+               0);
+  }
+}
+
+int run_lock(const lock_args& args, const command_line& line) {
+  if (line.tail.empty())
+    return complain("lock: no command given; usage: paxtor lock KEY -- COMMAND ARGS", exit_usage);
+  lock_options options;
+  options.try_once = args.try_once;
+  options.kind = args.strict ? ownership::strict : ownership::bounded;
+  options.note = args.note.empty() ? note_of(line.tail.front()) : args.note;
+  if (!args.timeout.empty()) {
+    const auto deadline = parse_duration(args.timeout);
+    if (!deadline)
+      return complain("--timeout: " + deadline.why(), exit_usage);
+    options.deadline = *deadline;
+  }
+  std::vector<key> wanted;
+  for (const auto& text : args.keys)
+    wanted.push_back(typed_key(text));
+  const auto key_variable = variable_of(wanted);
+  // What can be known before anybody waits for the lock is said before.
+  const auto& command = line.tail.front();
+  if (const int problem = why_not_runnable(command); problem != 0)
+    return complain(line_not_run(command, problem), status_not_run(problem));
+  // The token is filled in after the grant; until then this is the longest one.
+  std::vector<std::string> variables{"PAXTOR_TOKEN=18446744073709551615", key_variable};
+  if (const auto why = why_too_long(line.tail, variables); !why.empty())
+    return complain("lock: " + why, exit_usage);
+  if (const auto outer = enclosing_keys(); !outer.empty()) {
+    variables.push_back("PAXTOR_OUTER_KEYS=" + outer);
+    // It only serves a warning, so it never keeps the command from running.
+    if (!why_too_long(line.tail, variables).empty())
+      variables.pop_back();
+  }
+  if (!options.try_once && options.deadline != std::chrono::milliseconds{0})
+    warn_of_own_parent(wanted);
+  check_may_start_enough();
+  signals incoming{true};
+  // Before any thread is there: see guard.hpp.
+  guard child;
+  std::string why = child.problem();
+  if (!why.empty())
+    return complain("lock: " + why, exit_unavailable);
+  if (!child.start(line.tail, why))
+    return complain(why, exit_failure);
+  std::unique_ptr<client> node;
+  {
+    impatience quit{incoming};
+    // If this process dies, its guardian frees the lock only when the command is gone (G5).
+    node = join_for_command(args.given, "lock", stay::owner, {child.gone_fd()});
+  }
+  child.spare(
+    [api = node->api()] { return static_cast<pid_t>(api.status().guardian_pid.value_or(-1)); });
+  auto shared = std::make_shared<holding>();
+  auto answer = shared->answer.get_future();
+  lock_owner actor{*node, shared, wanted, options};
+  if (const int number = wait_for_answer(*shared, incoming, child); number != 0) {
+    impatience quit{incoming};
+    actor.end();
+    node.reset();
+    die_of(number);
+  }
+  const auto held = answer.get();
+  verdict end;
+  if (held) {
+    variables.front() = "PAXTOR_TOKEN=" + std::to_string(held->token());
+    end = supervision{child, incoming, *held, args.strict}.run(command, variables);
+  } else if (options.deadline == std::chrono::milliseconds{0}
+             && code_of(held.error()) == errc::busy) {
+    // Not --try, so a status of its own: what was asked for is a time, and it is over.
+    end = {exit_timed_out, describe(held.error()), 0};
+  } else {
+    end = {status_of(held.error()), describe(held.error()), 0};
+  }
+  {
+    impatience quit{incoming};
+    actor.end();
+    if (held && args.strict)
+      see_it_freed(*node, wanted.front(), *held);
+    node.reset();
+  }
+  // Only now: stderr may make this process wait, and nobody else should.
+  if (!end.line.empty())
+    complain(end.line, end.status);
+  if (end.signal != 0)
+    die_of(end.signal);
+  return end.status;
+}
+
+/// The words that are no option and no option's value, as they were typed. A word with a dash in
+/// front is a flag that nobody knows, but for a number.
+std::vector<std::string> other_words(const CLI::App& sub) {
+  auto words = sub.remaining();
+  if (std::any_of(words.begin(), words.end(), [](const std::string& word) {
+        return word.starts_with('-') && (word.size() < 2 || std::isdigit(word[1]) == 0);
+      }))
+    throw CLI::ExtrasError(sub.get_name(), words);
+  return words;
+}
+
+} // namespace
+
+void add_lock_command(CLI::App& app, command_line& line) {
+  auto args = std::make_shared<lock_args>();
+  auto* sub = app.add_subcommand("lock", "Run a command while holding one or more locks:\n"
+                                         "paxtor lock [OPTIONS] KEY [KEY..] -- COMMAND [ARGS..]");
+  // CLI11 would take a list of words apart itself (`["a",1]` is two words to it), so it gets one
+  // option for one word; the other words are what it leaves over.
+  sub
+    ->add_option("KEY", args->first_key,
+                 "JSON, or text that is taken as a JSON string; up to 64 keys, locked atomically")
+    ->required();
+  sub->allow_extras();
+  sub
+    ->add_option("--timeout", args->timeout,
+                 "give up waiting after this time (status 75); 0: do not wait")
+    ->type_name("TIME");
+  sub->add_flag("--try", args->try_once,
+                "do not wait: status 77 if the lock is held or has waiters");
+  sub->add_flag("--strict", args->strict,
+                "keep the lock when the lease expires; after a crash, only proof that the owner is "
+                "gone frees it");
+  sub
+    ->add_option(
+      "--note", args->note,
+      "description of this owner in `why`, `locks` and `history` (default: COMMAND's name)")
+    ->type_name("TEXT");
+  args->given.add_to(*sub, stay::owner);
+  // It prints no data of its own.
+  sub->remove_option(sub->get_option("--json"));
+  sub->footer(
+    R"(Waits for the lock (first come, first served), runs COMMAND, and exits with its status.
+COMMAND gets PAXTOR_KEY (JSON, one line per key) and PAXTOR_TOKEN, the fencing token: it grows with
+every owner, so store it with your writes and reject smaller ones. The lock is released when
+every process that COMMAND started has exited, including background processes. If this node
+loses its lease, they are all killed before another owner can get the lock (status 76). A
+'paxtor lock' inside COMMAND is a separate owner, and deadlocks between the two are not
+detected: lock all keys in one call, or give the inner one a --timeout.
+
+Example:
+  paxtor lock stock/42 --timeout 30s -- sh -c './deploy --fence $PAXTOR_TOKEN')");
+  sub->callback([args, sub, &line] {
+    args->keys = other_words(*sub);
+    args->keys.insert(args->keys.begin(), args->first_key);
+    if (args->keys.size() > registry::max_keys_per_acquire)
+      throw CLI::ArgumentMismatch("at most " + std::to_string(registry::max_keys_per_acquire)
+                                  + " keys can be locked at once; got "
+                                  + std::to_string(args->keys.size()));
+    line.chosen = [args, &line] { return run_lock(*args, line); };
+  });
+}
+
+} // namespace paxtor::tools

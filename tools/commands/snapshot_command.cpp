@@ -1,0 +1,362 @@
+/// `paxtor snapshot`: saves a backup of a running cluster, checks one, and restores one.
+
+#include <algorithm>
+#include <chrono>
+#include <csignal>
+#include <cstdint>
+#include <ctime>
+#include <iostream>
+#include <memory>
+#include <random>
+#include <string>
+#include <thread>
+#include <utility>
+
+#include <CLI/CLI.hpp>
+#include <nlohmann/json.hpp>
+
+#include "actors/client/backup_request.hpp"
+#include "actors/config/data_dir.hpp"
+#include "libpaxtor/base/digest.hpp"
+#include "libpaxtor/base/random.hpp"
+#include "libpaxtor/registry/image.hpp"
+#include "libpaxtor/registry/machine/machine.hpp"
+#include "libpaxtor/session/voter/backup.hpp"
+#include "libpaxtor/session/voter/new_cluster.hpp"
+#include "libpaxtor/storage/seeded_store.hpp"
+#include "libpaxtor/storage/snapshot_file.hpp"
+#include "tools/cli/exit_status.hpp"
+#include "tools/cli/owners.hpp"
+#include "tools/cli/progress.hpp"
+#include "tools/cli/query.hpp"
+#include "tools/cli/text.hpp"
+#include "tools/commands/commands.hpp"
+
+namespace paxtor::tools {
+
+namespace {
+
+using storage::snapshot_file;
+
+struct snapshot_save_args : query_args {
+  std::string file;
+};
+
+struct snapshot_file_args {
+  std::string file;
+  std::string data_dir;
+  bool json = false;
+};
+
+storage::byte_progress report_as(progress_reporter& progress, const char* step) {
+  return [&progress, step](std::uint64_t done, std::uint64_t total) {
+    progress.step(step, done, total);
+  };
+}
+
+std::string utc_text(std::uint64_t unix_ms) {
+  const auto seconds = static_cast<std::time_t>(unix_ms / 1000);
+  std::tm parts{};
+  char text[64] = "-";
+  if (::gmtime_r(&seconds, &parts) != nullptr)
+    std::strftime(text, sizeof text, "%Y-%m-%d %H:%M:%S UTC", &parts);
+  return text;
+}
+
+/// Loads the image as a voter would, and counts its content. Throws a `failure`.
+cluster_counts verify_image(const std::string& path, const snapshot_file& file,
+                            progress_reporter& progress) {
+  progress.step("checking the data");
+  if (!registry::is_image(file.image.view()))
+    throw failure{path + " holds data of a newer version of paxtor: use that version",
+                  exit_failure};
+  registry::machine state;
+  if (!state.restore(file.image))
+    throw failure{path + " matches its checksum, but its data is inconsistent: use another backup",
+                  exit_failure};
+  return state.ask(registry::query_counts{});
+}
+
+/// Throws a `failure`.
+snapshot_file load_snapshot_file(const std::string& path, progress_reporter& progress) {
+  const auto file = storage::read_snapshot_file(path, report_as(progress, "reading the file"));
+  if (!file)
+    throw failure{file.why(), exit_failure};
+  return *file;
+}
+
+/// The fields that all three commands print.
+nlohmann::json snapshot_json(const std::string& path, const snapshot_file& file,
+                             const cluster_counts& counts) {
+  const auto& header = file.header;
+  return {{"file", path},
+          {"format", file.format},
+          {"cluster", header.cluster_name},
+          {"cluster_id", to_string(header.cluster)},
+          {"ttl_ms", header.ttl_ms},
+          {"saved_at_ms", header.saved_unix_ms},
+          {"last_slot", header.upto.value},
+          {"last_index", header.last.value},
+          {"data_bytes", header.image_bytes},
+          {"data_sha256", to_hex(header.image_sha256)},
+          {"entries", counts.entries},
+          {"locks", counts.locks},
+          {"singletons", counts.names},
+          {"sessions", counts.sessions}};
+}
+
+std::string snapshot_summary(const snapshot_file& file, const cluster_counts& counts) {
+  return "cluster " + printable(file.header.cluster_name) + " (id " + to_string(file.header.cluster)
+         + ") as of " + utc_text(file.header.saved_unix_ms) + "; entries: "
+         + std::to_string(counts.entries) + ", locks: " + std::to_string(counts.locks)
+         + ", singletons: " + std::to_string(counts.names);
+}
+
+// -- save -----------------------------------------------------------------------------------------
+
+/// Throws a `failure`.
+registry::backup_part fetch_backup_part(client& node, const detail::backup_request& request) {
+  auto part = await<registry::backup_part>(
+    node.system(), request.deadline + std::chrono::seconds{1},
+    [api = node.api(), request](caf::event_based_actor* self) { return request.send(api, self); });
+  if (part)
+    return std::move(*part);
+  // An older leader answers with the counts. An older voter that relays may drop the cursor.
+  if (code_of(part.error()) == errc::invalid)
+    throw failure{"the voters run a version of paxtor without 'snapshot save': upgrade all "
+                  "voters first. Nothing was saved",
+                  exit_failure};
+  throw failure{describe(part.error()) + ". Nothing was saved", status_of(part.error())};
+}
+
+/// `patience` applies to each part. Throws a `failure`.
+session::backup_download download_backup(client& node, std::chrono::milliseconds patience,
+                                         progress_reporter& progress) {
+  constexpr unsigned max_restarts = 20;
+  constexpr std::chrono::milliseconds restart_pause{200};
+  // Parts shrink on a slow link, so that this node's own lease renewals get through.
+  constexpr std::chrono::milliseconds slow_part{200};
+  constexpr std::uint64_t min_part_bytes = 8U << 10;
+  auto part_bytes = min_part_bytes;
+  session::backup_download download;
+  while (!download.complete()) {
+    auto cursor = download.cursor();
+    cursor.max_bytes = part_bytes;
+    if (cursor.next.valid())
+      progress.step("downloading the log", download.slots(),
+                    download.slots() + download.slots_missing());
+    else
+      progress.step("downloading the snapshot", cursor.offset, download.snapshot_bytes());
+
+    const auto restarts = download.restarts();
+    const auto asked_at = std::chrono::steady_clock::now();
+    download.add(fetch_backup_part(node, {cursor, patience}));
+    const bool slow = std::chrono::steady_clock::now() - asked_at > slow_part;
+    part_bytes = std::clamp(slow ? part_bytes / 2 : part_bytes * 2, min_part_bytes,
+                            session::max_backup_part_bytes);
+
+    if (download.restarts() > max_restarts)
+      throw failure{"the download had to start over " + std::to_string(download.restarts())
+                      + " times: the leader keeps changing, or the cluster writes faster than this "
+                        "link reads. Nothing was saved; try again closer to the voters",
+                    exit_failure};
+    if (download.restarts() > restarts)
+      std::this_thread::sleep_for(restart_pause);
+  }
+  return download;
+}
+
+/// Joins, downloads, leaves, and then replays the log. Throws a `failure`.
+snapshot_file fetch_snapshot_file(const snapshot_save_args& args,
+                                  std::chrono::milliseconds patience, progress_reporter& progress) {
+  auto node = join_for_command(args.given, "snapshot");
+  storage::snapshot_header header;
+  header.cluster_name = node->options().cluster;
+  header.cluster = cluster_id{node->api().status().cluster_id};
+  header.ttl_ms = static_cast<std::uint64_t>(node->options().ttl.count());
+  header.saved_unix_ms = static_cast<std::uint64_t>(now().time_since_epoch().count());
+  const auto download = download_backup(*node, patience, progress);
+  node.reset();
+
+  progress.step("loading the snapshot");
+  const auto state = download.replay_all(
+    [&](std::uint64_t done) { progress.step("replaying the log", done, download.slots()); });
+  if (!state)
+    throw failure{state.why(), exit_failure};
+  header.upto = state->upto;
+  header.last = state->last;
+  return storage::make_snapshot_file(std::move(header), state->image);
+}
+
+/// Holds back signals in this thread while it lives, so that Ctrl-C leaves no temporary file.
+class deferred_signals {
+public:
+  deferred_signals() {
+    sigset_t ending;
+    sigemptyset(&ending);
+    for (const int number : {SIGHUP, SIGINT, SIGTERM, SIGXFSZ})
+      sigaddset(&ending, number);
+    pthread_sigmask(SIG_BLOCK, &ending, &before_);
+  }
+  ~deferred_signals() { pthread_sigmask(SIG_SETMASK, &before_, nullptr); }
+  deferred_signals(const deferred_signals&) = delete;
+  deferred_signals& operator=(const deferred_signals&) = delete;
+
+private:
+  sigset_t before_{};
+};
+
+int run_snapshot_save(const snapshot_save_args& args, std::chrono::milliseconds patience) {
+  if (args.file == "-")
+    return complain("a snapshot cannot be written to stdout: give the name of a file", exit_usage);
+  if (const auto checked = storage::check_snapshot_target(args.file); !checked.ok())
+    return complain(checked.why, exit_unavailable);
+  progress_reporter progress;
+  const auto file = fetch_snapshot_file(args, patience, progress);
+  // An earlier backup is replaced only by one that is known to load.
+  const auto counts = verify_image(args.file, file, progress);
+  {
+    const deferred_signals until_written;
+    const auto written =
+      storage::write_snapshot_file(args.file, file, report_as(progress, "writing the file"));
+    if (!written.ok())
+      return complain(written.why, exit_unavailable);
+  }
+  if (args.given.json)
+    print_json(snapshot_json(args.file, file, counts));
+  else
+    std::cout << "Saved " << printable(args.file) << ": " << snapshot_summary(file, counts)
+              << ".\n";
+  return exit_ok;
+}
+
+// -- inspect --------------------------------------------------------------------------------------
+
+int run_snapshot_inspect(const snapshot_file_args& args) {
+  progress_reporter progress;
+  const auto file = load_snapshot_file(args.file, progress);
+  const auto counts = verify_image(args.file, file, progress);
+  if (args.json) {
+    print_json(snapshot_json(args.file, file, counts));
+    return exit_ok;
+  }
+  const auto& header = file.header;
+  table out{{"FIELD", "VALUE"}};
+  out.add({"file", args.file});
+  out.add({"format", std::to_string(file.format)});
+  out.add({"cluster", header.cluster_name + " (id " + to_string(header.cluster) + ")"});
+  out.add({"ttl", std::to_string(header.ttl_ms) + "ms"});
+  out.add({"saved", utc_text(header.saved_unix_ms)});
+  out.add({"log", "up to slot " + to_string(header.upto) + ", index " + to_string(header.last)});
+  out.add({"entries", std::to_string(counts.entries)});
+  out.add({"locks", std::to_string(counts.locks)});
+  out.add({"singletons", std::to_string(counts.names)});
+  out.add({"sessions", std::to_string(counts.sessions)});
+  out.add({"size", std::to_string(header.image_bytes) + " bytes of data"});
+  out.add({"checksum", "ok, SHA-256 " + to_hex(header.image_sha256)});
+  out.print(std::cout);
+  return exit_ok;
+}
+
+// -- restore --------------------------------------------------------------------------------------
+
+int run_snapshot_restore(const snapshot_file_args& args) {
+  if (args.data_dir.empty())
+    return complain("--data-dir is empty: give the voter's new data directory", exit_usage);
+  if (const auto checked = storage::check_no_store(args.data_dir); !checked.ok())
+    return complain(checked.why, exit_unavailable);
+  progress_reporter progress;
+  const auto file = load_snapshot_file(args.file, progress);
+  const auto counts = verify_image(args.file, file, progress);
+  progress.step("preparing the data");
+  const auto image = session::first_image(file.image);
+  if (!image)
+    return complain(args.file + " cannot be made the state of a new cluster", exit_failure);
+  const paxos::write_snapshot seed{file.header.upto, file.header.last, {}, *image};
+
+  const auto lock = actors::data_dir::open(args.data_dir, "paxtor snapshot restore");
+  if (!lock)
+    return complain(lock.error());
+  // The cluster id follows from the voter ids, so every restore makes another cluster.
+  std::random_device source;
+  const auto voter = generator{(std::uint64_t{source()} << 32) | source()}.make_id<voter_id>();
+  const auto created = storage::create_seeded_store(args.data_dir, voter, seed,
+                                                    report_as(progress, "writing the store"));
+  if (!created.ok())
+    return complain(created.why, exit_unavailable);
+  if (args.json) {
+    auto report = snapshot_json(args.file, file, counts);
+    report["data_dir"] = args.data_dir;
+    report["voter"] = to_string(voter);
+    print_json(report);
+    return exit_ok;
+  }
+  std::cout << "Restored into " << printable(args.data_dir) << ": "
+            << snapshot_summary(file, counts) << ".\nNext steps:\n"
+            << "  1. Stop every node of the old cluster that still runs.\n"
+            << "  2. Restore the same file for each of the other voters.\n"
+            << "  3. Start all voters with 'paxtor node'. They form a cluster with a new id.\n";
+  return exit_ok;
+}
+
+void add_snapshot_save(CLI::App& parent, command_line& line) {
+  const auto [sub, args] = add_query(
+    parent, line, "save", "Write a backup of the running cluster to a file", run_snapshot_save);
+  sub->add_option("FILE", args->file, "the file to write; an earlier snapshot is replaced")
+    ->required();
+  add_query_flags(*sub, *args);
+  sub->footer(
+    R"(The backup holds everything that was acknowledged before the command began, and the cluster
+keeps working meanwhile. FILE is replaced atomically, and only its owner can read it. --timeout
+limits the wait for each part, not the whole download.
+
+Example:
+  paxtor snapshot save /var/backups/paxtor.snap)");
+}
+
+/// Adds a subcommand that reads FILE and needs no cluster.
+auto add_snapshot_reader(CLI::App& parent, command_line& line, const char* name, const char* help,
+                         int (*run)(const snapshot_file_args&)) {
+  auto args = std::make_shared<snapshot_file_args>();
+  auto* sub = parent.add_subcommand(name, help);
+  sub->add_option("FILE", args->file, "a file that 'paxtor snapshot save' wrote")->required();
+  sub->add_flag("--json", args->json, "print one line of JSON");
+  sub->callback([args, run, &line] { line.chosen = [args, run] { return run(*args); }; });
+  return std::pair{sub, args};
+}
+
+} // namespace
+
+void add_snapshot_command(CLI::App& app, command_line& line) {
+  auto* group = app.add_subcommand("snapshot", "Save, inspect or restore a backup of the cluster");
+  group->require_subcommand(1);
+  group->footer("Example:\n  paxtor snapshot save /var/backups/paxtor.snap");
+  add_snapshot_save(*group, line);
+
+  add_snapshot_reader(*group, line, "inspect", "Verify a backup and print what it holds",
+                      run_snapshot_inspect)
+    .first->footer(
+      R"(Needs no cluster and changes nothing. Status 1 if the file is unreadable, truncated
+or damaged.
+
+Example:
+  paxtor snapshot inspect /var/backups/paxtor.snap)");
+
+  const auto [restore, args] =
+    add_snapshot_reader(*group, line, "restore", "Prepare one voter of a new cluster from a backup",
+                        run_snapshot_restore);
+  restore->add_option("--data-dir", args->data_dir, "the voter's data directory, without a store")
+    ->type_name("DIR")
+    ->required();
+  restore->footer(
+    R"(Run it once for each voter, with the same file and as the user that runs the node. Then start
+the voters as usual; their names, addresses and number may differ from the old ones. They form a
+cluster with a new id, which nodes of the old cluster cannot join. Everything written after the
+backup is lost. Stop all nodes of the old cluster first, and never start its voters again.
+
+Example, for the voter a:
+  paxtor snapshot restore /var/backups/paxtor.snap --data-dir data/a
+  paxtor node --name a --data-dir data/a)");
+}
+
+} // namespace paxtor::tools

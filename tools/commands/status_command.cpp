@@ -1,0 +1,146 @@
+/// `paxtor status`: the cluster at a glance.
+
+#include <algorithm>
+#include <iostream>
+#include <map>
+
+#include <CLI/CLI.hpp>
+
+#include "actors/config/plan.hpp"
+#include "libpaxtor/registry/commands.hpp"
+#include "libpaxtor/registry/level.hpp"
+#include "net/transport/tls.hpp"
+#include "tools/cli/exit_status.hpp"
+#include "tools/cli/query.hpp"
+#include "tools/cli/text.hpp"
+#include "tools/commands/commands.hpp"
+
+#include <unistd.h>
+
+namespace paxtor::tools {
+
+namespace {
+
+using nlohmann::json;
+
+/// The version of Paxtor on each node but this command's own, by the node's name.
+std::map<std::string, std::string> versions_of(const member_list& nodes, const std::string& own) {
+  std::map<std::string, std::string> result;
+  for (const auto& node : nodes.members) {
+    const auto label = node.labels.find(registry::version_label);
+    if (node.open && node.node != own)
+      result.emplace(node.node, label != node.labels.end() ? label->second : "0.1.0");
+  }
+  return result;
+}
+
+/// As "0.1.0 on c; 0.2.0 on a, b".
+std::string show_versions(const std::map<std::string, std::string>& versions) {
+  constexpr std::size_t most_named = 8;
+  std::map<std::string, std::vector<std::string>> nodes;
+  for (const auto& [node, version] : versions)
+    nodes[version].push_back(node);
+  std::vector<std::string> parts;
+  for (const auto& [version, names] : nodes)
+    parts.push_back(version + " on "
+                    + (names.size() <= most_named ? join_text(names, ", ")
+                                                  : std::to_string(names.size()) + " nodes"));
+  return join_text(parts, "; ");
+}
+
+/// One line for each node whose settings put the cluster at risk.
+std::vector<std::string> cluster_warnings(const member_list& list) {
+  std::vector<std::string> result;
+  for (const auto& member : list.members)
+    if (member.open && member.labels.contains(actors::data_dir_label))
+      result.push_back(actors::data_dir_warning(member.node));
+  return result;
+}
+
+int run_status(const query_args& args, std::chrono::milliseconds patience) {
+  const auto node = join_for_command(args.given, "status");
+  const auto& api = node->api();
+  const auto counts =
+    ask_cluster<cluster_counts>(*node, patience, [&](caf::event_based_actor* self) {
+      return api.counts(self, {.deadline = patience});
+    });
+  const auto local = api.status();
+  const auto cluster_id = std::to_string(local.cluster_id);
+  const auto& cluster_name = node->options().cluster;
+  const auto log = ask_cluster<voter_set>(
+    *node, patience, [&](auto* self) { return api.voters(self, {.deadline = patience}); });
+  // Those that vote now, which the settings may not know.
+  std::vector<std::string> voter_names;
+  auto voters = json::array();
+  for (const auto& voter : log.voters) {
+    voter_names.push_back(voter.node);
+    voters.push_back({{"name", voter.node}, {"address", voter.address}});
+  }
+  const auto members = ask_cluster<member_list>(
+    *node, patience, [&](auto* self) { return api.members(self, {.deadline = patience}); });
+  const auto versions = versions_of(members, api.node_name());
+  const auto nodes = counts.sessions - 1; // without this command
+  auto warnings = cluster_warnings(members);
+  for (const auto& voter : log.voters)
+    if (!voter.alive)
+      warnings.push_back("voter " + voter.node + " does not answer: see paxtor members");
+  const auto links = link_warnings_of(*node);
+  warnings.insert(warnings.end(), links.lines.begin(), links.lines.end());
+  if (args.given.json) {
+    print_json({{"cluster", cluster_name},
+                {"cluster_id", cluster_id},
+                {"leader", local.leader.empty() ? json(nullptr) : json(local.leader)},
+                {"voters", voters},
+                {"members", nodes},
+                {"level", counts.level},
+                {"versions", versions},
+                {"certificate_left_ms", json(local)["certificate_left_ms"]},
+                {"warnings", warnings},
+                {"outdated_voter_lists", links.outdated},
+                {"counts", counts}});
+    return exit_ok;
+  }
+  const style look{STDOUT_FILENO};
+  const auto row = [&](const char* label, const std::string& value) {
+    std::cout << look.dim(pad(label, 11)) << printable(value) << '\n';
+  };
+  row("cluster", cluster_name + " (id " + cluster_id + ")");
+  row("leader", local.leader.empty() ? "-" : local.leader);
+  row("voters", join_text(voter_names, ", "));
+  row("nodes", std::to_string(nodes) + " (and this command)");
+  row("versions", show_versions(versions));
+  row("level", std::to_string(counts.level)
+                 + (counts.level < registry::newest_level
+                      ? " (when all voters are upgraded: paxtor members raise-level)"
+                      : ""));
+  if (!counts.granting)
+    row("grants", "none yet: this new cluster waits until an earlier one's leases have ended");
+  row("locks", std::to_string(counts.locks) + " held by " + std::to_string(counts.owners)
+                 + " owners, " + std::to_string(counts.waiters) + " waiting");
+  row("names", std::to_string(counts.names) + " singletons");
+  row("entries", std::to_string(counts.entries));
+  row("log", "at index " + std::to_string(counts.last_index) + ", epoch "
+               + std::to_string(counts.round) + "." + std::to_string(counts.leader));
+  if (local.certificate_left) {
+    const auto days = std::chrono::floor<std::chrono::days>(*local.certificate_left).count();
+    row("tls", node->options().tls_certificate + " expires in " + std::to_string(days) + " days"
+                 + (days < net::warn_days ? ": renew it" : ""));
+  }
+  for (const auto& warning : warnings)
+    row("warning", warning);
+  flush_output();
+  return exit_ok;
+}
+
+} // namespace
+
+void add_status_command(CLI::App& app, command_line& line) {
+  const auto [sub, args] =
+    add_query(app, line, "status",
+              "Show the leader, the voters, and counts of locks and singletons", run_status);
+  add_query_flags(*sub, *args);
+  sub->footer(
+    "Example:\n  PAXTOR_VOTERS=a=127.0.0.1:4801,b=127.0.0.1:4802,c=127.0.0.1:4803 paxtor status");
+}
+
+} // namespace paxtor::tools

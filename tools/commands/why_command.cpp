@@ -1,0 +1,130 @@
+/// `paxtor why`: who holds a key, since when it was last heard of, and who waits.
+
+#include <iostream>
+
+#include <CLI/CLI.hpp>
+
+#include "tools/cli/exit_status.hpp"
+#include "tools/cli/owners.hpp"
+#include "tools/cli/query.hpp"
+#include "tools/cli/text.hpp"
+#include "tools/commands/commands.hpp"
+
+namespace paxtor::tools {
+
+namespace {
+
+/// How many waiters are listed for people.
+constexpr std::size_t most_shown = 10;
+
+struct why_args : query_args {
+  std::string key;
+};
+
+const char* ending(end_reason reason) {
+  switch (reason) {
+    case end_reason::process_died:
+      return "its process ended, as its guardian certified";
+    case end_reason::store_reopened:
+      return "another process took over its data directory";
+    case end_reason::forced:
+      return "it was released by force";
+    case end_reason::expired:
+      return "its lease expired";
+    case end_reason::exited:
+    case end_reason::left:
+      break;
+  }
+  return "it left the cluster";
+}
+
+void print_holder(const std::string& name, const lock_holder& holder) {
+  std::cout << name << " is held by " << show_owner(holder) << show_since(holder.at) << ", token "
+            << holder.token << (holder.kind == ownership::strict ? ", strict" : "") << ".\n";
+  if (const auto& from = holder.taken_from)
+    std::cout << "  Taken from node " << printable(from->node) << ": " << ending(from->reason)
+              << (from->detail.empty() ? "" : " (" + printable(from->detail) + ")") << ".\n";
+  if (!holder.session_open) {
+    std::cout << "  Its node is gone, and the lock is strict: only proof that the owner has ended "
+                 "frees it.\n"
+                 "  The owner may still run. If you know that it has ended: paxtor release --force "
+              << name << "\n";
+    return;
+  }
+  if (!holder.silent)
+    return;
+  std::cout << "  Its node last renewed its lease " << show(holder.silent) << " ago";
+  if (holder.release_due_in)
+    std::cout << "; without another renewal the lock is freed in " << show(holder.release_due_in);
+  std::cout << ".\n";
+}
+
+void print_waiting(const lock_report& answer) {
+  const auto count = answer.waiting_count;
+  if (count == 0)
+    return;
+  std::cout << "  " << count << (count == 1 ? " waiter:" : " waiters:") << '\n';
+  for (const auto& waiter : answer.waiting)
+    if (waiter.position <= most_shown)
+      std::cout << "  " << waiter.position << ". " << show_owner(waiter) << show_since(waiter.at)
+                << '\n';
+  if (count > most_shown)
+    std::cout << "  and " << count - most_shown << " more\n";
+}
+
+void print_singleton(const singleton_report& name) {
+  const bool paused = name.failures && name.failures->restart_in;
+  std::cout << "As a singleton it is " << (paused ? "waiting for a restart" : to_string(name.state))
+            << " on node " << printable(name.node) << ", a " << printable(name.type)
+            << (name.note.empty() ? "" : " (" + printable(name.note) + ")") << show_since(name.at)
+            << ", token " << name.token << ".\n";
+  if (!name.unreachable.empty())
+    std::cout << "  That node cannot be reached from here: " << printable(name.unreachable)
+              << ". Check the address that it advertises.\n";
+  if (const auto& told = name.failures; told && told->in_a_row > 0)
+    std::cout << "  It has failed "
+              << (told->in_a_row == 1 ? "once" : std::to_string(told->in_a_row) + " times in a row")
+              << " (" << printable(told->last) << "); "
+              << (told->restart_in ? "it restarts in " + show(told->restart_in)
+                                   : std::string{"it runs again"})
+              << ".\n";
+}
+
+int run_why(const why_args& args, std::chrono::milliseconds patience) {
+  const auto about = typed_key(args.key);
+  const auto node = join_for_command(args.given, "why");
+  const auto answer = ask_cluster<lock_report>(*node, patience, [&](caf::event_based_actor* self) {
+    return node->api().why(self, about, {.deadline = patience});
+  });
+  if (args.given.json) {
+    print_json(answer);
+    return exit_ok;
+  }
+  if (answer.holder)
+    print_holder(about.text(), *answer.holder);
+  else if (answer.state == lock_state::reserved)
+    std::cout << about.text()
+              << " is not held, but reserved: its first waiter also waits for another key, or is "
+                 "about to get the lock.\n";
+  else if (answer.singleton)
+    std::cout << "No lock " << about.text() << " is held.\n";
+  else
+    std::cout << about.text() << " is free.\n";
+  print_waiting(answer);
+  if (answer.singleton)
+    print_singleton(*answer.singleton);
+  flush_output();
+  return exit_ok;
+}
+
+} // namespace
+
+void add_why_command(CLI::App& app, command_line& line) {
+  const auto [sub, args] =
+    add_query(app, line, "why", "Show the holder of a lock, its note, and the waiters", run_why);
+  sub->add_option("KEY", args->key, typed_help)->required();
+  add_query_flags(*sub, *args);
+  sub->footer("Example:\n  paxtor why stock/42");
+}
+
+} // namespace paxtor::tools
