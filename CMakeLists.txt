@@ -33,7 +33,6 @@ if(CAF_VERSION VERSION_GREATER_EQUAL 1)
 endif()
 find_package(spdlog REQUIRED)
 find_package(libuv MODULE REQUIRED)
-find_package(httplib MODULE REQUIRED)
 find_package(prometheus-cpp MODULE REQUIRED)
 # Its CMake packages have a name for each version.
 find_path(PAXTOR_MSGPACK_FOLDER msgpack.hpp REQUIRED DOC "The folder of msgpack's C++ headers")
@@ -51,9 +50,6 @@ include(PaxtorPrograms)
 # The program of the next version links its own versions.
 set_source_files_properties(libpaxtor/session/wire/versions.cpp PROPERTIES SKIP_UNITY_BUILD_INCLUSION ON)
 
-# A large header that nothing else includes.
-set_source_files_properties(actors/http/server.cpp PROPERTIES SKIP_UNITY_BUILD_INCLUSION ON)
-
 # Floors that share most of their headers are one library, compiled at once: see docs/internals/building.md.
 # Floors 0 to 2: no CAF.
 paxtor_library(core DIR libpaxtor/base libpaxtor/paxos libpaxtor/registry libpaxtor/session
@@ -65,7 +61,7 @@ paxtor_library(transport DIR net/transport net/guardian LINK paxtor_core OpenSSL
 # Floors 3 and 4: CAF.
 paxtor_library(actors DIR net/telemetry net/caf net/links actors CAF
                LINK paxtor_transport paxtor_storage
-               PRIVATE_LINK spdlog::spdlog httplib::httplib prometheus-cpp::core)
+               PRIVATE_LINK spdlog::spdlog prometheus-cpp::core)
 # Where a program that was linked with an installed Paxtor finds its guardian.
 target_compile_definitions(paxtor_actors PRIVATE "PAXTOR_BINDIR=\"${CMAKE_INSTALL_FULL_BINDIR}\"")
 # Each node tells the cluster its version.

@@ -39,8 +39,18 @@ endforeach()
 # It needs a cluster: the test of docs/start.md runs it.
 paxtor_example(tickets)
 
-# Paxtor needs that library too, and has found it.
-paxtor_example(http_counter httplib::httplib)
+# This example serves HTTP with cpp-httplib, which Paxtor does not need.
+list(APPEND CMAKE_MODULE_PATH "${CMAKE_CURRENT_SOURCE_DIR}")
+if(PAXTOR_BUILD_TESTS)
+  find_package(httplib MODULE REQUIRED)
+else()
+  find_package(httplib MODULE QUIET)
+endif()
+if(httplib_FOUND)
+  paxtor_example(http_counter httplib::httplib)
+else()
+  message(STATUS "The example http_counter is left out: it needs cpp-httplib (libcpp-httplib-dev)")
+endif()
 if(PAXTOR_BUILD_TESTS)
   add_executable(example-http_counter_test http_counter_test.cpp)
   target_link_libraries(example-http_counter_test PRIVATE httplib::httplib nlohmann_json::nlohmann_json

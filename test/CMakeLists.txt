@@ -32,10 +32,9 @@ if(PAXTOR_UNITY)
   set_property(SOURCE actors/main.cpp PROPERTY SKIP_UNITY_BUILD_INCLUSION ON)
 endif()
 
-paxtor_tests(paxtor-http-tests DIR actors/http CAF LINK paxtor_actors httplib::httplib)
+paxtor_tests(paxtor-http-tests DIR actors/http CAF LINK paxtor_actors)
 target_sources(paxtor-http-tests PRIVATE actors/nodes.cpp)
 target_compile_definitions(paxtor-http-tests PRIVATE "PAXTOR_ROOT=\"${PROJECT_SOURCE_DIR}\"")
-set_source_files_properties(actors/http/tls_test.cpp PROPERTIES SKIP_UNITY_BUILD_INCLUSION ON)
 
 if(PAXTOR_BUILD_TOOLS)
   paxtor_tests(paxtor-cluster-tests DIR system/cluster LINK paxtor_processes)

@@ -9,6 +9,47 @@
 
 namespace paxtor::http {
 
+namespace {
+
+/// Of every answer. A page may load what this node has, and nothing else; nobody may frame it, nor
+/// read it from another site.
+constexpr std::string_view usual_headers =
+  "Content-Security-Policy: default-src 'self'; base-uri 'none'; form-action 'none'; "
+  "frame-ancestors 'none'; object-src 'none'\r\n"
+  "X-Content-Type-Options: nosniff\r\n"
+  "Referrer-Policy: no-referrer\r\n"
+  "Cross-Origin-Resource-Policy: same-origin\r\n"
+  "Cross-Origin-Opener-Policy: same-origin\r\n"
+  "Cache-Control: no-store\r\n"
+  "Connection: close\r\n";
+
+const char* reason_phrase(int status) {
+  switch (status) {
+    case 200:
+      return "OK";
+    case 400:
+      return "Bad Request";
+    case 404:
+      return "Not Found";
+    case 405:
+      return "Method Not Allowed";
+    case 414:
+      return "URI Too Long";
+    case 421:
+      return "Misdirected Request";
+    case 431:
+      return "Request Header Fields Too Large";
+    case 500:
+      return "Internal Server Error";
+    case 503:
+      return "Service Unavailable";
+    case 504:
+      return "Gateway Timeout";
+    default:
+      return "";
+  }
+}
+
 std::string date_now() {
   using namespace std::chrono;
   constexpr const char* week[] = {"Sun", "Mon", "Tue", "Wed", "Thu", "Fri", "Sat"};
@@ -24,6 +65,27 @@ std::string date_now() {
                 year[static_cast<unsigned>(date.month()) - 1], static_cast<int>(date.year()),
                 static_cast<int>(time.hours().count()), static_cast<int>(time.minutes().count()),
                 static_cast<int>(time.seconds().count()));
+  return text;
+}
+
+} // namespace
+
+std::string response_bytes(const request& asked, const reply& answer) {
+  auto text =
+    "HTTP/1.1 " + std::to_string(answer.status) + " " + reason_phrase(answer.status) + "\r\n";
+  const auto add = [&text](std::string_view name, std::string_view value) {
+    text.append(name).append(": ").append(value).append("\r\n");
+  };
+  text += usual_headers;
+  add("Date", date_now());
+  if (answer.status == 405)
+    add("Allow", "GET, HEAD");
+  add("Content-Type", answer.type);
+  if (!answer.stream)
+    add("Content-Length", std::to_string(answer.body.size()));
+  text += "\r\n";
+  if (!asked.head_only)
+    text += answer.body;
   return text;
 }
 

@@ -1,8 +1,7 @@
 #pragma once
 
 /// \file
-/// A request and its answer, as everything here knows them: without the library that reads and
-/// writes them.
+/// A request and its answer.
 
 #include <functional>
 #include <map>
@@ -16,6 +15,8 @@ struct request {
   std::string path; ///< decoded: bytes of any kind
   std::multimap<std::string, std::string> query;
   std::string last_event_id; ///< what a browser sends when it comes back to a stream
+  bool head_only = false;    ///< the method is HEAD
+  bool operator==(const request&) const = default;
 };
 
 /// Sends some bytes of a stream; none: only looks. False: the client has gone, or takes nothing any
@@ -32,25 +33,9 @@ struct reply {
 
 using handler = std::function<reply(const request&)>;
 
-struct header {
-  std::string_view name;
-  std::string_view value;
-};
-
-/// Of every answer. A page may load what this node has, and nothing else; nobody may frame it, nor
-/// read it from another site.
-inline constexpr header usual_headers[] = {
-  {"Content-Security-Policy", "default-src 'self'; base-uri 'none'; form-action 'none'; "
-                              "frame-ancestors 'none'; object-src 'none'"},
-  {"X-Content-Type-Options", "nosniff"},
-  {"Referrer-Policy", "no-referrer"},
-  {"Cross-Origin-Resource-Policy", "same-origin"},
-  {"Cross-Origin-Opener-Policy", "same-origin"},
-  {"Cache-Control", "no-store"},
-};
-
-/// Of every answer: when it was made.
-[[nodiscard]] std::string date_now();
+/// The bytes that begin the response to `asked`: status line, headers and body. A stream's bytes
+/// follow them until the connection is closed.
+[[nodiscard]] std::string response_bytes(const request& asked, const reply& answer);
 
 /// Of /livez: whoever can answer lives.
 [[nodiscard]] inline reply is_live() {

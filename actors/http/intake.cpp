@@ -128,16 +128,7 @@ bool intake::advance(client& one) {
         return true;
       continue;
     }
-    const auto from = std::max(one.text.size(), head_end.size()) - head_end.size();
-    one.text.append(bytes, moved);
-    const auto end = one.text.find(head_end, from);
-    if (end != std::string::npos)
-      one.text.resize(end + head_end.size());
-    if (one.text.size() > max_head_bytes)
-      one.text.resize(max_head_bytes);
-    else if (end == std::string::npos)
-      continue;
-    if (judge(one))
+    if (collect_head(one.text, {bytes, moved}) && judge(one))
       return true;
   }
 }
@@ -145,12 +136,12 @@ bool intake::advance(client& one) {
 bool intake::judge(client& one) {
   const auto head = read_head(one.text);
   if (head.status != 0) {
-    say(one, refusal(head.status, head.problem));
+    say(one, head.parsed, refusal(head.status, head.problem));
     return false;
   }
   if (!is_ours(one, head.host)) {
     say(
-      one,
+      one, head.parsed,
       refusal(
         421, "this node is not '" + head.host
                + "': use localhost, its listen address, or a name in its certificate as the host"));
@@ -158,14 +149,15 @@ bool intake::judge(client& one) {
   }
   // Another thread may close the socket from here on.
   one.socket.reset();
-  arrival what{std::move(one.by), head.text};
+  arrival what{std::move(one.by), head.parsed};
   if (options_.take(what))
     return true;
   one.by = std::move(what.by);
   // Whoever watches the process would end it for being busy.
-  say(one, head.text.starts_with("GET /livez ") || head.text.starts_with("HEAD /livez ")
-             ? is_live()
-             : refusal(503, "too many concurrent requests: try again in a second"));
+  say(one, head.parsed,
+      head.parsed.path == "/livez"
+        ? is_live()
+        : refusal(503, "too many concurrent requests: try again in a second"));
   return false;
 }
 
@@ -174,20 +166,8 @@ bool intake::is_ours(const client& one, const std::string& host) const {
          || (one.by.tls && has_name(::SSL_get_certificate(one.by.tls.get()), host));
 }
 
-void intake::say(client& one, const reply& what) {
-  auto text = "HTTP/1.1 " + std::to_string(what.status) + " \r\n";
-  const auto add = [&text](std::string_view name, std::string_view value) {
-    text.append(name).append(": ").append(value).append("\r\n");
-  };
-  for (const auto& [name, value] : usual_headers)
-    add(name, value);
-  add("Date", date_now());
-  if (what.status == 405)
-    add("Allow", "GET, HEAD");
-  add("Connection", "close");
-  add("Content-Type", what.type);
-  add("Content-Length", std::to_string(what.body.size()));
-  text += "\r\n" + what.body;
+void intake::say(client& one, const request& asked, const reply& what) {
+  const auto text = response_bytes(asked, what);
   // The first that is sent, and little: the socket takes it at once.
   std::size_t ignored = 0;
   [[maybe_unused]] const auto sent = one.by.transmit(text.data(), text.size(), ignored);

@@ -28,7 +28,7 @@ inline constexpr std::chrono::seconds head_patience{5};
 /// A request that may be answered, and the connection that it came by.
 struct arrival {
   net::channel by;
-  std::string head;
+  request asked;
 };
 
 struct intake_options {
@@ -73,7 +73,7 @@ private:
   [[nodiscard]] bool judge(client& one);
   [[nodiscard]] bool is_ours(const client& one, const std::string& host) const;
   /// Answers by itself, a little.
-  void say(client& one, const reply& what);
+  void say(client& one, const request& asked, const reply& what);
 
   intake_options options_;
   net::event_loop loop_;

@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <cctype>
+#include <charconv>
 #include <utility>
 
 #include "libpaxtor/base/text.hpp"
@@ -28,39 +29,76 @@ std::string host_of(std::string_view value) {
   return in_small_letters(value.substr(0, value.find(':')));
 }
 
-/// One line, which is cut off `rest`.
-std::string_view take_line(std::string_view& rest) {
-  const auto end = rest.find("\r\n");
-  const auto line = rest.substr(0, end);
-  rest.remove_prefix(end + 2);
-  return line;
+/// Cuts the text before the first `separator` off `rest`, and the separator too. Without a
+/// separator, it takes all of `rest`.
+std::string_view take_until(std::string_view& rest, std::string_view separator) {
+  const auto text = rest.substr(0, rest.find(separator));
+  rest.remove_prefix(std::min(text.size() + separator.size(), rest.size()));
+  return text;
 }
 
-/// Also '\r' or '\n' alone: who reads the line next would take it for two.
+/// Also '\r' or '\n' alone, which a proxy may have taken for the end of a line.
 bool has_control(std::string_view line) {
   return std::any_of(line.begin(), line.end(),
                      [](unsigned char c) { return (c < 0x20 && c != '\t') || c == 0x7f; });
 }
 
-} // namespace
+/// As in browsers, a '%' without two hexadecimal digits stands for itself. '+' stands for `plus`.
+std::string percent_decoded(std::string_view text, char plus) {
+  std::string result;
+  while (!text.empty()) {
+    unsigned char byte = 0;
+    if (text.size() >= 3 && text.front() == '%'
+        && std::from_chars(text.data() + 1, text.data() + 3, byte, 16).ptr == text.data() + 3) {
+      result += static_cast<char>(byte);
+      text.remove_prefix(3);
+    } else {
+      result += text.front() == '+' ? plus : text.front();
+      text.remove_prefix(1);
+    }
+  }
+  return result;
+}
 
-request_head read_head(std::string_view bytes) {
-  if (!bytes.ends_with(head_end))
+/// Splits before it decodes, so an encoded '?', '&' or '=' is data. So is every '=' after the first
+/// of a parameter.
+void read_target(std::string_view target, request& out) {
+  target = take_until(target, "#");
+  out.path = percent_decoded(take_until(target, "?"), '+');
+  while (!target.empty()) {
+    auto parameter = take_until(target, "&");
+    auto name = percent_decoded(take_until(parameter, "="), ' ');
+    auto value = percent_decoded(parameter, ' ');
+    // An exact repetition is not ambiguous.
+    const auto first = out.query.lower_bound(name);
+    const bool repeats = first != out.query.end() && first->first == name && first->second == value;
+    if (!name.empty() && !repeats)
+      out.query.emplace(std::move(name), std::move(value));
+  }
+}
+
+request_head read_lines(std::string_view rest) {
+  if (!rest.ends_with(head_end))
     return refused(431, "the request line and headers are longer than "
                           + std::to_string(max_head_bytes)
                           + " bytes: send fewer headers, or a shorter key");
-  request_head result;
-  auto rest = bytes;
-  const auto first = take_line(rest);
+  const auto first = take_until(rest, "\r\n");
   if (has_control(first))
     return refused(400, "the request has control characters: write them as %XX");
-  const auto method = first.substr(0, first.find(' '));
-  if (method != "GET" && method != "HEAD")
+  if (!first.starts_with("GET ") && !first.starts_with("HEAD "))
     return refused(405, "only GET and HEAD are allowed: the HTTP API is read-only; use the paxtor "
                         "program or the C++ API");
-  result.text = std::string{first} + "\r\n";
+  const auto words = split(first, ' ');
+  if (words.size() != 3 || (words[2] != "HTTP/1.1" && words[2] != "HTTP/1.0"))
+    return refused(400, "the request line is not of the form 'GET /PATH HTTP/1.1': write a space "
+                        "in the path as %20");
+  if (words[1].size() > max_target_bytes)
+    return refused(414, "the path is longer than " + std::to_string(max_target_bytes)
+                          + " bytes: use the paxtor program");
+  request_head result;
+  read_target(words[1], result.parsed);
   while (rest.size() > 2) {
-    const auto line = take_line(rest);
+    const auto line = take_until(rest, "\r\n");
     const auto colon = line.find(':');
     const auto name = in_small_letters(line.substr(0, colon));
     if (colon == std::string_view::npos || name.empty() || trimmed(name) != name
@@ -74,12 +112,28 @@ request_head read_head(std::string_view bytes) {
         return refused(400, "the request names two hosts: send one 'Host' header");
       result.host = host_of(value);
     }
-    if (name == "last-event-id")
-      result.text += std::string{line} + "\r\n";
+    if (name == "last-event-id" && result.parsed.last_event_id.empty())
+      result.parsed.last_event_id = value;
   }
   if (result.host.empty())
     return refused(400, "the request names no host: send a 'Host' header");
-  result.text += "\r\n";
+  return result;
+}
+
+} // namespace
+
+bool collect_head(std::string& head, std::string_view received) {
+  const auto searched = std::max(head.size(), head_end.size()) - head_end.size();
+  head.append(received.substr(0, max_head_bytes - head.size()));
+  const auto end = head.find(head_end, searched);
+  if (end != std::string::npos)
+    head.resize(end + head_end.size());
+  return end != std::string::npos || head.size() == max_head_bytes;
+}
+
+request_head read_head(std::string_view bytes) {
+  auto result = read_lines(bytes);
+  result.parsed.head_only = bytes.starts_with("HEAD ");
   return result;
 }
 

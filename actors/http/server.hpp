@@ -1,12 +1,15 @@
 #pragma once
 
 /// \file
-/// Answers requests by cpp-httplib, each on a thread of its own. Only server.cpp knows that
-/// library.
+/// Answers the requests that the intake has accepted, each on a thread of its own.
 
+#include <atomic>
 #include <chrono>
 #include <cstddef>
-#include <memory>
+#include <future>
+#include <optional>
+#include <string_view>
+#include <vector>
 
 #include "actors/http/exchange.hpp"
 #include "actors/http/intake.hpp"
@@ -32,9 +35,19 @@ public:
   server& operator=(const server&) = delete;
 
 private:
-  class engine;
+  /// Starts a thread for the request. False: there is no room, and `what` is as it was.
+  [[nodiscard]] bool take(arrival& what);
+  void respond(arrival& what) const;
+  /// False: the client has gone or is too slow, or the server ends.
+  [[nodiscard]] bool send(net::channel& to, std::string_view bytes) const;
+  [[nodiscard]] bool is_full() const { return busy_ >= max_answers; }
 
-  std::unique_ptr<engine> engine_;
+  const handler answer_;
+  std::atomic<bool> open_ = true;
+  std::atomic<std::size_t> busy_ = 0;
+  /// Each has a thread of its own. Those that are done go when the next begins.
+  std::vector<std::future<void>> answers_;
+  std::optional<intake> intake_;
 };
 
 } // namespace paxtor::http

@@ -56,6 +56,8 @@ list(REMOVE_DUPLICATES includes)
 list(JOIN includes "\n" includes)
 configure_file(examples.cpp.in examples.cpp @ONLY)
 paxtor_compat_program(paxtor-released-examples "${CMAKE_CURRENT_BINARY_DIR}/examples.cpp")
+list(APPEND CMAKE_MODULE_PATH "${PROJECT_SOURCE_DIR}/examples")
+find_package(httplib MODULE REQUIRED) # for http_counter
 target_link_libraries(paxtor-released-examples PRIVATE httplib::httplib)
 
 if(PAXTOR_BUILD_TOOLS)

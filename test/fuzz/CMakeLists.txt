@@ -1,6 +1,6 @@
 # Coverage-guided fuzzing: README.md. With PAXTOR_FUZZ each target is a libFuzzer program; in every build it is also a
 # program that replays kept inputs.
-set(PAXTOR_FUZZ_TARGETS frame term config rows machine replica voter)
+set(PAXTOR_FUZZ_TARGETS frame term config http rows machine replica voter)
 
 add_library(paxtor-fuzz-parts OBJECT making.cpp)
 target_link_libraries(paxtor-fuzz-parts PUBLIC paxtor_core PRIVATE paxtor_options)
@@ -44,6 +44,9 @@ foreach(target IN LISTS PAXTOR_FUZZ_TARGETS)
   if(target STREQUAL "config")
     # The reader of configuration files needs no CAF; what the values mean is asked above it.
     list(APPEND sources "${PROJECT_SOURCE_DIR}/tools/cli/config_file.cpp")
+  elseif(target STREQUAL "http")
+    list(APPEND sources "${PROJECT_SOURCE_DIR}/actors/http/request_head.cpp"
+                        "${PROJECT_SOURCE_DIR}/actors/http/exchange.cpp")
   endif()
   paxtor_fuzz_program(paxtor-fuzz-${target} ${sources})
   set(corpus "${CMAKE_CURRENT_SOURCE_DIR}/corpus/${target}.hex")

@@ -68,6 +68,5 @@ set(CPACK_DEBIAN_LIBRARY_DESCRIPTION "Headers, static libraries and the CMake pa
 # What paxtor-config.cmake looks for, and the guardian.
 set(CPACK_DEBIAN_LIBRARY_PACKAGE_DEPENDS
     "libcaf-dev, libssl-dev, libsqlite3-dev, nlohmann-json3-dev, libspdlog-dev, libuv1-dev, \
-libcpp-httplib-dev, prometheus-cpp-dev, \
-paxtor (= ${PROJECT_VERSION})")
+prometheus-cpp-dev, paxtor (= ${PROJECT_VERSION})")
 include(CPack)

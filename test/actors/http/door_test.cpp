@@ -84,6 +84,33 @@ TEST_CASE("http: lists come in pages") {
   CHECK(get(a.port, "/api/v1/locks?waited=1").json().at("locks").empty());
 }
 
+TEST_CASE("http: a prefix may contain '='") {
+  web_node a;
+  owner wanted{a, "env=prod/db"};
+  owner other{a, "prod/db"};
+  REQUIRE(wanted.result().ok());
+  REQUIRE(other.result().ok());
+  const auto locks = get(a.port, "/api/v1/locks?prefix=env=prod").json().at("locks");
+  REQUIRE(locks.size() == 1);
+  CHECK(locks.at(0).at("key") == "env=prod/db");
+}
+
+TEST_CASE("http: HEAD never gets a body") {
+  web_node a;
+  const std::vector<std::pair<std::string, int>> requests{
+    {"/api/v1/events HTTP/1.1\r\nHost: localhost", 200},
+    {"/nothing HTTP/1.1\r\nHost: localhost", 404},
+    {"/ HTTP/1.1\r\nHost: other.example", 421},
+    {"/ HTTP/1.1", 400},
+    {"/ HTTP/1.1\r\nX: " + std::string(20'000, 'x'), 431},
+  };
+  for (const auto& [request, status] : requests) {
+    const auto told = send_raw(a.port, "HEAD " + request + "\r\n\r\n");
+    CHECK(told.status == status);
+    CHECK(told.body.empty());
+  }
+}
+
 // The path has the key as a word of a command line, so that every key can be asked for.
 TEST_CASE("http: keys of every kind") {
   web_node a;

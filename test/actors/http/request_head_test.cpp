@@ -9,7 +9,9 @@
 namespace request_head_test {
 
 using paxtor::http::max_head_bytes;
+using paxtor::http::max_target_bytes;
 using paxtor::http::read_head;
+using paxtor::http::request;
 
 namespace {
 
@@ -21,6 +23,10 @@ int status_of(const std::string& head) {
   return read_head(head).status;
 }
 
+request parsed(const std::string& target) {
+  return read_head(get("Host: localhost\r\n", target)).parsed;
+}
+
 } // namespace
 
 TEST_CASE("request head: what an answer needs is kept, all else is dropped") {
@@ -29,7 +35,40 @@ TEST_CASE("request head: what an answer needs is kept, all else is dropped") {
                                   "/api/v1/why/a%2Fb?x=1"));
   CHECK(head.status == 0);
   CHECK(head.host == "localhost");
-  CHECK(head.text == "GET /api/v1/why/a%2Fb?x=1 HTTP/1.1\r\nLast-Event-ID: 7.1\r\n\r\n");
+  CHECK(head.parsed == request{"/api/v1/why/a/b", {{"x", "1"}}, "7.1"});
+}
+
+TEST_CASE("request head: a path is percent-decoded once") {
+  const auto path_of = [](const std::string& target) { return parsed(target).path; };
+  CHECK(path_of("/a%20b%2f%C3%bc") == "/a b/\xc3\xbc");
+  CHECK(path_of("/a+b=c&d") == "/a+b=c&d");
+  CHECK(path_of("/%2541%3F%23") == "/%41?#");
+  CHECK(path_of("/%00") == std::string("/\0", 2));
+  CHECK(path_of("/%-1%+1%g0%4g%4") == "/%-1%+1%g0%4g%4");
+  CHECK(path_of("/100%") == "/100%");
+  CHECK(path_of("/a#b?c") == "/a");
+}
+
+TEST_CASE("request head: a parameter's value begins after its first '='") {
+  using query = decltype(request::query);
+  const auto query_of = [](const std::string& text) { return parsed("/?" + text).query; };
+  CHECK(query_of("prefix=env=prod") == query{{"prefix", "env=prod"}});
+  CHECK(query_of("prefix==&after=YQ==") == query{{"prefix", "="}, {"after", "YQ=="}});
+  CHECK(query_of("prefix=why?") == query{{"prefix", "why?"}});
+  CHECK(query_of("a%3Db=c%26d+e%2B") == query{{"a=b", "c&d e+"}});
+  CHECK(query_of("lease&&=1&after=&") == query{{"lease", ""}, {"after", ""}});
+  CHECK(query_of("a=1&a=1") == query{{"a", "1"}});
+  CHECK(query_of("a=1&a=2") == query{{"a", "1"}, {"a", "2"}});
+}
+
+TEST_CASE("request head: the request line has a method, a bounded target and a version") {
+  const std::string rest = "\r\nHost: localhost\r\n\r\n";
+  CHECK(status_of("GET / HTTP/1.0" + rest) == 0);
+  CHECK(status_of("GET / HTTP/2.0" + rest) == 400);
+  CHECK(status_of("GET /a b HTTP/1.1" + rest) == 400);
+  CHECK(status_of("GET HTTP/1.1" + rest) == 400);
+  CHECK(status_of("GET " + std::string(max_target_bytes, '/') + " HTTP/1.1" + rest) == 0);
+  CHECK(status_of("GET " + std::string(max_target_bytes + 1, '/') + " HTTP/1.1" + rest) == 414);
 }
 
 TEST_CASE("request head: hosts without port and brackets") {
@@ -57,8 +96,7 @@ TEST_CASE("request head: what nobody can answer is refused, and says what to do"
   CHECK_FALSE(read_head(get("")).problem.empty());
 }
 
-// Who reads the rest takes a lone newline for the end of a line, and would see a header that was
-// dropped here.
+// A proxy may take a lone newline for the end of a line, and would see other headers than the node.
 TEST_CASE("request head: nothing is hidden behind half an end of line") {
   const std::string host = "Host: localhost\r\n";
   CHECK(status_of(get(host + "Last-Event-ID: 1\nRange: bytes=0-1\r\n")) == 400);

@@ -1,8 +1,9 @@
 // The HTTP door of a node that has certificates.
 
+#include <cstdio>
 #include <string>
 
-#include <httplib.h>
+#include <openssl/ssl.h>
 
 #include "test/actors/authority.hpp"
 #include "test/actors/http/web.hpp"
@@ -23,11 +24,39 @@ paxtor::node_options with(const authority& ca) {
   return result;
 }
 
+/// Sends a GET over TLS, with the certificate in `files` if there is one. Returns the response, up
+/// to the first `end` if that is not empty. It does not verify the server.
+std::string https_get(std::uint16_t port, const paxtor::net::tls_files& files,
+                      const std::string& path, const std::string& host = "localhost",
+                      const std::string& end = {}) {
+  paxtor::net::block_sigpipe();
+  const paxtor::net::tls_context context{SSL_CTX_new(TLS_client_method()), SSL_CTX_free};
+  if (!files.empty()) {
+    REQUIRE(SSL_CTX_use_certificate_chain_file(context.get(), files.certificate.c_str()) == 1);
+    REQUIRE(SSL_CTX_use_PrivateKey_file(context.get(), files.key.c_str(), SSL_FILETYPE_PEM) == 1);
+  }
+  const line socket{port};
+  const paxtor::net::tls_session session{SSL_new(context.get())};
+  SSL_set_fd(session.get(), socket.fd());
+  const auto request = "GET " + path + " HTTP/1.1\r\nHost: " + host + "\r\n\r\n";
+  std::string response;
+  std::size_t moved = 0;
+  if (SSL_connect(session.get()) != 1
+      || SSL_write_ex(session.get(), request.data(), request.size(), &moved) != 1)
+    return response;
+  for (char bytes[4096]; (end.empty() || response.find(end) == std::string::npos)
+                         && SSL_read_ex(session.get(), bytes, sizeof(bytes), &moved) == 1;)
+    response.append(bytes, moved);
+  return response;
+}
+
 /// The status; 0: there was no answer.
-int asked(httplib::SSLClient& client, const std::string& host = "localhost") {
-  client.enable_server_certificate_verification(false);
-  const auto answer = client.Get("/api/v1/cluster", {{"Host", host}});
-  return answer ? answer->status : 0;
+int asked(std::uint16_t port, const paxtor::net::tls_files& files,
+          const std::string& host = "localhost") {
+  int status = 0;
+  (void)std::sscanf(https_get(port, files, "/api/v1/cluster", host).c_str(), "HTTP/1.1 %d",
+                    &status);
+  return status;
 }
 
 } // namespace
@@ -37,17 +66,27 @@ TEST_CASE("http, tls: only clients with a certificate of the same authority") {
   const authority other;
   web_node a{with(ca)};
   const auto ours = ca.files();
-  httplib::SSLClient known{"127.0.0.1", a.port, ours.certificate, ours.key};
-  CHECK(asked(known) == 200);
-  CHECK(asked(known, "www.paxtor.example") == 200);
-  CHECK(asked(known, "evil.example") == 421);
-  httplib::SSLClient without{"127.0.0.1", a.port};
-  CHECK(asked(without) == 0);
-  const auto theirs = other.files();
-  httplib::SSLClient foreign{"127.0.0.1", a.port, theirs.certificate, theirs.key};
-  CHECK(asked(foreign) == 0);
+  CHECK(asked(a.port, ours) == 200);
+  CHECK(asked(a.port, ours, "www.paxtor.example") == 200);
+  CHECK(asked(a.port, ours, "evil.example") == 421);
+  CHECK(asked(a.port, {}) == 0);
+  CHECK(asked(a.port, other.files()) == 0);
   CHECK(get(a.port, "/livez").status == 0);
-  CHECK(asked(known) == 200);
+  CHECK(asked(a.port, ours) == 200);
+}
+
+TEST_CASE("http, tls: long answers and event streams") {
+  const authority ca;
+  web_node a{with(ca)};
+  const auto library = https_get(a.port, ca.files(), "/assets/d3.js");
+  const auto size = library.size() - library.find("\r\n\r\n") - 4;
+  CHECK(size > 100'000);
+  CHECK(library.find("Content-Length: " + std::to_string(size) + "\r\n") != std::string::npos);
+  owner holder{a, "stock/42"};
+  REQUIRE(holder.result().ok());
+  CHECK(https_get(a.port, ca.files(), "/api/v1/events?latest=100", "localhost", "stock/42")
+          .find("event: lock_granted")
+        != std::string::npos);
 }
 
 TEST_CASE("http, tls: with certificates it may listen on any address") {
@@ -55,9 +94,7 @@ TEST_CASE("http, tls: with certificates it may listen on any address") {
   auto options = with(ca);
   options.http = "0.0.0.0:0";
   web_node a{options};
-  const auto ours = ca.files();
-  httplib::SSLClient known{"127.0.0.1", a.port, ours.certificate, ours.key};
-  CHECK(asked(known, "127.0.0.1") == 200);
+  CHECK(asked(a.port, ca.files(), "127.0.0.1") == 200);
 }
 
 } // namespace http_tls_test

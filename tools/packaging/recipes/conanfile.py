@@ -26,7 +26,6 @@ class PaxtorRecipe(ConanFile):
         self.requires("openssl/[>=3 <4]")
         self.requires("spdlog/[>=1.10 <2]")
         self.requires("libuv/[>=1.44 <2]")
-        self.requires("cpp-httplib/[>=0.11 <0.18]")
         self.requires("prometheus-cpp/[>=1.0 <2]")
         self.requires("sqlite3/[>=3.40 <4]")
 

@@ -1,0 +1,84 @@
+// The bytes of a connection to a node's HTTP server: head, target, query and percent-decoding.
+
+#include <string>
+#include <string_view>
+
+#include <nlohmann/json.hpp>
+
+#include "actors/http/exchange.hpp"
+#include "actors/http/request_head.hpp"
+#include "libpaxtor/base/digest.hpp"
+#include "test/fuzz/fuzz.hpp"
+
+namespace paxtor::fuzz {
+
+namespace {
+
+/// The head in `bytes` when they arrive `piece` at a time. Empty: the server waits for more.
+std::string head_in(std::string_view bytes, std::size_t piece) {
+  std::string head;
+  for (std::size_t at = 0; at < bytes.size(); at += piece)
+    if (http::collect_head(head, bytes.substr(at, piece)))
+      return head;
+  return {};
+}
+
+void check_refusal(const http::request_head& head) {
+  require(head.status >= 400 && head.status < 500 && !head.problem.empty(), "a refusal says why");
+  const auto response = http::response_bytes(head.parsed, http::refusal(head.status, head.problem));
+  const auto body = response.substr(response.find(http::head_end) + http::head_end.size());
+  require(head.parsed.head_only ? body.empty() : nlohmann::json::accept(body),
+          "a refusal is JSON, and has no body after HEAD");
+}
+
+void check_connection(std::string_view bytes) {
+  const auto text = head_in(bytes, bytes.size());
+  require(text == head_in(bytes, 1 + bytes.size() % 7), "the head is the same in any pieces");
+  require(text.size() <= http::max_head_bytes && bytes.starts_with(text), "the head is bounded");
+  if (text.empty())
+    return;
+  const auto head = http::read_head(text);
+  if (head.status != 0) {
+    check_refusal(head);
+    return;
+  }
+  ++taken;
+  auto size = head.parsed.path.size();
+  for (const auto& [name, value] : head.parsed.query)
+    size += name.size() + value.size();
+  require(size <= http::max_target_bytes, "the target is bounded");
+  require((head.host + head.parsed.last_event_id).find_first_of("\r\n") == std::string::npos,
+          "a header's value is one line");
+}
+
+/// A client encodes only the bytes that would mean something else, and gets its text back.
+void check_round_trip(std::string_view text) {
+  std::string encoded;
+  for (const char c : text) {
+    const bool plain = static_cast<unsigned char>(c) > ' '
+                       && std::string_view{"%&#+?\x7f"}.find(c) == std::string_view::npos;
+    encoded += plain ? std::string(1, c) : "%" + to_hex(std::string(1, c));
+  }
+  const auto head =
+    http::read_head("GET /" + encoded + "?prefix=" + encoded + " HTTP/1.1\r\nHost: a\r\n\r\n");
+  const http::request wanted{"/" + std::string{text}, {{"prefix", std::string{text}}}, {}};
+  require(head.status == 0 && head.parsed == wanted, "encoded text is decoded as it was");
+}
+
+} // namespace
+
+} // namespace paxtor::fuzz
+
+extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size) {
+  using namespace paxtor;
+  const std::string_view bytes{reinterpret_cast<const char*>(data), size};
+  fuzz::check_connection(bytes);
+  // Inputs are shorter than the limits. A tilde stands for 2,000 of them.
+  if (const auto at = bytes.find('~'); at != std::string_view::npos) {
+    const auto run = std::min(bytes.find_first_not_of('~', at), bytes.size()) - at;
+    fuzz::check_connection(
+      std::string{bytes}.insert(at, 2000 * std::min<std::size_t>(run, 9), '~'));
+  }
+  fuzz::check_round_trip(bytes.substr(0, 64));
+  return 0;
+}
