@@ -231,6 +231,20 @@ TEST_CASE("http: a node without a cluster lives, and is not ready") {
   joining.join();
 }
 
+// Else a rolling restart would take the next voter down while this one cannot vote.
+TEST_CASE("http: a voter with a new log is not ready until it has its vote back") {
+  nodes cluster{3};
+  cluster[2].stop();
+  auto options = cluster.options(2);
+  options.http = "127.0.0.1:0";
+  // It has a lease at once. The leader gives it the vote when the old voter has long been silent.
+  const auto& blank = cluster.add(options).api;
+  const auto port = http_port(blank);
+  CHECK(get(port, "/readyz?lease").status == 200);
+  REQUIRE(eventually([&] { return get(port, "/readyz").status == 200; }));
+  CHECK(blank.status().role == paxtor::node_role::voter);
+}
+
 TEST_CASE("http: after its node has left, the door says so") {
   web_node a;
   a.api.leave();

@@ -88,6 +88,23 @@ TEST_CASE("http, events: a lock as it is granted and freed, and from where a cli
   CHECK(other.next("lock_granted").what.at("key") == "bread/1");
 }
 
+TEST_CASE("http, events: each event of a log entry with several comes once") {
+  web_node a;
+  stream now{a.port};
+  owner all{a, paxtor::keys{std::vector<std::string>{"k1", "k2", "k3"}}};
+  REQUIRE(all.result().ok());
+  const std::vector<told> grants{now.next("lock_granted"), now.next("lock_granted"),
+                                 now.next("lock_granted")};
+  const auto entry = grants[0].id.substr(0, grants[0].id.find('.') + 1);
+  REQUIRE(grants[2].id.starts_with(entry));
+  // The stream has to ask again for this one, from the position behind the entry's last event.
+  owner last{a, "last"};
+  CHECK(now.next("lock_granted").what.at("key") == "last");
+  stream resumed{a.port, "", grants[1].id};
+  CHECK(resumed.next("lock_granted").id == grants[2].id);
+  CHECK(resumed.next("lock_granted").what.at("key") == "last");
+}
+
 TEST_CASE("http, events: a client that was away for too long hears how much it has missed") {
   auto options = alone_with_http();
   options.history = "1MiB";
