@@ -8,8 +8,6 @@
 #include "actors/api/legacy.hpp"
 #include "actors/api/module.hpp"
 #include "actors/common/limits.hpp"
-#include "actors/singleton/specs.hpp"
-#include "libpaxtor/base/codec.hpp"
 #include "net/caf/types.hpp"
 #include "net/caf/version.hpp"
 
@@ -26,47 +24,6 @@ caf::behavior closed_door(caf::event_based_actor* self, const caf::error& why) {
 } // namespace
 
 namespace detail {
-
-lock_request make_lock_request(const keys& what, const lock_options& options) {
-  lock_request result;
-  result.options = options;
-  if (what.items().empty())
-    result.problem = "no key: name at least one";
-  for (const auto& one : what.items()) {
-    if (!one.ok())
-      result.problem = one.problem();
-    result.keys.push_back(one.text());
-  }
-  return result;
-}
-
-whereis_request make_whereis_request(caf::actor_system& sys, const key& k, const std::string& type,
-                                     const caf::message& args, const name_options& options) {
-  whereis_request result{k.text(), k.problem(), {}};
-  registry::singleton_spec spec;
-  if (auto problem = actors::make_spec(sys, type, args, options, spec))
-    result.problem = problem.context().get_as<std::string>(0);
-  result.spec = encode(spec);
-  return result;
-}
-
-put_request make_put_request(std::string bucket, const key& k, const nlohmann::json& value,
-                             const put_options& options) {
-  put_request result;
-  result.bucket = std::move(bucket);
-  result.key = k.text();
-  result.problem = k.problem();
-  result.options = options;
-  try {
-    // Canonical, as keys are: sorted by nlohmann's map, and compact. The bound is the registry's.
-    result.value = value.dump();
-    if (nlohmann::json::parse(result.value) != value)
-      result.problem = "the value is not valid: JSON has no NaN, infinity or bytes";
-  } catch (const nlohmann::json::exception& ex) {
-    result.problem = std::string{"the value is not valid: "} + ex.what();
-  }
-  return result;
-}
 
 caf::error stopped() {
   return make_error(errc::ownership_lost, "the node lost its session, or left, before fn was run");

@@ -57,10 +57,7 @@ public:
 private:
   template <class Fn>
   void ask(Fn take) {
-    ask_request what;
-    what.what = question::events;
-    what.behind = behind_;
-    request(agent_, caf::infinite, std::move(what))
+    request(agent_, caf::infinite, events_call(behind_))
       .then(
         [this, take](const event_list& news) {
           behind_.after_index = news.next_index;

@@ -11,7 +11,9 @@
 #include <paxtor/document.hpp>
 #include <paxtor/error.hpp>
 
+#include "actors/client/call.hpp"
 #include "actors/node/node.hpp"
+#include "libpaxtor/base/json.hpp"
 
 namespace paxtor::legacy {
 
@@ -48,7 +50,7 @@ json build_status_json(const status_snapshot& snapshot) {
 /// Sends `request` to the agent, and answers the current request with `convert(report)`.
 template <class Report, class Convert>
 void answer_query(caf::event_based_actor* self, caf::response_promise promise,
-                  const caf::actor& agent, detail::ask_request request, Convert convert) {
+                  const caf::actor& agent, detail::call request, Convert convert) {
   self->request(agent, caf::infinite, std::move(request))
     .then([promise, convert](const Report& report) mutable { promise.deliver(convert(report)); },
           [promise](const caf::error& error) mutable { promise.deliver(error); });
@@ -76,29 +78,33 @@ document members_document(member_list list, std::uint64_t limit) {
 
 void start_query(caf::event_based_actor* self, caf::response_promise promise,
                  const caf::actor& agent, const question& query) {
-  using kind = detail::question;
-  const auto request = [&query](kind what) {
-    detail::ask_request result{what, query.bucket, query.key, query.problem, query.deadline};
-    if (what == kind::entries)
-      result.page = {.after = query.key, .limit = query.limit != 0 ? query.limit : 100};
-    return result;
+  const auto request = [&query](registry::query kind) {
+    if (!query.problem.empty())
+      return detail::invalid_call(query.problem);
+    if (!is_utf8(query.bucket))
+      return detail::invalid_call("the bucket's name is not UTF-8");
+    return detail::make_call(std::move(kind), query.deadline);
   };
+  const auto name = term::from_canonical(query.key);
+  const registry::query_entries page{
+    .bucket = query.bucket, .after = query.key, .limit = query.limit != 0 ? query.limit : 100};
   const auto as_json = [](const auto& report) { return document{json(report)}; };
   if (query.what == "get")
-    answer_query<document>(self, promise, agent, request(kind::get),
+    answer_query<document>(self, promise, agent, request(registry::query_get{query.bucket, name}),
                            [](const document& entry) { return entry; });
   else if (query.what == "list")
-    answer_query<entry_list>(self, promise, agent, request(kind::entries), entries_document);
+    answer_query<entry_list>(self, promise, agent, request(page), entries_document);
   else if (query.what == "why")
-    answer_query<lock_report>(self, promise, agent, request(kind::why), as_json);
+    answer_query<lock_report>(self, promise, agent, request(registry::query_why{name}), as_json);
   else if (query.what == "name")
-    answer_query<lock_report>(self, promise, agent, request(kind::why), singleton_document);
+    answer_query<lock_report>(self, promise, agent, request(registry::query_why{name}),
+                              singleton_document);
   else if (query.what == "members")
     answer_query<member_list>(
-      self, promise, agent, request(kind::members),
+      self, promise, agent, request(registry::query_members{}),
       [limit = query.limit](const member_list& list) { return members_document(list, limit); });
   else if (query.what == "counts")
-    answer_query<cluster_counts>(self, promise, agent, request(kind::counts), as_json);
+    answer_query<cluster_counts>(self, promise, agent, request(registry::query_counts{}), as_json);
   else
     promise.deliver(
       make_error(errc::invalid, "there is no question '" + query.what

@@ -401,7 +401,7 @@ void agent_actor::take(const session::session_down& what) {
     next_lease_report_ = now_ + first_lease_report;
     return;
   }
-  if (what.code == session::failure::name_taken) {
+  if (what.code == errc::name_taken) {
     const auto longest = std::chrono::ceil<std::chrono::milliseconds>(setup_.leases.expire_after());
     const auto why = what.reason + " (within " + duration_text(longest) + ", if it has died)";
     // It is asked for again and again.

@@ -4,6 +4,7 @@
 /// The session agent as an actor: all that the node asks of the cluster goes by it.
 
 #include <atomic>
+#include <chrono>
 #include <cstdint>
 #include <functional>
 #include <map>
@@ -18,6 +19,7 @@
 
 #include <paxtor/detail/requests.hpp>
 
+#include "actors/client/call.hpp"
 #include "actors/client/watchdog.hpp"
 #include "actors/common/join_progress.hpp"
 #include "actors/common/lease_view.hpp"
@@ -89,15 +91,16 @@ private:
   };
 
   /// First it is asked who holds the key, then the proof of that one's end is brought.
-  struct forced_release {
-    detail::release_request request;
+  struct release_in_progress {
+    detail::forced_release request;
+    std::optional<std::chrono::milliseconds> deadline;
     std::optional<lock_holder> holder{};
   };
 
   struct pending {
     net::guest asker;
     caf::response_promise promise;
-    std::unique_ptr<forced_release> release{};
+    std::unique_ptr<release_in_progress> release{};
     time_point since{};
     /// Who wants to own what it asks for.
     caf::actor_id owner = 0;
@@ -145,21 +148,15 @@ private:
 
   // -- agent_requests.cpp ----------------------------------------------------------------------
   [[nodiscard]] caf::message_handler requests();
-  caf::result<caf::message> lock(time_point now, const detail::lock_request& what);
-  caf::result<caf::message> whereis(time_point now, const detail::whereis_request& what);
-  caf::result<caf::message> put(time_point now, const detail::put_request& what);
-  caf::result<caf::message> ask(time_point now, const detail::ask_request& what);
-  caf::result<caf::message> release(time_point now, const detail::release_request& what);
-  caf::result<caf::message> voters(time_point now, const detail::voters_request& what);
-  caf::result<caf::message> drain(time_point now, const detail::drain_request& what);
-  /// The second half, once it is known who holds the key.
-  caf::result<caf::message> backup(time_point now, const detail::backup_request& what);
+  caf::result<caf::message> on_call(time_point now, const detail::call_body& call);
+  caf::result<caf::message> submit(time_point now, registry::command command,
+                                   const detail::call_body& call);
+  /// The second half of a forced release, once it is known who holds the key.
   void release_holder(pending one, const lock_report& why);
   caf::result<caf::message> wait_for(session::request_id id, caf::actor_id owner = 0);
   void complete(const session::failed& what);
   void complete(const session::granted& what);
   void complete(const session::located& what);
-  void complete(const session::stored& what);
   void complete(const session::replied& what);
   /// Answers, with what is known of a running singleton beside the log: by its host, how often it
   /// has failed; by this node, whether it can reach that host.

@@ -10,24 +10,14 @@
 #include <paxtor/error.hpp>
 
 #include "actors/client/agent_actor.hpp"
-#include "actors/client/backup_request.hpp"
 #include "actors/common/answers.hpp"
 #include "actors/singleton/host_actor.hpp"
-#include "actors/singleton/specs.hpp"
-#include "libpaxtor/base/json.hpp"
-#include "net/caf/arguments.hpp"
 #include "net/caf/version.hpp"
 #include "net/links/hub.hpp"
-#include "net/transport/endpoint.hpp"
 
 namespace paxtor::actors {
 
 namespace {
-
-/// Zero, or less: a request that waits for nobody. It still has its way to go.
-bool must_not_wait(const std::optional<std::chrono::milliseconds>& after) {
-  return after && after->count() <= 0;
-}
 
 std::optional<time_point> deadline_at(time_point now,
                                       const std::optional<std::chrono::milliseconds>& after) {
@@ -37,17 +27,12 @@ std::optional<time_point> deadline_at(time_point now,
   constexpr std::chrono::milliseconds at_once{500};
   if (!after)
     return std::nullopt;
-  return now + (must_not_wait(after) ? at_once : std::min(*after, longest));
+  // Zero, or less: a request that waits for nobody. It still has its way to go.
+  return now + (after->count() <= 0 ? at_once : std::min(*after, longest));
 }
 
 caf::error invalid(std::string text) {
   return make_error(errc::invalid, std::move(text));
-}
-
-/// As query_history has it.
-std::uint64_t since_of(const std::optional<wall_time>& when) {
-  const auto ms = when ? when->time_since_epoch().count() : 0;
-  return ms > 0 ? static_cast<std::uint64_t>(ms) : 0;
 }
 
 void deliver_value(caf::response_promise& whom, const std::string& value) {
@@ -61,23 +46,11 @@ void deliver_value(caf::response_promise& whom, const std::string& value) {
 } // namespace
 
 caf::message_handler agent_actor::requests() {
-  // A request is an input, too: the method answers it.
-  const auto by = [this]<class Request>(
-                    caf::result<caf::message> (agent_actor::*answer)(time_point, const Request&)) {
-    return [this, answer](const Request& what) {
-      input turn{this};
-      return (this->*answer)(turn.now, what);
-    };
-  };
   return {
-    by(&agent_actor::lock),
-    by(&agent_actor::whereis),
-    by(&agent_actor::put),
-    by(&agent_actor::ask),
-    by(&agent_actor::release),
-    by(&agent_actor::voters),
-    by(&agent_actor::drain),
-    by(&agent_actor::backup),
+    [this](const detail::call& call) {
+      input turn{this};
+      return on_call(turn.now, *call.body);
+    },
     // Of another node's host: what was sent there must be on its way before the answer is.
     [this](let_go_atom, const std::string& name, std::uint64_t grant) {
       input turn{this};
@@ -107,140 +80,50 @@ caf::result<caf::message> agent_actor::wait_for(session::request_id id, caf::act
 
 // -- requests -------------------------------------------------------------------------------------
 
-caf::result<caf::message> agent_actor::lock(time_point now, const detail::lock_request& what) {
-  if (!what.problem.empty())
-    return invalid(what.problem);
-  if (auto problem = check_note(what.options.note))
-    return problem;
-  std::vector<term> keys;
-  keys.reserve(what.keys.size());
-  for (const auto& text : what.keys)
-    keys.push_back(term::from_canonical(text));
-  const auto owner = watch_sender();
-  if (!owner)
-    return invalid("the requesting actor owns the lock: send the request with request(), from an "
-                   "actor of the actor system that joined");
-  if (what.options.kind == ownership::strict && setup_.strict_wanted)
-    setup_.strict_wanted();
-  session::acquire_options options;
-  options.mode = what.options.try_once || must_not_wait(what.options.deadline)
-                   ? registry::acquire_mode::try_once
-                   : registry::acquire_mode::wait;
-  options.kind = what.options.kind;
-  options.note = what.options.note;
-  options.deadline = deadline_at(now, what.options.deadline);
-  return wait_for(agent_->acquire(now, *owner, std::move(keys), options), owner->value);
-}
-
-caf::result<caf::message> agent_actor::whereis(time_point now,
-                                               const detail::whereis_request& what) {
-  if (!what.problem.empty())
-    return invalid(what.problem);
-  registry::singleton_spec spec;
-  if (!decode(what.spec, spec))
-    return invalid("the singleton's type and arguments cannot be decoded");
-  auto name = term::from_canonical(what.name);
-  resolver_->glanced_at(now, name);
-  return wait_for(
-    agent_->resolve(now, std::move(name), std::move(spec), deadline_at(now, what.deadline)));
-}
-
-caf::result<caf::message> agent_actor::put(time_point now, const detail::put_request& what) {
-  if (!what.problem.empty())
-    return invalid(what.problem);
-  if (!is_utf8(what.bucket))
-    return invalid("the bucket's name is not UTF-8");
-  std::optional<local_actor_id> owner;
-  if (what.options.owned) {
-    owner = watch_sender();
-    if (!owner)
-      return invalid(
-        "an owned entry belongs to the actor that puts it: put it from an actor of this process");
+caf::result<caf::message> agent_actor::on_call(time_point now, const detail::call_body& call) {
+  if (const auto* command = std::get_if<registry::command>(&call.request))
+    return submit(now, *command, call);
+  const auto deadline = deadline_at(now, call.deadline);
+  if (const auto* query = std::get_if<registry::query>(&call.request))
+    return wait_for(agent_->ask(now, *query, deadline));
+  if (const auto* change = std::get_if<session::change_voters>(&call.request))
+    return wait_for(agent_->change(now, *change, deadline));
+  if (const auto* release = std::get_if<detail::forced_release>(&call.request)) {
+    // F4: the operator's word is about a session that silence has ended. The key tells which.
+    const auto id = agent_->ask(now, registry::query_why{release->key}, deadline);
+    auto result = wait_for(id);
+    waiting_.at(id).release =
+      std::make_unique<release_in_progress>(release_in_progress{*release, call.deadline});
+    return result;
   }
-  return wait_for(agent_->put(now, what.bucket, term::from_canonical(what.key), what.value, owner,
-                              deadline_at(now, what.options.deadline)));
+  return std::get<caf::error>(call.request);
 }
 
-caf::result<caf::message> agent_actor::ask(time_point now, const detail::ask_request& what) {
-  if (!what.problem.empty())
-    return invalid(what.problem);
-  const auto& page = what.page;
-  if (!is_utf8(page.prefix) || !is_utf8(what.behind.prefix) || !is_utf8(page.node)
-      || !is_utf8(what.bucket))
-    return invalid("a prefix, node or bucket is not UTF-8");
-  const auto query = [&what, &page]() -> registry::query {
-    switch (what.what) {
-      case detail::question::get:
-        return registry::query_get{what.bucket, term::from_canonical(what.key)};
-      case detail::question::locks:
-        return registry::query_locks{page.prefix, page.node, page.waited, page.after, page.limit};
-      case detail::question::names:
-        return registry::query_names{page.prefix, page.node, page.after, page.limit};
-      case detail::question::entries:
-        return registry::query_entries{what.bucket, page.prefix, page.after, page.limit};
-      case detail::question::why:
-        return registry::query_why{term::from_canonical(what.key)};
-      case detail::question::members:
-        return registry::query_members{registry::max_listed};
-      case detail::question::events:
-        return registry::query_events{what.behind.prefix, what.behind.after_index,
-                                      what.behind.after_part, what.behind.limit,
-                                      what.behind.after_number};
-      case detail::question::history:
-        return registry::query_history{term::from_canonical(what.key), since_of(what.since),
-                                       registry::max_listed};
-      case detail::question::counts:
-        break;
-    }
-    return registry::query_counts{};
-  };
-  return wait_for(agent_->ask(now, query(), deadline_at(now, what.deadline)));
-}
-
-// L6: the leader decides (session::membership); here only what it cannot know is checked.
-caf::result<caf::message> agent_actor::voters(time_point now, const detail::voters_request& what) {
-  const auto& [kind, node, address, with] = what.wish;
-  session::change_voters wish{0, kind, node, address, with};
-  if (kind != voter_change::look && kind != voter_change::raise_level && node.empty())
-    return invalid("the node name is empty");
-  if (!is_utf8(node))
-    return invalid("the node name is not UTF-8");
-  if (!address.empty()) {
-    auto where = net::parse_endpoint(address);
-    if (!where)
-      return invalid("the address of " + node + ": " + where.why());
-    if (where->port == 0)
-      return invalid("the address " + address + " has port 0: peers need a fixed port");
-    wish.address = to_string(*where);
+caf::result<caf::message> agent_actor::submit(time_point now, registry::command command,
+                                              const detail::call_body& call) {
+  local_actor_id owning;
+  if (call.needs_owner != nullptr) {
+    const auto sender = watch_sender();
+    if (!sender)
+      return invalid(call.needs_owner);
+    owning = *sender;
+    registry::own_by(command, owning);
   }
-  return wait_for(agent_->change(now, std::move(wish), deadline_at(now, what.deadline)));
-}
-
-// F4: the operator's word is about a session that silence has ended; which that is, the key tells.
-caf::result<caf::message> agent_actor::release(time_point now,
-                                               const detail::release_request& what) {
-  if (!what.problem.empty())
-    return invalid(what.problem);
-  auto id = agent_->ask(now, registry::query_why{term::from_canonical(what.key)},
-                        deadline_at(now, what.deadline));
-  waiting_.emplace(id, pending{net::guest{current_sender()}, make_response_promise(),
-                               std::make_unique<forced_release>(forced_release{what}), now});
-  return caf::delegated<caf::message>{};
-}
-
-caf::result<caf::message> agent_actor::drain(time_point now, const detail::drain_request& what) {
-  return wait_for(agent_->drain(now, what.node, what.on, deadline_at(now, what.deadline)));
-}
-
-caf::result<caf::message> agent_actor::backup(time_point now, const detail::backup_request& what) {
-  return wait_for(
-    agent_->ask(now, registry::query_counts{0, what.cursor}, deadline_at(now, what.deadline)));
+  if (const auto* lock = std::get_if<registry::acquire>(&command)) {
+    if (lock->kind == ownership::strict && setup_.strict_wanted)
+      setup_.strict_wanted();
+  } else if (const auto* name = std::get_if<registry::resolve>(&command)) {
+    resolver_->glanced_at(now, name->name);
+  }
+  return wait_for(agent_->submit(now, std::move(command), deadline_at(now, call.deadline)),
+                  owning.value);
 }
 
 void agent_actor::release_holder(pending one, const lock_report& why) {
   const auto& request = one.release->request;
   if (!why.holder) {
-    one.promise.deliver(invalid("nobody holds " + request.key + ": there is nothing to release"));
+    one.promise.deliver(
+      invalid("nobody holds " + request.key.text() + ": there is nothing to release"));
     return;
   }
   one.release->holder = why.holder;
@@ -249,7 +132,7 @@ void agent_actor::release_holder(pending one, const lock_report& why) {
   proof.node = node_id{why.holder->node_id};
   proof.proof = end_reason::forced;
   proof.detail = "by " + request.by;
-  const auto id = agent_->prove_end(now_, proof, deadline_at(now_, request.deadline));
+  const auto id = agent_->prove_end(now_, proof, deadline_at(now_, one.release->deadline));
   waiting_.emplace(id, std::move(one));
 }
 
@@ -278,13 +161,13 @@ bool agent_actor::settle_proof(session::request_id id, const std::string& proble
 }
 
 void agent_actor::complete(const session::failed& what) {
-  if (what.code == session::failure::timed_out && is_orphaned()) {
+  if (what.code == errc::timed_out && is_orphaned()) {
     // A proof is kept for the next start.
     if (proving_.erase(what.id) == 0)
-      complete(session::failed{what.id, session::failure::cluster_replaced, replaced_});
+      complete(session::failed{what.id, errc::wrong_cluster, replaced_});
     return;
   }
-  if (what.code == session::failure::not_joined && proving_.erase(what.id) > 0)
+  if (what.code == errc::not_joined && proving_.erase(what.id) > 0)
     return; // This node leaves: the next one brings it again.
   if (resolver_->failed(now_, what) || settle_proof(what.id, what.detail))
     return;
@@ -316,11 +199,6 @@ void agent_actor::complete(const session::located& what) {
     return;
   if (auto one = take_pending(what.id))
     one->promise.deliver(whereabouts_for(what.where));
-}
-
-void agent_actor::complete(const session::stored& what) {
-  if (auto one = take_pending(what.id))
-    deliver_value(one->promise, what.value);
 }
 
 void agent_actor::complete(const session::replied& what) {

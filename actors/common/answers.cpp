@@ -46,53 +46,17 @@ std::string deadlock_text(const std::string& cycle) {
 
 } // namespace
 
-errc code_for(session::failure what) {
-  switch (what) {
-    case session::failure::deadlock:
-      return errc::deadlock;
-    case session::failure::timed_out:
-      return errc::timed_out;
-    case session::failure::busy:
-      return errc::busy;
-    case session::failure::no_host:
-      return errc::no_host;
-    case session::failure::type_mismatch:
-      return errc::type_mismatch;
-    case session::failure::start_failed:
-      return errc::start_failed;
-    case session::failure::name_taken:
-      return errc::name_taken;
-    case session::failure::session_lost:
-    case session::failure::owner_gone:
-      return errc::ownership_lost;
-    case session::failure::outcome_unknown:
-      return errc::outcome_unknown;
-    case session::failure::not_joined:
-      return errc::not_joined;
-    case session::failure::overloaded:
-      return errc::overloaded;
-    case session::failure::invalid:
-      return errc::invalid;
-    case session::failure::cluster_replaced:
-      return errc::wrong_cluster;
-    case session::failure::not_delivered:
-      return errc::not_delivered;
-  }
-  return errc::invalid;
-}
-
 caf::error error_for(const session::failed& what) {
 #ifdef CAF_VERSION_MAJOR
   // CAF 1.x does not list its actor types, so no node can notice this mistake itself.
-  if (what.code == session::failure::no_host)
+  if (what.code == errc::no_host)
     return make_error(errc::no_host,
                       what.detail
                         + ". With CAF 1.x, a host must call paxtor::add_actor_type(cfg, ...): "
                           "Paxtor does not see a type from cfg.add_actor_type(...)");
 #endif
-  return make_error(code_for(what.code), what.code == session::failure::deadlock
-                                           ? deadlock_text(what.detail)
-                                           : what.detail);
+  return make_error(what.code,
+                    what.code == errc::deadlock ? deadlock_text(what.detail) : what.detail);
 }
 
 grant grant_for(const session::granted& what, caf::actor_addr owner, session_id session,

@@ -17,8 +17,6 @@
 
 namespace paxtor::actors {
 
-[[nodiscard]] errc code_for(session::failure what);
-
 [[nodiscard]] caf::error error_for(const session::failed& what);
 
 [[nodiscard]] grant grant_for(const session::granted& what, caf::actor_addr owner,

@@ -146,7 +146,7 @@ void proxy_state::disconnect() {
   const net::guest last{std::move(old)};
 }
 
-void proxy_state::refuse(session::failure code, const std::string& why) {
+void proxy_state::refuse(errc code, const std::string& why) {
   refuse(error_for({{}, code, why}));
 }
 

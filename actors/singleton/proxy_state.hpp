@@ -73,7 +73,7 @@ public:
   /// Everything waits from now on. Returns when nobody is inside the old target any more (I33).
   void disconnect() override;
 
-  void refuse(session::failure code, const std::string& why) override;
+  void refuse(errc code, const std::string& why) override;
   [[nodiscard]] bool retire() override;
 
   /// This node leaves: refuses everything from now on.

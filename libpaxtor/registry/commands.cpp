@@ -268,6 +268,37 @@ bool validate(const command& what, std::string& why) {
   return std::visit(validator{why}, what);
 }
 
+bool is_repeatable(const command& cmd) {
+  return std::visit(
+    [](const auto& x) {
+      if constexpr (requires { x.repeatable(); })
+        return x.repeatable();
+      else
+        return false;
+    },
+    cmd);
+}
+
+local_actor_id owning_actor(const command& cmd) {
+  return std::visit(
+    [](const auto& x) {
+      if constexpr (requires { x.owning_actor(); })
+        return x.owning_actor();
+      else
+        return local_actor_id{};
+    },
+    cmd);
+}
+
+void own_by(command& cmd, local_actor_id actor) {
+  std::visit(
+    [&](auto& x) {
+      if constexpr (requires { x.own_by(actor); })
+        x.own_by(actor);
+    },
+    cmd);
+}
+
 std::uint64_t most_ended(const command& what) {
   if (std::holds_alternative<owner_exited>(what) || std::holds_alternative<withdraw>(what))
     return 1;

@@ -4,6 +4,13 @@
 /// What the log drives the registry with: one command, one struct; one variant for all. Commands
 /// are validated where they enter (`validate`), and again deterministically where they are applied:
 /// a peer's bytes are never trusted.
+///
+/// A command that callers wait for describes itself with these members, so that nothing between
+/// the public call and its table needs to know it (docs/internals/adding-a-command.md):
+/// - `reply`: the alternative of `report` that answers it.
+/// - `repeatable()`: true if it may take effect twice. After the loss of its session it is then
+///   sent again in the next one. Without this member its caller hears `outcome_unknown`.
+/// - `owning_actor()` and `own_by(actor)`: the actor whose end undoes it, if any.
 
 #include <cstdint>
 #include <map>
@@ -135,6 +142,8 @@ struct acquire {
   acquire_mode mode = acquire_mode::wait;
   ownership kind = ownership::bounded;
   std::string note{}; ///< what its owner says of itself, for people
+  [[nodiscard]] local_actor_id owning_actor() const { return actor; }
+  void own_by(local_actor_id caller) { actor = caller; }
   void fields(auto& archive) { archive(from, actor, keys, mode, kind, unless_default{note}); }
 };
 
@@ -201,22 +210,28 @@ struct singleton_exited {
 
 /// Put-once: answers the value chosen first. With an owner, erased at its end.
 struct put {
+  /// Only its `value` is set.
+  using reply = std::optional<stored_entry>;
   origin from;
   std::string bucket;
   term key;
   std::string value;                  ///< canonical JSON
   std::optional<std::uint64_t> owner; ///< a local_actor_id of the session
+  [[nodiscard]] bool repeatable() const { return !owner; }
+  [[nodiscard]] local_actor_id owning_actor() const { return local_actor_id{owner.value_or(0)}; }
+  void own_by(local_actor_id caller) { owner = caller.value; }
   void fields(auto& archive) { archive(from, bucket, key, value, owner); }
 };
 
 /// An operator wants the node named `node` empty of singletons, or, with `on` false, takes that
 /// back. It gets no new ones, and those that run there begin to move, but for those that no other
-/// node can host: these stay, and are told. Said again it tries again with them. Answered with a
-/// drain_report.
+/// node can host: these stay, and are told. Said again it tries again with them.
 struct drain {
+  using reply = drain_report;
   origin from;
   std::string node;
   bool on = true;
+  [[nodiscard]] static bool repeatable() { return true; }
   void fields(auto& archive) { archive(from, node, on); }
 };
 
@@ -247,6 +262,11 @@ using command = std::variant<open_session, close_session, expire_session, acquir
                              owner_exited, resolve, forget, started, start_failed, singleton_exited,
                              put, certify_end, drain, reap, set_level>;
 
+template <class Command>
+concept has_reply = requires {
+  typename Command::reply;
+};
+
 /// True if `what` is within all bounds and well formed. Else sets `why` (one line).
 [[nodiscard]] bool validate(const command& what, std::string& why);
 
@@ -264,6 +284,15 @@ template <class Command>
     },
     what);
 }
+
+/// The command's `repeatable()`, or false.
+[[nodiscard]] bool is_repeatable(const command& cmd);
+
+/// The command's `owning_actor()`. Not valid() if it has none.
+[[nodiscard]] local_actor_id owning_actor(const command& cmd);
+
+/// Calls the command's `own_by`, if it has one.
+void own_by(command& cmd, local_actor_id actor);
 
 /// How many owners it can take away from one key at most, those that hold it and those that wait.
 [[nodiscard]] std::uint64_t most_ended(const command& what);

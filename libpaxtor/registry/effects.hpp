@@ -62,7 +62,7 @@ struct answer {
   status code = status::ok;
   token grant;
   session_id opened; ///< open_session
-  std::string value; ///< put: the value chosen first; drain: encode(report), a drain_report
+  std::string value; ///< encode(report), the command's `reply`; put: the value chosen first
   std::string detail;
   std::vector<location> where; ///< zero or one
   void fields(auto& archive) { archive(number, code, grant, opened, value, detail, where); }

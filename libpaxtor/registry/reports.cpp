@@ -46,6 +46,16 @@ MSGPACK_API_VERSION_NAMESPACE(MSGPACK_DEFAULT_API_NS) {
 
 namespace paxtor::registry {
 
+std::string brief(const std::string& key) {
+  constexpr std::size_t max_key_shown = 256;
+  if (key.size() <= max_key_shown)
+    return key;
+  auto end = max_key_shown - 3;
+  while (end > 0 && (static_cast<unsigned char>(key[end]) & 0xc0) == 0x80)
+    --end; // not within a character
+  return key.substr(0, end) + "...";
+}
+
 std::string encode(const report& what) {
   return paxtor::encode(what);
 }

@@ -3,6 +3,7 @@
 /// \file
 /// How the answers of <paxtor/reports.hpp> travel between nodes.
 
+#include <cstddef>
 #include <optional>
 #include <string>
 #include <string_view>
@@ -39,6 +40,12 @@ struct told_event {
   voter_id voter{};
   void fields(auto& archive) { archive(what, number, previous_index, previous_part, dropped); }
 };
+
+/// The most items of a long queue or list that a report shows.
+inline constexpr std::size_t max_waiting_shown = 100;
+
+/// A key for people: whole if it is short.
+[[nodiscard]] std::string brief(const std::string& key);
 
 [[nodiscard]] std::string encode(const report& what);
 /// Total, as paxtor::decode.

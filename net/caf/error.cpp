@@ -1,7 +1,6 @@
 #include <paxtor/error.hpp>
 
 #include <algorithm>
-#include <array>
 #include <string_view>
 
 #include <caf/actor_system_config.hpp>
@@ -9,6 +8,7 @@
 #include <caf/message.hpp>
 #include <caf/sec.hpp>
 
+#include "libpaxtor/base/errc_texts.hpp"
 #include "net/caf/types.hpp"
 
 #if CAF_VERSION_MAJOR >= 1
@@ -33,40 +33,8 @@ constexpr auto category = caf::type_id_v<errc>;
 }();
 #endif
 
-struct entry {
-  std::string_view name;
-  /// What happened and what to do, where the error itself carries no text.
-  std::string_view advice;
-};
-
-constexpr std::array<entry, 16> table{{
-  {"none", "no error"},
-  {"deadlock", "waiting would never end: take locks in one order, or lock all keys in one call"},
-  {"timed_out", "the deadline passed and nothing is held: retry if you still need it"},
-  {"busy", "another owner holds or waits for the key"},
-  {"no_host", "no node hosts this actor type: start one that calls add_actor_type for it"},
-  {"type_mismatch",
-   "the singleton already runs with another actor type: use another name, or that type"},
-  {"start_failed", "the host could not start the actor"},
-  {"not_delivered",
-   "the singleton moved or ended before it received the message: it is safe to resend"},
-  {"overloaded", "too many messages or requests are waiting: reduce the send rate"},
-  {"ownership_lost", "the node lost its session: it no longer holds its locks and singletons"},
-  {"outcome_unknown", "the request may or may not have taken effect: check before you retry"},
-  {"not_joined", "this node is not in the cluster: join again"},
-  {"name_taken", "another node in the cluster has this node's name: choose another name"},
-  {"wrong_cluster", "the other side belongs to another cluster, or is configured differently"},
-  {"invalid", "a key, value or option is out of range or malformed"},
-  {"cannot_open", "an address cannot be listened on, or a file cannot be read"},
-}};
-
-const entry& row(errc code) {
-  const auto i = static_cast<std::size_t>(code);
-  return i < table.size() ? table[i] : table[0];
-}
-
 std::string render(std::uint8_t code, const caf::message& context) {
-  const auto& known = row(static_cast<errc>(code));
+  const auto& known = errc_text_of(static_cast<errc>(code));
   std::string line{known.name};
   line += ": ";
   if (!context.match_elements<std::string>() || context.get_as<std::string>(0).empty())
@@ -95,19 +63,19 @@ void add_error_renderer(caf::actor_system_config& cfg) {
 } // namespace detail
 
 std::string to_string(errc code) {
-  return std::string{row(code).name};
+  return std::string{errc_text_of(code).name};
 }
 
 #if CAF_VERSION_MAJOR >= 1
 bool from_string(std::string_view name, errc& code) {
-  const auto known =
-    std::find_if(table.begin(), table.end(), [&](const entry& one) { return one.name == name; });
-  return known != table.end()
-         && from_integer(static_cast<std::uint8_t>(known - table.begin()), code);
+  const auto known = std::find_if(errc_texts.begin(), errc_texts.end(),
+                                  [&](const auto& one) { return one.name == name; });
+  return known != errc_texts.end()
+         && from_integer(static_cast<std::uint8_t>(known - errc_texts.begin()), code);
 }
 
 bool from_integer(std::uint8_t number, errc& code) {
-  if (number >= table.size())
+  if (number >= errc_texts.size())
     return false;
   code = static_cast<errc>(number);
   return true;
@@ -133,7 +101,7 @@ errc code_of(const caf::error& err) {
   if (err == caf::sec::broken_promise)
     return errc::outcome_unknown;
 #endif
-  if (!err || err.category() != category || err.code() >= table.size())
+  if (!err || err.category() != category || err.code() >= errc_texts.size())
     return errc::none;
   return static_cast<errc>(err.code());
 }

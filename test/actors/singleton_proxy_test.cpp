@@ -223,7 +223,7 @@ TEST_CASE("what is refused is answered, and the next message asks again") {
   auto request = self->request(handle, caf::infinite, caf::get_atom_v);
   caf::anon_send(handle, put_atom::value, 0, 0);
   CHECK(until([&] { return f.notes->wanted == 1; }));
-  proxy->refuse(session::failure::no_host, "none");
+  proxy->refuse(errc::no_host, "none");
   auto code = errc::none;
   request.receive([](const std::vector<int>&) {},
                   [&](const caf::error& why) { code = code_of(why); });
@@ -264,7 +264,7 @@ TEST_CASE("handle: the destructor of a dropped message does not run on the agent
     f.proxy_of(handle)->connect(caf::actor_cast<caf::strong_actor_ptr>(f.spawn_sink()));
   }
   SUBCASE("it is refused") {
-    f.proxy_of(handle)->refuse(session::failure::no_host, "none");
+    f.proxy_of(handle)->refuse(errc::no_host, "none");
   }
   CHECK(until([&] { return thread != std::thread::id{}; }));
   CHECK((thread != std::this_thread::get_id()));

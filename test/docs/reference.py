@@ -95,7 +95,7 @@ def check_api(page: str, root: Path, _: Path) -> Iterator[str]:
 
 
 def check_errors(page: str, root: Path, _: Path) -> Iterator[str]:
-    enum = code_of(root / "libpaxtor/include/paxtor/error.hpp").partition("enum class errc")[2].partition("}")[0]
+    enum = code_of(root / "libpaxtor/include/paxtor/errc.hpp").partition("enum class errc")[2].partition("}")[0]
     codes = set(re.findall(r"^ +(\w+)", enum.partition("{")[2], re.MULTILINE))
     yield from compare("code", codes, {name for row in rows(page) for name in quoted(row[0])})
 

@@ -1,5 +1,6 @@
 #include "test/fuzz/making.hpp"
 
+#include <type_traits>
 #include <utility>
 
 #include "libpaxtor/base/codec.hpp"
@@ -326,6 +327,43 @@ command make_name_command(std::size_t kind, reader& in) {
   return what;
 }
 
+template <class Field>
+void fill(Field& field, reader& in) {
+  if constexpr (std::is_same_v<Field, origin>)
+    field = make_origin(in);
+  else if constexpr (std::is_same_v<Field, term>)
+    field = make_term(in);
+  else if constexpr (std::is_same_v<Field, std::string>)
+    field = std::string{"n"} + static_cast<char>('1' + in.below(4)); // The name of a node.
+  else if constexpr (std::is_same_v<Field, bool>)
+    field = in.chance();
+  else if constexpr (std::is_same_v<Field, token>)
+    field = make_token(in);
+  else if constexpr (std::is_integral_v<Field>)
+    field = static_cast<Field>(in.number());
+  else if constexpr (std::is_enum_v<Field>)
+    field = static_cast<Field>(in.below(8));
+}
+
+/// The command at position `kind` of the variant, with each field of a common type made up. Nodes
+/// cannot send a command without an origin, so such a kind gives another command.
+template <std::size_t Position = 13>
+command make_by_fields(std::size_t kind, reader& in) {
+  if constexpr (Position < std::variant_size_v<command>) {
+    std::variant_alternative_t<Position, command> result;
+    if constexpr (requires { result.from; }) {
+      auto archive = [&in](auto&&... fields) { (fill(paxtor::detail::field(fields), in), ...); };
+      if (kind == Position) {
+        result.fields(archive);
+        return result;
+      }
+    }
+    return make_by_fields<Position + 1>(kind, in);
+  } else {
+    return make_name_command(kind, in);
+  }
+}
+
 } // namespace
 
 command make_command(reader& in) {
@@ -375,15 +413,13 @@ command make_command(reader& in) {
       what.detail = in.text(4);
       return what;
     }
-    case 13: {
-      drain what;
-      what.from = make_origin(in);
-      what.node = std::string{"n"} + static_cast<char>('1' + in.below(4));
-      what.on = in.chance();
-      return what;
-    }
-    default:
+    case 7:
+    case 8:
+    case 9:
+    case 10:
       return make_name_command(kind, in);
+    default:
+      return make_by_fields(kind, in);
   }
 }
 

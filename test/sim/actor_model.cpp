@@ -118,13 +118,13 @@ void actor_model::do_put(local_actor_id id, actor& who, const step& what) {
     deadline = node_.now() + *what.deadline;
   if (!what.owned)
     all_.puts.offered(key.text(), value);
-  std::optional<local_actor_id> owner;
+  registry::put command{{}, what.owned ? owned_bucket : kept_bucket, key, value, {}};
   if (what.owned) {
-    owner = id;
+    command.own_by(id);
     who.known_to_agent = true;
   }
   (void)node_.request("put by a" + to_string(id), [&](session::agent& a, time_point t) {
-    auto r = a.put(t, what.owned ? owned_bucket : kept_bucket, key, value, owner, deadline);
+    auto r = a.submit(t, command, deadline);
     auto& about = asked_[r];
     about.who = id;
     about.put_key = key.text();
@@ -180,10 +180,13 @@ void actor_model::completed(session::request_id id, const session::completion& h
   if (const auto* bad = std::get_if<session::failed>(&how))
     all_.note(id.value, home_.name() + " request " + to_string(id) + " of a" + to_string(about.who)
                           + " failed: " + describe(bad->code) + " " + bad->detail);
-  if (const auto* put = std::get_if<session::stored>(&how); put != nullptr && !about.owned)
-    all_.judge.hear(all_.puts.stored(about.put_key, put->value));
-  if (const auto* reply = std::get_if<session::replied>(&how))
-    replied(about, *reply->what);
+  if (const auto* reply = std::get_if<session::replied>(&how)) {
+    if (!about.question.empty())
+      replied(about, *reply->what);
+    else if (!about.owned)
+      all_.judge.hear(
+        all_.puts.stored(about.put_key, std::get<registry::put::reply>(*reply->what)->value));
+  }
   // The actor's own mailbox.
   home_.later(draw(random_, 0us, 200us),
               [this, id, who = about.who, how] { received(who, id, how); });

@@ -1,7 +1,9 @@
 #include "test/sim/describe.hpp"
 
 #include "libpaxtor/base/codec.hpp"
+#include "libpaxtor/base/errc_texts.hpp"
 #include "test/sim/cases.hpp"
+#include "test/sim/fields_text.hpp"
 #include "test/sim/lock_model.hpp"
 #include "test/sim/name_model.hpp"
 
@@ -224,11 +226,7 @@ std::string describe(const registry::command& what) {
       [](const put& x) {
         return "put " + describe(x.from) + " " + x.bucket + "/" + x.key.text() + " = " + x.value;
       },
-      [](const reap& x) { return "reap " + std::to_string(x.most); },
-      [](const set_level& x) { return "set_level " + std::to_string(x.level); },
-      [](const registry::drain& x) {
-        return "drain " + describe(x.from) + " " + x.node + (x.on ? "" : " no more");
-      },
+      [&](const auto&) { return fields_text(what); },
     },
     what);
 }
@@ -262,15 +260,12 @@ std::string describe(const registry::report& what) {
                + std::to_string(x.owners) + " owners, " + std::to_string(x.waiters) + " waits, "
                + std::to_string(x.names) + " names, " + std::to_string(x.entries) + " entries";
       },
-      [](const voter_set& x) { return "voters: " + x.why; },
-      [](const drain_report& x) { return std::to_string(x.singletons) + " singletons left"; },
-      [](const release_report& x) { return std::to_string(x.closed) + " sessions closed"; },
-      [](const singleton_failures& x) { return std::to_string(x.in_a_row) + " failures"; },
       [](const lock_list& x) { return std::to_string(x.locks.size()) + " locks"; },
       [](const name_list& x) { return std::to_string(x.names.size()) + " names"; },
       [](const event_list& x) { return std::to_string(x.events.size()) + " events"; },
       [](const key_history& x) { return std::to_string(x.owners.size()) + " owners"; },
       [](const registry::backup_part&) { return std::string{"a part of a backup"}; },
+      [&](const auto&) { return fields_text(what); },
     },
     what);
 }
@@ -280,53 +275,16 @@ std::string describe(const registry::query& what) {
     cases{
       [](const registry::query_get& x) { return "get " + x.bucket + "/" + x.key.text(); },
       [](const registry::query_entries& x) { return "entries " + x.bucket; },
-      [](const registry::query_locks&) { return std::string{"locks"}; },
-      [](const registry::query_names&) { return std::string{"names"}; },
-      [](const registry::query_events&) { return std::string{"events"}; },
       [](const registry::query_history& x) { return "history " + x.key.text(); },
       [](const registry::query_why& x) { return "why " + x.key.text(); },
-      [](const registry::query_members&) { return std::string{"members"}; },
       [](const registry::query_name& x) { return "name " + x.name.text(); },
-      [](const registry::query_counts&) { return std::string{"counts"}; },
+      [&](const auto&) { return fields_text(what); },
     },
     what);
 }
 
-std::string describe(session::failure code) {
-  using session::failure;
-  switch (code) {
-    case failure::deadlock:
-      return "deadlock";
-    case failure::timed_out:
-      return "timed_out";
-    case failure::busy:
-      return "busy";
-    case failure::no_host:
-      return "no_host";
-    case failure::type_mismatch:
-      return "type_mismatch";
-    case failure::start_failed:
-      return "start_failed";
-    case failure::name_taken:
-      return "name_taken";
-    case failure::session_lost:
-      return "session_lost";
-    case failure::outcome_unknown:
-      return "outcome_unknown";
-    case failure::not_joined:
-      return "not_joined";
-    case failure::overloaded:
-      return "overloaded";
-    case failure::owner_gone:
-      return "owner_gone";
-    case failure::invalid:
-      return "invalid";
-    case failure::not_delivered:
-      return "not_delivered";
-    case failure::cluster_replaced:
-      return "cluster_replaced";
-  }
-  return "?";
+std::string describe(errc code) {
+  return std::string{errc_text_of(code).name};
 }
 
 } // namespace paxtor::sim

@@ -17,6 +17,6 @@ namespace paxtor::sim {
 
 [[nodiscard]] std::string describe(const registry::command& what);
 
-[[nodiscard]] std::string describe(session::failure code);
+[[nodiscard]] std::string describe(errc code);
 
 } // namespace paxtor::sim

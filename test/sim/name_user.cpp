@@ -89,7 +89,7 @@ public:
       note("lets go");
     to_.reset();
   }
-  void refuse(session::failure code, const std::string& why) override {
+  void refuse(errc code, const std::string& why) override {
     asked_ = false;
     for (auto message : std::exchange(waiting_, {}))
       owner_.all_.judge.hear(

@@ -84,7 +84,7 @@ void node_side::leave() {
 
 void node_side::drain(const std::string& name, bool on, duration patience) {
   (void)request("drain of " + name, [&](session::agent& a, time_point t) {
-    return a.drain(t, name, on, t + patience);
+    return a.submit(t, registry::drain{{}, name, on}, t + patience);
   });
 }
 

@@ -34,7 +34,7 @@ struct drain_world : world {
   }
 
   drain_report drain(const std::string& node, bool on = true) {
-    auto id = at(user).drain(now, node, on, std::nullopt);
+    auto id = at(user).submit(now, registry::drain{{}, node, on}, std::nullopt);
     settle();
     auto answer = ended<replied>(user, id);
     REQUIRE(answer);
@@ -138,28 +138,28 @@ TEST_CASE("what is fenced while it moves is killed and started elsewhere all the
 TEST_CASE("what can be said of a drain") {
   drain_world x;
   SUBCASE("no such node") {
-    auto id = x.at(x.user).drain(x.now, "nobody", true, std::nullopt);
+    auto id = x.at(x.user).submit(x.now, registry::drain{{}, "nobody", true}, std::nullopt);
     x.settle();
     REQUIRE(x.ended<failed>(x.user, id));
-    CHECK(x.ended<failed>(x.user, id)->code == failure::invalid);
+    CHECK(x.ended<failed>(x.user, id)->code == errc::invalid);
     CHECK(x.ended<failed>(x.user, id)->detail.find("nobody") != std::string::npos);
   }
   SUBCASE("no name") {
-    auto id = x.at(x.user).drain(x.now, "", true, std::nullopt);
+    auto id = x.at(x.user).submit(x.now, registry::drain{{}, "", true}, std::nullopt);
     x.settle();
-    CHECK(x.ended<failed>(x.user, id)->code == failure::invalid);
+    CHECK(x.ended<failed>(x.user, id)->code == errc::invalid);
   }
   SUBCASE("the deadline passed after it was sent: it may have been done") {
     x.members[x.user].lose_answers = true;
-    auto id = x.at(x.user).drain(x.now, "a", true, x.now + 100ms);
+    auto id = x.at(x.user).submit(x.now, registry::drain{{}, "a", true}, x.now + 100ms);
     x.run(200ms);
     REQUIRE(x.ended<failed>(x.user, id));
-    CHECK(x.ended<failed>(x.user, id)->code == failure::outcome_unknown);
+    CHECK(x.ended<failed>(x.user, id)->code == errc::outcome_unknown);
   }
   SUBCASE("the session is lost before the answer: asked again in the next") {
     x.expiring = true;
     x.members[x.user].lose_answers = true;
-    auto id = x.at(x.user).drain(x.now, "a", true, std::nullopt);
+    auto id = x.at(x.user).submit(x.now, registry::drain{{}, "a", true}, std::nullopt);
     x.settle();
     x.members[x.user].cut = true;
     REQUIRE(x.until([&] { return !x.at(x.user).session().valid(); }));

@@ -70,16 +70,16 @@ TEST_CASE("leaders that live shorter than the time between renewals fence nobody
 TEST_CASE("an owned entry is put anew if the one that was found has gone before the answer came") {
   world x{2};
   x.join_all();
-  const auto first = x.at(0).put(x.now, "b", key("k"), "1", local_actor_id{1}, std::nullopt);
+  const auto first = x.at(0).submit(x.now, registry::put{{}, "b", key("k"), "1", 1}, std::nullopt);
   x.settle();
-  REQUIRE(x.ended<stored>(0, first));
+  REQUIRE(x.ended<replied>(0, first));
   x.members[1].lose_answers = true;
-  const auto second = x.at(1).put(x.now, "b", key("k"), "2", local_actor_id{6}, std::nullopt);
+  const auto second = x.at(1).submit(x.now, registry::put{{}, "b", key("k"), "2", 6}, std::nullopt);
   x.settle();
   x.exit(0, 1);
   x.members[1].lose_answers = false;
-  REQUIRE(x.until([&] { return x.ended<stored>(1, second).has_value(); }));
-  CHECK(x.ended<stored>(1, second)->value == "2");
+  REQUIRE(x.until([&] { return x.ended<replied>(1, second).has_value(); }));
+  CHECK(std::get<registry::put::reply>(*x.ended<replied>(1, second)->what)->value == "2");
 }
 
 } // namespace paxtor::session::agent_test::agent_leader_test

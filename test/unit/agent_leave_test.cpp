@@ -35,7 +35,7 @@ TEST_CASE("leave: everything is stopped, the session is closed, nothing is left"
   x.settle();
   REQUIRE(x.notices<fence>(0).size() == 1);
   CHECK(x.notices<fence>(0)[0].owners.size() == 2);
-  CHECK(x.ended<failed>(0, waiting)->code == failure::not_joined);
+  CHECK(x.ended<failed>(0, waiting)->code == errc::not_joined);
   x.run(100ms);
   CHECK(x.notices<session_left>(0).empty());
   CHECK(x.holder("k"));
@@ -48,7 +48,7 @@ TEST_CASE("leave: everything is stopped, the session is closed, nothing is left"
   CHECK_FALSE(x.at(0).lease().armed);
   auto late = x.lock(0, 9, "k");
   x.settle();
-  CHECK(x.ended<failed>(0, late)->code == failure::not_joined);
+  CHECK(x.ended<failed>(0, late)->code == errc::not_joined);
 }
 
 TEST_CASE(
@@ -202,7 +202,7 @@ TEST_CASE("leave: ends that are untold wait for a session though the node's name
   x.members[0].cut = false;
   REQUIRE(x.until([&] {
     for (auto& one : x.notices<session_down>(0))
-      if (one.code == failure::name_taken)
+      if (one.code == errc::name_taken)
         return true;
     return false;
   }));
@@ -236,7 +236,7 @@ TEST_CASE("F5: a grant that nobody heard of is strict once the key is asked for 
   const auto first = x.lock(0, 1, "k", in_time);
   x.run(3s);
   REQUIRE(x.ended<failed>(0, first));
-  CHECK(x.ended<failed>(0, first)->code == failure::outcome_unknown);
+  CHECK(x.ended<failed>(0, first)->code == errc::outcome_unknown);
   REQUIRE(x.holder("k"));
   x.members[0].lose_answers = false;
   const auto second = x.lock(0, 1, "k", strictly());
@@ -265,7 +265,7 @@ TEST_CASE(
   x.members[0].cut = true;
   x.run(3500ms);
   REQUIRE(x.ended<failed>(0, late));
-  CHECK(x.ended<failed>(0, late)->code == failure::session_lost);
+  CHECK(x.ended<failed>(0, late)->code == errc::ownership_lost);
 }
 
 TEST_CASE("messages that are late, foreign or nonsense change nothing") {

@@ -48,7 +48,7 @@ TEST_CASE("a name is resolved once, then answered without a round trip") {
   wrong.type = "clock";
   auto other = x.at(0).resolve(x.now, key("apple"), wrong);
   x.settle();
-  CHECK(x.ended<failed>(0, other)->code == failure::type_mismatch);
+  CHECK(x.ended<failed>(0, other)->code == errc::type_mismatch);
   CHECK(x.ended<failed>(0, other)->detail.find("clock") != std::string::npos);
   CHECK(x.logged<registry::resolve>() == 1);
 }
@@ -59,7 +59,7 @@ TEST_CASE("a type that no node hosts") {
   auto id = x.at(0).resolve(x.now, key("apple"), counter());
   x.settle();
   REQUIRE(x.ended<failed>(0, id));
-  CHECK(x.ended<failed>(0, id)->code == failure::no_host);
+  CHECK(x.ended<failed>(0, id)->code == errc::no_host);
 }
 
 TEST_CASE("a host that cannot start it: the error reaches who asked") {
@@ -72,7 +72,7 @@ TEST_CASE("a host that cannot start it: the error reaches who asked") {
       x.at(i).start_failed(x.now, order.name, order.grant, "no such file");
   x.settle();
   REQUIRE(x.ended<failed>(0, id));
-  CHECK(x.ended<failed>(0, id)->code == failure::start_failed);
+  CHECK(x.ended<failed>(0, id)->code == errc::start_failed);
   CHECK(x.ended<failed>(0, id)->detail.find("no such file") != std::string::npos);
   CHECK_FALSE(x.at(0).lease().armed);
   CHECK_FALSE(x.at(1).lease().armed);
@@ -108,7 +108,7 @@ TEST_CASE("an answer about a life whose end is known already is old") {
   x.at(0).step(x.now, x.leader, answers{session, {late}});
   x.settle();
   REQUIRE(x.ended<failed>(0, first));
-  CHECK(x.ended<failed>(0, first)->code == failure::start_failed);
+  CHECK(x.ended<failed>(0, first)->code == errc::start_failed);
   auto second = x.at(0).resolve(x.now, key("apple"), counter());
   x.settle();
   CHECK(x.notices<registry::start_singleton>(host).size() == 2);

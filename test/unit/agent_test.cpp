@@ -177,8 +177,8 @@ TEST_CASE("what has no effect yet goes over into the next session, in order") {
   x.settle();
   x.members[1].cut = true;
   auto other = x.lock(1, 6, "free");
-  auto put = x.at(1).put(x.now, "b", key("p"), "1", std::nullopt, std::nullopt);
-  auto owned = x.at(1).put(x.now, "b", key("o"), "1", local_actor_id{6}, std::nullopt);
+  auto put = x.at(1).submit(x.now, registry::put{{}, "b", key("p"), "1", {}}, std::nullopt);
+  auto owned = x.at(1).submit(x.now, registry::put{{}, "b", key("o"), "1", 6}, std::nullopt);
   auto question = x.at(1).ask(x.now, registry::query_counts{}, std::nullopt);
   x.run(4s);
   auto old = x.notices<session_down>(1).at(0).session;
@@ -187,11 +187,11 @@ TEST_CASE("what has no effect yet goes over into the next session, in order") {
   CHECK_FALSE(x.machine.is_open(old));
   x.run(200ms);
   CHECK(x.ended<granted>(1, other));
-  CHECK(x.ended<stored>(1, put));
+  CHECK(x.ended<replied>(1, put));
   CHECK(x.ended<replied>(1, question));
   // It had been sent, and nobody had said whether it was done.
   REQUIRE(x.ended<failed>(1, owned));
-  CHECK(x.ended<failed>(1, owned)->code == failure::outcome_unknown);
+  CHECK(x.ended<failed>(1, owned)->code == errc::outcome_unknown);
   CHECK_FALSE(x.ended<granted>(1, waiting));
   x.exit(0, 1);
   x.settle();
@@ -210,10 +210,10 @@ TEST_CASE("an owner that waits and is stopped by the fence is told that its sess
   x.members[1].cut = true;
   x.run(4s);
   REQUIRE(x.ended<failed>(1, waiting));
-  CHECK(x.ended<failed>(1, waiting)->code == failure::session_lost);
+  CHECK(x.ended<failed>(1, waiting)->code == errc::ownership_lost);
   auto more = x.lock(1, 5, "z");
   x.settle();
-  CHECK(x.ended<failed>(1, more)->code == failure::session_lost);
+  CHECK(x.ended<failed>(1, more)->code == errc::ownership_lost);
 }
 
 TEST_CASE("a deadline withdraws the wait") {
@@ -226,7 +226,7 @@ TEST_CASE("a deadline withdraws the wait") {
   CHECK_FALSE(x.ended<failed>(1, waiting));
   x.run(20ms);
   REQUIRE(x.ended<failed>(1, waiting));
-  CHECK(x.ended<failed>(1, waiting)->code == failure::timed_out);
+  CHECK(x.ended<failed>(1, waiting)->code == errc::timed_out);
   x.exit(0, 1);
   x.settle();
   CHECK_FALSE(x.holder("k"));
@@ -259,7 +259,7 @@ TEST_CASE("an answer of another type than the question wants is an error, as is 
     x.at(0).step(x.now, x.leader, read_answer{id.value, told});
     x.settle();
     REQUIRE(x.ended<failed>(0, id));
-    CHECK(x.ended<failed>(0, id)->code == failure::invalid);
+    CHECK(x.ended<failed>(0, id)->code == errc::invalid);
   }
 }
 
@@ -267,12 +267,12 @@ TEST_CASE("a deadline that passes before anything was sent ends the request at o
   world x{1};
   x.members[0].cut = true;
   auto early = x.lock(0, 1, "k", before(x.now + 50ms));
-  auto put = x.at(0).put(x.now, "b", key("p"), "1", std::nullopt, x.now + 50ms);
+  auto put = x.at(0).submit(x.now, registry::put{{}, "b", key("p"), "1", {}}, x.now + 50ms);
   auto question = x.at(0).ask(x.now, registry::query_counts{}, x.now + 50ms);
   x.run(60ms);
   for (auto id : {early, put, question}) {
     REQUIRE(x.ended<failed>(0, id));
-    CHECK(x.ended<failed>(0, id)->code == failure::timed_out);
+    CHECK(x.ended<failed>(0, id)->code == errc::timed_out);
   }
   x.members[0].cut = false;
   x.join_all();
@@ -280,7 +280,7 @@ TEST_CASE("a deadline that passes before anything was sent ends the request at o
   CHECK(x.logged<registry::acquire>() == 0);
   auto past = x.lock(0, 1, "k", before(x.now));
   x.settle();
-  CHECK(x.ended<failed>(0, past)->code == failure::timed_out);
+  CHECK(x.ended<failed>(0, past)->code == errc::timed_out);
 }
 
 TEST_CASE("a deadline while nobody answers ends after the patience, and holds nothing unheard of") {
@@ -292,7 +292,7 @@ TEST_CASE("a deadline while nobody answers ends after the patience, and holds no
   CHECK_FALSE(x.ended<failed>(0, id));
   x.run(2s);
   REQUIRE(x.ended<failed>(0, id));
-  CHECK(x.ended<failed>(0, id)->code == failure::outcome_unknown);
+  CHECK(x.ended<failed>(0, id)->code == errc::outcome_unknown);
 }
 
 TEST_CASE("cancel ends what waits, whatever it is") {
@@ -351,7 +351,7 @@ TEST_CASE("the owner's requests end with it, and an unknown owner's exit is told
   x.exit(1, 1);
   x.settle();
   REQUIRE(x.ended<failed>(1, waiting));
-  CHECK(x.ended<failed>(1, waiting)->code == failure::owner_gone);
+  CHECK(x.ended<failed>(1, waiting)->code == errc::ownership_lost);
   x.exit(1, 77);
   x.exit(0, 1);
   x.run(100ms);
@@ -376,7 +376,7 @@ TEST_CASE(
   CHECK_FALSE(x.at(0).session().valid());
   auto refused = x.lock(0, 1, "z");
   x.settle();
-  CHECK(x.ended<failed>(0, refused)->code == failure::session_lost);
+  CHECK(x.ended<failed>(0, refused)->code == errc::ownership_lost);
   x.expire(old);
   REQUIRE(x.until([&] { return x.at(0).session().valid(); }));
   CHECK(x.holder("k") == owner_id{old, local_actor_id{1}});
@@ -403,10 +403,10 @@ TEST_CASE("deadlock, busy and bad input are refused with their reason") {
   auto bad = x.at(1).acquire(x.now, local_actor_id{3}, {}, {});
   x.settle();
   REQUIRE(x.ended<failed>(1, cycle));
-  CHECK(x.ended<failed>(1, cycle)->code == failure::deadlock);
+  CHECK(x.ended<failed>(1, cycle)->code == errc::deadlock);
   CHECK_FALSE(x.ended<failed>(1, cycle)->detail.empty());
-  CHECK(x.ended<failed>(1, busy)->code == failure::busy);
-  CHECK(x.ended<failed>(1, bad)->code == failure::invalid);
+  CHECK(x.ended<failed>(1, busy)->code == errc::busy);
+  CHECK(x.ended<failed>(1, bad)->code == errc::invalid);
 }
 
 TEST_CASE("R1: never more than a window of commands without an answer, the rest waits its turn") {
@@ -430,7 +430,7 @@ TEST_CASE("too many requests are refused, not kept") {
   auto id = x.lock(0, 1, "z");
   x.settle();
   REQUIRE(x.ended<failed>(0, id));
-  CHECK(x.ended<failed>(0, id)->code == failure::overloaded);
+  CHECK(x.ended<failed>(0, id)->code == errc::overloaded);
 }
 
 TEST_CASE("a name in use elsewhere is told, and taken over when that node is gone") {
@@ -440,7 +440,7 @@ TEST_CASE("a name in use elsewhere is told, and taken over when that node is gon
   x.run(600ms);
   auto down = x.notices<session_down>(other);
   REQUIRE_FALSE(down.empty());
-  CHECK(down[0].code == failure::name_taken);
+  CHECK(down[0].code == errc::name_taken);
   x.members[0].cut = true;
   x.expire(x.at(0).session());
   CHECK(x.until([&] { return x.at(other).session().valid(); }, 1s));
@@ -456,7 +456,7 @@ TEST_CASE("F4: a proof of another's end needs no session, and is brought until i
     x.at(0).prove_end(x.now, registry::certify_end{node_id{77}, {}, {}, {}, {}}, std::nullopt);
   x.settle();
   REQUIRE(x.ended<failed>(0, bad));
-  CHECK(x.ended<failed>(0, bad)->code == failure::invalid);
+  CHECK(x.ended<failed>(0, bad)->code == errc::invalid);
   x.run(200ms);
   CHECK_FALSE(x.ended<replied>(0, id));
   x.members[0].cut = false;
@@ -478,7 +478,7 @@ TEST_CASE("a proof that is refused, or not answered in time, says so") {
   auto late = x.at(0).prove_end(x.now, proof, x.now + 300ms);
   x.run(400ms);
   REQUIRE(x.ended<failed>(0, late));
-  CHECK(x.ended<failed>(0, late)->code == failure::timed_out);
+  CHECK(x.ended<failed>(0, late)->code == errc::timed_out);
 }
 
 TEST_CASE("the first acquire of an owner that has time may rest with the leader, no other") {

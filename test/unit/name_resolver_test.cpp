@@ -18,7 +18,7 @@ struct proxy final : name_proxy {
   bool direct = false;
   bool held = true;
   std::size_t messages = 0;
-  std::vector<failure> refused;
+  std::vector<errc> refused;
 
   const term& name() const override { return what; }
   const registry::singleton_spec& spec() const override { return how; }
@@ -27,7 +27,7 @@ struct proxy final : name_proxy {
   std::size_t waiting() const override { return messages; }
   bool in_use() const override { return held; }
   void disconnect() override { direct = false; }
-  void refuse(failure code, const std::string&) override {
+  void refuse(errc code, const std::string&) override {
     refused.push_back(code);
     messages = 0;
   }
@@ -159,7 +159,7 @@ TEST_CASE("I35: a handle that may send more than the actor answers is refused") 
   f.send();
   f.give({"get"});
   CHECK_FALSE(f.one->direct);
-  CHECK(f.one->refused == std::vector{failure::type_mismatch});
+  CHECK(f.one->refused == std::vector{errc::type_mismatch});
 }
 
 TEST_CASE("I57: what was let go of is not connected by an answer that comes late") {
@@ -177,7 +177,7 @@ TEST_CASE("a host that could not be reached is looked for again when its link is
   f.send();
   CHECK(f.searches == std::vector{node_of(1)});
   f.run(3s);
-  CHECK(f.one->refused == std::vector{failure::not_delivered});
+  CHECK(f.one->refused == std::vector{errc::not_delivered});
   // It can be reached after all,
   f.linked = true;
   f.names->link_up(f.x.now, node_of(1));
@@ -199,7 +199,7 @@ TEST_CASE("messages to a host that can never read them are refused at once") {
   f.linked = false;
   f.mismatch = "another version of CAF";
   f.send();
-  CHECK(f.one->refused == std::vector{failure::invalid});
+  CHECK(f.one->refused == std::vector{errc::invalid});
 }
 
 TEST_CASE("a name that was asked for without a handle is not followed for ever") {

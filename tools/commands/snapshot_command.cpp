@@ -15,7 +15,7 @@
 #include <CLI/CLI.hpp>
 #include <nlohmann/json.hpp>
 
-#include "actors/client/backup_request.hpp"
+#include "actors/client/call.hpp"
 #include "actors/config/data_dir.hpp"
 #include "libpaxtor/base/digest.hpp"
 #include "libpaxtor/base/random.hpp"
@@ -115,10 +115,14 @@ std::string snapshot_summary(const snapshot_file& file, const cluster_counts& co
 // -- save -----------------------------------------------------------------------------------------
 
 /// Throws a `failure`.
-registry::backup_part fetch_backup_part(client& node, const detail::backup_request& request) {
-  auto part = await<registry::backup_part>(
-    node.system(), request.deadline + std::chrono::seconds{1},
-    [api = node.api(), request](caf::event_based_actor* self) { return request.send(api, self); });
+registry::backup_part fetch_backup_part(client& node, const registry::backup_cursor& cursor,
+                                        std::chrono::milliseconds patience) {
+  const auto request =
+    detail::make_call(registry::query{registry::query_counts{0, cursor}}, patience);
+  const auto send = [api = node.api(), request](caf::event_based_actor* self) {
+    return detail::call_sender::send(api, self, request);
+  };
+  auto part = await<registry::backup_part>(node.system(), patience + std::chrono::seconds{1}, send);
   if (part)
     return std::move(*part);
   // An older leader answers with the counts. An older voter that relays may drop the cursor.
@@ -150,7 +154,7 @@ session::backup_download download_backup(client& node, std::chrono::milliseconds
 
     const auto restarts = download.restarts();
     const auto asked_at = std::chrono::steady_clock::now();
-    download.add(fetch_backup_part(node, {cursor, patience}));
+    download.add(fetch_backup_part(node, cursor, patience));
     const bool slow = std::chrono::steady_clock::now() - asked_at > slow_part;
     part_bytes = std::clamp(slow ? part_bytes / 2 : part_bytes * 2, min_part_bytes,
                             session::max_backup_part_bytes);

@@ -28,7 +28,7 @@ public:
   /// ERRORS: outcome_unknown.
   template <class Self>
   auto drain(Self&& self, std::string node, const drain_options& options = {}) const {
-    return of_.ask(self, detail::drain_request{std::move(node), !options.undo, options.deadline});
+    return of_.submit(self, detail::drain_call(std::move(node), options));
   }
 
   /// Says that the owner of `k` has ended, although nothing proves it. Frees what its node's
@@ -39,8 +39,7 @@ public:
   template <class Self>
   auto force_release(Self&& self, const key& k, std::string by,
                      const ask_options& options = {}) const {
-    return of_.ask(self,
-                   detail::release_request{k.text(), k.problem(), std::move(by), options.deadline});
+    return of_.submit(self, detail::force_release_call(k, std::move(by), options));
   }
 
   /// Changes who votes, one voter at a time. Answers a `voter_set`, as things stand: ask again
@@ -48,7 +47,7 @@ public:
   /// old ones had decided. `refused`: `why` says what to do.
   template <class Self>
   auto change_voters(Self&& self, voter_wish what, const ask_options& options = {}) const {
-    return of_.ask(self, detail::voters_request{std::move(what), options.deadline});
+    return of_.submit(self, detail::voters_call(std::move(what), options));
   }
 
   /// `node`, a standby, becomes a voter, and catches up before it does. As change_voters.

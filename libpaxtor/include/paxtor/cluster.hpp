@@ -47,7 +47,6 @@ class admin;
 /// operators call is in <paxtor/admin.hpp>.
 class cluster : public legacy::cluster_calls<cluster> {
 public:
-  using cluster_calls::ask;
   using cluster_calls::voters;
 
   cluster() = default;
@@ -69,7 +68,7 @@ public:
   /// the actor, or let it ask for the same lock again: that `why` names it is no grant.
   template <class Self>
   auto lock(Self&& self, const keys& what, const lock_options& options = {}) const {
-    return ask(self, detail::make_lock_request(what, options));
+    return submit(self, detail::lock_call(what, options));
   }
 
   /// Runs `fn(grant)` in a short-lived actor that holds the key(s), and answers what it returns
@@ -85,7 +84,7 @@ public:
     auto* asker = detail::self_pointer(self);
     auto& sys = asker->home_system();
     const auto job = std::make_shared<std::optional<detail::lock_job<Fn>>>(
-      detail::lock_job<Fn>{agent(sys), detail::make_lock_request(what, options), std::move(fn)});
+      detail::lock_job<Fn>{agent(sys), detail::lock_call(what, options), std::move(fn)});
     caf::actor worker;
     try {
       worker = sys.template spawn<caf::detached>(detail::lock_worker<Fn>, job);
@@ -126,9 +125,7 @@ public:
   auto whereis(Self&& self, const key& k, const std::string& type, const caf::message& args = {},
                const name_options& options = {}, const ask_options& wait = {}) const {
     auto& sys = detail::self_pointer(self)->home_system();
-    auto request = detail::make_whereis_request(sys, k, type, args, options);
-    request.deadline = wait.deadline;
-    return ask(self, std::move(request));
+    return submit(self, detail::whereis_call(sys, k, type, args, options, wait));
   }
 
   /// Put-once: answers a `document` with the value that was chosen first, this one or an earlier
@@ -136,7 +133,7 @@ public:
   template <class Self>
   auto put(Self&& self, std::string bucket, const key& k, const nlohmann::json& value,
            const put_options& options = {}) const {
-    return ask(self, detail::make_put_request(std::move(bucket), k, value, options));
+    return submit(self, detail::put_call(std::move(bucket), k, value, options));
   }
 
   /// The questions below are answered by the leader, with all that was decided before they were
@@ -145,57 +142,46 @@ public:
   /// The value of an entry: a `document`, whose `found` is false if there is none.
   template <class Self>
   auto get(Self&& self, std::string bucket, const key& k, const ask_options& options = {}) const {
-    return ask(self,
-               {detail::question::get, std::move(bucket), k.text(), k.problem(), options.deadline});
+    return submit(self, detail::get_call(bucket, k, options));
   }
 
   /// Locks that are held or waited for, a page at a time. Answers a `lock_list`.
   template <class Self>
   auto list_locks(Self&& self, list_options which = {}) const {
-    return ask(self, {detail::question::locks, {}, {}, {}, which.deadline, std::move(which)});
+    return submit(self, detail::list_locks_call(which));
   }
 
   /// Singletons. Answers a `name_list`.
   template <class Self>
   auto list_names(Self&& self, list_options which = {}) const {
-    return ask(self, {detail::question::names, {}, {}, {}, which.deadline, std::move(which)});
+    return submit(self, detail::list_names_call(which));
   }
 
   /// The entries of a bucket. Answers an `entry_list`.
   template <class Self>
   auto list_entries(Self&& self, std::string bucket, list_options which = {}) const {
-    return ask(
-      self,
-      {detail::question::entries, std::move(bucket), {}, {}, which.deadline, std::move(which)});
+    return submit(self, detail::list_entries_call(bucket, which));
   }
 
   /// Who holds the key, since which token, how long its node has been silent, who waits; and the
   /// singleton of that name. Answers a `lock_report`.
   template <class Self>
   auto why(Self&& self, const key& k, const ask_options& options = {}) const {
-    return legacy::or_document<lock_report>(
-      ask(self, {detail::question::why, {}, k.text(), k.problem(), options.deadline}));
+    return legacy::or_document<lock_report>(submit(self, detail::why_call(k, options)));
   }
 
   /// What has happened: locks granted and freed, singletons, nodes, leaders, voters. Answers an
   /// `event_list`, in the order of the log.
   template <class Self>
   auto events(Self&& self, event_options which = {}) const {
-    return ask(self, {detail::question::events, {}, {}, {}, which.deadline, {}, std::move(which)});
+    return submit(self, detail::events_call(which));
   }
 
   /// Who has the lock of this key, or runs as the singleton of that name, and who did before.
   /// Answers a `key_history`.
   template <class Self>
   auto history(Self&& self, const key& k, const history_options& options = {}) const {
-    return ask(self, {detail::question::history,
-                      {},
-                      k.text(),
-                      k.problem(),
-                      options.deadline,
-                      {},
-                      {},
-                      options.since});
+    return submit(self, detail::history_call(k, options));
   }
 
   /// Sends `event_list`s to `self`, a few a second while something happens, from now on until it
@@ -212,20 +198,19 @@ public:
   /// The nodes in the cluster. Answers a `member_list`.
   template <class Self>
   auto members(Self&& self, const ask_options& options = {}) const {
-    return legacy::or_document<member_list>(
-      ask(self, {detail::question::members, {}, {}, {}, options.deadline}));
+    return legacy::or_document<member_list>(submit(self, detail::members_call(options)));
   }
 
   /// How many nodes, locks, singletons and entries there are. Answers `cluster_counts`.
   template <class Self>
   auto counts(Self&& self, const ask_options& options = {}) const {
-    return ask(self, {detail::question::counts, {}, {}, {}, options.deadline});
+    return submit(self, detail::counts_call(options));
   }
 
   /// Who votes, and which standbys there are. Answers a `voter_set`.
   template <class Self>
   auto voters(Self&& self, const ask_options& options = {}) const {
-    return legacy::or_document<voter_set>(ask(self, detail::voters_request{{}, options.deadline}));
+    return legacy::or_document<voter_set>(submit(self, detail::voters_call({}, options)));
   }
 
   /// This node's name, and the port it listens on (0: none).
@@ -248,11 +233,11 @@ public:
 
 private:
   friend class admin;
-  friend struct detail::backup_request;
+  friend struct detail::call_sender;
   friend cluster_calls;
 
-  template <class Self, class Request = detail::ask_request>
-  auto ask(Self&& self, Request what) const {
+  template <class Self>
+  auto submit(Self&& self, detail::call what) const {
     auto* asker = detail::self_pointer(self);
     return detail::request(asker, agent(asker->home_system()), std::move(what));
   }

@@ -58,11 +58,6 @@ std::uint64_t machine::effort(const command& what) const {
   } else if (const auto* w = std::get_if<withdraw>(&what)) {
     // If it waits no more, its grant is looked for among its owner's.
     result += impl_->held.held_by({w->from.session, w->actor}, reaped_at_first);
-  } else if (std::holds_alternative<resolve>(what) || std::holds_alternative<started>(what)
-             || std::holds_alternative<start_failed>(what)
-             || std::holds_alternative<singleton_exited>(what)) {
-    // Each session may be a host to consider, or a watcher to tell.
-    result += who.all().size() / 4;
   } else if (const auto* a = std::get_if<acquire>(&what)) {
     // Who has something already may close a cycle: it is looked for among all who wait.
     if (impl_->held.wanted_of({a->from.session, a->actor}) > 0)
@@ -70,16 +65,19 @@ std::uint64_t machine::effort(const command& what) const {
   } else if (const auto* z = std::get_if<reap>(&what)) {
     // Of locks, singletons and entries, and of drains.
     result += has_to_reap() ? 4 * z->most : 0;
-  } else if (const auto* u = std::get_if<drain>(&what)) {
-    if (const auto* whose = who.find_named(u->node))
-      result += whose->load();
-    // A drain that is taken back makes room for what stays on other drained nodes.
-    result += !u->on || impl_->singletons.to_sweep() > 0 ? impl_->held.reaped_at_once() : 0;
   } else if (std::holds_alternative<open_session>(what)) {
     // What stays on drained nodes for want of another may move to the new one.
     for (auto id : who.drained())
       result += who.find(id)->hosted.size();
   }
+  const auto batch_limit = reaped_at_once();
+  const auto ask_tables = [&](const auto& cmd) {
+    impl::for_each_table(*impl_, [&](const auto& table) {
+      if constexpr (requires { table.effort(cmd, batch_limit); })
+        result += table.effort(cmd, batch_limit);
+    });
+  };
+  std::visit(ask_tables, what);
   return result;
 }
 

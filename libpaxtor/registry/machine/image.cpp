@@ -44,10 +44,7 @@ std::string machine::impl::save() const {
   out.number(epoch.round);
   out.id(epoch.voter);
   events.save(out);
-  who.save(out);
-  held.save(out);
-  singletons.save(out);
-  entries.save(out);
+  for_each_table(*this, [&out](const auto& table) { table.save(out); });
   return out.take();
 }
 
@@ -72,8 +69,9 @@ bool machine::impl::load(std::string_view image) {
   if (in.has(level_0_image))
     events.load(in);
   // The bytes came from a peer or a disk: every reference is checked, then every invariant.
-  if (!in.ok() || !who.load(in) || !held.load(in) || !singletons.load(in) || !entries.load(in)
-      || !in.done())
+  bool loaded = in.ok();
+  for_each_table(*this, [&](auto& table) { loaded = loaded && table.load(in); });
+  if (!loaded || !in.done())
     return false;
   for (const auto& [id, x] : who.all()) {
     if (!x.open)

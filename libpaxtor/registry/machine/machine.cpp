@@ -14,9 +14,6 @@ namespace {
 
 constexpr const char* not_open = "the session is not open; open one and start again";
 
-template <class T, class... Ts>
-constexpr bool is_one_of = (std::is_same_v<T, Ts> || ...);
-
 /// Where the answer of a refused command goes.
 void refuse(session_id session, node_id node, seq number, status code, std::string detail,
             outcome& out) {
@@ -62,8 +59,7 @@ void machine::impl::apply(index at, const command& what, outcome& out) {
           run(at, x, out);
         else
           refuse({}, x.node, seq{x.nth}, status::invalid, std::move(why), out);
-      } else if constexpr (is_one_of<type, close_session, expire_session, certify_end, reap,
-                                     set_level>) {
+      } else if constexpr (!requires { x.from; }) {
         if (valid)
           run(at, x, out);
       } else {
@@ -90,7 +86,12 @@ void machine::impl::apply(index at, const command& what, outcome& out) {
         answer reply;
         reply.number = x.from.number;
         if (verdict == window::verdict::repeated) {
-          repeat(*from, what, *from->applied.find(x.from.number), reply);
+          const auto& first = *from->applied.find(x.from.number);
+          reply.code = first.code;
+          reply.grant = first.grant;
+          if (first.detail)
+            reply.detail = *first.detail;
+          repeat(x, *from, reply);
           out.answers.push_back({from->id, from->node, std::move(reply)});
           return;
         }
@@ -283,10 +284,13 @@ void machine::impl::check_quick() const {
 }
 
 const char* machine::impl::audit() const {
-  for (const char* broken : {who.audit(), held.audit(), singletons.audit(), entries.audit()}) {
-    if (broken != nullptr)
-      return broken;
-  }
+  const char* broken = nullptr;
+  for_each_table(*this, [&broken](const auto& table) {
+    if (broken == nullptr)
+      broken = table.audit();
+  });
+  if (broken != nullptr)
+    return broken;
   for (const auto& [id, x] : who.all()) {
     auto has = held.tally(id);
     const bool ending = held.to_reap().contains({id, {}});

@@ -7,11 +7,13 @@
 #include <string_view>
 #include <vector>
 
+#include "libpaxtor/base/check.hpp"
 #include "libpaxtor/registry/kv/kv.hpp"
 #include "libpaxtor/registry/locks/locks.hpp"
 #include "libpaxtor/registry/machine/machine.hpp"
 #include "libpaxtor/registry/sessions.hpp"
 #include "libpaxtor/registry/singletons/names.hpp"
+#include "libpaxtor/registry/table.hpp"
 
 namespace paxtor::registry {
 
@@ -29,9 +31,18 @@ struct machine::impl {
   /// Of this epoch, as far as it was applied here: see `lock_wanted`. Not in the image.
   std::uint64_t ends = 0;
 
+  /// Calls `visit` with each table of `self`, in the order of the image.
+  static void for_each_table(auto& self, auto visit) {
+    visit(self.who);
+    visit(self.held);
+    visit(self.singletons);
+    visit(self.entries);
+  }
+
   void apply(index at, const command& what, outcome& out);
 
-  // machine_run.cpp: one per command. Those with an origin are called once per command (R1).
+  // machine_run.cpp: the commands that concern several tables. Those with an origin are called once
+  // per command (R1).
   void run(index at, const open_session& what, outcome& out);
   void run(index at, const close_session& what, outcome& out);
   void run(index at, const expire_session& what, outcome& out);
@@ -40,13 +51,34 @@ struct machine::impl {
   void run(index at, session& from, const acquire& what, answer& reply, effect_list& out);
   void run(index at, session& from, const withdraw& what, answer& reply, effect_list& out);
   void run(index at, session& from, const owner_exited& what, answer& reply, effect_list& out);
-  void run(index at, session& from, const resolve& what, answer& reply, effect_list& out);
-  void run(index at, session& from, const forget& what, answer& reply, effect_list& out);
-  void run(index at, session& from, const started& what, answer& reply, effect_list& out);
-  void run(index at, session& from, const start_failed& what, answer& reply, effect_list& out);
-  void run(index at, session& from, const singleton_exited& what, answer& reply, effect_list& out);
   void run(index at, session& from, const put& what, answer& reply, effect_list& out);
-  void run(index at, session& from, const drain& what, answer& reply, effect_list& out);
+  void repeat(const put& cmd, const session& from, answer& reply) const;
+
+  /// Every other command goes to the one table that applies it.
+  template <class Command>
+  void run(index at, session& from, const Command& cmd, answer& reply, effect_list& out) {
+    int takers = 0;
+    const command_context context{at, from, held.reaped_at_once(), reply, out};
+    for_each_table(*this, [&]<state_table Table>(Table& table) {
+      if constexpr (applies<Table, Command>) {
+        table.apply(cmd, context);
+        ++takers;
+      }
+    });
+    PAXTOR_CHECK("R1", takers == 1);
+  }
+
+  /// Completes the answer to a repeat from the state.
+  template <class Command>
+  void repeat(const Command& cmd, const session& from, answer& reply) const {
+    for_each_table(*this, [&]<class Table>(const Table& table) {
+      if constexpr (repeats<Table, Command>)
+        table.repeat(cmd, from, reply);
+      else
+        static_assert(!applies<Table, Command> || !has_reply<Command>,
+                      "a command with a reply type needs `repeat` in its table");
+    });
+  }
 
   // machine_levels.cpp
   void run(index at, const set_level& command, outcome& out);
@@ -56,9 +88,6 @@ struct machine::impl {
   /// V2: returns a registry with only the strict locks and the entries without an owner. All
   /// sessions end with the entry `at`. This registry is of no use afterwards.
   [[nodiscard]] std::unique_ptr<impl> carry_over(index at, outcome& out);
-
-  /// The answer to a repeat, from state and what the window keeps.
-  void repeat(session& from, const command& what, const record& known, answer& reply) const;
 
   /// It has ended for good, though not all that it had is reaped yet.
   [[nodiscard]] bool is_over(const session& whose) const;
@@ -83,8 +112,6 @@ struct machine::impl {
   [[nodiscard]] std::uint64_t effort_of_end(const session& whose) const;
 
   // query.cpp
-  /// What is left on a node that is drained: an encoded report.
-  [[nodiscard]] std::string describe_drain(const session& whose) const;
   [[nodiscard]] std::optional<stored_entry> ask(const query_get& what, const silences&) const;
   [[nodiscard]] lock_report ask(const query_why& what, const silences& silent) const;
   [[nodiscard]] member_list ask(const query_members& what, const silences& silent) const;

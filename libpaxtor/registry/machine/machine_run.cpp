@@ -1,4 +1,4 @@
-// What each command does. `apply` in machine.cpp has checked bounds, session and window.
+// The commands that concern several tables. `apply` has checked bounds, session and window.
 
 #include <type_traits>
 
@@ -12,10 +12,6 @@ namespace paxtor::registry {
 namespace {
 
 constexpr const char* owner_ended = "the owner has ended";
-
-std::string no_such_node(const std::string& name) {
-  return "no node named " + name + " is in the cluster; paxtor members lists them";
-}
 
 } // namespace
 
@@ -288,50 +284,7 @@ void machine::impl::run(index at, session& from, const owner_exited& what, answe
   }
 }
 
-// -- names and entries ----------------------------------------------------------------------------
-
-void machine::impl::run(index at, session& from, const resolve& what, answer& reply,
-                        effect_list& out) {
-  // R1: the session has said since that it does not want the name.
-  if (from.forgotten.ended_after(what.name, what.from.number)) {
-    singletons.locate(from, what, reply);
-    return;
-  }
-  singletons.resolve(at, from, what, reply, out);
-}
-
-void machine::impl::run(index, session& from, const forget& what, answer&, effect_list&) {
-  singletons.forget(from, what);
-  if (from.applied.first_gap() < what.from.number)
-    from.forgotten.add(what.name, what.from.number);
-}
-
-void machine::impl::run(index at, session& from, const started& what, answer& reply,
-                        effect_list& out) {
-  reply.code = singletons.started(at, from, what, out);
-}
-
-void machine::impl::run(index, session& from, const start_failed& what, answer& reply,
-                        effect_list& out) {
-  reply.code = singletons.start_failed(from, what, out);
-}
-
-void machine::impl::run(index at, session& from, const singleton_exited& what, answer& reply,
-                        effect_list& out) {
-  reply.code = singletons.exited(at, from, what, out);
-}
-
-void machine::impl::run(index at, session&, const drain& what, answer& reply, effect_list& out) {
-  auto* whose = who.find_named(what.node);
-  if (whose == nullptr) {
-    reply.code = status::no_node;
-    reply.detail = no_such_node(what.node);
-    return;
-  }
-  singletons.drain(*whose, what.on);
-  singletons.sweep(at, held.reaped_at_once(), out);
-  reply.value = describe_drain(*whose);
-}
+// -- entries --------------------------------------------------------------------------------------
 
 void machine::impl::run(index at, session& from, const put& what, answer& reply, effect_list&) {
   std::optional<owner_id> owner;
@@ -355,34 +308,14 @@ void machine::impl::run(index at, session& from, const put& what, answer& reply,
   reply.value = chosen->value;
 }
 
-// -- repeats --------------------------------------------------------------------------------------
-
-void machine::impl::repeat(session& from, const command& what, const record& known,
-                           answer& reply) const {
-  reply.code = known.code;
-  reply.grant = known.grant;
-  if (known.detail)
-    reply.detail = *known.detail;
-  if (const auto* y = std::get_if<resolve>(&what)) {
-    if (known.code == status::located || known.code == status::starting) {
-      reply.grant = {};
-      singletons.locate(from, *y, reply);
-    }
-  } else if (const auto* u = std::get_if<drain>(&what)) {
-    const auto* whose = who.find_named(u->node);
-    reply.code = whose != nullptr ? status::ok : status::no_node;
-    reply.detail = whose != nullptr ? std::string{} : no_such_node(u->node);
-    reply.value = whose != nullptr ? describe_drain(*whose) : std::string{};
-  } else if (const auto* z = std::get_if<put>(&what)) {
-    if (known.code != status::ok)
-      return;
-    if (const auto* chosen = entries.get(z->bucket, z->key)) {
-      reply.value = chosen->value;
-    } else {
-      reply.code = status::not_owner;
-      reply.detail = "the entry has since been deleted because its owner ended";
-    }
-  }
+void machine::impl::repeat(const put& cmd, const session&, answer& reply) const {
+  if (reply.code != status::ok)
+    return;
+  if (const auto* chosen = entries.get(cmd.bucket, cmd.key))
+    reply.value = chosen->value;
+  else
+    refuse_with(reply, status::not_owner,
+                "the entry has since been deleted because its owner ended");
 }
 
 } // namespace paxtor::registry

@@ -16,10 +16,8 @@ namespace paxtor::registry {
 namespace {
 
 /// How much of a long queue, list or cycle is shown.
-constexpr std::size_t max_waiting_shown = 100;
 constexpr std::size_t max_hops_shown = 16;
 constexpr std::size_t max_ended_shown = 20;
-constexpr std::size_t max_key_shown = 256;
 
 std::chrono::milliseconds milliseconds(duration x) {
   return std::chrono::duration_cast<std::chrono::milliseconds>(x);
@@ -57,22 +55,6 @@ owner_info describe_owner(const owner_id& id, const session* of, std::string_vie
     result.node_id = of->node.value;
   }
   return result;
-}
-
-singleton_state state_of(const singleton& x) {
-  if (x.moving.valid())
-    return singleton_state::moving;
-  return x.actor.valid() ? singleton_state::running : singleton_state::starting;
-}
-
-/// A key for people: whole if it is short.
-std::string brief(const std::string& key) {
-  if (key.size() <= max_key_shown)
-    return key;
-  auto end = max_key_shown - 3;
-  while (end > 0 && (static_cast<unsigned char>(key[end]) & 0xc0) == 0x80)
-    --end; // not within a character
-  return key.substr(0, end) + "...";
 }
 
 /// A term as JSON; one that was cut, or that a peer made up, as a text.
@@ -115,29 +97,6 @@ std::string machine::impl::describe(const std::vector<cycle_hop>& cycle) const {
     result.push_back(std::move(x));
   }
   return json_text(result);
-}
-
-std::string machine::impl::describe_drain(const session& whose) const {
-  drain_report result;
-  result.node = whose.name;
-  result.node_id = whose.node.value;
-  result.session = whose.id.value;
-  result.drained = whose.drained;
-  result.singletons = whose.hosted.size();
-  const bool searched = whose.drained && (whose.sweep.left == 0 || whose.sweep.repeated);
-  result.moving = whose.of_hosted.moving;
-  result.staying = searched ? whose.of_hosted.started - result.moving : 0;
-  for (auto what : whose.hosted) {
-    if (result.left.size() >= max_waiting_shown)
-      break;
-    const auto& x = what->second;
-    const bool stays = searched && x.actor.valid() && !x.moving.valid();
-    const auto* next = who.find_open(x.next);
-    result.left.push_back({brief(what->first.text()), x.spec.type, state_of(x),
-                           next != nullptr ? next->name : std::string{}, stays});
-  }
-  result.more = whose.hosted.size() > result.left.size();
-  return encode(report{std::move(result)});
 }
 
 singleton_report machine::impl::report_of(const term& name, const singleton& x) const {

@@ -14,6 +14,7 @@
 #include "libpaxtor/registry/history/event_recorder.hpp"
 #include "libpaxtor/registry/sessions.hpp"
 #include "libpaxtor/registry/singleton.hpp"
+#include "libpaxtor/registry/table.hpp"
 
 namespace paxtor::registry {
 
@@ -26,6 +27,8 @@ inline constexpr std::size_t max_names = std::size_t{1} << 20;
 /// snapshots.
 inline constexpr std::size_t max_names_bytes = std::size_t{256} << 20;
 
+[[nodiscard]] singleton_state state_of(const singleton& x);
+
 /// I55 what moves runs, and its next host, if it has one, is open, not drained, and keeps room for
 /// it. No node keeps room for anything else, and only open sessions are drained.
 class names {
@@ -35,6 +38,22 @@ public:
   names(const names&) = delete;
   names& operator=(const names&) = delete;
 
+  // -- names_commands.cpp: the commands of this table (table.hpp) --------------------------------
+  void apply(const registry::resolve& cmd, const command_context& context);
+  void apply(const registry::forget& cmd, const command_context& context);
+  void apply(const registry::started& cmd, const command_context& context);
+  void apply(const registry::start_failed& cmd, const command_context& context);
+  void apply(const singleton_exited& cmd, const command_context& context);
+  void apply(const registry::drain& cmd, const command_context& context);
+  void repeat(const registry::resolve& cmd, const session& from, answer& reply) const;
+  void repeat(const registry::drain& cmd, const session& from, answer& reply) const;
+  [[nodiscard]] std::uint64_t effort(const registry::resolve&, std::uint64_t) const;
+  [[nodiscard]] std::uint64_t effort(const registry::started&, std::uint64_t) const;
+  [[nodiscard]] std::uint64_t effort(const registry::start_failed&, std::uint64_t) const;
+  [[nodiscard]] std::uint64_t effort(const singleton_exited&, std::uint64_t) const;
+  [[nodiscard]] std::uint64_t effort(const registry::drain& cmd, std::uint64_t batch_limit) const;
+
+  // -- names.cpp ---------------------------------------------------------------------------------
   void resolve(index at, session& from, const registry::resolve& what, answer& reply,
                effect_list& out);
   /// The state of a name for a repeated resolve.
@@ -84,6 +103,11 @@ public:
   [[nodiscard]] bool load(image_reader& in);
 
 private:
+  /// Each session may be a host to consider, or a watcher to tell.
+  [[nodiscard]] std::uint64_t effort_of_placing() const { return sessions_.all().size() / 4; }
+  /// What is left on a node that is drained.
+  [[nodiscard]] drain_report describe_drain(const session& whose) const;
+
   [[nodiscard]] name_it hosted_by(const session& from, const term& name, token grant);
   [[nodiscard]] bool place(index at, name_it what, effect_list& out);
   void watch(session& who, name_it what, seq since);

@@ -26,12 +26,25 @@ void agent::begin(time_point now) {
 
 // -- the node's actors ----------------------------------------------------------------------------
 
+request_id agent::submit(time_point now, registry::command command,
+                         std::optional<time_point> deadline) {
+  begin(now);
+  if (auto* lock = std::get_if<registry::acquire>(&command)) {
+    auto& keys = lock->keys;
+    std::sort(keys.begin(), keys.end());
+    keys.erase(std::unique(keys.begin(), keys.end()), keys.end());
+    return requests_.admit(acquire_request{std::move(*lock), deadline});
+  }
+  if (auto* name = std::get_if<registry::resolve>(&command))
+    return requests_.admit(resolve_request{std::move(name->name), std::move(name->spec), deadline});
+  return requests_.admit(command_request{std::move(command), deadline});
+}
+
 request_id agent::acquire(time_point now, local_actor_id actor, std::vector<term> keys,
                           acquire_options options) {
-  begin(now);
-  std::sort(keys.begin(), keys.end());
-  keys.erase(std::unique(keys.begin(), keys.end()), keys.end());
-  return requests_.admit(acquire_request{actor, std::move(keys), options});
+  registry::acquire command{{},           actor,        std::move(keys),
+                            options.mode, options.kind, std::move(options.note)};
+  return submit(now, std::move(command), options.deadline);
 }
 
 void agent::owner_exited(time_point now, local_actor_id actor, std::string reason) {
@@ -41,8 +54,7 @@ void agent::owner_exited(time_point now, local_actor_id actor, std::string reaso
 
 request_id agent::resolve(time_point now, term name, registry::singleton_spec spec,
                           std::optional<time_point> deadline) {
-  begin(now);
-  return requests_.admit(resolve_request{std::move(name), std::move(spec), deadline});
+  return submit(now, registry::resolve{{}, std::move(name), std::move(spec)}, deadline);
 }
 
 bool agent::forget(time_point now, const term& name) {
@@ -76,27 +88,9 @@ void agent::singleton_exited(time_point now, const term& name, token grant, bool
     cycle_.progress();
 }
 
-request_id agent::put(time_point now, std::string bucket, term key, std::string value,
-                      std::optional<local_actor_id> owner, std::optional<time_point> deadline) {
-  begin(now);
-  put_request what{{}, deadline};
-  what.what.bucket = std::move(bucket);
-  what.what.key = std::move(key);
-  what.what.value = std::move(value);
-  if (owner)
-    what.what.owner = owner->value;
-  return requests_.admit(std::move(what));
-}
-
 request_id agent::ask(time_point now, registry::query what, std::optional<time_point> deadline) {
   begin(now);
   return requests_.admit(ask_request{std::move(what), deadline});
-}
-
-request_id agent::drain(time_point now, std::string node, bool on,
-                        std::optional<time_point> deadline) {
-  begin(now);
-  return requests_.admit(drain_request{std::move(node), on, deadline});
 }
 
 request_id agent::prove_end(time_point now, registry::certify_end proof,

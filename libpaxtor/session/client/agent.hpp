@@ -25,9 +25,9 @@ namespace paxtor::session {
 /// what it owns. Pure; owned by the agent actor, one per node, on voters and client nodes alike.
 ///
 /// When the session is lost, what it had not yet effected goes over into the next one, in the order
-/// it was asked for: waiting acquires (at the end of their queues), resolves, and puts without an
-/// owner. The old session is over in the log before the next one opens, so no copy left there can
-/// take effect.
+/// it was asked for: waiting acquires (at the end of their queues), resolves, and commands that are
+/// repeatable. The old session is over in the log before the next one opens, so no copy left there
+/// can take effect.
 ///
 /// I18 no owner is told `granted` after the fence of its session (F1), nor with a lease that has
 /// ended.
@@ -46,10 +46,16 @@ public:
   agent& operator=(const agent&) = delete;
 
   // -- the node's actors -------------------------------------------------------------------------
-  /// REQUIRES: the caller watches the actor and calls owner_exited once when it ends.
+  /// Sends a command in this node's session, and fills in its origin. An acquire ends as `granted`,
+  /// a resolve as `located`, any other as `replied` with its `reply` type; or else as `failed`.
+  /// REQUIRES: the command has an origin. If an actor owns it, the caller watches that actor and
+  /// calls owner_exited once when it ends.
+  request_id submit(time_point now, registry::command command, std::optional<time_point> deadline);
+  /// Submits an acquire.
   request_id acquire(time_point now, local_actor_id actor, std::vector<term> keys,
                      acquire_options options);
   void owner_exited(time_point now, local_actor_id actor, std::string reason);
+  /// Submits a resolve.
   request_id resolve(time_point now, term name, registry::singleton_spec spec,
                      std::optional<time_point> deadline = {});
   /// No handle of this node uses the name any more. False: a request still waits for it, so nothing
@@ -65,11 +71,7 @@ public:
   void start_failed(time_point now, const term& name, token grant, std::string error);
   void singleton_exited(time_point now, const term& name, token grant, bool failed,
                         std::string reason);
-  request_id put(time_point now, std::string bucket, term key, std::string value,
-                 std::optional<local_actor_id> owner, std::optional<time_point> deadline);
   request_id ask(time_point now, registry::query what, std::optional<time_point> deadline);
-  /// Wants a node empty of singletons, or takes that back. `replied` with a drain_report.
-  request_id drain(time_point now, std::string node, bool on, std::optional<time_point> deadline);
   /// F4: brings a proof that owners of another node have ended. Needs no session. `replied` with a
   /// release_report that names no holder, or `failed` as invalid with what is wrong with it.
   request_id prove_end(time_point now, registry::certify_end proof,

@@ -110,28 +110,15 @@ void agent_inbox::answered(const registry::answer& what) {
     return;
   }
   const auto id = item->request;
-  // These have no number of a session, so no answer leads here.
-  const auto none = [this](const auto&) { ++io_.dropped; };
-  // Told once; nobody waits for it.
-  const auto told = [](const auto&) {};
   std::visit(
     paxos::overloaded{
-      [&](const registry::open_session& was) { none(was); },
-      [&](const registry::close_session& was) { none(was); },
-      [&](const registry::expire_session& was) { none(was); },
-      [&](const registry::certify_end& was) { none(was); },
-      [&](const registry::reap& was) { none(was); },
-      [&](const registry::set_level& was) { none(was); },
       [&](const registry::acquire& was) { all_.requests.answered(id, was, what); },
       [&](const registry::withdraw& was) { all_.requests.answered(id, was, what); },
-      [&](const registry::put& was) { all_.requests.answered(id, was, what); },
-      [&](const registry::drain& was) { all_.requests.answered(id, was, what); },
-      [&](const registry::owner_exited& was) { told(was); },
-      [&](const registry::forget& was) { told(was); },
       [&](const registry::resolve& was) { all_.names.answered(was, what); },
       [&](const registry::started& was) { all_.hosted.answered(was, what); },
       [&](const registry::start_failed& was) { all_.hosted.forget(was.name, was.grant); },
       [&](const registry::singleton_exited& was) { all_.hosted.forget(was.name, was.grant); },
+      [&](const auto&) { all_.requests.answered(id, item->what, what); },
     },
     item->what);
 }

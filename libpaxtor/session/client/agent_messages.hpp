@@ -11,6 +11,8 @@
 #include <variant>
 #include <vector>
 
+#include <paxtor/errc.hpp>
+
 #include "libpaxtor/base/ids.hpp"
 #include "libpaxtor/base/time.hpp"
 #include "libpaxtor/registry/reports.hpp"
@@ -33,34 +35,14 @@ struct node_info {
   std::vector<std::string> idle_types;
 };
 
-enum class failure : std::uint8_t {
-  deadlock,      ///< waiting would never end; `detail` is the cycle
-  timed_out,     ///< the deadline passed, or it was cancelled: nothing is held, nothing was done
-  busy,          ///< try: somebody else holds it
-  no_host,       ///< no node hosts this actor type
-  type_mismatch, ///< the name runs with another type
-  start_failed,  ///< the host could not start it
-  name_taken,    ///< another node is in the cluster under this node's name
-  /// The node lost its session before the outcome was known to be nothing: nothing is held.
-  session_lost,
-  /// It may or may not have been done. put: no answer by the deadline, or by the end of the
-  /// session. acquire: `withdraw_patience` after its deadline nobody had said whether the grant or
-  /// the withdrawal came first; if it was the grant, the keys stay with the actor until it ends, so
-  /// end it.
-  outcome_unknown,
-  not_joined, ///< leaving, or not in the cluster
-  overloaded, ///< too many requests wait on this node
-  owner_gone, ///< the actor that asked ended
-  invalid,    ///< out of bounds; `detail` says what
-  /// A message never reached its singleton, whose host cannot be reached.
-  not_delivered,
-  /// L5: the node's voters now belong to another cluster. Nothing is held, nothing was done.
-  cluster_replaced,
-};
-
+/// The request was refused, or its outcome is not known.
+/// - `deadlock`: `detail` is the cycle, as JSON.
+/// - `ownership_lost`: the node lost its session, or the actor that asked has ended.
+/// - `outcome_unknown` of an acquire: nobody said in time whether the grant or the withdrawal came
+///   first. If it was the grant, the keys stay with the actor until it ends.
 struct failed {
   request_id id;
-  failure code = failure::invalid;
+  errc code = errc::invalid;
   std::string detail;
 };
 struct granted {
@@ -74,24 +56,20 @@ struct located {
   request_id id;
   registry::location where;
 };
-struct stored {
-  request_id id;
-  std::string value;
-};
 struct replied {
   request_id id;
-  /// Never null; of the type that the question wants.
+  /// Never null; of the `reply` type of the command or query.
   std::shared_ptr<const registry::report> what;
 };
 /// How a request of an actor ended. Exactly one per request.
-using completion = std::variant<failed, granted, located, stored, replied>;
+using completion = std::variant<failed, granted, located, replied>;
 
 /// News about a name that some handle of this node uses.
 struct name_moved {
   term name;
   std::optional<registry::location> where; ///< nullopt: it does not run; the next message starts it
   /// Why nothing can be started: what waits already is refused. nullopt: it starts a new one.
-  std::optional<failure> failed{};
+  std::optional<errc> failed{};
   std::string reason{};
 };
 
@@ -111,7 +89,7 @@ struct session_up {
 struct session_down {
   session_id session;
   std::string reason;
-  failure code = failure::session_lost;
+  errc code = errc::ownership_lost;
 };
 /// The agent has left: it asks for no session any more.
 struct session_left {

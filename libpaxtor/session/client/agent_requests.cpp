@@ -1,33 +1,18 @@
 #include "libpaxtor/session/client/agent_requests.hpp"
 
 #include <cstdint>
-#include <memory>
+#include <optional>
 #include <set>
 #include <utility>
 #include <vector>
 
 #include "libpaxtor/base/check.hpp"
 #include "libpaxtor/paxos/visit.hpp"
+#include "libpaxtor/registry/replies.hpp"
 
 namespace paxtor::session {
 
 namespace {
-
-registry::acquire command_of(const acquire_request& x) {
-  return {{}, x.actor, x.keys, x.options.mode, x.options.kind, x.options.note};
-}
-
-registry::resolve command_of(const resolve_request& x) {
-  return {{}, x.name, x.spec};
-}
-
-registry::put command_of(const put_request& x) {
-  return x.what;
-}
-
-registry::drain command_of(const drain_request& x) {
-  return {{}, x.node, x.on};
-}
 
 /// Questions are checked by the registry, which answers them with an error text.
 bool well_formed(const ask_request& x, std::string& why) {
@@ -35,12 +20,33 @@ bool well_formed(const ask_request& x, std::string& why) {
   return proof == nullptr || registry::validate(*proof, why);
 }
 
-template <class T>
-bool well_formed(const T& x, std::string& why) {
-  auto command = command_of(x);
+bool is_valid_in_a_session(registry::command command, std::string& why) {
+  auto* from = registry::origin_of(command);
+  PAXTOR_CHECK("I20", from != nullptr);
   // Any valid one, as it has none of its own yet.
-  command.from = {session_id{1}, seq{1}, seq{1}};
+  *from = {session_id{1}, seq{1}, seq{1}};
   return registry::validate(command, why);
+}
+
+bool well_formed(const resolve_request& x, std::string& why) {
+  return is_valid_in_a_session(registry::resolve{{}, x.name, x.spec}, why);
+}
+
+template <class Request>
+bool well_formed(const Request& x, std::string& why) {
+  return is_valid_in_a_session(x.command, why);
+}
+
+/// The report in `encoded`, if it is what the question wants: a peer may say anything.
+std::optional<registry::report> reply_to(const ask_request& asked, const std::string& encoded) {
+  registry::report result;
+  if (!registry::decode(encoded, result))
+    return std::nullopt;
+  const auto* query = std::get_if<registry::query>(&asked.what);
+  const bool fits = query != nullptr ? registry::is_answer_to(*query, result)
+                                     : std::holds_alternative<change_voters>(asked.what)
+                                         && std::holds_alternative<voter_set>(result);
+  return fits ? std::optional{std::move(result)} : std::nullopt;
 }
 
 } // namespace
@@ -53,26 +59,25 @@ agent_requests::agent_requests(agent_io& io, const session_state& session, sessi
 
 request_id agent_requests::admit(request what) {
   const auto id = table_.next_id();
-  const auto refuse = [&](failure code, std::string detail) {
+  const auto refuse = [&](errc code, std::string detail) {
     io_.tell(completion{failed{id, code, std::move(detail)}});
     return id;
   };
   if (session_.leave_by || session_.at == session_phase::left)
-    return refuse(failure::not_joined, "this node is leaving the cluster, or has left it");
+    return refuse(errc::not_joined, "this node is leaving the cluster, or has left it");
   if (io_.commands.full() || table_.size() >= request_table::max_requests)
-    return refuse(failure::overloaded,
-                  "too many requests are pending on this node: try again later");
+    return refuse(errc::overloaded, "too many requests are pending on this node: try again later");
   std::string why;
   if (!std::visit([&](const auto& x) { return well_formed(x, why); }, what))
-    return refuse(failure::invalid, why);
+    return refuse(errc::invalid, why);
   if (const auto deadline = deadline_of(what); deadline && *deadline <= io_.now)
-    return refuse(failure::timed_out, "the deadline had passed before the request was made");
+    return refuse(errc::timed_out, "the deadline had passed before the request was made");
   if (const auto* lock = std::get_if<acquire_request>(&what))
-    if (auto lost = owners_.why_not(lock->actor))
-      return refuse(failure::session_lost, std::move(*lost));
+    if (auto lost = owners_.why_not(lock->command.actor))
+      return refuse(errc::ownership_lost, std::move(*lost));
   if (const auto* name = std::get_if<resolve_request>(&what);
       name != nullptr && names_.size() >= used_names::max_names && !names_.has(name->name))
-    return refuse(failure::overloaded, "too many names are in use on this node");
+    return refuse(errc::overloaded, "too many names are in use on this node");
   queue(id, table_.add(id, std::move(what)));
   return id;
 }
@@ -81,32 +86,30 @@ void agent_requests::queue(request_id id, const request& what) {
   if (const auto* name = std::get_if<resolve_request>(&what))
     names_.resolve(*name);
   else if (const auto* lock = std::get_if<acquire_request>(&what))
-    io_.commands.push(command_of(*lock), id);
-  else if (const auto* put = std::get_if<put_request>(&what))
-    io_.commands.push(command_of(*put), id);
-  else if (const auto* drain = std::get_if<drain_request>(&what))
-    io_.commands.push(command_of(*drain), id);
+    io_.commands.push(lock->command, id);
+  else if (const auto* other = std::get_if<command_request>(&what))
+    io_.commands.push(other->command, id);
   else
     to_ask_.insert(id);
 }
 
 void agent_requests::grant(request_id id, token with) {
-  const auto what = std::get<acquire_request>(*table_.find(id));
+  const auto what = std::get<acquire_request>(*table_.find(id)).command;
   // I18: checked when each message is decoded, and here.
   PAXTOR_CHECK("I18", session_.usable(io_.now));
-  owners_.granted(what.actor, with, what.options.kind);
-  table_.complete(id, session::granted{id, what.actor, with, what.keys, what.options.kind});
+  owners_.granted(what.actor, with, what.kind);
+  table_.complete(id, session::granted{id, what.actor, with, what.keys, what.kind});
 }
 
 void agent_requests::owner_ended(local_actor_id actor) {
   for (const auto id : table_.of_actor(actor)) {
     // R1: never sent (again); a copy on its way finds its owner ended.
     io_.commands.drop(id);
-    table_.fail(id, failure::owner_gone, "the actor has ended");
+    table_.fail(id, errc::ownership_lost, "the actor has ended");
   }
 }
 
-void agent_requests::fail_all(failure code, const std::string& detail) {
+void agent_requests::fail_all(errc code, const std::string& detail) {
   for (const auto id : table_.ids()) {
     io_.commands.drop(id);
     table_.fail(id, code, detail);
@@ -128,18 +131,17 @@ void agent_requests::session_lost() {
     const auto& what = *table_.find(id);
     if (const auto* lock = std::get_if<acquire_request>(&what)) {
       // First: a grant that nobody heard of stays with a strict owner (F5).
-      if (auto why = owners_.why_not(lock->actor)) {
-        table_.fail(id, failure::session_lost, std::move(*why));
+      if (auto why = owners_.why_not(lock->command.actor)) {
+        table_.fail(id, errc::ownership_lost, std::move(*why));
         continue;
       }
       if (lock->withdrawing) {
-        table_.fail(id, failure::timed_out, lock->why); // The session's end has withdrawn it.
+        table_.fail(id, errc::timed_out, lock->why); // The session's end has withdrawn it.
         continue;
       }
-    } else if (const auto* put = std::get_if<put_request>(&what)) {
-      // Without an owner it can be done again: the value chosen first stays.
-      if (put->what.owner && sent.count(id) != 0) {
-        table_.fail(id, failure::outcome_unknown, "the session ended before the answer");
+    } else if (const auto* other = std::get_if<command_request>(&what)) {
+      if (sent.count(id) != 0 && !registry::is_repeatable(other->command)) {
+        table_.fail(id, errc::outcome_unknown, "the session ended before the answer");
         continue;
       }
     }
@@ -169,7 +171,7 @@ void agent_requests::give_up(request_id id, std::string why) {
   if (std::holds_alternative<resolve_request>(*what)
       || std::holds_alternative<ask_request>(*what)) {
     to_ask_.erase(id);
-    table_.fail(id, failure::timed_out, std::move(why));
+    table_.fail(id, errc::timed_out, std::move(why));
     return;
   }
   const auto number = io_.commands.number_of(id);
@@ -178,14 +180,14 @@ void agent_requests::give_up(request_id id, std::string why) {
   if (lock == nullptr) {
     if (!sent)
       io_.commands.drop(id);
-    // A put or drain that was sent stays on its way; nobody hears how it ends.
-    table_.fail(id, sent ? failure::outcome_unknown : failure::timed_out, std::move(why));
+    // A command that was sent stays on its way; nobody hears how it ends.
+    table_.fail(id, sent ? errc::outcome_unknown : errc::timed_out, std::move(why));
     return;
   }
   if (lock->withdrawing) {
     // A second cancel comes to nothing; the clock ends the patience.
     if (io_.now >= lock->give_up)
-      table_.fail(id, failure::outcome_unknown,
+      table_.fail(id, errc::outcome_unknown,
                   why
                     + ", and the cluster has not confirmed whether the lock was granted first: "
                       "stop the actor to be sure that it holds nothing");
@@ -193,7 +195,7 @@ void agent_requests::give_up(request_id id, std::string why) {
   }
   if (!sent && !lock->queued_as.valid()) {
     io_.commands.drop(id);
-    table_.fail(id, failure::timed_out, std::move(why));
+    table_.fail(id, errc::timed_out, std::move(why));
     return;
   }
   table_.withdraw(id, io_.now + withdraw_patience, std::move(why));
@@ -205,7 +207,7 @@ void agent_requests::withdraw_if_queued(request_id id, acquire_request& what) {
   if (!what.withdrawing || what.withdraw_sent || !what.queued_as.valid())
     return;
   what.withdraw_sent = true;
-  io_.commands.push(registry::withdraw{{}, what.actor, what.queued_as}, id);
+  io_.commands.push(registry::withdraw{{}, what.command.actor, what.queued_as}, id);
 }
 
 // -- answers --------------------------------------------------------------------------------------
@@ -220,39 +222,16 @@ void agent_requests::answered(request_id id, const registry::acquire& was,
     return;
   }
   auto& lock = std::get<acquire_request>(*asked);
-  switch (what.code) {
-    case registry::status::granted:
-      grant(id, what.grant);
-      return;
-    case registry::status::queued:
-      table_.queued(id, what.number);
-      withdraw_if_queued(id, lock);
-      return;
-    case registry::status::withdrawn:
-      table_.fail(id, failure::timed_out, lock.withdrawing ? lock.why : "the wait was withdrawn");
-      return;
-    case registry::status::busy:
-      table_.fail(id, failure::busy, what.detail);
-      return;
-    case registry::status::deadlock:
-      table_.fail(id, failure::deadlock, what.detail);
-      return;
-    case registry::status::not_owner:
-      table_.fail(id, failure::owner_gone, what.detail);
-      return;
-    case registry::status::ok:
-    case registry::status::located:
-    case registry::status::starting:
-    case registry::status::no_host:
-    case registry::status::type_mismatch:
-    case registry::status::name_taken:
-    case registry::status::no_session:
-    case registry::status::ended:
-    case registry::status::no_node:
-    case registry::status::invalid:
-      break;
+  if (what.code == registry::status::granted) {
+    grant(id, what.grant);
+  } else if (what.code == registry::status::queued) {
+    table_.queued(id, what.number);
+    withdraw_if_queued(id, lock);
+  } else if (what.code == registry::status::withdrawn) {
+    table_.fail(id, errc::timed_out, lock.withdrawing ? lock.why : "the wait was withdrawn");
+  } else {
+    table_.fail(id, registry::errc_of(what.code), what.detail);
   }
-  table_.fail(id, failure::invalid, what.detail);
 }
 
 void agent_requests::answered(request_id id, const registry::withdraw&,
@@ -263,30 +242,20 @@ void agent_requests::answered(request_id id, const registry::withdraw&,
   if (what.code == registry::status::granted)
     grant(id, what.grant);
   else
-    table_.fail(id, failure::timed_out, std::get<acquire_request>(*asked).why);
+    table_.fail(id, errc::timed_out, std::get<acquire_request>(*asked).why);
 }
 
-void agent_requests::answered(request_id id, const registry::put&, const registry::answer& what) {
+void agent_requests::answered(request_id id, const registry::command& was,
+                              const registry::answer& what) {
   const auto* asked = table_.find(id);
   if (asked == nullptr)
-    return;
+    return; // It has its outcome, or it was a report that nobody waits for.
   if (what.code == registry::status::ok)
-    table_.complete(id, stored{id, what.value});
-  // The value that it had found was another owner's, and has gone since. This one's owner lives:
-  // else owner_ended had failed the request.
-  else if (what.code == registry::status::not_owner)
-    queue(id, *asked);
+    table_.reply(id, registry::reply_of(was, what));
+  else if (registry::must_send_again(was, what))
+    queue(id, *asked); // Its owner lives: else owner_ended had failed the request.
   else
-    table_.fail(id, failure::invalid, what.detail);
-}
-
-void agent_requests::answered(request_id id, const registry::drain&, const registry::answer& what) {
-  if (table_.find(id) == nullptr)
-    return;
-  if (what.code == registry::status::ok)
-    table_.reply(id, what.value);
-  else
-    table_.fail(id, failure::invalid, what.detail);
+    table_.fail(id, registry::errc_of(what.code), what.detail);
 }
 
 void agent_requests::granted(const registry::lock_granted& what) {
@@ -309,12 +278,12 @@ bool agent_requests::first_sent(const command_queue::item& one) {
     if (!first || asked == nullptr)
       return false;
     // It has time if it is answered in time though it rests.
-    const auto& wish = std::get<acquire_request>(*asked).options;
-    return wish.mode == registry::acquire_mode::wait
-           && (!wish.deadline || *wish.deadline - io_.now >= 4 * tick_);
+    const auto& deadline = std::get<acquire_request>(*asked).deadline;
+    return lock->mode == registry::acquire_mode::wait
+           && (!deadline || *deadline - io_.now >= 4 * tick_);
   }
-  if (const auto* put = std::get_if<registry::put>(&one.what); put != nullptr && put->owner)
-    owners_.sent(local_actor_id{*put->owner}, std::nullopt);
+  if (const auto owner = registry::owning_actor(one.what); owner.valid())
+    owners_.sent(owner, std::nullopt);
   return false;
 }
 
@@ -351,7 +320,7 @@ void agent_requests::answered(const read_answer& what) {
     return;
   }
   rule_.answered(io_.now, question(id).sent_at);
-  table_.reply(id, what.what);
+  table_.reply(id, reply_to(question(id), what.what));
 }
 
 void agent_requests::answered(const certified& what) {
@@ -365,10 +334,9 @@ void agent_requests::answered(const certified& what) {
     ++io_.dropped;
   for (const auto id : ours) {
     if (what.problem.empty())
-      table_.complete(
-        id, replied{id, std::make_shared<registry::report>(release_report{what.closed, {}})});
+      table_.reply(id, release_report{what.closed, {}});
     else
-      table_.fail(id, failure::invalid, what.problem);
+      table_.fail(id, errc::invalid, what.problem);
   }
 }
 

@@ -16,10 +16,10 @@
 
 namespace paxtor::session {
 
-/// What becomes of a node's requests: locks with their deadlines, entries, drains. Each is a
-/// command of the session, sent again in the next one if it had no effect. What needs no session is
-/// sent to the leader until it is answered: questions, proofs of others' ends (F4), wishes for
-/// other voters (L6). Owned by the agent.
+/// What becomes of a node's requests. Acquires and resolves have rules of their own. Any other
+/// command is carried as its struct says (registry/commands.hpp). What needs no session is sent to
+/// the leader until it is answered: questions, proofs of others' ends (F4), wishes for other voters
+/// (L6). Owned by the agent.
 class agent_requests {
 public:
   /// After its deadline an acquire waits at most this long to hear whether it was withdrawn.
@@ -37,15 +37,14 @@ public:
   void give_up(request_id id, std::string why);
   /// No actor is left that wants the outcome.
   void owner_ended(local_actor_id actor);
-  void fail_all(failure code, const std::string& detail);
+  void fail_all(errc code, const std::string& detail);
   /// F3: what had no effect in the session that is lost goes over into the next one.
   void session_lost();
 
-  // One per command that is answered, and a lock that was waited for.
+  // Answers to an acquire, its withdrawal and any other command; and a lock that was waited for.
   void answered(request_id id, const registry::acquire& was, const registry::answer& what);
   void answered(request_id id, const registry::withdraw& was, const registry::answer& what);
-  void answered(request_id id, const registry::put& was, const registry::answer& what);
-  void answered(request_id id, const registry::drain& was, const registry::answer& what);
+  void answered(request_id id, const registry::command& was, const registry::answer& what);
   void granted(const registry::lock_granted& what);
 
   // What needs no session.

@@ -12,23 +12,11 @@ namespace {
 /// Whose request it is, if it is an actor's.
 std::optional<local_actor_id> actor_of(const request& what) {
   if (const auto* lock = std::get_if<acquire_request>(&what))
-    return lock->actor;
-  if (const auto* put = std::get_if<put_request>(&what); put != nullptr && put->what.owner)
-    return local_actor_id{*put->what.owner};
+    return lock->command.actor;
+  if (const auto* other = std::get_if<command_request>(&what))
+    if (const auto actor = registry::owning_actor(other->command); actor.valid())
+      return actor;
   return std::nullopt;
-}
-
-/// Whether this is what the request wants: a peer may say anything.
-bool answers_to(const request& asked, const registry::report& told) {
-  if (std::holds_alternative<drain_request>(asked))
-    return std::holds_alternative<drain_report>(told);
-  const auto* question = std::get_if<ask_request>(&asked);
-  if (question == nullptr)
-    return false;
-  if (const auto* query = std::get_if<registry::query>(&question->what))
-    return registry::is_answer_to(*query, told);
-  return std::holds_alternative<change_voters>(question->what)
-         && std::holds_alternative<voter_set>(told);
 }
 
 /// The second of all pairs that begin with `first`.
@@ -46,7 +34,7 @@ std::set<request_id> all_with(const std::set<std::pair<T, request_id>>& pairs, c
 std::optional<time_point> deadline_of(const request& what) {
   return std::visit(paxos::overloaded{
                       [](const acquire_request& x) {
-                        return x.withdrawing ? std::optional{x.give_up} : x.options.deadline;
+                        return x.withdrawing ? std::optional{x.give_up} : x.deadline;
                       },
                       [](const auto& x) { return x.deadline; },
                     },
@@ -93,16 +81,15 @@ void request_table::complete(request_id id, completion what) {
   io_.tell(std::move(what));
 }
 
-void request_table::fail(request_id id, failure code, std::string detail) {
+void request_table::fail(request_id id, errc code, std::string detail) {
   complete(id, failed{id, code, std::move(detail)});
 }
 
-void request_table::reply(request_id id, const std::string& encoded) {
-  auto told = std::make_shared<registry::report>();
-  if (registry::decode(encoded, *told) && answers_to(all_.at(id), *told))
-    complete(id, replied{id, std::move(told)});
+void request_table::reply(request_id id, std::optional<registry::report> result) {
+  if (result)
+    complete(id, replied{id, std::make_shared<registry::report>(std::move(*result))});
   else
-    fail(id, failure::invalid,
+    fail(id, errc::invalid,
          "the cluster sent an unexpected reply: do all nodes run the same version?");
 }
 
@@ -133,8 +120,8 @@ void request_table::unqueue_all() {
 
 void request_table::withdraw(request_id id, time_point give_up, std::string why) {
   auto& lock = std::get<acquire_request>(all_.at(id));
-  if (lock.options.deadline)
-    deadlines_.erase({*lock.options.deadline, id});
+  if (lock.deadline)
+    deadlines_.erase({*lock.deadline, id});
   lock.withdrawing = true;
   lock.why = std::move(why);
   lock.give_up = give_up;

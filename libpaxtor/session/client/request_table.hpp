@@ -17,9 +17,8 @@
 namespace paxtor::session {
 
 struct acquire_request {
-  local_actor_id actor;
-  std::vector<term> keys;
-  acquire_options options;
+  registry::acquire command;
+  std::optional<time_point> deadline;
   /// Set once the registry has queued it, under this number.
   seq queued_as{};
   /// The deadline has passed, or it was cancelled: it ends as withdrawn unless the grant came
@@ -36,8 +35,9 @@ struct resolve_request {
   std::optional<time_point> deadline{};
 };
 
-struct put_request {
-  registry::put what;
+/// Any other command: it is sent in the session, and answered once.
+struct command_request {
+  registry::command command;
   std::optional<time_point> deadline;
 };
 
@@ -50,14 +50,7 @@ struct ask_request {
   unsigned tries = 0;
 };
 
-struct drain_request {
-  std::string node;
-  bool on = true;
-  std::optional<time_point> deadline;
-};
-
-using request =
-  std::variant<acquire_request, resolve_request, put_request, ask_request, drain_request>;
+using request = std::variant<acquire_request, resolve_request, command_request, ask_request>;
 
 /// Until when it may take; nullopt: for ever.
 [[nodiscard]] std::optional<time_point> deadline_of(const request& what);
@@ -84,9 +77,9 @@ public:
 
   // REQUIRES, for these three: it has no outcome.
   void complete(request_id id, completion what);
-  void fail(request_id id, failure code, std::string detail);
-  /// With an encoded report, if it is what the request wants.
-  void reply(request_id id, const std::string& encoded);
+  void fail(request_id id, errc code, std::string detail);
+  /// nullopt: the cluster's reply is not of the type that the request wants.
+  void reply(request_id id, std::optional<registry::report> result);
 
   /// Those of this actor: its locks and the entries that it owns.
   [[nodiscard]] std::set<request_id> of_actor(local_actor_id actor) const;

@@ -6,6 +6,7 @@
 #include "libpaxtor/base/canary.hpp"
 #include "libpaxtor/base/check.hpp"
 #include "libpaxtor/base/codec.hpp"
+#include "libpaxtor/registry/replies.hpp"
 
 namespace paxtor::session {
 
@@ -128,8 +129,7 @@ void session_cycle::opened(const registry::answer& what) {
     return;
   }
   if (what.code != registry::status::ok || !what.opened.valid()) {
-    const bool taken = what.code == registry::status::name_taken;
-    io_.tell(session_down{{}, what.detail, taken ? failure::name_taken : failure::invalid});
+    io_.tell(session_down{{}, what.detail, registry::errc_of(what.code)});
     drive_at_ = io_.now + options_.renew_every();
     // F5: what is untold waits for a session as long as this node may wait.
     if (session_.leave_by && all_told())
@@ -301,7 +301,7 @@ void session_cycle::leave() {
   if (session_.leave_by)
     return;
   session_.leave_by = io_.now + options_.ttl;
-  all_.requests.fail_all(failure::not_joined, "this node is leaving the cluster");
+  all_.requests.fail_all(errc::not_joined, "this node is leaving the cluster");
   const std::string why = "this node leaves the cluster";
   const bool was_up = session_.up();
   // Closing the session reports all that happened in it. One that was lost may expire instead, and

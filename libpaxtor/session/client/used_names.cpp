@@ -2,6 +2,8 @@
 
 #include <algorithm>
 
+#include "libpaxtor/registry/replies.hpp"
+
 namespace paxtor::session {
 
 namespace {
@@ -111,7 +113,7 @@ void used_names::serve(const use& one) {
     if (type == where.type)
       requests_.complete(id, session::located{id, where});
     else
-      requests_.fail(id, failure::type_mismatch,
+      requests_.fail(id, errc::type_mismatch,
                      where.name.text() + " runs as type " + where.type + ", not " + type);
   }
 }
@@ -187,38 +189,24 @@ void used_names::answered(const registry::resolve& was, const registry::answer& 
     case registry::status::no_host: {
       const bool here =
         std::find(idle_types_.begin(), idle_types_.end(), was.spec.type) != idle_types_.end();
-      refused(was, failure::no_host,
+      refused(was, errc::no_host,
               what.detail
                 + (here ? " (this node has the type, but cannot host singletons without an "
                           "address: set its listen option)"
                         : ""));
       return;
     }
-    case registry::status::type_mismatch:
-      refused(was, failure::type_mismatch, what.detail);
-      return;
     case registry::status::ended:
       // The first answer was lost, and so is what it said.
       if (is_wanted(was.name, one))
         ask(was.name, one);
       return;
-    case registry::status::ok:
-    case registry::status::granted:
-    case registry::status::queued:
-    case registry::status::withdrawn:
-    case registry::status::busy:
-    case registry::status::deadlock:
-    case registry::status::name_taken:
-    case registry::status::no_session:
-    case registry::status::not_owner:
-    case registry::status::no_node:
-    case registry::status::invalid:
-      break;
+    default:
+      refused(was, registry::errc_of(what.code), what.detail);
   }
-  refused(was, failure::invalid, what.detail);
 }
 
-void used_names::refused(const registry::resolve& was, failure code, const std::string& detail) {
+void used_names::refused(const registry::resolve& was, errc code, const std::string& detail) {
   auto& one = all_.at(was.name);
   if (std::exchange(one.suspect, false)) {
     one.where.reset();
@@ -267,10 +255,10 @@ void used_names::is_nowhere(const term& name, use& one, std::optional<token> end
   look_no_more(name, one);
   if (news)
     io_.tell(name_moved{name, std::nullopt,
-                        failed ? std::optional{failure::start_failed} : std::nullopt, reason});
+                        failed ? std::optional{errc::start_failed} : std::nullopt, reason});
   if (failed)
     for (const auto id : requests_.of_name(name))
-      requests_.fail(id, failure::start_failed, reason);
+      requests_.fail(id, errc::start_failed, reason);
   if (requests_.is_awaited(name))
     ask(name, one);
   else

@@ -101,7 +101,7 @@ private:
   [[nodiscard]] bool is_wanted(const term& name, const use& one) const;
   /// Answers all requests that `where` answers.
   void serve(const use& one);
-  void refused(const registry::resolve& was, failure code, const std::string& detail);
+  void refused(const registry::resolve& was, errc code, const std::string& detail);
   void is_at(use& one, const registry::location& where);
   /// `ended`: the life that is known to have ended, if it is known; news of it comes too late.
   void is_nowhere(const term& name, use& one, std::optional<token> ended, bool failed,

@@ -111,7 +111,7 @@ bool name_resolver::failed(time_point now, const session::failed& what) {
   return true;
 }
 
-void name_resolver::refuse(time_point now, use& one, failure code, const std::string& why) {
+void name_resolver::refuse(time_point now, use& one, errc code, const std::string& why) {
   // Idle first: the next message asks anew.
   one.at = step::idle;
   one.lives = 0;
@@ -149,14 +149,14 @@ void name_resolver::moved(time_point now, const session::name_moved& what) {
       if (what.where->type == one.proxy->spec().type)
         fetch(now, one, *what.where);
       else
-        refuse(now, one, failure::type_mismatch,
+        refuse(now, one, errc::type_mismatch,
                what.name.text() + " runs as type " + what.where->type + ", not "
                  + one.proxy->spec().type);
     } else if (waits && what.failed) {
       refuse(now, one, *what.failed, what.reason);
     } else if (waits && one.lives >= max_lives) {
       // What it does first ends it: who waits should hear of that, not wait for ever.
-      refuse(now, one, failure::start_failed,
+      refuse(now, one, errc::start_failed,
              "it has ended " + std::to_string(one.lives)
                + " times before it received a message: " + what.reason);
     } else if (waits) {
@@ -239,7 +239,7 @@ void name_resolver::wait_for_link(time_point now, use& one) {
              + ". Is the address that it advertises (" + there.endpoint + ") right?");
   if (!std::exchange(there.told, true))
     links_.warn(why);
-  one.proxy->refuse(incompatible.empty() ? failure::not_delivered : failure::invalid,
+  one.proxy->refuse(incompatible.empty() ? errc::not_delivered : errc::invalid,
                     one.proxy->name().text() + ": " + why);
   // Should it live elsewhere by now, the agent finds that out.
   agent_.suspect(now, one.proxy->name(), {});
@@ -283,7 +283,7 @@ void name_resolver::given(time_point now, std::uint64_t question,
   // one may call a typed actor.
   const auto& wanted = one->proxy->interface();
   if (!std::includes(interface.begin(), interface.end(), wanted.begin(), wanted.end())) {
-    refuse(now, *one, failure::type_mismatch,
+    refuse(now, *one, errc::type_mismatch,
            one->proxy->name().text() + " runs as type " + one->where.type
              + ", which does not implement this handle's interface; or one of the interface's "
                "message types is registered on only one of the two nodes");

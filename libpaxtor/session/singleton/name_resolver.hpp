@@ -49,7 +49,7 @@ public:
   /// I33: when it returns, the old target gets no message any more.
   virtual void disconnect() = 0;
   /// Answers all that waits with this. The next message asks the resolver again.
-  virtual void refuse(failure code, const std::string& why) = 0;
+  virtual void refuse(errc code, const std::string& why) = 0;
   /// Forgets the proxy. False if it has a handle (again): then nothing has happened.
   [[nodiscard]] virtual bool retire() = 0;
 };
@@ -195,7 +195,7 @@ private:
   void fetch(time_point now, use& one, const registry::location& where);
   /// Wants no answer of its host any more.
   void abandon(use& one);
-  void refuse(time_point now, use& one, failure code, const std::string& why);
+  void refuse(time_point now, use& one, errc code, const std::string& why);
   /// `over`: its host says that this life takes no more messages.
   void suspect(time_point now, use& one, token over = {});
   void settle_at(time_point now, use& one, const registry::location& where);

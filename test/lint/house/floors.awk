@@ -27,7 +27,7 @@ BEGIN {
   drives["snapshot_actor"] = " session/voter/replay "
   drives["supervisor_actor"] = " paxos/formation paxos/openings "
   drives["voter_actor"] = " session/voter/new_cluster "
-  drives["agent_actor"] = drives["answers"] = " session/client/agent "
+  drives["agent_actor"] = drives["answers"] = drives["call"] = " session/client/agent "
   drives["host_links"] = drives["proxy_state"] = " session/singleton/name_resolver "
   drives["host_actor"] = " session/singleton/migration "
 
@@ -91,7 +91,7 @@ floor in pure {
 
 # Public headers of plain values are a floor below all: what the registry answers is what users read.
 function floor_of(path) {
-  if (path ~ /(^|\/)paxtor\/(options|reports|detail\/legacy_status)\.hpp$/) return "values"
+  if (path ~ /(^|\/)paxtor\/(errc|options|reports|detail\/legacy_status)\.hpp$/) return "values"
   if (path ~ /^net\/transport\//) return "transport"
   if (path ~ /^net\/guardian\//) return "guardian"
   if (path ~ /^net\/caf\//) return "netcaf"

@@ -39,7 +39,7 @@ void harness::resolve(const std::string& node, const term& name, const std::stri
 
 void harness::put(const std::string& node, const term& key, const std::string& value) {
   use(node_at(node), [&](session::agent& a, time_point t) {
-    (void)a.put(t, "kv", key, value, std::nullopt, std::nullopt);
+    (void)a.submit(t, registry::put{{}, "kv", key, value, {}}, std::nullopt);
   });
 }
 
@@ -49,8 +49,9 @@ void harness::ask(const std::string& node, registry::query what) {
 }
 
 void harness::drain(const std::string& node, const std::string& which) {
-  use(node_at(node),
-      [&](session::agent& a, time_point t) { (void)a.drain(t, which, true, std::nullopt); });
+  use(node_at(node), [&](session::agent& a, time_point t) {
+    (void)a.submit(t, registry::drain{{}, which, true}, std::nullopt);
+  });
 }
 
 duration harness::lease_left(const std::string& node) {

@@ -1,11 +1,15 @@
 #include "test/sim/transcripts/names.hpp"
 
+#include <algorithm>
+
 #include <nlohmann/json.hpp>
 
 #include "libpaxtor/base/codec.hpp"
+#include "libpaxtor/base/errc_texts.hpp"
 #include "libpaxtor/base/json.hpp"
 #include "libpaxtor/paxos/batches.hpp"
 #include "libpaxtor/paxos/visit.hpp"
+#include "test/sim/fields_text.hpp"
 
 namespace paxtor::transcripts {
 
@@ -85,6 +89,7 @@ std::string names::describe(const registry::command& what) const {
       [&](const registry::drain& x) {
         return "drain " + x.node + (x.on ? "" : ", no more") + ", asked by " + from(x.from);
       },
+      [&](const auto&) { return sim::fields_text(what); },
     },
     what);
 }
@@ -111,41 +116,10 @@ std::string names::describe(const paxos::entry& what) const {
 
 namespace {
 
-std::string word(session::failure code) {
-  using session::failure;
-  switch (code) {
-    case failure::deadlock:
-      return "deadlock";
-    case failure::timed_out:
-      return "timed out";
-    case failure::busy:
-      return "busy";
-    case failure::no_host:
-      return "no host";
-    case failure::type_mismatch:
-      return "type mismatch";
-    case failure::start_failed:
-      return "start failed";
-    case failure::name_taken:
-      return "name taken";
-    case failure::session_lost:
-      return "session lost";
-    case failure::outcome_unknown:
-      return "outcome unknown";
-    case failure::not_joined:
-      return "not joined";
-    case failure::overloaded:
-      return "overloaded";
-    case failure::owner_gone:
-      return "owner gone";
-    case failure::invalid:
-      return "invalid";
-    case failure::not_delivered:
-      return "not delivered";
-    case failure::cluster_replaced:
-      return "cluster replaced";
-  }
-  return "?";
+std::string word(errc code) {
+  std::string name{errc_text_of(code).name};
+  std::replace(name.begin(), name.end(), '_', ' ');
+  return name;
 }
 
 /// As `--json` prints it.
@@ -165,23 +139,22 @@ std::string text_of(const registry::report& what) {
 } // namespace
 
 std::string names::describe(const session::completion& what) const {
-  return std::visit(
-    overloaded{
-      [](const session::failed& x) {
-        return "refused, " + word(x.code) + (x.detail.empty() ? "" : ": " + x.detail);
-      },
-      [](const session::granted& x) {
-        return "a" + to_string(x.actor) + " owns " + text_of(x.keys) + ", token "
-               + to_string(x.grant);
-      },
-      [](const session::located& x) {
-        return x.where.name.text() + " lives at " + x.where.node_name + "/a"
-               + to_string(x.where.actor) + ", token " + to_string(x.where.grant);
-      },
-      [](const session::stored& x) { return "stored, and there is now " + x.value; },
-      [](const session::replied& x) { return "answer " + text_of(*x.what); },
-    },
-    what);
+  return std::visit(overloaded{
+                      [](const session::failed& x) {
+                        return "refused, " + word(x.code)
+                               + (x.detail.empty() ? "" : ": " + x.detail);
+                      },
+                      [](const session::granted& x) {
+                        return "a" + to_string(x.actor) + " owns " + text_of(x.keys) + ", token "
+                               + to_string(x.grant);
+                      },
+                      [](const session::located& x) {
+                        return x.where.name.text() + " lives at " + x.where.node_name + "/a"
+                               + to_string(x.where.actor) + ", token " + to_string(x.where.grant);
+                      },
+                      [](const session::replied& x) { return "answer " + text_of(*x.what); },
+                    },
+                    what);
 }
 
 std::string names::kind_of(const session::frame& what) {

@@ -117,14 +117,13 @@ public:
   template <class Self>
   [[deprecated("use admin::drain of <paxtor/admin.hpp>")]] auto
   drain(Self&& self, std::string node, bool on = true, deadline limit = {}) const {
-    return send<drain_report>(self, detail::drain_request{std::move(node), on, limit});
+    return send<drain_report>(self, detail::drain_call(std::move(node), {!on, limit}));
   }
 
   template <class Self>
   [[deprecated("use admin::force_release of <paxtor/admin.hpp>")]] auto
   force_release(Self&& self, const key& k, std::string by, deadline limit = {}) const {
-    return send<release_report>(
-      self, detail::release_request{k.text(), k.problem(), std::move(by), limit});
+    return send<release_report>(self, detail::force_release_call(k, std::move(by), {limit}));
   }
 
   /// A template, so that `voters(self, {})` selects the overload with `ask_options`.
@@ -173,16 +172,16 @@ public:
 private:
   [[nodiscard]] const Cluster& derived() const { return static_cast<const Cluster&>(*this); }
 
-  template <class Report, class Self, class Request>
-  auto send(Self& self, Request request) const {
-    return or_document<Report>(derived().ask(self, std::move(request)));
+  template <class Report, class Self>
+  auto send(Self& self, detail::call request) const {
+    return or_document<Report>(derived().submit(self, std::move(request)));
   }
 
   template <class Self>
   auto change(Self& self, voter_request request) const {
     voter_wish wish{request.kind, std::move(request.node), std::move(request.address),
                     std::move(request.with)};
-    return send<voter_set>(self, detail::voters_request{std::move(wish), request.deadline});
+    return send<voter_set>(self, detail::voters_call(std::move(wish), {request.deadline}));
   }
 };
 

@@ -32,84 +32,37 @@
 
 namespace paxtor::detail {
 
-/// `problem` is what a key says of itself: requests with one are answered with errc::invalid.
-struct lock_request {
-  std::vector<std::string> keys;
-  std::string problem;
-  lock_options options;
+struct call_body;
+struct call_sender;
+
+/// One request to the agent. It holds the registry's command or query, or the error that the caller
+/// gets for its arguments.
+struct call {
+  std::shared_ptr<const call_body> body;
 };
 
-/// `spec`: how the singleton is made, packed where it was asked: users' types are part of it.
-struct whereis_request {
-  std::string name;
-  std::string problem;
-  std::string spec;
-  std::optional<std::chrono::milliseconds> deadline{};
-};
-
-struct put_request {
-  std::string bucket;
-  std::string key;
-  std::string value;
-  std::string problem;
-  put_options options;
-};
-
-enum class question : std::uint8_t {
-  get,
-  why,
-  members,
-  counts,
-  locks,
-  names,
-  entries,
-  events,
-  history
-};
-
-struct ask_request {
-  question what = question::counts;
-  std::string bucket;
-  std::string key;
-  std::string problem;
-  std::optional<std::chrono::milliseconds> deadline;
-  list_options page{};
-  event_options behind{};
-  std::optional<wall_time> since{};
-};
-
-/// An operator's word that the owner of a strict lock has ended. `by`: who says so.
-struct release_request {
-  std::string key;
-  std::string problem;
-  std::string by;
-  std::optional<std::chrono::milliseconds> deadline;
-};
-
-struct voters_request {
-  voter_wish wish;
-  std::optional<std::chrono::milliseconds> deadline;
-};
-
-/// A node that shall be empty of singletons, or not any more.
-struct drain_request {
-  std::string node;
-  bool on = true;
-  std::optional<std::chrono::milliseconds> deadline;
-};
-
-struct backup_request;
+// One for each function of `cluster` and `admin`.
+[[nodiscard]] call lock_call(const keys& wanted, const lock_options& options);
+[[nodiscard]] call whereis_call(caf::actor_system& sys, const key& name, const std::string& type,
+                                const caf::message& args, const name_options& options,
+                                const ask_options& wait);
+[[nodiscard]] call put_call(std::string bucket, const key& k, const nlohmann::json& value,
+                            const put_options& options);
+[[nodiscard]] call get_call(const std::string& bucket, const key& k, const ask_options& options);
+[[nodiscard]] call list_locks_call(const list_options& page);
+[[nodiscard]] call list_names_call(const list_options& page);
+[[nodiscard]] call list_entries_call(const std::string& bucket, const list_options& page);
+[[nodiscard]] call why_call(const key& k, const ask_options& options);
+[[nodiscard]] call events_call(const event_options& page);
+[[nodiscard]] call history_call(const key& k, const history_options& options);
+[[nodiscard]] call members_call(const ask_options& options);
+[[nodiscard]] call counts_call(const ask_options& options);
+[[nodiscard]] call voters_call(voter_wish wish, const ask_options& options);
+[[nodiscard]] call force_release_call(const key& k, std::string by, const ask_options& options);
+[[nodiscard]] call drain_call(std::string node, const drain_options& options);
 
 /// Sends `event_list`s to `watcher` until it ends, or this node has left.
 void start_watch(caf::actor agent, const caf::actor& watcher, std::string prefix);
-
-[[nodiscard]] lock_request make_lock_request(const keys& what, const lock_options& options);
-[[nodiscard]] whereis_request make_whereis_request(caf::actor_system& sys, const key& k,
-                                                   const std::string& type,
-                                                   const caf::message& args,
-                                                   const name_options& options);
-[[nodiscard]] put_request make_put_request(std::string bucket, const key& k,
-                                           const nlohmann::json& value, const put_options& options);
 
 template <class Self>
 Self* self_pointer(Self* self) {
@@ -145,13 +98,7 @@ caf::blocking_actor* self_pointer(const Other&) {
 
 } // namespace paxtor::detail
 
-PAXTOR_MESSAGE_TYPE(paxtor::detail::lock_request)
-PAXTOR_MESSAGE_TYPE(paxtor::detail::whereis_request)
-PAXTOR_MESSAGE_TYPE(paxtor::detail::put_request)
-PAXTOR_MESSAGE_TYPE(paxtor::detail::ask_request)
-PAXTOR_MESSAGE_TYPE(paxtor::detail::release_request)
-PAXTOR_MESSAGE_TYPE(paxtor::detail::voters_request)
-PAXTOR_MESSAGE_TYPE(paxtor::detail::drain_request)
+PAXTOR_MESSAGE_TYPE(paxtor::detail::call)
 PAXTOR_MESSAGE_TYPE(paxtor::lock_report)
 PAXTOR_MESSAGE_TYPE(paxtor::lock_list)
 PAXTOR_MESSAGE_TYPE(paxtor::name_list)
@@ -195,7 +142,7 @@ auto request(Self* self, const caf::actor& receiver, Request message) {
 template <class Fn>
 struct lock_job {
   caf::actor agent;
-  lock_request what;
+  call what;
   Fn fn;
 };
 

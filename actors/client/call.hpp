@@ -1,0 +1,62 @@
+#pragma once
+
+/// \file
+/// The content of a `detail::call`: what the public functions build, and the agent carries.
+
+#include <chrono>
+#include <memory>
+#include <optional>
+#include <string>
+#include <utility>
+#include <variant>
+
+#include <caf/error.hpp>
+
+#include <paxtor/cluster.hpp>
+#include <paxtor/message_type.hpp>
+
+#include "libpaxtor/session/client/agent.hpp"
+
+namespace paxtor::detail {
+
+/// F4: an operator's word that the holder of `key` has ended. The agent first asks who that is.
+struct forced_release {
+  term key;
+  std::string by;
+};
+
+struct call_body {
+  /// An error is the answer itself: the arguments are invalid.
+  using content = std::variant<caf::error, registry::command, registry::query,
+                               session::change_voters, forced_release>;
+
+  content request;
+  std::optional<std::chrono::milliseconds> deadline{};
+  /// Not null: the sender becomes the command's owner. A sender that is no actor of this process
+  /// gets this text as its error.
+  const char* needs_owner = nullptr;
+};
+
+[[nodiscard]] inline call make_call(call_body::content request,
+                                    std::optional<std::chrono::milliseconds> deadline,
+                                    const char* needs_owner = nullptr) {
+  return {std::make_shared<const call_body>(call_body{std::move(request), deadline, needs_owner})};
+}
+
+/// The agent answers it with errc::invalid and this text.
+[[nodiscard]] inline call invalid_call(std::string text) {
+  return make_call(make_error(errc::invalid, std::move(text)), {});
+}
+
+/// Lets the program `paxtor` send calls that have no public function.
+struct call_sender {
+  /// Returns what CAF's `request` returns.
+  template <class Self>
+  static auto send(const cluster& node, Self&& self, call request) {
+    return node.submit(std::forward<Self>(self), std::move(request));
+  }
+};
+
+} // namespace paxtor::detail
+
+PAXTOR_MESSAGE_TYPE(paxtor::registry::backup_part)
