@@ -1,4 +1,4 @@
-#include "test/storm/judge.hpp"
+#include "test/support/processes/judge.hpp"
 
 #include <doctest/doctest.h>
 

@@ -10,8 +10,8 @@
 #include <string>
 #include <vector>
 
-#include "test/storm/history.hpp"
 #include "test/storm/plan.hpp"
+#include "test/support/processes/history.hpp"
 #include "test/support/processes/loop_disk.hpp"
 #include "test/support/processes/process.hpp"
 #include "test/support/processes/stamp.hpp"

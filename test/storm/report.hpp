@@ -9,8 +9,8 @@
 
 #include <nlohmann/json.hpp>
 
-#include "test/storm/judge.hpp"
 #include "test/storm/windows.hpp"
+#include "test/support/processes/judge.hpp"
 
 namespace paxtor::storm {
 

@@ -3,7 +3,7 @@
 /// \file
 /// Availability: in which seconds of the unrest a lock was granted to somebody. Pure.
 
-#include "test/storm/history.hpp"
+#include "test/support/processes/history.hpp"
 
 namespace paxtor::storm {
 

@@ -3,7 +3,7 @@
 /// \file
 /// The checker: what the promise says of a history (docs/guarantees.md). Pure.
 
-#include "test/storm/history.hpp"
+#include "test/support/processes/history.hpp"
 
 namespace paxtor::storm {
 

@@ -1,4 +1,4 @@
-#include "test/storm/history.hpp"
+#include "test/support/processes/history.hpp"
 
 #include <algorithm>
 #include <sstream>
