@@ -31,12 +31,14 @@ const char* name_of(store_kind kind) {
 }
 
 std::string voters_of(const std::vector<machine>& machines) {
-  std::string result;
-  for (const auto& one : machines)
+  tools::address_book addresses;
+  std::vector<std::string> names;
+  for (const auto& one : machines) {
+    addresses.set(one.name, one.address + ":" + std::to_string(node_port));
     if (one.voter())
-      result += (result.empty() ? "" : ",") + one.name + "=" + one.address + ":"
-                + std::to_string(node_port);
-  return result;
+      names.push_back(one.name);
+  }
+  return addresses.voters(names);
 }
 
 setup setup_of(const storm_options& options, const test::authority* tls) {

@@ -114,26 +114,28 @@ std::string node::records_of(const std::string& life) const {
   return file(life + ".records");
 }
 
-std::vector<std::string> node::command() const {
-  // Its stderr goes into a file of its own.
-  std::vector<std::string> result{"sh", "-c", "exec \"$@\" 2>>\"$0\"", file(life() + ".err")};
-  const auto place = on(at_);
-  result.insert(result.end(), place.begin(), place.end());
-  const auto add = [&](std::initializer_list<std::string> words) {
-    result.insert(result.end(), words);
-  };
-  if (at_.voter())
-    add({how_.program, "node", "--json", "--first-start", "--memory"}); // unless it has a directory
-  else
-    add({tools::own_program(), "worker", "--records", records_of(life()), "--stamp", sign_->file(),
-         "--author", life(), "--keys", std::to_string(how_.keys), "--names",
-         std::to_string(how_.names), "--join-timeout", "20s", "--listen",
-         at_.address + ":" + std::to_string(node_port)});
-  add({"--name", at_.name, "--voters", voters_, "--ttl", how_.ttl, "--log-level", "warn",
-       "--guardian-program", how_.guardian});
-  result.insert(result.end(), how_.links.begin(), how_.links.end());
+tools::node_launch node::command() const {
+  tools::node_launch result{how_.program, "node", at_.name, voters_, {}, {"--first-start"}};
+  if (!at_.voter()) {
+    result.program = tools::own_program();
+    result.command = "worker";
+    result.flags = {"--records",      records_of(life()),
+                    "--stamp",        sign_->file(),
+                    "--author",       life(),
+                    "--keys",         std::to_string(how_.keys),
+                    "--names",        std::to_string(how_.names),
+                    "--join-timeout", "20s",
+                    "--listen",       at_.address + ":" + std::to_string(node_port)};
+  }
+  result.flags.insert(result.flags.end(), {"--ttl", how_.ttl, "--log-level", "warn",
+                                           "--guardian-program", how_.guardian});
+  result.flags.insert(result.flags.end(), how_.links.begin(), how_.links.end());
   if (at_.strict || at_.store == store_kind::disk || at_.store == store_kind::small)
-    add({"--data-dir", store()});
+    result.data_dir = store();
+  // Its stderr goes into a file of its own.
+  result.wrapper = {"sh", "-c", "exec \"$@\" 2>>\"$0\"", file(life() + ".err")};
+  const auto place = on(at_);
+  result.wrapper.insert(result.wrapper.end(), place.begin(), place.end());
   return result;
 }
 
@@ -168,7 +170,7 @@ void node::start() {
     sign_ = std::make_unique<tools::life_sign>(how_.work);
   tools::process_options options;
   options.pipe_stdin = true;
-  child_ = std::make_unique<tools::process>(command(), options);
+  child_ = tools::launch(command(), options);
 }
 
 void node::look(boot_time now) {

@@ -12,8 +12,8 @@
 
 #include "test/storm/plan.hpp"
 #include "test/support/processes/history.hpp"
+#include "test/support/processes/launcher.hpp"
 #include "test/support/processes/loop_disk.hpp"
-#include "test/support/processes/process.hpp"
 #include "test/support/processes/stamp.hpp"
 
 namespace paxtor::storm {
@@ -122,7 +122,7 @@ private:
   /// Where its store is copied to.
   [[nodiscard]] std::string copy() const { return file("copy-" + at_.name); }
   [[nodiscard]] bool whole_disk() const { return way_ != nullptr && way_->script == nullptr; }
-  [[nodiscard]] std::vector<std::string> command() const;
+  [[nodiscard]] tools::node_launch command() const;
   /// Before a start: what was asked for since the end.
   void prepare_store();
   void ended(int status, boot_time now);

@@ -4,6 +4,7 @@
 
 #include <sys/prctl.h>
 
+#include "test/support/processes/launcher.hpp"
 #include "tools/lock_runner/descendants.hpp"
 
 namespace paxtor::tools {
@@ -31,19 +32,8 @@ nlohmann::json test_member::answer(int id, milliseconds patience) {
   return nullptr;
 }
 
-bool test_member::wait_ready(milliseconds patience, std::string& why) {
-  const auto line = child_->read_json(patience);
-  if (line && line->value("ready", false))
-    return true;
-  why = "node " + name
-        + " did not get ready: " + (line ? line->value("error", line->dump()) : "no answer");
-  return false;
-}
-
 void test_member::require_ready(milliseconds patience) {
-  std::string why;
-  if (!wait_ready(patience, why))
-    throw std::runtime_error(why);
+  await_ready(*child_, name, patience);
 }
 
 test_cluster::test_cluster(const std::vector<std::string>& names,
@@ -55,13 +45,16 @@ test_cluster::test_cluster(const std::vector<std::string>& names,
   // A guardian whose node was killed becomes a child of this process.
   prctl(PR_SET_CHILD_SUBREAPER, 1);
   // A port that was free a moment ago may be taken now: try others.
-  std::string why;
-  for (int attempt = 0; attempt < 3; ++attempt) {
-    if (start(names, why))
+  for (int attempts_left = 2;; --attempts_left) {
+    try {
+      start(names);
       return;
-    members_.clear();
+    } catch (const std::runtime_error&) {
+      if (attempts_left == 0)
+        throw;
+      members_.clear();
+    }
   }
-  throw std::runtime_error(why);
 }
 
 test_cluster::~test_cluster() {
@@ -69,31 +62,25 @@ test_cluster::~test_cluster() {
   descendants{}.kill_all();
 }
 
-bool test_cluster::start(const std::vector<std::string>& names, std::string& why) {
-  const auto ports = free_ports(names.size());
-  voters_.clear();
-  for (std::size_t i = 0; i < names.size(); ++i)
-    voters_ += (i == 0 ? "" : ",") + names[i] + "=127.0.0.1:" + std::to_string(ports[i]);
-  for (std::size_t i = 0; i < names.size(); ++i)
-    members_.push_back(
-      spawn(names[i], "127.0.0.1:" + std::to_string(ports[i]), store_flags(names[i])));
-  for (const auto& member : members_) {
-    if (!member->wait_ready(std::chrono::seconds{20}, why))
-      return false;
-  }
-  return true;
+void test_cluster::start(const std::vector<std::string>& names) {
+  address_book addresses;
+  voters_ = addresses.voters(names);
+  for (const auto& name : names)
+    members_.push_back(spawn(name, addresses.of(name), {}, data_dir(name)));
+  for (const auto& member : members_)
+    member->require_ready(std::chrono::seconds{20});
 }
 
 std::unique_ptr<test_member> test_cluster::spawn(const std::string& name,
                                                  const std::string& address,
-                                                 const std::vector<std::string>& more) {
-  std::vector<std::string> argv{own_program(), "demo-node", "--name", name, "--voters", voters_};
-  argv.insert(argv.end(), flags_.begin(), flags_.end());
-  argv.insert(argv.end(), more.begin(), more.end());
+                                                 const std::vector<std::string>& more,
+                                                 const std::string& directory) {
+  node_launch node{own_program(), "demo-node", name, voters_, directory, flags_};
+  node.flags.insert(node.flags.end(), more.begin(), more.end());
   process_options options;
   options.pipe_stdin = true;
   options.extra_fd = printer_fd_;
-  return std::make_unique<test_member>(name, address, std::make_unique<process>(argv, options));
+  return std::make_unique<test_member>(name, address, launch(node, options));
 }
 
 test_member& test_cluster::add_client(const std::string& name,
@@ -106,22 +93,15 @@ test_member& test_cluster::add_host(const std::string& name) {
 }
 
 test_member& test_cluster::start_standby(const std::string& name) {
-  auto flags = store_flags(name);
-  flags.insert(flags.end(), {"--standby", "--listen", "127.0.0.1:0"});
-  members_.push_back(spawn(name, "", flags));
+  members_.push_back(spawn(name, "", {"--standby", "--listen", "127.0.0.1:0"}, data_dir(name)));
   return *members_.back();
 }
 
 test_member& test_cluster::start_again(const std::string& name) {
   auto& place = find(name);
   place->child().kill_now();
-  place = spawn(name, place->address, store_flags(name));
+  place = spawn(name, place->address, {}, data_dir(name));
   return *place;
-}
-
-std::vector<std::string> test_cluster::store_flags(const std::string& name) const {
-  return store_ ? std::vector<std::string>{"--data-dir", data_dir(name)}
-                : std::vector<std::string>{};
 }
 
 test_member& test_cluster::add(std::unique_ptr<test_member> member) {

@@ -37,10 +37,7 @@ public:
     return answer(order(std::move(what)), patience);
   }
 
-  /// Waits for "ready". Returns false and sets `why`.
-  bool wait_ready(milliseconds patience, std::string& why);
-
-  /// The same; throws std::runtime_error.
+  /// Waits for "ready". Throws std::runtime_error.
   void require_ready(milliseconds patience);
 
 private:
@@ -91,13 +88,13 @@ public:
   }
 
 private:
-  bool start(const std::vector<std::string>& names, std::string& why);
+  void start(const std::vector<std::string>& names);
   std::unique_ptr<test_member> spawn(const std::string& name, const std::string& address,
-                                     const std::vector<std::string>& more = {});
+                                     const std::vector<std::string>& more,
+                                     const std::string& directory = {});
   test_member& add(std::unique_ptr<test_member> member);
   /// Throws std::runtime_error: there is none.
   std::unique_ptr<test_member>& find(const std::string& name);
-  [[nodiscard]] std::vector<std::string> store_flags(const std::string& name) const;
 
   std::optional<temporary_dir> store_;
   std::string voters_;

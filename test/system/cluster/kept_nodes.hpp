@@ -49,6 +49,9 @@ public:
   const marked mark;
   std::string voters;
   std::map<std::string, std::unique_ptr<process>> running;
+
+private:
+  [[nodiscard]] words with_ttl(words rest) const;
 };
 
 } // namespace paxtor::test

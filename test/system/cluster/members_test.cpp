@@ -20,9 +20,6 @@ namespace {
 class machines {
 public:
   explicit machines(bool disks, words flags = {}) : disks_(disks), flags_(std::move(flags)) {
-    const auto ports = paxtor::tools::free_ports(std::size(letters));
-    for (std::size_t i = 0; i < std::size(letters); ++i)
-      addresses_[letters[i]] = "127.0.0.1:" + std::to_string(ports[i]);
     know({"a", "b", "c"});
     for (const auto* name : {"a", "b", "c"})
       begin(name);
@@ -31,25 +28,14 @@ public:
   }
 
   /// What an operator writes into the settings of nodes and commands from now on.
-  void know(const words& names) {
-    voters_.clear();
-    for (const auto& name : names)
-      voters_ += (voters_.empty() ? "" : ",") + name + "=" + addresses_.at(name);
-  }
+  void know(const words& names) { voters_ = addresses_.voters(names); }
 
   /// `directory`: its data directory, if it has one; default: one of its name.
   void begin(const std::string& name, words more = {}, std::string directory = {}) {
-    words args{"node",   "--name", name, "--voters", voters_, "--listen", addresses_.at(name),
-               "--json", "--ttl",  "3s"};
-    if (disks_) {
-      args.emplace_back("--data-dir");
-      args.push_back(files_.file(directory.empty() ? name : directory));
-    } else {
-      args.emplace_back("--memory");
-    }
-    args.insert(args.end(), flags_.begin(), flags_.end());
-    args.insert(args.end(), more.begin(), more.end());
-    running_[name] = mark_.start(args);
+    more.insert(more.begin(), flags_.begin(), flags_.end());
+    more.insert(more.begin(), {"--listen", address(name), "--ttl", "3s"});
+    const auto data_dir = disks_ ? files_.file(directory.empty() ? name : directory) : "";
+    running_[name] = mark_.launch({{}, "node", name, voters_, data_dir, more});
   }
 
   void standby(const std::string& name) {
@@ -58,10 +44,9 @@ public:
   }
 
   void wait_ready(const std::string& name, const std::string& role) {
-    const auto ready = running_.at(name)->read_json(in_time);
-    REQUIRE_MESSAGE(ready, (name + ": " + running_.at(name)->read_errors(1s)));
-    CHECK((*ready)["role"] == role);
-    CHECK(contains((*ready)["store"].get<std::string>(), disks_ ? "voter.db" : "memory"));
+    auto ready = await_ready(*running_.at(name), name, in_time);
+    CHECK(ready["role"] == role);
+    CHECK(contains(ready["store"].get<std::string>(), disks_ ? "voter.db" : "memory"));
   }
 
   void kill(const std::string& name) {
@@ -93,11 +78,7 @@ public:
   }
 
   [[nodiscard]] std::unique_ptr<process> client(const std::string& name) const {
-    auto made = mark_.start({"demo-node", "--name", name, "--voters", voters_, "--ttl", "3s"});
-    const auto ready = made->read_json(in_time);
-    REQUIRE(ready);
-    REQUIRE(ready->value("ready", false));
-    return made;
+    return mark_.client(name, voters_, {"--ttl", "3s"});
   }
 
   /// Names of the voters, and the id of the one of this name.
@@ -118,9 +99,7 @@ public:
   }
 
   /// It will be started at another address.
-  void move(const std::string& name) {
-    addresses_[name] = "127.0.0.1:" + std::to_string(paxtor::tools::free_ports(1).front());
-  }
+  void move(const std::string& name) { addresses_.set(name); }
 
   /// Whether the cluster knows where its voters are.
   [[nodiscard]] bool found() const {
@@ -131,18 +110,16 @@ public:
   }
 
   [[nodiscard]] const std::string& address(const std::string& name) const {
-    return addresses_.at(name);
+    return addresses_.of(name);
   }
 
 private:
-  static constexpr const char* letters[] = {"a", "b", "c", "d", "e", "f"};
-
   bool disks_;
   words flags_;
   scratch files_;
   marked mark_;
   std::string voters_;
-  std::map<std::string, std::string> addresses_;
+  mutable paxtor::tools::address_book addresses_;
   std::map<std::string, std::unique_ptr<process>> running_;
 };
 

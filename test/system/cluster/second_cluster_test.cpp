@@ -20,14 +20,10 @@ namespace {
 /// and names its directory and its port.
 class machines {
 public:
-  [[nodiscard]] std::string address(const std::string& id) {
-    if (!addresses_.contains(id))
-      addresses_[id] = "127.0.0.1:" + std::to_string(paxtor::tools::free_ports(1).front());
-    return addresses_[id];
-  }
+  [[nodiscard]] std::string address(const std::string& id) { return addresses_.of(id); }
 
   void share_address(const std::string& id, const std::string& with) {
-    addresses_[id] = address(with);
+    addresses_.set(id, address(with));
   }
 
   [[nodiscard]] std::string list(const words& ids) {
@@ -42,20 +38,15 @@ public:
   /// `first_start`: skips the wait before founding.
   void start(const std::string& id, const words& voters, const words& more = {},
              bool first_start = true) {
-    words args{"node",      "--name",     id.substr(id.size() - 1),
-               "--voters",  list(voters), "--listen",
-               address(id), "--data-dir", dir(id),
-               "--json"};
-    args.insert(args.end(), more.begin(), more.end());
-    nodes_[id] = mark.start(args, {first_start ? "PAXTOR_FIRST_START=on" : "PAXTOR_FIRST_START=off",
-                                   "PAXTOR_JOIN_TIMEOUT=60s", "PAXTOR_GUARDIAN=off"});
+    words flags{"--listen", address(id)};
+    flags.insert(flags.end(), more.begin(), more.end());
+    nodes_[id] = mark.launch({{}, "node", id.substr(id.size() - 1), list(voters), dir(id), flags},
+                             {first_start ? "PAXTOR_FIRST_START=on" : "PAXTOR_FIRST_START=off",
+                              "PAXTOR_JOIN_TIMEOUT=60s", "PAXTOR_GUARDIAN=off"});
     logs_[id].clear();
   }
 
-  void wait_ready(const std::string& id) {
-    const auto ready = node(id).read_json(in_time);
-    REQUIRE_MESSAGE(ready, (id + ": " + node(id).read_errors(1s)));
-  }
+  void wait_ready(const std::string& id) { await_ready(node(id), id, in_time); }
 
   void start_cluster(const words& ids) {
     for (const auto& id : ids)
@@ -113,7 +104,7 @@ public:
 
 private:
   const scratch files_;
-  std::map<std::string, std::string> addresses_;
+  paxtor::tools::address_book addresses_;
   std::map<std::string, std::string> logs_;
   std::map<std::string, std::unique_ptr<process>> nodes_;
 };

@@ -112,7 +112,7 @@ std::unique_ptr<process> marked::start(const words& args, const words& variables
                                        const std::string& program) const {
   words argv{program.empty() ? program_of(args) : program};
   argv.insert(argv.end(), args.begin(), args.end());
-  return launch(std::move(argv), variables);
+  return std::make_unique<process>(argv, options(variables));
 }
 
 std::unique_ptr<process> marked::start_under(const words& prefix, const words& args,
@@ -120,20 +120,33 @@ std::unique_ptr<process> marked::start_under(const words& prefix, const words& a
   words argv = prefix;
   argv.push_back(program.empty() ? program_of(args) : program);
   argv.insert(argv.end(), args.begin(), args.end());
-  return launch(std::move(argv), {});
+  return std::make_unique<process>(argv, options({}));
 }
 
-std::unique_ptr<process> marked::launch(words argv, const words& variables) const {
-  tools::process_options options;
-  options.pipe_stdin = true;
-  options.pipe_stderr = true;
-  options.variables = variables;
+std::unique_ptr<process> marked::launch(tools::node_launch node, const words& variables) const {
+  if (node.program.empty())
+    node.program = program_of({node.command});
+  return tools::launch(node, options(variables));
+}
+
+std::unique_ptr<process> marked::client(const std::string& name, const std::string& voters,
+                                        const words& flags, const std::string& program) const {
+  auto result = launch({program, "demo-node", name, voters, {}, flags});
+  await_ready(*result, name, in_time);
+  return result;
+}
+
+tools::process_options marked::options(const words& variables) const {
+  tools::process_options result;
+  result.pipe_stdin = true;
+  result.pipe_stderr = true;
+  result.variables = variables;
   // No test but those of founding has a cluster before this one.
   if (std::ranges::none_of(variables,
                            [](const auto& x) { return x.starts_with("PAXTOR_FIRST_START="); }))
-    options.variables.emplace_back("PAXTOR_FIRST_START=on");
-  options.variables.push_back(mark_);
-  return std::make_unique<process>(argv, options);
+    result.variables.emplace_back("PAXTOR_FIRST_START=on");
+  result.variables.push_back(mark_);
+  return result;
 }
 
 outcome marked::run(const words& args, const words& variables, milliseconds patience) const {
@@ -179,23 +192,17 @@ words scratch::lines(const std::string& name) const {
 
 three_nodes::three_nodes(std::string ttl, words flags, const std::string& program)
     : ttl_(std::move(ttl)), flags_(std::move(flags)) {
-  const auto ports = tools::free_ports(3);
   const words names{"a", "b", "c"};
-  for (std::size_t i = 0; i < names.size(); ++i)
-    voters_ += (i == 0 ? "" : ",") + names[i] + "=127.0.0.1:" + std::to_string(ports[i]);
+  voters_ = tools::address_book{}.voters(names);
+  flags_.insert(flags_.begin(), {"--ttl", ttl_});
   for (const auto& name : names)
-    nodes_[name] =
-      mark_.start(with_flags("node", {"--name", name, "--json", "--memory"}), {}, program);
-  for (const auto& name : names) {
-    const auto line = nodes_[name]->read_json(in_time);
-    if (!line)
-      FAIL("node " << name << " did not get ready: " << nodes_[name]->read_errors(100ms));
-    ready_[name] = *line;
-  }
+    nodes_[name] = mark_.launch({program, "node", name, voters_, {}, flags_});
+  for (const auto& name : names)
+    ready_[name] = await_ready(*nodes_[name], name, in_time);
 }
 
 words three_nodes::with_flags(const std::string& command, const words& args) const {
-  words result{command, "--voters", voters_, "--ttl", ttl_};
+  words result{command, "--voters", voters_};
   result.insert(result.end(), flags_.begin(), flags_.end());
   result.insert(result.end(), args.begin(), args.end());
   return result;
@@ -211,11 +218,7 @@ std::unique_ptr<process> three_nodes::start(const std::string& command, const wo
 }
 
 std::unique_ptr<process> three_nodes::client(const std::string& name) const {
-  auto result = start("demo-node", {"--name", name});
-  const auto line = result->read_json(in_time);
-  if (!line || !line->value("ready", false))
-    FAIL("client " << name << " did not get ready: " << result->read_errors(100ms));
-  return result;
+  return mark_.client(name, voters_, flags_);
 }
 
 std::string three_nodes::leader() const {

@@ -15,7 +15,7 @@
 #include <doctest/doctest.h>
 #include <nlohmann/json.hpp>
 
-#include "test/support/processes/process.hpp"
+#include "test/support/processes/launcher.hpp"
 
 /// A check of an exit status, or of a line, says what it got.
 template <class T>
@@ -75,6 +75,15 @@ public:
   [[nodiscard]] std::unique_ptr<process> start_under(const words& prefix, const words& args,
                                                      const std::string& program = {}) const;
 
+  /// Starts a node with the mark. Without a program, it takes the one that has the command.
+  [[nodiscard]] std::unique_ptr<process> launch(tools::node_launch node,
+                                                const words& variables = {}) const;
+
+  /// A client node driven by JSON lines (`paxtor-bench demo-node`), ready.
+  [[nodiscard]] std::unique_ptr<process> client(const std::string& name, const std::string& voters,
+                                                const words& flags,
+                                                const std::string& program = {}) const;
+
   /// Runs `paxtor ARGS` to its end.
   [[nodiscard]] outcome run(const words& args, const words& variables = {},
                             milliseconds patience = in_time) const;
@@ -82,7 +91,7 @@ public:
   [[nodiscard]] std::vector<pid_t> left() const;
 
 private:
-  [[nodiscard]] std::unique_ptr<process> launch(words argv, const words& variables) const;
+  [[nodiscard]] tools::process_options options(const words& variables) const;
 
   std::string mark_;
 };
@@ -139,7 +148,7 @@ private:
 
   marked mark_;
   std::string ttl_;
-  words flags_;
+  words flags_; ///< with the ttl
   std::string voters_;
   std::map<std::string, std::unique_ptr<process>> nodes_;
   std::map<std::string, nlohmann::json> ready_;
