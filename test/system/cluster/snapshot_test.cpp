@@ -6,8 +6,8 @@
 
 #include <doctest/doctest.h>
 
+#include "test/support/processes/history.hpp"
 #include "test/system/cluster/kept_nodes.hpp"
-#include "test/system/cluster/load_checker.hpp"
 #include "test/system/cluster/watched_load.hpp"
 
 namespace snapshot_test {
@@ -82,9 +82,10 @@ TEST_CASE("snapshot: all three machines are lost under load, and the backup brin
   load.begin("worker");
   load.await_progress();
 
-  load_checker before_save;
-  before_save.read(nodes.files.lines("load-worker"));
-  REQUIRE_FALSE(before_save.entries().empty());
+  paxtor::storm::history_reader records;
+  records.read_worker("worker", nodes.files.lines("load-worker"));
+  const auto before_save = records.finish().entries;
+  REQUIRE_FALSE(before_save.empty());
   const auto saved = save(nodes, file);
   REQUIRE_MESSAGE(saved.status == 0, saved.err);
   CHECK(saved.json()["cluster_id"] == old_id);
@@ -100,7 +101,7 @@ TEST_CASE("snapshot: all three machines are lost under load, and the backup brin
   CHECK(cluster_id_of(nodes) != old_id);
   const auto entries = entries_of_load(nodes);
   CHECK(entries.size() == saved.json()["entries"]);
-  for (const auto& [key, value] : before_save.entries())
+  for (const auto& [key, value] : before_save)
     CHECK(entries.at(key) == value);
   CHECK(nodes.run("get", {"late", "k"}).status == 1);
   CHECK(next_token(nodes, "fenced") > last_token);

@@ -13,7 +13,7 @@
 #include <doctest/doctest.h>
 
 #include "libpaxtor/base/random.hpp"
-#include "test/system/cluster/load_checker.hpp"
+#include "test/support/processes/judge.hpp"
 #include "test/system/cluster/watched_load.hpp"
 
 namespace storm_test {
@@ -88,9 +88,9 @@ private:
 };
 
 std::vector<std::string> problems_of(const std::vector<std::string>& lines) {
-  load_checker found;
-  found.read(lines);
-  return found.problems();
+  paxtor::storm::history_reader records;
+  records.read_worker("client", lines);
+  return judge(records.finish()).wrong;
 }
 
 } // namespace
@@ -104,8 +104,8 @@ TEST_CASE("storm: kill -9 of voters under load loses nothing and doubles nothing
 }
 
 TEST_CASE("storm: the checker finds what it is there for") {
-  const words good{"begin k 5 100", "end k 5 200", "begin k 7 200", "end k 7 300",
-                   "begin l 6 150", "end l 6 250", "put e x",       "put e x"};
+  const words good{"begin k 5 100 0", "end k 5 200", "begin k 7 200 0", "end k 7 300",
+                   "begin l 6 150 0", "end l 6 250", "put e x",         "put e x"};
   CHECK(problems_of(good).empty());
   const auto with = [&](const std::string& line) {
     auto all = good;
@@ -113,11 +113,17 @@ TEST_CASE("storm: the checker finds what it is there for") {
     return problems_of(all).size();
   };
   // It began while another one owned the key.
-  CHECK(problems_of({"begin k 5 100", "end k 5 200", "begin k 7 199", "end k 7 300"}).size() == 1);
+  CHECK(problems_of({"begin k 5 100 0", "end k 5 200", "begin k 7 199 0", "end k 7 300"}).size()
+        == 1);
   // A token that is lower than that of an earlier owner.
-  CHECK(problems_of({"begin k 7 100", "end k 7 200", "begin k 5 300", "end k 5 400"}).size() == 1);
-  CHECK(with("begin k 9 400") == 1); // no end
-  CHECK(with("begin k 7 400") == 1); // one token twice
+  CHECK(problems_of({"begin k 7 100 0", "end k 7 200", "begin k 5 300 0", "end k 5 400"}).size()
+        == 1);
+  CHECK(with("begin k 9 400 0") == 1); // no end
+  // One token twice.
+  CHECK(problems_of({"begin k 7 100 0", "end k 7 200", "begin k 7 300 0", "end k 7 400"}).size()
+        == 1);
+  // It ended before it began.
+  CHECK(problems_of({"begin k 7 200 0", "end k 7 100"}).size() == 1);
   CHECK(with("end k 9 400") == 1);
   CHECK(with("put e y") == 1);
   CHECK(with("begin k") == 1);

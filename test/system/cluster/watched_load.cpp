@@ -4,7 +4,7 @@
 
 #include <doctest/doctest.h>
 
-#include "test/system/cluster/load_checker.hpp"
+#include "test/support/processes/judge.hpp"
 
 namespace paxtor::test {
 
@@ -50,20 +50,23 @@ milliseconds watched_load::least_lease_left() {
 }
 
 void watched_load::check() {
-  load_checker found;
+  storm::history_reader records;
   std::uint64_t failed = 0;
   for (auto& one : clients_)
     CHECK(one.ask({{"op", "load_end"}}).contains("busy"));
   for (auto& one : clients_) {
     CHECK(eventually(in_time, [&] { return one.ask({{"op", "counts"}})["busy"] == 0; }));
     failed += one.ask({{"op", "counts"}})["failed"].get<std::uint64_t>();
-    found.read(nodes_.files.lines(one.file));
+    records.read_worker(one.file, nodes_.files.lines(one.file));
   }
-  for (const auto& line : found.problems())
+  // No client was frozen or killed, so nothing excuses an overlap or a missing end.
+  const auto history = records.finish();
+  const auto verdict = storm::judge(history);
+  for (const auto& line : verdict.wrong)
     FAIL_CHECK(line);
-  check_entries(found.entries());
+  check_entries(history.entries);
   check_held();
-  MESSAGE("checked: " << found.entries().size() << " entries, " << found.tenures()
+  MESSAGE("checked: " << history.entries.size() << " entries, " << verdict.ownerships
                       << " owners in turn, " << clients_.size() * holders_each
                       << " owners throughout; " << failed << " requests were refused or unknown");
 }
