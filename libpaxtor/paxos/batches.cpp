@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "libpaxtor/base/check.hpp"
 #include "libpaxtor/base/codec.hpp"
 #include "libpaxtor/paxos/bounds.hpp"
 
@@ -105,6 +106,7 @@ batch_queue::ready batch_queue::take() {
   open_.pop_front();
   entries_ -= first.count;
   bytes_ -= first.bytes.size() - header_bytes;
+  PAXTOR_CHECK("I160", !open_.empty() || (entries_ == 0 && bytes_ == 0));
   write_header(first.bytes, first.count);
   return {batch{std::move(first.bytes)}, std::move(first.changes)};
 }

@@ -35,6 +35,8 @@ namespace paxtor::paxos {
 
 /// Entries that wait for a slot, already packed into batches. Bounded by limits::entries_waiting.
 /// Owned by a pipeline; lives for one epoch.
+///
+/// I160 a running sum over a queue is zero when the queue is empty.
 class batch_queue {
 public:
   /// A batch that is ready to be proposed.

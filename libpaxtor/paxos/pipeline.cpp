@@ -138,6 +138,7 @@ void pipeline::decided(time_point now, slot upto) {
     bytes_in_flight_ -= in_flight_.front().value.size();
     in_flight_.pop_front();
   }
+  PAXTOR_CHECK("I160", !in_flight_.empty() || bytes_in_flight_ == 0);
   if (changing_ && changing_slot_ <= upto)
     changing_.reset();
   // Late votes of our own older epoch can decide recovered slots before they are proposed again.

@@ -228,6 +228,11 @@ const char* sessions::audit() const {
   for (const auto& [id, x] : all_) {
     if (x.id != id || !id.valid() || !x.node.valid() || x.name.empty())
       return "I13";
+    if (x.name_hash != hash_text(x.name) || !x.ended_owners.indexes_agree()
+        || !x.forgotten.indexes_agree())
+      return "I13";
+    if (const char* broken = x.applied.audit())
+      return broken;
     if (!x.open) {
       if (!x.incoming.empty() || !x.watching.empty() || x.drained)
         return "I13";

@@ -70,6 +70,14 @@ void window::clear() {
   *this = window{};
 }
 
+const char* window::audit() const {
+  if (records_.size() > max_window)
+    return "W2";
+  const auto gap = std::ranges::find(records_, record::kind::none, &record::what);
+  const auto applied = static_cast<std::uint64_t>(gap - records_.begin());
+  return first_gap_.value == base_.value + applied ? nullptr : "W1";
+}
+
 void window::save(image_writer& out) const {
   out.id(base_);
   out.number(records_.size());

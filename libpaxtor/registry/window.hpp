@@ -4,6 +4,7 @@
 /// R1: the memory that makes a session's command take effect once. Per session, only the seqs that
 /// were applied at or above done_below are kept, with what is needed to answer a repeat.
 
+#include <algorithm>
 #include <cstdint>
 #include <deque>
 #include <map>
@@ -58,6 +59,9 @@ public:
 
   void clear();
 
+  /// Returns the broken invariant, or null.
+  [[nodiscard]] const char* audit() const;
+
   void save(image_writer& out) const;
   [[nodiscard]] bool load(image_reader& in);
 
@@ -109,6 +113,14 @@ public:
   }
 
   [[nodiscard]] const std::map<seq, Key>& by_seq() const { return by_seq_; }
+
+  /// For the audit: both indexes hold the same pairs.
+  [[nodiscard]] bool indexes_agree() const {
+    return by_key_.size() == by_seq_.size() && std::ranges::all_of(by_key_, [this](const auto& x) {
+             const auto found = by_seq_.find(x.second);
+             return found != by_seq_.end() && found->second == x.first;
+           });
+  }
 
 private:
   std::map<Key, seq> by_key_;

@@ -95,7 +95,12 @@ TEST_CASE("the store takes no more bytes than it may") {
   CHECK(store.put(paxtor::index{6}, "b", key("y"), half, owner) == nullptr);
   store.end(owner);
   store.reap(owner.session, 1);
-  CHECK(store.put(paxtor::index{7}, "b", key("y"), "1", owner) != nullptr);
+  CHECK(store.audit() == nullptr);
+  // All the room is free again, to the byte.
+  const std::string rest(max_kv_bytes / 2 - 2 * key("x").text().size(), 'x');
+  CHECK(store.put(paxtor::index{7}, "b", key("x"), half, owner) != nullptr);
+  CHECK(store.put(paxtor::index{8}, "b", key("y"), rest + "x", owner) == nullptr);
+  CHECK(store.put(paxtor::index{9}, "b", key("y"), rest, owner) != nullptr);
 }
 
 } // namespace registry_kv_test

@@ -129,14 +129,18 @@ void kv::migrate_keys(std::vector<key_collision>& collisions) {
 const char* kv::audit() const {
   std::size_t count = 0;
   std::size_t with_owner = 0;
+  std::size_t bytes = 0;
   for (const auto& [name, entries] : buckets_) {
     if (entries.empty())
       return "I13";
     count += entries.size();
     for (const auto& [key, x] : entries) {
+      bytes += key.text().size() + x.value.size();
       if (x.owner) {
         ++with_owner;
-        if (!owned_.contains(owned_entry{*x.owner, x.since, {}, {}}))
+        const auto indexed = owned_.find(owned_entry{*x.owner, x.since, {}, {}});
+        if (indexed == owned_.end() || &indexed->where->second != &entries
+            || &indexed->what->second != &x)
           return "I13";
       }
     }
@@ -145,7 +149,7 @@ const char* kv::audit() const {
     if (first_of(who) == owned_.end())
       return "I65";
   }
-  return count == size_ && with_owner == owned_.size() ? nullptr : "I13";
+  return count == size_ && bytes == bytes_ && with_owner == owned_.size() ? nullptr : "I13";
 }
 
 void kv::save(image_writer& out) const {

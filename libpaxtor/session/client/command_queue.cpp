@@ -40,6 +40,7 @@ command_queue::take(time_point now, session_id session,
     }
     next_ = next_.next();
   }
+  PAXTOR_CHECK("I160", !backlog_.empty() || waiting() == 0);
   std::vector<outgoing> result;
   for (auto i = open_.lower_bound(look_from_); i != open_.end(); ++i) {
     auto& [number, x] = *i;

@@ -453,6 +453,7 @@ lease_output lessor::take_output() {
   PAXTOR_CHECK("I62", resting_.empty()
                         || (state_.leading && out_.proposals.empty()
                             && (lock_waits_ == 0 || resting_kind_ == admission::waiter)));
+  PAXTOR_CHECK("I160", !rounds_.empty() || waiting_ == gathering_.size() + held_.size());
   // A read sees what came before it: that is in a slot when this is called again.
   if (gathering_.size() > 0 && out_.proposals.empty()) {
     // S1: one confirmation for all that arrived in this turn; it starts after they arrived. Numbers
