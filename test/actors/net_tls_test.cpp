@@ -1,5 +1,6 @@
 // Links over TLS, and strangers at the port.
 
+#include <fstream>
 #include <string>
 
 #include <arpa/inet.h>
@@ -151,6 +152,34 @@ TEST_CASE("tls: certificates that are renewed are read anew") {
   linked_node b{hello_of("b", 2), {{"a", at(a.listen())}}, ca.files()};
   REQUIRE(eventually([&] { return b.notes->has("no link", "its certificate has expired"); }, 30s));
   ca.renew(2);
+  CHECK(eventually([&] { return a.linked_with(2) && b.linked_with(1); }, 30s));
+}
+
+TEST_CASE("tls: a change of any one file is noticed") {
+  for (const auto file : {&tls_files::certificate, &tls_files::key, &tls_files::ca}) {
+    const authority ca{60};
+    const auto path = ca.files().*file;
+    CAPTURE(path);
+    std::string news;
+    const auto shown = net::certificates::open(ca.files(), news);
+    REQUIRE_MESSAGE(shown, news);
+    std::ofstream{path, std::ios::app} << '\n';
+    CHECK(shown->context(news) != nullptr);
+    CHECK_MESSAGE(news.find("was reloaded") != std::string::npos, news);
+  }
+}
+
+TEST_CASE("tls: a CA that is added to the CA file is trusted without a restart") {
+  const authority old_ca;
+  const authority new_ca;
+  const auto trust = [](const authority& node, const authority& other) {
+    std::ofstream{node.files().ca, std::ios::app} << std::ifstream{other.files().ca}.rdbuf();
+  };
+  trust(new_ca, old_ca);
+  linked_node a{hello_of("a", 1), {}, old_ca.files()};
+  linked_node b{hello_of("b", 2), {{"a", at(a.listen())}}, new_ca.files()};
+  REQUIRE(eventually([&] { return b.notes->has("no link", "refuses this node's cert"); }, 30s));
+  trust(old_ca, new_ca);
   CHECK(eventually([&] { return a.linked_with(2) && b.linked_with(1); }, 30s));
 }
 

@@ -264,6 +264,27 @@ TEST_CASE("requests: who drops one, or ends before it answers, is told of by an 
   }
 }
 
+TEST_CASE("requests: a single one is answered if the thread that sent it also drops it") {
+  // With one scheduler thread, the caller and the singleton run on the same.
+  nodes cluster{1};
+  config cfg;
+  cfg.set(paxtor::net::option_prefix + "scheduler.max-threads", std::size_t{1});
+  caf::actor_system sys{cfg};
+  const auto api = paxtor::join(sys, labelled(cluster.client_options("x")));
+  REQUIRE(api);
+  const auto whom = api->name("debtor", "debtor", {}, {.labels = {{"place", "far"}}});
+  caf::scoped_actor self{sys};
+  // From here on the handle passes requests on directly.
+  REQUIRE(wait<int>(self->request(whom, patience, held_atom::value)).ok());
+  const auto sum = std::make_shared<tally>();
+  const auto caller = sys.spawn(asker, whom, sum);
+  for (int count = 1; count <= 2; ++count) {
+    caf::anon_send(caller, word_of(drop_atom::value), 1);
+    CHECK(eventually([&] { return sum->unknown == count; }));
+  }
+  caf::anon_send_exit(caller, caf::exit_reason::kill);
+}
+
 TEST_CASE("requests: a promise that was copied answers once") {
   nodes cluster{1};
   const auto whom = debtor_on(cluster[0], "");
