@@ -268,6 +268,16 @@ bool validate(const command& what, std::string& why) {
   return std::visit(validator{why}, what);
 }
 
+std::uint64_t level_needed(const command& cmd) {
+  return std::visit([](const auto& x) { return level_of(x); }, cmd);
+}
+
+std::string describe_low_level(std::uint64_t needed, std::uint64_t in_force) {
+  return "this request needs feature level " + std::to_string(needed)
+         + ", but the cluster is at level " + std::to_string(in_force)
+         + ": upgrade all voters, then run 'paxtor members raise-level'";
+}
+
 bool is_repeatable(const command& cmd) {
   return std::visit(
     [](const auto& x) {

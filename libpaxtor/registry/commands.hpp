@@ -11,6 +11,7 @@
 /// - `repeatable()`: true if it may take effect twice. After the loss of its session it is then
 ///   sent again in the next one. Without this member its caller hears `outcome_unknown`.
 /// - `owning_actor()` and `own_by(actor)`: the actor whose end undoes it, if any.
+/// - `level()`: the feature level that it needs (V1). This may depend on its fields.
 
 #include <cstdint>
 #include <map>
@@ -172,6 +173,9 @@ struct resolve {
   origin from;
   term name;
   singleton_spec spec;
+  [[nodiscard]] std::uint64_t level() const {
+    return spec.restart == restart_policy::always ? 1 : 0;
+  }
   void fields(auto& archive) { archive(from, name, spec); }
 };
 
@@ -284,6 +288,22 @@ template <class Command>
     },
     what);
 }
+
+/// V1: the command's `level()`, or 0.
+template <class Command>
+[[nodiscard]] std::uint64_t level_of(const Command& cmd) {
+  if constexpr (requires { cmd.level(); })
+    return cmd.level();
+  else
+    return 0;
+}
+
+/// V1: below this level no agent sends the command, no leader proposes it, and no machine applies
+/// it.
+[[nodiscard]] std::uint64_t level_needed(const command& cmd);
+
+/// The error text for a command that needs a higher level than the one in force.
+[[nodiscard]] std::string describe_low_level(std::uint64_t needed, std::uint64_t in_force);
 
 /// The command's `repeatable()`, or false.
 [[nodiscard]] bool is_repeatable(const command& cmd);

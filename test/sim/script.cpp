@@ -55,7 +55,9 @@ registry::singleton_spec spec_of(std::uint64_t number) {
       out.restart = registry::restart_policy::on_failure;
       break;
     default:
-      out.restart = registry::restart_policy::always;
+      // Seldom `always`: it is refused while the cluster is at level 0 (V1).
+      out.restart =
+        number % 8 == 7 ? registry::restart_policy::always : registry::restart_policy::on_failure;
   }
   return out;
 }

@@ -252,7 +252,7 @@ private:
       return;
     }
     heard_at[what.session] = now;
-    reply(i, leader, renewed{what.session, what.n, by});
+    reply(i, leader, renewed{what.session, what.n, by, machine.standing().level});
     if (machine.last_effect(what.session) > what.watermark)
       for (auto& part : split(*machine.sync(what.session, what.watermark), last_, sync_bytes))
         if (!drop_part || !drop_part(part))

@@ -33,8 +33,7 @@ machine& machine::operator=(machine&&) noexcept = default;
 
 void machine::apply(index at, const command& what, outcome& out) {
   if (const auto* raise = std::get_if<set_level>(&what);
-      raise != nullptr && raise->migrate && raise->at == impl_->epoch && impl_->level == 0
-      && raise->level > 0 && raise->level <= newest_level)
+      raise != nullptr && raise->migrate && impl_->level == 0 && impl_->takes_effect(*raise))
     impl_ = impl_->carry_over(at, out);
   // V2: 19d7842 wrote no times, and a leader that migrates admits no session before it has. So
   // this leader's directory was opened by a24e44a before, and today's rules apply.
@@ -51,6 +50,11 @@ void machine::impl::apply(index at, const command& what, outcome& out) {
   ends += most_ended(what);
   std::string why;
   bool valid = validate(what, why);
+  if (const auto needed = level_needed(what);
+      valid && needed > level && !canary("APPLIED_ABOVE_LEVEL")) {
+    valid = false;
+    why = describe_low_level(needed, level);
+  }
   std::visit(
     [&](const auto& x) {
       using type = std::decay_t<decltype(x)>;

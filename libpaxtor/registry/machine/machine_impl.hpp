@@ -82,6 +82,7 @@ struct machine::impl {
 
   // machine_levels.cpp
   void run(index at, const set_level& command, outcome& out);
+  [[nodiscard]] bool takes_effect(const set_level& command) const;
   void raise_level(std::uint64_t next, outcome& out);
   void enter(cluster_phase next);
   [[nodiscard]] cluster_phase current_phase() const;

@@ -23,9 +23,14 @@ void machine::impl::enter(cluster_phase next) {
   entries.lift_limits(next == cluster_phase::legacy);
 }
 
-void machine::impl::run(index, const set_level& command, outcome& out) {
+bool machine::impl::takes_effect(const set_level& command) const {
+  std::string why;
   // As in S3: an entry of an old epoch was judged by voters that may have changed since.
-  if (command.at != epoch || command.level <= level)
+  return command.at == epoch && command.level > level && validate(command, why);
+}
+
+void machine::impl::run(index, const set_level& command, outcome& out) {
+  if (!takes_effect(command))
     return;
   if (const auto now = current_phase(); now == cluster_phase::blank)
     enter(cluster_phase::founded);

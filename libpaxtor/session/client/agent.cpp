@@ -6,6 +6,22 @@
 
 namespace paxtor::session {
 
+namespace {
+
+request request_for(registry::command command, std::optional<time_point> deadline) {
+  if (auto* lock = std::get_if<registry::acquire>(&command)) {
+    auto& keys = lock->keys;
+    std::sort(keys.begin(), keys.end());
+    keys.erase(std::unique(keys.begin(), keys.end()), keys.end());
+    return acquire_request{std::move(*lock), deadline};
+  }
+  if (auto* name = std::get_if<registry::resolve>(&command))
+    return resolve_request{std::move(name->name), std::move(name->spec), deadline};
+  return command_request{std::move(command), deadline};
+}
+
+} // namespace
+
 agent::agent(node_info info, lease_options options, std::vector<voter_id> voters, generator random,
              time_point now)
     : io_{now, leader_finder{std::move(voters), timing_for(options.ttl).heartbeat,
@@ -29,15 +45,11 @@ void agent::begin(time_point now) {
 request_id agent::submit(time_point now, registry::command command,
                          std::optional<time_point> deadline) {
   begin(now);
-  if (auto* lock = std::get_if<registry::acquire>(&command)) {
-    auto& keys = lock->keys;
-    std::sort(keys.begin(), keys.end());
-    keys.erase(std::unique(keys.begin(), keys.end()), keys.end());
-    return requests_.admit(acquire_request{std::move(*lock), deadline});
-  }
-  if (auto* name = std::get_if<registry::resolve>(&command))
-    return requests_.admit(resolve_request{std::move(name->name), std::move(name->spec), deadline});
-  return requests_.admit(command_request{std::move(command), deadline});
+  const auto id = requests_.admit(request_for(std::move(command), deadline));
+  // V1: a renewal tells whether the level has been raised.
+  if (table_.is_held(id) && session_.connected())
+    cycle_.ask_for_sync();
+  return id;
 }
 
 request_id agent::acquire(time_point now, local_actor_id actor, std::vector<term> keys,

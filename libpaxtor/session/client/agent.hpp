@@ -48,6 +48,7 @@ public:
   // -- the node's actors -------------------------------------------------------------------------
   /// Sends a command in this node's session, and fills in its origin. An acquire ends as `granted`,
   /// a resolve as `located`, any other as `replied` with its `reply` type; or else as `failed`.
+  /// V1: it fails as `invalid` if it needs a higher feature level than the cluster has.
   /// REQUIRES: the command has an origin. If an actor owns it, the caller watches that actor and
   /// calls owner_exited once when it ends.
   request_id submit(time_point now, registry::command command, std::optional<time_point> deadline);

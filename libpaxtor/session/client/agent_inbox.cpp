@@ -1,5 +1,6 @@
 #include "libpaxtor/session/client/agent_inbox.hpp"
 
+#include <algorithm>
 #include <utility>
 
 #include "libpaxtor/paxos/visit.hpp"
@@ -21,6 +22,8 @@ void agent_inbox::take(voter_id from, const voter_message& what) {
                  }
                  // First the lease: what is answered need not be sent again to a leader just found.
                  cycle_.renewed(x.n);
+                 session_.level = std::max(session_.level, x.level);
+                 all_.requests.heard_level(x.n);
                  heard_leader(from, x.by);
                },
                [&](const session_over& x) {

@@ -6,6 +6,7 @@
 #include <utility>
 #include <vector>
 
+#include "libpaxtor/base/canary.hpp"
 #include "libpaxtor/base/check.hpp"
 #include "libpaxtor/paxos/visit.hpp"
 #include "libpaxtor/registry/replies.hpp"
@@ -83,14 +84,29 @@ request_id agent_requests::admit(request what) {
 }
 
 void agent_requests::queue(request_id id, const request& what) {
-  if (const auto* name = std::get_if<resolve_request>(&what))
+  if (level_needed(what) > session_.level && !canary("SENT_ABOVE_LEVEL")) {
+    // V1. The level may have been raised a moment ago, so only a later renewal can refuse it.
+    table_.hold_for_level(id, session_.lease.last_renewal());
+  } else if (const auto* name = std::get_if<resolve_request>(&what)) {
+    table_.await_name(id, name->name);
     names_.resolve(*name);
-  else if (const auto* lock = std::get_if<acquire_request>(&what))
+  } else if (const auto* lock = std::get_if<acquire_request>(&what)) {
     io_.commands.push(lock->command, id);
-  else if (const auto* other = std::get_if<command_request>(&what))
+  } else if (const auto* other = std::get_if<command_request>(&what)) {
     io_.commands.push(other->command, id);
-  else
+  } else {
     to_ask_.insert(id);
+  }
+}
+
+void agent_requests::heard_level(std::uint64_t renewal) {
+  for (const auto id : table_.take_held(renewal)) {
+    const auto& asked = *table_.find(id);
+    if (const auto needed = level_needed(asked); needed > session_.level)
+      table_.fail(id, errc::invalid, registry::describe_low_level(needed, session_.level));
+    else
+      queue(id, asked);
+  }
 }
 
 void agent_requests::grant(request_id id, token with) {
@@ -128,6 +144,8 @@ void agent_requests::session_lost() {
   }
   table_.unqueue_all();
   for (const auto id : table_.ids()) {
+    if (table_.is_held(id))
+      continue;
     const auto& what = *table_.find(id);
     if (const auto* lock = std::get_if<acquire_request>(&what)) {
       // First: a grant that nobody heard of stays with a strict owner (F5).

@@ -2,6 +2,7 @@
 
 #include <chrono>
 #include <cstddef>
+#include <cstdint>
 #include <set>
 #include <string>
 
@@ -40,6 +41,10 @@ public:
   void fail_all(errc code, const std::string& detail);
   /// F3: what had no effect in the session that is lost goes over into the next one.
   void session_lost();
+
+  /// V1: the answer to this renewal has told the level. Requests that were held back for it are
+  /// sent, or refused if the level is too low.
+  void heard_level(std::uint64_t renewal);
 
   // Answers to an acquire, its withdrawal and any other command; and a lock that was waited for.
   void answered(request_id id, const registry::acquire& was, const registry::answer& what);

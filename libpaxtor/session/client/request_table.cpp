@@ -41,13 +41,23 @@ std::optional<time_point> deadline_of(const request& what) {
                     what);
 }
 
+std::uint64_t level_needed(const request& asked) {
+  return std::visit(paxos::overloaded{
+                      [](const acquire_request& x) { return registry::level_of(x.command); },
+                      [](const command_request& x) { return registry::level_needed(x.command); },
+                      [](const resolve_request& x) {
+                        return registry::level_needed(registry::resolve{{}, x.name, x.spec});
+                      },
+                      [](const ask_request&) { return std::uint64_t{0}; },
+                    },
+                    asked);
+}
+
 const request& request_table::add(request_id id, request what) {
   if (const auto deadline = deadline_of(what))
     deadlines_.insert({*deadline, id});
   if (const auto actor = actor_of(what))
     of_actors_.insert({*actor, id});
-  if (const auto* name = std::get_if<resolve_request>(&what))
-    of_names_.insert({name->name, id});
   if (std::holds_alternative<ask_request>(what))
     asks_.insert(id);
   return all_.emplace(id, std::move(what)).first->second;
@@ -78,6 +88,7 @@ void request_table::complete(request_id id, completion what) {
   if (const auto* name = std::get_if<resolve_request>(&was))
     of_names_.erase({name->name, id});
   asks_.erase(id);
+  held_.erase(id);
   io_.tell(std::move(what));
 }
 
@@ -99,6 +110,14 @@ std::set<request_id> request_table::of_actor(local_actor_id actor) const {
 
 std::set<request_id> request_table::of_name(const term& name) const {
   return all_with(of_names_, name);
+}
+
+std::vector<request_id> request_table::take_held(std::uint64_t renewal) {
+  std::vector<request_id> result;
+  // Renewals are numbered in order, so a later request never waits for an earlier renewal.
+  while (!held_.empty() && held_.begin()->second < renewal)
+    result.push_back(held_.extract(held_.begin()).key());
+  return result;
 }
 
 void request_table::queued(request_id id, seq number) {

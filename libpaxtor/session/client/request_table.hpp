@@ -1,6 +1,7 @@
 #pragma once
 
 #include <cstddef>
+#include <cstdint>
 #include <map>
 #include <optional>
 #include <set>
@@ -55,6 +56,9 @@ using request = std::variant<acquire_request, resolve_request, command_request, 
 /// Until when it may take; nullopt: for ever.
 [[nodiscard]] std::optional<time_point> deadline_of(const request& what);
 
+/// V1: the feature level that its command needs.
+[[nodiscard]] std::uint64_t level_needed(const request& asked);
+
 /// The requests of a node that have no outcome yet. Owned by the agent.
 ///
 /// I20 each gets exactly one outcome.
@@ -83,11 +87,21 @@ public:
 
   /// Those of this actor: its locks and the entries that it owns.
   [[nodiscard]] std::set<request_id> of_actor(local_actor_id actor) const;
+  /// The resolve_request `id` waits to hear where its singleton lives, from now on.
+  void await_name(request_id id, const term& name) { of_names_.insert({name, id}); }
   /// Those that wait to hear where this singleton lives.
   [[nodiscard]] std::set<request_id> of_name(const term& name) const;
   [[nodiscard]] bool is_awaited(const term& name) const { return !of_name(name).empty(); }
   /// Each is an ask_request.
   [[nodiscard]] const std::set<request_id>& asks() const { return asks_; }
+
+  /// V1: holds a request back until a renewal numbered above `last_renewal` has told the level.
+  void hold_for_level(request_id id, std::uint64_t last_renewal) {
+    held_.try_emplace(id, last_renewal);
+  }
+  [[nodiscard]] bool is_held(request_id id) const { return held_.contains(id); }
+  /// Takes those that waited for the answer to this renewal, in the order they were asked for.
+  [[nodiscard]] std::vector<request_id> take_held(std::uint64_t renewal);
 
   /// The registry queued this acquire under `number`.
   void queued(request_id id, seq number);
@@ -110,6 +124,7 @@ private:
   std::set<std::pair<local_actor_id, request_id>> of_actors_;
   std::set<std::pair<term, request_id>> of_names_;
   std::set<request_id> asks_;
+  std::map<request_id, std::uint64_t> held_;
   std::map<seq, request_id> queued_;
 };
 

@@ -40,6 +40,8 @@ public:
   /// The last renewal reached nobody who leads.
   void unheard() { renewed_at_.reset(); }
   [[nodiscard]] std::optional<time_point> renewed_at() const { return renewed_at_; }
+  /// The number of the last renewal that was sent, in any session.
+  [[nodiscard]] std::uint64_t last_renewal() const { return last_renewal_; }
   [[nodiscard]] bool waits_for_answer() const { return !renewals_.empty(); }
 
   [[nodiscard]] std::optional<time_point> ends_at() const { return ends_at_; }
@@ -111,7 +113,7 @@ enum class session_phase : std::uint8_t {
 };
 
 /// How it stands with a node's session. session_cycle changes it, and agent_inbox what it has
-/// `seen`; the other parts of the agent read it.
+/// `seen` and its `level`; the other parts of the agent read it.
 struct session_state {
   session_lease lease;
   effect_cursor seen{};
@@ -121,6 +123,8 @@ struct session_state {
   session_id newest{};   ///< of all that were opened
   std::uint64_t nth = 1; ///< counts them
   bool open_sent = false;
+  /// V1: the highest feature level that a leader has told. It never falls.
+  std::uint64_t level = 0;
   /// The log says that the session is not open any more.
   bool over = false;
   /// The node leaves the cluster, by then at the latest.

@@ -97,6 +97,7 @@ void lessor::applied(time_point now, const applied_note& note) {
   for (auto& event : note.events)
     std::visit([&](const auto& x) { handle(now, x); }, event);
   applied_ = std::max(applied_, note.upto);
+  level_ = note.standing.level;
   lock_waits_ = note.waiting;
   if (lock_waits_ > 0 && resting_kind_ == admission::release)
     wake();
@@ -197,6 +198,11 @@ lessor::admission lessor::admit(node_id from, const std::string& bytes, bool pat
     refusal.code = registry::status::invalid;
     refusal.detail = why;
     out_.send.push_back({from, answers{session, {std::move(refusal)}}});
+    return admission::refused;
+  }
+  if (registry::level_needed(what) > level_ && !canary("PROPOSED_ABOVE_LEVEL")) {
+    // V1. Not answered: its node may have heard the level from a later leader, and sends it again.
+    ++dropped_;
     return admission::refused;
   }
   if (opened != nullptr && !admits_sessions_) {
@@ -372,7 +378,7 @@ void lessor::settle(confirmed_renew&& what) {
   auto& x = what.what;
   if (!known) {
     if (canary("RENEWED_AFTER_ITS_END"))
-      out_.send.push_back({x.node, renewed{x.session, x.n, state_.at}});
+      out_.send.push_back({x.node, renewed{x.session, x.n, state_.at, level_}});
     else
       out_.send.push_back({x.node, session_over{x.session}});
     return;
@@ -382,7 +388,7 @@ void lessor::settle(confirmed_renew&& what) {
     return; // S2: none while an expire of it is in flight.
   if (!canary("RENEWED_BEFORE_EPOCH"))
     PAXTOR_CHECK("I16", state_.leading && epoch_ == state_.at && !expiring);
-  out_.send.push_back({x.node, renewed{x.session, x.n, state_.at}});
+  out_.send.push_back({x.node, renewed{x.session, x.n, state_.at, level_}});
 }
 
 void lessor::settle_held() {

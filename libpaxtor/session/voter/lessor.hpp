@@ -207,6 +207,8 @@ private:
   /// Last epoch that was applied here.
   ballot epoch_;
   slot applied_;
+  /// V1: the feature level, as far as the log is applied here.
+  std::uint64_t level_ = 0;
   std::map<session_id, open> sessions_;
   std::uint64_t last_round_ = 0;
   round gathering_;

@@ -96,7 +96,9 @@ struct renewed {
   session_id session;
   std::uint64_t n = 0;
   ballot by;
-  void fields(auto& archive) { archive(session, n, by); }
+  /// V1: the feature level in force. Paxtor 0.1.0 says nothing, which is 0.
+  std::uint64_t level = 0;
+  void fields(auto& archive) { archive(session, n, by, unless_default{level}); }
 };
 
 /// The session is not open in the registry (any more), as of the confirmed ballot.
