@@ -446,6 +446,22 @@ TEST_CASE("a name in use elsewhere is told, and taken over when that node is gon
   CHECK(x.until([&] { return x.at(other).session().valid(); }, 1s));
 }
 
+TEST_CASE("a node whose name was in use asks again as soon as its proof of an end is accepted") {
+  world x{1};
+  x.join_all();
+  auto other = x.add("n0");
+  x.run(600ms);
+  x.members[0].cut = true;
+  x.expire(x.at(0).session());
+  x.settle();
+  REQUIRE_FALSE(x.at(other).session().valid());
+  x.at(other).prove_end(
+    x.now, {node_of(0), {}, registry::end_reason::store_reopened, "sixteen bytes ok", {}},
+    std::nullopt);
+  x.settle();
+  CHECK(x.at(other).session().valid());
+}
+
 TEST_CASE("F4: a proof of another's end needs no session, and is brought until it is answered") {
   world x{1};
   x.members[0].cut = true; // no session yet

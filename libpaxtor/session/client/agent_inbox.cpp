@@ -41,6 +41,9 @@ void agent_inbox::take(voter_id from, const voter_message& what) {
                [&](const certified& x) {
                  heard_leader(from);
                  all_.requests.answered(x);
+                 // The ended node may have had this node's name.
+                 if (x.problem.empty() && session_.at == session_phase::opening)
+                   cycle_.drive();
                },
                [&](const not_leading& x) { on_not_leading(from, x); },
                [&](const overloaded&) {
