@@ -50,6 +50,10 @@ include(PaxtorPrograms)
 # The program of the next version links its own versions.
 set_source_files_properties(libpaxtor/session/wire/versions.cpp PROPERTIES SKIP_UNITY_BUILD_INCLUSION ON)
 
+# The test kit has object files of its own, so that the linker leaves it out of programs that do not use it.
+file(GLOB paxtor_kit_sources CONFIGURE_DEPENDS actors/testing/*.cpp)
+set_source_files_properties(${paxtor_kit_sources} PROPERTIES SKIP_UNITY_BUILD_INCLUSION ON)
+
 # Floors that share most of their headers are one library, compiled at once: see docs/internals/building.md.
 # Floors 0 to 2: no CAF.
 paxtor_library(core DIR libpaxtor/base libpaxtor/paxos libpaxtor/registry libpaxtor/session

@@ -12,7 +12,7 @@ install(DIRECTORY libpaxtor/include/paxtor DESTINATION "${CMAKE_INSTALL_INCLUDED
         FILES_MATCHING PATTERN "*.hpp")
 install(DIRECTORY docs DESTINATION "${CMAKE_INSTALL_DATADIR}/doc/paxtor" COMPONENT program)
 install(DIRECTORY examples DESTINATION "${CMAKE_INSTALL_DATADIR}/doc/paxtor" COMPONENT library
-        PATTERN "*_test.cpp" EXCLUDE)
+        PATTERN "http_counter_test.cpp" EXCLUDE)
 # Whatever the prefix is when it is installed, or where that is moved to.
 cmake_path(APPEND paxtor_programs "$<INSTALL_PREFIX>" "${CMAKE_INSTALL_BINDIR}")
 target_compile_definitions(paxtor_api INTERFACE

@@ -36,6 +36,17 @@ foreach(name ${examples})
   endif()
 endforeach()
 
+# This example tests a service with doctest, which Paxtor's test kit does not need.
+find_package(doctest QUIET)
+if(doctest_FOUND)
+  paxtor_example(service_test doctest::doctest)
+  if(PAXTOR_BUILD_TESTS)
+    add_test(NAME "examples: service_test" COMMAND example-service_test)
+  endif()
+else()
+  message(STATUS "The example service_test is left out: it needs doctest (doctest-dev)")
+endif()
+
 # It needs a cluster: the test of docs/start.md runs it.
 paxtor_example(tickets)
 

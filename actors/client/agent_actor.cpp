@@ -229,6 +229,10 @@ caf::message_handler agent_actor::local() {
       send(host_, no_starts_atom::value);
       agent_->leave(turn.now);
     },
+    [this](const registry::certify_end& proof) {
+      input turn{this};
+      proving_.emplace(agent_->prove_end(turn.now, proof, std::nullopt), proof.node);
+    },
     [this](const slow_starts& what) { slow_starts_ = what.names; },
     [this](own_status_atom) { return status(); },
     [this](net::status_atom) { return counters(); },

@@ -27,7 +27,8 @@ constexpr std::int64_t never = std::numeric_limits<std::int64_t>::max();
 
 } // namespace
 
-watchdog::watchdog(std::string node) : node_(std::move(node)), due_ns_(never), wake_ns_(never) {
+watchdog::watchdog(std::string node, std::function<void()> on_expiry)
+    : node_(std::move(node)), on_expiry_(std::move(on_expiry)), due_ns_(never), wake_ns_(never) {
   timer_ = net::above_standard(::timerfd_create(CLOCK_BOOTTIME, TFD_CLOEXEC | TFD_NONBLOCK));
   wakeup_ = net::above_standard(::eventfd(0, EFD_CLOEXEC | EFD_NONBLOCK));
   speaking_ = net::above_standard(::eventfd(0, EFD_CLOEXEC | EFD_NONBLOCK));
@@ -97,8 +98,11 @@ void watchdog::run() noexcept {
       wake_ns_.store(due);
     }
     // One look at one value: whoever disarms it has it disarmed before another end can be read.
-    if (const auto end = due_ns_.load(), now = boot_ns(); end <= now)
+    if (const auto end = due_ns_.load(), now = boot_ns(); end <= now) {
+      if (on_expiry_)
+        return on_expiry_();
       bite(now - end);
+    }
     itimerspec spec{};
     if (due != never) {
       // The timer's own clock is read first, so a pause or suspend here makes it fire earlier.

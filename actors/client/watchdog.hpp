@@ -6,6 +6,7 @@
 #include <atomic>
 #include <chrono>
 #include <cstdint>
+#include <functional>
 #include <string>
 #include <thread>
 
@@ -31,8 +32,9 @@ inline constexpr std::chrono::milliseconds words_patience{10};
 class watchdog {
 public:
   /// `node` is named in the last words. ERRORS: throws std::system_error if the kernel has no timer
-  /// left to give.
-  explicit watchdog(std::string node);
+  /// left to give. The test kit gives `on_expiry`: the thread calls it in place of the exit, and
+  /// ends.
+  explicit watchdog(std::string node, std::function<void()> on_expiry = {});
   ~watchdog();
 
   watchdog(const watchdog&) = delete;
@@ -53,6 +55,7 @@ private:
   static void poke(int eventfd) noexcept;
 
   std::string node_;
+  std::function<void()> on_expiry_;
   int timer_ = -1;
   int wakeup_ = -1;
   int speaking_ = -1;

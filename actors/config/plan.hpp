@@ -5,6 +5,7 @@
 
 #include <cstdint>
 #include <map>
+#include <memory>
 #include <optional>
 #include <string>
 #include <vector>
@@ -19,6 +20,8 @@
 #include "net/transport/tls.hpp"
 
 namespace paxtor::actors {
+
+struct simulated_process;
 
 struct plan {
   struct voter {
@@ -45,6 +48,8 @@ struct plan {
   paxos::timing times;
   /// Of what has happened; 0: nothing is kept.
   std::uint64_t history_bytes = 0;
+  /// Null, except in the test kit.
+  std::shared_ptr<const simulated_process> simulated;
 
   [[nodiscard]] bool keeps_log() const { return is_voter || is_standby; }
   /// The node keeps the log in memory although `memory` is not set.

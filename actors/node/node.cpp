@@ -13,6 +13,7 @@
 
 #include "actors/client/agent_actor.hpp"
 #include "actors/common/limits.hpp"
+#include "actors/config/simulated_process.hpp"
 #include "actors/singleton/specs.hpp"
 #include "libpaxtor/base/canary.hpp"
 #include "libpaxtor/base/digest.hpp"
@@ -40,6 +41,17 @@ constexpr std::chrono::milliseconds flush_patience{500};
 std::chrono::milliseconds founding_wait(const plan& what) {
   return what.is_voter && !what.leases.founding.first_start ? net::usual_founding_wait
                                                             : std::chrono::milliseconds{0};
+}
+
+/// The test kit proves ends in place of a guardian.
+void add_proofs_of(const simulated_process& process, agent_setup& setup) {
+  setup.info.seal = sha256(process.secret);
+  setup.proofs.insert(setup.proofs.begin(), process.proofs.begin(), process.proofs.end());
+  setup.proof_settled = [data = setup.proof_settled, kit = process.proof_settled](node_id ended) {
+    if (data)
+      data(ended);
+    kit(ended);
+  };
 }
 
 std::uint64_t random_number() {
@@ -188,6 +200,8 @@ caf::error node::open_data(agent_setup& setup) {
   if (!plan_.options.guardian_awaits.empty())
     return {};
   auto secret = guardian_ ? guardian_->secret() : make_secret();
+  if (plan_.simulated)
+    secret = plan_.simulated->secret;
   if (secret.empty())
     return make_error(errc::cannot_open, "cannot get random bytes for a secret from the system");
   setup.info.seal = sha256(secret);
@@ -208,6 +222,8 @@ caf::error node::start_voter() {
   const auto fresh = random.make_id<voter_id>();
   if (data_)
     setup.store = std::make_unique<storage::sqlite_store>(plan_.options.data_dir, fresh);
+  else if (plan_.simulated)
+    setup.store = plan_.simulated->store;
   else
     setup.store = std::make_unique<storage::memory_store>(fresh);
   if (plan_.lacks_data_dir())
@@ -273,7 +289,8 @@ caf::error node::start(net::parking_unit* unit, const std::function<void()>& sta
   if (plan_.listen)
     net::wait_for_port(*plan_.listen, plan_.options.join_timeout);
   try {
-    dog_ = std::make_shared<watchdog>(plan_.options.name);
+    dog_ = std::make_shared<watchdog>(plan_.options.name,
+                                      plan_.simulated ? plan_.simulated->on_watchdog : nullptr);
   } catch (const std::exception& ex) {
     return make_error(errc::cannot_open,
                       std::string{"the watchdog cannot be started: "} + ex.what());
@@ -290,6 +307,8 @@ caf::error node::start(net::parking_unit* unit, const std::function<void()>& sta
     setup.info.seal = guardian_->seal();
   if (auto problem = open_data(setup))
     return problem;
+  if (plan_.simulated)
+    add_proofs_of(*plan_.simulated, setup);
   setup.voters_changed = guardian_news();
   // Unless the next process proves the end of this one.
   setup.strict_wanted = [guardian = std::weak_ptr<guardian_keeper>{guardian_},
@@ -431,6 +450,19 @@ void node::send_proofs_away() {
 bool node::leave_and_wait(std::chrono::milliseconds timeout) {
   leave();
   return progress_->wait_ended(timeout);
+}
+
+bool node::cut_off(std::chrono::milliseconds timeout) {
+  std::unique_lock guard{mutex_};
+  const auto hub = hub_;
+  guard.unlock();
+  // First, so that no peer hears of the ends below, nor of errors that they cause.
+  if (!net::stop_and_wait(*sys_, {hub}, timeout))
+    return false;
+  guard.lock();
+  if (!std::exchange(leaving_, true))
+    caf::anon_send(agent_, leave_atom::value);
+  return true;
 }
 
 void node::stop() {

@@ -68,6 +68,7 @@ public:
                                             const caf::message& args, const name_options& options,
                                             const std::set<std::string>& interface);
   [[nodiscard]] const std::string& name() const { return plan_.options.name; }
+  [[nodiscard]] node_id id() const { return id_; }
   [[nodiscard]] std::uint16_t port() const { return port_; }
   [[nodiscard]] node_status status() const;
   [[nodiscard]] nlohmann::json counters() const;
@@ -81,6 +82,10 @@ public:
   /// Leaves; true as soon as all owners and singletons of this stay have ended, so that `stop` does
   /// not wait for them. False: some have not within `timeout`.
   [[nodiscard]] bool leave_and_wait(std::chrono::milliseconds timeout);
+
+  /// For the test kit: closes all links without a word, and then leaves, which nobody hears. False:
+  /// the links are not closed within `timeout`.
+  [[nodiscard]] bool cut_off(std::chrono::milliseconds timeout);
 
   /// As all grants of this node read it.
   [[nodiscard]] const detail::lease_view& lease() const { return *lease_; }

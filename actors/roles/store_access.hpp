@@ -17,7 +17,7 @@ namespace paxtor::actors {
 /// busy machine the difference was lost in the noise.
 class store_access {
 public:
-  explicit store_access(std::unique_ptr<storage::store> store) : store_(std::move(store)) {}
+  explicit store_access(std::shared_ptr<storage::store> store) : store_(std::move(store)) {}
 
   [[nodiscard]] storage::loaded load() {
     const operation one{*this};
@@ -65,7 +65,7 @@ private:
   std::uint64_t operations_ = 0;
   std::atomic<std::uint64_t> under_way_ = 0;
   std::mutex mutex_;
-  std::unique_ptr<storage::store> store_;
+  std::shared_ptr<storage::store> store_;
 };
 
 } // namespace paxtor::actors

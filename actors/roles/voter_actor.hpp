@@ -41,7 +41,7 @@ struct voter_setup {
   /// Where the initial voters are, by name.
   std::map<std::string, std::string> addresses;
   std::shared_ptr<net::peer_table> peers;
-  std::unique_ptr<storage::store> store;
+  std::shared_ptr<storage::store> store;
   paxos::timing times;
   paxos::limits bounds;
   session::lease_options leases;

@@ -94,6 +94,15 @@ def check_api(page: str, root: Path, _: Path) -> Iterator[str]:
             yield f"lacks the field {scope}::{name}"
 
 
+def check_testing(page: str, root: Path, _: Path) -> Iterator[str]:
+    code = code_of(root / "libpaxtor/include/paxtor/testing.hpp")
+    options, _brace, classes = code.partition("struct cluster_options {")[2].partition("\n};")
+    names = {name for _, name, _ in public_api(classes.rpartition("}")[0])}
+    names |= set(re.findall(r" (\w+)(?: = \d+|\{[\d']*\});$", options, re.MULTILINE))
+    yield from compare("name", names, {match[0] for row in rows(page) for text in quoted(row[0])
+                                       if (match := re.match(r"\w+", text))})
+
+
 def check_errors(page: str, root: Path, _: Path) -> Iterator[str]:
     enum = code_of(root / "libpaxtor/include/paxtor/errc.hpp").partition("enum class errc")[2].partition("}")[0]
     codes = set(re.findall(r"^ +(\w+)", enum.partition("{")[2], re.MULTILINE))
@@ -192,6 +201,7 @@ CHECKS: dict[str, Callable[[str, Path, Path], Iterator[str]]] = {
     "docs/reference/errors.md": check_errors,
     "docs/reference/http.md": check_http,
     "docs/reference/limits.md": check_limits,
+    "docs/reference/testing.md": check_testing,
 }
 
 # (page, a text on it, the text that replaces it, a part of the complaint)
@@ -209,6 +219,7 @@ PLANTED = [
     ("docs/reference/http.md", "/api/v1/graph", "/api/v1/map", "lacks the path /api/v1/graph"),
     ("docs/reference/http.md", "`waited=1`", "", "other parameters of /api/v1/locks"),
     ("docs/reference/limits.md", "| 4 KiB |", "| 8 KiB |", "max_term_bytes is 8 KiB"),
+    ("docs/reference/testing.md", "`drain()`", "", "lacks the name drain"),
 ]
 
 

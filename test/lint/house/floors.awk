@@ -38,7 +38,7 @@ BEGIN {
   rooms["libpaxtor/registry"] = " . history locks singletons kv machine "
   rooms["libpaxtor/session"] = " wire join voter client singleton "
   rooms["net"] = " transport guardian telemetry caf links "
-  rooms["actors"] = " common config roles singleton client guardian node http api "
+  rooms["actors"] = " common config roles singleton client guardian node http api testing "
   rooms["tools"] = " cli lock_runner commands . "
 
   split("base paxos registry session values", names, " ")
