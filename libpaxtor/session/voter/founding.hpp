@@ -39,6 +39,9 @@ public:
 
   void applied(const registry::standing& standing);
 
+  /// The cluster's feature level, as far as this voter has applied the log.
+  [[nodiscard]] std::uint64_t level() const { return standing_.level; }
+
   /// Returns whether this leader has an entry to propose now or later.
   [[nodiscard]] bool has_work() const;
 

@@ -82,7 +82,6 @@ void leader_side::applied(time_point now, const std::vector<applied_note>& notes
   for (const auto& note : notes) {
     lessor_.applied(now_, note);
     founding_.applied(note.standing);
-    level_ = note.standing.level;
   }
   proposer_.epoch_in_force(now_, lessor_.epoch());
 }
@@ -171,7 +170,7 @@ bool leader_side::pump_founding() {
   if (entry && !proposed)
     founding_.refused();
   lessor_.admit_sessions(founding_.admits_sessions());
-  membership_.level_is(level_, lessor_.barrier_passed() && !founding_.raises_level());
+  membership_.level_is(founding_.level(), lessor_.barrier_passed() && !founding_.raises_level());
   return proposed;
 }
 

@@ -102,7 +102,6 @@ private:
   lessor lessor_;
   membership membership_;
   founding founding_;
-  std::uint64_t level_ = 0;
   slot stored_upto_;
   paxos::configuration log_voters_;
   /// The time of day, and when it was that.
