@@ -15,7 +15,6 @@
 
 #include "actors/roles/voter_actor.hpp"
 #include "actors/singleton/host_actor.hpp"
-#include "libpaxtor/base/codec.hpp"
 #include "libpaxtor/base/json.hpp"
 #include "libpaxtor/base/text.hpp"
 #include "libpaxtor/session/wire/frame.hpp"
@@ -117,13 +116,13 @@ caf::message_handler agent_actor::network() {
       input turn{this};
       frame(turn.now, bytes);
     },
-    [this](net::link_up_atom, const std::string& bytes) {
+    [this](net::link_up_atom, const session::hello_frame& hello) {
       input turn{this};
-      link_changed(turn.now, bytes, true);
+      link_changed(turn.now, hello, true);
     },
-    [this](net::link_down_atom, const std::string& bytes) {
+    [this](net::link_down_atom, const session::hello_frame& hello) {
       input turn{this};
-      link_changed(turn.now, bytes, false);
+      link_changed(turn.now, hello, false);
     },
     [this](given_atom, std::uint64_t question, const caf::strong_actor_ptr& actor,
            const std::set<std::string>& interface) {
@@ -149,33 +148,25 @@ caf::message_handler agent_actor::network() {
       log_.error("the list of voters mixes two clusters", {{"why", why}});
       setup_.progress->refused(make_error(errc::wrong_cluster, why));
     },
-    [](net::formation_atom, const std::string&) {
-      // The voter's supervisor gets these too; they are its business.
-    },
-    [this](formed_atom, std::uint64_t id, const std::string& bytes) {
+    [this](formed_atom, std::uint64_t id, const session::voters_now& founders) {
       input turn{this};
       cluster_ = cluster_id{id};
       setup_.progress->formed();
       log_.info("the cluster has formed", {{"cluster", id}});
-      session::voters_now initial;
-      if (decode(bytes, initial.voters))
-        voters_are(turn.now, initial);
+      voters_are(turn.now, founders);
     },
-    [this](net::voters_atom, const std::string& bytes) {
+    [this](net::voters_atom, const session::voters_now& news) {
       input turn{this};
-      session::voters_now news;
-      if (decode(bytes, news))
-        voters_are(turn.now, news);
+      voters_are(turn.now, news);
     },
     [this](condemned_atom, const std::string& why) {
       // Whoever waits for the join tells it; else nobody would.
       if (!setup_.progress->refused(make_error(errc::cannot_open, why)))
         net::die("the store of node " + setup_.info.name, why);
     },
-    [this](net::outsider_atom, const std::string& why) {
+    [this](outsider_atom, const std::string& why) {
       input turn{this};
       log_.warn("this node does not vote: it continues as a client node", {{"why", why}});
-      anon_send(hub_, net::outsider_atom::value);
     },
   };
 }
@@ -434,12 +425,7 @@ void agent_actor::take(const session::session_left& what) {
 
 // -- inputs ---------------------------------------------------------------------------------------
 
-void agent_actor::link_changed(time_point now, const std::string& bytes, bool up) {
-  session::frame what;
-  if (decode_frame(bytes, what) != session::frame_error::none
-      || !std::holds_alternative<session::hello_frame>(what))
-    return;
-  const auto& hello = std::get<session::hello_frame>(what);
+void agent_actor::link_changed(time_point now, const session::hello_frame& hello, bool up) {
   const auto ours = hello.node == setup_.info.id;
   auto& known = links_[hello.node];
   const auto before = std::exchange(known, up ? hello.voter : voter_id{});

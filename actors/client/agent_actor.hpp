@@ -27,6 +27,7 @@
 #include "actors/singleton/host_links.hpp"
 #include "actors/singleton/name_table.hpp"
 #include "libpaxtor/session/client/agent.hpp"
+#include "libpaxtor/session/wire/frame.hpp"
 #include "net/caf/inline_actor.hpp"
 #include "net/links/peer_table.hpp"
 #include "net/telemetry/log.hpp"
@@ -131,7 +132,7 @@ private:
   void take(const session::session_up& what);
   void take(const session::session_down& what);
   void take(const session::session_left& what);
-  void link_changed(time_point now, const std::string& bytes, bool up);
+  void link_changed(time_point now, const session::hello_frame& hello, bool up);
   void frame(time_point now, const std::string& bytes);
   void owner_down(const caf::down_msg& what);
   /// L5: `why` is not empty while this node's voters belong to another cluster.

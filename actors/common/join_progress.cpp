@@ -7,7 +7,7 @@
 #include <paxtor/error.hpp>
 
 #include "libpaxtor/base/text.hpp"
-#include "net/links/hello.hpp"
+#include "libpaxtor/session/join/hellos.hpp"
 
 namespace paxtor::actors {
 
@@ -51,13 +51,13 @@ void join_progress::require_ttl_of(std::vector<std::string> voters) {
 bool join_progress::no_link(const std::string& voter, std::string why) {
   std::lock_guard guard{mutex_};
   const auto& problem = problems_[voter] = std::move(why);
-  if (!net::is_ttl_refusal(problem))
+  if (!session::is_ttl_refusal(problem))
     return false;
   if (joined_ || ttl_voters_.empty())
     return true;
   const auto refusing = std::ranges::count_if(ttl_voters_, [this](const auto& name) {
     const auto known = problems_.find(name);
-    return known != problems_.end() && net::is_ttl_refusal(known->second);
+    return known != problems_.end() && session::is_ttl_refusal(known->second);
   });
   if (static_cast<std::size_t>(refusing) * 2 > ttl_voters_.size() && !refused_) {
     refused_ = make_error(errc::wrong_cluster, problem);

@@ -234,7 +234,6 @@ caf::error node::start_voter() {
   setup.seed = random.next();
   setup.listener = agent_;
   setup.history = {plan_.history_bytes, plan_.options.data_dir};
-  setup.may_found = founding_wait(plan_).count() == 0;
   auto made = spawn_voter(*sys_, std::move(setup));
   if (!made)
     return std::move(made.error());
@@ -272,6 +271,7 @@ caf::expected<std::uint16_t> node::start_hub(const session::hello_frame& hello) 
       caf::actor_cast<caf::strong_actor_ptr>(voter_->proposer);
     options.boxes[net::mailbox::learner] = caf::actor_cast<caf::strong_actor_ptr>(voter_->learner);
     options.voter = voter_->supervisor;
+    options.store = std::move(voter_->start);
   }
   hub_ = net::spawn_hub(*sys_, peers_, std::move(options));
   if (!hub_) {
@@ -344,17 +344,10 @@ caf::error node::start(net::parking_unit* unit, const std::function<void()>& sta
     hello.endpoint = to_string(*where);
   for (const auto& one : plan_.voters)
     hello.listed.members.push_back({{}, one.name, to_string(one.address)});
-  if (voter_) {
-    hello.voter = voter_->id;
-    // L5: from the first hello on, so that no caller can talk the node into another cluster.
-    hello.cluster = voter_->cluster;
-    hello.stored = voter_->stored;
-    hello.openings = voter_->openings;
-    // A standby waits for what has formed without it.
-    if (plan_.is_voter)
-      for (const auto& one : plan_.voters)
-        hello.initial_voters.push_back(one.name);
-  }
+  // A standby waits for what has formed without it.
+  if (plan_.is_voter)
+    for (const auto& one : plan_.voters)
+      hello.initial_voters.push_back(one.name);
   auto port = start_hub(hello);
   if (!port)
     return std::move(port.error());

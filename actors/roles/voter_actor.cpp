@@ -34,13 +34,12 @@ caf::expected<voter_handles> spawn_voter(caf::actor_system& sys, voter_setup set
   role_setup role{setup.name, state->self, setup.peers, store};
   voter_handles result;
   result.id = state->self;
-  result.openings = store->openings();
   result.store = store->describe();
-  if (state->formation && state->formation->formed) {
+  result.stored = session::stored_voters(*state);
+  if (result.stored.known())
     result.cluster = state->formation->cluster;
-    auto position = paxos::position_of(*state, state->formation->voters);
-    result.stored = {position.voters_since, std::move(position.voters)};
-  }
+  result.start = {std::move(state), store->openings(), std::move(setup.initial_names),
+                  std::move(setup.addresses)};
   if (!store->in_place())
     result.storage = net::spawn_own_thread<storage_actor>(sys, setup.name, store, setup.peers);
   result.snapshots = net::spawn_own_thread<snapshot_actor>(sys);
@@ -53,13 +52,12 @@ caf::expected<voter_handles> spawn_voter(caf::actor_system& sys, voter_setup set
                                                           setup.leases, setup.seed);
   supervisor_actor::setup inside;
   inside.name = setup.name;
-  inside.initial_names = std::move(setup.initial_names);
-  inside.addresses = std::move(setup.addresses);
+  inside.self = result.id;
+  inside.cluster = result.cluster;
+  inside.opening = result.start.openings.own.number;
   inside.peers = std::move(setup.peers);
   inside.store = std::move(store);
-  inside.state = std::move(state);
   inside.roles = result;
-  inside.may_found = setup.may_found;
   inside.listener = std::move(setup.listener);
   result.supervisor = net::spawn_own_thread<supervisor_actor>(sys, std::move(inside));
   return result;

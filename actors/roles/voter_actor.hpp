@@ -2,8 +2,8 @@
 
 /// \file
 /// A voter as actors: one detached actor per role (acceptor, proposer, learner, storage) and one
-/// that makes snapshots, and the supervisor that runs formation (L5), tells the roles who votes,
-/// and says how they are.
+/// that makes snapshots, and the supervisor that starts and stops them, tells them who votes, and
+/// says how they are.
 
 #include <cstdint>
 #include <map>
@@ -20,18 +20,20 @@
 #include "actors/roles/role_messages.hpp"
 #include "libpaxtor/base/ids.hpp"
 #include "libpaxtor/paxos/config.hpp"
+#include "libpaxtor/session/join/join_messages.hpp"
 #include "libpaxtor/session/wire/lease_options.hpp"
 #include "libpaxtor/storage/store.hpp"
 #include "net/links/peer_table.hpp"
 
 namespace paxtor::actors {
 
-/// To `listener`, once: (formed_atom, cluster id as uint64, encode(paxos::configuration)); or
+/// To `listener`, once: (formed_atom, cluster id as uint64, the founders as a voters_now); or
 /// (outsider_atom, why): the store has lost what it promised, so this node never votes and goes on
 /// as a client node; or (condemned_atom, why): the others remember what the store has lost, so it
 /// was restored or rolled back, and the node must end.
 using condemned_atom = detail::atom<"pxCondemn">;
 using formed_atom = detail::atom<"pxFormed">;
+using outsider_atom = detail::atom<"pxOutside">;
 
 struct voter_setup {
   /// This node's name, and the names of all initial voters. A node that is not among them is a
@@ -52,18 +54,15 @@ struct voter_setup {
     std::uint64_t bytes = 0;
     std::string directory{};
   } history{};
-  /// False: it founds no cluster before the hub allows it (net::may_found_atom).
-  bool may_found = true;
 };
 
 /// All take (net::stop_atom) through `supervisor`, which stops the roles and ends. `supervisor`
-/// also takes the hub's link_up, link_down and formation events (hub_options::voter), and answers
-/// (net::status_atom) with JSON text: phase, leader, ballot, decided slot, log length, dropped
-/// counters, store.
+/// also takes the hub's orders (hub_options::voter), and answers (net::status_atom) with JSON text:
+/// phase, leader, ballot, decided slot, log length, dropped counters, store.
 struct voter_handles : colleagues {
   voter_id id;
-  /// For the hello.
-  paxos::openings_note openings;
+  /// Move it to hub_options::store: it keeps the store's whole content in memory.
+  session::voter_start start;
   /// The cluster and its voters as the store has them; not valid() and not known() if it has none.
   cluster_id cluster;
   session::voters_now stored;

@@ -1,7 +1,7 @@
 #pragma once
 
 /// \file
-/// Who may be linked with whom, and whom a certificate stands for. Pure.
+/// Whom a certificate stands for, and whether two nodes can exchange users' messages. Pure.
 
 #include <cstdint>
 #include <string>
@@ -10,16 +10,6 @@
 #include "libpaxtor/session/wire/frame.hpp"
 
 namespace paxtor::net {
-
-enum class verdict : std::uint8_t { link, refuse, ourselves };
-
-/// Whether a node that says `mine` links with one that says `theirs`. `why` is set on refuse: one
-/// line, as this node tells it, that says what to do. Both sides come to the same verdict.
-[[nodiscard]] verdict judge(const session::hello_frame& mine, const session::hello_frame& theirs,
-                            std::string& why);
-
-/// Whether `why`, a reason that `judge` gave on either side, is that the ttls differ.
-[[nodiscard]] bool is_ttl_refusal(const std::string& why);
 
 /// Why two linked nodes cannot exchange users' messages: CAF 0.17 and 1.x encode them differently.
 /// Empty if they can, or if one of them does not tell its version.

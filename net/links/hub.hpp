@@ -2,12 +2,13 @@
 
 /// \file
 /// The hub: the actor that makes and keeps a node's links. It listens, connects to the voters (and
-/// to nodes that host a singleton somebody here talks to), exchanges hellos, refuses who does not
-/// belong, reconnects, and forwards relayed frames.
+/// to nodes that host a singleton somebody here talks to), reconnects, and forwards relayed frames.
+/// It drives session::joining, which judges the hellos and decides on the node's cluster (L5).
 
 #include <chrono>
 #include <cstdint>
 #include <memory>
+#include <optional>
 #include <string>
 #include <vector>
 
@@ -18,7 +19,7 @@
 
 #include <paxtor/message_type.hpp>
 
-#include "libpaxtor/session/join/founding_guard.hpp"
+#include "libpaxtor/session/join/joining.hpp"
 #include "libpaxtor/session/wire/frame.hpp"
 #include "net/caf/atoms.hpp"
 #include "net/caf/settle.hpp"
@@ -28,8 +29,8 @@
 namespace paxtor::net {
 
 struct hub_options {
-  /// What this node says of itself; `endpoint` (after `listen`) and `cluster` are filled in as they
-  /// become known.
+  /// What this node says of itself. `endpoint` (after `listen`), `cluster` and what `store` knows
+  /// are filled in.
   session::hello_frame self;
   /// Other nodes to stay connected with: the initial voters (name and address), this node left out.
   /// Once it is known who votes, these take their place.
@@ -42,9 +43,9 @@ struct hub_options {
   mailboxes boxes;
   /// Gets all events below.
   caf::actor listener;
-  /// The voter's supervisor, if this node has one: gets link_up, link_down, formation and voters
-  /// too.
+  /// On a voter or standby: its supervisor, and what its store held at the start.
   caf::actor voter;
+  std::optional<session::voter_start> store;
   /// Waits between attempts to connect: doubled each time, with jitter.
   std::chrono::milliseconds reconnect_min{20};
   std::chrono::milliseconds reconnect_max{1000};
@@ -65,60 +66,42 @@ struct hub_options {
   std::chrono::milliseconds founding_wait{0};
 };
 
-/// Messages from the hub to `listener`, each with the peer's hello as encode_frame'd bytes
-/// (std::string):
-///   (link_up_atom, bytes)       a link is up and the hellos agreed; again when the peer's hello
-///   changed (its cluster
-///                               formed). The first one is this node's own hello: a node is linked
-///                               to itself
-///   (link_down_atom, bytes)     it is down: a hint, no proof (F4)
+/// Messages from the hub to `listener`:
+///   (link_up_atom, hello_frame) a link is up and the hellos agreed; again when the peer's hello
+///                               has changed. The first one has this node's own hello: a node is
+///                               linked to itself
+///   (link_down_atom, hello_frame)  it is down: a hint, no proof (F4)
 ///   (refused_atom, why)         a peer refused us, or we it: one line that says what to do
 ///   (no_link_atom, voter, why)  the last attempt to link with this voter, of this name, failed
-///   (formation_atom, bytes)     a formation_frame of a peer
-///   (voters_atom, bytes)        who votes has changed, as a voters_now: by whose word ever
-///   (cluster_is_atom, uint64)   the cluster that this node belongs to, as more than half of the
-///                               given voters say (L5). A node with a voter's supervisor does not
-///                               take it: the supervisor is told, and has to form
+///   (voters_atom, voters_now)   the voter set has changed, whichever peer reported it
+///   (cluster_is_atom, uint64)   the cluster of a client node (L5). On a voter or standby the
+///                               supervisor tells it when the roles start
 ///   (hindered_atom, why)        there is no cluster for this node, or none that can go on; empty:
 ///                               nothing is in the way any more
 ///   (two_clusters_atom, why)    they are of two clusters: nothing is taken from any
 ///   (replaced_atom, why)        this node's voters now belong to another cluster; empty: they no
 ///                               longer do
-/// And to `voter` alone:
-///   (may_found_atom, bool)      whether it may found a cluster; at first it may unless there is a
-///                               founding_wait
-///   (superseded_atom, why)      it has founded a second cluster, and must stop voting
-///   (refused_atom, why)         this node's store was restored or rolled back, as a peer's hello
-///                               shows
+/// To `voter`: each session::voter_order, and (voters_atom, voters_now) as above.
 /// Messages to the hub:
-///   (frame)                     formation_frame
 ///   (link_to_atom, uint64 node, std::string endpoint)  connect to a node that hosts a singleton,
 ///                               and make a way for users' messages. Ask again while it is used:
 ///                               the hub reconnects for link_to_lasts after the last time it was
 ///                               asked. A request is answered with why there is none; empty: there
 ///                               is one, or another node answers there
-///   (cluster_is_atom, uint64, founders)  the cluster has formed: the id for further hellos, and
-///                               who founded it
-///   (voters_atom, bytes)        who votes, by this node's own log, as a voters_now
-///   (openings_atom, bytes)      of stores, as an openings_note, for further hellos
-///   (outsider_atom)             this node is no voter after all: hellos say so from now on
+///   (session::formation_stored), (session::openings_stored)  answers to a voter_order
+///   (voters_atom, voters_now)   the voters by this node's own log
 ///   (status_atom)               answers JSON text: links, targets, counters
 ///   (stop_atom)                 close the port and all links, and end
 using link_up_atom = detail::atom<"pxLinkUp">;
 using link_down_atom = detail::atom<"pxLinkDn">;
 using refused_atom = detail::atom<"pxRefused">;
 using no_link_atom = detail::atom<"pxNoLink">;
-using formation_atom = detail::atom<"pxForm">;
 using link_to_atom = detail::atom<"pxLinkTo">;
 using cluster_is_atom = detail::atom<"pxCluster">;
 using hindered_atom = detail::atom<"pxHinder">;
 using two_clusters_atom = detail::atom<"pxTwo">;
 using replaced_atom = detail::atom<"pxReplaced">;
-using may_found_atom = detail::atom<"pxMayFound">;
-using superseded_atom = detail::atom<"pxSecond">;
 using voters_atom = detail::atom<"pxVoters">;
-using openings_atom = detail::atom<"pxOpenings">;
-using outsider_atom = detail::atom<"pxOutside">;
 using status_atom = detail::atom<"pxStatus">;
 
 /// Between hubs, by CAF: (host_atom, uint64 ticket, host), answered with the other node's host, or
@@ -127,13 +110,6 @@ using status_atom = detail::atom<"pxStatus">;
 using host_atom = detail::atom<"pxHost">;
 /// The hub's own: the next attempt for a connection for users' messages.
 using users_again_atom = detail::atom<"pxAgain">;
-
-/// Whose votes have formed the cluster, by name.
-struct founders {
-  std::vector<std::string> names;
-  /// This node's store founded it from empty stores (paxos::write_formation::founder).
-  bool by_this_store = false;
-};
 
 /// hub_options::founding_wait without the option first_start.
 inline constexpr auto usual_founding_wait = session::founding_guard::usual_wait;
@@ -165,4 +141,8 @@ void wait_for_port(const endpoint& where, std::chrono::milliseconds patience);
 
 } // namespace paxtor::net
 
-PAXTOR_MESSAGE_TYPE(paxtor::net::founders)
+PAXTOR_MESSAGE_TYPE(paxtor::session::hello_frame)
+PAXTOR_MESSAGE_TYPE(paxtor::session::voters_now)
+PAXTOR_MESSAGE_TYPE(paxtor::session::voter_order)
+PAXTOR_MESSAGE_TYPE(paxtor::session::formation_stored)
+PAXTOR_MESSAGE_TYPE(paxtor::session::openings_stored)

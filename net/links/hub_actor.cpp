@@ -10,7 +10,6 @@
 
 #include <paxtor/message_type.hpp>
 
-#include "libpaxtor/base/codec.hpp"
 #include "net/caf/version.hpp"
 
 namespace paxtor::net {
@@ -33,9 +32,6 @@ using call_atom = detail::atom<"pxCall">;
 
 /// An address at which this node found itself may be another's later.
 constexpr std::chrono::seconds look_again{5};
-
-/// A node that has no cluster, or one that cannot go on, for longer says why.
-constexpr std::chrono::seconds hindered_for{2};
 
 /// `hub` is weak: another thread must not keep the hub, nor end it (see keep_ and on_exit).
 template <class... Ts>
@@ -97,9 +93,10 @@ hub_actor::hub_actor(caf::actor_config& cfg, std::shared_ptr<peer_table> peers, 
     : own_actor(cfg),
       peers_(std::move(peers)),
       options_(std::move(options)),
-      log_(options_.self.node_name),
+      join_(take_join_setup(options_), join_now()),
+      log_(join_.self().node_name),
       broker_(std::move(broker)),
-      random_((std::uint64_t{std::random_device{}()} << 32) ^ options_.self.node.value) {
+      random_((std::uint64_t{std::random_device{}()} << 32) ^ join_.self().node.value) {
   const auto me = address();
   connector::events events;
   events.is_expected = [wires = wires_](std::uint64_t ticket) {
@@ -129,32 +126,21 @@ hub_actor::hub_actor(caf::actor_config& cfg, std::shared_ptr<peer_table> peers, 
   transport_ = std::make_unique<transport>();
   router_ = std::make_shared<frame_router>(peers_, wires_, me);
   guardians_ =
-    std::make_shared<guardian_server>(peers_, options_.self.node_name, options_.max_links);
+    std::make_shared<guardian_server>(peers_, join_.self().node_name, options_.max_links);
   connector_ =
-    std::make_unique<connector>(options_.self.node.value, std::move(tls), std::move(events));
+    std::make_unique<connector>(join_.self().node.value, std::move(tls), std::move(events));
   users_ = std::make_unique<user_wires>(
     this, broker_, peers_, wires_, options_.dial_timeout,
     user_wires::services{std::bind_front(&hub_actor::dial_wire, this),
                          [this](paxtor::node_id who) {
                            if (const auto one = links_.find(who); one != links_.end())
-                             tell(caf::make_message(link_up_atom::value,
-                                                    session::encode_frame(one->second.hello)),
-                                  false);
+                             tell(caf::make_message(link_up_atom::value, one->second.hello));
                          },
                          [this](paxtor::node_id who) {
                            finish(who);
                            drop_link(who, "the connection for users' messages was lost", true);
                          }});
-  connector_->admit_guardians(options_.self.voter.valid());
-  for (const auto& one : options_.targets)
-    if (!one.name.empty())
-      given_.push_back(one.name);
-  const auto& initial = options_.self.initial_voters;
-  if (std::find(initial.begin(), initial.end(), options_.self.node_name) != initial.end())
-    given_.push_back(options_.self.node_name);
-  may_found_ = options_.founding_wait.count() == 0;
-  if (options_.voter && !options_.self.cluster.valid())
-    founding_.emplace(options_.self, options_.founding_wait);
+  connector_->admit_guardians(join_.self().voter.valid());
 }
 
 void hub_actor::dial_wire(paxtor::node_id node, std::uint64_t ticket, const endpoint& where) {
@@ -170,7 +156,7 @@ void hub_actor::dial_wire(paxtor::node_id node, std::uint64_t ticket, const endp
 void hub_actor::try_target(std::uint64_t id, target& one) {
   one.state = phase::dialing;
   one.link = nullptr;
-  const connector::call wanted{one.address, node_preamble, options_.self.node.value,
+  const connector::call wanted{one.address, node_preamble, join_.self().node.value,
                                options_.dial_timeout, one.first_address};
   connector_->dial(wanted, [me = address(), id](dial_result result) {
     if (result.socket.fd() >= 0)
@@ -209,10 +195,12 @@ caf::behavior hub_actor::make_behavior() {
   refuse_others(
     [this] { bad_frames_.log(level::warn, "a message that is none of ours was dropped"); });
   set_error_handler([](caf::error&) {});
-  publish_self(true);
+  publish_self();
+  tell(caf::make_message(link_up_atom::value, join_.self()));
   for (auto& one : options_.targets)
     add_target(one.name, one.address, true);
   next_ping_ = clock::now() + options_.ping_every;
+  follow_joining();
   arm();
   return {
     [this](frame_atom, const connection_ptr& from, const std::string& bytes) {
@@ -269,45 +257,23 @@ caf::behavior hub_actor::make_behavior() {
     },
     [this](turned_away_atom, const std::string& why) {
       turned_away_.log(level::warn, "a connection was turned away",
-                       {{"node", options_.self.node_name}, {"why", why}});
+                       {{"node", join_.self().node_name}, {"why", why}});
     },
     [this](listening_atom, const std::string& where) { on_listening(where); },
     [this](link_to_atom, std::uint64_t node, const std::string& text) {
       return link_to(paxtor::node_id{node}, text);
     },
-    [this](cluster_is_atom, std::uint64_t id, const founders& by) {
-      auto& known = options_.self.initial_voters;
-      for (const auto& name : by.names)
-        if (std::find(known.begin(), known.end(), name) == known.end())
-          known.push_back(name);
-      founder_ = by.by_this_store;
-      set_cluster(cluster_id{id});
+    [this](voters_atom, const session::voters_now& voters) {
+      join_.log_names(join_now(), voters);
+      follow_joining();
     },
-    [this](voters_atom, const std::string& bytes) {
-      session::voters_now news;
-      if (decode(bytes, news))
-        take_voters(news);
+    [this](const session::formation_stored& done) {
+      join_.step(done);
+      follow_joining();
     },
-    [this](openings_atom, const std::string& bytes) {
-      paxos::openings_note news;
-      if (!decode(bytes, news) || news == options_.self.openings)
-        return;
-      options_.self.openings = std::move(news);
-      publish_self(false);
-      greet_all();
-    },
-    [this](outsider_atom) {
-      options_.self.voter = voter_id{};
-      connector_->admit_guardians(false);
-      guardians_->dismiss();
-      for (const auto role : {mailbox::acceptor, mailbox::proposer, mailbox::learner})
-        options_.boxes[role] = nullptr;
-      publish_self(false);
-      greet_all();
-      // From now on it takes the cluster as a client node does.
-      if (const auto id = std::exchange(chosen_, {}); id.valid() && !options_.self.cluster.valid())
-        choose(id);
-      decide();
+    [this](const session::openings_stored& done) {
+      join_.step(done);
+      follow_joining();
     },
     [this](status_atom) { return status(); },
     [this](stop_atom) { stop(); },
@@ -319,15 +285,9 @@ void hub_actor::tick() {
   if (now - wake_at_ > options_.silent_after / 2)
     awake_since_ = now;
   look_at_links(now);
-  if (std::exchange(decide_soon_, false))
-    decide();
-  review_cluster(now);
-  if (hindrance_ != hindrance_logged_
-      && (hindrance_.empty() || now - hindered_since_ > hindered_for)) {
-    hindrance_logged_ = hindrance_;
-    if (!hindrance_.empty())
-      log_.warn(hindrance_);
-  }
+  report_calls();
+  join_.tick(join_now());
+  follow_joining();
   if (now >= next_ping_) {
     next_ping_ = now + options_.ping_every;
     // So a living peer is never silent for twice ping_every, which replaces() takes for its end.
@@ -373,8 +333,7 @@ void hub_actor::look_at_links(clock::time_point now) {
 void hub_actor::arm() {
   if (stopped_)
     return;
-  auto first = decide_soon_ ? clock::now() : next_ping_;
-  first = std::min(first, founding_due_.value_or(first));
+  auto first = std::min(next_ping_, join_due());
   for (const auto& [id, one] : targets_)
     if (one.state == phase::waiting || one.state == phase::greeting)
       first = std::min(first, one.next_try);

@@ -15,13 +15,11 @@
 #include <caf/actor.hpp>
 #include <caf/response_promise.hpp>
 #include <caf/result.hpp>
-#include <nlohmann/json_fwd.hpp>
 
 #include <paxtor/message_type.hpp>
 
 #include "libpaxtor/base/random.hpp"
-#include "libpaxtor/session/join/founding_guard.hpp"
-#include "libpaxtor/session/join/rival_watch.hpp"
+#include "libpaxtor/session/join/joining.hpp"
 #include "net/caf/own_actor.hpp"
 #include "net/links/connector.hpp"
 #include "net/links/guardian_server.hpp"
@@ -94,72 +92,47 @@ private:
   void on_frame(const connection_ptr& from, const std::string& bytes);
   void on_hello(const connection_ptr& from, session::hello_frame hello);
   void on_closed(const connection_ptr& which, const std::string& why);
-  void adopt(const connection_ptr& by, session::hello_frame hello);
+  void adopt(const connection_ptr& by, const session::hello_frame& hello);
   /// `cut`: it is no use to wait for what may still come.
   void drop_link(paxtor::node_id node, const std::string& why, bool cut);
   /// Tells link_down of a node whose link has ended.
   void finish(paxtor::node_id node);
-  void refuse(const connection_ptr& whom, const session::hello_frame& theirs,
-              const std::string& why);
+  void refuse(const connection_ptr& whom, paxtor::node_id node,
+              const session::link_refusal& refusal);
   void tell_refused(const std::string& what);
   void greet(const connection_ptr& whom);
   /// It has said hello, or has gone. False: it was no stranger.
   bool forget_stranger(const connection_ptr& whom);
   void greet_all();
   void on_listening(const std::string& where);
-  void publish_self(bool first);
+  void publish_self();
   /// Whether the other side's certificate has the name that it says; else it is told, and cut.
   [[nodiscard]] bool is_certified(const connection_ptr& from, const session::hello_frame& hello);
   /// Whether another voter answers than was asked for there: then it is called again, later.
   [[nodiscard]] bool is_another(const connection_ptr& from, const session::hello_frame& hello);
-  /// As far as is known; at first, whom this node was told.
-  [[nodiscard]] bool names_voter(const std::string& name) const;
   /// Whether a hello is of the node that the connection was made for, and names no voter that
   /// another node is linked as.
   [[nodiscard]] bool is_genuine(const connection_ptr& from,
                                 const session::hello_frame& hello) const;
   /// Whether a second connection with a linked node takes the place of the first.
   [[nodiscard]] bool replaces(const connection_ptr& fresh, const link& known) const;
-  void choose(cluster_id id);
-  /// Why there is no cluster for this node, or none that can go on; empty: nothing is in the way.
-  void hindered(std::string why);
-  /// It is known: further hellos say so, and who says otherwise is linked no more.
-  void set_cluster(cluster_id id);
-  /// What linked nodes of this cluster say of its voters.
-  void take_home_voters();
-  /// The cluster whose word on the voters counts.
-  [[nodiscard]] cluster_id home() const {
-    return options_.self.cluster.valid() ? options_.self.cluster : chosen_;
-  }
-  /// Takes over who votes, if that is news.
-  void take_voters(const session::voters_now& news);
-  void tell(const caf::message& event, bool formation_too);
+  [[nodiscard]] session::hello_origin origin_of(const connection_ptr& from,
+                                                const session::hello_frame& hello) const;
+  void tell(const caf::message& event);
   [[nodiscard]] std::string status() const;
 
-  // -- the cluster (hub_cluster.cpp) --------------------------------------------------------------
-  /// L5: chooses this node's cluster while it has none, and else checks that it has a quorum.
-  /// `refused`: the hello of a listed voter that belongs to another cluster.
-  void decide(const session::hello_frame* refused = nullptr);
-  void check_quorum();
-  /// The sender advertises the address that this node's list gives for its name.
-  [[nodiscard]] bool is_listed_address(const session::hello_frame& hello) const;
-  [[nodiscard]] session::given_voter ask_listed(const std::string& name) const;
-  [[nodiscard]] std::vector<session::given_voter> ask_all_listed() const;
-  void listen_before_founding();
-  /// Also tells the voter's supervisor whether it may found.
-  [[nodiscard]] session::founding_guard::ruling
-  guard_founding(const std::vector<session::given_voter>& given);
-  void on_refused_hello(const connection_ptr& from, const session::hello_frame& hello);
-  void check_rivals(clock::time_point now);
-  /// Notes whether the sender's --voters list is out of date.
-  void check_list(const session::hello_frame& hello);
-  void check_all_lists();
-  /// The timed part of the above; called at each tick.
-  void review_cluster(clock::time_point now);
-  /// options_.self with the current warnings.
-  [[nodiscard]] session::hello_frame own_hello() const;
-  /// Adds this node's warnings, and those in the hellos of its voters.
-  void add_warnings(nlohmann::json& status) const;
+  // -- driving session::joining (hub_joining.cpp) -------------------------------------------------
+  /// Moves what `joining` owns out of the options.
+  [[nodiscard]] static session::join_setup take_join_setup(hub_options& options);
+  [[nodiscard]] static time_point join_now();
+  /// Reports the state of the calls, and returns when `joining` needs the next tick.
+  [[nodiscard]] clock::time_point join_due();
+  void report_calls();
+  /// Carries out what `joining` wants done, until it wants nothing more.
+  void follow_joining();
+  void carry_out(session::join_effect effect);
+  void on_cluster_known(const session::cluster_known& known);
+  void on_became_client();
 
   // -- targets (hub_targets.cpp) ------------------------------------------------------------------
   void add_target(std::string name, endpoint address, bool lasting);
@@ -188,6 +161,7 @@ private:
 
   std::shared_ptr<peer_table> peers_;
   hub_options options_;
+  session::joining join_;
   logger log_;
   caf::actor broker_;
   std::shared_ptr<wire_table> wires_ = std::make_shared<wire_table>();
@@ -211,29 +185,6 @@ private:
   /// Why links were refused, and when that was told.
   std::map<std::string, clock::time_point> told_;
 
-  /// The voters that this node was given, by name.
-  std::vector<std::string> given_;
-  /// What more than half of them say; a node with a supervisor waits for its word, too.
-  cluster_id chosen_;
-  bool decide_soon_ = false;
-  std::string hindrance_;
-  std::string hindrance_logged_;
-  clock::time_point hindered_since_;
-  std::string conflict_;
-
-  /// Only on a node that keeps a log and has started with an empty store.
-  std::optional<session::founding_guard> founding_;
-  std::optional<clock::time_point> founding_due_;
-  bool may_found_ = false;
-  bool founder_ = false;
-  session::rival_watch rivals_;
-  std::vector<std::string> rival_warnings_;
-  clock::time_point next_rival_reminder_;
-  std::string replaced_;
-  /// The names of linked nodes, and of this one, whose --voters list is out of date.
-  std::map<paxtor::node_id, std::string> outdated_;
-  std::optional<clock::time_point> list_warning_due_;
-
   /// Before it this process may have slept: then silence proves nothing about others.
   clock::time_point awake_since_;
   clock::time_point next_ping_;
@@ -242,6 +193,8 @@ private:
   bool stopped_ = false;
   log_limiter bad_frames_;
   log_limiter turned_away_{std::chrono::seconds{10}};
+  log_limiter backups_differ_{std::chrono::seconds{15}};
+  log_limiter duplicate_names_;
   std::uint64_t relayed_ = 0;
   std::uint64_t reached_self_ = 0;
   /// A hub lives until it is told to stop, whoever forgets its handle.

@@ -25,72 +25,44 @@ constexpr std::size_t max_reason = 2000;
 
 } // namespace
 
-void hub_actor::publish_self(bool first) {
+void hub_actor::publish_self() {
   auto boxes = options_.boxes;
   boxes[mailbox::hub] = caf::strong_actor_ptr{ctrl()};
-  peers_->set_self(options_.self, std::move(boxes));
-  if (first)
-    tell(caf::make_message(link_up_atom::value, session::encode_frame(options_.self)), true);
-}
-
-void hub_actor::take_voters(const session::voters_now& news) {
-  auto& known = options_.self.voters;
-  // A new store reports the founders until it has caught up. A restarted voter must not wait for
-  // them to confirm its opening (L5) if its own store knows better.
-  if (!news.newer_than(known) || options_.self.stored.newer_than(news))
-    return;
-  known = news;
-  check_all_lists();
-  publish_self(false);
-  // Only a voter's word counts.
-  if (options_.self.voter.valid())
-    greet_all();
-  follow_voters();
-  tell(caf::make_message(voters_atom::value, encode(known)), true);
-  decide_soon_ = true;
+  peers_->set_self(join_.self(), std::move(boxes));
 }
 
 void hub_actor::on_listening(const std::string& where) {
-  listen_before_founding();
-  auto& said = options_.self.endpoint;
-  auto advertised = parse_endpoint(said);
-  if (!advertised)
-    said = where;
+  auto reached_at = join_.self().endpoint;
+  if (const auto advertised = parse_endpoint(reached_at); !advertised)
+    reached_at = where;
   else if (advertised->port == 0)
-    said = to_string(endpoint{advertised->host, port_});
-  else
-    return;
-  publish_self(false);
-  greet_all();
+    reached_at = to_string(endpoint{advertised->host, port_});
+  join_.listening(join_now(), reached_at);
+  follow_joining();
 }
 
-void hub_actor::tell(const caf::message& event, bool formation_too) {
+void hub_actor::tell(const caf::message& event) {
   if (options_.listener)
     send(options_.listener, event);
-  if (formation_too && options_.voter)
-    send(options_.voter, event);
 }
 
 void hub_actor::greet(const connection_ptr& whom) {
-  whom->send(mailbox::hub, session::encode_frame(own_hello()));
+  whom->send(mailbox::hub, session::encode_frame(join_.greeting()));
 }
 
 void hub_actor::greet_all() {
   for (const auto& [node, one] : links_)
     greet(one.by);
+  // These have had the old hello, and would keep it after their answer has made the link.
+  for (const auto& [id, one] : targets_)
+    if (one.state == phase::greeting)
+      greet(one.link);
 }
 
 void hub_actor::on_hello(const connection_ptr& from, session::hello_frame hello) {
   if (stopped_ || !is_certified(from, hello))
     return;
-  // Who votes, and what was seen of whose store (L5), is for voters to say.
-  if (!hello.voter.valid()) {
-    hello.voters = {};
-    hello.openings = {};
-    hello.stored = {};
-    hello.outdated = {};
-    hello.warnings = {};
-  }
+  session::drop_voter_claims(hello);
   if (const auto before = links_.find(hello.node);
       hello.node_name.size() > registry::max_text_bytes
       || hello.cluster_name.size() > registry::max_text_bytes
@@ -101,7 +73,7 @@ void hub_actor::on_hello(const connection_ptr& from, session::hello_frame hello)
   }
   if (!is_genuine(from, hello)) {
     bad_frames_.log(level::warn, "a hello that speaks for another node was dropped",
-                    {{"node", options_.self.node_name}, {"for", hello.node_name}});
+                    {{"node", join_.self().node_name}, {"for", hello.node_name}});
     from->cut("it speaks for another node");
     return;
   }
@@ -114,7 +86,7 @@ void hub_actor::on_hello(const connection_ptr& from, session::hello_frame hello)
       log_.info("a second connection with a linked node was closed", {{"with", name}});
     else
       bad_frames_.log(level::warn, "a hello with the id of another node was dropped",
-                      {{"node", options_.self.node_name}, {"for", name}});
+                      {{"node", join_.self().node_name}, {"for", name}});
     if (is_another(from, hello))
       return;
     from->cut("it is linked already");
@@ -123,18 +95,15 @@ void hub_actor::on_hello(const connection_ptr& from, session::hello_frame hello)
         linked(one, hello.node, known->second.by);
     return;
   }
-  if (founding_ && hello.cluster_name == options_.self.cluster_name)
-    founding_->heard(hello);
-  std::string why;
-  switch (judge(options_.self, hello, why)) {
-    case verdict::ourselves:
+  switch (const auto ruling = join_.judge(join_now(), hello, origin_of(from, hello));
+          ruling.verdict) {
+    case session::hello_verdict::ourselves:
       from->cut("it is this node");
       return;
-    case verdict::refuse:
-      on_refused_hello(from, hello);
-      refuse(from, hello, why);
+    case session::hello_verdict::refuse:
+      refuse(from, hello.node, ruling.refusal);
       return;
-    case verdict::link:
+    case session::hello_verdict::link:
       break;
   }
   if (is_another(from, hello))
@@ -143,10 +112,11 @@ void hub_actor::on_hello(const connection_ptr& from, session::hello_frame hello)
     // Both have called at once, or the first is dead. `adopt` tells everybody of the new one.
     known->second.by->cut("another connection takes its place");
   if (links_.size() >= options_.max_links && known == links_.end()
-      && !(hello.voter.valid() && names_voter(hello.node_name))) {
-    why = "node '" + options_.self.node_name + "' is linked with "
-          + std::to_string(options_.max_links) + " nodes, and takes no more: it takes up to "
-          + std::to_string(hub_options{}.max_links) + " if it may open more files (ulimit -n)";
+      && !(hello.voter.valid() && join_.is_voter(hello.node_name))) {
+    const auto why =
+      "node '" + join_.self().node_name + "' is linked with " + std::to_string(options_.max_links)
+      + " nodes, and takes no more: it takes up to " + std::to_string(hub_options{}.max_links)
+      + " if it may open more files (ulimit -n)";
     from->send(mailbox::hub, session::encode_frame(session::refuse_frame{why}));
     tell_refused(why);
     from->cut("too many nodes are linked");
@@ -155,11 +125,20 @@ void hub_actor::on_hello(const connection_ptr& from, session::hello_frame hello)
   // Before anybody can send it a frame.
   if (forget_stranger(from))
     greet(from);
-  const auto node = hello.node;
-  const auto voter = hello.voter;
-  adopt(from, std::move(hello));
-  from->admit(node, voter);
-  decide();
+  adopt(from, hello);
+  from->admit(hello.node, hello.voter);
+}
+
+session::hello_origin hub_actor::origin_of(const connection_ptr& from,
+                                           const session::hello_frame& hello) const {
+  if (from->peer() != 0)
+    return session::hello_origin::caller;
+  const auto expected = std::any_of(targets_.begin(), targets_.end(), [&](const auto& entry) {
+    const auto& goal = entry.second;
+    // The unnamed ones include the voters that a restarted node has found in its store.
+    return goal.link == from && (goal.name.empty() || goal.name == hello.node_name);
+  });
+  return expected ? session::hello_origin::callee : session::hello_origin::unexpected;
 }
 
 bool hub_actor::is_another(const connection_ptr& from, const session::hello_frame& hello) {
@@ -179,18 +158,16 @@ bool hub_actor::is_certified(const connection_ptr& from, const session::hello_fr
   if (!from->names() || !options_.check_names)
     return true;
   // Nor does a client take a voter's name, with which it could take its id.
-  auto needed = needed_by(hello.voter.valid(), names_voter(hello.node_name));
+  auto needed = needed_by(hello.voter.valid(), join_.is_voter(hello.node_name));
   // A voter that was removed goes on as a standby.
-  if (std::ranges::find(given_, hello.node_name) != given_.end())
+  if (join_.is_listed(hello.node_name))
     needed = std::min(needed, allowed::as_listed);
   const auto may = may_speak_as(*from->names(), hello.cluster_name, hello.node_name);
   if (may >= needed)
     return true;
   // L5: a voter that this node's list lacks is not linked, but it still forbids founding.
-  if (founding_ && may == allowed::as_listed && hello.cluster_name == options_.self.cluster_name) {
-    founding_->heard(hello);
-    decide();
-  }
+  if (may == allowed::as_listed)
+    join_.heard(hello);
   const auto votes = needed != allowed::as_client;
   const auto why =
     "the certificate of " + std::string{votes ? "voter '" : "node '"} + hello.node_name
@@ -204,26 +181,15 @@ bool hub_actor::is_certified(const connection_ptr& from, const session::hello_fr
   return false;
 }
 
-bool hub_actor::names_voter(const std::string& name) const {
-  const auto& now = options_.self.voters;
-  if (!now.known())
-    return std::find(given_.begin(), given_.end(), name) != given_.end();
-  return now.voters.contains(name);
-}
-
 bool hub_actor::is_genuine(const connection_ptr& from, const session::hello_frame& hello) const {
   if (from->names() && options_.check_names && !is_id_of(hello.node, hello.node_name))
     return false;
   if (from->peer() != 0 && from->peer() != hello.node.value)
     return false;
-  if (hello.voter.valid() && hello.voter == options_.self.voter)
-    return false;
-  return std::none_of(links_.begin(), links_.end(), [&](const auto& entry) {
-    const auto& [node, known] = entry;
-    return node == hello.node
-             ? false
-             : known.by == from || (hello.voter.valid() && known.hello.voter == hello.voter);
-  });
+  return !join_.is_impostor(hello)
+         && std::none_of(links_.begin(), links_.end(), [&](const auto& entry) {
+              return entry.first != hello.node && entry.second.by == from;
+            });
 }
 
 bool hub_actor::replaces(const connection_ptr& fresh, const link& known) const {
@@ -234,89 +200,32 @@ bool hub_actor::replaces(const connection_ptr& fresh, const link& known) const {
   const auto by_us = fresh->peer() == 0;
   const auto crossed =
     by_us != (known.by->peer() == 0) && now - known.since < options_.dial_timeout;
-  return crossed && by_us == (options_.self.node < known.hello.node);
+  return crossed && by_us == (join_.self().node < known.hello.node);
 }
 
-void hub_actor::hindered(std::string why) {
-  if (why == hindrance_)
-    return;
-  hindered_since_ = clock::now();
-  hindrance_ = std::move(why);
-  tell(caf::make_message(hindered_atom::value, hindrance_), false);
-}
-
-void hub_actor::choose(cluster_id id) {
-  chosen_ = id;
-  if (options_.voter && options_.self.voter.valid()) {
-    // L5: a store that is new to the cluster has to form first.
-    send(options_.voter, cluster_is_atom::value, id.value);
-  } else {
-    set_cluster(id);
-    tell(caf::make_message(cluster_is_atom::value, id.value), false);
-  }
-  take_home_voters();
-}
-
-void hub_actor::set_cluster(cluster_id id) {
-  if (options_.self.cluster == id)
-    return;
-  options_.self.cluster = id;
-  founding_.reset();
-  hindered({});
-  publish_self(false);
-  greet_all();
-  const auto before = links_;
-  for (const auto& [node, one] : before)
-    if (std::string why; judge(options_.self, one.hello, why) == verdict::refuse)
-      refuse(one.by, one.hello, why);
-  for (auto& [number, goal] : targets_)
-    for (const auto& [node, one] : links_)
-      if (goal.state == phase::waiting && !goal.name.empty() && goal.name == one.hello.node_name)
-        linked(goal, node, one.by);
-  take_home_voters();
-  decide_soon_ = true;
-}
-
-void hub_actor::take_home_voters() {
-  const auto before = links_;
-  for (const auto& [node, one] : before)
-    if (one.hello.cluster == home())
-      take_voters(one.hello.voters);
-}
-
-void hub_actor::adopt(const connection_ptr& by, session::hello_frame hello) {
+void hub_actor::adopt(const connection_ptr& by, const session::hello_frame& hello) {
   const auto node = hello.node;
   finish(node);
-  auto bytes = session::encode_frame(hello);
   auto [i, fresh] = links_.try_emplace(node);
   auto& one = i->second;
-  const auto changed = fresh || one.by != by || session::encode_frame(one.hello) != bytes;
+  const auto changed = fresh || one.by != by || encode(one.hello) != encode(hello);
   if (fresh)
     one.since = clock::now();
   one.by = by;
   one.hello = hello;
-  const auto ours = hello.cluster.valid() && hello.cluster == home();
-  const auto news = hello.voters;
-  const auto name = hello.node_name;
-  // L5: a caller from another cluster may have the name of a listed voter. While this node has no
-  // cluster, it finds that out by calling the listed address.
-  const auto by_name = ours || !hello.cluster.valid() || is_listed_address(hello);
-  if (by_name)
-    rivals_.linked(name);
-  check_list(hello);
+  const auto& name = hello.node_name;
+  const auto by_name = join_.stands_for_its_name(hello);
   if (changed) {
     if (fresh)
       log_.info("linked", {{"with", name}, {"version", session::version_for(hello.versions)}});
-    peers_->linked({std::move(hello), by, nullptr});
-    tell(caf::make_message(link_up_atom::value, std::move(bytes)), true);
+    peers_->linked({hello, by, nullptr});
+    tell(caf::make_message(link_up_atom::value, hello));
   }
   for (auto& [id, goal] : targets_)
     // By its endpoint alone none is told: another may advertise the same by mistake.
     if (goal.link == by || (by_name && !goal.name.empty() && goal.name == name))
       linked(goal, node, by);
-  // Another cluster's voters are none of ours, and before it is known which is ours nobody's are.
-  if (changed && ours)
-    take_voters(news);
+  join_.linked(join_now(), hello);
 }
 
 void hub_actor::drop_link(paxtor::node_id node, const std::string& why, bool cut) {
@@ -325,8 +234,7 @@ void hub_actor::drop_link(paxtor::node_id node, const std::string& why, bool cut
     return;
   const auto gone = std::move(i->second);
   links_.erase(i);
-  outdated_.erase(node);
-  decide_soon_ = decide_soon_ || gone.hello.voter.valid();
+  join_.unlinked(node);
   peers_->unlinked(node);
   gone.by->cut(why);
   log_.info("a link is down", {{"with", gone.hello.node_name}, {"why", why}});
@@ -344,24 +252,15 @@ void hub_actor::finish(paxtor::node_id node) {
   if (gone.empty())
     return;
   users_->cut(node);
-  tell(caf::make_message(link_down_atom::value, session::encode_frame(gone.mapped().hello)), true);
+  tell(caf::make_message(link_down_atom::value, gone.mapped().hello));
 }
 
-void hub_actor::refuse(const connection_ptr& whom, const session::hello_frame& theirs,
-                       const std::string& why) {
-  const auto& mine = options_.self;
-  // Each judges for itself: whoever was restored sees in our hello what it has lost.
-  // A caller from another cluster learns from it which cluster this node is in.
-  const auto rival = mine.voter.valid() && whom->peer() != 0 && mine.cluster.valid()
-                     && theirs.cluster.valid() && mine.cluster != theirs.cluster;
-  std::string as_they_see_it;
-  if (rival || paxos::lacks_opening(theirs.voter, theirs.openings, mine.openings))
-    greet(whom);
-  else if (judge(theirs, mine, as_they_see_it) == verdict::refuse)
-    whom->send(mailbox::hub, session::encode_frame(session::refuse_frame{as_they_see_it}));
+void hub_actor::refuse(const connection_ptr& whom, paxtor::node_id node,
+                       const session::link_refusal& refusal) {
+  const auto& why = refusal.why;
+  if (refusal.reply)
+    whom->send(mailbox::hub, session::encode_frame(*refusal.reply));
   tell_refused(why);
-  if (options_.voter && paxos::lacks_opening(mine.voter, mine.openings, theirs.openings))
-    send(options_.voter, refused_atom::value, why);
   for (auto& [id, one] : targets_)
     if (one.link == whom) {
       one.backoff = options_.reconnect_max;
@@ -369,9 +268,8 @@ void hub_actor::refuse(const connection_ptr& whom, const session::hello_frame& t
     }
   // A link that was right when it was made may be wrong now that both know their cluster.
   // But a hello that names another's node does not end that one's.
-  if (const auto known = links_.find(theirs.node);
-      known != links_.end() && known->second.by == whom)
-    drop_link(theirs.node, why, true);
+  if (const auto known = links_.find(node); known != links_.end() && known->second.by == whom)
+    drop_link(node, why, true);
   whom->cut(why);
 }
 
@@ -385,7 +283,7 @@ void hub_actor::tell_refused(const std::string& what) {
   if (!news && now - last->second < tell_again)
     return;
   last->second = now;
-  tell(caf::make_message(refused_atom::value, why), false);
+  tell(caf::make_message(refused_atom::value, why));
 }
 
 void hub_actor::on_frame(const connection_ptr& from, const std::string& bytes) {
@@ -393,10 +291,11 @@ void hub_actor::on_frame(const connection_ptr& from, const std::string& bytes) {
   const auto problem = session::decode_frame(bytes, decoded);
   if (problem != session::frame_error::none) {
     bad_frames_.log(level::warn, "a frame was dropped by the hub",
-                    {{"node", options_.self.node_name}, {"why", session::to_string(problem)}});
+                    {{"node", join_.self().node_name}, {"why", session::to_string(problem)}});
     from->cut("it sent what is no frame");
   } else if (auto* hello = std::get_if<session::hello_frame>(&decoded)) {
     on_hello(from, std::move(*hello));
+    follow_joining();
   } else if (auto* no = std::get_if<session::refuse_frame>(&decoded)) {
     no->why.resize(std::min(no->why.size(), max_reason));
     for (auto& [id, one] : targets_)
@@ -411,9 +310,10 @@ void hub_actor::on_frame(const connection_ptr& from, const std::string& bytes) {
     from->cut("it did not say hello first");
   } else if (!from->voter().valid()) {
     bad_frames_.log(level::warn, "a node that does not vote spoke as a voter",
-                    {{"node", options_.self.node_name}});
-  } else if (std::holds_alternative<session::formation_frame>(decoded)) {
-    tell(caf::make_message(formation_atom::value, bytes), true);
+                    {{"node", join_.self().node_name}});
+  } else if (const auto* formation = std::get_if<session::formation_frame>(&decoded)) {
+    join_.step(join_now(), formation->report);
+    follow_joining();
   } else if (const auto* passed_on = std::get_if<session::voter_frame>(&decoded)) {
     // Only to nodes and guardians linked here: a relay never relays to a relay.
     if (peers_->to_linked(passed_on->to, peer_table::wrap(bytes)))
@@ -421,7 +321,7 @@ void hub_actor::on_frame(const connection_ptr& from, const std::string& bytes) {
   } else {
     // paxos_frame and node_frame go to roles.
     bad_frames_.log(level::warn, "a frame that is not for the hub was dropped",
-                    {{"node", options_.self.node_name}});
+                    {{"node", join_.self().node_name}});
   }
 }
 
@@ -452,8 +352,10 @@ std::string hub_actor::status() const {
                                  {"endpoint", to_string(one.address)},
                                  {"linked", one.state == phase::linked},
                                  {"problem", one.last_problem}});
-  result["hindered"] = hindrance_;
-  add_warnings(result);
+  result["hindered"] = join_.obstacle();
+  const auto warnings = join_.warnings();
+  result["warnings"] = warnings.lines;
+  result["outdated_lists"] = warnings.outdated_lists;
   result["wires"] = wires_->size();
   result["bad_frames"] = bad_frames_.count() + strangers();
   result["ungreeted"] = ungreeted_.size();

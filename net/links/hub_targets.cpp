@@ -21,7 +21,7 @@ void hub_actor::add_target(std::string name, endpoint address, bool lasting) {
   made.name = std::move(name);
   made.address = std::move(address);
   made.next_try = clock::now();
-  if (!made.name.empty() && options_.self.node_name > made.name)
+  if (!made.name.empty() && join_.self().node_name > made.name)
     made.next_try += courtesy;
   if (!lasting)
     made.forget_at = clock::now() + link_to_lasts;
@@ -80,8 +80,8 @@ void hub_actor::tell_outcome(target& one) {
 void hub_actor::follow_voters() {
   // Where each is: first as the log says, then as this node was told.
   std::map<std::string, std::vector<endpoint>> wanted;
-  for (const auto& who : options_.self.voters.voters.members) {
-    if (who.name == options_.self.node_name)
+  for (const auto& who : join_.self().voters.voters.members) {
+    if (who.name == join_.self().node_name)
       continue;
     auto& all = wanted[who.name];
     if (auto where = parse_endpoint(who.address))
@@ -149,7 +149,7 @@ void hub_actor::retry(target& one, const std::string& why) {
     one.last_problem = why;
     log_.info("no link yet", {{"why", why}});
     if (!one.name.empty())
-      tell(caf::make_message(no_link_atom::value, one.name, why), false);
+      tell(caf::make_message(no_link_atom::value, one.name, why));
   }
   // Another node may have answered, at another address of the same host name. By chance, as the
   // resolver may rotate them too.
@@ -160,7 +160,6 @@ void hub_actor::retry(target& one, const std::string& why) {
     std::exchange(one.link, nullptr)->cut(why);
   one.backoff = std::clamp(one.backoff * 2, options_.reconnect_min, options_.reconnect_max);
   one.next_try = clock::now() + jitter(one.backoff);
-  decide_soon_ = decide_soon_ || !home().valid();
   tell_outcome(one);
   take_turns(one);
   arm();
@@ -179,7 +178,7 @@ void hub_actor::retry_soon(target& one) {
   one.node = {};
   one.backoff = std::chrono::milliseconds{0};
   one.next_try = clock::now() + jitter(options_.reconnect_min);
-  if (!one.name.empty() && options_.self.node_name > one.name)
+  if (!one.name.empty() && join_.self().node_name > one.name)
     one.next_try += courtesy;
 }
 

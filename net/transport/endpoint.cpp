@@ -138,6 +138,12 @@ bool differ(const endpoint& one, const endpoint& other) {
   return here && there && *here != *there;
 }
 
+bool may_be_same(const std::string& first, const std::string& second) {
+  const auto left = parse_endpoint(first);
+  const auto right = parse_endpoint(second);
+  return !left || !right || !differ(*left, *right);
+}
+
 std::string socket_address::host() const {
   char text[NI_MAXHOST] = "";
   return ::getnameinfo(get(), size, text, sizeof(text), nullptr, 0, NI_NUMERICHOST) == 0 ? text

@@ -37,6 +37,9 @@ struct endpoint {
 /// name may stand for any.
 [[nodiscard]] bool differ(const endpoint& one, const endpoint& other);
 
+/// The opposite of `differ`, for two texts. A text that is no address may stand for any.
+[[nodiscard]] bool may_be_same(const std::string& first, const std::string& second);
+
 /// An address and a port, as the kernel takes and gives them.
 struct socket_address {
   sockaddr_storage bytes{};

@@ -82,17 +82,16 @@ caf::message babbler::atom() {
   using namespace paxtor;
   using namespace paxtor::actors;
   static const auto all =
-    words<net::link_up_atom, net::link_down_atom, net::refused_atom, net::formation_atom,
-          net::link_to_atom, net::cluster_is_atom, net::hindered_atom, net::two_clusters_atom,
-          net::voters_atom, net::openings_atom, net::outsider_atom, net::status_atom,
-          net::stop_atom, net::frame_atom, net::host_atom, net::users_again_atom, actors::tick_atom,
-          overdue_atom, flush_atom, leave_atom, quit_atom, formed_atom, let_go_atom, ask_atom,
-          given_atom, not_given_atom, caf::add_atom, caf::close_atom, caf::connect_atom,
-          caf::delete_atom, caf::forward_atom, caf::get_atom, caf::join_atom, caf::leave_atom,
-          caf::link_atom, caf::migrate_atom, caf::monitor_atom, caf::ok_atom, caf::open_atom,
-          caf::pending_atom, caf::publish_atom, caf::put_atom, caf::redirect_atom, caf::spawn_atom,
-          caf::subscribe_atom, caf::sys_atom, caf::tick_atom, caf::unlink_atom, caf::unpublish_atom,
-          caf::unsubscribe_atom, caf::update_atom>();
+    words<net::link_up_atom, net::link_down_atom, net::refused_atom, net::link_to_atom,
+          net::cluster_is_atom, net::hindered_atom, net::two_clusters_atom, net::voters_atom,
+          outsider_atom, net::status_atom, net::stop_atom, net::frame_atom, net::host_atom,
+          net::users_again_atom, actors::tick_atom, overdue_atom, flush_atom, leave_atom, quit_atom,
+          formed_atom, let_go_atom, ask_atom, given_atom, not_given_atom, caf::add_atom,
+          caf::close_atom, caf::connect_atom, caf::delete_atom, caf::forward_atom, caf::get_atom,
+          caf::join_atom, caf::leave_atom, caf::link_atom, caf::migrate_atom, caf::monitor_atom,
+          caf::ok_atom, caf::open_atom, caf::pending_atom, caf::publish_atom, caf::put_atom,
+          caf::redirect_atom, caf::spawn_atom, caf::subscribe_atom, caf::sys_atom, caf::tick_atom,
+          caf::unlink_atom, caf::unpublish_atom, caf::unsubscribe_atom, caf::update_atom>();
   return all[random_.below(all.size())];
 }
 

@@ -246,11 +246,18 @@ TEST_CASE("guardian link: a node that is no voter, or none any more, turns it aw
   caller at_client{opened(client)};
   CHECK(at_client.greet() == net::no_voter);
   CHECK(at_client.cut());
-  linked_node a{voter_hello()};
+  const auto with_blank_store = [](net::hub_options& options) {
+    paxos::recovered blank;
+    blank.self = voter_id{1};
+    options.store = {std::make_shared<const paxos::recovered>(blank), {}, {}, {}};
+  };
+  linked_node a{hello_of("a", 1), {}, {}, with_blank_store};
   const auto port = opened(a);
   caller guardian{port};
   REQUIRE(guardian.greet() == net::welcome);
-  caf::anon_send(a.hub, net::outsider_atom::value);
+  // The voters count on that store, so it has lost its votes.
+  caf::anon_send(a.hub, net::voters_atom::value,
+                 session::voters_now{slot{5}, {{{voter_id{1}, "a"}}}});
   CHECK(guardian.cut());
   caller late{port};
   CHECK(late.greet() == net::no_voter);

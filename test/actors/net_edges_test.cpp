@@ -357,7 +357,7 @@ TEST_CASE("edges: a voter that moves away from what was our own address is diall
   news.since = slot{5};
   news.voters.members = {{voter_id{11}, "a", net::to_string(at(ours))},
                          {voter_id{22}, "b", net::to_string(at(theirs))}};
-  caf::anon_send(a.hub, net::voters_atom::value, encode(news));
+  caf::anon_send(a.hub, net::voters_atom::value, news);
   CHECK(eventually([&] { return a.linked_with(2); }));
 }
 

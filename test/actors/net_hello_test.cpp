@@ -2,6 +2,7 @@
 
 #include <doctest/doctest.h>
 
+#include "libpaxtor/session/join/hellos.hpp"
 #include "net/links/hello.hpp"
 #include "net/transport/endpoint.hpp"
 
@@ -9,6 +10,8 @@ namespace net_hello_test {
 
 using namespace paxtor;
 using namespace paxtor::net;
+using session::hello_verdict;
+using session::is_ttl_refusal;
 
 namespace {
 
@@ -41,8 +44,8 @@ bool says(const std::string& text, const std::string& part) {
 std::string refusal(const session::hello_frame& x, const session::hello_frame& y) {
   std::string here;
   std::string there;
-  CHECK(judge(x, y, here) == verdict::refuse);
-  CHECK(judge(y, x, there) == verdict::refuse);
+  CHECK(judge_hello(x, y, here) == hello_verdict::refuse);
+  CHECK(judge_hello(y, x, there) == hello_verdict::refuse);
   CHECK(!there.empty());
   return here;
 }
@@ -53,21 +56,21 @@ TEST_CASE("hello: two nodes of one cluster are linked, whatever the order of the
   auto b = node_b();
   b.initial_voters = {"b", "a"};
   std::string why;
-  CHECK(judge(node_a(), b, why) == verdict::link);
-  CHECK(judge(b, node_a(), why) == verdict::link);
+  CHECK(judge_hello(node_a(), b, why) == hello_verdict::link);
+  CHECK(judge_hello(b, node_a(), why) == hello_verdict::link);
   // A client node has no list, and knows no cluster yet.
   auto c = node_b();
   c.voter = {};
   c.initial_voters = {};
   auto formed = node_a();
   formed.cluster = cluster_id{5};
-  CHECK(judge(formed, c, why) == verdict::link);
+  CHECK(judge_hello(formed, c, why) == hello_verdict::link);
   CHECK(why.empty());
 }
 
 TEST_CASE("hello: a node that connects to itself is no peer") {
   std::string why;
-  CHECK(judge(node_a(), node_a(), why) == verdict::ourselves);
+  CHECK(judge_hello(node_a(), node_a(), why) == hello_verdict::ourselves);
 }
 
 TEST_CASE("hello: each refusal says what differs and what to do") {
@@ -108,7 +111,7 @@ TEST_CASE("hello: each refusal says what differs and what to do") {
   SUBCASE("no name") {
     b.node_name.clear();
     std::string why;
-    CHECK(judge(node_a(), b, why) == verdict::refuse);
+    CHECK(judge_hello(node_a(), b, why) == hello_verdict::refuse);
   }
 }
 
@@ -181,8 +184,8 @@ TEST_CASE("hello: L5: a store that lacks an opening which the other remembers wa
   a.openings = {true, {2, {100, 101}}, {}};
   b.openings = {true, {1, {200}}, {{a.voter, {2, 101}}}};
   std::string why;
-  CHECK(judge(a, b, why) == verdict::link);
-  CHECK(judge(b, a, why) == verdict::link);
+  CHECK(judge_hello(a, b, why) == hello_verdict::link);
+  CHECK(judge_hello(b, a, why) == hello_verdict::link);
   // Put back after the first opening, and opened again.
   a.openings.own = {2, {100, 777}};
   why = refusal(a, b);
@@ -193,8 +196,8 @@ TEST_CASE("hello: L5: a store that lacks an opening which the other remembers wa
   CHECK(says(why, "voter 'a' at 10.0.0.1:7000 was restored or rolled back"));
   // A build that says nothing of openings is linked as before.
   a.openings = {};
-  CHECK(judge(a, b, why) == verdict::link);
-  CHECK(judge(b, a, why) == verdict::link);
+  CHECK(judge_hello(a, b, why) == hello_verdict::link);
+  CHECK(judge_hello(b, a, why) == hello_verdict::link);
 }
 
 TEST_CASE("hello: builds that have no version of the wire in common say which is to be upgraded") {
@@ -203,7 +206,7 @@ TEST_CASE("hello: builds that have no version of the wire in common say which is
   x.versions = {1, 2};
   y.versions = {2, 3};
   std::string why;
-  CHECK(judge(x, y, why) == verdict::link);
+  CHECK(judge_hello(x, y, why) == hello_verdict::link);
   y.versions = {3, 4};
   why = refusal(x, y);
   CHECK(says(why, "'b' at 10.0.0.2:7000 speaks versions 3 to 4"));

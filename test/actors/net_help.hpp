@@ -88,14 +88,19 @@ private:
 inline caf::behavior recorder(caf::event_based_actor* self, std::shared_ptr<record> notes) {
   self->set_error_handler([](caf::error&) {});
   return {
-    [notes](net::link_up_atom, const std::string& bytes) { notes->add("up", bytes); },
-    [notes](net::link_down_atom, const std::string& bytes) { notes->add("down", bytes); },
+    [notes](net::link_up_atom, const session::hello_frame& hello) {
+      notes->add("up", hello.node_name);
+    },
+    [notes](net::link_down_atom, const session::hello_frame& hello) {
+      notes->add("down", hello.node_name);
+    },
     [notes](net::refused_atom, const std::string& why) { notes->add("refused", why); },
     [notes](net::no_link_atom, const std::string& voter, const std::string& why) {
       notes->add("no link", voter + ": " + why);
     },
-    [notes](net::formation_atom, const std::string& bytes) { notes->add("formation", bytes); },
-    [notes](net::voters_atom, const std::string& bytes) { notes->add("voters", bytes); },
+    [notes](net::voters_atom, const session::voters_now& news) {
+      notes->add("voters", names_of(news.voters));
+    },
     [notes](net::frame_atom, const std::string& bytes) { notes->add("frame", bytes); },
     [self](net::stop_atom) { self->quit(); },
   };

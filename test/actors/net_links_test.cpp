@@ -243,18 +243,27 @@ TEST_CASE("links: a node that comes back at the same port is linked again") {
 }
 
 TEST_CASE("links: a hello that changes is told again") {
-  linked_node a{hello_of("a", 1)};
-  auto port = a.listen();
-  linked_node b{hello_of("b", 2), {{"a", at(port)}}};
+  const auto voter_of = [](const std::string& name, std::uint64_t cluster) {
+    auto hello = hello_of(name, cluster);
+    hello.voter = voter_id{cluster};
+    hello.cluster = cluster_id{cluster};
+    return hello;
+  };
+  const auto ports = tools::free_ports(2);
+  linked_node a{hello_of("a", 1), {{"v", at(ports[0])}}};
+  linked_node b{hello_of("b", 2), {{"w", at(ports[1])}}};
+  caf::anon_send(b.hub, net::link_to_atom::value, std::uint64_t{0}, net::to_string(at(a.listen())));
   REQUIRE(eventually([&] { return a.linked_with(2) && b.linked_with(1); }));
-  caf::anon_send(a.hub, net::cluster_is_atom::value, std::uint64_t{77}, net::founders{});
+  linked_node v{voter_of("v", 77)};
+  v.listen(ports[0]);
   REQUIRE(eventually([&] {
     auto known = b.peers->find(node_id{1});
     return known && known->hello.cluster == cluster_id{77};
   }));
   // Then b finds that it is in another cluster: what was right before is wrong now.
-  caf::anon_send(b.hub, net::cluster_is_atom::value, std::uint64_t{78}, net::founders{});
-  CHECK(eventually([&] { return a.peers->all().empty() && b.peers->all().empty(); }));
+  linked_node w{voter_of("w", 78)};
+  w.listen(ports[1]);
+  CHECK(eventually([&] { return !a.linked_with(2) && !b.linked_with(1); }));
   CHECK(eventually([&] { return a.notes->has("refused", "another cluster of the same name"); }));
 }
 

@@ -108,8 +108,7 @@ std::size_t rogue::tell_everything(const caf::actor& twin) {
   to.tell(net::link_down_atom::value, std::string{"x"});
   to.tell(net::cluster_is_atom::value, std::uint64_t{99});
   to.tell(net::voters_atom::value, std::string{"x"});
-  to.tell(net::outsider_atom::value);
-  to.tell(net::outsider_atom::value, std::string{"x"});
+  to.tell(outsider_atom::value, std::string{"x"});
   to.tell(net::two_clusters_atom::value, std::string{"x"});
   to.tell(net::link_to_atom::value, std::uint64_t{1}, std::string{"127.0.0.1:1"});
   to.tell(net::host_atom::value, std::uint64_t{1}, caf::actor_cast<caf::strong_actor_ptr>(twin));

@@ -56,7 +56,7 @@ public:
     handles_ = *spawned;
     net::hub_options options;
     options.self = hello_of(name, node);
-    options.self.voter = handles_.id;
+    options.store = std::move(handles_.start);
     for (const auto& [other, port] : ports) {
       options.self.initial_voters.push_back(other);
       if (other != name)
@@ -119,10 +119,10 @@ private:
     self->set_error_handler([](caf::error&) {});
     self->set_default_handler(caf::drop);
     return {
-      [events](actors::formed_atom, std::uint64_t id, const std::string&) {
+      [events](actors::formed_atom, std::uint64_t id, const session::voters_now&) {
         events->add("formed", std::to_string(id));
       },
-      [events](net::outsider_atom, const std::string& why) { events->add("outsider", why); },
+      [events](actors::outsider_atom, const std::string& why) { events->add("outsider", why); },
       [self](net::stop_atom) { self->quit(); },
     };
   }

@@ -2,12 +2,20 @@
 
 #include <doctest/doctest.h>
 
-#include "net/links/voter_list.hpp"
+#include "libpaxtor/session/join/list_watch.hpp"
+#include "net/transport/endpoint.hpp"
 
 namespace voter_list_test {
 
-using paxtor::net::is_outdated;
 using paxtor::paxos::configuration;
+
+namespace {
+
+bool is_outdated(const configuration& listed, const configuration& voters) {
+  return paxtor::session::is_outdated(listed, voters, paxtor::net::may_be_same);
+}
+
+} // namespace
 
 TEST_CASE("voter list: names and addresses count, order and spelling do not") {
   const paxtor::paxos::member first{{}, "a", "10.0.0.1:4800"};

@@ -19,13 +19,15 @@ BEGIN {
 
   # An actor holds no rule of the protocol: it drives the class that does. All else that it knows of the pure floors
   # above base is data.
-  data = " paxos/bounds paxos/config paxos/messages paxos/output session/wire/frame session/wire/lease_options " \
-         "session/voter/voter_news registry/commands registry/effects registry/level registry/reports "
+  data = " paxos/bounds paxos/config paxos/messages paxos/output paxos/visit session/wire/frame " \
+         "session/wire/lease_options session/join/join_messages session/voter/voter_news " \
+         "registry/commands registry/effects registry/level registry/reports "
   drives["acceptor_actor"] = " paxos/acceptor "
   drives["proposer_actor"] = " session/voter/leader_side "
   drives["learner_actor"] = " session/voter/applier "
   drives["snapshot_actor"] = " session/voter/replay "
-  drives["supervisor_actor"] = " paxos/formation paxos/openings "
+  drives["hub"] = drives["hub_actor"] = " session/join/joining "
+  drives["join_progress"] = " session/join/hellos "
   drives["voter_actor"] = " session/voter/new_cluster "
   drives["agent_actor"] = drives["answers"] = drives["call"] = " session/client/agent "
   drives["host_links"] = drives["proxy_state"] = " session/singleton/name_resolver "
@@ -134,7 +136,7 @@ function check_include(target, quoted,    to, actor) {
     report("floor", floor " includes " target ", which is " to)
   else if (quoted && rank_of(target) > own_rank && parent == own_parent)
     report("room", "includes " target ", which lies in a higher subfolder of " parent)
-  else if (floor == "actors" && to ~ /^(paxos|session|registry)$/) {
+  else if ((floor == "actors" || FILENAME ~ /^net\/links\//) && to ~ /^(paxos|session|registry)$/) {
     actor = FILENAME
     gsub(/^.*\/|\.[hc]pp$/, "", actor)
     gsub(/^libpaxtor\/|\.hpp$/, "", target)

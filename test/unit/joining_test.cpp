@@ -1,0 +1,222 @@
+// How `joining` connects its parts (L5). Each part has tests of its own.
+
+#include <chrono>
+#include <map>
+#include <memory>
+#include <optional>
+#include <string>
+#include <utility>
+#include <variant>
+#include <vector>
+
+#include <doctest/doctest.h>
+
+#include "libpaxtor/session/join/joining.hpp"
+#include "test/unit/hello_help.hpp"
+
+namespace joining_test {
+
+using namespace paxtor;
+using namespace paxtor::session;
+using namespace paxtor::session::hello_test;
+using namespace std::chrono_literals;
+
+namespace {
+
+constexpr cluster_id older{7};
+constexpr voter_id blank_id{5};
+
+voter_start blank_store(voter_id self, const std::string& list) {
+  paxos::recovered state;
+  state.self = self;
+  voter_start start{std::make_shared<const paxos::recovered>(state), {true, {}, {}}, {}, {}};
+  for (const char name : list)
+    start.initial_names.emplace_back(1, name);
+  return start;
+}
+
+/// The store of voter 'a' of `older`, which has voted, in its second opening.
+voter_start used_store() {
+  paxos::recovered state;
+  state.self = member_of(older, 'a').id;
+  state.formation = {older, hello_from(older, 'a', "abc").voters.voters, true};
+  state.promised = {1, state.self};
+  return {std::make_shared<const paxos::recovered>(state),
+          {true, {2, {11, 12}}, {}},
+          {"a", "b", "c"},
+          {}};
+}
+
+join_setup setup_of(const std::string& list, std::optional<voter_start> voter) {
+  join_setup setup;
+  setup.self.cluster_name = "shop";
+  setup.self.node = node_id{1};
+  setup.self.node_name = "a";
+  for (const char name : list) {
+    setup.self.listed.members.push_back(member_of({}, name));
+    if (name != 'a')
+      setup.listed.push_back(member_of({}, name));
+  }
+  if (voter)
+    setup.self.initial_voters = voter->initial_names;
+  setup.voter = std::move(voter);
+  setup.founding_wait = founding_guard::usual_wait;
+  return setup;
+}
+
+/// The node 'a', with a disk that is done at once.
+class driven_node {
+public:
+  explicit driven_node(const std::string& list, std::optional<voter_start> voter = {})
+      : join_(setup_of(list, std::move(voter)), now_) {
+    join_.listening(now_, "a:4800");
+    follow();
+  }
+
+  hello_ruling greeted_by(const hello_frame& hello) {
+    auto ruling = join_.judge(now_, hello, hello_origin::caller);
+    if (ruling.verdict == hello_verdict::link) {
+      join_.linked(now_, hello);
+      calls_[hello.node_name].linked = hello.node;
+      join_.calls_are(calls_);
+    }
+    follow();
+    return ruling;
+  }
+
+  /// The voter of this hello reports that the voters in it have formed their cluster.
+  void told_formed_by(const hello_frame& hello) {
+    const auto& voters = hello.voters.voters;
+    join_.step(now_, {hello.node_name, hello.voter, paxos::cluster_of(voters), voters, true});
+    follow();
+  }
+
+  void wait(duration time) {
+    now_ += time;
+    join_.tick(now_);
+    follow();
+  }
+
+  template <class Effect>
+  [[nodiscard]] std::optional<Effect> effect() const {
+    for (const auto& effect : effects_)
+      if (const auto* found = std::get_if<Effect>(&effect))
+        return *found;
+    return std::nullopt;
+  }
+
+  template <class Order>
+  [[nodiscard]] bool has_ordered() const {
+    for (const auto& effect : effects_)
+      if (const auto* order = std::get_if<voter_order>(&effect);
+          order != nullptr && std::holds_alternative<Order>(order->action))
+        return true;
+    return false;
+  }
+
+  [[nodiscard]] const hello_frame& hello() const { return join_.self(); }
+
+private:
+  void follow() {
+    for (auto fresh = join_.take_output(now_); !fresh.empty(); fresh = join_.take_output(now_))
+      for (auto& effect : fresh) {
+        if (const auto* order = std::get_if<voter_order>(&effect))
+          write(*order);
+        effects_.push_back(std::move(effect));
+      }
+  }
+
+  void write(const voter_order& order) {
+    if (const auto* formation = std::get_if<store_formation>(&order.action))
+      join_.step(formation_stored{formation->writes.back().id});
+    else if (const auto* openings = std::get_if<store_openings>(&order.action))
+      join_.step(openings_stored{openings->known});
+  }
+
+  time_point now_{1h};
+  joining join_;
+  std::map<std::string, call_state> calls_;
+  std::vector<join_effect> effects_;
+};
+
+/// The hello of a founder of the cluster of a, b and c, with the id that these founders give it.
+hello_frame founder(char name) {
+  auto hello = hello_from(older, name, "abc");
+  hello.cluster = paxos::cluster_of(hello.voters.voters);
+  return hello;
+}
+
+hello_frame remembering(char name, paxos::opening opening) {
+  auto hello = hello_from(older, name, "abc");
+  hello.openings = {true, {1, {21}}, {{member_of(older, 'a').id, opening}}};
+  return hello;
+}
+
+} // namespace
+
+TEST_CASE("joining: a lone voter founds its cluster when it has listened long enough") {
+  driven_node node{"a", blank_store(blank_id, "a")};
+  node.wait(founding_guard::usual_wait - 1us);
+  CHECK_FALSE(node.has_ordered<store_formation>());
+  node.wait(1us);
+  CHECK(node.has_ordered<start_roles>());
+  CHECK(node.hello().cluster == paxos::cluster_of({{{blank_id, "a"}}}));
+}
+
+TEST_CASE("joining: a blank voter takes over a cluster only when a majority of its list is in it") {
+  driven_node node{"abc", blank_store(blank_id, "abc")};
+  (void)node.greeted_by(founder('b'));
+  node.told_formed_by(founder('b'));
+  CHECK_FALSE(node.has_ordered<store_formation>());
+  (void)node.greeted_by(founder('c'));
+  CHECK_FALSE(node.hello().cluster.valid());
+  node.told_formed_by(founder('b'));
+  CHECK(node.has_ordered<start_roles>());
+  CHECK(node.hello().cluster == founder('b').cluster);
+}
+
+TEST_CASE("joining: a blank store that the cluster counts on continues as a client node") {
+  driven_node node{"abc", blank_store(member_of(older, 'a').id, "abc")};
+  (void)node.greeted_by(founder('b'));
+  (void)node.greeted_by(founder('c'));
+  CHECK(node.has_ordered<retire_roles>());
+  CHECK_FALSE(node.has_ordered<start_roles>());
+  CHECK_FALSE(node.hello().voter.valid());
+  CHECK(node.effect<cluster_known>().value_or(cluster_known{}).as_client);
+}
+
+TEST_CASE("joining: a client node ends its links with other clusters when it has chosen") {
+  driven_node node{"b"};
+  const auto stranger = hello_from(cluster_id{8}, 'x', "x");
+  CHECK(node.greeted_by(stranger).verdict == hello_verdict::link);
+  CHECK_FALSE(node.effect<voters_changed>());
+  (void)node.greeted_by(hello_from(older, 'b', "b"));
+  CHECK(node.hello().cluster == older);
+  CHECK(node.effect<refuse_link>().value_or(refuse_link{}).node == stranger.node);
+  CHECK(names_of(node.hello().voters.voters) == "b");
+}
+
+TEST_CASE("joining: a restarted voter votes when the others remember this opening") {
+  driven_node node{"abc", used_store()};
+  CHECK(node.hello().cluster == older);
+  (void)node.greeted_by(remembering('b', {1, 11}));
+  CHECK(node.hello().openings.known.size() == 1);
+  node.wait(1min);
+  CHECK_FALSE(node.has_ordered<start_roles>());
+  (void)node.greeted_by(remembering('b', {2, 12}));
+  CHECK_FALSE(node.has_ordered<start_roles>());
+
+  SUBCASE("and the third one stays silent") {
+    node.wait(admission::objection_wait);
+    CHECK(node.has_ordered<start_roles>());
+  }
+  SUBCASE("but not if the third one remembers another") {
+    const auto ruling = node.greeted_by(remembering('c', {2, 99}));
+    CHECK(mentions(ruling.refusal.why, "restored or rolled back"));
+    node.wait(admission::objection_wait);
+    CHECK(node.has_ordered<reject_store>());
+    CHECK_FALSE(node.has_ordered<start_roles>());
+  }
+}
+
+} // namespace joining_test
