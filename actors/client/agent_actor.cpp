@@ -367,7 +367,8 @@ void agent_actor::take(const session::fence& what) {
       ++blocking;
   }
   if (!what.singletons.empty())
-    send(host_, stop_singletons{what.singletons, what.reason});
+    send(host_, stop_singletons{what.singletons, what.reason,
+                                leaving_ ? stop_reason::leave : stop_reason::lease_lost});
   // That they end with their node's stay is what its program wants.
   const auto say = leaving_ && blocking == 0 ? &net::logger::info : &net::logger::warn;
   (log_.*say)(blocking == 0 ? "killing lock owners and singletons"

@@ -30,6 +30,7 @@ struct begin {
 struct stop_singletons {
   std::vector<local_actor_id> actors;
   std::string reason;
+  stop_reason cause = stop_reason::lease_lost;
 };
 
 /// Host -> agent.
@@ -57,14 +58,10 @@ struct singleton_ended {
 /// more. Until it is said so, each counts as one that lives, and the watchdog waits for its end.
 using no_starts_atom = detail::atom<"pxNoStarts">;
 using tick_atom = detail::atom<"pxTick">;
-/// The host to itself: this singleton should have ended by now.
+/// The host to itself: (overdue_atom, microseconds) the timer for this time is due.
 using overdue_atom = detail::atom<"pxOverdue">;
-/// The host to itself: (again_atom, actor id, count) the pause after this many failures is over.
-using again_atom = detail::atom<"pxAgain">;
 /// The host to itself: do the starters get on?
 using look_atom = detail::atom<"pxLook">;
-/// The host to itself: nodes that got handles have gone.
-using gone_atom = detail::atom<"pxGone">;
 /// To itself: let the outputs go.
 using flush_atom = detail::atom<"pxFlush">;
 using leave_atom = detail::atom<"pxLeave">;

@@ -1,25 +1,36 @@
 #include "actors/singleton/host_actor.hpp"
 
-#include <exception>
-#include <optional>
+#include <algorithm>
 #include <utility>
+#include <variant>
 
+#include <caf/actor_cast.hpp>
 #include <caf/actor_config.hpp>
 #include <caf/actor_system.hpp>
-#include <caf/actor_system_config.hpp>
+#include <caf/exit_reason.hpp>
+#include <caf/message_id.hpp>
+#include <caf/sec.hpp>
 #include <caf/send.hpp>
 #include <caf/system_messages.hpp>
+#include <nlohmann/json.hpp>
 
 #include <paxtor/error.hpp>
 
-#include "libpaxtor/base/check.hpp"
-#include "net/caf/arguments.hpp"
+#include "actors/common/boot_clock.hpp"
+#include "libpaxtor/base/json.hpp"
+#include "libpaxtor/registry/reports.hpp"
+#include "net/caf/open_request.hpp"
+#include "net/caf/types.hpp"
 #include "net/caf/version.hpp"
 #include "net/links/hub.hpp"
 
 namespace paxtor::actors {
 
 namespace {
+
+/// CAF forgets an unanswered request to let go after this time. session::host has given up on it
+/// long before.
+constexpr std::chrono::minutes let_go_expires{1};
 
 /// An end that the singleton chose itself, or was asked for, is no failure.
 bool is_failure(const caf::error& reason) {
@@ -30,36 +41,51 @@ bool is_failure(const caf::error& reason) {
 } // namespace
 
 host_actor::host_actor(caf::actor_config& cfg, std::string node, net::parking_unit* unit,
-                       hand_over_patience patience)
-    : net::own_actor(cfg), log_(std::move(node)), unit_(unit), patience_(patience) {}
+                       session::host_limits limits)
+    : net::own_actor(cfg), log_(std::move(node)), unit_(unit), host_(limits) {}
 
 caf::behavior host_actor::make_behavior() {
-  set_down_handler([this](const caf::down_msg& what) { ended(what); });
+  set_down_handler([this](const caf::down_msg& down) {
+    on_down(down);
+    flush();
+  });
   refuse_others([] {});
   set_error_handler([](caf::error&) {});
   return {
     [this](const begin& what) { agent_ = what.agent; },
-    [this](const registry::start_singleton& order) { start(order); },
-    [this](const registry::hand_over& order) { hand_over(order); },
-    [this](const stop_singletons& order) { stop(order); },
+    [this](const registry::start_singleton& order) {
+      host_.on_start(order);
+      flush();
+    },
+    [this](const registry::hand_over& order) {
+      host_.on_hand_over(boot_now(), order);
+      flush();
+    },
+    [this](const stop_singletons& order) {
+      on_stop(order);
+      flush();
+    },
     [this](no_starts_atom) {
       give_up_starts("its node lost its session or left before it was started");
+      flush();
     },
-    [this](ask_atom, std::uint64_t number, const std::string& name, std::uint64_t grant) {
-      asked({current_sender(), number}, term::from_canonical(name), token{grant});
+    [this](ask_atom, std::uint64_t question, const std::string& name, std::uint64_t grant) {
+      on_handle_request(question, term::from_canonical(name), token{grant});
+      flush();
     },
     [](caf::get_atom) {},
     [this](failures_atom, const std::string& name, std::uint64_t grant) {
       return failures_of(term::from_canonical(name), token{grant});
     },
-    [this](overdue_atom, caf::actor_id which) { overdue(which); },
-    [this](again_atom, caf::actor_id which, std::uint64_t failures) {
-      pause_over(which, failures);
+    [this](overdue_atom, std::int64_t due) {
+      timers_.erase(time_point{duration{due}});
+      host_.tick(boot_now());
+      flush();
     },
-    [this](gone_atom) { users_gone(); },
     [this](look_atom) {
       looking_ = false;
       look_at_starters();
+      flush();
     },
     [this](net::status_atom) { return status(); },
     [this](quit_atom) { end(); },
@@ -85,70 +111,200 @@ bool host_actor::is_urgent(const caf::mailbox_element& what) const {
 
 void host_actor::on_exit() {
   // Nothing that a node started outlives its stay.
-  for (const auto& [id, one] : instances_)
-    kill(one);
+  for (const auto& [id, running] : instances_)
+    net::kill(running.actor);
   if (!instances_.empty())
     log_.info("stopping singletons because the node is stopping", {{"count", instances_.size()}});
   instances_.clear();
-  by_name_.clear();
-  later_ids_.clear();
+  host_ = session::host{};
   for (const auto& one : starters_)
     caf::anon_send(one.who, quit_atom::value);
   starters_.clear();
   agent_ = nullptr;
 }
 
-auto host_actor::find(const term& name, token grant) -> instance* {
-  const auto known = by_name_.find({name, grant});
-  return known != by_name_.end() ? &instances_.at(known->second) : nullptr;
-}
+// -- inputs ---------------------------------------------------------------------------------------
 
-void host_actor::ended(const caf::down_msg& what) {
-  const auto later = later_ids_.find(what.source.id());
-  const auto i = instances_.find(later != later_ids_.end() ? later->second : what.source.id());
-  // Ids are unique in one process only, and nodes that got a handle are watched too.
-  if (i == instances_.end() || caf::actor_cast<caf::actor_addr>(i->second.actor) != what.source) {
-    if (gone_.empty())
-      send(this, gone_atom::value);
-    gone_.insert(what.source);
+void host_actor::on_down(const caf::down_msg& down) {
+  if (const auto peer = peer_ids_.extract(down.source.get())) {
+    peers_.erase(peer.mapped());
+    host_.on_peer_gone(boot_now(), peer.mapped());
+  }
+  const local_actor_id id{down.source.id()};
+  const auto known = instances_.find(id);
+  // Ids are unique in one process only.
+  if (known == instances_.end() || known->second.actor.get() != down.source.get())
     return;
+  const net::guest last{std::move(known->second.actor)};
+  instances_.erase(known); // The front has the actor, too.
+  host_.on_exited(boot_now(), id, is_failure(down.reason), describe(down.reason));
+}
+
+void host_actor::on_handle_request(std::uint64_t question, const term& name, token grant) {
+  const auto& agent = current_sender();
+  // A node whose link is lost asks again over the next one, and only then can be monitored.
+  if (!agent || net::has_ended(agent.get()))
+    return;
+  const auto [peer, is_new] = peer_ids_.try_emplace(agent.get());
+  if (is_new) {
+    peer->second = session::peer_id{++last_peer_};
+    monitor(peers_[peer->second] = caf::actor_cast<caf::actor_addr>(agent));
   }
-  if (later != later_ids_.end())
-    later_ids_.erase(later);
-  const auto reason = describe(what.reason);
-  if (!is_failure(what.reason) || !start_again(i->second, reason))
-    forget(i->first, is_failure(what.reason), reason);
+  // Its down_msg comes only when its `on_exit` has returned.
+  if (const auto id = host_.instance_of(name, grant);
+      id.valid() && net::has_ended(instances_.at(id).actor.get()))
+    host_.on_terminating(id);
+  host_.on_handle_request(boot_now(), peer->second, question, name, grant);
 }
 
-void host_actor::forget(caf::actor_id which, bool failed, const std::string& reason) {
-  auto gone = std::move(instances_.extract(which).mapped());
-  const net::guest last{std::move(gone.actor)};
-  gone.front = nullptr; // It has the actor, too.
-  by_name_.erase({gone.name, gone.grant});
-  for (const auto& who : gone.asked)
-    give_nothing(who);
-  log_.info("singleton ended",
-            {{"name", gone.name.text()}, {"token", gone.grant.value}, {"why", reason}});
-  if (agent_)
-    send(agent_, singleton_ended{gone.name, gone.grant, failed, reason});
-}
-
-void host_actor::stop(const stop_singletons& order) {
+void host_actor::on_stop(const stop_singletons& order) {
   log_.info("stopping singletons", {{"count", order.actors.size()}, {"why", order.reason}});
-  for (auto id : order.actors) {
-    const auto i = instances_.find(id.value);
-    if (i == instances_.end())
-      continue;
-    i->second.stopped = true;
-    kill(i->second);
-    if (i->second.paused)
-      forget(i->first, true, order.reason);
-  }
+  const auto now = boot_now();
+  for (const auto id : order.actors)
+    host_.on_stop(now, id, order.cause, order.reason);
 }
 
-void host_actor::kill(const instance& one) {
-  if (one.actor)
-    net::kill(one.actor);
+caf::result<std::string> host_actor::failures_of(const term& name, token grant) {
+  auto failures = host_.failures_of(boot_now(), name, grant);
+  if (!failures)
+    return make_error(errc::not_delivered, "it does not run here");
+  return registry::encode(registry::report{std::move(*failures)});
+}
+
+std::string host_actor::status() const {
+  return json_text({{"singletons", host_.size()}, {"starts_waiting", orders_.size()}});
+}
+
+// -- outputs --------------------------------------------------------------------------------------
+
+void host_actor::flush() {
+  for (auto outputs = host_.take_output(); !outputs.empty(); outputs = host_.take_output())
+    for (const auto& output : outputs)
+      std::visit([this](const auto& alternative) { carry_out(alternative); }, output);
+  const auto due = host_.next_wake();
+  if (!due || (!timers_.empty() && *timers_.begin() <= *due))
+    return;
+  timers_.insert(*due);
+  delayed_send(this, std::max(*due - boot_now(), duration::zero()), overdue_atom::value,
+               std::int64_t{due->time_since_epoch().count()});
+}
+
+void host_actor::carry_out(const session::host_output::spawn& output) {
+  employ(output.order);
+}
+
+void host_actor::carry_out(const session::host_output::check_idle& output) {
+  host_.on_idle_checked(boot_now(), output.instance, true);
+}
+
+void host_actor::carry_out(const session::host_output::check_requests& output) {
+  host_.on_requests_checked(boot_now(), output.instance, false);
+}
+
+void host_actor::carry_out(const session::host_output::ask_to_exit& output) {
+  // Of normal priority, which send_exit has not: it is handled after all that is in the mailbox.
+  instances_.at(output.instance)
+    .actor->enqueue(net::make_element(
+                      ctrl(), caf::make_message_id(caf::message_priority::normal),
+                      caf::make_message(caf::exit_msg{address(), caf::exit_reason::user_shutdown})),
+                    context());
+}
+
+void host_actor::carry_out(const session::host_output::kill& output) {
+  if (output.overdue)
+    log_.info("killing singleton: it did not stop in time for its move",
+              {{"name", output.name.text()}});
+  net::kill(instances_.at(output.instance).actor);
+}
+
+caf::actor host_actor::agent_of(session::peer_id peer) const {
+  return caf::actor_cast<caf::actor>(peers_.at(peer));
+}
+
+void host_actor::carry_out(const session::host_output::give_handle& output) {
+  const auto agent = agent_of(output.peer);
+  if (!agent)
+    return;
+  auto& running = instances_.at(output.instance);
+  const auto is_remote = agent->node() != system().node();
+  if (is_remote && !running.front)
+    running.front = net::front_of(running.actor);
+  send(agent, given_atom::value, output.question, is_remote ? running.front : running.actor,
+       running.interface);
+}
+
+void host_actor::carry_out(const session::host_output::deny_handle& output) {
+  if (const auto agent = agent_of(output.peer))
+    send(agent, not_given_atom::value, output.question);
+}
+
+void host_actor::carry_out(const session::host_output::ask_to_let_go& output) {
+  const auto agent = agent_of(output.peer);
+  if (!agent)
+    return; // Its down_msg is on the way.
+  const auto answered = [this, output] {
+    host_.on_let_go(boot_now(), output.peer, output.name, output.grant);
+    flush();
+  };
+  request(agent, let_go_expires, let_go_atom::value, output.name.text(), output.grant.value)
+    .then([answered](let_go_atom) { answered(); },
+          [this, answered, name = output.name](const caf::error& error) {
+            if (error == caf::sec::request_timeout)
+              return;
+            // A node that has ended has nothing under way.
+            if (error != caf::sec::request_receiver_down)
+              warn_of_peer(name, describe(error));
+            answered();
+          });
+}
+
+void host_actor::carry_out(const session::host_output::started& output) {
+  log_.info("singleton started", {{"name", output.name.text()},
+                                  {"type", output.type},
+                                  {"actor", output.first_instance.value},
+                                  {"token", output.grant.value}});
+  send(agent_, singleton_started{output.name, output.grant, output.first_instance});
+}
+
+void host_actor::carry_out(const session::host_output::start_failed& output) {
+  send(agent_, singleton_failed{output.name, output.grant, output.reason});
+}
+
+void host_actor::carry_out(const session::host_output::ended& output) {
+  log_.info("singleton ended",
+            {{"name", output.name.text()}, {"token", output.grant.value}, {"why", output.reason}});
+  send(agent_, singleton_ended{output.name, output.grant, output.failed, output.reason});
+}
+
+void host_actor::carry_out(const session::host_output::backing_off& output) {
+  log_.warn("singleton failed and will be restarted",
+            {{"name", output.name.text()},
+             {"token", output.grant.value},
+             {"failures", output.failures},
+             {"in_ms", std::chrono::duration_cast<std::chrono::milliseconds>(output.pause).count()},
+             {"why", output.reason}});
+}
+
+void host_actor::carry_out(const session::host_output::restarted& output) {
+  log_.info("singleton restarted", {{"name", output.name.text()},
+                                    {"actor", output.instance.value},
+                                    {"token", output.grant.value},
+                                    {"failures", output.failures}});
+}
+
+void host_actor::carry_out(const session::host_output::handing_over& output) {
+  log_.info("handing over singleton",
+            {{"name", output.name.text()}, {"token", output.grant.value}, {"nodes", output.peers}});
+}
+
+void host_actor::carry_out(const session::host_output::peer_timed_out& output) {
+  warn_of_peer(output.name, "it did not answer in time");
+}
+
+void host_actor::warn_of_peer(const term& name, const std::string& why) {
+  log_.warn("a node did not acknowledge the move of a singleton; messages that it still sends may "
+            "be lost",
+            {{"name", name.text()}, {"why", why}});
 }
 
 } // namespace paxtor::actors

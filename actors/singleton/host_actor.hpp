@@ -25,7 +25,7 @@
 
 #include "actors/common/local_messages.hpp"
 #include "libpaxtor/registry/effects.hpp"
-#include "libpaxtor/session/singleton/migration.hpp"
+#include "libpaxtor/session/singleton/host.hpp"
 #include "net/caf/arguments.hpp"
 #include "net/caf/own_actor.hpp"
 #include "net/caf/parking_unit.hpp"
@@ -63,39 +63,19 @@ struct made_singleton {
   std::shared_ptr<void> parked{};
 };
 
-/// How long a hand-over waits for others.
-struct hand_over_patience {
-  /// For a node to let go, or since it last let go of any: then it counts as gone. Its link is cut
-  /// long before if it is silent.
-  std::chrono::milliseconds let_go{5'000};
-  /// For the singleton to end once it was asked to; then it is killed.
-  std::chrono::milliseconds end{30'000};
-};
-
-/// One per node; detached. Mailbox: start_singleton, hand_over and stop_singletons of the session
-/// agent, and of any node ask_atom, failures_atom, and (get_atom), whose answer says only that all
-/// that was sent before has come; status_atom.
+/// One per node; detached. It drives session::host, which decides what happens to this node's
+/// singletons: this actor only spawns, monitors, kills and sends.
+///
+/// Mailbox: start_singleton, hand_over and stop_singletons of the session agent, and of any node
+/// ask_atom, failures_atom, and (get_atom), whose answer says only that all that was sent before
+/// has come; status_atom.
 ///
 /// It never waits for code of the user: constructors run on starters. One starter is enough while
 /// it gets on; when it does not, another takes the orders that wait behind it.
-///
-/// One that fails and whose policy wants it back is started again here, after a pause by this
-/// host's clock, under the same token: the log hears nothing of it, and to the registry it runs on.
-/// If the node ends meanwhile, it is placed elsewhere as any other.
-///
-/// A singleton is handed over without losing a message. Every node that got its handle is asked to
-/// let go of it; it answers over the same link as its messages went, which keeps their order, so
-/// all that it sent is in the singleton's mailbox before the answer is here. When all have
-/// answered, the singleton is asked to end by an exit message of normal priority, which CAF handles
-/// in its turn: behind all of these. What senders sent meanwhile waits in their own nodes' handles.
-///
-/// I34 at most one actor per (name, token), and every one made is reported as started before it is
-/// reported as ended.
-/// I56, I58: registry::migration.
 class host_actor : public net::own_actor {
 public:
   host_actor(caf::actor_config& cfg, std::string node, net::parking_unit* unit,
-             hand_over_patience patience = {});
+             session::host_limits limits = {});
 
   caf::behavior make_behavior() override;
   void on_exit() override;
@@ -109,46 +89,40 @@ protected:
 
 private:
   using clock = std::chrono::steady_clock;
-  using life = std::pair<term, token>;
-
-  struct question {
-    caf::strong_actor_ptr asker;
-    std::uint64_t number;
-  };
 
   struct instance {
-    term name;
-    token grant;
     caf::strong_actor_ptr actor;
     std::set<std::string> interface;
-    /// By the agents of nodes that got its handle.
-    registry::migration<caf::actor_addr> move{};
-    /// What other nodes get instead of `actor` (net::front_of).
+    /// Other nodes get this in place of `actor` (net::front_of).
     caf::strong_actor_ptr front{};
-
-    /// What the agent knows it by: the number of its first actor.
-    caf::actor_id id = 0;
-    registry::singleton_spec spec{};
-    net::backoff pauses{};
-    clock::time_point since{};
-    /// In a row, and how the last life ended.
-    std::uint64_t failures = 0;
-    std::string failed_with{};
-    clock::time_point next_start{};
-    /// It has failed, and waits for its next start.
-    bool paused = false;
-    /// F1: it was told to end, and is not started again.
-    bool stopped = false;
-    /// Who wants its handle while there is none.
-    std::vector<question> asked{};
   };
 
-  void ended(const caf::down_msg& what);
-  void stop(const stop_singletons& order);
-  /// It is not here any more: tells the agent.
-  void forget(caf::actor_id which, bool failed, const std::string& reason);
-  static void kill(const instance& one);
-  [[nodiscard]] instance* find(const term& name, token grant);
+  void on_down(const caf::down_msg& down);
+  void on_handle_request(std::uint64_t question, const term& name, token grant);
+  void on_stop(const stop_singletons& order);
+  caf::result<std::string> failures_of(const term& name, token grant);
+  [[nodiscard]] std::string status() const;
+
+  /// Carries out the outputs of `host_`, and sets the timer.
+  void flush();
+  void carry_out(const session::host_output::spawn& output);
+  void carry_out(const session::host_output::check_idle& output);
+  void carry_out(const session::host_output::check_requests& output);
+  void carry_out(const session::host_output::ask_to_exit& output);
+  void carry_out(const session::host_output::kill& output);
+  void carry_out(const session::host_output::give_handle& output);
+  void carry_out(const session::host_output::deny_handle& output);
+  void carry_out(const session::host_output::ask_to_let_go& output);
+  void carry_out(const session::host_output::started& output);
+  void carry_out(const session::host_output::start_failed& output);
+  void carry_out(const session::host_output::ended& output);
+  void carry_out(const session::host_output::backing_off& output);
+  void carry_out(const session::host_output::restarted& output);
+  void carry_out(const session::host_output::handing_over& output);
+  void carry_out(const session::host_output::peer_timed_out& output);
+  /// Null if the peer has ended.
+  [[nodiscard]] caf::actor agent_of(session::peer_id peer) const;
+  void warn_of_peer(const term& name, const std::string& why);
 
   // -- host_starts.cpp ---------------------------------------------------------------------------
   struct worker {
@@ -159,7 +133,6 @@ private:
     bool told = false;
   };
 
-  void start(const registry::start_singleton& order);
   void employ(registry::start_singleton order);
   /// One more starter. False: no thread is left.
   bool hire();
@@ -168,45 +141,21 @@ private:
   void adopt(const made_singleton& what, const registry::singleton_spec& spec);
   /// Looks whether starters get on, as long as one works.
   void look_at_starters();
-  [[nodiscard]] std::string status() const;
-
-  // -- host_restarts.cpp -------------------------------------------------------------------------
-  /// False: its end is for good.
-  bool start_again(instance& one, const std::string& reason);
-  void pause_over(caf::actor_id which, std::uint64_t failures);
-  void revive(instance& one, const made_singleton& what);
-  caf::result<std::string> failures_of(const term& name, token grant);
-
-  // -- host_moves.cpp ----------------------------------------------------------------------------
-  void asked(const question& what, const term& name, token grant);
-  /// REQUIRES: it runs.
-  void give(instance& one, const question& to);
-  void give_nothing(const question& to);
-  void hand_over(const registry::hand_over& order);
-  /// To let go of the next ones that it must. CAF looks through all open requests for each answer,
-  /// so few are open at a time; and one node that is silent holds up nobody but itself.
-  void ask_to_let_go(const caf::actor_addr& user);
-  void let_go(caf::actor_id which, const caf::actor_addr& user, const caf::error& why);
-  void users_gone();
-  void ask_to_end(const instance& one);
-  void overdue(caf::actor_id which);
-
-  /// What one node is to let go of; and how many such requests are open.
-  struct letting_go {
-    std::deque<caf::actor_id> next;
-    std::size_t asked = 0;
-  };
 
   net::logger log_;
   net::parking_unit* unit_;
-  const hand_over_patience patience_;
+  session::host host_;
   caf::actor agent_;
-  std::map<caf::actor_id, instance> instances_;
-  std::map<life, caf::actor_id> by_name_;
-  /// Of those that were started again: their actor's number, and what the agent knows them by.
-  std::map<caf::actor_id, caf::actor_id> later_ids_;
-  /// Orders that are not carried out yet, and those among them that no starter has.
-  std::set<life> ordered_;
+  std::map<local_actor_id, instance> instances_;
+  /// The agents that have asked for a handle. CAF makes a new proxy of an agent for each link, so
+  /// each proxy is a peer of its own. The addresses keep the keys of `peer_ids_` from being reused.
+  std::map<session::peer_id, caf::actor_addr> peers_;
+  std::map<const caf::actor_control_block*, session::peer_id> peer_ids_;
+  std::uint64_t last_peer_ = 0;
+  /// The times for which an overdue_atom is on its way.
+  std::set<time_point> timers_;
+
+  /// Orders that no starter has yet.
   std::deque<registry::start_singleton> orders_;
   std::vector<worker> starters_;
   net::log_limiter no_thread_;
@@ -214,11 +163,6 @@ private:
   std::uint64_t made_ = 0;
   std::uint64_t made_before_ = 0;
   bool looking_ = false;
-  /// Those who are watched: everybody who got a handle, and when each last let go of one.
-  std::map<caf::actor_addr, clock::time_point> users_;
-  /// Those that have ended, or whose link has. All are handled at once, behind what is urgent.
-  std::set<caf::actor_addr> gone_;
-  std::map<caf::actor_addr, letting_go> holding_;
 };
 
 } // namespace paxtor::actors

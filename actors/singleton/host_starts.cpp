@@ -8,13 +8,11 @@
 #include <caf/actor_cast.hpp>
 #include <caf/actor_system.hpp>
 #include <caf/send.hpp>
-#include <nlohmann/json.hpp>
 
 #include <paxtor/error.hpp>
 
+#include "actors/common/boot_clock.hpp"
 #include "actors/singleton/host_actor.hpp"
-#include "libpaxtor/base/check.hpp"
-#include "libpaxtor/base/json.hpp"
 #include "net/caf/actor_types.hpp"
 #include "net/caf/version.hpp"
 
@@ -33,6 +31,15 @@ constexpr std::chrono::seconds slow_start{1};
 
 /// To a starter: it is not needed any more, though its host goes on.
 using dismiss_atom = detail::atom<"pxDismiss">;
+
+/// The numbers come from another node, so they are cut to what a clock can count.
+session::singleton_times times_of(const net::backoff& packed) {
+  const auto time = [](std::uint64_t ms) {
+    constexpr std::uint64_t most = std::chrono::milliseconds{std::chrono::years{1}}.count();
+    return std::chrono::milliseconds{static_cast<std::int64_t>(std::min(ms, most))};
+  };
+  return {time(packed.min_ms), time(packed.max_ms)};
+}
 
 /// Detached. Mailbox: start_singleton, one at a time, answered by made_singleton; dismiss_atom; and
 /// quit_atom when the host has ended: then what was made last, and perhaps never reached the host,
@@ -103,16 +110,6 @@ caf::error starter::make(const registry::singleton_spec& spec, made_singleton& o
 
 } // namespace
 
-void host_actor::start(const registry::start_singleton& order) {
-  // R4: orders come again after a leader change.
-  if (const auto* running = find(order.name, order.grant)) {
-    send(agent_, singleton_started{order.name, order.grant, local_actor_id{running->id}});
-    return;
-  }
-  if (ordered_.insert({order.name, order.grant}).second)
-    employ(order);
-}
-
 void host_actor::employ(registry::start_singleton order) {
   auto idle =
     std::find_if(starters_.begin(), starters_.end(), [](const worker& one) { return !one.order; });
@@ -148,13 +145,8 @@ bool host_actor::hire() {
 }
 
 void host_actor::give_up_starts(const std::string& why) {
-  for (const auto& order : std::exchange(orders_, {})) {
-    ordered_.erase({order.name, order.grant});
-    if (const auto* again = find(order.name, order.grant))
-      forget(again->id, true, why);
-    else
-      send(agent_, singleton_failed{order.name, order.grant, why});
-  }
+  for (const auto& order : std::exchange(orders_, {}))
+    host_.on_spawn_failed(boot_now(), order.name, order.grant, why);
 }
 
 void host_actor::made(const caf::actor& by, const made_singleton& what) {
@@ -166,7 +158,6 @@ void host_actor::made(const caf::actor& by, const made_singleton& what) {
     log_.info("the singleton's constructor has returned",
               {{"name", what.name.text()}, {"type", spec.type}});
   one->order.reset();
-  ordered_.erase({what.name, what.grant});
   adopt(what, spec);
   if (!orders_.empty()) {
     auto next = std::move(orders_.front());
@@ -176,35 +167,21 @@ void host_actor::made(const caf::actor& by, const made_singleton& what) {
     caf::anon_send(one->who, dismiss_atom::value);
     starters_.erase(one);
   }
+  flush();
 }
 
 void host_actor::adopt(const made_singleton& what, const registry::singleton_spec& spec) {
-  if (auto* known = find(what.name, what.grant)) {
-    revive(*known, what);
-    return;
-  }
   if (what.problem) {
     const auto why = describe(what.problem);
     log_.warn("singleton could not be started",
               {{"name", what.name.text()}, {"type", spec.type}, {"why", why}});
-    send(agent_, singleton_failed{what.name, what.grant, why});
+    host_.on_spawn_failed(boot_now(), what.name, what.grant, why);
     return;
   }
-  const auto id = what.actor->id();
-  log_.info(
-    "singleton started",
-    {{"name", what.name.text()}, {"type", spec.type}, {"actor", id}, {"token", what.grant.value}});
-  // I34: said before its end can be heard of.
-  send(agent_, singleton_started{what.name, what.grant, local_actor_id{id}});
-  instance one{what.name, what.grant, what.actor, what.interface};
-  one.id = id;
-  one.spec = spec;
-  one.pauses = what.pauses;
-  one.since = clock::now();
-  const auto fresh = instances_.emplace(id, std::move(one)).second;
-  const auto only = by_name_.emplace(life{what.name, what.grant}, id).second;
-  PAXTOR_CHECK("I34", fresh && only);
+  const local_actor_id id{what.actor->id()};
+  instances_.emplace(id, instance{what.actor, what.interface});
   net::monitor_exit(address(), what.actor);
+  host_.on_spawned(boot_now(), what.name, what.grant, id, times_of(what.pauses));
 }
 
 void host_actor::look_at_starters() {
@@ -235,10 +212,6 @@ void host_actor::look_at_starters() {
   send(agent_, std::move(slow));
   if (working && !std::exchange(looking_, true))
     delayed_send(this, look_every, look_atom::value);
-}
-
-std::string host_actor::status() const {
-  return json_text({{"singletons", instances_.size()}, {"starts_waiting", orders_.size()}});
 }
 
 } // namespace paxtor::actors

@@ -12,6 +12,8 @@
 #include <variant>
 #include <vector>
 
+#include <paxtor/options.hpp>
+
 #include "libpaxtor/base/codec.hpp"
 #include "libpaxtor/base/ids.hpp"
 #include "libpaxtor/base/term.hpp"
@@ -108,7 +110,14 @@ struct name_gone {
 struct hand_over {
   term name;
   token grant;
-  void fields(auto& archive) { archive(name, grant); }
+  stop_reason reason = stop_reason::drain;
+  void fields(auto& archive) {
+    // A drain is not written, so it has the bytes that it had before there were other reasons.
+    auto written = reason == stop_reason::drain ? stop_reason::none : reason;
+    archive(name, grant, unless_default{written});
+    if (written != stop_reason::none && written != reason)
+      reason = written;
+  }
 };
 
 /// Only in a sync: a name that this session resolved is being started, or moves. name_located or

@@ -126,7 +126,7 @@ struct fixture {
   const term name = term::from_canonical("\"apple\"");
   const token grant{7};
 
-  explicit fixture(const std::string& type, actors::hand_over_patience patience = {}) {
+  explicit fixture(const std::string& type, session::host_limits limits = {}) {
     log_of_all.all.clear();
     paxtor::add_actor_type(cfg, "target", target);
     paxtor::add_actor_type(cfg, "stubborn", stubborn);
@@ -134,7 +134,7 @@ struct fixture {
     sys = std::make_unique<caf::actor_system>(cfg);
     unit = std::make_unique<net::parking_unit>(sys.get());
     agent = sys->spawn(fake_agent);
-    host = net::spawn_own_thread<actors::host_actor>(*sys, "test", unit.get(), patience);
+    host = net::spawn_own_thread<actors::host_actor>(*sys, "test", unit.get(), limits);
     actors::begin hello;
     hello.agent = agent;
     caf::anon_send(host, hello);
@@ -225,7 +225,7 @@ TEST_CASE("host: a user that ends has let go") {
 }
 
 TEST_CASE("host: a user that never answers is waited for so long, and no longer") {
-  fixture f{"target", {.let_go = 100ms, .end = 30s}};
+  fixture f{"target", {.peer_timeout = 100ms}};
   const auto one = f.add_user();
   f.hand_over();
   CHECK(f.until("ended"));
@@ -234,7 +234,7 @@ TEST_CASE("host: a user that never answers is waited for so long, and no longer"
 
 TEST_CASE("host: a singleton that does not end when it is asked to is killed in the end") {
   // Time to read the request: the kill would overtake it.
-  fixture f{"stubborn", {.let_go = 5s, .end = 2s}};
+  fixture f{"stubborn", {.move_timeout = 2s}};
   f.hand_over();
   REQUIRE(f.until("asked"));
   REQUIRE(f.until("ended badly"));

@@ -100,7 +100,7 @@ std::size_t rogue::tell_everything(const caf::actor& twin) {
   to.tell(flush_atom::value);
   to.tell(actors::tick_atom::value);
   to.tell(actors::tick_atom::value, std::uint64_t{1});
-  to.tell(overdue_atom::value, caf::actor_id{1});
+  to.tell(overdue_atom::value, std::int64_t{1});
   to.tell(formed_atom::value, std::uint64_t{99}, std::string{"x"});
   to.tell(net::stop_atom::value);
   to.tell(net::status_atom::value);

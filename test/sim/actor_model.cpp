@@ -265,6 +265,13 @@ void actor_model::use_name(generator own) {
   names_.use(singleton_name(number), spec, own);
 }
 
+std::string actor_model::unsettled_names() const {
+  // R6: all handles are dropped in the end.
+  if (names_.names() != 0 && !node_.leaving())
+    return "it follows names for which it has no handle";
+  return host_.unsettled();
+}
+
 void actor_model::receive(process_number from, const letter& what) {
   if (what.what != letter::kind::given && what.what != letter::kind::not_given
       && what.what != letter::kind::let_go)

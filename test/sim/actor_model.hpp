@@ -43,6 +43,9 @@ public:
   /// Actors that run (singletons not counted).
   [[nodiscard]] std::size_t running() const { return actors_.size(); }
 
+  /// Once all faults have ended: what must still happen to singletons and handles. Empty: nothing.
+  [[nodiscard]] std::string unsettled_names() const;
+
   [[nodiscard]] local_actor_id next_actor() { return last_actor_ = last_actor_.next(); }
 
 private:

@@ -23,7 +23,7 @@ void exclusion_checker::thawed(moment now, unsigned process) {
 }
 
 verdict exclusion_checker::granted(moment now, const std::string& resource, const claimant& who,
-                                   token grant) {
+                                   token grant, bool restarted) {
   ++grants_;
   auto& state = resources_[resource];
   auto mine = std::find_if(state.live.begin(), state.live.end(),
@@ -50,7 +50,9 @@ verdict exclusion_checker::granted(moment now, const std::string& resource, cons
     other.superseded = true;
     ++exempted_;
   }
-  if (grant <= state.last)
+  const bool same_host =
+    state.last_owner.process == who.process && state.last_owner.life == who.life;
+  if (restarted ? grant != state.last || !same_host : grant <= state.last)
     return wrong("token order", resource + " granted to " + to_string(who) + " with token "
                                   + to_string(grant) + " after " + to_string(state.last_owner)
                                   + " had " + to_string(state.last));

@@ -32,8 +32,9 @@ public:
   /// `grace`: how long after a thaw the process counts as frozen.
   explicit exclusion_checker(duration grace) : grace_(grace) {}
 
+  /// `restarted`: the host restarts a singleton, so its last owner there had the same token.
   [[nodiscard]] verdict granted(moment now, const std::string& resource, const claimant& who,
-                                token grant);
+                                token grant, bool restarted = false);
 
   [[nodiscard]] verdict ended(moment now, const std::string& resource, const claimant& who);
 

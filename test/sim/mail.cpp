@@ -18,6 +18,7 @@ void mail::send(process_number from, process_number to, letter what,
   }
   auto takes = from == to ? duration{1} : draw(random_, how_.delay_min, how_.delay_max);
   by.last = std::max(by.last, events_.now() + takes);
+  what.link = by.link;
   by.under_way.push_back(std::move(what));
   events_.at(by.last, [this, from, to, link = by.link] { arrive(from, to, link); });
 }
@@ -50,9 +51,9 @@ void mail::end_link(process_number one, process_number other) {
 
 void mail::end_direction(process_number from, process_number to) {
   auto& by = all_[{from, to}];
-  ++by.link;
   lose(by.under_way);
   letter end;
+  end.link = by.link++;
   end.what = letter::kind::link_ended;
   by.arrived.push_back(std::move(end));
   if (!arrives_(to, from))

@@ -19,20 +19,25 @@ namespace paxtor::sim {
 /// What nodes send each other about a singleton.
 struct letter {
   enum class kind : std::uint8_t {
-    fetch,      ///< give me its handle
-    given,      ///< here it is
-    not_given,  ///< it does not run here, or moves
-    message,    ///< a request for the singleton
-    answer,     ///< to a message
-    no_answer,  ///< the singleton has ended, or has dropped its promise
-    let_go,     ///< send it nothing more
-    let_gone,   ///< nothing more of this node is under way
-    link_ended, ///< all before has arrived, and nothing more comes over this link
+    fetch,          ///< give me its handle
+    given,          ///< here it is
+    not_given,      ///< it does not run here, or moves
+    message,        ///< a request for the singleton
+    answer,         ///< to a message
+    no_answer,      ///< the singleton has ended, or has dropped its promise
+    let_go,         ///< send it nothing more
+    let_gone,       ///< nothing more of this node is under way
+    link_ended,     ///< all before has arrived, and nothing more comes over this link
+    instance_ended, ///< to those that got its handle
   } what = kind::fetch;
   term name;
   token grant;
   /// Its number; of `fetch`, `given` and `not_given` the question's.
   std::uint64_t message = 0;
+  /// Of `given`, `message` and `instance_ended`.
+  local_actor_id instance{};
+  /// The link that it came by, or that has ended. The mail sets it.
+  std::uint64_t link = 0;
 };
 
 /// The links between nodes that users' messages take: in order, and lost only with the link, whose

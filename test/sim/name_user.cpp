@@ -8,6 +8,7 @@
 #include <vector>
 
 #include "libpaxtor/base/canary.hpp"
+#include "libpaxtor/session/singleton/host_output.hpp"
 #include "test/sim/describe.hpp"
 #include "test/sim/process.hpp"
 
@@ -24,6 +25,7 @@ public:
     token grant;
     /// Its handle came by this link, and is worth nothing without it.
     std::uint64_t link = 0;
+    local_actor_id instance;
   };
 
   proxy(name_user& owner, term name, registry::singleton_spec spec)
@@ -53,11 +55,11 @@ public:
       pass_on(message);
   }
 
-  /// The link to its target is gone.
-  void link_ended(process_number peer) {
-    if (!to_ || to_->host != peer)
+  /// The link to this host is gone; or only this instance, if one is named.
+  void target_ended(process_number peer, local_actor_id instance = {}) {
+    if (!to_ || to_->host != peer || (instance.valid() && to_->instance != instance))
       return;
-    note("has lost its link");
+    note("has lost its target");
     to_.reset();
     later([](auto& names, time_point now, const auto& self) { names.lost(now, self); });
   }
@@ -91,6 +93,10 @@ public:
   }
   void refuse(errc code, const std::string& why) override {
     asked_ = false;
+    if (!waiting_.empty()
+        && (why.ends_with(session::ended_idle) || why.ends_with(session::ended_retired)))
+      owner_.all_.judge.hear(wrong("messages to a name",
+                                   "a passivation of " + name_.text() + " loses messages: " + why));
     for (auto message : std::exchange(waiting_, {}))
       owner_.all_.judge.hear(
         owner_.all_.letters.refused(message, std::string{describe(code)} + ": " + why));
@@ -110,7 +116,8 @@ private:
   void pass_on(std::uint64_t message) {
     (void)owner_.open_.add(message, {message, to_->host});
     owner_.all_.post.send(owner_.home_.number(), to_->host,
-                          {letter::kind::message, name_, to_->grant, message}, to_->link);
+                          {letter::kind::message, name_, to_->grant, message, to_->instance},
+                          to_->link);
   }
 
   /// The agent's actor hears of it by its mailbox, and so in order.
@@ -194,11 +201,14 @@ bool name_user::completed(const session::completion& how) {
     ours = resolver_.located(node_.now(), *found);
   else if (const auto* bad = std::get_if<session::failed>(&how))
     ours = resolver_.failed(node_.now(), *bad);
+  if (ours)
+    arm();
   return ours;
 }
 
 void name_user::moved(const session::name_moved& what) {
   resolver_.moved(node_.now(), what);
+  arm();
 }
 
 // -- links ----------------------------------------------------------------------------------------
@@ -237,16 +247,20 @@ void name_user::receive(process_number from, const letter& what) {
   switch (what.what) {
     case letter::kind::link_ended:
       return link_ended(from);
+    case letter::kind::instance_ended:
+      for (const auto& [which, one] : proxies_)
+        one->target_ended(from, what.instance);
+      return;
     case letter::kind::let_go:
       resolve([&](auto& names, time_point now) { names.let_go(now, what.name, what.grant); });
       return all_.post.send(home_.number(), from,
-                            {letter::kind::let_gone, what.name, what.grant, 0});
+                            {letter::kind::let_gone, what.name, what.grant, 0}, what.link);
     case letter::kind::not_given:
       return resolve(
         [&](auto& names, time_point now) { names.not_given(now, what.message, true); });
     case letter::kind::given:
       return resolve([&](auto& names, time_point now) {
-        const proxy::target to{from, what.grant, all_.post.link(home_.number(), from)};
+        const proxy::target to{from, what.grant, what.link, what.instance};
         names.given(now, what.message, {},
                     [&](session::name_proxy& one) { static_cast<proxy&>(one).connect(to); });
       });
@@ -266,7 +280,7 @@ void name_user::receive(process_number from, const letter& what) {
 
 void name_user::link_ended(process_number peer) {
   for (const auto& [which, one] : proxies_)
-    one->link_ended(peer);
+    one->target_ended(peer);
   if (!canary("OPEN_REQUESTS_STAY"))
     for (const auto& one : open_.link_ended(peer))
       all_.judge.hear(all_.letters.outcome_unknown(one.message));

@@ -39,6 +39,9 @@ public:
   /// What waits here ends with the process.
   void process_ended();
 
+  /// Names that the node still follows.
+  [[nodiscard]] std::size_t names() const { return resolver_.size(); }
+
 private:
   class proxy;
   struct request {

@@ -3,12 +3,27 @@
 #include <algorithm>
 #include <chrono>
 #include <string>
+#include <variant>
 
+#include "test/sim/cases.hpp"
 #include "test/sim/process.hpp"
 
 namespace paxtor::sim {
 
 using namespace std::chrono_literals;
+
+namespace {
+
+session::peer_id peer_of(process_number node, std::uint64_t link) {
+  return session::peer_id{link << 32 | node};
+}
+
+session::host_limits limits_of(const knobs& how) {
+  // Few at once, so that other inputs come between those of one kind.
+  return {how.ttl, how.ttl, how.reaped_at_once, how.reaped_at_once};
+}
+
+} // namespace
 
 duration draw_dying(generator& random, const sim_context& all, const process& home) {
   if (!all.calm && home.mortal() && random.chance(all.how.stuck_percent))
@@ -17,181 +32,271 @@ duration draw_dying(generator& random, const sim_context& all, const process& ho
 }
 
 singleton_host::singleton_host(sim_context& all, process& home, node_side& node, generator random)
-    : all_(all), home_(home), node_(node), random_(random) {}
+    : all_(all),
+      home_(home),
+      node_(node),
+      random_(random),
+      limits_(limits_of(all.how)),
+      host_(limits_),
+      checker_(limits_) {}
 
 claimant singleton_host::me(local_actor_id id) const {
   return {home_.number(), home_.life(), id};
 }
 
-singleton_host::hosted* singleton_host::find(const term& name, token grant) {
-  auto i = hosted_.find(name);
-  if (i == hosted_.end())
-    return nullptr;
-  auto j = i->second.find(grant);
-  return j == i->second.end() ? nullptr : &j->second;
-}
+// -- the driver -----------------------------------------------------------------------------------
 
 void singleton_host::start(const registry::start_singleton& what) {
   // R4: start orders are sent again and again; the agent lets each through once.
-  if (!hosted_[what.name]
-         .emplace(what.grant, hosted{what.grant, local_actor_id{}, false, {}})
-         .second) {
+  const singleton_key key{what.name, what.grant};
+  if (spawning_.contains(key) || times_.contains(key))
     all_.judge.hear(wrong("one start", home_.name() + " was told twice to start " + what.name.text()
                                          + " with token " + to_string(what.grant)));
-    return;
-  }
-  auto takes = draw_around(random_, 2ms);
-  auto fails = !all_.calm && random_.chance(10);
-  home_.later(takes, [this, name = what.name, grant = what.grant, fails] {
-    auto* x = find(name, grant);
-    if (x == nullptr)
-      return;
-    if (!fails && !x->dying)
-      return spawn(name, grant);
-    hosted_[name].erase(grant);
-    node_.use([&](session::agent& a, time_point t) { a.start_failed(t, name, grant, "no luck"); });
-  });
-}
-
-void singleton_host::spawn(const term& name, token grant) {
-  auto id = node_.actors().next_actor();
-  find(name, grant)->actor = id;
-  all_.note(grant.value, home_.name() + " starts singleton " + name.text() + " as a" + to_string(id)
-                           + " token " + to_string(grant));
-  all_.judge.hear(all_.exclusion.granted(all_.events.now(), "name " + name.text(), me(id), grant));
-  if (!all_.calm && random_.chance(60))
-    home_.later(draw_around(random_, all_.how.hold * 3),
-                [this, name, grant, failed = random_.chance(30)] {
-                  end(name, grant, failed, "its own end");
-                });
-  node_.use([&](session::agent& a, time_point t) { a.started(t, name, grant, id); });
+  use([&](time_point) { host_.on_start(what); });
 }
 
 void singleton_host::hand_over(const registry::hand_over& what) {
-  auto* x = find(what.name, what.grant);
-  const auto users = x != nullptr && !x->dying ? x->move.begin() : std::nullopt;
-  if (!users)
-    return;
-  for (auto user : *users)
-    all_.post.send(home_.number(), user, {letter::kind::let_go, what.name, what.grant, 0});
-  end_if_let_go(what.name, what.grant);
-  // Whoever does not let go in time counts as gone: what it still sends may be lost.
-  home_.later(all_.how.ttl * 2, [this, name = what.name, grant = what.grant] {
-    if (const auto* late = find(name, grant); late != nullptr && late->move.moves() && !late->dying)
-      end(name, grant, false, "handed over, and not let go of");
-  });
+  use([&](time_point now) { host_.on_hand_over(now, what); });
 }
 
-void singleton_host::end_if_let_go(const term& name, token grant) {
-  if (const auto* x = find(name, grant); x == nullptr || !x->move.may_end())
-    return;
-  home_.later(draw_around(random_, 2ms), [this, name, grant] {
-    const auto* x = find(name, grant);
-    if (x == nullptr || x->dying)
-      return;
-    moved_away_.emplace(name, grant);
-    end(name, grant, false, "handed over");
+void singleton_host::fenced(const std::vector<local_actor_id>& singletons) {
+  // Some spawns can still be given up; the others go on, and their instances are killed.
+  for (auto& [key, fails] : spawning_)
+    fails = fails || random_.chance(50);
+  use([&](time_point now) {
+    for (const auto id : singletons) {
+      checker_.stopped(id);
+      host_.on_stop(now, id, stop_reason::lease_lost, "fenced");
+    }
   });
 }
 
 void singleton_host::receive(process_number from, const letter& what) {
-  auto* x = find(what.name, what.grant);
-  switch (what.what) {
-    case letter::kind::fetch: {
-      const auto gives = x != nullptr && x->actor.valid() && !x->dying && x->move.admit(from);
-      return all_.post.send(home_.number(), from,
-                            {gives ? letter::kind::given : letter::kind::not_given, what.name,
-                             what.grant, what.message});
+  const auto peer = peer_of(from, what.link);
+  if (what.what == letter::kind::message)
+    take_message(from, what);
+  else if (what.what == letter::kind::fetch)
+    use([&](auto now) { host_.on_handle_request(now, peer, what.message, what.name, what.grant); });
+  else if (what.what == letter::kind::let_gone)
+    use([&](time_point now) { host_.on_let_go(now, peer, what.name, what.grant); });
+  else if (what.what == letter::kind::link_ended)
+    use([&](time_point now) { host_.on_peer_gone(now, peer); });
+}
+
+void singleton_host::use(const std::function<void(time_point)>& input) {
+  if (over_)
+    return;
+  input(node_.now());
+  for (auto outputs = host_.take_output(); !outputs.empty(); outputs = host_.take_output())
+    for (const auto& output : outputs) {
+      all_.judge.hear(checker_.judge(node_.now(), output));
+      carry_out(output);
     }
-    case letter::kind::message:
-      return take_message(from, what);
-    case letter::kind::let_gone:
-      if (x != nullptr && x->move.release(from))
-        end_if_let_go(what.name, what.grant);
+  arm();
+}
+
+void singleton_host::arm() {
+  const auto due = host_.next_wake();
+  if (!due)
+    return;
+  const auto when = std::max(home_.clock().when(*due), all_.events.now() + 100us);
+  if (when >= wake_at_)
+    return;
+  wake_at_ = when;
+  home_.at(when, [this, when] {
+    if (wake_at_ != when)
       return;
-    case letter::kind::link_ended:
-      return link_ended(from);
-    default:
-      return;
+    wake_at_ = moment::max();
+    use([this](time_point now) { host_.tick(now); });
+  });
+}
+
+void singleton_host::carry_out(const session::host_output::any& output) {
+  namespace out = session::host_output;
+  const auto note = [this](const auto& news, const std::string& text) {
+    all_.note(news.grant.value, home_.name() + " singleton " + news.name.text() + " token "
+                                  + to_string(news.grant) + " " + text);
+  };
+  std::visit(
+    cases{
+      [&](const out::spawn& x) {
+        const singleton_key key{x.order.name, x.order.grant};
+        spawning_[key] = !all_.calm && random_.chance(10);
+        home_.later(draw_around(random_, 2ms), [this, key] { spawn(key); });
+      },
+      [&](const out::check_idle& x) {
+        auto& running = instances_.at(x.instance);
+        const bool active = std::exchange(running.received, false) || running.open_requests > 0;
+        host_.on_idle_checked(node_.now(), x.instance, active);
+      },
+      [&](const out::check_requests& x) {
+        host_.on_requests_checked(node_.now(), x.instance,
+                                  instances_.at(x.instance).open_requests > 0);
+      },
+      [&](const out::ask_to_exit& x) { exit(x.instance); },
+      [&](const out::kill& x) { kill(x.instance); },
+      [&](const out::give_handle& x) {
+        auto& running = instances_.at(x.instance);
+        running.known_to.insert(x.peer);
+        send(x.peer, {letter::kind::given, running.name, running.grant, x.question, x.instance});
+      },
+      [&](const out::deny_handle& x) {
+        send(x.peer, {letter::kind::not_given, {}, {}, x.question});
+      },
+      [&](const out::ask_to_let_go& x) {
+        send(x.peer, {letter::kind::let_go, x.name, x.grant});
+      },
+      [&](const out::started& x) {
+        tell_agent([x](auto& to, auto now) { to.started(now, x.name, x.grant, x.first_instance); });
+      },
+      [&](const out::start_failed& x) {
+        tell_agent([x](auto& to, auto now) { to.start_failed(now, x.name, x.grant, x.reason); });
+      },
+      [&](const out::ended& x) {
+        times_.erase({x.name, x.grant});
+        all_.counts.passivations +=
+          x.reason == session::ended_idle || x.reason == session::ended_retired ? 1 : 0;
+        tell_agent([x](auto& to, auto now) {
+          to.singleton_exited(now, x.name, x.grant, x.failed, x.reason);
+        });
+      },
+      [&](const out::backing_off& x) { note(x, "backs off"); },
+      [&](const out::restarted&) { ++all_.counts.restarts; },
+      [&](const out::handing_over& x) { note(x, "is handed over"); },
+      [&](const out::peer_timed_out& x) { note(x, "is not let go of in time"); },
+    },
+    output);
+}
+
+void singleton_host::tell_agent(std::function<void(session::agent&, time_point)> report) {
+  reports_.push_back(std::move(report));
+  home_.later(draw(random_, 0us, 500us), [this] {
+    const auto oldest = std::move(reports_.front());
+    reports_.pop_front();
+    node_.use(oldest);
+  });
+}
+
+void singleton_host::send(session::peer_id peer, letter what) {
+  const auto number = static_cast<std::uint64_t>(peer);
+  all_.post.send(home_.number(), static_cast<process_number>(number & 0xffff'ffffU),
+                 std::move(what), number >> 32);
+}
+
+// -- instances ------------------------------------------------------------------------------------
+
+session::singleton_times singleton_host::draw_times() {
+  session::singleton_times times;
+  times.min_backoff = draw(random_, 1ms, all_.how.hold);
+  times.max_backoff = times.min_backoff * static_cast<int>(random_.between(1, 6));
+  if (random_.chance(40))
+    times.idle_timeout = draw(random_, 1ms, all_.how.hold);
+  return times;
+}
+
+void singleton_host::spawn(const singleton_key& key) {
+  if (over_)
+    return;
+  const auto& name = key.first;
+  const auto grant = key.second;
+  if (spawning_.extract(key).mapped()) {
+    checker_.spawn_failed(node_.now(), name, grant);
+    use([&](time_point now) { host_.on_spawn_failed(now, name, grant, "no luck"); });
+    return;
   }
+  const auto id = node_.actors().next_actor();
+  const auto [times, is_first] = times_.try_emplace(key, draw_times());
+  instances_.emplace(id, instance{name, grant});
+  all_.note(grant.value, home_.name() + " starts singleton " + name.text() + " as a" + to_string(id)
+                           + " token " + to_string(grant));
+  all_.judge.hear(
+    all_.exclusion.granted(all_.events.now(), "name " + name.text(), me(id), grant, !is_first));
+  if (!all_.calm && random_.chance(60))
+    home_.later(draw_around(random_, all_.how.hold * 3),
+                [this, id, failed = random_.chance(60)] { end(id, failed, "its own end"); });
+  if (!all_.calm && random_.chance(25))
+    home_.later(random_.chance(50) ? 0us : draw_around(random_, all_.how.hold),
+                [this, id] { use([&](time_point now) { host_.on_retire(now, id); }); });
+  checker_.spawned(node_.now(), name, grant, id, times->second);
+  use([&, chosen = times->second](auto now) { host_.on_spawned(now, name, grant, id, chosen); });
 }
 
 void singleton_host::take_message(process_number from, const letter& what) {
   const auto about =
     home_.name() + " singleton " + what.name.text() + " token " + to_string(what.grant);
-  const auto* x = find(what.name, what.grant);
-  const bool runs = x != nullptr && x->actor.valid();
-  if (runs)
+  const auto found = instances_.find(what.instance);
+  const bool runs = found != instances_.end() && !found->second.asked_to_exit;
+  if (runs) {
+    found->second.received = true;
+    ++found->second.open_requests;
+    checker_.received(node_.now(), what.instance);
     all_.judge.hear(all_.letters.handled(what.message, what.grant, about));
-  else if (moved_away_.contains({what.name, what.grant}))
+  } else if (checker_.promised_no_loss(what.instance)) {
     all_.judge.hear(all_.letters.missed(what.message, about));
-  else
+  } else {
     all_.letters.lost(what.message);
+  }
   // Some take so long that the singleton ends first, or that the answer goes by the next link.
   const auto takes = runs && random_.chance(25) ? draw_around(random_, all_.how.hold) : 0us;
-  home_.later(takes, [this, from, what, keeps_promise = runs && random_.chance(95)] {
-    const bool answers = keeps_promise && find(what.name, what.grant) != nullptr;
+  home_.later(takes, [this, from, what, runs, keeps_promise = random_.chance(95)] {
+    const auto running = runs ? instances_.find(what.instance) : instances_.end();
+    if (running != instances_.end()) {
+      --running->second.open_requests;
+      checker_.answered(what.instance);
+    }
+    const bool answers = keeps_promise && running != instances_.end();
     all_.post.send(home_.number(), from,
                    {answers ? letter::kind::answer : letter::kind::no_answer, what.name, what.grant,
                     what.message});
   });
 }
 
-void singleton_host::link_ended(process_number peer) {
-  std::vector<std::pair<term, token>> let_go;
-  for (auto& [name, lives] : hosted_)
-    for (auto& [grant, x] : lives)
-      if (x.move.release(peer))
-        let_go.emplace_back(name, grant);
-  for (const auto& [name, grant] : let_go)
-    end_if_let_go(name, grant);
+void singleton_host::exit(local_actor_id id) {
+  instances_.at(id).asked_to_exit = true;
+  if (!all_.calm && random_.chance(5))
+    return; // It traps the exit message, and goes on.
+  const auto saves = random_.chance(20) ? all_.how.hold : duration{2ms};
+  home_.later(draw_around(random_, saves), [this, id] { end(id, false, "handed over"); });
 }
 
-void singleton_host::fenced(const std::vector<local_actor_id>& singletons) {
-  std::vector<std::pair<term, token>> victims;
-  for (auto& [name, lives] : hosted_)
-    for (auto& [grant, x] : lives) {
-      if (!x.actor.valid())
-        // Not spawned yet: some hosts can still stop that; others spawn it and are told to end it.
-        x.dying = x.dying || random_.chance(50);
-      else if (std::find(singletons.begin(), singletons.end(), x.actor) != singletons.end())
-        victims.emplace_back(name, grant);
-    }
-  for (const auto& [name, grant] : victims)
-    kill(name, grant);
+void singleton_host::kill(local_actor_id id) {
+  if (!std::exchange(instances_.at(id).killed, true))
+    home_.later(draw_dying(random_, all_, home_), [this, id] { end(id, true, "killed"); });
 }
 
-void singleton_host::kill(const term& name, token grant) {
-  auto* x = find(name, grant);
-  if (x == nullptr || x->dying)
+void singleton_host::end(local_actor_id id, bool failed, const char* why) {
+  const auto found = instances_.extract(id);
+  if (found.empty())
     return;
-  x->dying = true;
-  home_.later(draw_dying(random_, all_, home_),
-              [this, name, grant] { end(name, grant, true, "killed"); });
-}
-
-void singleton_host::end(const term& name, token grant, bool failed, const char* why) {
-  auto* x = find(name, grant);
-  if (x == nullptr)
-    return;
-  all_.note(grant.value, home_.name() + " singleton " + name.text() + " a" + to_string(x->actor)
-                           + " token " + to_string(grant) + " ends: " + why);
-  all_.judge.hear(all_.exclusion.ended(all_.events.now(), "name " + name.text(), me(x->actor)));
-  hosted_[name].erase(grant);
-  home_.later(draw(random_, 0us, 500us), [this, name, grant, failed] {
-    node_.use([&](session::agent& a, time_point t) {
-      a.singleton_exited(t, name, grant, failed, "ended");
-    });
-  });
+  const auto& ended = found.mapped();
+  all_.note(ended.grant.value, home_.name() + " singleton " + ended.name.text() + " a"
+                                 + to_string(id) + " token " + to_string(ended.grant)
+                                 + " ends: " + why);
+  all_.judge.hear(all_.exclusion.ended(all_.events.now(), "name " + ended.name.text(), me(id)));
+  for (const auto peer : ended.known_to)
+    send(peer, {letter::kind::instance_ended, ended.name, ended.grant, 0, id});
+  checker_.exited(node_.now(), id);
+  use([&](time_point now) { host_.on_exited(now, id, failed, why); });
 }
 
 void singleton_host::process_ended() {
-  for (const auto& [name, lives] : hosted_)
-    for (const auto& [grant, x] : lives)
-      if (x.actor.valid())
-        all_.judge.hear(
-          all_.exclusion.ended(all_.events.now(), "name " + name.text(), me(x.actor)));
-  hosted_.clear();
+  for (const auto& [id, running] : std::exchange(instances_, {}))
+    all_.judge.hear(all_.exclusion.ended(all_.events.now(), "name " + running.name.text(), me(id)));
+  over_ = true;
+}
+
+std::string singleton_host::unsettled() const {
+  if (over_)
+    return {};
+  for (const auto& [id, running] : instances_) {
+    if (running.asked_to_exit)
+      return "singleton " + running.name.text() + " does not end";
+    if (times_.at({running.name, running.grant}).idle_timeout > 0us)
+      return "singleton " + running.name.text() + " is not passivated";
+  }
+  if (host_.size() != instances_.size())
+    return "a singleton is neither restarted nor reported as ended";
+  return instances_.empty() && !host_.empty() ? "the host keeps something of no singleton" : "";
 }
 
 } // namespace paxtor::sim

@@ -1,14 +1,19 @@
 #pragma once
 
+#include <cstdint>
+#include <deque>
+#include <functional>
 #include <map>
 #include <set>
+#include <string>
 #include <utility>
 #include <vector>
 
 #include "libpaxtor/base/random.hpp"
 #include "libpaxtor/session/client/agent.hpp"
-#include "libpaxtor/session/singleton/migration.hpp"
+#include "libpaxtor/session/singleton/host.hpp"
 #include "test/sim/exclusion_checker.hpp"
+#include "test/sim/host_checker.hpp"
 #include "test/sim/mail.hpp"
 #include "test/sim/sim_context.hpp"
 
@@ -17,49 +22,72 @@ namespace paxtor::sim {
 class process;
 class node_side;
 
-/// Starts singletons as it is told, after a while, or fails to; they live until they end by
-/// themselves, are fenced, or their process ends.
+/// Drives the product's session::host, as the host actor does, and plays the instances. They take
+/// time to start or fail to, answer requests late or never, fail, quit, retire, and now and then
+/// ignore an exit message.
 class singleton_host {
 public:
   singleton_host(sim_context& all, process& home, node_side& node, generator random);
 
+  // -- notices of the agent -----------------------------------------------------------------------
   void start(const registry::start_singleton& what);
-
-  /// It ends once every node that got its handle has let go, behind their last messages.
   void hand_over(const registry::hand_over& what);
+  void fenced(const std::vector<local_actor_id>& singletons);
 
   /// A node wants a handle, sends a message, has let go, or is linked no more.
   void receive(process_number from, const letter& what);
 
-  /// Stops these, and does not spawn what has not been spawned yet.
-  void fenced(const std::vector<local_actor_id>& singletons);
-
   void process_ended();
 
+  /// Once all faults have ended: what must still happen here. Empty: nothing.
+  [[nodiscard]] std::string unsettled() const;
+
 private:
-  struct hosted {
+  using singleton_key = std::pair<term, token>;
+
+  struct instance {
+    term name;
     token grant;
-    local_actor_id actor; ///< not valid() until spawned
-    bool dying = false;
-    registry::migration<process_number> move;
+    /// They hear of its end, as CAF tells those that have its handle.
+    std::set<session::peer_id> known_to{};
+    std::size_t open_requests = 0;
+    /// Since the last `check_idle`.
+    bool received = false;
+    bool asked_to_exit = false;
+    bool killed = false;
   };
 
-  void spawn(const term& name, token grant);
-  void link_ended(process_number peer);
+  /// Gives the host an input, and carries out its outputs.
+  void use(const std::function<void(time_point)>& input);
+  void arm();
+  void carry_out(const session::host_output::any& output);
+  void tell_agent(std::function<void(session::agent&, time_point)> report);
+  void send(session::peer_id peer, letter what);
+
+  void spawn(const singleton_key& key);
+  [[nodiscard]] session::singleton_times draw_times();
   void take_message(process_number from, const letter& what);
-  void end_if_let_go(const term& name, token grant);
-  void kill(const term& name, token grant);
-  void end(const term& name, token grant, bool failed, const char* why);
-  [[nodiscard]] hosted* find(const term& name, token grant);
+  void exit(local_actor_id id);
+  void kill(local_actor_id id);
+  void end(local_actor_id id, bool failed, const char* why);
   [[nodiscard]] claimant me(local_actor_id id) const;
 
   sim_context& all_;
   process& home_;
   node_side& node_;
   generator random_;
-  std::map<term, std::map<token, hosted>> hosted_;
-  /// Those that have moved away in good order: no message may come for them any more.
-  std::set<std::pair<term, token>> moved_away_;
+  session::host_limits limits_;
+  session::host host_;
+  host_checker checker_;
+  /// Spawns that are under way, and whether each is to fail.
+  std::map<singleton_key, bool> spawning_;
+  /// The singletons that have started and not ended.
+  std::map<singleton_key, session::singleton_times> times_;
+  std::map<local_actor_id, instance> instances_;
+  /// The agent's mailbox.
+  std::deque<std::function<void(session::agent&, time_point)>> reports_;
+  moment wake_at_ = moment::max();
+  bool over_ = false;
 };
 
 /// How long an actor that was told to stop takes for it; now and then longer than its lease.

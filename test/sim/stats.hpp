@@ -37,6 +37,8 @@ struct stats {
   std::uint64_t messages_to_names = 0;
   std::uint64_t outcomes_unknown = 0;
   std::uint64_t refused_by_names = 0;
+  std::uint64_t restarts = 0;
+  std::uint64_t passivations = 0;
 
   /// Calls `f(name, number)` for each.
   template <class Self, class F>
@@ -72,6 +74,8 @@ struct stats {
     f("messages_to_names", self.messages_to_names);
     f("outcomes_unknown", self.outcomes_unknown);
     f("refused_by_names", self.refused_by_names);
+    f("restarts", self.restarts);
+    f("passivations", self.passivations);
   }
 };
 

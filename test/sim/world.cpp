@@ -188,6 +188,9 @@ std::string world::missing_progress() {
   if (const auto& open = all_.letters.unanswered(); !open.empty())
     return std::to_string(open.size()) + " requests to names have no answer, such as message "
            + std::to_string(*open.begin());
+  for (auto& p : processes_)
+    if (const auto left = p->alive() ? p->node().actors().unsettled_names() : ""; !left.empty())
+      return p->name() + ": " + left;
   auto sessions = missing_sessions(state);
   if (!sessions.empty())
     return sessions;

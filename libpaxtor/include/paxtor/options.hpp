@@ -32,6 +32,19 @@ struct lock_options {
   std::string note{};
 };
 
+/// Why a singleton's instance is asked to end. Voters send these numbers to hosts: append only.
+enum class stop_reason : std::uint8_t {
+  none,       ///< Paxtor has not asked it to end
+  drain,      ///< its host is drained, and it starts again on another node
+  move,       ///< an operator moves it to another node
+  restart,    ///< an operator restarts it
+  stop,       ///< an operator stops it
+  idle,       ///< it has been idle for its idle timeout
+  retire,     ///< it has asked to retire
+  lease_lost, ///< its host has lost its lease; the instance is killed
+  leave,      ///< its host leaves the cluster; the instance is killed
+};
+
 struct name_options {
   /// The host must carry these labels. Nodes that run a voter or a standby carry paxtor.votes=yes;
   /// without labels they host only what no other node can.

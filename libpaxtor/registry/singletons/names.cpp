@@ -201,7 +201,7 @@ status names::exited(index at, session& from, const singleton_exited& what, effe
     return status::ok;
   }
   // It did start, however it ended: a message that waits already starts a new one. Its host has
-  // started it again where its policy wants that (actors/singleton/host_restarts.cpp).
+  // started it again where its policy wants that (session/singleton/host.hpp).
   gone(pos, false, what.reason, out);
   return status::ok;
 }

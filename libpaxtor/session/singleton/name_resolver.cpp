@@ -2,7 +2,9 @@
 
 #include <algorithm>
 
+#include "libpaxtor/base/canary.hpp"
 #include "libpaxtor/base/check.hpp"
+#include "libpaxtor/session/singleton/host_output.hpp"
 
 namespace paxtor::session {
 
@@ -132,7 +134,12 @@ void name_resolver::moved(time_point now, const session::name_moved& what) {
   const auto i = names_.find(what.name);
   if (i == names_.end())
     return;
+  // A passivated instance has served others, so the next one may well take what waits here.
+  const bool passivated = (what.reason == ended_idle || what.reason == ended_retired)
+                          && !canary("PASSIVATION_IS_FAILURE");
   for (auto& one : i->second) {
+    if (passivated)
+      one.lives = 0;
     if (one.at == step::resolving)
       continue; // Its own answer comes.
     const auto same = what.where && one.where.grant == what.where->grant;

@@ -31,7 +31,7 @@ BEGIN {
   drives["voter_actor"] = " session/voter/new_cluster "
   drives["agent_actor"] = drives["answers"] = drives["call"] = " session/client/agent "
   drives["host_links"] = drives["proxy_state"] = " session/singleton/name_resolver "
-  drives["host_actor"] = " session/singleton/migration "
+  drives["host_actor"] = " session/singleton/host "
 
   may["values"] = " values "
 

@@ -1,0 +1,447 @@
+#include "libpaxtor/session/singleton/host.hpp"
+
+#include <algorithm>
+
+#include "libpaxtor/base/canary.hpp"
+#include "libpaxtor/base/check.hpp"
+
+namespace paxtor::session {
+
+namespace {
+
+/// The time until the next check of an instance: a quarter of `span`, so that the host is late by
+/// at most that much.
+duration check_interval(duration span) {
+  return std::max<duration>(span / 4, std::chrono::milliseconds{1});
+}
+
+} // namespace
+
+// -- start, restart and end -----------------------------------------------------------------------
+
+void host::on_start(const registry::start_singleton& order) {
+  if (const auto* known = find(order.name, order.grant)) {
+    if (known->first_instance.valid())
+      output_.emplace_back(
+        host_output::started{order.name, order.grant, known->first_instance, order.spec.type});
+    return;
+  }
+  auto& hosted = all_[++last_number_];
+  hosted.number = last_number_;
+  hosted.order = order;
+  by_name_.emplace(std::pair{order.name, order.grant}, hosted.number);
+  output_.emplace_back(host_output::spawn{order});
+}
+
+void host::on_spawned(time_point now, const term& name, token grant, local_actor_id instance,
+                      const singleton_times& times) {
+  auto* found = find(name, grant);
+  PAXTOR_CHECK("I34", found != nullptr && found->state == phase::spawning);
+  auto& hosted = *found;
+  hosted.state = phase::running;
+  hosted.times = times;
+  hosted.instance = instance;
+  hosted.spawned_at = hosted.active_at = now;
+  hosted.used = hosted.retires = false;
+  by_instance_.emplace(instance, hosted.number);
+  if (hosted.first_instance.valid()) {
+    output_.emplace_back(host_output::restarted{name, grant, hosted.failures, hosted.last_failure,
+                                                hosted.pause, instance});
+  } else {
+    hosted.first_instance = instance;
+    by_first_instance_.emplace(instance, hosted.number);
+    output_.emplace_back(host_output::started{name, grant, instance, hosted.order.spec.type});
+  }
+  if (hosted.stopped)
+    output_.emplace_back(host_output::kill{name, instance, hosted.reason});
+  else if (hosted.step != hand_over_step::none)
+    continue_hand_over(now, hosted);
+  else
+    answer_waiting(now, hosted);
+}
+
+void host::on_spawn_failed(time_point now, const term& name, token grant,
+                           const std::string& reason) {
+  auto* hosted = find(name, grant);
+  PAXTOR_CHECK("I34", hosted != nullptr && hosted->state == phase::spawning);
+  fail(now, *hosted, reason);
+}
+
+void host::on_terminating(local_actor_id instance) {
+  if (auto* hosted = find(instance))
+    hosted->state = phase::terminating;
+}
+
+void host::on_exited(time_point now, local_actor_id instance, bool failed,
+                     const std::string& reason) {
+  auto* hosted = find(instance);
+  if (hosted == nullptr)
+    return;
+  by_instance_.erase(instance);
+  hosted->instance = {};
+  // An instance that has run for as long as the longest pause has recovered.
+  if (now - hosted->spawned_at >= hosted->times.max_backoff)
+    hosted->failures = 0;
+  if (failed)
+    fail(now, *hosted, reason);
+  else if (hosted->reason == stop_reason::idle)
+    finish(now, *hosted, false, std::string{ended_idle});
+  else if (hosted->reason == stop_reason::retire)
+    finish(now, *hosted, false, std::string{ended_retired});
+  else
+    finish(now, *hosted, false, reason);
+}
+
+void host::on_stop(time_point now, local_actor_id first_instance, stop_reason cause,
+                   const std::string& reason) {
+  const auto known = by_first_instance_.find(first_instance);
+  if (known == by_first_instance_.end())
+    return;
+  auto& hosted = all_.at(known->second);
+  hosted.stopped = true;
+  hosted.reason = cause;
+  set_timer(hosted, std::nullopt);
+  if (hosted.instance.valid())
+    output_.emplace_back(host_output::kill{hosted.order.name, hosted.instance, cause});
+  else if (hosted.state == phase::backing_off)
+    finish(now, hosted, true, reason);
+  // Otherwise its next instance is being made, and `on_spawned` kills it.
+}
+
+void host::fail(time_point now, singleton& hosted, const std::string& reason) {
+  const bool restarts = hosted.order.spec.restart == registry::restart_policy::on_failure
+                        && hosted.first_instance.valid() && hosted.step == hand_over_step::none
+                        && (!hosted.stopped || canary("STOPPED_RESTARTS"));
+  if (!restarts) {
+    finish(now, hosted, true, reason);
+    return;
+  }
+  const bool doubles = hosted.failures > 0 && !canary("BACKOFF_STAYS_SHORT");
+  hosted.pause =
+    std::min(doubles ? hosted.pause * 2 : hosted.times.min_backoff, hosted.times.max_backoff);
+  hosted.state = phase::backing_off;
+  hosted.last_failure = reason;
+  ++hosted.failures;
+  set_timer(hosted, now + hosted.pause);
+  output_.emplace_back(host_output::backing_off{hosted.order.name, hosted.order.grant,
+                                                hosted.failures, reason, hosted.pause});
+}
+
+void host::finish(time_point now, singleton& hosted, bool failed, std::string reason) {
+  PAXTOR_CHECK("I34", !hosted.instance.valid());
+  deny_waiting(hosted);
+  while (!hosted.holders.empty())
+    release(now, hosted, hosted.holders.begin()->first);
+  set_timer(hosted, std::nullopt);
+  const auto& order = hosted.order;
+  if (hosted.first_instance.valid())
+    output_.emplace_back(host_output::ended{order.name, order.grant, failed, std::move(reason)});
+  else
+    output_.emplace_back(host_output::start_failed{order.name, order.grant, std::move(reason)});
+  by_first_instance_.erase(hosted.first_instance);
+  by_name_.erase({order.name, order.grant});
+  all_.erase(std::uint64_t{hosted.number});
+}
+
+// -- handles --------------------------------------------------------------------------------------
+
+void host::on_handle_request(time_point now, peer_id peer, std::uint64_t question, const term& name,
+                             token grant) {
+  auto* hosted = find(name, grant);
+  if (hosted == nullptr || hosted->step != hand_over_step::none) { // I58
+    if (hosted != nullptr && hosted->instance.valid() && canary("MOVING_HANDLE_IS_GIVEN"))
+      output_.emplace_back(host_output::give_handle{peer, question, hosted->instance});
+    else
+      output_.emplace_back(host_output::deny_handle{peer, question});
+    return;
+  }
+  hosted->holders.try_emplace(peer);
+  peers_[peer].holds.insert(hosted->number);
+  if (hosted->state == phase::backing_off && canary("BACKOFF_FORGETS_CALLERS"))
+    return;
+  // Without an instance the request waits: asking again and again would bring nothing sooner.
+  hosted->waiting.push_back({peer, question});
+  if (hosted->state == phase::running && !hosted->stopped)
+    answer_waiting(now, *hosted);
+}
+
+void host::answer_waiting(time_point now, singleton& hosted) {
+  for (const auto& request : std::exchange(hosted.waiting, {})) {
+    output_.emplace_back(host_output::give_handle{request.peer, request.question, hosted.instance});
+    hosted.used = true;
+    hosted.active_at = now;
+  }
+  plan_passivation(now, hosted);
+}
+
+void host::deny_waiting(singleton& hosted) {
+  for (const auto& request : std::exchange(hosted.waiting, {}))
+    output_.emplace_back(host_output::deny_handle{request.peer, request.question});
+}
+
+// -- passivation ----------------------------------------------------------------------------------
+
+void host::on_retire(time_point now, local_actor_id instance) {
+  auto* hosted = find(instance);
+  if (hosted == nullptr || hosted->step != hand_over_step::none || hosted->stopped)
+    return;
+  hosted->retires = true;
+  plan_passivation(now, *hosted);
+}
+
+void host::on_idle_checked(time_point now, local_actor_id instance, bool active) {
+  auto* hosted = find(instance);
+  if (hosted == nullptr || hosted->step != hand_over_step::none || hosted->stopped)
+    return;
+  if (active)
+    hosted->active_at = now;
+  if (!hosted->retires && now - hosted->active_at >= hosted->times.idle_timeout)
+    begin_hand_over(now, *hosted, stop_reason::idle);
+  else
+    plan_passivation(now, *hosted);
+}
+
+void host::plan_passivation(time_point now, singleton& hosted) {
+  // The message that started the instance still waits at its sender. If the instance ended before
+  // that node has the handle, the message would start one instance after the other.
+  const auto earliest = hosted.used ? now : hosted.spawned_at + limits_.peer_timeout;
+  const auto idle = hosted.times.idle_timeout;
+  if (hosted.retires && earliest <= now)
+    begin_hand_over(now, hosted, stop_reason::retire);
+  else if (hosted.retires)
+    set_timer(hosted, earliest);
+  else if (idle > duration::zero())
+    set_timer(hosted,
+              std::max(earliest, std::min(hosted.active_at + idle, now + check_interval(idle))));
+}
+
+// -- hand-over ------------------------------------------------------------------------------------
+
+void host::on_hand_over(time_point now, const registry::hand_over& order) {
+  auto* hosted = find(order.name, order.grant);
+  if (hosted != nullptr && !hosted->stopped
+      && (hosted->step == hand_over_step::none || hosted->reason != order.reason))
+    begin_hand_over(now, *hosted, order.reason);
+}
+
+void host::begin_hand_over(time_point now, singleton& hosted, stop_reason reason) {
+  hosted.reason = reason;
+  output_.emplace_back(host_output::handing_over{hosted.order.name, hosted.order.grant,
+                                                 hosted.instance, reason, hosted.holders.size()});
+  if (hosted.step != hand_over_step::none)
+    return;
+  hosted.step = hand_over_step::letting_go;
+  deny_waiting(hosted); // I58
+  const bool passivates = reason == stop_reason::idle || reason == stop_reason::retire;
+  if (passivates ? canary("PASSIVATES_WITHOUT_LET_GO") : canary("MOVES_WITHOUT_LET_GO"))
+    while (!hosted.holders.empty())
+      release(now, hosted, hosted.holders.begin()->first);
+  for (const auto& [peer, asked_at] : hosted.holders) {
+    peers_.at(peer).to_ask.push_back(hosted.number);
+    ask_to_let_go(now, peer);
+  }
+  set_timer(hosted, now + limits_.peer_timeout);
+  continue_hand_over(now, hosted);
+}
+
+void host::ask_to_let_go(time_point now, peer_id peer) {
+  auto& state = peers_.at(peer);
+  // A silent peer uses up only its own share, so it holds up nobody else.
+  const auto share =
+    std::max<std::size_t>(limits_.open_let_gos / std::max<std::size_t>(peers_asked_, 1), 1);
+  for (; state.unanswered < share && !state.to_ask.empty(); state.to_ask.pop_front()) {
+    if (!state.holds.contains(state.to_ask.front()))
+      continue; // It has ended meanwhile.
+    auto& hosted = all_.at(state.to_ask.front());
+    hosted.holders.at(peer) = now;
+    if (state.unanswered++ == 0)
+      ++peers_asked_;
+    output_.emplace_back(host_output::ask_to_let_go{peer, hosted.order.name, hosted.order.grant});
+  }
+}
+
+void host::release(time_point now, singleton& hosted, peer_id peer) {
+  auto& state = peers_.at(peer);
+  if (hosted.holders.at(peer) && --state.unanswered == 0)
+    --peers_asked_;
+  hosted.holders.erase(peer);
+  state.holds.erase(hosted.number);
+  if (state.holds.empty())
+    peers_.erase(peer);
+  else
+    ask_to_let_go(now, peer);
+}
+
+void host::on_let_go(time_point now, peer_id peer, const term& name, token grant) {
+  const auto state = peers_.find(peer);
+  if (state == peers_.end())
+    return;
+  state->second.answered_at = now;
+  auto* hosted = find(name, grant);
+  if (hosted == nullptr || hosted->step != hand_over_step::letting_go
+      || !hosted->holders.contains(peer))
+    return;
+  release(now, *hosted, peer);
+  continue_hand_over(now, *hosted);
+}
+
+void host::on_peer_gone(time_point now, peer_id peer) {
+  const auto gone = peers_.extract(peer);
+  if (gone.empty())
+    return;
+  if (gone.mapped().unanswered > 0)
+    --peers_asked_;
+  for (const auto number : gone.mapped().holds) {
+    auto& hosted = all_.at(number);
+    hosted.holders.erase(peer);
+    std::erase_if(hosted.waiting, [peer](const auto& request) { return request.peer == peer; });
+    continue_hand_over(now, hosted);
+  }
+}
+
+void host::time_out_holders(time_point now, singleton& hosted) {
+  auto next = now + limits_.peer_timeout;
+  std::vector<peer_id> silent;
+  for (const auto& [peer, asked_at] : hosted.holders) {
+    if (!asked_at)
+      continue;
+    // A peer that lets go of other singletons is busy, and not gone.
+    const auto deadline = std::max(*asked_at, peers_.at(peer).answered_at) + limits_.peer_timeout;
+    if (deadline <= now)
+      silent.push_back(peer);
+    else
+      next = std::min(next, deadline);
+  }
+  for (const auto peer : silent) {
+    output_.emplace_back(host_output::peer_timed_out{hosted.order.name, hosted.order.grant, peer});
+    release(now, hosted, peer);
+  }
+  set_timer(hosted, next);
+  continue_hand_over(now, hosted);
+}
+
+void host::continue_hand_over(time_point now, singleton& hosted) {
+  if (hosted.step != hand_over_step::letting_go || !hosted.holders.empty() || hosted.stopped)
+    return;
+  set_timer(hosted, std::nullopt);
+  if (hosted.state == phase::backing_off) {
+    finish(now, hosted, false, "it was handed over while it waited for a restart");
+  } else if (hosted.instance.valid()) {
+    hosted.step = hand_over_step::answering;
+    hosted.released_at = now;
+    output_.emplace_back(host_output::check_requests{hosted.instance});
+  }
+  // Otherwise its next instance is being made, and `on_spawned` comes back here.
+}
+
+void host::on_requests_checked(time_point now, local_actor_id instance, bool open) {
+  auto* hosted = find(instance);
+  if (hosted == nullptr || hosted->step != hand_over_step::answering || hosted->stopped)
+    return;
+  // The second half is for the instance to save its state.
+  const auto half = limits_.move_timeout / 2;
+  const auto waited = now - hosted->released_at;
+  if (open && waited < half && !canary("MOVE_IGNORES_REQUESTS")) {
+    set_timer(*hosted, std::min(now + check_interval(waited), hosted->released_at + half));
+    return;
+  }
+  PAXTOR_CHECK("I56", hosted->holders.empty());
+  hosted->step = hand_over_step::exiting;
+  output_.emplace_back(
+    host_output::ask_to_exit{hosted->order.name, instance, hosted->reason, open});
+  if (!canary("MOVE_HAS_NO_TIME_LIMIT"))
+    set_timer(*hosted, std::max(hosted->released_at + limits_.move_timeout, now + half));
+}
+
+// -- time -----------------------------------------------------------------------------------------
+
+void host::set_timer(singleton& hosted, std::optional<time_point> due) {
+  if (hosted.due)
+    timers_.erase({*hosted.due, hosted.number});
+  hosted.due = due;
+  if (due)
+    timers_.emplace(*due, hosted.number);
+}
+
+void host::tick(time_point now) {
+  for (auto left = limits_.timers_at_once;
+       left > 0 && !timers_.empty() && timers_.begin()->first <= now; --left) {
+    auto& hosted = all_.at(timers_.begin()->second);
+    set_timer(hosted, std::nullopt);
+    on_timer(now, hosted);
+  }
+}
+
+void host::on_timer(time_point now, singleton& hosted) {
+  switch (hosted.step) {
+    case hand_over_step::none:
+      if (hosted.state == phase::backing_off) {
+        hosted.state = phase::spawning;
+        output_.emplace_back(host_output::spawn{hosted.order});
+      } else if (hosted.retires) {
+        plan_passivation(now, hosted);
+      } else {
+        output_.emplace_back(host_output::check_idle{hosted.instance});
+      }
+      return;
+    case hand_over_step::letting_go:
+      time_out_holders(now, hosted);
+      return;
+    case hand_over_step::answering:
+      output_.emplace_back(host_output::check_requests{hosted.instance});
+      return;
+    case hand_over_step::exiting:
+      output_.emplace_back(
+        host_output::kill{hosted.order.name, hosted.instance, hosted.reason, true});
+      return;
+  }
+}
+
+std::optional<time_point> host::next_wake() const {
+  return timers_.empty() ? std::nullopt : std::optional{timers_.begin()->first};
+}
+
+// -- queries --------------------------------------------------------------------------------------
+
+auto host::find(const term& name, token grant) const -> const singleton* {
+  const auto known = by_name_.find({name, grant});
+  return known != by_name_.end() ? &all_.at(known->second) : nullptr;
+}
+
+auto host::find(const term& name, token grant) -> singleton* {
+  const auto known = by_name_.find({name, grant});
+  return known != by_name_.end() ? &all_.at(known->second) : nullptr;
+}
+
+auto host::find(local_actor_id instance) -> singleton* {
+  const auto known = by_instance_.find(instance);
+  return known != by_instance_.end() ? &all_.at(known->second) : nullptr;
+}
+
+local_actor_id host::instance_of(const term& name, token grant) const {
+  const auto* hosted = find(name, grant);
+  return hosted != nullptr ? hosted->instance : local_actor_id{};
+}
+
+std::optional<singleton_failures> host::failures_of(time_point now, const term& name,
+                                                    token grant) const {
+  const auto* hosted = find(name, grant);
+  if (hosted == nullptr)
+    return std::nullopt;
+  singleton_failures result;
+  if (hosted->instance.valid() && now - hosted->spawned_at >= hosted->times.max_backoff)
+    return result;
+  result.in_a_row = hosted->failures;
+  result.last = hosted->last_failure;
+  if (hosted->state == phase::backing_off && hosted->step == hand_over_step::none)
+    result.restart_in = std::chrono::duration_cast<std::chrono::milliseconds>(
+      std::max(hosted->due.value_or(now) - now, duration::zero()));
+  return result;
+}
+
+bool host::empty() const {
+  return all_.empty() && by_name_.empty() && by_first_instance_.empty() && by_instance_.empty()
+         && timers_.empty() && peers_.empty() && peers_asked_ == 0;
+}
+
+} // namespace paxtor::session

@@ -1,0 +1,205 @@
+#pragma once
+
+/// \file
+/// The life of singletons on their host: start, restart, hand-over and stop (R5).
+
+#include <chrono>
+#include <cstddef>
+#include <cstdint>
+#include <deque>
+#include <map>
+#include <optional>
+#include <set>
+#include <string>
+#include <utility>
+#include <vector>
+
+#include <paxtor/options.hpp>
+#include <paxtor/reports.hpp>
+
+#include "libpaxtor/base/ids.hpp"
+#include "libpaxtor/base/term.hpp"
+#include "libpaxtor/base/time.hpp"
+#include "libpaxtor/registry/effects.hpp"
+#include "libpaxtor/session/singleton/host_output.hpp"
+
+namespace paxtor::session {
+
+struct host_limits {
+  /// A peer has this long to let go, counted from its last answer about any singleton. A new
+  /// instance also waits this long for its first peer before it may be passivated.
+  duration peer_timeout = std::chrono::seconds{5};
+  /// An instance is killed this long after its last peer has let go. The host waits for open
+  /// requests during the first half.
+  duration move_timeout = std::chrono::seconds{30};
+  /// Unanswered `ask_to_let_go`, shared among the peers. Each peer may always have one.
+  std::size_t open_let_gos = 1000;
+  /// One `tick` handles at most so many timers, so that a stop does not wait behind all of them.
+  std::size_t timers_at_once = 500;
+};
+
+/// The times that a singleton's caller has chosen. They travel with its packed arguments, so the
+/// host learns them from the spawn.
+struct singleton_times {
+  duration min_backoff = std::chrono::milliseconds{100};
+  duration max_backoff = std::chrono::seconds{30};
+  duration idle_timeout{}; ///< zero: none
+};
+
+/// Decides what happens to the singletons that the cluster has placed on one node. A *singleton*
+/// is a name under one token. It has at most one *instance*, an actor, at a time.
+///
+/// **Restart.** If its policy says so, a failed instance is followed by a new one after a pause,
+/// under the same token. Requests for its handle wait meanwhile.
+///
+/// **Hand-over.** An order, an idle timeout or `on_retire` ends a singleton without loss:
+/// 1. Every peer that got its handle is asked to let go. A peer answers over the link that its
+///    messages took, so they are all in the instance's mailbox by then.
+/// 2. The host waits until the instance has answered its requests.
+/// 3. The instance is asked to exit, and is killed if it takes too long.
+///
+/// No input costs more than O(log n) for each singleton that it concerns.
+///
+/// I34 a singleton has at most one instance, and is reported as started before it is reported as
+/// ended.
+/// I56 an instance is asked to exit only when every peer that got the handle has let go, is gone,
+/// or has timed out.
+/// I58 nobody gets the handle of a singleton that is being handed over.
+class host {
+public:
+  explicit host(host_limits limits = {}) : limits_(limits) {}
+
+  // -- from the node's agent; orders may be repeated (R4) -----------------------------------------
+  void on_start(const registry::start_singleton& order);
+  /// Also ends a singleton that waits for its restart.
+  void on_hand_over(time_point now, const registry::hand_over& order);
+  /// F1: kills the singleton that `started` has named so, and does not restart it. `cause` is for
+  /// the instance, `reason` for people.
+  void on_stop(time_point now, local_actor_id first_instance, stop_reason cause,
+               const std::string& reason);
+
+  // -- from instances -----------------------------------------------------------------------------
+  /// REQUIRES: each `spawn` is answered once, by one of these two.
+  void on_spawned(time_point now, const term& name, token grant, local_actor_id instance,
+                  const singleton_times& times);
+  void on_spawn_failed(time_point now, const term& name, token grant, const std::string& reason);
+  /// The instance takes no more messages, and `on_exited` will follow. Optional.
+  void on_terminating(local_actor_id instance);
+  void on_exited(time_point now, local_actor_id instance, bool failed, const std::string& reason);
+  /// The instance wants to be passivated.
+  void on_retire(time_point now, local_actor_id instance);
+  void on_idle_checked(time_point now, local_actor_id instance, bool active);
+  void on_requests_checked(time_point now, local_actor_id instance, bool open);
+
+  // -- from peers ---------------------------------------------------------------------------------
+  /// Answered once, by `give_handle` or `deny_handle`, unless the peer is gone before.
+  void on_handle_request(time_point now, peer_id peer, std::uint64_t question, const term& name,
+                         token grant);
+  void on_let_go(time_point now, peer_id peer, const term& name, token grant);
+  /// The peer or its link has ended. REQUIRES: all that it sent is in the mailboxes.
+  void on_peer_gone(time_point now, peer_id peer);
+
+  void tick(time_point now);
+  /// When `tick` has something to do; nullopt: nothing.
+  [[nodiscard]] std::optional<time_point> next_wake() const;
+  [[nodiscard]] std::vector<host_output::any> take_output() { return std::exchange(output_, {}); }
+
+  /// Not valid() if no instance runs.
+  [[nodiscard]] local_actor_id instance_of(const term& name, token grant) const;
+  /// nullopt: the singleton is not here.
+  [[nodiscard]] std::optional<singleton_failures> failures_of(time_point now, const term& name,
+                                                              token grant) const;
+  /// Singletons that have started and not ended.
+  [[nodiscard]] std::size_t size() const { return by_first_instance_.size(); }
+  /// R6: nothing is kept of any singleton or peer.
+  [[nodiscard]] bool empty() const;
+
+private:
+  enum class phase : std::uint8_t { spawning, running, terminating, backing_off };
+  enum class hand_over_step : std::uint8_t { none, letting_go, answering, exiting };
+
+  struct handle_request {
+    peer_id peer;
+    std::uint64_t question;
+  };
+
+  struct singleton {
+    std::uint64_t number = 0;
+    registry::start_singleton order;
+    singleton_times times;
+    phase state = phase::spawning;
+    local_actor_id first_instance;
+    /// Its one timer. `state` and `step` say what it is for.
+    std::optional<time_point> due;
+
+    local_actor_id instance;
+    time_point spawned_at;
+    /// When the host last saw that the instance was in use.
+    time_point active_at;
+    /// A peer has got the handle of this instance.
+    bool used = false;
+    bool retires = false;
+
+    std::uint64_t failures = 0;
+    std::string last_failure;
+    duration pause{};
+
+    hand_over_step step = hand_over_step::none;
+    stop_reason reason = stop_reason::none;
+    /// When its last peer let go.
+    time_point released_at;
+    /// F1: it is killed, and is not restarted.
+    bool stopped = false;
+
+    /// The peers that have asked for its handle, and when each was asked to let go.
+    std::map<peer_id, std::optional<time_point>> holders;
+    /// Requests that wait for the next instance.
+    std::vector<handle_request> waiting;
+  };
+
+  struct peer_state {
+    /// The singletons that list it among their holders.
+    std::set<std::uint64_t> holds;
+    /// It must still be asked to let go of these.
+    std::deque<std::uint64_t> to_ask;
+    std::size_t unanswered = 0;
+    time_point answered_at = time_point::min();
+  };
+
+  [[nodiscard]] singleton* find(const term& name, token grant);
+  [[nodiscard]] const singleton* find(const term& name, token grant) const;
+  [[nodiscard]] singleton* find(local_actor_id instance);
+  void set_timer(singleton& hosted, std::optional<time_point> due);
+  void on_timer(time_point now, singleton& hosted);
+
+  /// Every failure passes here. Either the singleton backs off, or it ends.
+  void fail(time_point now, singleton& hosted, const std::string& reason);
+  /// Every end passes here. Destroys `hosted`.
+  void finish(time_point now, singleton& hosted, bool failed, std::string reason);
+
+  void answer_waiting(time_point now, singleton& hosted);
+  void deny_waiting(singleton& hosted);
+  /// Sets the timer for the next idle check, or retires the instance.
+  void plan_passivation(time_point now, singleton& hosted);
+
+  /// These three may destroy `hosted`.
+  void begin_hand_over(time_point now, singleton& hosted, stop_reason reason);
+  void continue_hand_over(time_point now, singleton& hosted);
+  void time_out_holders(time_point now, singleton& hosted);
+  void release(time_point now, singleton& hosted, peer_id peer);
+  void ask_to_let_go(time_point now, peer_id peer);
+
+  host_limits limits_;
+  std::map<std::uint64_t, singleton> all_;
+  std::uint64_t last_number_ = 0;
+  std::map<std::pair<term, token>, std::uint64_t> by_name_;
+  std::map<local_actor_id, std::uint64_t> by_first_instance_;
+  std::map<local_actor_id, std::uint64_t> by_instance_;
+  std::set<std::pair<time_point, std::uint64_t>> timers_;
+  std::map<peer_id, peer_state> peers_;
+  /// How many peers have an unanswered `ask_to_let_go`.
+  std::size_t peers_asked_ = 0;
+  std::vector<host_output::any> output_;
+};
+
+} // namespace paxtor::session

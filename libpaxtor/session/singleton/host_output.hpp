@@ -1,0 +1,153 @@
+#pragma once
+
+/// \file
+/// The outputs of session::host. Its driver carries them out in order.
+
+#include <cstddef>
+#include <cstdint>
+#include <string>
+#include <string_view>
+#include <variant>
+
+#include <paxtor/options.hpp>
+
+#include "libpaxtor/base/ids.hpp"
+#include "libpaxtor/base/term.hpp"
+#include "libpaxtor/base/time.hpp"
+#include "libpaxtor/registry/effects.hpp"
+
+namespace paxtor::session {
+
+/// A node that asks this host for handles, for as long as one link to it lasts. The driver picks
+/// the numbers, and gives a node a new one for each link.
+enum class peer_id : std::uint64_t {};
+
+/// The reasons with which a host reports a passivation. They reach callers' nodes in `name_gone`.
+inline constexpr std::string_view ended_idle = "it was idle";
+inline constexpr std::string_view ended_retired = "it retired";
+
+namespace host_output {
+
+// -- for instances --------------------------------------------------------------------------------
+
+/// Make an instance. The driver answers with `on_spawned` or `on_spawn_failed`.
+struct spawn {
+  registry::start_singleton order;
+};
+
+/// Has the instance had a message since the last check, or has it work left? The driver answers
+/// with `on_idle_checked`.
+struct check_idle {
+  local_actor_id instance;
+};
+
+/// Has the instance requests that it has not answered? The driver answers with
+/// `on_requests_checked`.
+struct check_requests {
+  local_actor_id instance;
+};
+
+/// Send the instance an exit message behind everything in its mailbox.
+struct ask_to_exit {
+  term name;
+  local_actor_id instance;
+  stop_reason reason;
+  /// The host has stopped waiting for requests that are still open.
+  bool requests_open = false;
+};
+
+/// End the instance at once.
+struct kill {
+  term name;
+  local_actor_id instance;
+  stop_reason reason;
+  /// It was asked to exit, and its time is up.
+  bool overdue = false;
+};
+
+// -- for peers ------------------------------------------------------------------------------------
+
+/// The answers to `on_handle_request`. After a denial, this token takes no more messages.
+struct give_handle {
+  peer_id peer;
+  std::uint64_t question;
+  local_actor_id instance;
+};
+struct deny_handle {
+  peer_id peer;
+  std::uint64_t question;
+};
+
+/// Ask the peer to stop sending. The driver passes its answer to `on_let_go`.
+struct ask_to_let_go {
+  peer_id peer;
+  term name;
+  token grant;
+};
+
+// -- for the node's agent -------------------------------------------------------------------------
+
+/// The agent knows a singleton by its first instance, also after restarts.
+struct started {
+  term name;
+  token grant;
+  local_actor_id first_instance;
+  std::string type;
+};
+struct start_failed {
+  term name;
+  token grant;
+  std::string reason;
+};
+/// No instance runs under this token any more, and none will.
+struct ended {
+  term name;
+  token grant;
+  bool failed = false;
+  std::string reason;
+};
+
+// -- news -----------------------------------------------------------------------------------------
+
+/// The singleton has failed, and the host restarts it after `pause`.
+struct backing_off {
+  term name;
+  token grant;
+  std::uint64_t failures = 0; ///< in a row, with this one
+  std::string reason;
+  duration pause{};
+};
+
+/// The singleton runs again. The other members repeat the last `backing_off`.
+struct restarted {
+  term name;
+  token grant;
+  std::uint64_t failures = 0;
+  std::string reason;
+  duration pause{};
+  local_actor_id instance;
+};
+
+/// A hand-over has begun, or has got another reason.
+struct handing_over {
+  term name;
+  token grant;
+  local_actor_id instance; ///< not valid() if none runs
+  stop_reason reason;
+  std::size_t peers = 0; ///< those that must still let go
+};
+
+/// A peer has not let go in time. Messages that it still sends may be lost.
+struct peer_timed_out {
+  term name;
+  token grant;
+  peer_id peer;
+};
+
+using any = std::variant<spawn, check_idle, check_requests, ask_to_exit, kill, give_handle,
+                         deny_handle, ask_to_let_go, started, start_failed, ended, backing_off,
+                         restarted, handing_over, peer_timed_out>;
+
+} // namespace host_output
+
+} // namespace paxtor::session

@@ -1,0 +1,402 @@
+// session::host alone: the test plays the agent, the instances and the peers.
+
+#include "libpaxtor/session/singleton/host.hpp"
+
+#include <chrono>
+#include <cstdint>
+#include <string>
+#include <variant>
+#include <vector>
+
+#include <doctest/doctest.h>
+
+#include "libpaxtor/base/codec.hpp"
+
+namespace host_test {
+
+using namespace paxtor;
+using namespace std::chrono_literals;
+namespace out = session::host_output;
+using session::peer_id;
+
+namespace {
+
+constexpr peer_id alice{1};
+constexpr peer_id bob{2};
+constexpr token grant{7};
+constexpr local_actor_id first{1};
+constexpr local_actor_id second{2};
+constexpr session::singleton_times idle_times{.idle_timeout = 8s};
+
+term name_of(std::uint64_t number) {
+  return term::from_canonical(std::to_string(number));
+}
+
+struct hand_over_of_release {
+  term name;
+  token grant;
+  void fields(auto& archive) { archive(name, grant); }
+};
+
+struct fixture {
+  session::host host;
+  time_point now{1h};
+  const term name = name_of(1);
+  std::vector<out::any> outputs;
+
+  explicit fixture(session::host_limits limits = {}) : host(limits) {}
+
+  /// Removes the outputs of this kind, and returns them.
+  template <class Output>
+  std::vector<Output> take() {
+    for (auto& output : host.take_output())
+      outputs.push_back(std::move(output));
+    std::vector<Output> result;
+    std::erase_if(outputs, [&](const out::any& output) {
+      const auto* wanted = std::get_if<Output>(&output);
+      if (wanted != nullptr)
+        result.push_back(*wanted);
+      return wanted != nullptr;
+    });
+    return result;
+  }
+
+  template <class Output>
+  Output take_one() {
+    const auto all = take<Output>();
+    REQUIRE(all.size() == 1);
+    return all.front();
+  }
+
+  void order(std::uint64_t number = 1) {
+    registry::start_singleton order{name_of(number), grant, {}};
+    order.spec.restart = registry::restart_policy::on_failure;
+    host.on_start(order);
+  }
+
+  /// The first instance of singleton n has the id n.
+  void start(const session::singleton_times& times = {}, std::uint64_t number = 1) {
+    order(number);
+    take_one<out::spawn>();
+    host.on_spawned(now, name_of(number), grant, local_actor_id{number}, times);
+    take_one<out::started>();
+  }
+
+  void ask(peer_id peer, std::uint64_t number = 1) {
+    host.on_handle_request(now, peer, 5, name_of(number), grant);
+  }
+
+  void hand_over(std::uint64_t number = 1) { host.on_hand_over(now, {name_of(number), grant}); }
+
+  void pass(duration time) {
+    now += time;
+    host.tick(now);
+  }
+
+  /// Advances to the next timer, and returns how long that took.
+  duration wake() {
+    const auto time = host.next_wake().value_or(now) - now;
+    pass(time);
+    return time;
+  }
+
+  /// Answers that no request is open, and expects the exit message.
+  out::ask_to_exit exit() {
+    host.on_requests_checked(now, take_one<out::check_requests>().instance, false);
+    return take_one<out::ask_to_exit>();
+  }
+};
+
+} // namespace
+
+TEST_CASE("singleton host: a repeated order makes no second instance") {
+  fixture f;
+  f.order();
+  f.order();
+  f.take_one<out::spawn>();
+  CHECK(f.take<out::started>().empty());
+  f.host.on_spawned(f.now, f.name, grant, first, {});
+  f.order();
+  CHECK(f.take<out::started>().size() == 2);
+  CHECK(f.take<out::spawn>().empty());
+}
+
+TEST_CASE("singleton host: a failed first spawn is reported, and not retried") {
+  fixture f;
+  f.order();
+  f.host.on_spawn_failed(f.now, f.name, grant, "no type");
+  CHECK(f.take_one<out::start_failed>().reason == "no type");
+  CHECK(f.take<out::ended>().empty());
+  CHECK(f.host.empty());
+}
+
+TEST_CASE("singleton host: the pause doubles up to its bound, and is reset by a long run") {
+  fixture f;
+  const session::singleton_times times{100ms, 500ms};
+  f.start(times);
+  auto instance = first;
+  const auto fail_after = [&](duration run) {
+    f.pass(run);
+    f.host.on_exited(f.now, instance, true, "boom");
+    const auto news = f.take_one<out::backing_off>();
+    CHECK(f.host.failures_of(f.now, f.name, grant)
+          == singleton_failures{news.failures,
+                                std::chrono::duration_cast<std::chrono::milliseconds>(news.pause),
+                                "boom"});
+    f.pass(news.pause - 1us);
+    CHECK(f.take<out::spawn>().empty());
+    f.pass(1us);
+    f.take_one<out::spawn>();
+    instance = instance.next();
+    f.host.on_spawned(f.now, f.name, grant, instance, times);
+    CHECK(f.take_one<out::restarted>().failures == news.failures);
+    return news.pause;
+  };
+  for (const duration pause : {100ms, 200ms, 400ms, 500ms, 500ms})
+    CHECK(fail_after(499ms) == pause);
+  CHECK(f.host.failures_of(f.now + 500ms, f.name, grant) == singleton_failures{});
+  CHECK(fail_after(500ms) == 100ms);
+  CHECK(f.take<out::started>().empty());
+  f.host.on_exited(f.now, instance, false, "done");
+  CHECK_FALSE(f.take_one<out::ended>().failed);
+  CHECK(f.host.empty());
+}
+
+TEST_CASE("singleton host: a request for the handle waits for the next instance") {
+  fixture f;
+  f.start();
+  f.host.on_terminating(first);
+  f.ask(alice);
+  f.host.on_exited(f.now, first, true, "boom");
+  f.ask(bob);
+  f.host.on_peer_gone(f.now, bob);
+  f.wake();
+  f.host.on_spawn_failed(f.now, f.name, grant, "no luck");
+  CHECK(f.wake() == 200ms);
+  CHECK(f.take<out::give_handle>().empty());
+  f.host.on_spawned(f.now, f.name, grant, second, {});
+  const auto given = f.take_one<out::give_handle>();
+  CHECK((given.peer == alice && given.instance == second));
+  CHECK(f.take<out::deny_handle>().empty());
+}
+
+TEST_CASE("singleton host: a stop ends a singleton in every state") {
+  fixture f;
+  f.start();
+  const auto stop = [&f] { f.host.on_stop(f.now, first, stop_reason::leave, "it leaves"); };
+  SUBCASE("running") {
+    stop();
+    CHECK(f.take_one<out::kill>().reason == stop_reason::leave);
+    f.host.on_exited(f.now, first, true, "killed");
+  }
+  SUBCASE("backing off") {
+    f.host.on_exited(f.now, first, true, "boom");
+    f.ask(alice);
+    stop();
+    f.take_one<out::deny_handle>();
+  }
+  SUBCASE("restarting") {
+    f.host.on_exited(f.now, first, true, "boom");
+    f.wake();
+    stop();
+    CHECK(f.take<out::ended>().empty());
+    f.host.on_spawned(f.now, f.name, grant, second, {});
+    CHECK(f.take_one<out::kill>().instance == second);
+    f.host.on_exited(f.now, second, true, "killed");
+  }
+  SUBCASE("waiting for a peer") {
+    f.ask(alice);
+    f.hand_over();
+    stop();
+    f.take_one<out::kill>();
+    f.host.on_exited(f.now, first, true, "killed");
+  }
+  CHECK(f.take_one<out::ended>().failed);
+  CHECK(f.host.empty());
+}
+
+TEST_CASE("singleton host: a hand-over waits for peers, then for requests, then for the exit") {
+  fixture f;
+  f.start();
+  f.ask(alice);
+  f.ask(bob);
+  f.hand_over();
+  f.hand_over();
+  CHECK(f.take_one<out::handing_over>().peers == 2);
+  CHECK(f.take<out::ask_to_let_go>().size() == 2);
+  f.ask(peer_id{3});
+  f.take_one<out::deny_handle>();
+  f.host.on_let_go(f.now, alice, f.name, grant);
+  CHECK(f.take<out::check_requests>().empty());
+  f.host.on_peer_gone(f.now, bob);
+  f.take_one<out::check_requests>();
+  const auto released = f.now;
+  f.host.on_requests_checked(f.now, first, true);
+  CHECK(f.take<out::ask_to_exit>().empty());
+  SUBCASE("it answers") {
+    CHECK(f.wake() == 1ms);
+    CHECK_FALSE(f.exit().requests_open);
+  }
+  SUBCASE("it never answers") {
+    for (int checks = 0; f.now - released < 15s; ++checks) {
+      REQUIRE(checks < 50);
+      f.wake();
+      f.host.on_requests_checked(f.now, f.take_one<out::check_requests>().instance, true);
+    }
+    CHECK(f.now - released == 15s);
+    CHECK(f.take_one<out::ask_to_exit>().requests_open);
+  }
+  f.wake();
+  CHECK(f.now - released == 30s);
+  CHECK(f.take_one<out::kill>().overdue);
+  f.host.on_exited(f.now, first, true, "killed");
+  f.take_one<out::ended>();
+  CHECK(f.host.empty());
+}
+
+TEST_CASE("singleton host: a hand-over ends a singleton that has failed") {
+  fixture f;
+  f.start();
+  f.host.on_exited(f.now, first, true, "boom");
+  f.ask(alice);
+  SUBCASE("in its back-off") {
+    f.host.on_hand_over(f.now, {f.name, grant, stop_reason::stop});
+    f.pass(1s);
+    CHECK(f.take<out::spawn>().empty());
+    CHECK(f.take<out::ended>().empty());
+    f.host.on_let_go(f.now, alice, f.name, grant);
+  }
+  SUBCASE("while it restarts") {
+    f.wake();
+    f.host.on_hand_over(f.now, {f.name, grant, stop_reason::stop});
+    f.host.on_let_go(f.now, alice, f.name, grant);
+    f.host.on_spawned(f.now, f.name, grant, second, {});
+    CHECK(f.exit().reason == stop_reason::stop);
+    f.host.on_exited(f.now, second, false, "done");
+  }
+  f.take_one<out::deny_handle>();
+  CHECK_FALSE(f.take_one<out::ended>().failed);
+  CHECK(f.host.empty());
+}
+
+TEST_CASE("singleton host: a silent peer times out, and a busy one does not") {
+  fixture f{{.open_let_gos = 2}};
+  for (std::uint64_t number = 1; number <= 3; ++number) {
+    f.start({}, number);
+    f.ask(alice, number);
+    f.hand_over(number);
+  }
+  CHECK(f.take<out::ask_to_let_go>().size() == 2);
+  f.pass(4s);
+  f.host.on_let_go(f.now, alice, name_of(1), grant);
+  CHECK(f.take_one<out::ask_to_let_go>().name == name_of(3));
+  CHECK(f.exit().instance == first);
+  f.pass(5s - 1us);
+  CHECK(f.take<out::peer_timed_out>().empty());
+  f.pass(1us);
+  CHECK(f.take<out::peer_timed_out>().size() == 2);
+  CHECK(f.take<out::check_requests>().size() == 2);
+}
+
+TEST_CASE("singleton host: an instance is passivated when it has been idle for its timeout") {
+  fixture f;
+  f.start(idle_times);
+  f.ask(alice);
+  const auto check = [&f](bool active) {
+    CHECK(f.wake() == 2s);
+    f.host.on_idle_checked(f.now, f.take_one<out::check_idle>().instance, active);
+  };
+  for (const bool active : {false, false, false, true, false, false, false})
+    check(active);
+  CHECK(f.take<out::handing_over>().empty());
+  check(false);
+  CHECK(f.take_one<out::handing_over>().reason == stop_reason::idle);
+  f.take_one<out::ask_to_let_go>();
+  f.host.on_let_go(f.now, alice, f.name, grant);
+  CHECK(f.exit().reason == stop_reason::idle);
+  f.host.on_exited(f.now, first, false, "user_shutdown");
+  CHECK(f.take_one<out::ended>().reason == session::ended_idle);
+  CHECK(f.host.empty());
+}
+
+TEST_CASE("singleton host: a new instance is not passivated before its first peer has come") {
+  fixture f;
+  SUBCASE("idle") {
+    f.start({.idle_timeout = 1ms});
+    CHECK(f.wake() == 5s);
+    f.host.on_idle_checked(f.now, first, false);
+  }
+  SUBCASE("it retires, and no peer comes") {
+    f.start();
+    f.host.on_retire(f.now, first);
+    CHECK(f.take<out::handing_over>().empty());
+    CHECK(f.wake() == 5s);
+  }
+  SUBCASE("it retires, and a peer comes") {
+    f.start();
+    f.host.on_retire(f.now, first);
+    f.ask(alice);
+    f.take_one<out::give_handle>();
+    f.take_one<out::ask_to_let_go>();
+  }
+  f.take_one<out::handing_over>();
+}
+
+TEST_CASE("singleton host: an order during a passivation changes only the reason") {
+  fixture f;
+  f.start();
+  f.ask(alice);
+  f.host.on_retire(f.now, first);
+  f.hand_over();
+  f.host.on_retire(f.now, first);
+  f.take_one<out::ask_to_let_go>();
+  f.host.on_let_go(f.now, alice, f.name, grant);
+  CHECK(f.exit().reason == stop_reason::drain);
+}
+
+TEST_CASE("singleton host: many singletons are passivated in bounded steps, and leave nothing") {
+  // With a quadratic step, this would take hours.
+  constexpr std::uint64_t count = 20'000;
+  const session::host_limits limits;
+  fixture f;
+  for (std::uint64_t number = 1; number <= count; ++number) {
+    f.start(idle_times, number);
+    f.ask(alice, number);
+    f.ask(peer_id{10 + number}, number);
+    f.host.on_peer_gone(f.now, peer_id{10 + number});
+    REQUIRE(f.take<out::give_handle>().size() == 2);
+  }
+  f.now += 8s;
+  for (std::uint64_t checked = 0; checked < count; checked += limits.timers_at_once) {
+    f.host.tick(f.now);
+    const auto checks = f.take<out::check_idle>();
+    REQUIRE(checks.size() == limits.timers_at_once);
+    for (const auto& check : checks)
+      f.host.on_idle_checked(f.now, check.instance, false);
+    f.take<out::handing_over>();
+  }
+  for (std::uint64_t ended = 0; ended < count; ended += f.take<out::ended>().size()) {
+    const auto asked = f.take<out::ask_to_let_go>();
+    REQUIRE(asked.size() == limits.open_let_gos);
+    for (const auto& question : asked)
+      f.host.on_let_go(f.now, alice, question.name, grant);
+    for (const auto& check : f.take<out::check_requests>())
+      f.host.on_requests_checked(f.now, check.instance, false);
+    for (const auto& exit : f.take<out::ask_to_exit>())
+      f.host.on_exited(f.now, exit.instance, false, "");
+  }
+  CHECK(f.host.empty());
+}
+
+TEST_CASE("singleton host: the order of a drain has the bytes of release a24e44a") {
+  const auto bytes = encode(hand_over_of_release{name_of(1), grant});
+  CHECK(encode(registry::hand_over{name_of(1), grant}) == bytes);
+  registry::hand_over order;
+  CHECK((decode(bytes, order) && order.reason == stop_reason::drain));
+  const auto stop = encode(registry::hand_over{name_of(1), grant, stop_reason::stop});
+  CHECK((decode(stop, order) && order.reason == stop_reason::stop));
+  hand_over_of_release old;
+  CHECK((decode(stop, old) && old.grant == grant));
+}
+
+} // namespace host_test
