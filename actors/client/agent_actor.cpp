@@ -355,7 +355,7 @@ void agent_actor::take(const session::fence& what) {
     setup_.peers->numbers().agent.fences.add();
   }
   // First all of them, then a word about it.
-  std::size_t blocking = 0;
+  net::actor_set blocked;
   for (auto id : what.owners) {
     const auto known = owners_.find(id.value);
     const auto owner =
@@ -364,11 +364,15 @@ void agent_actor::take(const session::fence& what) {
       continue;
     net::kill(owner);
     if (net::blocks(owner))
-      ++blocking;
+      blocked.insert(owner.get());
   }
   if (!what.singletons.empty())
     send(host_, stop_singletons{what.singletons, what.reason,
                                 leaving_ ? stop_reason::leave : stop_reason::lease_lost});
+  // F1: a blocking owner cannot be killed, so it must not wait for an answer through a handle.
+  const auto blocking = blocked.size();
+  if (blocking > 0)
+    setup_.names->refuse_requests_of(blocked);
   // That they end with their node's stay is what its program wants.
   const auto say = leaving_ && blocking == 0 ? &net::logger::info : &net::logger::warn;
   (log_.*say)(blocking == 0 ? "killing lock owners and singletons"

@@ -95,6 +95,7 @@ private:
   struct release_in_progress {
     detail::forced_release request;
     std::optional<std::chrono::milliseconds> deadline;
+    local_actor_id asker;
     std::optional<lock_holder> holder{};
   };
 
@@ -166,6 +167,8 @@ private:
   /// True if it was the answer to a proof of our own.
   bool settle_proof(session::request_id id, const std::string& problem);
   [[nodiscard]] std::optional<pending> take_pending(session::request_id id);
+  /// The asking actor. Not valid(): it is not an actor of this process.
+  [[nodiscard]] local_actor_id local_sender();
   /// The asking actor, watched from now on. Null: it is not an actor of this process.
   [[nodiscard]] std::optional<local_actor_id> watch_sender();
 

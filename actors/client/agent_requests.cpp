@@ -60,10 +60,15 @@ caf::message_handler agent_actor::requests() {
   };
 }
 
-std::optional<local_actor_id> agent_actor::watch_sender() {
+local_actor_id agent_actor::local_sender() {
   const auto& sender = current_sender();
-  if (!sender || sender->node() != system().node())
+  return local_actor_id{sender && sender->node() == system().node() ? sender->id() : 0};
+}
+
+std::optional<local_actor_id> agent_actor::watch_sender() {
+  if (!local_sender().valid())
     return std::nullopt;
+  const auto& sender = current_sender();
   const auto id = sender->id();
   // Once for each: its end says `owner_exited`, whatever it holds by then.
   const auto address = caf::actor_cast<caf::actor_addr>(sender);
@@ -84,16 +89,17 @@ caf::result<caf::message> agent_actor::on_call(time_point now, const detail::cal
   if (const auto* command = std::get_if<registry::command>(&call.request))
     return submit(now, *command, call);
   const auto deadline = deadline_at(now, call.deadline);
+  const auto asker = local_sender();
   if (const auto* query = std::get_if<registry::query>(&call.request))
-    return wait_for(agent_->ask(now, *query, deadline));
+    return wait_for(agent_->ask(now, *query, deadline, asker));
   if (const auto* change = std::get_if<session::change_voters>(&call.request))
-    return wait_for(agent_->change(now, *change, deadline));
+    return wait_for(agent_->change(now, *change, deadline, asker));
   if (const auto* release = std::get_if<detail::forced_release>(&call.request)) {
     // F4: the operator's word is about a session that silence has ended. The key tells which.
-    const auto id = agent_->ask(now, registry::query_why{release->key}, deadline);
+    const auto id = agent_->ask(now, registry::query_why{release->key}, deadline, asker);
     auto result = wait_for(id);
     waiting_.at(id).release =
-      std::make_unique<release_in_progress>(release_in_progress{*release, call.deadline});
+      std::make_unique<release_in_progress>(release_in_progress{*release, call.deadline, asker});
     return result;
   }
   return std::get<caf::error>(call.request);
@@ -115,8 +121,8 @@ caf::result<caf::message> agent_actor::submit(time_point now, registry::command 
   } else if (const auto* name = std::get_if<registry::resolve>(&command)) {
     resolver_->glanced_at(now, name->name);
   }
-  return wait_for(agent_->submit(now, std::move(command), deadline_at(now, call.deadline)),
-                  owning.value);
+  const auto deadline = deadline_at(now, call.deadline);
+  return wait_for(agent_->submit(now, std::move(command), deadline, local_sender()), owning.value);
 }
 
 void agent_actor::release_holder(pending one, const lock_report& why) {
@@ -132,7 +138,8 @@ void agent_actor::release_holder(pending one, const lock_report& why) {
   proof.node = node_id{why.holder->node_id};
   proof.proof = end_reason::forced;
   proof.detail = "by " + request.by;
-  const auto id = agent_->prove_end(now_, proof, deadline_at(now_, one.release->deadline));
+  const auto id =
+    agent_->prove_end(now_, proof, deadline_at(now_, one.release->deadline), one.release->asker);
   waiting_.emplace(id, std::move(one));
 }
 

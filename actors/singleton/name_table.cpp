@@ -149,6 +149,24 @@ void name_table::close(const caf::error& why) {
     static_cast<singleton_proxy*>(handle->get())->cleanup(caf::error{why}, nullptr);
 }
 
+void name_table::refuse_requests_of(const net::actor_set& callers) {
+  std::vector<std::shared_ptr<proxy_state>> proxies;
+  std::vector<caf::strong_actor_ptr> links;
+  {
+    std::lock_guard guard{mutex_};
+    for (const auto& [key, proxy] : proxies_)
+      proxies.push_back(proxy);
+    for (const auto& [host, requests] : links_)
+      links.push_back(requests);
+  }
+  const auto why =
+    make_error(errc::ownership_lost, "the node stops its owners: the request was not delivered");
+  for (const auto& proxy : proxies)
+    proxy->refuse_requests_of(callers, why);
+  for (const auto& link : links)
+    static_cast<net::remote_requests*>(link->get())->give_up_requests_of(callers);
+}
+
 std::size_t name_table::size() const {
   std::lock_guard guard{mutex_};
   return proxies_.size();

@@ -59,6 +59,10 @@ public:
   /// This node leaves: every handle refuses messages with `why` and ends; so do those made later.
   void close(const caf::error& why);
 
+  /// F1: answers the requests of these actors that wait in a handle, or are open at another node.
+  /// It looks at all handles.
+  void refuse_requests_of(const net::actor_set& callers);
+
   /// News waits here, not in the resolver's mailbox: there the node's locks would stand behind that
   /// of all singletons of a host that has died.
   void tell(proxy_news what);

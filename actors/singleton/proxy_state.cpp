@@ -161,6 +161,22 @@ void proxy_state::refuse(const caf::error& why) {
     refused.swap(waiting_);
     asked_ = false;
   }
+  bounce_all(std::move(refused), why);
+}
+
+void proxy_state::refuse_requests_of(const net::actor_set& callers, const caf::error& why) {
+  messages refused;
+  {
+    std::lock_guard guard{mutex_};
+    for (auto& message : waiting_)
+      if (message->mid.is_request() && callers.contains(message->sender.get()))
+        refused.push_back(std::move(message));
+    std::erase(waiting_, nullptr);
+  }
+  bounce_all(std::move(refused), why);
+}
+
+void proxy_state::bounce_all(messages refused, const caf::error& why) {
   for (auto& what : refused) {
     auto sender = what->sender; // The answer takes it along, and this may be its last reference.
     bounce(*what, why, nullptr);

@@ -76,6 +76,9 @@ public:
   void refuse(errc code, const std::string& why) override;
   [[nodiscard]] bool retire() override;
 
+  /// Answers the waiting requests of these actors with `why`. Other messages wait on.
+  void refuse_requests_of(const net::actor_set& callers, const caf::error& why);
+
   /// This node leaves: refuses everything from now on.
   void close(const caf::error& why);
 
@@ -103,6 +106,7 @@ private:
   /// F6: they may hold the last reference to a user's object or actor.
   void discard(messages dropped);
   void refuse(const caf::error& why);
+  void bounce_all(messages refused, const caf::error& why);
   /// False: it has ended, or the link to its node is down, and `what` is as it was.
   [[nodiscard]] bool pass_to(caf::actor_control_block* to, caf::mailbox_element_ptr& what,
                              net::executor* context) {

@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <chrono>
 #include <memory>
+#include <string>
 #include <utility>
 
 #include <caf/actor_clock.hpp>
@@ -40,9 +41,11 @@ bool was_answered_elsewhere([[maybe_unused]] const caf::strong_actor_ptr& caller
 #endif
 }
 
-caf::error outcome_unknown() {
-  return make_error(errc::outcome_unknown, "the link to the singleton's node closed before the "
-                                           "answer came: check before you resend the request");
+constexpr const char* link_closed = "the link to the singleton's node closed";
+
+caf::error outcome_unknown(const std::string& cause) {
+  return make_error(errc::outcome_unknown,
+                    cause + " before the answer came: check before you resend the request");
 }
 
 } // namespace
@@ -75,7 +78,7 @@ bool remote_requests::pass_on(caf::mailbox_element_ptr& what, caf::actor_control
     send_request(broker, caf::strong_actor_ptr{to}, std::move(what), context);
   else
     to->get()->enqueue(std::move(what), context);
-  give_up(std::move(stale));
+  give_up(std::move(stale), link_closed);
   return true;
 }
 
@@ -115,9 +118,9 @@ void remote_requests::take(caf::mailbox_element_ptr answer, executor* context) {
   hand_back(std::move(answer), std::move(one.asked), context);
 }
 
-void remote_requests::answer_unknown(request one, executor* context) {
+void remote_requests::answer_unknown(request one, const char* cause, executor* context) {
   hand_back(caf::make_mailbox_element(std::move(one.caller), one.id, std::move(one.behind),
-                                      outcome_unknown()),
+                                      outcome_unknown(cause)),
             nullptr, context);
 }
 
@@ -150,9 +153,9 @@ void remote_requests::take(caf::mailbox_element_ptr answer, executor*) {
     host_answered();
 }
 
-void remote_requests::answer_unknown(request one, executor* context) {
+void remote_requests::answer_unknown(request one, const char* cause, executor* context) {
   one.caller->enqueue(
-    caf::make_mailbox_element(std::move(one.asked), one.id.response_id(), outcome_unknown()),
+    caf::make_mailbox_element(std::move(one.asked), one.id.response_id(), outcome_unknown(cause)),
     context);
 }
 
@@ -166,15 +169,25 @@ auto remote_requests::take_stale(open_requests& from) -> requests {
   });
 }
 
-void remote_requests::give_up(requests which) {
+void remote_requests::give_up(requests which, const char* cause) {
   if (which.empty() || canary("LINKS_TAKE_ANSWERS"))
     return;
   // CAF says on its I/O thread that a link has ended. Leases pass there, so others do the work.
   home_system().spawn<caf::hidden>(
-    [all = std::make_shared<requests>(std::move(which))](caf::event_based_actor* self) {
+    [all = std::make_shared<requests>(std::move(which)), cause](caf::event_based_actor* self) {
       for (auto& one : *all)
-        answer_unknown(std::move(one), self->context());
+        answer_unknown(std::move(one), cause, self->context());
     });
+}
+
+void remote_requests::give_up_requests_of(const actor_set& callers) {
+  requests theirs;
+  {
+    std::lock_guard guard{open_->mutex};
+    theirs = open_->all.take_if(
+      [&callers](const request& open) { return callers.contains(open.caller.get()); });
+  }
+  give_up(std::move(theirs), "the node stopped its owners");
 }
 
 void remote_requests::host_answered() {
@@ -212,7 +225,7 @@ std::uint64_t remote_requests::end() {
     std::lock_guard all{open_->mutex};
     left = open_->all.link_ended(this);
   }
-  give_up(std::move(left));
+  give_up(std::move(left), link_closed);
   cleanup(caf::exit_reason::remote_link_unreachable, nullptr);
   return lost;
 }

@@ -45,6 +45,9 @@ public:
   /// An answer: of the host, or on its way back.
   void take(caf::mailbox_element_ptr answer, executor* context) override;
 
+  /// Answers the open requests of these actors with errc::outcome_unknown. The link stays.
+  void give_up_requests_of(const actor_set& callers);
+
   /// Answers all that is open. How many other messages may be lost: the host has not said that it
   /// has them.
   std::uint64_t end();
@@ -84,8 +87,8 @@ private:
   [[nodiscard]] bool remember(caf::mailbox_element& what, caf::actor_control_block* to,
                               requests& stale);
   /// Answers them: nobody knows what became of them.
-  void give_up(requests which);
-  static void answer_unknown(request one, executor* context);
+  void give_up(requests which, const char* cause);
+  static void answer_unknown(request one, const char* cause, executor* context);
   void host_answered();
   void ask_host();
 

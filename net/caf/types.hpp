@@ -4,6 +4,7 @@
 /// Names for what two versions of CAF call differently.
 
 #include <cstdint>
+#include <set>
 #include <string>
 #include <utility>
 #include <vector>
@@ -68,5 +69,8 @@ inline constexpr std::uint32_t caf_version =
   return caf::make_mailbox_element(std::move(sender), id, std::move(what));
 #endif
 }
+
+/// Actors by their identity. It keeps none of them alive.
+using actor_set = std::set<const caf::actor_control_block*>;
 
 } // namespace paxtor::net

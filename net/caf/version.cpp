@@ -8,6 +8,10 @@
 
 #include "net/caf/passive_actor.hpp"
 
+#if CAF_VERSION_MAJOR < 1
+#include <caf/upstream_msg.hpp>
+#endif
+
 namespace paxtor::net {
 
 namespace {
@@ -38,6 +42,45 @@ struct after_exit final : caf::attachable {
 };
 #endif
 
+caf::mailbox_element_ptr kill_message(const caf::actor_addr& target,
+                                      caf::message_priority priority) {
+  return make_element(nullptr, caf::make_message_id(priority),
+                      caf::make_message(caf::exit_msg{target, caf::exit_reason::kill}));
+}
+
+#if CAF_VERSION_MAJOR < 1
+/// While an actor of CAF 0.17 awaits an answer, it skips all ordinary messages, also `kill`. But it
+/// still reads its queue of stream acknowledgements. This element goes there. When the actor looks
+/// at it, on its own thread and between two handlers, the element makes it handle a `kill`, as CAF
+/// 1.x does. The content names no stream, so CAF then drops it.
+class kill_past_await final : public caf::mailbox_element {
+public:
+  explicit kill_past_await(caf::scheduled_actor* target)
+      : caf::mailbox_element(
+        nullptr, caf::make_message_id().with_category(caf::message_id::upstream_message_category),
+        {}),
+        target_(target),
+        content_(make_element(nullptr, caf::make_message_id(),
+                              caf::make_message(caf::make<caf::upstream_msg::drop>({}, {})))) {}
+
+  caf::type_erased_tuple& content() override {
+    if (target_->current_mailbox_element() == this)
+      target_->categorize(*kill_message(target_->address(), caf::message_priority::high));
+    return content_->content();
+  }
+  const caf::type_erased_tuple& content() const override { return content_->content(); }
+  caf::message move_content_to_message() override { return content_->move_content_to_message(); }
+  caf::message copy_content_to_message() const override {
+    return content_->copy_content_to_message();
+  }
+
+private:
+  /// It owns the mailbox, and so outlives this element.
+  caf::scheduled_actor* target_;
+  caf::mailbox_element_ptr content_;
+};
+#endif
+
 /// Names the two halves of a link, which CAF protects.
 struct link_access : monitorable {
   using monitorable::add_backlink;
@@ -51,6 +94,17 @@ void thread_failed([[maybe_unused]] caf::actor_system& sys, [[maybe_unused]] boo
   sys.dec_detached_threads();
   if (counted)
     sys.registry().dec_running();
+#endif
+}
+
+void kill(const caf::strong_actor_ptr& who) {
+  // Twice: an actor that has awaited an answer may look again only at messages of that priority.
+  for (const auto priority : {caf::message_priority::high, caf::message_priority::normal})
+    who->enqueue(kill_message(who->address(), priority), nullptr);
+#if CAF_VERSION_MAJOR < 1
+  auto* target = dynamic_cast<caf::scheduled_actor*>(who->get());
+  if (target != nullptr)
+    who->enqueue(caf::mailbox_element_ptr{new kill_past_await(target)}, nullptr);
 #endif
 }
 

@@ -52,16 +52,9 @@ template <class Actor, class... Ts>
   return who->get()->getf(caf::abstract_actor::is_blocking_flag);
 }
 
-/// F1: ends it before all that waits in its mailbox, and cannot be trapped. Twice: while an actor
-/// awaits an answer it sets aside what else comes, and once it has that, it looks again only at
-/// messages of the answer's priority.
-inline void kill(const caf::strong_actor_ptr& who) {
-  for (const auto urgency : {caf::message_priority::high, caf::message_priority::normal})
-    who->enqueue(
-      make_element(nullptr, caf::make_message_id(urgency),
-                   caf::make_message(caf::exit_msg{who->address(), caf::exit_reason::kill})),
-      nullptr);
-}
+/// F1: ends an event-based actor before all that waits in its mailbox, also while it awaits an
+/// answer. It cannot be trapped. A blocking actor only gets the exit message.
+void kill(const caf::strong_actor_ptr& who);
 
 /// Whether it has ended; then it takes no message any more.
 [[nodiscard]] inline bool has_ended(caf::actor_control_block* who) {

@@ -124,7 +124,7 @@ void actor_model::do_put(local_actor_id id, actor& who, const step& what) {
     who.known_to_agent = true;
   }
   (void)node_.request("put by a" + to_string(id), [&](session::agent& a, time_point t) {
-    auto r = a.submit(t, command, deadline);
+    auto r = a.submit(t, command, deadline, id);
     auto& about = asked_[r];
     about.who = id;
     about.put_key = key.text();
@@ -153,7 +153,7 @@ void actor_model::do_ask(local_actor_id id, actor& who, const step& what) {
     about.must_exist = all_.puts.known(key.text());
   }
   (void)node_.request("ask by a" + to_string(id), [&](session::agent& a, time_point t) {
-    auto r = a.ask(t, question, deadline);
+    auto r = a.ask(t, question, deadline, id);
     asked_[r] = about;
     who.waits_for = r;
     return r;

@@ -43,9 +43,9 @@ void agent::begin(time_point now) {
 // -- the node's actors ----------------------------------------------------------------------------
 
 request_id agent::submit(time_point now, registry::command command,
-                         std::optional<time_point> deadline) {
+                         std::optional<time_point> deadline, local_actor_id asker) {
   begin(now);
-  const auto id = requests_.admit(request_for(std::move(command), deadline));
+  const auto id = requests_.admit(request_for(std::move(command), deadline), asker);
   // V1: a renewal tells whether the level has been raised.
   if (table_.is_held(id) && session_.connected())
     cycle_.ask_for_sync();
@@ -56,7 +56,7 @@ request_id agent::acquire(time_point now, local_actor_id actor, std::vector<term
                           acquire_options options) {
   registry::acquire command{{},           actor,        std::move(keys),
                             options.mode, options.kind, std::move(options.note)};
-  return submit(now, std::move(command), options.deadline);
+  return submit(now, std::move(command), options.deadline, actor);
 }
 
 void agent::owner_exited(time_point now, local_actor_id actor, std::string reason) {
@@ -100,20 +100,22 @@ void agent::singleton_exited(time_point now, const term& name, token grant, bool
     cycle_.progress();
 }
 
-request_id agent::ask(time_point now, registry::query what, std::optional<time_point> deadline) {
+request_id agent::ask(time_point now, registry::query what, std::optional<time_point> deadline,
+                      local_actor_id asker) {
   begin(now);
-  return requests_.admit(ask_request{std::move(what), deadline});
+  return requests_.admit(ask_request{std::move(what), deadline}, asker);
 }
 
 request_id agent::prove_end(time_point now, registry::certify_end proof,
-                            std::optional<time_point> deadline) {
+                            std::optional<time_point> deadline, local_actor_id asker) {
   begin(now);
-  return requests_.admit(ask_request{std::move(proof), deadline});
+  return requests_.admit(ask_request{std::move(proof), deadline}, asker);
 }
 
-request_id agent::change(time_point now, change_voters what, std::optional<time_point> deadline) {
+request_id agent::change(time_point now, change_voters what, std::optional<time_point> deadline,
+                         local_actor_id asker) {
   begin(now);
-  return requests_.admit(ask_request{std::move(what), deadline});
+  return requests_.admit(ask_request{std::move(what), deadline}, asker);
 }
 
 void agent::cancel(time_point now, request_id id) {

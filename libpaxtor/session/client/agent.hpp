@@ -46,12 +46,16 @@ public:
   agent& operator=(const agent&) = delete;
 
   // -- the node's actors -------------------------------------------------------------------------
+  // `asker` is the actor of this node that waits for the outcome, if there is one. If a fence stops
+  // that actor, its requests fail instead of going over into the next session (F1).
+
   /// Sends a command in this node's session, and fills in its origin. An acquire ends as `granted`,
   /// a resolve as `located`, any other as `replied` with its `reply` type; or else as `failed`.
   /// V1: it fails as `invalid` if it needs a higher feature level than the cluster has.
   /// REQUIRES: the command has an origin. If an actor owns it, the caller watches that actor and
   /// calls owner_exited once when it ends.
-  request_id submit(time_point now, registry::command command, std::optional<time_point> deadline);
+  request_id submit(time_point now, registry::command command, std::optional<time_point> deadline,
+                    local_actor_id asker = {});
   /// Submits an acquire.
   request_id acquire(time_point now, local_actor_id actor, std::vector<term> keys,
                      acquire_options options);
@@ -72,15 +76,17 @@ public:
   void start_failed(time_point now, const term& name, token grant, std::string error);
   void singleton_exited(time_point now, const term& name, token grant, bool failed,
                         std::string reason);
-  request_id ask(time_point now, registry::query what, std::optional<time_point> deadline);
+  request_id ask(time_point now, registry::query what, std::optional<time_point> deadline,
+                 local_actor_id asker = {});
   /// F4: brings a proof that owners of another node have ended. Needs no session. `replied` with a
   /// release_report that names no holder, or `failed` as invalid with what is wrong with it.
   request_id prove_end(time_point now, registry::certify_end proof,
-                       std::optional<time_point> deadline);
+                       std::optional<time_point> deadline, local_actor_id asker = {});
 
   /// L6: asks the leader for a change of the voters, or who they are. Needs no session. `replied`
   /// with a voter_set: how things stand now.
-  request_id change(time_point now, change_voters what, std::optional<time_point> deadline);
+  request_id change(time_point now, change_voters what, std::optional<time_point> deadline,
+                    local_actor_id asker = {});
   void cancel(time_point now, request_id id);
   /// Cancels every request that has no outcome yet; `why` becomes the detail of its failure.
   void cancel_all(time_point now, const std::string& why);

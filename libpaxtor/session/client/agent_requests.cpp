@@ -15,6 +15,8 @@ namespace paxtor::session {
 
 namespace {
 
+constexpr const char* asker_is_stopped = "the node lost its session, and its owners are stopped";
+
 /// Questions are checked by the registry, which answers them with an error text.
 bool well_formed(const ask_request& x, std::string& why) {
   const auto* proof = std::get_if<registry::certify_end>(&x.what);
@@ -58,7 +60,7 @@ agent_requests::agent_requests(agent_io& io, const session_state& session, sessi
 
 // -- in and out -----------------------------------------------------------------------------------
 
-request_id agent_requests::admit(request what) {
+request_id agent_requests::admit(request what, local_actor_id asker) {
   const auto id = table_.next_id();
   const auto refuse = [&](errc code, std::string detail) {
     io_.tell(completion{failed{id, code, std::move(detail)}});
@@ -66,6 +68,8 @@ request_id agent_requests::admit(request what) {
   };
   if (session_.leave_by || session_.at == session_phase::left)
     return refuse(errc::not_joined, "this node is leaving the cluster, or has left it");
+  if (stopped_.contains(asker))
+    return refuse(errc::ownership_lost, asker_is_stopped);
   if (io_.commands.full() || table_.size() >= request_table::max_requests)
     return refuse(errc::overloaded, "too many requests are pending on this node: try again later");
   std::string why;
@@ -79,7 +83,7 @@ request_id agent_requests::admit(request what) {
   if (const auto* name = std::get_if<resolve_request>(&what);
       name != nullptr && names_.size() >= used_names::max_names && !names_.has(name->name))
     return refuse(errc::overloaded, "too many names are in use on this node");
-  queue(id, table_.add(id, std::move(what)));
+  queue(id, table_.add(id, std::move(what), asker));
   return id;
 }
 
@@ -131,6 +135,22 @@ void agent_requests::fail_all(errc code, const std::string& detail) {
     table_.fail(id, code, detail);
   }
   to_ask_.clear();
+}
+
+void agent_requests::stop(const fence& order) {
+  if (canary("STOPPED_ACTORS_WAIT"))
+    return;
+  stopped_.insert(order.owners.begin(), order.owners.end());
+  stopped_.insert(order.singletons.begin(), order.singletons.end());
+  for (const auto id : table_.asked_by(stopped_)) {
+    const auto number = io_.commands.number_of(id);
+    // The end of the session undoes an acquire, but no other command.
+    const bool may_be_done = std::holds_alternative<command_request>(*table_.find(id)) && number
+                             && io_.commands.find(*number)->ever_sent;
+    io_.commands.drop(id);
+    to_ask_.erase(id);
+    table_.fail(id, may_be_done ? errc::outcome_unknown : errc::ownership_lost, asker_is_stopped);
+  }
 }
 
 void agent_requests::session_lost() {

@@ -33,12 +33,17 @@ public:
                  used_names& names, request_table& table, duration tick);
 
   /// Its outcome is told, also if it is refused at once.
-  request_id admit(request what);
+  request_id admit(request what, local_actor_id asker);
   /// The deadline has passed, or it was cancelled.
   void give_up(request_id id, std::string why);
   /// No actor is left that wants the outcome.
   void owner_ended(local_actor_id actor);
   void fail_all(errc code, const std::string& detail);
+  /// F1: these actors are being stopped, and one that waits for an answer may not notice that. So
+  /// their open requests fail, and so do those that they make from now on.
+  void stop(const fence& order);
+  /// All actors that were being stopped have ended.
+  void forget_stopped() { stopped_.clear(); }
   /// F3: what had no effect in the session that is lost goes over into the next one.
   void session_lost();
 
@@ -82,6 +87,7 @@ private:
   duration tick_;
   /// Questions to be sent, for the first time or again.
   std::set<request_id> to_ask_;
+  std::set<local_actor_id> stopped_;
   resend_rule rule_;
   time_point look_again_at_{};
 };

@@ -53,19 +53,19 @@ std::uint64_t level_needed(const request& asked) {
                     asked);
 }
 
-const request& request_table::add(request_id id, request what) {
+const request& request_table::add(request_id id, request what, local_actor_id asker) {
   if (const auto deadline = deadline_of(what))
     deadlines_.insert({*deadline, id});
   if (const auto actor = actor_of(what))
     of_actors_.insert({*actor, id});
   if (std::holds_alternative<ask_request>(what))
     asks_.insert(id);
-  return all_.emplace(id, std::move(what)).first->second;
+  return all_.emplace(id, entry{std::move(what), asker}).first->second.asked;
 }
 
 request* request_table::find(request_id id) {
   const auto i = all_.find(id);
-  return i != all_.end() ? &i->second : nullptr;
+  return i != all_.end() ? &i->second.asked : nullptr;
 }
 
 std::vector<request_id> request_table::ids() const {
@@ -78,7 +78,7 @@ std::vector<request_id> request_table::ids() const {
 void request_table::complete(request_id id, completion what) {
   const auto done = all_.extract(id);
   PAXTOR_CHECK("I20", !done.empty());
-  const auto& was = done.mapped();
+  const auto& was = done.mapped().asked;
   if (const auto deadline = deadline_of(was))
     deadlines_.erase({*deadline, id});
   if (const auto actor = actor_of(was))
@@ -108,6 +108,14 @@ std::set<request_id> request_table::of_actor(local_actor_id actor) const {
   return all_with(of_actors_, actor);
 }
 
+std::vector<request_id> request_table::asked_by(const std::set<local_actor_id>& askers) const {
+  std::vector<request_id> result;
+  for (const auto& [id, open] : all_)
+    if (askers.contains(open.asker))
+      result.push_back(id);
+  return result;
+}
+
 std::set<request_id> request_table::of_name(const term& name) const {
   return all_with(of_names_, name);
 }
@@ -121,7 +129,7 @@ std::vector<request_id> request_table::take_held(std::uint64_t renewal) {
 }
 
 void request_table::queued(request_id id, seq number) {
-  std::get<acquire_request>(all_.at(id)).queued_as = number;
+  std::get<acquire_request>(all_.at(id).asked).queued_as = number;
   queued_[number] = id;
 }
 
@@ -132,13 +140,13 @@ request_id request_table::queued_as(seq number) const {
 
 void request_table::unqueue_all() {
   queued_.clear();
-  for (auto& [id, what] : all_)
-    if (auto* lock = std::get_if<acquire_request>(&what))
+  for (auto& [id, open] : all_)
+    if (auto* lock = std::get_if<acquire_request>(&open.asked))
       lock->queued_as = {};
 }
 
 void request_table::withdraw(request_id id, time_point give_up, std::string why) {
-  auto& lock = std::get<acquire_request>(all_.at(id));
+  auto& lock = std::get<acquire_request>(all_.at(id).asked);
   if (lock.deadline)
     deadlines_.erase({*lock.deadline, id});
   lock.withdrawing = true;

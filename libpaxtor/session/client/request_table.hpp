@@ -72,7 +72,8 @@ public:
   explicit request_table(agent_io& io) : io_(io) {}
 
   [[nodiscard]] request_id next_id() { return last_ = last_.next(); }
-  const request& add(request_id id, request what);
+  /// `asker`: the actor of this node that waits for the outcome. Not valid(): none is known.
+  const request& add(request_id id, request what, local_actor_id asker);
   /// Null: it has its outcome.
   [[nodiscard]] request* find(request_id id);
   [[nodiscard]] std::size_t size() const { return all_.size(); }
@@ -87,6 +88,8 @@ public:
 
   /// Those of this actor: its locks and the entries that it owns.
   [[nodiscard]] std::set<request_id> of_actor(local_actor_id actor) const;
+  /// Those that one of these actors waits for. It looks at all requests.
+  [[nodiscard]] std::vector<request_id> asked_by(const std::set<local_actor_id>& askers) const;
   /// The resolve_request `id` waits to hear where its singleton lives, from now on.
   void await_name(request_id id, const term& name) { of_names_.insert({name, id}); }
   /// Those that wait to hear where this singleton lives.
@@ -117,9 +120,14 @@ public:
   [[nodiscard]] std::optional<time_point> next_deadline() const;
 
 private:
+  struct entry {
+    request asked;
+    local_actor_id asker;
+  };
+
   agent_io& io_;
   request_id last_;
-  std::map<request_id, request> all_;
+  std::map<request_id, entry> all_;
   std::set<std::pair<time_point, request_id>> deadlines_;
   std::set<std::pair<local_actor_id, request_id>> of_actors_;
   std::set<std::pair<term, request_id>> of_names_;

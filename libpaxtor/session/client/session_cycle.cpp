@@ -199,8 +199,10 @@ void session_cycle::stop_all(const std::string& reason, bool strict_too) {
   all_.hosted.stop(order);
   if (canary("FENCE_STOPS_NOBODY"))
     return;
-  if (!order.owners.empty() || !order.singletons.empty())
-    io_.tell(std::move(order));
+  if (order.owners.empty() && order.singletons.empty())
+    return;
+  io_.tell(order);
+  all_.requests.stop(order);
 }
 
 void session_cycle::lose(const std::string& reason, bool over) {
@@ -288,6 +290,7 @@ void session_cycle::next_session() {
   }
   if (!canary("NEXT_SESSION_AT_ONCE"))
     PAXTOR_CHECK("I21", guarded() == 0);
+  all_.requests.forget_stopped();
   session_.id = session_id{};
   session_.lease.end();
   ++session_.nth;
