@@ -8,6 +8,7 @@
 #include "actors/api/legacy.hpp"
 #include "actors/api/module.hpp"
 #include "actors/common/limits.hpp"
+#include "actors/node/self_drain.hpp"
 #include "net/caf/types.hpp"
 #include "net/caf/version.hpp"
 
@@ -88,6 +89,12 @@ nlohmann::json cluster::counters() const {
 void cluster::leave() {
   if (impl_)
     impl_->leave();
+}
+
+caf::error cluster::drain_and_leave(std::chrono::milliseconds grace) {
+  if (!impl_)
+    return make_error(errc::not_joined, "this node has not joined the cluster");
+  return actors::drain_and_leave(*impl_, grace);
 }
 
 cluster cluster::of(caf::actor_system& sys) {

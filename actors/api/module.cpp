@@ -1,9 +1,11 @@
 #include "actors/api/module.hpp"
 
 #include <map>
+#include <system_error>
 
 #include <paxtor/error.hpp>
 
+#include "actors/node/self_drain.hpp"
 #include "libpaxtor/base/check.hpp"
 #include "net/telemetry/log.hpp"
 
@@ -50,6 +52,7 @@ void module::stop() {
   std::unique_ptr<http::door> door;
   {
     std::lock_guard guard{mutex_};
+    sigterm_.reset();
     last.swap(node_);
     door.swap(http_);
   }
@@ -69,6 +72,16 @@ std::shared_ptr<node> module::current() const {
   return current_.lock();
 }
 
+caf::error module::drain_on_sigterm(std::shared_ptr<node> joined, std::chrono::milliseconds grace) {
+  try {
+    sigterm_ = std::make_unique<sigterm_watch>(
+      [joined = std::move(joined), grace] { (void)drain_and_leave(*joined, grace); });
+    return {};
+  } catch (const std::system_error& ex) {
+    return make_error(errc::cannot_open, std::string{"cannot wait for SIGTERM: "} + ex.what());
+  }
+}
+
 caf::expected<std::shared_ptr<node>> module::join(const plan& what) {
   std::lock_guard guard{mutex_};
   if (node_ && !node_->leaving())
@@ -79,6 +92,7 @@ caf::expected<std::shared_ptr<node>> module::join(const plan& what) {
     return make_error(errc::timed_out, "lock owners or singletons from the previous join, as '"
                                          + node_->name()
                                          + "', are still running: stop them, then join again");
+  sigterm_.reset();
   if (node_)
     node_->stop();
   node_.reset();
@@ -101,6 +115,12 @@ caf::expected<std::shared_ptr<node>> module::join(const plan& what) {
     if (http_)
       http_->belongs_to(started);
   });
+  if (const auto grace = what.options.drain_on_sigterm; made && grace.count() > 0) {
+    if (auto problem = drain_on_sigterm(*made, grace)) {
+      (*made)->stop();
+      made = std::move(problem);
+    }
+  }
   if (made)
     node_ = *made;
   else

@@ -4,6 +4,7 @@
 /// Paxtor's part of an actor system: starts nothing, and leaves the cluster in good order when the
 /// system ends.
 
+#include <chrono>
 #include <memory>
 #include <mutex>
 
@@ -13,6 +14,7 @@
 
 #include "actors/http/door.hpp"
 #include "actors/node/node.hpp"
+#include "actors/node/sigterm_watch.hpp"
 #include "actors/singleton/host_actor.hpp"
 #include "net/caf/modules.hpp"
 
@@ -37,6 +39,10 @@ public:
   [[nodiscard]] std::shared_ptr<node> current() const;
 
 private:
+  /// ERRORS: cannot_open: no thread or descriptor is left.
+  [[nodiscard]] caf::error drain_on_sigterm(std::shared_ptr<node> joined,
+                                            std::chrono::milliseconds grace);
+
   net::parking_unit unit_;
   mutable std::mutex current_mutex_;
   std::weak_ptr<node> current_;
@@ -45,6 +51,8 @@ private:
   std::shared_ptr<node> node_;
   /// Speaks of `node_` until the system ends, or the next one joins.
   std::unique_ptr<http::door> http_;
+  /// Null unless `node_` drains itself on SIGTERM.
+  std::unique_ptr<sigterm_watch> sigterm_;
 };
 
 /// Logs each environment variable that the program's code overrides. Whoever set the variable

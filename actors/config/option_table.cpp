@@ -148,6 +148,9 @@ constexpr option table[] = {
    registry::max_labels - 1}, // one is the node's own
   {"capacity", &o::capacity, stay::node, "N", defaults{"0"},
    "maximum number of singletons to host; 0: no limit"},
+  {"drain_on_sigterm", &o::drain_on_sigterm, stay::node, "TIME", defaults{"0s"},
+   "on SIGTERM, wait this long for the node's singletons to move before it leaves (0s: off)",
+   nullptr, 0, in_ms(std::chrono::hours{24})},
   {"ttl", &o::ttl, stay::command, "TIME", defaults{"3s"},
    "lease duration: how long an unreachable node keeps its locks; the same on all nodes", nullptr,
    in_ms(session::min_ttl), in_ms(session::max_ttl)},
@@ -189,12 +192,12 @@ constexpr option table[] = {
 auto members_of(node_options& x) {
   auto& [cluster, name, listen, advertise, http, voters, standby, labels, capacity, ttl,
          join_timeout, data_dir, memory, history, tls_certificate, tls_key, tls_ca, tls_names,
-         insecure, guardian, guardian_program, guardian_awaits, log_level, first_start,
-         token_floor] = x;
+         insecure, guardian, guardian_program, guardian_awaits, log_level, first_start, token_floor,
+         drain_on_sigterm] = x;
   return std::tie(cluster, name, listen, advertise, http, voters, standby, labels, capacity, ttl,
                   join_timeout, data_dir, memory, history, tls_certificate, tls_key, tls_ca,
                   tls_names, insecure, guardian, guardian_program, guardian_awaits, log_level,
-                  first_start, token_floor);
+                  first_start, token_floor, drain_on_sigterm);
 }
 static_assert(
   std::tuple_size_v<decltype(members_of(std::declval<node_options&>()))> == std::size(table) + 1,

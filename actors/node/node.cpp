@@ -302,6 +302,7 @@ caf::error node::start(net::parking_unit* unit, const std::function<void()>& sta
   // Nobody could reach what it hosts.
   if (!plan_.listen)
     setup.info.idle_types.swap(setup.info.types);
+  hosts_singletons_ = !setup.info.types.empty();
   guardian_ = make_guardian();
   if (guardian_)
     setup.info.seal = guardian_->seal();

@@ -70,6 +70,8 @@ public:
   [[nodiscard]] const std::string& name() const { return plan_.options.name; }
   [[nodiscard]] node_id id() const { return id_; }
   [[nodiscard]] std::uint16_t port() const { return port_; }
+  /// It listens, and has an actor type: the cluster may place singletons here.
+  [[nodiscard]] bool hosts_singletons() const { return hosts_singletons_; }
   [[nodiscard]] node_status status() const;
   [[nodiscard]] nlohmann::json counters() const;
 
@@ -131,6 +133,7 @@ private:
   mutable std::mutex mutex_;
   node_id id_;
   std::uint16_t port_ = 0;
+  bool hosts_singletons_ = false;
   bool leaving_ = false;
   bool stopped_ = false;
   caf::actor agent_;

@@ -127,6 +127,8 @@ int run_node(const settings& given, type_adder add_types, bool tied_to_parent) {
   const auto own = voter_address(options, options.name);
   if (options.listen.empty())
     options.listen = own;
+  // This program reads its signals itself.
+  const auto grace = std::exchange(options.drain_on_sigterm, {});
   actors::raise_descriptors();
   check_may_start_enough();
   signals stop;
@@ -146,14 +148,15 @@ int run_node(const settings& given, type_adder add_types, bool tied_to_parent) {
                       code_of(problem) == errc::timed_out ? exit_unavailable : status_of(problem));
   }
   bool ended = false;
+  int last_signal = 0;
   for (bool told = false; !ended && (awaits_vote(*node) || (told && !is_stored(*node)));) {
     if (!std::exchange(told, true))
       complain("node " + options.name
                  + " has joined with an empty log and cannot vote yet: do not restart another "
                    "voter until it is ready",
                0);
-    const auto number = wait_for_end(stop, std::chrono::milliseconds{50});
-    ended = number != 0 && ends(number);
+    last_signal = wait_for_end(stop, std::chrono::milliseconds{50});
+    ended = last_signal != 0 && ends(last_signal);
   }
   if (!ended)
     print_ready(options, node->api(), given.json);
@@ -169,7 +172,8 @@ int run_node(const settings& given, type_adder add_types, bool tied_to_parent) {
   // A voter or standby may have the last copy of the log, so it stays when its cluster is replaced.
   const auto is_client = node->api().status().role == node_role::client;
   while (!ended) {
-    ended = ends(is_client ? wait_for_end(stop, std::chrono::milliseconds{500}) : stop.wait());
+    last_signal = is_client ? wait_for_end(stop, std::chrono::milliseconds{500}) : stop.wait();
+    ended = ends(last_signal);
     if (ended || !is_client)
       continue;
     if (const auto now = node->api().status(); now.cluster_replaced) {
@@ -179,6 +183,9 @@ int run_node(const settings& given, type_adder add_types, bool tied_to_parent) {
   }
   // The second signal does not wait.
   impatience quit{stop, {}, ends};
+  // The log says why if the drain is not complete.
+  if (last_signal == SIGTERM && grace.count() > 0)
+    (void)cluster{node->api()}.drain_and_leave(grace);
   node.reset();
   return status;
 }

@@ -89,6 +89,11 @@ struct node_options {
   /// No fencing token will be lower than this. A new cluster starts its tokens at the time of day
   /// in microseconds, so only voters with a wrong clock need it. Give it to all voters.
   std::uint64_t token_floor = 0;
+  /// Above zero: the grace period after SIGTERM. The node then calls `cluster::drain_and_leave`
+  /// with it, and the signal takes its usual course: it ends the process, or runs the handler that
+  /// the program had installed before `join`. A second SIGTERM ends the process at once. With zero,
+  /// Paxtor handles no signal.
+  std::chrono::milliseconds drain_on_sigterm{0};
 
   bool operator==(const node_options&) const = default;
 };

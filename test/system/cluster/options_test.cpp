@@ -60,6 +60,7 @@ node_options unusual() {
   x.log_level = "trace";
   x.first_start = true;
   x.token_floor = 5000;
+  x.drain_on_sigterm = 25s;
   return x;
 }
 
@@ -86,6 +87,7 @@ const std::map<std::string_view, std::vector<std::string>> wrong{
   {"log_level", {"loud"}},
   {"first_start", {"perhaps"}},
   {"token_floor", {"-1", "many"}},
+  {"drain_on_sigterm", {"25h", "-1s", "soon"}},
 };
 
 /// What a door made of one option: the node's, or the complaint.

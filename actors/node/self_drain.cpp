@@ -1,0 +1,91 @@
+#include "actors/node/self_drain.hpp"
+
+#include <algorithm>
+#include <optional>
+#include <string>
+#include <thread>
+#include <utility>
+
+#include <caf/scoped_actor.hpp>
+
+#include <paxtor/error.hpp>
+
+#include "actors/client/call.hpp"
+#include "libpaxtor/base/text.hpp"
+#include "net/telemetry/log.hpp"
+
+namespace paxtor::actors {
+
+namespace {
+
+/// Each look at the drain is an entry of the log.
+constexpr std::chrono::milliseconds self_drain_interval{100};
+/// A request that takes longer is made again, after a look at the lease.
+constexpr std::chrono::milliseconds self_drain_patience{500};
+/// A longer grace period would overflow the clock.
+constexpr std::chrono::milliseconds longest_grace = std::chrono::hours{24 * 365};
+
+/// Drains the node, and returns what is left. nullopt: the cluster did not say within `patience`.
+std::optional<drain_report> ask_to_drain(caf::scoped_actor& self, const caf::actor& agent,
+                                         const std::string& name,
+                                         std::chrono::milliseconds patience) {
+  std::optional<drain_report> result;
+  const auto call = detail::make_call(registry::command{registry::drain{{}, name, true}}, patience);
+  self->request(agent, caf::infinite, call)
+    .receive([&result](const drain_report& report) { result = report; }, [](const caf::error&) {});
+  return result;
+}
+
+caf::error grace_is_over(const std::optional<drain_report>& last, std::chrono::milliseconds grace) {
+  auto text = "the drain did not finish within " + duration_text(grace) + ": ";
+  if (!last)
+    return make_error(errc::timed_out, text + "the cluster did not answer");
+  text += std::to_string(last->singletons) + " singleton(s) had not moved";
+  if (last->staying > 0)
+    text += ", and no other node could host " + std::to_string(last->staying) + " of them";
+  return make_error(errc::timed_out, std::move(text));
+}
+
+caf::error drain_node(node& leaver, std::chrono::milliseconds grace) {
+  using clock = std::chrono::steady_clock;
+  const auto end = clock::now() + grace;
+  const auto time_left = [end] {
+    return std::chrono::ceil<std::chrono::milliseconds>(end - clock::now());
+  };
+  std::optional<drain_report> last;
+  while (true) {
+    const auto agent = leaver.agent();
+    if (!agent)
+      return make_error(errc::not_joined, "this node has left the cluster");
+    if (!leaver.hosts_singletons())
+      return {};
+    if (!leaver.status().lease.valid)
+      return make_error(errc::ownership_lost, "the node has no lease, so its singletons were "
+                                              "stopped and could not be handed over");
+    if (time_left().count() <= 0)
+      return grace_is_over(last, grace);
+    caf::scoped_actor self{agent->home_system(), true};
+    const auto patience =
+      std::clamp(time_left(), std::chrono::milliseconds{1}, self_drain_patience);
+    if (auto report = ask_to_drain(self, agent, leaver.name(), patience))
+      last = std::move(report);
+    if (last && last->drained && last->singletons == 0)
+      return {};
+    std::this_thread::sleep_for(std::min(time_left(), self_drain_interval));
+  }
+}
+
+} // namespace
+
+caf::error drain_and_leave(node& leaver, std::chrono::milliseconds grace) {
+  const net::logger log{leaver.name()};
+  grace = std::clamp(grace, std::chrono::milliseconds{0}, longest_grace);
+  log.info("draining the node before it leaves", {{"grace_ms", grace.count()}});
+  auto problem = drain_node(leaver, grace);
+  if (problem && code_of(problem) != errc::not_joined)
+    log.warn("leaving without a complete drain", {{"why", describe(problem)}});
+  leaver.leave();
+  return problem;
+}
+
+} // namespace paxtor::actors

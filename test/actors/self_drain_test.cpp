@@ -1,0 +1,103 @@
+// cluster::drain_and_leave, and the signal handler of node_options::drain_on_sigterm.
+
+#include <atomic>
+#include <csignal>
+
+#include <unistd.h>
+
+#include "test/actors/nodes.hpp"
+
+namespace self_drain_test {
+
+using namespace test;
+using paxtor::errc;
+
+namespace {
+
+std::atomic<int> own_handler_calls{0};
+
+void own_handler(int) {
+  ++own_handler_calls;
+}
+
+auto sigterm_handler() {
+  struct sigaction action {};
+  sigaction(SIGTERM, nullptr, &action);
+  return action.sa_handler;
+}
+
+/// A client node, with the label that `pooled` asks for.
+node& add_to_pool(nodes& cluster, const std::string& name, std::chrono::milliseconds grace = {}) {
+  auto options = cluster.client_options(name);
+  options.labels = {"pool=yes"};
+  options.drain_on_sigterm = grace;
+  return cluster.add(options);
+}
+
+caf::actor pooled(node& user) {
+  return user.api.name("apple", "counter", {}, {.labels = {{"pool", "yes"}}});
+}
+
+bool has_left(node& leaver) {
+  caf::scoped_actor self{*leaver.sys};
+  return wait<paxtor::cluster_counts>(leaver.api.counts(self)).code == errc::not_joined;
+}
+
+} // namespace
+
+TEST_CASE("drain_and_leave: a busy singleton handles what it has before its node leaves") {
+  nodes cluster{1};
+  auto& x = add_to_pool(cluster, "x");
+  const auto counter = pooled(cluster[0]);
+  const caf::scoped_actor self{*cluster[0].sys};
+  hangs_begun = 0;
+  auto slow = self->request(counter, patience, hang_atom::value, 500);
+  auto behind = self->request(counter, patience, inc_atom::value, 7);
+  REQUIRE(eventually([] { return hangs_begun > 0; }));
+  add_to_pool(cluster, "y");
+  CHECK_FALSE(x.api.drain_and_leave(patience));
+  CHECK(has_left(x));
+  CHECK(wait<int>(slow).ok());
+  CHECK(wait<int>(behind).value == 7);
+  CHECK(wait<int>(self->request(counter, patience, inc_atom::value, 1)).value == 1);
+  CHECK(paxtor::code_of(x.api.drain_and_leave(patience)) == errc::not_joined);
+  CHECK(paxtor::code_of(paxtor::cluster{}.drain_and_leave(patience)) == errc::not_joined);
+}
+
+TEST_CASE("drain_and_leave: the node leaves also if its singleton cannot move") {
+  nodes cluster{1};
+  auto& x = add_to_pool(cluster, "x");
+  const caf::scoped_actor self{*x.sys};
+  REQUIRE(wait<int>(self->request(pooled(x), patience, inc_atom::value, 1)).ok());
+  CHECK(paxtor::code_of(x.api.drain_and_leave(200ms)) == errc::timed_out);
+  CHECK(has_left(x));
+}
+
+TEST_CASE("drain_on_sigterm: only the option changes the action of SIGTERM, and not for good") {
+  const auto before = sigterm_handler();
+  nodes cluster{1};
+  CHECK((sigterm_handler() == before));
+  auto& x = add_to_pool(cluster, "x", patience);
+  CHECK((sigterm_handler() != before));
+  x.stop();
+  CHECK((sigterm_handler() == before));
+}
+
+TEST_CASE("drain_on_sigterm: the program's own handler runs when all its nodes have left") {
+  const auto before = std::signal(SIGTERM, own_handler);
+  own_handler_calls = 0;
+  {
+    nodes cluster{1};
+    auto& x = add_to_pool(cluster, "x", 1s);
+    auto& y = add_to_pool(cluster, "y", 1s);
+    REQUIRE(::kill(getpid(), SIGTERM) == 0);
+    CHECK(eventually([] { return own_handler_calls > 0; }));
+    CHECK(has_left(x));
+    CHECK(has_left(y));
+    CHECK_FALSE(has_left(cluster[0]));
+  }
+  CHECK(own_handler_calls == 1);
+  CHECK((std::signal(SIGTERM, before) == own_handler));
+}
+
+} // namespace self_drain_test
