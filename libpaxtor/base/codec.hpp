@@ -25,8 +25,12 @@ namespace paxtor::detail {
 /// Writes them as one array.
 template <class Stream>
 void pack_fields(msgpack::packer<Stream>& to, const auto&... all) {
-  to.pack_array((std::uint32_t{!is_left_out(all)} + ... + 0U));
-  ((is_left_out(all) || (to.pack(field(all)), true)) && ...);
+  // Only fields at the end can be left out, because the position names a field.
+  std::uint32_t position = 0;
+  std::uint32_t count = 0;
+  ((++position, count = is_left_out(all) ? count : position), ...);
+  to.pack_array(count);
+  (void)((count-- > 0 && (to.pack(field(all)), true)) && ...);
 }
 
 /// Reads as many as there are.

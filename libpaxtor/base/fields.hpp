@@ -12,8 +12,8 @@
 
 namespace paxtor {
 
-/// The last field, not written while it has its default: so a struct keeps the bytes that it had
-/// before there was that field.
+/// A field at the end, not written while it and all behind it have their defaults: so a struct
+/// keeps the bytes that it had before there was that field.
 template <class T>
 struct unless_default {
   T& value;
