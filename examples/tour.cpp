@@ -86,6 +86,12 @@ void singletons(caf::scoped_actor& self, const paxtor::cluster& cluster) {
   int total = 0;
   self->request(visits, 30s, caf::add_atom_v, 1).receive([&](int sum) { total = sum; }, on_error);
   expect(total == 101, "the counter starts with its argument");
+
+  const auto scheduler =
+    cluster.name("scheduler", "counter", caf::make_message(0), {.always_on = true});
+  self->request(scheduler, 30s, caf::add_atom_v, 1)
+    .receive([&](int sum) { total = sum; }, on_error);
+  expect(total == 1, "the always-on counter runs");
 }
 
 void entries(caf::scoped_actor& self, const paxtor::cluster& cluster) {

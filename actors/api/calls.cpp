@@ -40,6 +40,13 @@ call query_call(std::initializer_list<std::string> filters, registry::query quer
   return make_call(std::move(query), deadline);
 }
 
+call control_call(const key& name, registry::control_action action, std::string node,
+                  const ask_options& options) {
+  return call_about(
+    name, registry::command{registry::control{{}, term_of(name), action, std::move(node)}},
+    options.deadline);
+}
+
 } // namespace
 
 // -- locks and singletons -------------------------------------------------------------------------
@@ -176,7 +183,29 @@ call force_release_call(const key& k, std::string by, const ask_options& options
 }
 
 call drain_call(std::string node, const drain_options& options) {
-  return make_call(registry::command{registry::drain{{}, std::move(node), !options.undo}},
+  return make_call(
+    registry::command{registry::drain{{}, std::move(node), !options.undo, options.retry}},
+    options.deadline);
+}
+
+call stop_singleton_call(const key& name, const ask_options& options) {
+  return control_call(name, registry::control_action::stop, {}, options);
+}
+
+call restart_singleton_call(const key& name, const ask_options& options) {
+  return control_call(name, registry::control_action::restart, {}, options);
+}
+
+call move_singleton_call(const key& name, std::string node, const ask_options& options) {
+  return control_call(name, registry::control_action::move, std::move(node), options);
+}
+
+call lift_quarantine_call(const key& name, const ask_options& options) {
+  return control_call(name, registry::control_action::lift_quarantine, {}, options);
+}
+
+call rebalance_call(const rebalance_options& options) {
+  return make_call(registry::command{registry::rebalance{{}, options.max_moving, options.after}},
                    options.deadline);
 }
 

@@ -134,6 +134,23 @@ json value_of(const drained_singleton& x) {
           {"stays", x.stays}};
 }
 
+json value_of(const failed_move& x) {
+  return {{"name", term_of(x.name)}, {"node", shown(x.node)}, {"error", shown(x.error)}};
+}
+
+json value_of(const singleton_settings& x) {
+  json labels = json::object();
+  for (const auto& [name, value] : x.labels)
+    labels[shown(name).get<std::string>()] = shown(value);
+  return {{"labels", std::move(labels)},
+          {"fewest", x.fewest},
+          {"restart_on_failure", x.restart_on_failure},
+          {"always_on", x.always_on},
+          {"start_on_demand", x.start_on_demand},
+          {"provisional", x.provisional},
+          {"arguments_hash", id_of(x.arguments_hash)}};
+}
+
 template <class T>
 json list_of(const std::vector<T>& all) {
   auto result = json::array();
@@ -169,7 +186,8 @@ std::string to_string(lock_state what) {
 }
 
 std::string to_string(singleton_state what) {
-  return name_of(what, {"starting", "running", "moving"});
+  return name_of(
+    what, {"starting", "running", "moving", "stopping", "backing_off", "waiting", "quarantined"});
 }
 
 std::string to_string(node_role what) {
@@ -182,7 +200,8 @@ std::string to_string(change_state what) {
 
 std::string to_string(event_kind what) {
   return name_of(what, {"lock_granted", "lock_freed", "singleton_started", "singleton_ended",
-                        "node_joined", "node_ended", "leader_elected", "voters_changed"});
+                        "node_joined", "node_ended", "leader_elected", "voters_changed",
+                        "singleton_start_failed", "singleton_quarantined"});
 }
 
 std::string to_string(wall_time when) {
@@ -217,7 +236,10 @@ void to_json(json& out, const singleton_report& what) {
          {"taken_from", what.taken_from ? value_of(*what.taken_from) : json(nullptr)},
          {"restarts", what.failures ? what.failures->in_a_row : 0},
          {"watchers", std::move(watchers)},
-         {"watcher_count", what.watcher_count}};
+         {"watcher_count", what.watcher_count},
+         {"settings", what.settings ? value_of(*what.settings) : json(nullptr)},
+         {"problem", shown_or_null(what.problem)},
+         {"retry_in_ms", value_of(what.retry_in)}};
   if (const auto& told = what.failures) {
     out["restart_in_ms"] = value_of(told->restart_in);
     out["failed_with"] = told->in_a_row > 0 ? shown(told->last) : json(nullptr);
@@ -262,6 +284,8 @@ void to_json(json& out, const cluster_counts& what) {
          {"owners", what.owners},
          {"waiters", what.waiters},
          {"names", what.names},
+         {"quarantined", what.quarantined},
+         {"waiting_for_host", what.waiting_for_host},
          {"kv", what.entries},
          {"last_index", what.last_index},
          {"level", what.level},
@@ -314,6 +338,25 @@ void to_json(json& out, const drain_report& what) {
   out = {{"node", shown(what.node)}, {"node_id", id_of(what.node_id)}, {"session", what.session},
          {"drained", what.drained},  {"singletons", what.singletons},  {"moving", what.moving},
          {"staying", what.staying},  {"left", list_of(what.left)},     {"more", what.more}};
+  out["failed"] = what.failed;
+  out["failures"] = list_of(what.failures);
+}
+
+void to_json(json& out, const control_report& what) {
+  out = {{"singleton", what.singleton ? json(*what.singleton) : json(nullptr)}};
+}
+
+void to_json(json& out, const rebalance_report& what) {
+  json hosts = json::object();
+  for (const auto& [node, singletons] : what.hosts)
+    hosts[shown(node).get<std::string>()] = singletons;
+  out = {{"begun", what.begun},
+         {"moving", what.moving},
+         {"pass_complete", what.pass_complete},
+         {"next", shown_or_null(what.next)},
+         {"failed", what.failed},
+         {"last_failure", what.failed > 0 ? value_of(what.last_failure) : json(nullptr)},
+         {"hosts", std::move(hosts)}};
 }
 
 void to_json(json& out, const release_report& what) {

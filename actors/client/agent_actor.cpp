@@ -208,6 +208,10 @@ caf::message_handler agent_actor::local() {
       setup_.peers->numbers().agent.singletons_failed.add();
       agent_->start_failed(turn.now, what.name, what.grant, what.error);
     },
+    [this](const singleton_backs_off& news) {
+      input turn{this};
+      agent_->backing_off(turn.now, news.report, news.pause);
+    },
     [this](const singleton_ended& what) {
       input turn{this};
       setup_.peers->numbers().agent.singletons_ended.add();
@@ -412,6 +416,13 @@ void agent_actor::take(const session::session_down& what) {
   log_.error("the cluster rejects this node", {{"why", what.reason}});
   setup_.progress->refused(
     make_error(errc::invalid, "the cluster rejects this node: " + what.reason));
+}
+
+void agent_actor::take(const session::settings_ignored& notice) {
+  ignored_settings_.log(net::level::warn,
+                        "a singleton runs with other settings than this node asked for; they apply "
+                        "only after `paxtor singleton stop`, and `paxtor why` shows those in force",
+                        {{"name", notice.name.text()}, {"ignored", notice.which}});
 }
 
 void agent_actor::take(const session::session_left& what) {

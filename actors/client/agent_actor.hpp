@@ -133,6 +133,7 @@ private:
   void take(const session::session_up& what);
   void take(const session::session_down& what);
   void take(const session::session_left& what);
+  void take(const session::settings_ignored& notice);
   void link_changed(time_point now, const session::hello_frame& hello, bool up);
   void frame(time_point now, const std::string& bytes);
   void owner_down(const caf::down_msg& what);
@@ -174,6 +175,7 @@ private:
 
   agent_setup setup_;
   net::logger log_;
+  net::log_limiter ignored_settings_;
   std::optional<session::agent> agent_;
   std::optional<host_links> host_links_;
   std::optional<session::name_resolver> resolver_;

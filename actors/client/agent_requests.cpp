@@ -241,7 +241,10 @@ void agent_actor::complete(const session::replied& what) {
 
 void agent_actor::explain(session::request_id id, const lock_report& why, bool may_link) {
   constexpr std::chrono::seconds patience{3};
-  if (!why.singleton || why.singleton->state != singleton_state::running) {
+  // Only the host knows when a back-off ends, and the log does not hear of a short one.
+  if (!why.singleton || why.singleton->session == 0
+      || (why.singleton->state != singleton_state::running
+          && why.singleton->state != singleton_state::backing_off)) {
     explained(id, why);
     return;
   }
@@ -252,8 +255,13 @@ void agent_actor::explain(session::request_id id, const lock_report& why, bool m
       auto answer = why;
       registry::report failures;
       if (registry::decode(encoded, failures))
-        if (auto* known = std::get_if<singleton_failures>(&failures))
-          answer.singleton->failures = std::move(*known);
+        if (auto* known = std::get_if<singleton_failures>(&failures)) {
+          auto& singleton = *answer.singleton;
+          const bool waits = known->restart_in.has_value();
+          singleton.state = waits ? singleton_state::backing_off : singleton_state::running;
+          singleton.problem = waits ? known->last : std::string{};
+          singleton.failures = std::move(*known);
+        }
       explained(id, std::move(answer));
     };
     request(caf::actor_cast<caf::actor>(host->host), patience, failures_atom::value, why.key,

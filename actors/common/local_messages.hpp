@@ -13,6 +13,7 @@
 
 #include "libpaxtor/base/ids.hpp"
 #include "libpaxtor/base/term.hpp"
+#include "libpaxtor/base/time.hpp"
 #include "libpaxtor/registry/effects.hpp"
 
 namespace paxtor::actors {
@@ -47,6 +48,11 @@ struct singleton_failed {
 struct slow_starts {
   std::vector<std::string> names;
 };
+struct singleton_backs_off {
+  registry::backing_off report;
+  duration pause{};
+};
+
 struct singleton_ended {
   term name;
   token grant;
@@ -76,6 +82,7 @@ PAXTOR_MESSAGE_TYPE(paxtor::actors::stop_singletons)
 PAXTOR_MESSAGE_TYPE(paxtor::actors::singleton_started)
 PAXTOR_MESSAGE_TYPE(paxtor::actors::singleton_failed)
 PAXTOR_MESSAGE_TYPE(paxtor::actors::slow_starts)
+PAXTOR_MESSAGE_TYPE(paxtor::actors::singleton_backs_off)
 PAXTOR_MESSAGE_TYPE(paxtor::actors::singleton_ended)
 PAXTOR_MESSAGE_TYPE(paxtor::registry::certify_end)
 PAXTOR_MESSAGE_TYPE(paxtor::registry::start_singleton)

@@ -217,6 +217,10 @@ void add_log(page& to, const net::metrics& from) {
   to.show("paxtor_cluster_waiters", "Waiting lock requests in the cluster", learner.waiters);
   to.show("paxtor_cluster_nodes", "Nodes with a session", learner.sessions);
   to.show("paxtor_cluster_singletons", "Singletons in the cluster", learner.names);
+  to.show("paxtor_cluster_singletons_quarantined",
+          "Singletons that are not started because their hosts died", learner.quarantined);
+  to.show("paxtor_cluster_singletons_waiting", "Always-on singletons that run nowhere",
+          learner.waiting_for_host);
   to.count("paxtor_sessions_ended_total", "On the leader: node sessions that ended, by reason", 0);
   for (auto reason = 0; reason <= static_cast<int>(end_reason::forced); ++reason)
     to.label("reason", to_string(static_cast<end_reason>(reason))).counter.value =

@@ -33,6 +33,8 @@ void warn_of_end(const net::logger& log, const char* what, const registry::sessi
                   {"locks_left", x.locks_left},
                   {"waits_granted", x.waits_granted},
                   {"singletons_moved", x.singletons_moved},
+                  {"singletons_stopped", x.singletons_stopped},
+                  {"singletons_left", x.singletons_left},
                   {"entries_erased", x.entries_erased}});
 }
 
@@ -214,6 +216,8 @@ void learner_actor::count() const {
   to.locks.set(static_cast<std::int64_t>(all.locks));
   to.waiters.set(static_cast<std::int64_t>(all.waiters));
   to.names.set(static_cast<std::int64_t>(all.names));
+  to.quarantined.set(static_cast<std::int64_t>(all.quarantined));
+  to.waiting_for_host.set(static_cast<std::int64_t>(all.waiting_for_host));
 }
 
 void learner_actor::watch_disk() {

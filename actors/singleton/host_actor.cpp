@@ -277,6 +277,9 @@ void host_actor::carry_out(const session::host_output::ended& output) {
 }
 
 void host_actor::carry_out(const session::host_output::backing_off& output) {
+  send(agent_,
+       singleton_backs_off{{{}, output.name, output.grant, true, output.failures, output.reason},
+                           output.pause});
   log_.warn("singleton failed and will be restarted",
             {{"name", output.name.text()},
              {"token", output.grant.value},
@@ -286,6 +289,9 @@ void host_actor::carry_out(const session::host_output::backing_off& output) {
 }
 
 void host_actor::carry_out(const session::host_output::restarted& output) {
+  send(agent_,
+       singleton_backs_off{{{}, output.name, output.grant, false, output.failures, output.reason},
+                           output.pause});
   log_.info("singleton restarted", {{"name", output.name.text()},
                                     {"actor", output.instance.value},
                                     {"token", output.grant.value},

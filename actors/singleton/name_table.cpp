@@ -26,12 +26,15 @@ caf::strong_actor_ptr name_table::handle(const term& name, const registry::singl
   caf::strong_actor_ptr known;
   caf::strong_actor_ptr result;
   std::shared_ptr<proxy_state> proxy;
+  bool starts_now = false;
   std::unique_lock guard{mutex_};
   auto& entry = proxies_[key_of(name, spec, interface)];
   if (!entry) {
     entry = std::make_shared<proxy_state>(name, spec, interface, shared_from_this());
     if (closed_)
       entry->close(closed_);
+    else
+      starts_now = spec.activate == registry::activation::always;
   }
   proxy = entry;
   if (closed_)
@@ -47,6 +50,9 @@ caf::strong_actor_ptr name_table::handle(const term& name, const registry::singl
   if (auto why = closed_) {
     guard.unlock();
     static_cast<singleton_proxy*>(result->get())->cleanup(std::move(why), nullptr);
+  } else if (starts_now) {
+    guard.unlock();
+    tell({proxy_news::kind::wanted, proxy});
   }
   return result;
 }

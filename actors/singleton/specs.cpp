@@ -27,6 +27,12 @@ caf::error make_spec(caf::actor_system& sys, const std::string& type, const caf:
                       "the actor type is empty: name one that was registered with add_actor_type");
   if (auto problem = check_note(options.note))
     return problem;
+  if (options.always_on && options.start_on_demand)
+    return make_error(errc::invalid, "always_on and start_on_demand exclude each other: set one");
+  out.activate = options.always_on         ? registry::activation::always
+                 : options.start_on_demand ? registry::activation::on_demand
+                                           : registry::activation::usual;
+  out.provisional = options.provisional;
   out.type = type;
   out.note = options.note;
   out.labels = options.labels;

@@ -205,7 +205,9 @@ registry::certify_end simulated_node::end(ending how) {
   registry::certify_end proof;
   proof.node = last.joined->id();
   proof.secret = last.settings.simulated->secret;
-  proof.detail = how == ending::crash ? "crashed by the test" : "stopped by the test";
+  // R9 reads the signal: a test that ends node after node puts no singleton into quarantine.
+  proof.detail =
+    how == ending::crash ? "crashed by the test (SIGKILL)" : "stopped by the test (SIGTERM)";
   return proof;
 }
 

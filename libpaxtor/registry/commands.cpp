@@ -215,7 +215,7 @@ struct validator {
     return check_origin(x.from, why) && check_term(x.name, why) && check_text(x.spec.type, why)
            && check_labels(x.spec.labels, why) && check_enum(x.spec.where, placement::fewest, why)
            && check_enum(x.spec.restart, restart_policy::always, why)
-           && check_note(x.spec.note, why);
+           && check_enum(x.spec.activate, activation::always, why) && check_note(x.spec.note, why);
   }
 
   bool operator()(const forget& x) const {
@@ -259,6 +259,31 @@ struct validator {
 
   bool operator()(const set_level& x) const {
     return (x.level > 0 && x.level <= newest_level) || refuse(why, "an unknown feature level");
+  }
+
+  bool operator()(const advance_clock& x) const {
+    constexpr std::uint64_t hour_ms = 3'600'000;
+    return (x.elapsed_ms <= hour_ms && x.ttl_ms <= hour_ms)
+           || refuse(why, "a step of the clock, or a ttl, of more than an hour");
+  }
+
+  bool operator()(const backing_off& x) const {
+    return check_origin(x.from, why) && check_term(x.name, why) && check_token(x.grant, why)
+           && check_text(x.reason, why);
+  }
+
+  bool operator()(const control& x) const {
+    if (x.action == control_action::move && x.node.empty())
+      return refuse(why, "no node to move to");
+    return check_origin(x.from, why) && check_term(x.name, why) && check_text(x.node, why)
+           && check_enum(x.action, control_action::lift_quarantine, why);
+  }
+
+  bool operator()(const rebalance& x) const {
+    if (x.max_moving == 0)
+      return refuse(why, "a rebalance must be allowed at least one move at a time");
+    return check_origin(x.from, why)
+           && (x.after.size() <= max_term_bytes || refuse(why, "`after` is no singleton's name"));
   }
 };
 

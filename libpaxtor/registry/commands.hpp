@@ -79,6 +79,13 @@ enum class placement : std::uint8_t { rendezvous, fewest };
 /// it anew.
 enum class restart_policy : std::uint8_t { never, on_failure, always };
 
+/// When a singleton that runs nowhere is started.
+enum class activation : std::uint8_t {
+  usual,     ///< by a message, and at once after a fail-over
+  on_demand, ///< only by a message
+  always,    ///< whenever a node can host it
+};
+
 /// How to make a singleton. `args` is opaque here.
 struct singleton_spec {
   std::string type;
@@ -87,8 +94,14 @@ struct singleton_spec {
   placement where = placement::rendezvous;
   restart_policy restart = restart_policy::never;
   std::string note{}; ///< for people
+  activation activate = activation::usual;
+  /// The first spec without this flag replaces this one.
+  bool provisional = false;
   bool operator==(const singleton_spec&) const = default;
-  void fields(auto& archive) { archive(type, args, labels, where, restart, unless_default{note}); }
+  void fields(auto& archive) {
+    archive(type, args, labels, where, restart, unless_default{note}, unless_default{activate},
+            unless_default{provisional});
+  }
 };
 
 /// A node joins. Idempotent by (node, nth): repeated, it answers the same session.
@@ -174,7 +187,7 @@ struct resolve {
   term name;
   singleton_spec spec;
   [[nodiscard]] std::uint64_t level() const {
-    return spec.restart == restart_policy::always ? 1 : 0;
+    return spec.restart == restart_policy::always || spec.activate != activation::usual ? 1 : 0;
   }
   void fields(auto& archive) { archive(from, name, spec); }
 };
@@ -235,8 +248,10 @@ struct drain {
   origin from;
   std::string node;
   bool on = true;
+  /// Also goes on if the drain has halted because a move failed.
+  bool retry = false;
   [[nodiscard]] static bool repeatable() { return true; }
-  void fields(auto& archive) { archive(from, node, on); }
+  void fields(auto& archive) { archive(from, node, on, unless_default{retry}); }
 };
 
 /// S5: how many locks and waits, how many singletons and how many entries of an ended session one
@@ -261,10 +276,67 @@ struct set_level {
   void fields(auto& archive) { archive(level, at, migrate); }
 };
 
+/// R9: time has passed by the leader's monotonic clock. Only a leader proposes it, and only while a
+/// singleton's timer runs. It does nothing unless `at` is the epoch in force.
+struct advance_clock {
+  ballot at;
+  std::uint64_t elapsed_ms = 0;
+  /// How long a node is silent before its session expires.
+  std::uint64_t ttl_ms = 0;
+
+  [[nodiscard]] static std::uint64_t level() { return 1; }
+  void fields(auto& archive) { archive(at, elapsed_ms, ttl_ms); }
+};
+
+/// Tells reports that a host waits to restart a singleton that has failed, or has restarted it.
+struct backing_off {
+  origin from;
+  term name;
+  token grant;
+  bool waits = true;
+  std::uint64_t failures = 0; ///< in a row
+  std::string reason;
+
+  [[nodiscard]] static std::uint64_t level() { return 1; }
+  void fields(auto& archive) { archive(from, name, grant, waits, failures, reason); }
+};
+
+enum class control_action : std::uint8_t { stop, restart, move, lift_quarantine };
+
+/// An operator's order for one singleton. The reply is the singleton as the order has left it.
+struct control {
+  using reply = control_report;
+
+  origin from;
+  term name;
+  control_action action = control_action::stop;
+  std::string node; ///< where it moves to
+
+  [[nodiscard]] bool repeatable() const { return action == control_action::move; }
+  [[nodiscard]] static std::uint64_t level() { return 1; }
+  void fields(auto& archive) { archive(from, name, action, node); }
+};
+
+/// One step of a pass over all singletons that moves them from fuller hosts to emptier ones.
+struct rebalance {
+  using reply = rebalance_report;
+
+  origin from;
+  /// It begins no move while this many are under way in the cluster.
+  std::uint64_t max_moving = 1;
+  /// The canonical text of the last name that the step before has looked at; empty: a new pass.
+  std::string after;
+
+  [[nodiscard]] static bool repeatable() { return true; }
+  [[nodiscard]] static std::uint64_t level() { return 1; }
+  void fields(auto& archive) { archive(from, max_moving, after); }
+};
+
 /// Append only: the position is the number in the log. A new command needs a new feature level.
-using command = std::variant<open_session, close_session, expire_session, acquire, withdraw,
-                             owner_exited, resolve, forget, started, start_failed, singleton_exited,
-                             put, certify_end, drain, reap, set_level>;
+using command =
+  std::variant<open_session, close_session, expire_session, acquire, withdraw, owner_exited,
+               resolve, forget, started, start_failed, singleton_exited, put, certify_end, drain,
+               reap, set_level, advance_clock, backing_off, control, rebalance>;
 
 template <class Command>
 concept has_reply = requires {

@@ -39,6 +39,7 @@ enum class status : std::uint8_t {
   invalid,       ///< out of bounds or malformed; `detail` says what
   ended,         ///< resolve (repeated): it ended since, and no news will come: resolve anew
   no_node,       ///< drain: no node of this name is in the cluster; `detail` says what to do
+  quarantined,   ///< resolve: it is not started for now; `detail` says why, and for how long
 };
 
 /// Where a singleton lives.
@@ -64,7 +65,9 @@ struct answer {
   status code = status::ok;
   token grant;
   session_id opened; ///< open_session
-  std::string value; ///< encode(report), the command's `reply`; put: the value chosen first
+  /// encode(report), the command's `reply`. put: the value chosen first. resolve: the caller's
+  /// settings that are not in force, for people.
+  std::string value;
   std::string detail;
   std::vector<location> where; ///< zero or one
   void fields(auto& archive) { archive(number, code, grant, opened, value, detail, where); }
@@ -186,11 +189,15 @@ struct session_closed {
   std::string detail;
   std::uint64_t locks_freed = 0;
   std::uint64_t waits_granted = 0; ///< to other owners, by the same entry (S5)
-  /// By this entry and by each `reap` (S5): placed again, or forgotten where nobody can host them.
+  /// Placed on another node by this entry.
   std::uint64_t singletons_moved = 0;
-  std::uint64_t entries_erased = 0; ///< likewise; counted to 1000
+  std::uint64_t entries_erased = 0; ///< by this entry and by each `reap` (S5); counted to 1000
   /// Those that it holds strictly, if silence ended it (F5), and those that `reap` frees (S5).
   std::uint64_t locks_left = 0;
+  /// Ended with the node, and not placed again: no node can host them, or they are not to start.
+  std::uint64_t singletons_stopped = 0;
+  /// Those that `reap` deals with (S5).
+  std::uint64_t singletons_left = 0;
 };
 /// A certify_end was applied; `problem` is empty if nothing of what it names is left.
 struct end_certified {

@@ -29,6 +29,10 @@ inline constexpr std::uint64_t oldest_image = 2;
 /// Appends to a string. Cannot fail.
 class image_writer {
 public:
+  void version_is(std::uint64_t version) { version_ = version; }
+  /// Whether the image gets the fields that `version` added.
+  [[nodiscard]] bool has(std::uint64_t version) const { return version_ >= version; }
+
   void number(std::uint64_t value) {
     while (value >= 0x80) {
       bytes_.push_back(static_cast<char>(value | 0x80));
@@ -51,6 +55,7 @@ public:
 
 private:
   std::string bytes_;
+  std::uint64_t version_ = image_version;
 };
 
 /// Reads what image_writer wrote. Whatever the bytes: after the first fault `ok()` is false and

@@ -35,6 +35,8 @@ errc errc_of(status code) {
       return errc::deadlock;
     case status::no_host:
       return errc::no_host;
+    case status::quarantined:
+      return errc::start_failed;
     case status::type_mismatch:
       return errc::type_mismatch;
     case status::name_taken:

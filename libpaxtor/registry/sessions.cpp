@@ -30,6 +30,15 @@ std::string_view to_words(end_reason reason) {
 
 } // namespace
 
+node_end describe_end(const ended_session& x) {
+  return {x.name, x.node.value, x.session.value, x.reason, x.detail, x.at.value};
+}
+
+std::optional<node_end> taken_from(token grant, const sessions& who) {
+  const auto* before = who.ended_by(index{grant.value});
+  return before != nullptr ? std::optional{describe_end(*before)} : std::nullopt;
+}
+
 std::uint64_t hash_text(std::string_view text) {
   std::uint64_t hash = 0xcbf29ce484222325ULL;
   for (char c : text) {

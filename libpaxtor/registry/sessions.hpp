@@ -172,4 +172,10 @@ private:
   std::deque<ended_session> ended_;           // oldest first, at most max_ended_remembered
 };
 
+[[nodiscard]] node_end describe_end(const ended_session& x);
+
+/// Whose end made this grant: the token is the index of the entry that ended it (S5). None if the
+/// owner before exited on a node that lives on, or there was none.
+[[nodiscard]] std::optional<node_end> taken_from(token grant, const sessions& who);
+
 } // namespace paxtor::registry

@@ -6,6 +6,8 @@
 #include <cstdint>
 #include <map>
 #include <set>
+#include <string>
+#include <vector>
 
 #include "libpaxtor/base/ids.hpp"
 #include "libpaxtor/base/term.hpp"
@@ -15,6 +17,47 @@ namespace paxtor::registry {
 
 /// R5: then it is not started on yet another node.
 inline constexpr std::uint64_t max_lost_starts = 2;
+
+/// Why the registry keeps a singleton that has no host. The numbers are stored in images.
+enum class idle_reason : std::uint8_t {
+  none,       ///< it has a host
+  no_host,    ///< it is always on, and no node can host it
+  back_off,   ///< it is always on, and has ended or could not be started
+  quarantine, ///< R9
+  /// It is as good as forgotten. Only its `lost_starts` are kept for a while.
+  dormant,
+};
+
+/// What feature level 1 keeps about a singleton. At level 0 all of it has its default.
+struct supervision {
+  idle_reason idle = idle_reason::none;
+  /// When its idle time ends, by the registry's clock. For no_host: the last round that tried it.
+  std::uint64_t due = 0;
+  /// By the registry's clock: when it started, or was placed if it has not started.
+  std::uint64_t since = 0;
+  /// Its last instance outlived the probation.
+  bool proven = false;
+  /// The end of its host has raised `lost_starts`, and `reap` has not dealt with it yet.
+  bool accused = false;
+  /// The node whose silence was counted last in `lost_starts`. That is void if the node comes back.
+  node_id silent_node;
+  /// Back-offs in a row of an always-on singleton.
+  std::uint64_t retries = 0;
+  /// Why it is asked to end, or will be once it has started. `none` while it moves: a drain.
+  stop_reason intent = stop_reason::none;
+  /// The session that it moves from, until it has started somewhere.
+  session_id origin;
+  /// Sessions that could not start it since it last ran.
+  std::vector<session_id> failed_on;
+  /// Sessions that its next placement avoids if it can, the worst first.
+  std::vector<session_id> avoid;
+  /// The last error, for people.
+  std::string problem;
+  /// As its host has reported in the `backing_off` with this number.
+  seq reported;
+  bool backs_off = false;
+  std::uint64_t failures = 0;
+};
 
 struct singleton {
   singleton_spec spec;
@@ -26,7 +69,7 @@ struct singleton {
   std::uint64_t at = 0; ///< when that was; as event_recorder::now
   /// Not valid() while it is being started.
   local_actor_id actor;
-  /// Nodes in a row whose process died while they started it; at most max_lost_starts.
+  /// Nodes in a row whose process died while they started it, or from level 1 on soon after (R9).
   std::uint64_t lost_starts = 0;
   /// The entry with which it began to move off its node, which is drained; not valid(): it stays.
   index moving;
@@ -35,6 +78,7 @@ struct singleton {
   session_id next;
   /// Open sessions that resolved the name and did not forget it.
   std::set<session_id> watchers;
+  supervision care{};
 };
 
 using name_map = std::map<term, singleton>;

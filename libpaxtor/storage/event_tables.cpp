@@ -275,6 +275,13 @@ void event_tables::end_with_node(past_owner& who) {
 
 /// Events come latest first: the end of an owner before its beginning.
 void event_tables::add_past(const event& what, std::vector<past_owner>& owners) {
+  if (what.kind == event_kind::singleton_quarantined)
+    return;
+  if (what.kind == event_kind::singleton_start_failed) {
+    owners.push_back({what.who, what.token, event_kind::singleton_started, what.at, what.at,
+                      std::nullopt, end_reason::exited, "its start failed: " + what.detail});
+    return;
+  }
   const auto kind = began_as(what.kind);
   const auto known = std::find_if(owners.begin(), owners.end(), [&](const past_owner& x) {
     return x.token == what.token && x.kind == kind;

@@ -79,6 +79,7 @@ private:
 
   std::optional<clock::time_point> ended_at_;
   std::string how_;
+  std::uint64_t oom_kills_ = oom_kills();
   /// Between two sendings of the certificate; zero: it has not been sent.
   std::chrono::milliseconds pause_{0};
   net::timer again_{net_.loop, [this] { go_on(); }};
@@ -247,7 +248,7 @@ void process::ward_ended() {
   while (orders_ && orders_->owned.has(POLLIN))
     take_orders();
   ended_at_ = clock::now();
-  how_ = how_it_ended(ward_fd_->owned.fd());
+  how_ = how_it_ended(ward_fd_->owned.fd(), oom_kills_);
   ward_fd_.reset();
   for (auto& one : links_)
     one.hurry();

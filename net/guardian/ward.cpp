@@ -86,12 +86,24 @@ std::string words_of_status(int status) {
          + (name != nullptr ? " (SIG" + std::string{name} + ")" : "");
 }
 
-std::string how_it_ended(int pidfd) {
-  if (auto status = status_of_zombie(pidfd))
-    return words_of_status(*status);
-  if (auto status = status_of_reaped(pidfd))
-    return words_of_status(*status);
-  return "the process has ended; its exit status is unknown";
+std::string how_it_ended(int pidfd, std::uint64_t oom_kills_before) {
+  auto status = status_of_zombie(pidfd);
+  if (!status)
+    status = status_of_reaped(pidfd);
+  if (!status)
+    return "the process has ended; its exit status is unknown";
+  const bool killed = WIFSIGNALED(*status) && WTERMSIG(*status) == SIGKILL;
+  return words_of_status(*status)
+         + (killed && oom_kills() > oom_kills_before ? ", perhaps out of memory" : "");
+}
+
+std::uint64_t oom_kills() {
+  std::ifstream counters{"/proc/vmstat"};
+  std::string name;
+  for (std::uint64_t value = 0; counters >> name >> value;)
+    if (name == "oom_kill")
+      return value;
+  return 0;
 }
 
 } // namespace paxtor::guardian

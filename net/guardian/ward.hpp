@@ -4,6 +4,7 @@
 /// A process whose end its guardian waits for, seen through a pidfd: no number that the kernel
 /// could give to another process meanwhile.
 
+#include <cstdint>
 #include <string>
 
 #include <sys/types.h>
@@ -18,7 +19,12 @@ namespace paxtor::guardian {
 [[nodiscard]] std::string words_of_status(int status);
 
 /// How the process behind `pidfd` ended, as words_of_status; or that it is not known how.
+/// R9 reads this text: registry/singletons/host_end.hpp. A SIGKILL gets ", perhaps out of memory"
+/// if the kernel has ended a process for that reason since `oom_kills` was `oom_kills_before`.
 /// REQUIRES: the pidfd is readable (all threads of the process are gone).
-[[nodiscard]] std::string how_it_ended(int pidfd);
+[[nodiscard]] std::string how_it_ended(int pidfd, std::uint64_t oom_kills_before);
+
+/// How many processes the kernel has ended for lack of memory; 0 if it does not say.
+[[nodiscard]] std::uint64_t oom_kills();
 
 } // namespace paxtor::guardian

@@ -148,6 +148,8 @@ struct metrics {
     gauge waiters;
     gauge sessions;
     gauge names;
+    gauge quarantined;
+    gauge waiting_for_host;
     std::array<counter, reasons> ended; ///< sessions, by end_reason; the leader alone counts
   } learner;
 

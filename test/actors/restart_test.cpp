@@ -67,6 +67,7 @@ TEST_CASE("a singleton that fails is started again, by the clock and not by the 
   REQUIRE(increment(a, glass).value == 1);
   const auto entries = [&a] { return a.api.counters()["log"]["learner"]["last_index"].get<int>(); };
   const auto before = entries();
+  const auto began = clock::now();
   constexpr std::size_t failures = 6;
   for (std::size_t i = 1; i <= failures; ++i) {
     caf::anon_send(glass, stop_atom::value);
@@ -77,7 +78,9 @@ TEST_CASE("a singleton that fails is started again, by the clock and not by the 
   auto least = clock::duration{20ms};
   for (std::size_t i = 1; i <= failures; ++i, least *= 2)
     CHECK(starts[i] - starts[i - 1] >= least);
-  CHECK(entries() == before);
+  // The leader advances the registry's clock once a second (R9), and nothing else is logged.
+  const auto logged = entries() - before;
+  CHECK(logged <= (clock::now() - began) / 1s + 2);
 }
 
 TEST_CASE("singletons that wait for their next start keep no other one of their host waiting") {

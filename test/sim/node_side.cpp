@@ -143,6 +143,7 @@ void node_side::handle(const session::notice& what) {
                  all_.note(x.session.value, home_.name() + " lost session " + to_string(x.session)
                                               + ": " + x.reason);
                },
+               [](const session::settings_ignored&) {},
                [this](const session::session_left&) {
                  all_.note(0, home_.name() + " has left");
                  left_ = true;

@@ -102,8 +102,10 @@ verdict registry_checker::carried_out(index at, const registry::command& what,
     if (ok)
       names_.runs(from.session, s->name, s->grant, s->actor);
   } else if (const auto* f = std::get_if<registry::start_failed>(&what)) {
-    if (ok)
+    if (ok) {
       names_.ended(from.session, f->name, f->grant);
+      names_.moves(f->name); // The hosts that have failed are passed over.
+    }
   } else if (const auto* e = std::get_if<registry::singleton_exited>(&what)) {
     if (ok)
       names_.ended(from.session, e->name, e->grant);

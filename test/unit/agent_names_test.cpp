@@ -53,6 +53,25 @@ TEST_CASE("a name is resolved once, then answered without a round trip") {
   CHECK(x.logged<registry::resolve>() == 1);
 }
 
+TEST_CASE("a node whose settings for a singleton are ignored is told so once") {
+  world x{2, {}, {"counter"}};
+  x.join_all();
+  (void)x.at(0).resolve(x.now, key("apple"), counter());
+  x.settle();
+  start_all(x);
+  auto other = counter();
+  other.where = registry::placement::fewest;
+  for (std::size_t node = 0; node < 2; ++node) {
+    for (const auto& spec : {other, counter(), other}) {
+      const auto id = x.at(node).resolve(x.now, key("apple"), spec);
+      x.settle();
+      CHECK(x.ended<located>(node, id));
+    }
+    REQUIRE(x.notices<settings_ignored>(node).size() == 1);
+    CHECK(x.notices<settings_ignored>(node).front().which == "fewest");
+  }
+}
+
 TEST_CASE("a type that no node hosts") {
   world x{1};
   x.join_all();

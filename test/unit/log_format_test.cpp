@@ -74,6 +74,10 @@ singleton_report some_singleton(const node_end& end, wall_time at) {
   result.taken_from = end;
   result.note = "me";
   result.at = at;
+  result.settings = {{{"zone", "b"}}, true, true, true, true, true, 9};
+  result.problem = "why";
+  result.retry_in = std::chrono::milliseconds{1};
+  result.failures = {2, {}, "boom"};
   return result;
 }
 
@@ -106,13 +110,14 @@ std::vector<answer_sample> answers() {
     {std::optional{entry}, "920294a131a27b7d0d95a26e31020304a26d65"},
     {entry_list{"bucket", {}, "2"}, "920393a66275636b657490a132"},
     {std::optional{some_singleton(end, at)},
-     "92049ea13102a5636c6f636ba26e3102a3683a3103040891a26e320a96a26e30050605a762792068616e6407a"
-     "26d65ce00011170"},
-    {cluster_counts{1, 2, 3, 4, 5, 6, 7, 8, 9, 10, 11, false}, "92059c0102030405060708090a0bc2"},
+     "9204dc0012a13102a5636c6f636ba26e3102a3683a3103040891a26e320a96a26e30050605a762792068616e640"
+     "7a26d65ce000111709781a47a6f6e65a162c3c3c3c3c309a3776879019302c0a4626f6f6d"},
+    {cluster_counts{1, 2, 3, 4, 5, 6, 7, 8, 9, 10, 11, false, 12, 13},
+     "92059e0102030405060708090a0bc20c0d"},
     {voter_set{change_state::refused, "why", {voter}, {}, 1, 2, 3, "a, b"},
      "92069802a37768799198a26e31a3683a3102c3c3cd012c030490010203a4612c2062"},
-    {drain_report{"n1", 2, 3, true, 4, 5, 6, {moving}, true},
-     "920799a26e310203c30405069195a131a5636c6f636b01a26e32c3c3"},
+    {drain_report{"n1", 2, 3, true, 4, 5, 6, {moving}, true, 7, {{"1", "n2", "e"}}},
+     "92079ba26e310203c30405069195a131a5636c6f636b01a26e32c3c3079193a131a26e32a165"},
     {release_report{1, {}}, "920892019ca00000000000c3c0c0c0a0c0"},
     {singleton_failures{1, ms, "no file"}, "92099301cd012ca76e6f2066696c65"},
     {lock_list{{}, "2"}, "920a9290a132"},
@@ -124,6 +129,9 @@ std::vector<answer_sample> answers() {
     {backup_part{
        voter_id{1}, slot{2}, slot{3}, paxtor::index{4}, 5, 6, blob{"c"}, slot{7}, {blob{"v"}}, {}},
      "920e9a010203040506c401630791c40176c400"},
+    {control_report{}, "920f91c0"},
+    {rebalance_report{1, 2, true, "3", 4, {"1", "n2", "e"}, {{"n1", 5}}},
+     "9210970102c3a1330493a131a26e32a16581a26e3105"},
   };
 }
 
@@ -173,6 +181,12 @@ std::vector<sample> samples() {
     {drain{from, "n1", false}, "920d9393cd012cce0001117007a26e31c2"},
     {reap{40}, "920e9128"},
     {set_level{1, ballot{4, voter_id{5}}, true}, "920f9301920405c3"},
+    {advance_clock{ballot{4, voter_id{5}}, 6, 7}, "9210939204050607"},
+    {backing_off{from, name, token{11}, false, 2, "boom"},
+     "92119693cd012cce0001117007a75b2261222c315d0bc202a4626f6f6d"},
+    {control{from, name, control_action::move, "n1"},
+     "92129493cd012cce0001117007a75b2261222c315d02a26e31"},
+    {rebalance{from, 3, "1"}, "92139393cd012cce000111700703a131"},
   };
 }
 
@@ -201,7 +215,11 @@ TEST_CASE("notes and times are behind what there was before, and only if there a
      "92039693cd012cce00011170070891a1310000a26d65"},
     {resolve{from, name, singleton_spec{"t", blob{""}, {}, {}, {}, "me"}},
      "92069393cd012cce0001117007a13196a174c40080"
-     "0000a26d65"}};
+     "0000a26d65"},
+    // A field with its default is written if one behind it is.
+    {resolve{from, name, singleton_spec{"t", blob{""}, {}, {}, {}, "", activation::always, true}},
+     "92069393cd012cce0001117007a13198a174c400800000a002c3"},
+    {drain{from, "n1", true, true}, "920d9493cd012cce0001117007a26e31c3c3"}};
   for (const auto& [what, recorded] : with_notes) {
     INFO(broken);
     CHECK(hex(encode(what)) == recorded);
@@ -229,6 +247,15 @@ TEST_CASE("an answer, and an event that is kept, have the bytes that they always
   }
   CHECK_MESSAGE(kinds.size() == std::variant_size_v<report>, "record the new answer here");
 
+  // Paxtor 0.1.0 sends these without their last fields.
+  for (const char* released :
+       {"92049ea13102a5636c6f636ba26e3102a3683a3103040891a26e320a96a26e30050605a762792068616e6407a"
+        "26d65ce00011170",
+        "920799a26e310203c30405069195a131a5636c6f636b01a26e32c3c3"}) {
+    report read;
+    CHECK(decode(unhex(released), read));
+  }
+
   event kept;
   kept.index = 7;
   const std::vector<told_event> told{{kept, 15, 6, 2, 16, {}}};
@@ -249,6 +276,9 @@ TEST_CASE("the numbers of what commands name are the ones that they always were"
   CHECK(in_order({acquire_mode::wait, acquire_mode::try_once}));
   CHECK(in_order({placement::rendezvous, placement::fewest}));
   CHECK(in_order({restart_policy::never, restart_policy::on_failure, restart_policy::always}));
+  CHECK(in_order({activation::usual, activation::on_demand, activation::always}));
+  CHECK(in_order({control_action::stop, control_action::restart, control_action::move,
+                  control_action::lift_quarantine}));
 }
 
 TEST_CASE("a slot of the log has the bytes that it always had") {

@@ -53,6 +53,7 @@ struct world {
         CHECK(x.at > known->second);
       }
       CHECK(x.at == at);
+      CHECK(x.previous < at);
       CHECK_FALSE(x.effects.empty());
       seen[x.session] = x.at;
       for (const auto& y : x.effects)

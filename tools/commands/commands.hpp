@@ -29,6 +29,9 @@ void add_top_command(CLI::App& app, command_line& line);
 void add_why_command(CLI::App& app, command_line& line);
 void add_release_command(CLI::App& app, command_line& line);
 void add_drain_command(CLI::App& app, command_line& line);
+/// `singleton stop`, `restart`, `move` and `lift`.
+void add_singleton_command(CLI::App& app, command_line& line);
+void add_rebalance_command(CLI::App& app, command_line& line);
 void add_snapshot_command(CLI::App& app, command_line& line);
 void add_store_command(CLI::App& app, command_line& line);
 void add_guard_command(CLI::App& app, command_line& line);

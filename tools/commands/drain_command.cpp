@@ -58,6 +58,23 @@ void show_progress(const drain_report& found, drain_report& before) {
   before = found;
 }
 
+/// Names the moves that have failed, a few of them, and says what to do.
+std::string describe_failures(const drain_report& found) {
+  constexpr std::size_t most = 5;
+  auto result = "the drain of node " + printable(found.node) + " has stopped, because "
+                + std::to_string(found.failed) + (found.failed == 1 ? " move" : " moves")
+                + " failed: ";
+  for (std::size_t i = 0; i < std::min(most, found.failures.size()); ++i)
+    result += (i > 0 ? ", " : "") + printable(bare(found.failures[i].name));
+  if (found.failed > most)
+    result += ", and more";
+  if (!found.failures.empty())
+    result += ". Node " + printable(found.failures.front().node)
+              + " says: " + printable(found.failures.front().error);
+  return result + ". Do not stop " + printable(found.node)
+         + ", where they are started again; mend the other hosts, and drain it once more";
+}
+
 int finish(const drain_args& args, const drain_report& found) {
   if (args.given.json)
     print_json(found);
@@ -82,12 +99,16 @@ int run_drain(const drain_args& args, std::chrono::milliseconds patience) {
   const auto node = join_for_command(args.given, "drain");
   const auto deadline = clock::now() + patience;
   drain_report before;
-  while (true) {
+  for (bool first = true;; first = false) {
     const auto left =
       std::max(std::chrono::ceil<milliseconds>(deadline - clock::now()), milliseconds{1000});
     const auto found = ask_cluster<drain_report>(*node, left, [&](caf::event_based_actor* self) {
-      return admin{node->api()}.drain(self, args.node, {.undo = args.undo, .deadline = left});
+      return admin{node->api()}.drain(self, args.node,
+                                      {.undo = args.undo, .deadline = left, .retry = first});
     });
+    // The moves that are under way come to rest first, so that the list is complete.
+    if (found.failed > 0 && (found.moving == 0 || clock::now() >= deadline))
+      return fail_with(args, found, describe_failures(found), exit_failure);
     // One that is not drained has joined since it was.
     if (args.undo || (found.drained && found.singletons == 0))
       return finish(args, found);
@@ -124,8 +145,9 @@ on it moves: senders buffer their messages, the singleton handles those it alrea
 an exit message (so it can save its state), and a new instance starts on another node. No
 message is lost, and two instances never run at once. An instance that still runs 30 s after
 the exit message is killed. A singleton that no other node can host keeps running (status 1,
-with its name on stderr). Locks do not move: the node's own actors hold them, and they are
-released when the node leaves.
+with its name on stderr). If one cannot be started on any other node, it starts here again,
+and the drain stops (status 1). Locks do not move: the node's own actors hold them, and they
+are released when the node leaves.
 
 Example, to restart a program that hosts singletons:
   paxtor drain shop-1 && systemctl restart shop)");

@@ -22,6 +22,8 @@ struct history_args : query_args {
 std::string how_it_ended(const past_owner& one) {
   if (!one.to)
     return one.kind == event_kind::singleton_started ? "still running" : "still held";
+  if (one.kind == event_kind::singleton_started && one.actor == 0)
+    return one.detail; // Its start failed.
   return to_string(one.reason) + (one.detail.empty() ? "" : ": " + one.detail);
 }
 

@@ -127,8 +127,8 @@ int run_names(const list_args& args, std::chrono::milliseconds patience) {
       const auto rows = [&] {
         table out{{"NAME", "STATE", "TYPE", "NODE", ">FOR", "NOTE"}};
         for (const auto& one : page.names)
-          out.add(
-            {one.name, to_string(one.state), one.type, show(one.node), show_age(one.at), one.note});
+          out.add({one.name, to_string(one.state), one.type, show(one.node),
+                   one.session != 0 ? show_age(one.at) : "-", one.note});
         return out;
       };
       print_page(

@@ -39,6 +39,11 @@ std::string sentence(const event& what) {
       return "singleton " + key + " runs on node " + node;
     case event_kind::singleton_ended:
       return "singleton " + key + " has ended on node " + node + end;
+    case event_kind::singleton_start_failed:
+      return "singleton " + key + " could not be started on node " + node + ": "
+             + printable(what.detail);
+    case event_kind::singleton_quarantined:
+      return "singleton " + key + ": " + printable(what.detail);
     case event_kind::node_joined:
       return "node " + node + " has joined";
     case event_kind::node_ended:

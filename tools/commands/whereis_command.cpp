@@ -34,6 +34,8 @@ std::optional<whereabouts> find_running(client& node, const key& name,
       return std::nullopt;
     if (found->state == singleton_state::running && found->session != 0)
       return whereabouts{found->node, found->node_id, found->endpoint, found->type, found->token};
+    if (found->session == 0 && !found->problem.empty())
+      throw failure{printable(name.text() + " runs nowhere: " + found->problem), exit_failure};
     if (std::chrono::steady_clock::now() >= until)
       throw failure{name.text() + " is still " + to_string(found->state) + " after "
                       + show_duration(patience) + ": see paxtor why",
@@ -53,7 +55,7 @@ whereabouts locate(client& node, const key& name, std::string type,
             + " does not run, so --type counter is assumed; that is deprecated: give --type");
   }
   return ask_cluster<whereabouts>(node, patience, [&](caf::event_based_actor* self) {
-    return node.api().whereis(self, name, type);
+    return node.api().whereis(self, name, type, {}, {.provisional = true});
   });
 }
 
@@ -89,7 +91,12 @@ void add_whereis_command(CLI::App& app, command_line& line) {
                  "the actor type, as your program registers it; not needed if NAME runs")
     ->type_name("TYPE");
   add_query_flags(*sub, *args);
-  sub->footer("Example:\n  paxtor whereis apple --type counter");
+  sub->footer(
+    R"(A singleton that this command starts has no arguments and the default options. The first
+program that uses the name with others replaces them.
+
+Example:
+  paxtor whereis apple --type counter)");
 }
 
 } // namespace paxtor::tools

@@ -72,12 +72,41 @@ void print_waiting(const lock_report& answer) {
     std::cout << "  and " << count - most_shown << " more\n";
 }
 
+/// What differs from the defaults, as "always on, label disk=ssd".
+std::string show_settings(const singleton_settings& settings) {
+  std::vector<std::string> parts;
+  const auto add = [&parts](bool set, std::string text) {
+    if (set)
+      parts.push_back(std::move(text));
+  };
+  add(settings.always_on, "always on");
+  add(settings.start_on_demand, "starts on demand");
+  add(settings.restart_on_failure, "restarts on failure");
+  add(settings.fewest, "placed on the emptiest host");
+  for (const auto& [name, value] : settings.labels)
+    add(true, "label " + printable(name) + "=" + printable(value));
+  add(settings.arguments_hash != 0,
+      "arguments with hash " + std::to_string(settings.arguments_hash));
+  add(settings.provisional, "provisional until a program uses it");
+  return parts.empty() ? "the defaults" : join_text(parts, ", ");
+}
+
 void print_singleton(const singleton_report& name) {
-  const bool paused = name.failures && name.failures->restart_in;
-  std::cout << "As a singleton it is " << (paused ? "waiting for a restart" : to_string(name.state))
-            << " on node " << printable(name.node) << ", a " << printable(name.type)
-            << (name.note.empty() ? "" : " (" + printable(name.note) + ")") << show_since(name.at)
-            << ", token " << name.token << ".\n";
+  const bool paused = name.state == singleton_state::backing_off;
+  const auto note = name.note.empty() ? "" : " (" + printable(name.note) + ")";
+  std::cout << "As a singleton it is "
+            << (paused ? "waiting for a restart" : to_string(name.state));
+  if (name.session != 0)
+    std::cout << " on node " << printable(name.node) << ", a " << printable(name.type) << note
+              << show_since(name.at) << ", token " << name.token << ".\n";
+  else
+    std::cout << ", a " << printable(name.type) << note << ", and runs on no node.\n";
+  if (name.session == 0 && !name.problem.empty())
+    std::cout << "  Why: " << printable(name.problem) << ".\n";
+  if (name.retry_in)
+    std::cout << "  It may start again in " << show(name.retry_in) << ".\n";
+  if (name.settings)
+    std::cout << "  Settings in force: " << show_settings(*name.settings) << ".\n";
   if (!name.unreachable.empty())
     std::cout << "  That node cannot be reached from here: " << printable(name.unreachable)
               << ". Check the address that it advertises.\n";
@@ -86,7 +115,7 @@ void print_singleton(const singleton_report& name) {
               << (told->in_a_row == 1 ? "once" : std::to_string(told->in_a_row) + " times in a row")
               << " (" << printable(told->last) << "); "
               << (told->restart_in ? "it restarts in " + show(told->restart_in)
-                                   : std::string{"it runs again"})
+                                   : std::string{paused ? "it restarts soon" : "it runs again"})
               << ".\n";
 }
 

@@ -102,6 +102,23 @@ groups:
           action: >-
             Renew the file: the node reloads it within a minute. If your certificates are short-lived on purpose, lower the
             threshold.
+      - alert: PaxtorSingletonQuarantined
+        expr: max by (job) (paxtor_cluster_singletons_quarantined) > 0
+        labels: {severity: critical}
+        annotations:
+          summary: A singleton is quarantined, because its hosts died soon after it started. Its callers get errors.
+          action: >-
+            'paxtor names' shows which one, and 'paxtor why NAME' names the node. Read that node's log, mend the cause, and
+            run 'paxtor singleton lift NAME'.
+      - alert: PaxtorSingletonWaits
+        expr: max by (job) (paxtor_cluster_singletons_waiting) > 0
+        for: 2m
+        labels: {severity: warning}
+        annotations:
+          summary: An always-on singleton has run nowhere for two minutes.
+          action: >-
+            'paxtor why NAME' says whether it lacks a host or fails to start. If it is no longer needed, run
+            'paxtor singleton stop NAME'.
       - alert: PaxtorOldWaiter
         expr: paxtor_oldest_request_seconds > 600
         labels: {severity: warning}

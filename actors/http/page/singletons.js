@@ -2,7 +2,7 @@
 
 import {get} from './api.js';
 import {el, fill, find, keyLink, now, since} from './dom.js';
-import {count, jsonText, plural, visible} from './words.js';
+import {count, jsonText, plural, singletonState, visible} from './words.js';
 
 /// Singletons by node, in the order of the nodes' names: [{node, names}]. Those without a node come last.
 export function byNode(names) {
@@ -49,21 +49,19 @@ const moves = new Moves();
 const opened = new Set();
 let latest = null;
 
-const states = {starting: 'starting', moving: 'moving'};
-
 function chip(one) {
   const moved = moves.latest.some(
     ({key, at}) => jsonText(key) === jsonText(one.name) && now() - new Date(at) < fresh,
   );
-  const trouble = one.failed_with || one.unreachable;
+  const trouble = one.failed_with || one.unreachable || one.problem;
   return el(
     'li',
     {
       class: `chip${moved ? ' moved' : ''}${trouble ? ' trouble' : ''}`,
-      title: one.note ? visible(one.note) : null,
+      title: one.problem || one.note ? visible(one.problem ?? one.note) : null,
     },
     keyLink(one.name, `name/${jsonText(one.name)}`),
-    states[one.state] && el('span', {class: 'sub'}, ` ${states[one.state]}`),
+    one.state !== 'running' && el('span', {class: 'sub'}, ` ${singletonState(one.state)}`),
   );
 }
 
@@ -74,7 +72,7 @@ function group({node, names}) {
     if (!opened.delete(node)) opened.add(node);
     show();
   };
-  const title = node === null ? 'between two nodes' : visible(node);
+  const title = node === null ? 'on no node' : visible(node);
   return el(
     'section',
     {class: 'host'},

@@ -12,6 +12,7 @@ import {
   ownerName,
   plural,
   shorten,
+  singletonState,
   visible,
 } from './words.js';
 
@@ -125,7 +126,6 @@ function queue(why) {
 }
 
 function singleton(one) {
-  const words = {starting: 'starting', running: 'running', moving: 'moving'};
   return (
     one &&
     el(
@@ -138,10 +138,13 @@ function singleton(one) {
         fact(
           'Where',
           one.node === null
-            ? 'between two nodes'
-            : [`${words[one.state] ?? one.state} on `, el('bdi', null, visible(one.node))],
-          one.at && [' for ', since(one.at)],
+            ? `${singletonState(one.state)}, on no node`
+            : [`${singletonState(one.state)} on `, el('bdi', null, visible(one.node))],
+          one.node !== null && one.at && [' for ', since(one.at)],
         ),
+        one.problem && fact('Problem', el('bdi', null, visible(one.problem))),
+        one.retry_in_ms > 0 && fact('Next try', `in ${Math.ceil(one.retry_in_ms / 1000)} s`),
+        one.settings?.always_on && fact('Policy', 'always on'),
         one.note && fact('Note', el('bdi', {class: 'note'}, visible(one.note))),
         fact('Type', el('bdi', null, visible(one.type))),
         one.restarts > 0 &&

@@ -176,6 +176,8 @@ const sentences = {
       : [{owner: e}, ' lost ', {key: e.key}, after(e.lasted_ms, 'after'), `: ${ending(e.reason)}`],
   singleton_started: e => [{key: e.key}, ' runs on ', {node: e.node}],
   singleton_ended: e => [{key: e.key}, ' ended on ', {node: e.node}, `: ${ending(e.reason)}`],
+  singleton_start_failed: e => [{key: e.key}, ' could not be started on ', {node: e.node}],
+  singleton_quarantined: e => [{key: e.key}, ' is quarantined after the end of ', {node: e.node}],
   node_joined: e => [{node: e.node}, ' joined'],
   node_ended: e => [{node: e.node}, ` ${nodeEnding(e.reason)}`],
   leader_elected: e => [{node: e.node}, ' is the new leader'],
@@ -185,10 +187,15 @@ const sentences = {
 export const sentence = event =>
   sentences[event.event]?.(event) ?? [String(event.event).replaceAll('_', ' ')];
 
+/// The state of a singleton in words.
+export const singletonState = state =>
+  state === 'waiting' ? 'waiting for a host' : String(state).replaceAll('_', ' ');
+
 /// How an event is marked: got, free, lost, lead, or node for one that came or left in good order.
 export function mark(event) {
   if (event.event === 'lock_granted' || event.event === 'singleton_started') return 'got';
   if (event.event === 'leader_elected' || event.event === 'voters_changed') return 'lead';
+  if (['singleton_start_failed', 'singleton_quarantined'].includes(event.event)) return 'lost';
   if (event.reason && !inGoodOrder(event.reason)) return 'lost';
   return event.event.startsWith('node_') ? 'node' : 'free';
 }

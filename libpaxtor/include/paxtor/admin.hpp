@@ -22,13 +22,54 @@ public:
   /// each that another node can host moves there: messages wait at their senders, it ends behind
   /// the last that it got, and starts anew. No message is lost, no two lives overlap, and each
   /// sender's order is kept. Answers at once, with a `drain_report` of what is left: ask again
-  /// until `singletons` is 0. `staying` of them found no other host, and run on. Locks do not move:
-  /// their owners are the node's own actors. Holds as long as the node's process lives, or until it
-  /// is undone.
+  /// until `singletons` is 0. `staying` of them found no other host, and run on. If `failed` is
+  /// above 0, a singleton could not be started elsewhere and the drain has halted. Locks do not
+  /// move: their owners are the node's own actors. Holds as long as the node's process lives, or
+  /// until it is undone.
   /// ERRORS: outcome_unknown.
   template <class Self>
   auto drain(Self&& self, std::string node, const drain_options& options = {}) const {
     return of_.submit(self, detail::drain_call(std::move(node), options));
+  }
+
+  /// Ends a singleton as a drain would, and forgets it, even if it is always on. The next message
+  /// to it starts it again. Answers a `control_report` at once, before the instance has ended.
+  /// This and the next four calls need feature level 1.
+  /// ERRORS: outcome_unknown.
+  template <class Self>
+  auto stop_singleton(Self&& self, const key& name, const ask_options& options = {}) const {
+    return of_.submit(self, detail::stop_singleton_call(name, options));
+  }
+
+  /// Replaces its instance with a new one on the same node. As stop_singleton.
+  /// ERRORS: invalid: there is no such singleton, or it is quarantined.
+  template <class Self>
+  auto restart_singleton(Self&& self, const key& name, const ask_options& options = {}) const {
+    return of_.submit(self, detail::restart_singleton_call(name, options));
+  }
+
+  /// Moves it to the node named `node`. If that node cannot start it, it starts again where it was.
+  /// As stop_singleton.
+  /// ERRORS: invalid: it is not running, or `node` cannot host it.
+  template <class Self>
+  auto move_singleton(Self&& self, const key& name, std::string node,
+                      const ask_options& options = {}) const {
+    return of_.submit(self, detail::move_singleton_call(name, std::move(node), options));
+  }
+
+  /// Ends its quarantine now. As stop_singleton.
+  /// ERRORS: invalid: it is not quarantined.
+  template <class Self>
+  auto lift_quarantine(Self&& self, const key& name, const ask_options& options = {}) const {
+    return of_.submit(self, detail::lift_quarantine_call(name, options));
+  }
+
+  /// One step of a pass that moves singletons from fuller hosts to emptier ones. Answers a
+  /// `rebalance_report`. The caller sets the pace: call it again with `after = next`, until a whole
+  /// pass has found nothing moving.
+  template <class Self>
+  auto rebalance(Self&& self, const rebalance_options& options = {}) const {
+    return of_.submit(self, detail::rebalance_call(options));
   }
 
   /// Says that the owner of `k` has ended, although nothing proves it. Frees what its node's

@@ -62,6 +62,14 @@ struct name_options {
   std::chrono::milliseconds max_backoff{30'000};
   /// What the singleton says of itself, as lock_options::note. Who starts it decides.
   std::string note{};
+  /// The singleton starts without a message, and runs whenever a node can host it, until an
+  /// operator stops it. The cluster stores this, so it outlasts all hosts and all callers.
+  bool always_on = false;
+  /// After its host has gone, the singleton starts only with its next message. Default: at once.
+  bool start_on_demand = false;
+  /// For tools that only want the singleton to run. These settings hold until a caller without this
+  /// flag uses the name. If that caller's differ, the singleton is restarted with them.
+  bool provisional = false;
 };
 
 /// Which locks, singletons or entries a page lists: those that fit all that is given.
@@ -105,6 +113,16 @@ struct ask_options {
 struct drain_options {
   /// Take an earlier drain back.
   bool undo = false;
+  std::optional<std::chrono::milliseconds> deadline{};
+  /// Go on with a drain that has halted because a move failed. Set it in the first call, and not in
+  /// those that wait for the result.
+  bool retry = false;
+};
+
+struct rebalance_options {
+  /// No move begins while this many are under way in the cluster.
+  std::uint64_t max_moving = 10;
+  std::string after{}; ///< `next` of the step before; empty: begin a pass
   std::optional<std::chrono::milliseconds> deadline{};
 };
 

@@ -106,7 +106,33 @@ struct singleton_failures {
   void fields(auto& archive) { archive(in_a_row, restart_in, last); }
 };
 
-enum class singleton_state : std::uint8_t { starting, running, moving };
+enum class singleton_state : std::uint8_t {
+  starting,
+  running,
+  moving,
+  stopping,    ///< an operator has asked it to stop or to restart
+  backing_off, ///< it has failed or ended, and is started again after a pause
+  waiting,     ///< it is always on, and no node can host it
+  quarantined, ///< its hosts died soon after it started; it is not started for now
+};
+
+/// The settings in force: those of the caller who started the singleton. See name_options.
+struct singleton_settings {
+  std::map<std::string, std::string> labels;
+  bool fewest = false;
+  bool restart_on_failure = false;
+  bool always_on = false;
+  bool start_on_demand = false;
+  bool provisional = false;
+  /// A hash of the arguments, the back-off and the idle timeout. 0: none is given.
+  std::uint64_t arguments_hash = 0;
+
+  bool operator==(const singleton_settings&) const = default;
+  void fields(auto& archive) {
+    archive(labels, fewest, restart_on_failure, always_on, start_on_demand, provisional,
+            arguments_hash);
+  }
+};
 
 /// A singleton and where it lives.
 struct singleton_report {
@@ -116,7 +142,7 @@ struct singleton_report {
   std::string node;
   std::uint64_t node_id = 0;
   std::string endpoint; ///< the node's HOST:PORT
-  /// 0: its host has ended, and the next is not chosen yet; then there is no node either.
+  /// 0: it has no host now; then there is no node either.
   std::uint64_t session = 0;
   std::uint64_t actor = 0; ///< 0 while it is started
   std::uint64_t token = 0;
@@ -124,16 +150,22 @@ struct singleton_report {
   std::uint64_t watcher_count = 0;
   /// As in lock_holder.
   std::optional<node_end> taken_from{};
-  /// Known only if its host answers the node that asks.
+  /// `restart_in` is known only to `why`, and only if the host answers the node that asks.
   std::optional<singleton_failures> failures{};
   /// Why the node that asks cannot reach its host; "": it can, or has not tried.
   std::string unreachable;
   std::string note;              ///< name_options::note
   std::optional<wall_time> at{}; ///< when it was placed on this node
+  /// None: the leader is of version 0.1.0.
+  std::optional<singleton_settings> settings{};
+  /// Why it is backing off, waiting or quarantined, for people.
+  std::string problem{};
+  /// Until a back-off or a quarantine without a host ends.
+  std::optional<std::chrono::milliseconds> retry_in{};
   bool operator==(const singleton_report&) const = default;
   void fields(auto& archive) {
     archive(name, state, type, node, node_id, endpoint, session, actor, token, watchers,
-            watcher_count, taken_from, note, at);
+            watcher_count, taken_from, note, at, settings, problem, retry_in, failures);
   }
 };
 
@@ -240,10 +272,12 @@ struct cluster_counts {
   std::uint64_t level = 0;      ///< the cluster's feature level
   /// False while a new or restored cluster waits until the leases of an earlier one have ended.
   bool granting = true;
+  std::uint64_t quarantined = 0;      ///< singletons
+  std::uint64_t waiting_for_host = 0; ///< always-on singletons that no node can host or start
   bool operator==(const cluster_counts&) const = default;
   void fields(auto& archive) {
     archive(sessions, expired_with_strict_locks, locks, owners, waiters, names, entries, last_index,
-            round, leader, level, granting);
+            round, leader, level, granting, quarantined, waiting_for_host);
   }
 };
 
@@ -347,20 +381,63 @@ struct drained_singleton {
   void fields(auto& archive) { archive(name, type, state, to, stays); }
 };
 
+/// A singleton that could not be started where it was to move.
+struct failed_move {
+  std::string name; ///< cut as in drained_singleton
+  std::string node; ///< the last one that tried
+  std::string error;
+
+  bool operator==(const failed_move&) const = default;
+  void fields(auto& archive) { archive(name, node, error); }
+};
+
 /// Answer of admin::drain: what is left on the node.
 struct drain_report {
   std::string node;
   std::uint64_t node_id = 0;
   std::uint64_t session = 0;
   bool drained = false;
-  std::uint64_t singletons = 0; ///< all that are left: 0 when it is done
+  /// All that are left, or have left and do not run on their next host yet: 0 when it is done.
+  std::uint64_t singletons = 0;
   std::uint64_t moving = 0;
   std::uint64_t staying = 0;
   std::vector<drained_singleton> left; ///< the first 100
   bool more = false;
+  /// Moves that have failed. Above 0, the drain has halted: see drain_options::retry.
+  std::uint64_t failed = 0;
+  std::vector<failed_move> failures{}; ///< the first 20
   bool operator==(const drain_report&) const = default;
   void fields(auto& archive) {
-    archive(node, node_id, session, drained, singletons, moving, staying, left, more);
+    archive(node, node_id, session, drained, singletons, moving, staying, left, more, failed,
+            failures);
+  }
+};
+
+/// Answer of admin::stop_singleton and its neighbours: the singleton just after the order was
+/// logged. Its instance ends later, so follow it with cluster::why.
+struct control_report {
+  std::optional<singleton_report> singleton{}; ///< none: there is no such singleton any more
+
+  bool operator==(const control_report&) const = default;
+  void fields(auto& archive) { archive(singleton); }
+};
+
+/// Answer of admin::rebalance.
+struct rebalance_report {
+  std::uint64_t begun = 0;  ///< moves that this step has begun
+  std::uint64_t moving = 0; ///< moves that are under way in the cluster
+  /// True if this step has looked at the last singleton. Otherwise go on with `next`.
+  bool pass_complete = false;
+  std::string next;
+  /// Moves that have failed since the cluster began, and the latest of them.
+  std::uint64_t failed = 0;
+  failed_move last_failure;
+  /// By node: the singletons that it will host after these moves. The first 1000 hosts.
+  std::map<std::string, std::uint64_t> hosts;
+
+  bool operator==(const rebalance_report&) const = default;
+  void fields(auto& archive) {
+    archive(begun, moving, pass_complete, next, failed, last_failure, hosts);
   }
 };
 
@@ -378,9 +455,11 @@ enum class event_kind : std::uint8_t {
   singleton_started, ///< `key` runs on `who`
   singleton_ended,   ///< it does not any more: `reason`, `lasted`
   node_joined,
-  node_ended,     ///< with all that it had: `reason`
-  leader_elected, ///< `who` is the node of the voter that leads
-  voters_changed, ///< `detail`: the voters, as "a, b, c"
+  node_ended,             ///< with all that it had: `reason`
+  leader_elected,         ///< `who` is the node of the voter that leads
+  voters_changed,         ///< `detail`: the voters, as "a, b, c"
+  singleton_start_failed, ///< `who` could not start `key`: `detail`
+  singleton_quarantined,  ///< `key` is not started for now: `detail`
 };
 
 /// Something that the log decided. Every voter tells the same of it.
@@ -464,6 +543,8 @@ void to_json(nlohmann::json& out, const cluster_counts& what);
 void to_json(nlohmann::json& out, const node_status& what);
 void to_json(nlohmann::json& out, const voter_set& what);
 void to_json(nlohmann::json& out, const drain_report& what);
+void to_json(nlohmann::json& out, const control_report& what);
+void to_json(nlohmann::json& out, const rebalance_report& what);
 void to_json(nlohmann::json& out, const release_report& what);
 void to_json(nlohmann::json& out, const event& what);
 void to_json(nlohmann::json& out, const event_list& what);

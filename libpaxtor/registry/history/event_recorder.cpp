@@ -98,13 +98,15 @@ void event_recorder::tell_freed(const std::string& key, owner_id who, std::strin
   end(*made, since);
 }
 
-void event_recorder::add(event_kind kind, const term& name, const singleton& what) {
+void event_recorder::add(event_kind kind, const term& name, const singleton& what,
+                         std::string_view detail) {
   auto* made = add(kind);
   if (made == nullptr)
     return;
   made->key = name.text();
   made->who = describe({what.host, what.actor}, what.spec.note);
   made->token = what.grant.value;
+  made->detail = detail;
   if (kind == event_kind::singleton_ended)
     end(*made, what.at);
 }

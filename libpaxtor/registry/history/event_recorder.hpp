@@ -86,8 +86,8 @@ public:
       tell_freed(key, who, note, grant, since);
   }
 
-  /// singleton_started or singleton_ended.
-  void add(event_kind kind, const term& name, const singleton& what);
+  /// An event of a singleton. `detail`: why it could not be started, or is quarantined.
+  void add(event_kind kind, const term& name, const singleton& what, std::string_view detail = {});
   /// node_joined or node_ended.
   void add(event_kind kind, const session& who);
   void elected(ballot by);

@@ -33,8 +33,9 @@ std::uint64_t effort(const query& what) {
 std::uint64_t machine::impl::effort_of_end(const session& whose) const {
   const auto has = held.tally(whose.id);
   const auto at_once = [this](std::uint64_t all) { return std::min(all, held.reaped_at_once()); };
-  return 1 + at_once(has.held + has.waits) + at_once(whose.hosted.size()) + whose.incoming.size()
-         + whose.watching.size() + at_once(entries.count({whose.id, {}}));
+  const auto judged = whose.hosted.size() / 64; // R9: a short look at each
+  return 1 + judged + at_once(has.held + has.waits) + at_once(whose.hosted.size())
+         + whose.incoming.size() + whose.watching.size() + at_once(entries.count({whose.id, {}}));
 }
 
 std::uint64_t machine::effort(const command& what) const {
@@ -69,6 +70,7 @@ std::uint64_t machine::effort(const command& what) const {
     // What stays on drained nodes for want of another may move to the new one.
     for (auto id : who.drained())
       result += who.find(id)->hosted.size();
+    result += impl_->singletons.count(idle_reason::quarantine);
   }
   const auto batch_limit = reaped_at_once();
   const auto ask_tables = [&](const auto& cmd) {

@@ -35,6 +35,7 @@ std::string machine::impl::save() const {
   out.text(magic);
   if (level == 0 && phase == cluster_phase::serving && !canary("IMAGE_ABOVE_LEVEL")) {
     out.number(level_0_image);
+    out.version_is(level_0_image);
   } else {
     out.number(image_version);
     out.number(level);
@@ -56,6 +57,8 @@ bool machine::impl::load(std::string_view image) {
   in.version_is(version);
   if (in.has(image_version)) {
     level = in.number_upto(newest_level);
+    if (level > 0)
+      singletons.supervise();
     enter(static_cast<cluster_phase>(
       in.number_upto(static_cast<std::uint64_t>(cluster_phase::restored))));
     if ((level == 0) != (phase == cluster_phase::legacy) && !canary("IMAGE_ABOVE_LEVEL"))

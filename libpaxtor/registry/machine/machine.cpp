@@ -201,7 +201,7 @@ std::optional<effects_for> machine::sync(session_id session, index watermark) co
     if (!x.actor.valid() && x.grant.value > watermark.value && !impl_->held.paused())
       result.effects.emplace_back(start_singleton{what->first, x.grant, x.spec});
     if (x.moving.valid() && x.moving > watermark)
-      result.effects.emplace_back(hand_over{what->first, x.grant});
+      result.effects.emplace_back(hand_over_of(what->first, x));
   }
   for (const auto& [what, since] : to->watching) {
     if (impl_->singletons.can_be_told(what->second))
@@ -239,7 +239,12 @@ std::uint64_t machine::waiting() const {
 }
 
 bool machine::has_to_reap() const {
-  return impl_->next_to_reap().valid() || impl_->singletons.to_sweep() > 0;
+  return impl_->next_to_reap().valid() || impl_->singletons.to_sweep() > 0
+         || impl_->singletons.has_due();
+}
+
+bool machine::needs_clock() const {
+  return impl_->singletons.needs_clock();
 }
 
 std::uint64_t machine::reaped_at_once() const {
@@ -278,13 +283,15 @@ std::optional<machine::holder> machine::holder_of(const term& key) const {
 }
 
 bool machine::nothing_left() const {
-  return impl_->who.all().empty() && impl_->held.empty() && impl_->singletons.all().empty()
+  return impl_->who.all().empty() && impl_->held.empty()
+         && impl_->singletons.all().size() == impl_->singletons.count_idle()
          && impl_->entries.owned() == 0;
 }
 
 void machine::impl::check_quick() const {
   PAXTOR_CHECK("I13", held.counts_agree());
-  PAXTOR_CHECK("I13", !who.all().empty() || (held.empty() && singletons.all().empty()));
+  PAXTOR_CHECK("I13", !who.all().empty()
+                        || (held.empty() && singletons.all().size() == singletons.count_idle()));
 }
 
 const char* machine::impl::audit() const {

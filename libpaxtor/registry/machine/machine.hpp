@@ -207,6 +207,8 @@ public:
   /// S5: an end, or a drain, left more than one entry does; `reap` goes on with it.
   [[nodiscard]] bool has_to_reap() const;
   [[nodiscard]] std::uint64_t reaped_at_once() const;
+  /// R9: a singleton's timer runs, so the leader should propose `advance_clock`.
+  [[nodiscard]] bool needs_clock() const;
 
   /// `silent` gives what the leader knows of each session; may be empty.
   [[nodiscard]] report ask(const query& what, const silences& silent = {}) const;
@@ -233,7 +235,7 @@ public:
   };
   [[nodiscard]] std::optional<holder> holder_of(const term& key) const;
   /// True if nothing is held, waited for, hosted or open (R6). KV entries without an owner do not
-  /// count.
+  /// count, nor do singletons that wait for a host or for the end of a quarantine.
   [[nodiscard]] bool nothing_left() const;
 
 private:

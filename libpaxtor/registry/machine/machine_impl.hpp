@@ -48,6 +48,7 @@ struct machine::impl {
   void run(index at, const expire_session& what, outcome& out);
   void run(index at, const certify_end& what, outcome& out);
   void run(index at, const reap& what, outcome& out);
+  void run(index at, const advance_clock& command, outcome& out);
   void run(index at, session& from, const acquire& what, answer& reply, effect_list& out);
   void run(index at, session& from, const withdraw& what, answer& reply, effect_list& out);
   void run(index at, session& from, const owner_exited& what, answer& reply, effect_list& out);
@@ -120,7 +121,6 @@ struct machine::impl {
   [[nodiscard]] cluster_counts ask(const query_counts&, const silences&) const;
   [[nodiscard]] lock_report report_of(const std::string& key, const lock& x, const silences& silent,
                                       std::size_t most_waiting) const;
-  [[nodiscard]] singleton_report report_of(const term& name, const singleton& x) const;
   [[nodiscard]] stored_entry report_of(const term& key, const kv::entry& x) const;
 
   [[nodiscard]] event_list ask(const query_events& what, const silences&) const;

@@ -45,6 +45,7 @@ void machine::impl::raise_level(std::uint64_t next, outcome& out) {
     entries.migrate_keys(collisions);
     held.migrate_keys([this](session_id id) { return who.find_open(id) == nullptr; }, collisions);
     out.events.insert(out.events.end(), collisions.begin(), collisions.end());
+    singletons.supervise();
   }
   level = next;
 }

@@ -1,5 +1,6 @@
 // The commands that concern several tables. `apply` has checked bounds, session and window.
 
+#include <algorithm>
 #include <type_traits>
 
 #include "libpaxtor/base/canary.hpp"
@@ -28,6 +29,7 @@ void machine::impl::run(index at, const open_session& what, outcome& out) {
       opened->at = events.now();
       events.add(event_kind::node_joined, *opened);
       out.events.emplace_back(session_opened{opened->id, opened->node, opened->name});
+      singletons.acquit(opened->node);
       singletons.offer(*opened);
       singletons.sweep(at, held.reaped_at_once(), effects);
     }
@@ -107,12 +109,19 @@ void machine::impl::end_session(index at, session& whose, end_reason reason,
   events.because(reason, detail);
   if (whose.open) {
     events.add(event_kind::node_ended, whose);
+    singletons.judge_end(whose, reason, detail);
     who.shut(whose);
-    news.singletons_moved = whose.hosted.size();
+    const auto hosted = whose.hosted.size();
     news.entries_erased = entries.count({whose.id, {}});
     singletons.end_session(whose);
     entries.end({whose.id, {}});
     reap_hosted(at, whose, effects);
+    news.singletons_moved =
+      static_cast<std::uint64_t>(std::ranges::count_if(effects.all, [](const auto& x) {
+        return std::holds_alternative<start_singleton>(x.second);
+      }));
+    news.singletons_left = whose.hosted.size();
+    news.singletons_stopped = hosted - news.singletons_left - news.singletons_moved;
   }
   std::vector<grant_note> notes;
   const auto mine_before = held.tally(whose.id).held;
@@ -172,9 +181,16 @@ void machine::impl::run(index at, const reap& what, outcome& out) {
     who.note_reaped(next, at);
   note_grants(notes, effects);
   forget_if_over(next);
+  singletons.revive_due(at, what.most, effects);
   singletons.sweep(at, what.most, effects);
   out.events.emplace_back(reaped{});
   send(at, effects, out);
+}
+
+void machine::impl::run(index, const advance_clock& command, outcome&) {
+  // What becomes due is left to `reap`, which does a bounded amount in each entry.
+  if (command.at == epoch)
+    singletons.advance_clock(command.elapsed_ms, command.ttl_ms);
 }
 
 // -- locks ----------------------------------------------------------------------------------------

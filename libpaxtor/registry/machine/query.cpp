@@ -34,17 +34,6 @@ void add_silence(Report& to, session_id of, const silences& silent, bool only_pr
     to.release_due_in = milliseconds(known->second.release_due_in);
 }
 
-node_end describe_end(const ended_session& x) {
-  return {x.name, x.node.value, x.session.value, x.reason, x.detail, x.at.value};
-}
-
-/// Whose end made this grant: the token is the index of the entry that ended it (S5). None if the
-/// owner before exited on a node that lives on, or there was none.
-std::optional<node_end> taken_from(token grant, const sessions& who) {
-  const auto* before = who.ended_by(index{grant.value});
-  return before != nullptr ? std::optional{describe_end(*before)} : std::nullopt;
-}
-
 owner_info describe_owner(const owner_id& id, const session* of, std::string_view note = {}) {
   owner_info result;
   result.note = note;
@@ -97,32 +86,6 @@ std::string machine::impl::describe(const std::vector<cycle_hop>& cycle) const {
     result.push_back(std::move(x));
   }
   return json_text(result);
-}
-
-singleton_report machine::impl::report_of(const term& name, const singleton& x) const {
-  singleton_report result;
-  result.name = name.text();
-  result.type = x.spec.type;
-  // S5: its host may have ended, and its turn to be started elsewhere not have come.
-  if (const auto* host = singletons.host_of(x)) {
-    result.state = state_of(x);
-    result.node = host->name;
-    result.node_id = host->node.value;
-    result.endpoint = host->endpoint;
-    result.session = host->id.value;
-    result.actor = x.actor.value;
-  }
-  result.token = x.grant.value;
-  result.note = x.spec.note;
-  result.at = wall_time_of(x.at);
-  result.taken_from = taken_from(x.grant, who);
-  for (auto id : x.watchers) {
-    if (result.watchers.size() >= max_waiting_shown)
-      break;
-    result.watchers.push_back(who.find(id)->name);
-  }
-  result.watcher_count = x.watchers.size();
-  return result;
 }
 
 stored_entry machine::impl::report_of(const term& key, const kv::entry& x) const {
@@ -224,7 +187,7 @@ member_list machine::impl::ask(const query_members& what, const silences& silent
 
 std::optional<singleton_report> machine::impl::ask(const query_name& what, const silences&) const {
   const auto* x = singletons.find(what.name);
-  return x != nullptr ? std::optional{report_of(what.name, *x)} : std::nullopt;
+  return x != nullptr ? std::optional{singletons.report_of(what.name, *x)} : std::nullopt;
 }
 
 event_list machine::impl::ask(const query_events& what, const silences&) const {
@@ -271,7 +234,10 @@ cluster_counts machine::impl::ask(const query_counts&, const silences&) const {
   result.locks = held.held();
   result.owners = held.owners();
   result.waiters = held.waiting();
-  result.names = singletons.all().size();
+  result.names = singletons.all().size() - singletons.count(idle_reason::dormant);
+  result.quarantined = singletons.count(idle_reason::quarantine);
+  result.waiting_for_host =
+    singletons.count(idle_reason::no_host) + singletons.count(idle_reason::back_off);
   result.entries = entries.size();
   result.last_index = last.value;
   result.round = epoch.round;

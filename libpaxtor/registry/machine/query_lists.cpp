@@ -134,13 +134,17 @@ lock_list machine::impl::ask(const query_locks& what, const silences& silent) co
 name_list machine::impl::ask(const query_names& what, const silences&) const {
   name_list result;
   result.next =
-    walk(singletons.all(), what, [&](const term& name, const singleton& x, std::uint64_t&) {
+    walk(singletons.all(), what, [&](const term& name, const singleton& x, std::uint64_t& looked) {
+      if (x.care.idle == idle_reason::dormant)
+        return false;
       if (!what.node.empty()) {
         const auto* host = singletons.host_of(x);
         if (host == nullptr || host->name != what.node)
           return false;
       }
-      result.names.push_back(report_of(name, x));
+      // Labels and errors make a page long.
+      looked += (x.care.problem.size() + 2 * max_text_bytes * x.spec.labels.size()) / 512;
+      result.names.push_back(singletons.report_of(name, x));
       return true;
     });
   return result;

@@ -1,5 +1,6 @@
 #include "libpaxtor/registry/singletons/names.hpp"
 
+#include <utility>
 #include <vector>
 
 #include "libpaxtor/base/canary.hpp"
@@ -10,19 +11,6 @@
 namespace paxtor::registry {
 
 namespace {
-
-std::string describe_no_host(const sessions& among, const singleton_spec& spec) {
-  auto result = "no node in the cluster hosts the type " + spec.type
-                + (spec.labels.empty() ? "" : " with the required labels")
-                + " and has free capacity";
-  for (auto id : among.drained()) {
-    const auto* who = among.find_open(id);
-    if (who != nullptr && can_host(*who, spec))
-      return result + " but " + who->name
-             + ", which is drained; start another, or run paxtor drain " + who->name + " --undo";
-  }
-  return result + "; start one that does, or check the type's name and its add_actor_type";
-}
 
 std::size_t bytes_of(const name_map::value_type& x) {
   const auto& [name, one] = x;
@@ -44,9 +32,40 @@ bool check_type(const resolve& what, const singleton& x, answer& reply) {
 
 } // namespace
 
+std::string describe_no_host(const sessions& among, const singleton_spec& spec) {
+  auto result = "no node in the cluster hosts the type " + spec.type
+                + (spec.labels.empty() ? "" : " with the required labels")
+                + " and has free capacity";
+  for (auto id : among.drained()) {
+    const auto* who = among.find_open(id);
+    if (who != nullptr && can_host(*who, spec))
+      return result + " but " + who->name
+             + ", which is drained; start another, or run paxtor drain " + who->name + " --undo";
+  }
+  return result + "; start one that does, or check the type's name and its add_actor_type";
+}
+
+std::string differences(const singleton_spec& in_force, const singleton_spec& wanted) {
+  std::string result;
+  const auto add = [&result](bool differs, const char* setting) {
+    if (differs)
+      result += (result.empty() ? "" : ", ") + std::string{setting};
+  };
+  add(in_force.args.view() != wanted.args.view(), "arguments, back-off or idle_timeout");
+  add(in_force.labels != wanted.labels, "labels");
+  add(in_force.where != wanted.where, "fewest");
+  add(in_force.restart != wanted.restart, "restart_on_failure");
+  // A caller that only uses an always-on singleton need not say that it is one.
+  add(in_force.activate != wanted.activate
+        && (in_force.activate != activation::always || wanted.activate != activation::usual),
+      "always_on or start_on_demand");
+  return wanted.provisional ? std::string{} : result;
+}
+
 const singleton* names::find(const term& name) const {
   auto pos = all_.find(name);
-  return pos != all_.end() ? &pos->second : nullptr;
+  return pos != all_.end() && pos->second.care.idle != idle_reason::dormant ? &pos->second
+                                                                            : nullptr;
 }
 
 const session* names::host_of(const singleton& x) const {
@@ -73,46 +92,96 @@ void names::watch(session& who, name_it what, seq since) {
 bool names::place(index at, name_it what, effect_list& out) {
   auto* host = sessions_.find_open(what->second.next);
   if (host == nullptr)
-    host = choose_host(sessions_, what->first, what->second.spec);
+    host = choose_host(sessions_, what->first, what->second.spec,
+                       {what->second.care.failed_on, what->second.care.avoid});
   if (host == nullptr)
     return false;
   start_at(at, what, *host, out);
   return true;
 }
 
-/// Forgets the name, and says so to all who wait for it or use it. R6.
-void names::gone(name_it what, bool failed, const std::string& reason, effect_list& out) {
-  for (auto id : what->second.watchers) {
+void names::detach(name_it what, bool failed, const std::string& reason, effect_list& out) {
+  auto& x = what->second;
+  for (auto id : std::exchange(x.watchers, {})) {
     auto* watcher = sessions_.find(id);
     PAXTOR_CHECK("I13", watcher != nullptr);
     watcher->watching.erase(what);
-    out.add(id, name_gone{what->first, what->second.grant, failed, reason});
+    out.add(id, name_gone{what->first, x.grant, failed, reason});
   }
   vacate(what);
-  if (auto* host = sessions_.find(what->second.host))
+  end_move(what);
+  if (auto* host = sessions_.find(x.host))
     host->hosted.erase(what);
+  x.host = {};
+  x.actor = {};
+  x.care.intent = stop_reason::none;
+  x.care.failed_on.clear();
+}
+
+/// Forgets the name, and says so to all who wait for it or use it. R6.
+void names::gone(name_it what, bool failed, const std::string& reason, effect_list& out) {
+  detach(what, failed, reason, out);
+  end_idle(what);
   bytes_ -= bytes_of(*what);
   all_.erase(what);
+}
+
+void names::replace_spec(name_it what, singleton_spec spec) {
+  bytes_ -= bytes_of(*what);
+  what->second.spec = std::move(spec);
+  bytes_ += bytes_of(*what);
+}
+
+void names::adopt(index at, name_it what, const singleton_spec& wanted, effect_list& out) {
+  auto& x = what->second;
+  if (wanted.activate == activation::always)
+    x.spec.activate = activation::always;
+  if (!x.spec.provisional || wanted.provisional || bytes_ >= max_names_bytes)
+    return;
+  // The host has its own copy of these, or may not be the right one any more.
+  const bool restart = x.spec.args.view() != wanted.args.view() || x.spec.labels != wanted.labels
+                       || x.spec.restart != wanted.restart;
+  replace_spec(what, wanted);
+  if (restart && x.care.idle == idle_reason::none && x.care.intent != stop_reason::stop)
+    ask_to_end(at, what, stop_reason::restart, out);
 }
 
 void names::resolve(index at, session& from, const registry::resolve& what, answer& reply,
                     effect_list& out) {
   auto [pos, fresh] = all_.try_emplace(what.name);
-  if (fresh) {
-    pos->second.spec = what.spec;
-    const auto bytes = bytes_of(*pos);
-    bool full = all_.size() > max_names || bytes_ + bytes > max_names_bytes;
-    if (full || !place(at, pos, out)) {
-      all_.erase(pos);
-      reply.code = full ? status::invalid : status::no_host;
-      reply.detail = full ? "the limit on the number of singletons, or on the total size of their "
-                            "arguments, is reached"
-                          : describe_no_host(sessions_, what.spec);
+  auto& x = pos->second;
+  const bool dormant = x.care.idle == idle_reason::dormant;
+  if (fresh || dormant) {
+    if (fresh)
+      bytes_ += bytes_of(*pos);
+    if (x.spec.type != what.spec.type)
+      x.lost_starts = 0;
+    replace_spec(pos, what.spec);
+    x.spec.provisional = x.spec.provisional && supervises_;
+    if (all_.size() > max_names || bytes_ > max_names_bytes) {
+      gone(pos, false, {}, out);
+      reply.code = status::invalid;
+      reply.detail = "the limit on the number of singletons, or on the total size of their "
+                     "arguments, is reached";
       return;
     }
-    bytes_ += bytes;
-  } else if (!check_type(what, pos->second, reply)) {
+  } else if (check_type(what, x, reply)) {
+    adopt(at, pos, what.spec, out);
+  } else {
     return;
+  }
+  if (x.care.idle == idle_reason::quarantine) {
+    reply.code = status::quarantined;
+    reply.detail = x.care.problem;
+    return;
+  }
+  if (fresh || x.care.idle != idle_reason::none) {
+    end_idle(pos);
+    if (!place(at, pos, out)) {
+      reply.code = status::no_host;
+      reply.detail = describe_no_host(sessions_, x.spec);
+      return set_aside(pos, false, reply.detail, out);
+    }
   }
   watch(from, pos, what.from.number);
   locate(from, what, reply);
@@ -130,6 +199,7 @@ void names::locate(const session& from, const registry::resolve& what, answer& r
   if (!check_type(what, *x, reply))
     return;
   reply.grant = x->grant;
+  reply.value = differences(x->spec, what.spec);
   // One that moves takes no new senders where it still runs.
   if (!can_be_told(*x)) {
     reply.code = status::starting;
@@ -168,8 +238,17 @@ status names::started(index at, session& from, const registry::started& what, ef
     return x.actor == what.actor ? status::ok : status::not_owner;
   x.actor = what.actor;
   ++from.of_hosted.started;
-  x.lost_starts = 0;
+  if (supervises_)
+    begin_probation(x);
+  else
+    x.lost_starts = 0;
+  x.care.failed_on.clear();
+  end_move(pos);
   events_.add(event_kind::singleton_started, pos->first, x);
+  if (x.care.intent != stop_reason::none) {
+    ask_to_end(at, pos, x.care.intent, out);
+    return status::ok;
+  }
   if (from.drained && try_to_move(at, pos, out))
     return status::ok; // Those who wait are told when it has arrived.
   for (auto id : x.watchers)
@@ -177,11 +256,15 @@ status names::started(index at, session& from, const registry::started& what, ef
   return status::ok;
 }
 
-status names::start_failed(session& from, const registry::start_failed& what, effect_list& out) {
+status names::start_failed(index at, session& from, const registry::start_failed& what,
+                           effect_list& out) {
   auto pos = hosted_by(from, what.name, what.grant);
   if (pos == all_.end() || pos->second.actor.valid())
     return status::not_owner;
-  gone(pos, true, what.error, out);
+  if (supervises_)
+    try_elsewhere(at, pos, from, what.error, out);
+  else
+    gone(pos, true, what.error, out);
   return status::ok;
 }
 
@@ -193,17 +276,34 @@ status names::exited(index at, session& from, const singleton_exited& what, effe
   events_.because(end_reason::exited, what.reason);
   if (x.actor.valid())
     events_.add(event_kind::singleton_ended, pos->first, x);
-  if (x.moving.valid()) {
-    // However it ended: it was to be started elsewhere, and that is no restart by policy.
-    from.hosted.erase(pos);
-    if (!place(at, pos, out))
-      start_at(at, pos, from, out); // Rather where it was than nowhere.
-    return status::ok;
-  }
-  // It did start, however it ended: a message that waits already starts a new one. Its host has
-  // started it again where its policy wants that (session/singleton/host.hpp).
-  gone(pos, false, what.reason, out);
+  end_probation(x);
+  if (x.care.intent == stop_reason::stop)
+    gone(pos, false, "an operator has stopped it", out);
+  else if (x.moving.valid() || x.care.intent != stop_reason::none)
+    follow_intent(at, pos, from, out); // However it ended: that is no restart by policy.
+  else if (x.spec.activate == activation::always && !canary("ALWAYS_ON_STAYS_OFF"))
+    keep_running(at, pos, what.reason, out);
+  else // It did start, however it ended: a message that waits already starts a new one.
+    gone(pos, false, what.reason, out);
   return status::ok;
+}
+
+void names::follow_intent(index at, name_it what, session& from, effect_list& out) {
+  auto& x = what->second;
+  from.hosted.erase(what);
+  const bool restarts = x.care.intent == stop_reason::restart;
+  if (restarts && !from.drained && can_host(from, x.spec))
+    return start_at(at, what, from, out);
+  if (supervises_) {
+    end_move(what);
+    x.care.origin = from.id;
+    departures_[from.id].under_way.insert(what);
+  }
+  if (place(at, what, out))
+    return;
+  if (restarts && !can_host(from, x.spec))
+    return set_aside(what, true, describe_no_host(sessions_, x.spec), out);
+  start_at(at, what, from, out); // Rather where it was than nowhere.
 }
 
 void names::end_session(session& who) {
@@ -211,6 +311,9 @@ void names::end_session(session& who) {
     what->second.watchers.erase(who.id);
   who.watching.clear();
   turn_away(who);
+  if (auto left = departures_.extract(who.id))
+    for (auto what : left.mapped().under_way)
+      what->second.care.origin = {};
   if (!who.hosted.empty())
     to_reap_.insert(who.id);
 }
@@ -226,8 +329,12 @@ std::uint64_t names::reap(index at, session& who, std::uint64_t most, effect_lis
     auto& x = what->second;
     if (x.actor.valid())
       events_.add(event_kind::singleton_ended, what->first, x);
-    else if (died)
+    else if (died && !supervises_)
       ++x.lost_starts;
+    if (supervises_) {
+      fail_over(at, what, who, out);
+      continue;
+    }
     // R5: a constructor that kills its process must not end one node after the other.
     if (x.lost_starts >= max_lost_starts && !canary("KILLERS_GO_ON")) {
       x.host = {};
@@ -250,8 +357,12 @@ std::uint64_t names::reap(index at, session& who, std::uint64_t most, effect_lis
 
 void names::start_all(index at, effect_list& out) {
   for (auto pos = all_.begin(); pos != all_.end(); ++pos)
-    if (auto* host = sessions_.find_open(pos->second.host); host && !pos->second.actor.valid())
+    if (auto* host = sessions_.find_open(pos->second.host); host && !pos->second.actor.valid()) {
+      const auto intent = pos->second.care.intent;
       start_at(at, pos, *host, out);
+      if (intent == stop_reason::stop)
+        pos->second.care.intent = intent;
+    }
 }
 
 const char* names::audit() const {
@@ -265,6 +376,8 @@ const char* names::audit() const {
   for (auto pos = all_.begin(); pos != all_.end(); ++pos) {
     const auto& x = pos->second;
     bytes += bytes_of(*pos);
+    if (x.care.idle != idle_reason::none)
+      continue;
     const auto* host = sessions_.find(x.host);
     auto me = const_cast<name_map&>(all_).find(pos->first);
     if (host == nullptr || !host->hosted.contains(me) || !x.grant.valid())
@@ -284,7 +397,10 @@ const char* names::audit() const {
     if (who == nullptr || who->hosted.empty())
       return "I65";
   }
-  return hosted == 0 && watching == 0 && bytes == bytes_ ? audit_moves() : "I13";
+  if (hosted != 0 || watching != 0 || bytes != bytes_)
+    return "I13";
+  const char* broken = audit_moves();
+  return broken != nullptr ? broken : audit_supervision();
 }
 
 void names::save(image_writer& out) const {
@@ -316,6 +432,8 @@ void names::save(image_writer& out) const {
       out.id(sessions_.find(id)->watching.at(me));
     }
   }
+  if (out.has(image_version))
+    save_supervision(out);
 }
 
 bool names::load(image_reader& in) {
@@ -350,9 +468,14 @@ bool names::load(image_reader& in) {
     x.next = session_id{in.number_since(legacy_image)};
     auto* host = sessions_.find(x.host);
     auto* next = sessions_.find_open(x.next);
-    if (!in.ok() || host == nullptr || (x.next.valid() && next == nullptr))
+    if (!in.ok() || (x.host.valid() && host == nullptr) || (x.next.valid() && next == nullptr))
       return false;
     bytes_ += bytes_of(*pos);
+    if (host == nullptr) { // I68: the audit checks that it is idle.
+      if (in.count() != 0)
+        return false;
+      continue;
+    }
     host->hosted.insert(pos);
     host->of_hosted.started += x.actor.valid() ? 1 : 0;
     host->of_hosted.moving += x.moving.valid() ? 1 : 0;
@@ -370,7 +493,7 @@ bool names::load(image_reader& in) {
       watcher->watching.emplace(pos, since);
     }
   }
-  return in.ok();
+  return in.ok() && (!in.has(image_version) || load_supervision(in));
 }
 
 } // namespace paxtor::registry

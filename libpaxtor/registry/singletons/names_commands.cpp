@@ -4,12 +4,6 @@
 
 namespace paxtor::registry {
 
-singleton_state state_of(const singleton& x) {
-  if (x.moving.valid())
-    return singleton_state::moving;
-  return x.actor.valid() ? singleton_state::running : singleton_state::starting;
-}
-
 // -- from the nodes that use a singleton ----------------------------------------------------------
 
 void names::apply(const registry::resolve& cmd, const command_context& context) {
@@ -48,7 +42,7 @@ std::uint64_t names::effort(const registry::started&, std::uint64_t) const {
 }
 
 void names::apply(const registry::start_failed& cmd, const command_context& context) {
-  context.reply.code = start_failed(context.from, cmd, context.effects);
+  context.reply.code = start_failed(context.at, context.from, cmd, context.effects);
 }
 
 std::uint64_t names::effort(const registry::start_failed&, std::uint64_t) const {
@@ -63,11 +57,15 @@ std::uint64_t names::effort(const singleton_exited&, std::uint64_t) const {
   return effort_of_placing();
 }
 
+void names::apply(const registry::backing_off& cmd, const command_context& context) {
+  context.reply.code = backing_off(context.from, cmd);
+}
+
 // -- from operators -------------------------------------------------------------------------------
 
 void names::apply(const registry::drain& cmd, const command_context& context) {
   if (auto* node = sessions_.find_named(cmd.node)) {
-    drain(*node, cmd.on);
+    drain(*node, cmd.on, cmd.retry);
     sweep(context.at, context.batch_limit, context.effects);
   }
   repeat(cmd, context.from, context.reply);
@@ -87,27 +85,31 @@ std::uint64_t names::effort(const registry::drain& cmd, std::uint64_t batch_limi
   return (node != nullptr ? node->load() : 0) + (!cmd.on || to_sweep() > 0 ? batch_limit : 0);
 }
 
-drain_report names::describe_drain(const session& whose) const {
-  drain_report result;
-  result.node = whose.name;
-  result.node_id = whose.node.value;
-  result.session = whose.id.value;
-  result.drained = whose.drained;
-  result.singletons = whose.hosted.size();
-  const bool searched = whose.drained && (whose.sweep.left == 0 || whose.sweep.repeated);
-  result.moving = whose.of_hosted.moving;
-  result.staying = searched ? whose.of_hosted.started - result.moving : 0;
-  for (auto what : whose.hosted) {
-    if (result.left.size() >= max_waiting_shown)
-      break;
-    const auto& x = what->second;
-    const bool stays = searched && x.actor.valid() && !x.moving.valid();
-    const auto* next = sessions_.find_open(x.next);
-    result.left.push_back({brief(what->first.text()), x.spec.type, state_of(x),
-                           next != nullptr ? next->name : std::string{}, stays});
-  }
-  result.more = whose.hosted.size() > result.left.size();
-  return result;
+void names::apply(const registry::control& cmd, const command_context& context) {
+  if (auto refused = control(context.at, cmd, context.effects); refused.code != status::ok)
+    refuse_with(context.reply, refused.code, std::move(refused.detail));
+  repeat(cmd, context.from, context.reply);
+}
+
+void names::repeat(const registry::control& cmd, const session&, answer& reply) const {
+  if (reply.code != status::ok)
+    return;
+  control_report result;
+  if (const auto* x = find(cmd.name))
+    result.singleton = report_of(cmd.name, *x);
+  accept_with(reply, result);
+}
+
+void names::apply(const registry::rebalance& cmd, const command_context& context) {
+  accept_with(context.reply, rebalance(context.at, cmd, context.batch_limit, context.effects));
+}
+
+void names::repeat(const registry::rebalance& cmd, const session&, answer& reply) const {
+  accept_with(reply, balance(cmd));
+}
+
+std::uint64_t names::effort(const registry::rebalance&, std::uint64_t batch_limit) const {
+  return batch_limit * (1 + effort_of_placing());
 }
 
 } // namespace paxtor::registry

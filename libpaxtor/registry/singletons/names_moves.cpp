@@ -3,13 +3,22 @@
 // own node's singleton_exited, or the end of that node's session.
 
 #include <algorithm>
+#include <utility>
 #include <vector>
 
+#include "libpaxtor/base/canary.hpp"
 #include "libpaxtor/base/check.hpp"
 #include "libpaxtor/registry/singletons/names.hpp"
 #include "libpaxtor/registry/singletons/placement.hpp"
 
 namespace paxtor::registry {
+
+hand_over hand_over_of(const term& name, const singleton& x) {
+  hand_over order{name, x.grant};
+  if (x.care.intent != stop_reason::none)
+    order.reason = x.care.intent;
+  return order;
+}
 
 void names::start_at(index at, name_it what, session& host, effect_list& out) {
   vacate(what);
@@ -18,6 +27,16 @@ void names::start_at(index at, name_it what, session& host, effect_list& out) {
   x.grant = token{at.value};
   x.at = events_.now();
   x.actor = {};
+  if (host.id == x.care.origin)
+    end_move(what);
+  x.care.intent = stop_reason::none;
+  x.care.avoid.clear();
+  x.care.reported = {};
+  x.care.backs_off = false;
+  x.care.failures = 0;
+  x.care.problem.clear();
+  if (supervises_)
+    begin_probation(x);
   host.hosted.insert(what);
   out.add(host.id, start_singleton{what->first, x.grant, x.spec});
 }
@@ -38,7 +57,7 @@ bool names::try_to_move(index at, name_it what, effect_list& out) {
   if (what->second.moving.valid())
     return true;
   // One that is being started is looked at when it has: its node knows it only then.
-  if (!what->second.actor.valid())
+  if (!what->second.actor.valid() || has_halted(*sessions_.find(what->second.host)))
     return false;
   auto* next = choose_host(sessions_, what->first, what->second.spec);
   if (next == nullptr)
@@ -54,7 +73,52 @@ void names::begin_to_move(index at, name_it what, session& next, effect_list& ou
   ++sessions_.find(x.host)->of_hosted.moving;
   x.next = next.id;
   next.incoming.insert(what);
-  out.add(x.host, hand_over{what->first, x.grant});
+  out.add(x.host, hand_over_of(what->first, x));
+}
+
+void names::ask_to_end(index at, name_it what, stop_reason reason, effect_list& out) {
+  auto& x = what->second;
+  x.care.intent = reason;
+  if (auto* next = sessions_.find_open(std::exchange(x.next, {})))
+    next->incoming.erase(what);
+  if (!x.actor.valid() || x.moving.valid() || host_of(x) == nullptr)
+    return;
+  x.moving = at;
+  ++sessions_.find(x.host)->of_hosted.moving;
+  out.add(x.host, hand_over_of(what->first, x));
+}
+
+void names::end_move(name_it what) {
+  const auto from = departures_.find(std::exchange(what->second.care.origin, {}));
+  if (from == departures_.end())
+    return;
+  from->second.under_way.erase(what);
+  if (from->second.under_way.empty() && from->second.failed == 0)
+    departures_.erase(from);
+}
+
+void names::fail_move(name_it what, const std::string& node, const std::string& error) {
+  auto* origin = sessions_.find_open(what->second.care.origin);
+  if (origin == nullptr)
+    return;
+  ++failed_moves_;
+  last_failed_move_ = {brief(what->first.text()), node, error};
+  if (!origin->drained || canary("FAILED_DRAIN_GOES_ON"))
+    return;
+  auto& moves = departures_[origin->id];
+  if (++moves.failed <= max_failed_moves_listed)
+    moves.failures.push_back(last_failed_move_);
+  origin->sweep = {};
+}
+
+const departures* names::departures_of(session_id whose) const {
+  const auto found = departures_.find(whose);
+  return found != departures_.end() ? &found->second : nullptr;
+}
+
+bool names::has_halted(const session& whose) const {
+  const auto* moves = departures_of(whose.id);
+  return moves != nullptr && moves->failed > 0;
 }
 
 void names::turn_away(session& whose) {
@@ -64,9 +128,18 @@ void names::turn_away(session& whose) {
   whose.incoming.clear();
 }
 
-void names::drain(session& whose, bool on) {
-  const bool before = whose.drained;
+void names::drain(session& whose, bool on, bool retry) {
+  bool before = whose.drained;
   sessions_.drain(whose, on);
+  if (has_halted(whose)) {
+    if (on && !retry)
+      return;
+    auto& moves = departures_.at(whose.id);
+    moves = {std::move(moves.under_way), 0, {}};
+    if (moves.under_way.empty())
+      departures_.erase(whose.id);
+    before = false;
+  }
   if (!on)
     return offer(whose);
   turn_away(whose);
@@ -78,10 +151,11 @@ void names::drain(session& whose, bool on) {
 void names::offer(const session& fresh) {
   if (fresh.drained || fresh.types.empty())
     return;
+  round_ += unplaced_.empty() ? 0 : 1;
   for (auto id : sessions_.drained()) {
     auto& whose = *sessions_.find(id);
     // Once round from where it is: nodes that come and go must not keep it from the last names.
-    if (!whose.hosted.empty())
+    if (!whose.hosted.empty() && !has_halted(whose))
       whose.sweep = {whose.hosted.size(), std::move(whose.sweep.after), false};
   }
 }

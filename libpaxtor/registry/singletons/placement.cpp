@@ -1,11 +1,11 @@
 #include "libpaxtor/registry/singletons/placement.hpp"
 
+#include <algorithm>
+
 #include "libpaxtor/base/canary.hpp"
 #include "libpaxtor/registry/sessions.hpp"
 
 namespace paxtor::registry {
-
-namespace {
 
 /// A machine that stands still costs the node that hosts there: with a voter the cluster would lose
 /// a part of its majority.
@@ -13,8 +13,6 @@ bool votes(const session& who) {
   const auto pos = who.labels.find(votes_label);
   return pos != who.labels.end() && pos->second == "yes" && !canary("VOTERS_HOST_TOO");
 }
-
-} // namespace
 
 std::uint64_t rendezvous_score(std::uint64_t name_hash, std::uint64_t node_hash) {
   // splitmix64's finalizer: FNV alone leaves similar texts with similar hashes.
@@ -39,13 +37,16 @@ bool can_host(const session& who, const singleton_spec& spec) {
   return true;
 }
 
-session* choose_host(sessions& among, const term& name, const singleton_spec& spec) {
+session* choose_host(sessions& among, const term& name, const singleton_spec& spec,
+                     const host_filter& filter) {
   auto name_hash = hash_text(name.text());
   session* best = nullptr;
   std::uint64_t best_score = 0;
   bool best_votes = false;
+  std::ptrdiff_t best_rank = 0;
   for (auto& [id, who] : among.all()) {
-    if (who.drained || !can_host(who, spec))
+    if (who.drained || !can_host(who, spec)
+        || std::ranges::find(filter.excluded, id) != filter.excluded.end())
       continue;
     auto score = rendezvous_score(name_hash, who.name_hash);
     // Each voter has its registry at a place of its own.
@@ -54,6 +55,9 @@ session* choose_host(sessions& among, const term& name, const singleton_spec& sp
     bool better = best == nullptr || score > best_score;
     if (best != nullptr && spec.where == placement::fewest && who.load() != best->load())
       better = who.load() < best->load();
+    const auto rank = std::ranges::find(filter.avoided, id) - filter.avoided.begin();
+    if (best != nullptr && rank != best_rank)
+      better = rank > best_rank;
     const bool who_votes = votes(who);
     if (best != nullptr && who_votes != best_votes)
       better = best_votes;
@@ -61,6 +65,7 @@ session* choose_host(sessions& among, const term& name, const singleton_spec& sp
       best = &who;
       best_score = score;
       best_votes = who_votes;
+      best_rank = rank;
     }
   }
   return best;

@@ -4,7 +4,7 @@
 /// R5: where a singleton goes, decided inside apply from replicated state alone.
 
 #include <cstdint>
-#include <string_view>
+#include <span>
 
 #include "libpaxtor/base/term.hpp"
 #include "libpaxtor/registry/commands.hpp"
@@ -21,8 +21,20 @@ class sessions;
 /// True if `who` is open, hosts the type, carries the wanted labels and has room.
 [[nodiscard]] bool can_host(const session& who, const singleton_spec& spec);
 
+/// True if `who` runs a voter or a standby.
+[[nodiscard]] bool votes(const session& who);
+
+/// Hosts that one singleton should keep away from.
+struct host_filter {
+  /// These are never chosen.
+  std::span<const session_id> excluded{};
+  /// These are chosen only if no other can host it, and then the last one first.
+  std::span<const session_id> avoided{};
+};
+
 /// The session that shall host `name`, or null if none can. Those that are drained get nothing, and
 /// those that vote only what no other can host. Costs O(sessions).
-[[nodiscard]] session* choose_host(sessions& among, const term& name, const singleton_spec& spec);
+[[nodiscard]] session* choose_host(sessions& among, const term& name, const singleton_spec& spec,
+                                   const host_filter& filter = {});
 
 } // namespace paxtor::registry

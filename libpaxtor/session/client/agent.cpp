@@ -91,6 +91,13 @@ void agent::start_failed(time_point now, const term& name, token grant, std::str
     cycle_.progress();
 }
 
+void agent::backing_off(time_point now, registry::backing_off report, duration pause) {
+  begin(now);
+  report.reason.resize(std::min(report.reason.size(), registry::max_text_bytes));
+  if (pause >= std::chrono::seconds{1})
+    hosted_.backing_off(std::move(report));
+}
+
 void agent::singleton_exited(time_point now, const term& name, token grant, bool failed,
                              std::string reason) {
   begin(now);

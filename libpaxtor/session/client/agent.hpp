@@ -76,6 +76,9 @@ public:
   void start_failed(time_point now, const term& name, token grant, std::string error);
   void singleton_exited(time_point now, const term& name, token grant, bool failed,
                         std::string reason);
+  /// The host restarts a singleton after `pause`, or has. The log hears only of long pauses, so
+  /// that a singleton that fails in a tight loop does not fill it.
+  void backing_off(time_point now, registry::backing_off report, duration pause);
   request_id ask(time_point now, registry::query what, std::optional<time_point> deadline,
                  local_actor_id asker = {});
   /// F4: brings a proof that owners of another node have ended. Needs no session. `replied` with a

@@ -73,6 +73,12 @@ struct name_moved {
   std::string reason{};
 };
 
+/// A caller on this node wants a singleton with other settings than those in force.
+struct settings_ignored {
+  term name;
+  std::string which; ///< for people, as "labels, fewest"
+};
+
 /// F1: stop these now with exit_reason::kill and report each end by owner_exited /
 /// singleton_exited.
 struct fence {
@@ -101,7 +107,7 @@ struct session_left {
 /// A singleton of this node moves to another one: session/singleton/host.hpp says how no
 /// message is lost. Its end is reported by singleton_exited, as any other.
 using notice = std::variant<completion, registry::start_singleton, name_moved, fence, session_up,
-                            session_down, session_left, registry::hand_over>;
+                            session_down, session_left, registry::hand_over, settings_ignored>;
 
 /// For the watchdog (F2): while `armed`, the process must not outlive `lease_end`.
 struct lease_state {

@@ -133,6 +133,13 @@ void hosted_singletons::started(const term& name, token grant, local_actor_id ac
     io_.tell(fence{{}, {actor}, "its session ended while it was starting"});
 }
 
+void hosted_singletons::backing_off(registry::backing_off report) {
+  const auto i = all_.find({report.name, report.grant});
+  if (i != all_.end() && i->second.now == phase::running && session_.at == session_phase::open
+      && session_.level >= registry::backing_off::level())
+    io_.commands.push(std::move(report));
+}
+
 bool hosted_singletons::ended(const term& name, token grant, registry::command report) {
   const auto i = all_.find({name, grant});
   if (i == all_.end() || i->second.now == phase::ended)

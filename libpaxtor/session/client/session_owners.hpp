@@ -85,6 +85,7 @@ public:
 
   // From the host.
   void started(const term& name, token grant, local_actor_id actor);
+  void backing_off(registry::backing_off report);
   /// `report` says how. Returns true if it was the session's end that ended it.
   [[nodiscard]] bool ended(const term& name, token grant, registry::command report);
 

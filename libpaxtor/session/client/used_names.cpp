@@ -106,10 +106,17 @@ bool used_names::is_wanted(const term& name, const use& one) const {
   return one.suspect || requests_.is_awaited(name);
 }
 
-void used_names::serve(const use& one) {
+void used_names::serve(use& one) {
   const auto where = *one.where;
   for (const auto id : requests_.of_name(where.name)) {
-    const auto& type = wanted_by(requests_.find(id)).type;
+    const auto& wanted = wanted_by(requests_.find(id));
+    const auto type = wanted.type;
+    // Only the registry knows whether other settings replace those in force, or are ignored.
+    if (type == where.type && wanted != one.spec && !one.asked
+        && (!one.warned || wanted.activate == registry::activation::always)) {
+      one.spec = wanted;
+      ask(where.name, one);
+    }
     if (type == where.type)
       requests_.complete(id, session::located{id, where});
     else
@@ -161,6 +168,8 @@ void used_names::answered(const registry::resolve& was, const registry::answer& 
   auto& one = *known;
   const bool current = std::exchange(one.asked, false) && one.syncs_when_asked == syncs_;
   one.sure = false;
+  if (!what.value.empty() && !std::exchange(one.warned, true))
+    io_.tell(settings_ignored{was.name, what.value});
   switch (what.code) {
     case registry::status::located:
       one.watched = true;

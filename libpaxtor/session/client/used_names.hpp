@@ -83,6 +83,8 @@ private:
     std::optional<time_point> look_at{};
     /// `where` was told to a session that is lost.
     bool stale = false;
+    /// `settings_ignored` has been told.
+    bool warned = false;
     // What it is up to date with.
     std::uint64_t losses = 0;
     std::uint64_t syncs = 0;
@@ -100,7 +102,7 @@ private:
   /// There is a request for it, or a suspicion.
   [[nodiscard]] bool is_wanted(const term& name, const use& one) const;
   /// Answers all requests that `where` answers.
-  void serve(const use& one);
+  void serve(use& one);
   void refused(const registry::resolve& was, errc code, const std::string& detail);
   void is_at(use& one, const registry::location& where);
   /// `ended`: the life that is known to have ended, if it is known; news of it comes too late.

@@ -48,7 +48,7 @@ void name_resolver::wanted(time_point now, const proxy_ptr& proxy) {
   switch (one->at) {
     case step::idle:
       // Old news must not start a singleton that has served what waited, and has ended.
-      if (proxy->waiting() > 0)
+      if (proxy->waiting() > 0 || proxy->spec().activate == registry::activation::always)
         resolve(now, *one);
       return;
     case step::direct:
@@ -108,8 +108,14 @@ bool name_resolver::failed(time_point now, const session::failed& what) {
   auto node = asked_.extract(what.id);
   if (node.empty())
     return false;
-  if (auto* one = find(node.mapped()); one != nullptr && one->at == step::resolving)
+  if (auto* one = find(node.mapped()); one != nullptr && one->at == step::resolving) {
+    // R10: no message waits that could carry this error. With no_host, the cluster has stored it.
+    if (one->proxy->spec().activate == registry::activation::always && what.code != errc::no_host
+        && what.code != errc::not_joined && one->proxy->waiting() == 0)
+      links_.warn("the always-on singleton " + one->proxy->name().text()
+                  + " was not started: " + what.detail);
     refuse(now, *one, what.code, what.detail);
+  }
   return true;
 }
 

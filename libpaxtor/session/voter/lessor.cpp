@@ -44,6 +44,7 @@ void lessor::leadership_changed([[maybe_unused]] time_point now, const paxos::le
   ends_ = out_.proposals.size();
   crowds_.assign(max_crowds, {});
   reaping_ = false;
+  clock_told_.reset();
   for (auto& [id, session] : sessions_) {
     // S1: a lease that a predecessor granted has run out before this clock does.
     if (!canary("NEW_LEADER_COUNTS_ON"))
@@ -102,6 +103,7 @@ void lessor::applied(time_point now, const applied_note& note) {
   if (lock_waits_ > 0 && resting_kind_ == admission::release)
     wake();
   settle_held();
+  needs_clock_ = note.needs_clock;
   to_reap_ = note.standing.phase != registry::cluster_phase::legacy
              && ((note.to_reap && !canary("REST_IS_NOT_REAPED"))
                  || note.reaped_at_once != options_.reaped_at_once);
@@ -123,6 +125,27 @@ void lessor::reap() {
   const registry::command next = registry::reap{options_.reaped_at_once};
   ends_ += registry::most_ended(next);
   propose(node_id{}, encode(next));
+}
+
+void lessor::advance_clock(time_point now) {
+  if (!needs_clock_) {
+    clock_told_.reset();
+    return;
+  }
+  // The registry must tell half a ttl from a sixth: see names::judge_end.
+  const auto step = std::min(options_.ttl / 6, duration{std::chrono::seconds{1}});
+  if (!clock_told_)
+    clock_told_ = now;
+  if (now - *clock_told_ < step)
+    return;
+  const auto in_ms = [this](duration time) {
+    const auto scaled = std::min(time, options_.ttl) * options_.clock_speed;
+    return static_cast<std::uint64_t>(
+      std::chrono::duration_cast<std::chrono::milliseconds>(scaled).count());
+  };
+  const auto elapsed = now - *std::exchange(clock_told_, now);
+  propose(node_id{}, encode(registry::command{
+                       registry::advance_clock{state_.at, in_ms(elapsed), in_ms(options_.ttl)}}));
 }
 
 void lessor::handle(time_point now, const registry::session_opened& what) {
@@ -424,6 +447,7 @@ void lessor::tick(time_point now) {
   if (!barrier_passed())
     return;
   reap();
+  advance_clock(now);
   std::size_t count = 0;
   for (auto& [id, session] : sessions_) {
     auto silent = now - session.heard;

@@ -42,6 +42,8 @@ struct applied_note {
   bool to_reap = false;
   std::uint64_t reaped_at_once = registry::reaped_at_first;
   registry::standing standing{};
+  /// R9: a singleton's timer runs.
+  bool needs_clock = false;
 };
 
 struct lease_output {
@@ -193,6 +195,8 @@ private:
   void wake();
   /// S5: proposes the next part of an end that is not done yet.
   void reap();
+  /// R9: tells the registry now and then how much time has passed, while it needs to know.
+  void advance_clock(time_point now);
   void say_not_leading(node_id to);
   void say_overloaded(node_id to);
   void void_confirmations();
@@ -236,6 +240,9 @@ private:
   /// S5: something is to be reaped; a `reap` of this epoch is in flight.
   bool to_reap_ = false;
   bool reaping_ = false;
+  bool needs_clock_ = false;
+  /// Up to when this leader has told the registry of the time; none: it does not now.
+  std::optional<time_point> clock_told_;
   /// Nodes that were told something of this kind in this turn: once is enough.
   std::set<node_id> told_not_leading_;
   std::set<node_id> told_overloaded_;

@@ -172,6 +172,7 @@ void registrar::note_progress(slot upto, index last) {
   out_.notes.front().to_reap = machine_.has_to_reap();
   out_.notes.front().reaped_at_once = machine_.reaped_at_once();
   out_.notes.front().standing = machine_.standing();
+  out_.notes.front().needs_clock = machine_.needs_clock();
 }
 
 void registrar::read(ready_read what) {

@@ -45,6 +45,8 @@ struct lease_options {
   /// handled before the next ones: so its lease waits for a few milliseconds at most.
   std::size_t names_at_once = 500;
   founding_options founding{};
+  /// R9: the timers of singletons run this many times too fast. Only tests change it.
+  std::uint32_t clock_speed = 1;
 
   /// S: a node renews this often.
   [[nodiscard]] duration renew_every() const { return ttl / 6; }

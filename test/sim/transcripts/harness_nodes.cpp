@@ -117,6 +117,7 @@ void harness::handle(process& home, const session::notice& what) {
       [&](const session::session_down& x) {
         tell(home.name + ": session " + to_string(x.session) + " is lost: " + x.reason);
       },
+      [](const session::settings_ignored&) {},
       [&](const session::session_left&) { tell(home.name + ": has left"); },
     },
     what);

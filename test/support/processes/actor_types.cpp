@@ -1,6 +1,11 @@
 #include "test/support/processes/actor_types.hpp"
 
+#include <chrono>
+#include <cstdlib>
 #include <memory>
+#include <stdexcept>
+
+#include <sys/prctl.h>
 
 #include <caf/actor.hpp>
 #include <caf/result.hpp>
@@ -8,6 +13,29 @@
 #include <paxtor/config.hpp>
 
 namespace paxtor::tools {
+
+namespace {
+
+caf::behavior poison(caf::event_based_actor* self) {
+  self->delayed_send(self, std::chrono::milliseconds{200}, inc_atom::value);
+  return {[](inc_atom) {
+    ::prctl(PR_SET_DUMPABLE, 0); // no core file
+    std::abort();
+  }};
+}
+
+template <bool Fails>
+class picky : public caf::event_based_actor {
+public:
+  explicit picky(caf::actor_config& config) : caf::event_based_actor(config) {
+    if (Fails)
+      throw std::runtime_error{"no database here"};
+  }
+
+  caf::behavior make_behavior() override { return echo(this); }
+};
+
+} // namespace
 
 caf::behavior counter(const std::string& node) {
   const auto count = std::make_shared<std::int64_t>(0);
@@ -32,6 +60,13 @@ caf::behavior echo(caf::event_based_actor* self) {
 void add_types(caf::actor_system_config& config, const std::string& node) {
   add_actor_type(config, "counter", [node] { return counter(node); });
   add_actor_type(config, "echo", echo);
+  if (!node.starts_with("risky"))
+    return;
+  add_actor_type(config, "poison", poison);
+  if (node.ends_with("-bad"))
+    add_actor_type<picky<true>>(config, "picky");
+  else
+    add_actor_type<picky<false>>(config, "picky");
 }
 
 } // namespace paxtor::tools

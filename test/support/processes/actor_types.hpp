@@ -27,7 +27,8 @@ using self_atom = paxtor::detail::atom<"self">;
 [[nodiscard]] caf::behavior counter(const std::string& node);
 [[nodiscard]] caf::behavior echo(caf::event_based_actor* self);
 
-/// Both, under these names.
+/// Both, under these names. A node whose name begins with "risky" also hosts "poison", which aborts
+/// the process 200 ms after its start, and "picky", which cannot start if the name ends in "-bad".
 void add_types(caf::actor_system_config& config, const std::string& node);
 
 } // namespace paxtor::tools

@@ -195,7 +195,7 @@ TEST_CASE("guardian: says how a process ended that is reaped while it looks") {
     }};
     // At any moment of a look.
     while (!reaped)
-      CHECK_NOTHROW((void)guardian::how_it_ended(ward));
+      CHECK_NOTHROW((void)guardian::how_it_ended(ward, guardian::oom_kills()));
     parent.join();
     ::close(ward);
   }

@@ -60,6 +60,12 @@ struct call {
 [[nodiscard]] call voters_call(voter_wish wish, const ask_options& options);
 [[nodiscard]] call force_release_call(const key& k, std::string by, const ask_options& options);
 [[nodiscard]] call drain_call(std::string node, const drain_options& options);
+[[nodiscard]] call stop_singleton_call(const key& name, const ask_options& options);
+[[nodiscard]] call restart_singleton_call(const key& name, const ask_options& options);
+[[nodiscard]] call move_singleton_call(const key& name, std::string node,
+                                       const ask_options& options);
+[[nodiscard]] call lift_quarantine_call(const key& name, const ask_options& options);
+[[nodiscard]] call rebalance_call(const rebalance_options& options);
 
 /// Sends `event_list`s to `watcher` until it ends, or this node has left.
 void start_watch(caf::actor agent, const caf::actor& watcher, std::string prefix);
@@ -111,6 +117,8 @@ PAXTOR_MESSAGE_TYPE(paxtor::drain_report)
 PAXTOR_MESSAGE_TYPE(paxtor::release_report)
 PAXTOR_MESSAGE_TYPE(paxtor::event_list)
 PAXTOR_MESSAGE_TYPE(paxtor::key_history)
+PAXTOR_MESSAGE_TYPE(paxtor::control_report)
+PAXTOR_MESSAGE_TYPE(paxtor::rebalance_report)
 
 namespace paxtor::detail {
 

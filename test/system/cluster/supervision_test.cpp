@@ -1,0 +1,121 @@
+// Singletons that crash their hosts or cannot start, and the operator's commands for singletons.
+
+#include <map>
+#include <memory>
+#include <string>
+
+#include <doctest/doctest.h>
+
+#include "test/system/cluster/support.hpp"
+
+namespace supervision_test {
+
+using namespace paxtor::test;
+
+namespace {
+
+/// Three voters that host nothing, and hosts that are added one by one.
+struct service : three_nodes {
+  std::map<std::string, std::unique_ptr<process>> hosts;
+
+  void add_host(const std::string& name) {
+    hosts[name] = mark().start(
+      {"node", "--name", name, "--listen", "127.0.0.1:0", "--voters", voters(), "--ttl", ttl()}, {},
+      PAXTOR_BENCH);
+    REQUIRE(eventually(in_time, [&] { return singletons_by_node().contains(name); }));
+  }
+
+  [[nodiscard]] std::map<std::string, int> singletons_by_node() const {
+    std::map<std::string, int> result;
+    const auto members = run("members", {"--json"}).json();
+    for (const auto& member : members["members"])
+      if (!member["types"].empty())
+        result[member["node"]] = member["singletons"];
+    return result;
+  }
+
+  void start_singletons(int count, const std::string& type) const {
+    for (int i = 0; i < count; ++i)
+      REQUIRE(run("whereis", {"n" + std::to_string(i), "--type", type}).status == 0);
+  }
+
+  /// `paxtor singleton ARGS`
+  [[nodiscard]] outcome order(words args) const {
+    args.insert(args.begin(), "singleton");
+    args.insert(args.end(), {"--voters", voters(), "--ttl", ttl()});
+    return mark().run(args);
+  }
+
+  [[nodiscard]] nlohmann::json singleton(const std::string& name) const {
+    return run("why", {name, "--json"}).json()["singleton"];
+  }
+};
+
+} // namespace
+
+TEST_CASE("supervision: a crashing singleton costs two hosts, and its neighbours run on") {
+  service cluster;
+  for (const char* name : {"risky1", "risky2", "risky3", "risky4"})
+    cluster.add_host(name);
+  cluster.start_singletons(6, "echo");
+  (void)cluster.run("whereis", {"bomb", "--type", "poison"});
+  REQUIRE(eventually(in_time, [&] { return cluster.singleton("bomb")["state"] == "quarantined"; }));
+  CHECK(cluster.singletons_by_node().size() == 2);
+  for (int i = 0; i < 6; ++i)
+    CHECK(cluster.run("whereis", {"n" + std::to_string(i)}).status == 0);
+
+  const auto refused = cluster.run("whereis", {"bomb", "--type", "poison"});
+  CHECK(refused.status == 1);
+  CHECK(contains(refused.err, "quarantined"));
+  CHECK(contains(cluster.run("names", {}).out, "quarantined"));
+  CHECK(contains(cluster.run("why", {"bomb"}).out, "paxtor singleton lift"));
+  CHECK(cluster.order({"lift", "bomb"}).status == 0);
+  CHECK(cluster.singleton("bomb").is_null());
+}
+
+TEST_CASE("supervision: a bad deploy halts the drain, and no singleton vanishes") {
+  service cluster;
+  cluster.add_host("risky-old");
+  cluster.add_host("risky-bad");
+  cluster.start_singletons(6, "picky");
+  const auto halted = cluster.run("drain", {"risky-old"});
+  CHECK(halted.status == 1);
+  CHECK(contains(halted.err, "6 moves failed"));
+  CHECK(contains(halted.err, "no database here"));
+  CHECK(cluster.singletons_by_node()["risky-old"] == 6);
+  CHECK(eventually(in_time,
+                   [&] { return contains(cluster.run("history", {"n0"}).out, "start failed"); }));
+
+  cluster.add_host("risky-new");
+  CHECK(cluster.run("drain", {"risky-old"}).status == 0);
+  CHECK(cluster.singletons_by_node()["risky-new"] == 6);
+  CHECK(cluster.order({"move", "n0", "risky-bad"}).status == 1);
+  CHECK(cluster.singleton("n0")["node"] == "risky-new");
+  CHECK(cluster.run("rebalance", {}).status == 1);
+}
+
+TEST_CASE("supervision: an operator rebalances, and restarts, moves and stops a singleton") {
+  service cluster;
+  cluster.add_host("h1");
+  cluster.start_singletons(9, "counter");
+  cluster.add_host("h2");
+  cluster.add_host("h3");
+  const auto evened = cluster.run("rebalance", {"--max-moving", "2", "--json"});
+  CHECK(evened.status == 0);
+  CHECK(evened.json()["begun"] == 6);
+  CHECK(cluster.singletons_by_node()
+        == std::map<std::string, int>{{"h1", 3}, {"h2", 3}, {"h3", 3}});
+
+  const auto before = cluster.singleton("n0");
+  const auto restarted = cluster.order({"restart", "n0", "--json"}).json()["singleton"];
+  CHECK(restarted["node"] == before["node"]);
+  CHECK(restarted["token"] > before["token"]);
+  CHECK(cluster.order({"move", "n0", "h1"}).status == 0);
+  CHECK(cluster.singleton("n0")["node"] == "h1");
+  CHECK(cluster.order({"move", "n0", "nobody"}).status == 64);
+  CHECK(cluster.order({"stop", "n0"}).status == 0);
+  CHECK(cluster.singleton("n0").is_null());
+  CHECK(cluster.order({"restart", "n0"}).status == 64);
+}
+
+} // namespace supervision_test

@@ -1,0 +1,605 @@
+// Failed starts (R5), quarantine (R9), always-on singletons (R10) and operators' orders.
+
+#include <array>
+#include <set>
+
+#include "libpaxtor/base/digest.hpp"
+#include "libpaxtor/base/random.hpp"
+#include "libpaxtor/registry/singletons/names.hpp"
+#include "test/unit/registry_fixture.hpp"
+
+namespace registry_supervision_test {
+
+using namespace paxtor;
+using namespace paxtor::registry;
+using paxtor::registry::test::key;
+
+namespace {
+
+constexpr const char* aborted = "killed by signal 6 (SIGABRT)";
+constexpr const char* killed = "killed by signal 9 (SIGKILL)";
+constexpr const char* unknown_end = "the process has ended; its exit status is unknown";
+constexpr std::uint64_t ttl_ms = 3000;
+
+singleton_spec job(activation activate = activation::usual) {
+  singleton_spec spec;
+  spec.type = "job";
+  spec.activate = activate;
+  return spec;
+}
+
+/// A cluster at feature level 1 whose hosts obey their orders when `settle` is called.
+struct cluster_world : paxtor::registry::test::world {
+  std::map<std::string, session_id> hosts;
+  std::map<std::string, node_id> nodes;
+  /// Hosts that cannot start anything.
+  std::set<std::string> broken;
+  std::map<session_id, std::size_t> obeyed;
+  session_id caller;
+
+  explicit cluster_world(int count, bool voters = false, std::uint64_t level = 1) {
+    begin_epoch(1);
+    caller = join("caller");
+    if (level > 0)
+      apply(set_level{level, reg.epoch()});
+    for (int i = 1; i <= count; ++i)
+      add_host("h" + std::to_string(i), voters);
+  }
+
+  static std::string secret() { return std::string(min_secret_bytes, 's'); }
+
+  void add_host(const std::string& name, bool voter = false, std::uint64_t nth = 1) {
+    if (nth == 1)
+      nodes[name] = node_id{next_node++};
+    open_session opening{nodes.at(name), nth, name, {}, {"job"}, {}, 0, sha256(secret())};
+    if (voter)
+      opening.labels[votes_label] = "yes";
+    hosts[name] = ask(opening).opened;
+    reap_all();
+  }
+
+  /// The image restores to the same image, whatever the state is.
+  void check_image() const {
+    machine copy;
+    REQUIRE(copy.restore(reg.image()));
+    CHECK(copy.image().view() == reg.image().view());
+  }
+
+  void reap_all() {
+    while (reg.has_to_reap())
+      apply(reap{});
+    check_image();
+  }
+
+  void die(const std::string& name, const char* how) {
+    hosts.erase(name);
+    apply(certify_end{nodes.at(name), {}, end_reason::process_died, secret(), how});
+    reap_all();
+  }
+
+  void expire(const std::string& name) {
+    apply(expire_session{hosts.extract(name).mapped(), reg.epoch()});
+    reap_all();
+  }
+
+  /// As a leader does it: only while the registry needs the clock.
+  void pass(std::uint64_t ms) {
+    for (; ms >= 500 && reg.needs_clock(); ms -= 500) {
+      apply(advance_clock{reg.epoch(), 500, ttl_ms});
+      while (reg.has_to_reap())
+        apply(reap{});
+    }
+    check_image();
+  }
+
+  void obey(const std::string& name, session_id host, const effect& order) {
+    if (const auto* start = std::get_if<start_singleton>(&order)) {
+      if (broken.contains(name))
+        ask(start_failed{from(host), start->name, start->grant, "no database on " + name});
+      else
+        ask(started{from(host), start->name, start->grant, local_actor_id{start->grant.value}});
+    } else if (const auto* end = std::get_if<hand_over>(&order)) {
+      ask(singleton_exited{from(host), end->name, end->grant, false, "handed over"});
+    }
+  }
+
+  void settle() {
+    for (bool busy = true; std::exchange(busy, false);)
+      for (const auto& [name, host] : hosts)
+        for (auto& done = obeyed[host]; done < told[host].size(); busy = true)
+          obey(name, host, effect{told[host][done++]});
+    check_image();
+  }
+
+  answer use(const std::string& name, singleton_spec spec = job()) {
+    return ask(resolve{from(caller), key(name), std::move(spec)});
+  }
+
+  void run(const std::string& name, singleton_spec spec = job()) {
+    REQUIRE(use(name, std::move(spec)).code == status::starting);
+    settle();
+  }
+
+  [[nodiscard]] std::optional<singleton_report> find(const std::string& name) const {
+    return query(query_name{key(name)});
+  }
+
+  [[nodiscard]] singleton_report report(const std::string& name) const {
+    const auto found = find(name);
+    REQUIRE(found);
+    return found.value_or(singleton_report{});
+  }
+
+  [[nodiscard]] std::string state(const std::string& name) const {
+    static const std::array<std::string, 7> words{
+      "starting", "running", "moving", "stopping", "backing_off", "waiting", "quarantined"};
+    const auto found = find(name);
+    return found ? words.at(static_cast<std::size_t>(found->state)) : "absent";
+  }
+
+  [[nodiscard]] std::string host(const std::string& name) const { return report(name).node; }
+
+  void quit(const std::string& name) {
+    const auto now = report(name);
+    ask(singleton_exited{from(hosts.at(now.node)), key(name), token{now.token}, false, "done"});
+  }
+
+  template <class Report>
+  Report answered(const command& order) {
+    const auto reply = ask(order);
+    REQUIRE(reply.code == status::ok);
+    registry::report decoded;
+    REQUIRE(decode(reply.value, decoded));
+    return std::get<Report>(decoded);
+  }
+
+  drain_report drain(const std::string& name, bool retry = false) {
+    return answered<drain_report>(registry::drain{from(caller), name, true, retry});
+  }
+
+  answer order(control_action action, const std::string& name, const std::string& node = {}) {
+    return ask(control{from(caller), key(name), action, node});
+  }
+
+  void quarantine(const std::string& name) {
+    for (int i = 0; i < 2; ++i) {
+      die(host(name), aborted);
+      settle();
+    }
+    REQUIRE(state(name) == "quarantined");
+  }
+};
+
+} // namespace
+
+TEST_CASE("R9: a singleton that ends its process soon after its start costs two hosts") {
+  for (const std::uint64_t delay : {std::uint64_t{0}, probation_ms - 500}) {
+    for (const char* how : {aborted, unknown_end, "exited with status 1",
+                            "killed by signal 9 (SIGKILL), perhaps out of memory"}) {
+      cluster_world w{5};
+      w.run("poison");
+      for (int i = 0; i < 2; ++i) {
+        CHECK(w.state("poison") == "running");
+        w.pass(delay);
+        w.die(w.host("poison"), how);
+        w.settle();
+      }
+      CHECK(w.state("poison") == "quarantined");
+      CHECK(w.told_of<name_gone>(w.caller).back().failed);
+      const auto refused = w.use("poison");
+      CHECK(refused.code == status::quarantined);
+      CHECK(refused.detail.find(how) != std::string::npos);
+      CHECK(w.query(query_counts{}).quarantined == 1);
+    }
+  }
+}
+
+TEST_CASE("R9: a host that is killed, or dies after the probation, blames no singleton") {
+  cluster_world w{7};
+  w.run("a");
+  for (const char* how : {killed, "exited with status 70", "killed by signal 15 (SIGTERM)"}) {
+    w.die(w.host("a"), how);
+    w.settle();
+  }
+  for (int i = 0; i < 3; ++i) {
+    w.pass(probation_ms);
+    w.die(w.host("a"), aborted);
+    w.settle();
+  }
+  CHECK(w.state("a") == "running");
+}
+
+TEST_CASE("R9: the neighbours of a crashing singleton run on") {
+  for (int neighbours = 1; neighbours < 200; neighbours += 1 + neighbours / 2) {
+    cluster_world w{4};
+    for (int i = 0; i < neighbours; ++i)
+      w.run("ok" + std::to_string(i));
+    w.run("poison");
+    w.quarantine("poison");
+    for (int i = 0; i < neighbours; ++i)
+      CHECK(w.state("ok" + std::to_string(i)) == "running");
+  }
+}
+
+TEST_CASE("R9: a quarantine ends by itself, and doubles with each further death") {
+  cluster_world w{4};
+  w.run("poison");
+  w.quarantine("poison");
+  CHECK(w.report("poison").retry_in == std::chrono::milliseconds{first_quarantine_ms});
+  w.pass(first_quarantine_ms - 500);
+  CHECK(w.use("poison").code == status::quarantined);
+  w.pass(500);
+  CHECK(w.state("poison") == "absent");
+  CHECK(w.query(query_names{}).names.empty());
+  CHECK(w.query(query_counts{}).names == 0);
+  w.run("poison");
+  w.die(w.host("poison"), aborted);
+  CHECK(w.report("poison").retry_in == std::chrono::milliseconds{2 * first_quarantine_ms});
+  w.pass(2 * first_quarantine_ms + dormant_ms);
+  CHECK_FALSE(w.reg.needs_clock()); // R6: nothing is kept, so its next death is a first one.
+  w.run("poison");
+  w.die(w.host("poison"), aborted);
+  CHECK(w.state("poison") == "absent");
+}
+
+TEST_CASE("R9: the only host is not ended again and again") {
+  cluster_world w{1};
+  w.run("poison");
+  w.die("h1", aborted);
+  CHECK(w.use("poison").code == status::no_host);
+  w.add_host("h1");
+  w.run("poison");
+  w.die("h1", aborted);
+  CHECK(w.state("poison") == "quarantined");
+}
+
+TEST_CASE("R9: a singleton that has crashed one voter is not started on the next") {
+  cluster_world w{3, true};
+  w.run("ok");
+  w.die(w.host("ok"), unknown_end);
+  w.settle();
+  CHECK(w.state("ok") == "running");
+  w.run("poison");
+  w.die(w.host("poison"), aborted);
+  CHECK(w.state("poison") == "quarantined");
+}
+
+TEST_CASE("R9: silence counts as a death until the node comes back") {
+  cluster_world w{4};
+  w.run("a", job(activation::always));
+  std::string silent;
+  for (int i = 0; i < 2; ++i) {
+    w.pass(probation_ms + ttl_ms - 500);
+    w.expire(silent = w.host("a"));
+    w.settle();
+  }
+  CHECK(w.state("a") == "quarantined");
+  w.add_host(silent, false, 2);
+  w.settle();
+  CHECK(w.state("a") == "running");
+}
+
+TEST_CASE("R9: silence counts against a few singletons only") {
+  cluster_world w{1};
+  for (int i = 0; i < 100; ++i)
+    w.run("n" + std::to_string(i));
+  for (const char* next : {"h2", "h3"}) {
+    const auto former = w.hosts.begin()->first;
+    w.add_host(next);
+    w.expire(former);
+    w.settle();
+  }
+  CHECK(w.query(query_counts{}).quarantined == 16);
+  CHECK(w.state("n99") == "quarantined");
+  CHECK(w.state("n0") == "running");
+}
+
+TEST_CASE("R9: hosts that die together do not put their singletons into quarantine") {
+  cluster_world w{4};
+  w.run("a");
+  w.pass(probation_ms + ttl_ms);
+  SUBCASE("in silence") {
+    for (int i = 0; i < 3; ++i) {
+      w.expire(w.host("a"));
+      w.pass(1000);
+    }
+  }
+  SUBCASE("with certificates") {
+    for (int i = 0; i < 3; ++i)
+      w.die(w.host("a"), unknown_end);
+  }
+  w.settle();
+  CHECK(w.state("a") == "running");
+}
+
+TEST_CASE("R9: a constructor that ends a host without a guardian is quarantined") {
+  cluster_world w{4};
+  w.use("poison");
+  for (int i = 0; i < 2; ++i) {
+    w.pass(ttl_ms / 2);
+    w.expire(w.host("poison"));
+  }
+  CHECK(w.state("poison") == "quarantined");
+}
+
+TEST_CASE("R9: a clock entry of an old epoch does nothing") {
+  cluster_world w{3};
+  w.run("poison");
+  w.quarantine("poison");
+  const auto old = w.reg.epoch();
+  w.begin_epoch(2);
+  w.apply(advance_clock{old, first_quarantine_ms, ttl_ms});
+  CHECK(w.state("poison") == "quarantined");
+}
+
+TEST_CASE("R5: a failed start is tried on the other hosts") {
+  cluster_world w{3};
+  w.broken = {"h1", "h3"};
+  for (int i = 0; i < 10; ++i) {
+    w.run("n" + std::to_string(i));
+    CHECK(w.host("n" + std::to_string(i)) == "h2");
+  }
+  CHECK(w.told_of<name_gone>(w.caller).empty());
+  w.broken.insert("h2");
+  w.run("nowhere");
+  CHECK(w.state("nowhere") == "absent");
+  CHECK(w.told_of<name_gone>(w.caller).at(0).failed);
+}
+
+TEST_CASE("R5: at feature level 0 a failed start is final, as in Paxtor 0.1.0") {
+  cluster_world w{2, false, 0};
+  w.use("a");
+  w.broken = {w.host("a")};
+  w.settle();
+  CHECK(w.state("a") == "absent");
+  CHECK_FALSE(w.reg.needs_clock());
+}
+
+TEST_CASE("R5: a drain halts when a move fails, and its singletons run where they were") {
+  cluster_world w{1};
+  for (int i = 0; i < 30; ++i)
+    w.run("n" + std::to_string(i));
+  w.add_host("bad");
+  w.broken = {"bad"};
+  CHECK(w.drain("h1").moving == 30);
+  w.settle();
+  const auto halted = w.drain("h1");
+  CHECK(halted.failed == 30);
+  CHECK(halted.failures.size() == max_failed_moves_listed);
+  CHECK(halted.failures.at(0).error == "no database on bad");
+  CHECK(halted.staying == 30);
+  w.add_host("good");
+  CHECK(w.drain("h1").moving == 0);
+  CHECK(w.drain("h1", true).moving == 30);
+  w.settle();
+  CHECK(w.drain("h1").singletons == 0);
+  CHECK(w.host("n0") == "good");
+}
+
+TEST_CASE("R5: a drain is done only when its singletons have started elsewhere") {
+  cluster_world w{1};
+  w.run("a");
+  w.add_host("h2");
+  w.drain("h1");
+  w.quit("a");
+  const auto left = w.drain("h1");
+  CHECK(left.singletons == 1);
+  CHECK(left.left.at(0).to == "h2");
+  w.settle();
+  CHECK(w.drain("h1").singletons == 0);
+}
+
+TEST_CASE("R10: an always-on singleton waits for a host, and starts when one joins") {
+  cluster_world w{0};
+  CHECK(w.use("cron", job(activation::always)).code == status::no_host);
+  w.apply(close_session{w.caller, end_reason::left, {}});
+  for (const char* host : {"h1", "h2"}) {
+    CHECK(w.state("cron") == "waiting");
+    CHECK(w.query(query_counts{}).waiting_for_host == 1);
+    w.pass(20'000);
+    w.add_host(host);
+    w.settle();
+    CHECK(w.host("cron") == host);
+    w.die(host, killed);
+  }
+}
+
+TEST_CASE("R10: an always-on singleton that ends or cannot start is tried after a growing pause") {
+  cluster_world w{2};
+  w.run("cron", job(activation::always));
+  for (const std::uint64_t pause : {first_retry_ms, 2 * first_retry_ms}) {
+    w.quit("cron");
+    w.pass(pause - 500);
+    CHECK(w.state("cron") == "backing_off");
+    w.pass(500);
+    w.settle();
+    CHECK(w.state("cron") == "running");
+  }
+  w.pass(probation_ms);
+  w.broken = {"h1", "h2"};
+  w.quit("cron");
+  CHECK(w.state("cron") == "starting");
+  w.settle();
+  CHECK(w.report("cron").problem.starts_with("its start failed: no database"));
+  w.broken = {};
+  w.pass(first_retry_ms);
+  w.settle();
+  CHECK(w.state("cron") == "running");
+}
+
+TEST_CASE("R10: a singleton that starts on demand does not fail over, but it moves") {
+  cluster_world w{3};
+  w.run("a", job(activation::on_demand));
+  w.drain(w.host("a"));
+  w.settle();
+  w.die(w.host("a"), killed);
+  CHECK(w.state("a") == "absent");
+  const auto closed = std::get<session_closed>(w.last.events.at(0));
+  CHECK(closed.singletons_moved == 0);
+  CHECK(closed.singletons_stopped == 1);
+}
+
+TEST_CASE("a caller with other settings is told so, and replaces only provisional ones") {
+  cluster_world w{1};
+  auto tool = job();
+  tool.provisional = true;
+  auto program = job();
+  program.restart = restart_policy::on_failure;
+  w.run("a", tool);
+  const auto first = w.report("a").token;
+  w.run("a", program);
+  CHECK(w.report("a").token > first);
+  CHECK(w.told_of<start_singleton>(w.hosts.at("h1")).back().spec == program);
+  CHECK(w.use("a", tool).value.empty());
+  CHECK(w.use("a", program).value.empty());
+  CHECK(w.use("a", job(activation::always)).value == "restart_on_failure");
+  const auto settings = w.report("a").settings.value_or(singleton_settings{});
+  CHECK(settings.restart_on_failure);
+  CHECK(settings.always_on);
+}
+
+TEST_CASE("reports show a host's back-off, in whatever order its commands are applied") {
+  cluster_world w{1};
+  w.run("a");
+  const auto host = w.hosts.at("h1");
+  const token grant{w.report("a").token};
+  w.ask(backing_off{w.open_from(host, 5), key("a"), grant, true, 2, "boom"});
+  w.ask(backing_off{w.open_from(host, 4), key("a"), grant, false, 1, "bang"});
+  CHECK(w.state("a") == "backing_off");
+  CHECK(w.report("a").problem == "boom");
+  w.ask(backing_off{w.open_from(host, 6), key("a"), grant, false, 2, "boom"});
+  CHECK(w.state("a") == "running");
+}
+
+TEST_CASE("an operator stops, restarts and moves a singleton") {
+  cluster_world w{1};
+  w.run("a", job(activation::always));
+  w.add_host("h2");
+  const auto first = w.report("a").token;
+  w.order(control_action::restart, "a");
+  CHECK(w.told_of<hand_over>(w.hosts.at("h1")).back().reason == stop_reason::restart);
+  w.settle();
+  CHECK(w.host("a") == "h1");
+  CHECK(w.report("a").token > first);
+  CHECK(w.order(control_action::move, "a", "nobody").code == status::no_node);
+  CHECK(w.order(control_action::move, "a", "caller").code == status::invalid);
+  w.add_host("bad");
+  w.broken = {"bad"};
+  w.order(control_action::move, "a", "bad");
+  w.settle();
+  CHECK(w.host("a") == "h1");
+  w.order(control_action::move, "a", "h2");
+  w.settle();
+  CHECK(w.host("a") == "h2");
+  w.order(control_action::stop, "a");
+  CHECK(w.state("a") == "stopping");
+  SUBCASE("and it ends") {
+    w.settle();
+  }
+  SUBCASE("and its host dies") {
+    w.die("h2", aborted);
+  }
+  CHECK(w.state("a") == "absent");
+  CHECK(w.order(control_action::restart, "a").code == status::invalid);
+}
+
+TEST_CASE("a singleton that is stopped while it starts ends once it has started") {
+  cluster_world w{1};
+  w.use("a");
+  w.order(control_action::stop, "a");
+  w.settle();
+  CHECK(w.state("a") == "absent");
+  CHECK(w.told_of<name_located>(w.caller).empty());
+}
+
+TEST_CASE("a lifted quarantine comes back with the next death") {
+  cluster_world w{4};
+  w.run("poison", job(activation::always));
+  CHECK(w.order(control_action::lift_quarantine, "poison").code == status::invalid);
+  w.quarantine("poison");
+  w.order(control_action::lift_quarantine, "poison");
+  w.settle();
+  w.die(w.host("poison"), aborted);
+  CHECK(w.state("poison") == "quarantined");
+}
+
+TEST_CASE("a rebalance evens the hosts out with the fewest moves, a few at a time") {
+  cluster_world w{2};
+  for (int i = 0; i < 90; ++i)
+    w.run("n" + std::to_string(i));
+  w.add_host("h3");
+  w.add_host("voter", true);
+  std::uint64_t moved = 0;
+  rebalance_report step;
+  for (int passes = 0; passes < 2; passes += step.pass_complete ? 1 : 0) {
+    step = w.answered<rebalance_report>(rebalance{w.from(w.caller), 4, step.next});
+    CHECK(step.moving <= 4);
+    moved += step.begun;
+    if (step.moving == 4)
+      CHECK(w.answered<rebalance_report>(rebalance{w.from(w.caller), 4, step.next}).begun == 0);
+    w.settle();
+  }
+  CHECK(step.hosts
+        == std::map<std::string, std::uint64_t>{{"h1", 30}, {"h2", 30}, {"h3", 30}, {"voter", 0}});
+  CHECK(moved == 30);
+}
+
+TEST_CASE("supervision keeps its invariants and its image under random events") {
+  for (std::uint64_t seed = 1; seed <= 40; ++seed) {
+    generator random{seed};
+    cluster_world w{3};
+    for (int i = 0; i < 120; ++i) {
+      const auto name = "n" + std::to_string(random.below(5));
+      const auto node = "h" + std::to_string(random.between(1, 4));
+      const bool up = w.hosts.contains(node);
+      switch (random.below(9)) {
+        case 0:
+        case 1: {
+          auto spec = job(static_cast<activation>(random.below(3)));
+          spec.provisional = spec.activate == activation::usual && random.chance(30);
+          spec.restart = static_cast<restart_policy>(random.below(2));
+          w.use(name, spec);
+          break;
+        }
+        case 2:
+          if (!up)
+            w.add_host(node, random.chance(30));
+          else if (random.chance(50))
+            w.die(node, random.chance(70) ? aborted : killed);
+          else
+            w.expire(node);
+          break;
+        case 3:
+          w.order(static_cast<control_action>(random.below(4)), name, node);
+          break;
+        case 4:
+          w.ask(registry::drain{w.from(w.caller), node, random.chance(60), random.chance(50)});
+          break;
+        case 5:
+          if (w.broken.erase(node) == 0)
+            w.broken.insert(node);
+          break;
+        case 6:
+          w.pass(random.below(8000));
+          w.ask(rebalance{w.from(w.caller), 2, {}});
+          break;
+        default:
+          if (up && w.obeyed[w.hosts[node]] < w.told[w.hosts[node]].size())
+            w.obey(node, w.hosts[node], effect{w.told[w.hosts[node]][w.obeyed[w.hosts[node]]++]});
+          else
+            w.settle();
+      }
+      w.check_image();
+    }
+    // In the calm, every always-on singleton runs, and nothing is in between.
+    w.broken = {};
+    w.add_host("fresh");
+    w.settle();
+    w.pass(longest_quarantine_ms);
+    w.settle();
+    for (const auto& singleton : w.query(query_names{}).names)
+      CHECK(singleton.state == singleton_state::running);
+  }
+}
+
+} // namespace registry_supervision_test

@@ -1,0 +1,121 @@
+/// `paxtor rebalance`: moves singletons from fuller hosts to emptier ones, a few at a time.
+
+#include <algorithm>
+#include <chrono>
+#include <iostream>
+#include <optional>
+#include <string>
+#include <thread>
+
+#include <CLI/CLI.hpp>
+
+#include <paxtor/admin.hpp>
+
+#include "tools/cli/exit_status.hpp"
+#include "tools/cli/query.hpp"
+#include "tools/cli/text.hpp"
+#include "tools/commands/commands.hpp"
+
+namespace paxtor::tools {
+
+namespace {
+
+struct rebalance_args : query_args {
+  std::uint64_t rate = 50;
+  std::uint64_t max_moving = 10;
+};
+
+void print_hosts(const rebalance_report& report) {
+  constexpr std::uint64_t bar_width = 40;
+  std::uint64_t most = 1;
+  for (const auto& [node, singletons] : report.hosts)
+    most = std::max(most, singletons);
+  table out{{"NODE", ">SINGLETONS", ""}};
+  for (const auto& [node, singletons] : report.hosts)
+    out.add({node, std::to_string(singletons), std::string(singletons * bar_width / most, '#')});
+  if (!out.empty())
+    out.print(std::cout);
+}
+
+int finish_rebalance(const rebalance_args& args, rebalance_report report, std::uint64_t moved) {
+  report.begun = moved;
+  if (args.given.json) {
+    print_json(report);
+  } else {
+    print_hosts(report);
+    std::cout << "Moved " << moved << (moved == 1 ? " singleton.\n" : " singletons.\n");
+  }
+  flush_output();
+  return exit_ok;
+}
+
+int run_rebalance(const rebalance_args& args, std::chrono::milliseconds patience) {
+  using std::chrono::steady_clock;
+  using namespace std::chrono_literals;
+  const auto node = join_for_command(args.given, "rebalance");
+  rebalance_options step{.max_moving = std::min(args.max_moving, args.rate), .deadline = patience};
+  std::optional<std::uint64_t> failed_before;
+  std::uint64_t moved = 0;
+  // A pass that found everything at rest and moved nothing is the last.
+  bool quiet_pass = true;
+  auto progressed = steady_clock::now();
+  auto told = progressed;
+  while (true) {
+    const auto report =
+      ask_cluster<rebalance_report>(*node, patience, [&](caf::event_based_actor* self) {
+        return admin{node->api()}.rebalance(self, step);
+      });
+    if (failed_before && report.failed > *failed_before)
+      return complain("the rebalance has stopped, because " + printable(report.last_failure.name)
+                        + " could not move to node " + printable(report.last_failure.node) + ": "
+                        + printable(report.last_failure.error),
+                      exit_failure);
+    failed_before = report.failed;
+    moved += report.begun;
+    quiet_pass = quiet_pass && report.moving == 0;
+    if (report.pass_complete && std::exchange(quiet_pass, true))
+      return finish_rebalance(args, report, moved);
+    const auto now = steady_clock::now();
+    if (report.begun > 0 || report.moving == 0)
+      progressed = now;
+    else if (now - progressed >= patience)
+      return complain(std::to_string(report.moving) + " moves have not ended within " + args.timeout
+                        + "; they continue: see paxtor names",
+                      exit_timed_out);
+    if (!args.given.json && now - told >= 2s) {
+      told = now;
+      mention(std::to_string(moved) + " moves so far");
+    }
+    step.after = report.next;
+    const auto paced = std::chrono::microseconds{1'000'000 * report.begun / args.rate};
+    const bool blocked = report.moving >= step.max_moving || report.pass_complete;
+    std::this_thread::sleep_for(std::max<std::chrono::microseconds>(paced, blocked ? 20ms : 0ms));
+  }
+}
+
+} // namespace
+
+void add_rebalance_command(CLI::App& app, command_line& line) {
+  const auto [sub, args] =
+    add_query(app, line, "rebalance", "Even out the singletons among their hosts", run_rebalance);
+  args->timeout = "60s";
+  sub->add_option("--rate", args->rate, "the most moves that begin in a second")
+    ->check(CLI::Range(1, 100'000))
+    ->type_name("N")
+    ->capture_default_str();
+  sub->add_option("--max-moving", args->max_moving, "the most moves that are under way at once")
+    ->check(CLI::Range(1, 500))
+    ->type_name("N")
+    ->capture_default_str();
+  add_query_flags(*sub, *args);
+  sub->footer(
+    R"(Moves singletons until hosts that could run the same ones differ by at most one, and
+moves them off voters where another node can host them. Each move is as in a drain, so no
+message is lost. The first move that fails stops the command with status 1. --timeout limits
+the time without progress. You can interrupt the command at any time.
+
+Example, after a rolling restart:
+  paxtor rebalance --rate 20)");
+}
+
+} // namespace paxtor::tools
