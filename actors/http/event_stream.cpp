@@ -22,6 +22,11 @@ constexpr std::chrono::milliseconds look_every{250};
 /// The most that one answer has.
 constexpr std::uint64_t events_at_once = 1000;
 
+std::string id_line(std::uint64_t index, std::uint64_t part, std::uint64_t number) {
+  return "id: " + std::to_string(index) + "." + std::to_string(part) + "." + std::to_string(number)
+         + "\n";
+}
+
 void append_event(std::string& out, const std::string& kind, const nlohmann::json& what) {
   out += "event: " + kind + "\ndata: " + json_text(what) + "\n\n";
 }
@@ -65,8 +70,7 @@ std::string event_stream::take(const event_list& news) {
   const auto skipped = begun_ || behind_.after_index != 0 || latest_ > 0 ? 0 : news.events.size();
   for (auto i = skipped; i < news.events.size(); ++i) {
     const auto& one = news.events[i];
-    result += "id: " + std::to_string(one.index) + "." + std::to_string(one.part) + "."
-              + std::to_string(one.number) + "\n";
+    result += id_line(one.index, one.part, one.number);
     append_event(result, to_string(one.kind), one);
   }
   behind_.after_index = news.next_index;
@@ -96,10 +100,14 @@ bool event_stream::operator()(const writer& write) {
         });
   }
   const auto now = clock::now();
+  const bool beats = text.empty() && now - written_at_ >= heartbeat_every;
   if (written_at_ == clock::time_point{})
-    text = "retry: 2000\n\n" + text;
-  else if (text.empty() && now - written_at_ >= heartbeat_every)
+    text.insert(0, reconnect_advice);
+  else if (beats)
     text = ":\n\n";
+  // An id without data is no event. It lets a client resume although it has had none.
+  if (heard && (!begun_ || beats) && behind_.after_index != 0)
+    text += id_line(behind_.after_index, behind_.after_part, behind_.after_number) + "\n";
   if (heard) {
     begun_ = true;
     behind_.limit = events_at_once;

@@ -68,9 +68,7 @@ std::string date_now() {
   return text;
 }
 
-} // namespace
-
-std::string response_bytes(const request& asked, const reply& answer) {
+std::string serialized(const request& asked, const reply& answer) {
   auto text =
     "HTTP/1.1 " + std::to_string(answer.status) + " " + reason_phrase(answer.status) + "\r\n";
   const auto add = [&text](std::string_view name, std::string_view value) {
@@ -81,12 +79,25 @@ std::string response_bytes(const request& asked, const reply& answer) {
   if (answer.status == 405)
     add("Allow", "GET, HEAD");
   add("Content-Type", answer.type);
-  if (!answer.stream)
+  if (answer.stream)
+    add("X-Accel-Buffering", "no"); // Else nginx holds events back until its buffer is full.
+  else
     add("Content-Length", std::to_string(answer.body.size()));
   text += "\r\n";
   if (!asked.head_only)
     text += answer.body;
   return text;
+}
+
+} // namespace
+
+std::string response_bytes(const request& asked, const reply& answer) {
+  // An EventSource gives up for good at any status but 200. It reconnects after a stream's end.
+  if (answer.status == 503 && asked.wants_events && asked.path == "/api/v1/events")
+    return serialized(
+      asked, {200, "text/event-stream",
+              std::string{reconnect_advice} + "event: unavailable\ndata: " + answer.body + "\n"});
+  return serialized(asked, answer);
 }
 
 reply refusal(int status, const std::string& problem) {

@@ -16,6 +16,8 @@ struct request {
   std::multimap<std::string, std::string> query;
   std::string last_event_id; ///< what a browser sends when it comes back to a stream
   bool head_only = false;    ///< the method is HEAD
+  /// It accepts only text/event-stream, as a browser's EventSource does.
+  bool wants_events = false;
   bool operator==(const request&) const = default;
 };
 
@@ -32,6 +34,9 @@ struct reply {
 };
 
 using handler = std::function<reply(const request&)>;
+
+/// Begins an event stream: the client reconnects two seconds after its end.
+inline constexpr std::string_view reconnect_advice = "retry: 2000\n\n";
 
 /// The bytes that begin the response to `asked`: status line, headers and body. A stream's bytes
 /// follow them until the connection is closed.

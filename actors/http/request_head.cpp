@@ -112,6 +112,8 @@ request_head read_lines(std::string_view rest) {
         return refused(400, "the request names two hosts: send one 'Host' header");
       result.host = host_of(value);
     }
+    if (name == "accept")
+      result.parsed.wants_events = in_small_letters(value) == "text/event-stream";
     if (name == "last-event-id" && result.parsed.last_event_id.empty())
       result.parsed.last_event_id = value;
   }

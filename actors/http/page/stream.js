@@ -8,6 +8,8 @@ export class EventParser {
   #rest = '';
   #event = {};
   #id = '';
+  /// The id of the last complete block, also of one without an event.
+  lastId = '';
 
   push(text) {
     const found = [];
@@ -19,6 +21,7 @@ export class EventParser {
           found.push({id: this.#id, event: 'message', ...this.#event});
         }
         this.#event = {};
+        this.lastId = this.#id;
         continue;
       }
       const [, field, value] = /^([^:]*):? ?([^]*)$/.exec(line);
@@ -71,10 +74,8 @@ export function follow(path, on) {
       const {value, done} = await inTime(reader.read(), deadAfter);
       if (done) return 'ended';
       const events = parser.push(value);
-      if (events.length > 0) {
-        last = events.at(-1).id || last;
-        on.events(events);
-      }
+      last = parser.lastId || last;
+      if (events.length > 0) on.events(events);
       if (performance.now() - since > 1000) {
         since = performance.now();
         seen = 0;

@@ -56,6 +56,9 @@ public:
     }
   }
 
+  /// The next block of lines, whatever it holds.
+  std::string next_block() { return line_.hear("\n\n"); }
+
   std::string head;
 
 private:
@@ -86,6 +89,22 @@ TEST_CASE("http, events: a lock as it is granted and freed, and from where a cli
   REQUIRE(second.result().ok());
   owner third{a, "bread/1"};
   CHECK(other.next("lock_granted").what.at("key") == "bread/1");
+}
+
+TEST_CASE("http, events: a client that reconnects before its first event loses none") {
+  web_node a;
+  std::string position;
+  {
+    stream early{a.port};
+    CHECK(early.head.find("\r\nX-Accel-Buffering: no\r\n") != std::string::npos);
+    const auto block = early.next_block();
+    REQUIRE(block.starts_with("id: "));
+    position = block.substr(4, block.find('\n') - 4);
+    CHECK(block == "id: " + position + "\n\n");
+  }
+  owner holder{a, "meanwhile"};
+  REQUIRE(holder.result().ok());
+  CHECK(stream{a.port, "", position}.next("lock_granted").what.at("key") == "meanwhile");
 }
 
 TEST_CASE("http, events: each event of a log entry with several comes once") {
@@ -130,6 +149,12 @@ TEST_CASE("http, events: streams are bounded, and a place is free when its clien
   for (int i = 0; i < paxtor::http::max_streams; ++i)
     all.push_back(std::make_unique<stream>(a.port));
   CHECK(stream{a.port}.head.starts_with("HTTP/1.1 503"));
+  // An EventSource would never come back after a 503.
+  const auto refused = get(a.port, "/api/v1/events", "Accept: text/event-stream\r\n");
+  CHECK(refused.status == 200);
+  CHECK(refused.header("Content-Type") == "text/event-stream");
+  CHECK(refused.body.starts_with("retry: 2000\n\nevent: unavailable\ndata: {\"error\":"));
+  CHECK(refused.body.ends_with("}\n\n"));
   CHECK(get(a.port, "/readyz").status == 200);
   CHECK(get(a.port, "/api/v1/events", "Last-Event-ID: x\r\n").status == 400);
   all.clear();

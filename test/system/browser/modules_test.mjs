@@ -322,6 +322,12 @@ test('events are read however the stream is cut', () => {
   }
 });
 
+test('an id counts once its block is complete, also without an event', () => {
+  const parser = new EventParser();
+  assert.deepEqual(parser.push('id: 7.0.3\n\nid: 8.0.4\n'), []);
+  assert.equal(parser.lastId, '7.0.3');
+});
+
 test('nothing is asked while nobody looks, and ever later after errors', async () => {
   const timers = [];
   const real = {setTimeout: globalThis.setTimeout, clearTimeout: globalThis.clearTimeout};
