@@ -72,6 +72,18 @@ std::string address_fault(const std::string& text) {
   return where.why();
 }
 
+std::string host_fault(const std::string& text) {
+  const auto is_in_names = [](unsigned char c) {
+    return (c < 0x80 && std::isalnum(c) != 0) || c == '.' || c == '-' || c == '_' || c == ':';
+  };
+  // One colon begins a port. An IPv6 address has more.
+  if (!text.empty() && std::ranges::all_of(text, is_in_names) && std::ranges::count(text, ':') != 1)
+    return {};
+  return "'" + hex_where_needed(printable(text))
+         + "' is not a host: write a DNS name or an IP address, without scheme, port, brackets or "
+           "wildcard";
+}
+
 /// NAME=SOMETHING.
 bool is_pair(const std::string& text) {
   const auto equals = text.find('=');
@@ -141,6 +153,9 @@ constexpr option table[] = {
   {"http", &o::http, stay::node, "HOST:PORT", none,
    "address of the read-only HTTP server (dashboard, API, metrics, health); port 0 picks one",
    address_fault},
+  {"http_hosts", &o::http_hosts, stay::node, "HOST,...", none,
+   "more names that the HTTP server accepts as Host, such as a proxy's public name", host_fault, 0,
+   64},
   {"standby", &o::standby, stay::node, "on|off", defaults{"off"},
    "replicate the log without voting, ready to become a voter: see 'paxtor members'"},
   {"labels", &o::labels, stay::node, "KEY=VALUE,...", none,
@@ -193,11 +208,11 @@ auto members_of(node_options& x) {
   auto& [cluster, name, listen, advertise, http, voters, standby, labels, capacity, ttl,
          join_timeout, data_dir, memory, history, tls_certificate, tls_key, tls_ca, tls_names,
          insecure, guardian, guardian_program, guardian_awaits, log_level, first_start, token_floor,
-         drain_on_sigterm] = x;
+         drain_on_sigterm, http_hosts] = x;
   return std::tie(cluster, name, listen, advertise, http, voters, standby, labels, capacity, ttl,
                   join_timeout, data_dir, memory, history, tls_certificate, tls_key, tls_ca,
                   tls_names, insecure, guardian, guardian_program, guardian_awaits, log_level,
-                  first_start, token_floor, drain_on_sigterm);
+                  first_start, token_floor, drain_on_sigterm, http_hosts);
 }
 static_assert(
   std::tuple_size_v<decltype(members_of(std::declval<node_options&>()))> == std::size(table) + 1,

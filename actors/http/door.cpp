@@ -38,6 +38,7 @@ reply file(std::string_view name) {
 caf::expected<std::unique_ptr<door>> door::open(caf::actor_system& sys, const actors::plan& what) {
   intake_options options;
   options.host = what.http->host;
+  options.other_hosts = what.options.http_hosts;
   std::string why;
   if (!what.tls.empty()) {
     options.tls = net::certificates::open(what.tls, why);

@@ -5,6 +5,7 @@
 #include <utility>
 
 #include <openssl/x509v3.h>
+#include <strings.h>
 #include <sys/socket.h>
 
 #include "actors/http/exchange.hpp"
@@ -142,9 +143,10 @@ bool intake::judge(client& one) {
   if (!is_ours(one, head.host)) {
     say(
       one, head.parsed,
-      refusal(
-        421, "this node is not '" + head.host
-               + "': use localhost, its listen address, or a name in its certificate as the host"));
+      refusal(421,
+              "this node is not '" + head.host
+                + "': use localhost, its listen address, or a name in its certificate as the host, "
+                  "or add this name to its option http-hosts"));
     return false;
   }
   // Another thread may close the socket from here on.
@@ -162,7 +164,12 @@ bool intake::judge(client& one) {
 }
 
 bool intake::is_ours(const client& one, const std::string& host) const {
-  return net::is_loopback(host) || host == options_.host || host == called_address(one.by.fd())
+  const auto is_named = [&host](const std::string& name) {
+    return ::strcasecmp(name.c_str(), host.c_str()) == 0;
+  };
+  // A browser always names a host, so a request without one is no case of DNS rebinding.
+  return host.empty() || std::ranges::any_of(options_.other_hosts, is_named)
+         || net::is_loopback(host) || host == options_.host || host == called_address(one.by.fd())
          || (one.by.tls && has_name(::SSL_get_certificate(one.by.tls.get()), host));
 }
 

@@ -11,6 +11,7 @@
 #include <memory>
 #include <optional>
 #include <string>
+#include <vector>
 
 #include "actors/http/exchange.hpp"
 #include "net/transport/channel.hpp"
@@ -35,6 +36,8 @@ struct intake_options {
   net::channel listener;
   /// Where it listens, as it was told: one of the names that clients may use.
   std::string host;
+  /// More such names, in any case: those that a proxy passes on.
+  std::vector<std::string> other_hosts;
   /// Null: plain HTTP. Else clients need a certificate of the same CA.
   std::unique_ptr<net::certificates> tls;
   /// On the intake's thread: must not block. False: there is no room, and `what` is as it was.

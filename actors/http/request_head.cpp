@@ -97,6 +97,7 @@ request_head read_lines(std::string_view rest) {
                           + " bytes: use the paxtor program");
   request_head result;
   read_target(words[1], result.parsed);
+  bool has_host = false;
   while (rest.size() > 2) {
     const auto line = take_until(rest, "\r\n");
     const auto colon = line.find(':');
@@ -108,7 +109,7 @@ request_head read_lines(std::string_view rest) {
     if ((name == "content-length" && value != "0") || name == "transfer-encoding")
       return refused(400, "the request has a body: send none");
     if (name == "host") {
-      if (!result.host.empty())
+      if (std::exchange(has_host, true))
         return refused(400, "the request names two hosts: send one 'Host' header");
       result.host = host_of(value);
     }
@@ -117,7 +118,8 @@ request_head read_lines(std::string_view rest) {
     if (name == "last-event-id" && result.parsed.last_event_id.empty())
       result.parsed.last_event_id = value;
   }
-  if (result.host.empty())
+  // Load balancers check health with HTTP/1.0, where the header is optional.
+  if (result.host.empty() && (has_host || words[2] != "HTTP/1.0"))
     return refused(400, "the request names no host: send a 'Host' header");
   return result;
 }

@@ -94,6 +94,9 @@ struct node_options {
   /// the program had installed before `join`. A second SIGTERM ends the process at once. With zero,
   /// Paxtor handles no signal.
   std::chrono::milliseconds drain_on_sigterm{0};
+  /// More names that the HTTP server accepts in the Host header, such as a proxy's public name.
+  /// DNS names or IP addresses, without a port.
+  std::vector<std::string> http_hosts{};
 
   bool operator==(const node_options&) const = default;
 };

@@ -194,6 +194,20 @@ TEST_CASE("http: only names of this node are answered") {
     CHECK(asked_as(host) == 421);
 }
 
+TEST_CASE("http: a proxy's names can be allowed, and HTTP/1.0 needs no name") {
+  auto options = alone_with_http();
+  options.http_hosts = {"Paxtor.example", "2001:db8::1"};
+  web_node a{options};
+  const auto status_with = [&](const std::string& headers) {
+    return send_raw(a.port, "GET /readyz HTTP/1.0\r\n" + headers + "\r\n").status;
+  };
+  CHECK(status_with("Host: paxtor.EXAMPLE:443\r\n") == 200);
+  CHECK(status_with("Host: [2001:db8::1]\r\n") == 200);
+  CHECK(status_with("Host: www.paxtor.example\r\n") == 421);
+  CHECK(status_with("") == 200);
+  CHECK(status_with("Host: :80\r\n") == 400);
+}
+
 TEST_CASE("http: an address that is taken, or open to others, is an error at the start") {
   web_node a;
   node b;

@@ -41,6 +41,7 @@ node_options unusual() {
   x.listen = "127.0.0.1:7";
   x.advertise = "[::1]:8";
   x.http = "127.0.0.1:9";
+  x.http_hosts = {"paxtor.example", "2001:db8::1"};
   x.voters = {"a=127.0.0.1:1", "b=[::1]:2"};
   x.standby = true;
   x.labels = {"disk=fast", "zone=1"};
@@ -74,6 +75,7 @@ const std::map<std::string_view, std::vector<std::string>> wrong{
   {"listen", {"here", "h:65536"}},
   {"advertise", {"here"}},
   {"http", {"here", "h:65536"}},
+  {"http_hosts", {"h:80", "https://h", "*", "a b", "h,h"}},
   {"standby", {"perhaps"}},
   {"labels", {"fast", "a=1,a=2", "a =1", "a=" + std::string(1100, 'x'), "paxtor.votes=no"}},
   {"capacity", {"-1", "many", "18446744073709551616"}},
