@@ -174,9 +174,9 @@ const api::route api::routes[] = {
   {"members", "", "", &api::members},
   {"locks", "", "prefix node waited after limit", &api::locks},
   {"names", "", "prefix node after limit", &api::names},
-  {"entries", "BUCKET", "prefix after limit", &api::entries},
-  {"why", "KEY", "", &api::why},
-  {"history", "KEY", "since", &api::history},
+  {"entries", "BUCKET", "bucket prefix after limit", &api::entries},
+  {"why", "KEY", "key", &api::why},
+  {"history", "KEY", "key since", &api::history},
   {"graph", "", "", &api::graph},
   {"events", "", "prefix latest", &api::events},
 };
@@ -189,11 +189,19 @@ reply api::answer(std::string_view path, const request& what) {
     pages.push_back(std::string{one.name} + (one.rest.empty() ? "" : "/") + std::string{one.rest});
     if (one.name != path.substr(0, slash) || (one.rest.empty() && slash < path.size()))
       continue;
-    if (!one.rest.empty() && rest.empty())
-      return refusal(400, "which " + std::string{one.rest} + "? write /api/v1/" + pages.back()
+    const auto parameters = split(one.parameters, ' ');
+    if (const auto fault = fault_of(what, parameters); !fault.empty())
+      return refusal(400, fault);
+    if (one.rest.empty())
+      return (this->*one.answer)(rest, what);
+    // Proxies merge the slashes of a path, and resolve its dots. They leave the query alone.
+    const auto in_query = parameter(what, parameters.front());
+    if (rest.empty() == in_query.empty())
+      return refusal(400, "which " + std::string{one.rest} + "? write either /api/v1/"
+                            + pages.back() + " or /api/v1/" + std::string{one.name} + "?"
+                            + parameters.front() + "=" + std::string{one.rest}
                             + ", percent-encoded");
-    const auto fault = fault_of(what, split(one.parameters, ' '));
-    return fault.empty() ? (this->*one.answer)(rest, what) : refusal(400, fault);
+    return (this->*one.answer)(rest + in_query, what);
   }
   return refusal(404,
                  "there is no such route under /api/v1/; the routes are " + join_text(pages, ", "));

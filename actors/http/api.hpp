@@ -47,8 +47,8 @@ private:
   using page = reply (api::*)(const std::string& rest, const request& what);
   struct route {
     std::string_view name;
-    std::string_view rest; ///< what stands behind it; empty: nothing may
-    std::string_view parameters;
+    std::string_view rest;       ///< what stands behind it; empty: nothing may
+    std::string_view parameters; ///< if there is a `rest`, the first one can take its place
     page answer;
   };
   static const route routes[];

@@ -242,12 +242,12 @@ function closed(event) {
 async function refresh() {
   if (path === null) return;
   const asked = path;
-  const why = await get(`why/${asked}`);
+  const why = await get(`why?key=${asked}`);
   const owner = `${asked} ${why.holder?.token} ${why.singleton?.token}`;
   if (owner !== pastOf) {
     // What this is for is seen before the history has come.
     if (drawn !== asked) show(why, null, asked);
-    past = await get(`history/${asked}`).catch(() => null);
+    past = await get(`history?key=${asked}`).catch(() => null);
     pastOf = past ? owner : '';
   }
   if (asked === path) show(why, past, asked);

@@ -61,6 +61,7 @@ TEST_CASE("http: the cluster, its nodes, locks, names and entries") {
   caf::scoped_actor self{*a.sys};
   REQUIRE(wait<paxtor::document>(a.api.put(self, "colours", "sky", json("blue"))).ok());
   CHECK(get(a.port, "/api/v1/entries/colours").json().at("entries").at(0).at("value") == "blue");
+  CHECK(get(a.port, "/api/v1/entries?bucket=colours").json().at("entries").size() == 1);
   CHECK(get(a.port, "/api/v1/names").json().at("names").empty());
 }
 
@@ -134,6 +135,9 @@ TEST_CASE("http: keys of every kind") {
     CHECK(found.status == 200);
     CHECK(found.json().at("key") == key);
     CHECK(found.json().at("state") == "held");
+    for (const std::string route : {"why", "history"})
+      CHECK(get(a.port, "/api/v1/" + route + "?key=" + percent_encoded(key.dump())).json().at("key")
+            == key);
   }
 }
 
@@ -146,6 +150,8 @@ TEST_CASE("http: what is wrong gets a status, and a word on what to do") {
     {"/api/v1/cluster/x", 404},
     {"/api/v1/why", 400},
     {"/api/v1/why/", 400},
+    {"/api/v1/why?key=", 400},
+    {"/api/v1/why/a?key=b", 400},
     {"/api/v1/why/%00", 400},
     {"/api/v1/why/%FF%FE", 400},
     {"/api/v1/why/%7B%22a", 400},
