@@ -88,6 +88,11 @@ void hold(const test_cluster& cluster, test_node& node, const std::string& key) 
   cluster.wait_until(node.name() + " holds " + key, [held] { return held->load(); });
 }
 
+/// For tests that shorten the kit's timeout.
+void join_patiently(caf::actor_system_config&, paxtor::node_options& options) {
+  options.join_timeout = patience;
+}
+
 template <class Call>
 void check_fails(const std::string& text, const Call& call) {
   std::string message = "no failure";
@@ -120,6 +125,7 @@ TEST_CASE("test kit: a crash gives no hand-over, no answer and no overlap") {
   });
   host.crash();
   CHECK_FALSE(host.running());
+  // NOLINTNEXTLINE(performance-move-const-arg): CAF 1.x cannot copy it.
   CHECK(wait<int>(std::move(open)).code == errc::outcome_unknown);
   CHECK(increment(caller) == 1);
   CHECK(&cluster.host_of("p") != &host);
@@ -228,11 +234,10 @@ TEST_CASE("test kit: the watchdog is reported, and does not end the process") {
 
 TEST_CASE("test kit: a wait that times out says why, and the test can go on") {
   auto options = with_probes(1, 1);
-  options.timeout = 1s;
-  // Only the waits below are to be short.
+  options.timeout = 2s;
   options.configure = [inner = options.configure](auto& config, paxtor::node_options& node) {
     inner(config, node);
-    node.join_timeout = patience;
+    join_patiently(config, node);
   };
   const test_cluster cluster{options};
   auto& host = cluster.node("n1");
@@ -245,6 +250,18 @@ TEST_CASE("test kit: a wait that times out says why, and the test can go on") {
   host.restart();
   CHECK(eventually([&host] { return increment(host) > 0; }));
   CHECK(seen->overlaps == 0);
+}
+
+TEST_CASE("test kit: an actor that never ends does not hang the cluster's end") {
+  const auto state = std::make_shared<int>();
+  {
+    const test_cluster cluster{{.nodes = 0, .configure = join_patiently, .timeout = 2s}};
+    cluster.node("v1").system().spawn([state](caf::event_based_actor* self) -> caf::behavior {
+      self->delayed_send(self, 1h, stop_atom::value);
+      return {[state](stop_atom) {}};
+    });
+  }
+  CHECK(state.use_count() == 1);
 }
 
 TEST_CASE("test kit: misuse gets a clear error") {
