@@ -19,7 +19,7 @@ import {
 const sheet = find('#why');
 const body = find('#why-body');
 let typed = ''; // the key as one types it
-let path = null; // the same as a part of a path; null: the sheet is closed
+let path = null; // the same, percent-encoded; null: the sheet is closed
 let poll = null;
 let drawn = null; // the path that the sheet shows now
 let past = null; // its history, which is asked for anew only when the owner changes
