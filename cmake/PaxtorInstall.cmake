@@ -29,6 +29,6 @@ configure_package_config_file(cmake/paxtor-config.cmake.in "${PROJECT_BINARY_DIR
 write_basic_package_version_file("${PROJECT_BINARY_DIR}/paxtor-config-version.cmake"
                                  COMPATIBILITY AnyNewerVersion)
 install(FILES "${PROJECT_BINARY_DIR}/paxtor-config.cmake" "${PROJECT_BINARY_DIR}/paxtor-config-version.cmake"
-              cmake/FindCAF.cmake cmake/Findlibuv.cmake cmake/Findprometheus-cpp.cmake
+              cmake/FindCAF.cmake cmake/Findlibuv.cmake examples/Findhttplib.cmake cmake/Findprometheus-cpp.cmake
               cmake/PaxtorCafCheck.cmake cmake/PaxtorLegacyTargets.cmake
         DESTINATION "${paxtor_package_dir}" COMPONENT library)

@@ -11,3 +11,7 @@ foreach(name IN ITEMS paxtor base paxos registry storage cluster guardian net ac
     message(FATAL_ERROR "The package has no target paxtor::${name}")
   endif()
 endforeach()
+
+if(NOT TARGET httplib::httplib)
+  message(FATAL_ERROR "The examples of a24e44a link httplib::httplib without looking for it")
+endif()
