@@ -16,7 +16,7 @@ function(paxtor_example name)
   endif()
 endfunction()
 
-set(examples quickstart lock_in_behavior named_counter ten_printers tour)
+set(examples quickstart carts lock_in_behavior named_counter ten_printers tour)
 # Types are told to CAF 1.x in another way.
 if(CAF_VERSION VERSION_LESS 1)
   list(APPEND examples shop typed_singleton)

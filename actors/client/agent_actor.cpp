@@ -194,6 +194,8 @@ caf::message_handler agent_actor::local() {
           resolver_->wanted(turn.now, proxy);
         else if (what == proxy_news::kind::lost)
           resolver_->lost(turn.now, proxy);
+        else if (what == proxy_news::kind::more)
+          proxy->pass_more();
         else
           resolver_->idle(turn.now, proxy);
       }

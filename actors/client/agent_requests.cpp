@@ -209,6 +209,8 @@ void agent_actor::complete(const session::located& what) {
 }
 
 void agent_actor::complete(const session::replied& what) {
+  if (resolver_->replied(now_, what))
+    return;
   const auto asked = waiting_.find(what.id);
   if (settle_proof(what.id, {}) || asked == waiting_.end())
     return;

@@ -166,6 +166,11 @@ constexpr option table[] = {
   {"drain_on_sigterm", &o::drain_on_sigterm, stay::node, "TIME", defaults{"0s"},
    "on SIGTERM, wait this long for the node's singletons to move before it leaves (0s: off)",
    nullptr, 0, in_ms(std::chrono::hours{24})},
+  {"handle_buffer", &o::handle_buffer, stay::node, "SIZE", defaults{"16MiB"},
+   "size limit of the messages that wait in one singleton's handle", nullptr, mib, 4 * gib},
+  {"move_timeout", &o::move_timeout, stay::node, "TIME", defaults{"30s"},
+   "kill a singleton that takes longer to end for a move or a passivation", nullptr, 100,
+   in_ms(std::chrono::hours{24})},
   {"ttl", &o::ttl, stay::command, "TIME", defaults{"3s"},
    "lease duration: how long an unreachable node keeps its locks; the same on all nodes", nullptr,
    in_ms(session::min_ttl), in_ms(session::max_ttl)},
@@ -208,11 +213,12 @@ auto members_of(node_options& x) {
   auto& [cluster, name, listen, advertise, http, voters, standby, labels, capacity, ttl,
          join_timeout, data_dir, memory, history, tls_certificate, tls_key, tls_ca, tls_names,
          insecure, guardian, guardian_program, guardian_awaits, log_level, first_start, token_floor,
-         drain_on_sigterm, http_hosts] = x;
+         drain_on_sigterm, http_hosts, handle_buffer, move_timeout] = x;
   return std::tie(cluster, name, listen, advertise, http, voters, standby, labels, capacity, ttl,
                   join_timeout, data_dir, memory, history, tls_certificate, tls_key, tls_ca,
                   tls_names, insecure, guardian, guardian_program, guardian_awaits, log_level,
-                  first_start, token_floor, drain_on_sigterm, http_hosts);
+                  first_start, token_floor, drain_on_sigterm, http_hosts, handle_buffer,
+                  move_timeout);
 }
 static_assert(
   std::tuple_size_v<decltype(members_of(std::declval<node_options&>()))> == std::size(table) + 1,
@@ -286,13 +292,14 @@ std::string bounds_of(const option& what) {
 }
 
 std::string size_fault(const option& what, const std::string& text) {
-  if (text == "off")
+  const std::string or_off = what.where == option::member{&o::history} ? ", or off" : "";
+  if (text == "off" && !or_off.empty())
     return {};
   const auto size = parse_bytes(text);
   if (!size)
-    return size.why() + ", or off";
+    return size.why() + or_off;
   if (std::cmp_less(*size, what.least) || std::cmp_greater(*size, what.most))
-    return text + " is out of range: choose " + bounds_of(what) + ", or off";
+    return text + " is out of range: choose " + bounds_of(what) + or_off;
   return {};
 }
 

@@ -66,7 +66,7 @@ node::node(caf::actor_system& sys, plan what)
       plan_(std::move(what)),
       log_(plan_.options.name),
       peers_(std::make_shared<net::peer_table>()),
-      names_(std::make_shared<name_table>(sys)),
+      names_(std::make_shared<name_table>(sys, plan_.handle_buffer_bytes)),
       lease_(std::make_shared<detail::lease_view>()),
       progress_(std::make_shared<join_progress>()) {}
 
@@ -329,7 +329,8 @@ caf::error node::start(net::parking_unit* unit, const std::function<void()>& sta
     agent_ = sys_->spawn<agent_actor, caf::hidden>(std::move(setup));
   else
     agent_ = net::spawn_own_thread<agent_actor>(*sys_, std::move(setup));
-  host_ = net::spawn_own_thread<host_actor>(*sys_, plan_.options.name, unit);
+  const session::host_limits limits{.move_timeout = plan_.options.move_timeout};
+  host_ = net::spawn_own_thread<host_actor>(*sys_, plan_.options.name, unit, limits, lease_);
   names_->resolver(agent_);
   if (plan_.keeps_log())
     if (auto problem = start_voter())

@@ -15,6 +15,7 @@
 #include <nlohmann/json.hpp>
 
 #include <paxtor/error.hpp>
+#include <paxtor/singleton_context.hpp>
 
 #include "actors/common/boot_clock.hpp"
 #include "libpaxtor/base/json.hpp"
@@ -41,8 +42,12 @@ bool is_failure(const caf::error& reason) {
 } // namespace
 
 host_actor::host_actor(caf::actor_config& cfg, std::string node, net::parking_unit* unit,
-                       session::host_limits limits)
-    : net::own_actor(cfg), log_(std::move(node)), unit_(unit), host_(limits) {}
+                       session::host_limits limits, std::shared_ptr<const detail::lease_view> lease)
+    : net::own_actor(cfg),
+      log_(std::move(node)),
+      unit_(unit),
+      host_(limits),
+      lease_(std::move(lease)) {}
 
 caf::behavior host_actor::make_behavior() {
   set_down_handler([this](const caf::down_msg& down) {
@@ -76,6 +81,10 @@ caf::behavior host_actor::make_behavior() {
     [](caf::get_atom) {},
     [this](failures_atom, const std::string& name, std::uint64_t grant) {
       return failures_of(term::from_canonical(name), token{grant});
+    },
+    [this](retire_instance_atom, caf::actor_id id) {
+      host_.on_retire(boot_now(), local_actor_id{id});
+      flush();
     },
     [this](overdue_atom, std::int64_t due) {
       timers_.erase(time_point{duration{due}});
@@ -111,8 +120,11 @@ bool host_actor::is_urgent(const caf::mailbox_element& what) const {
 
 void host_actor::on_exit() {
   // Nothing that a node started outlives its stay.
-  for (const auto& [id, running] : instances_)
+  for (const auto& [id, running] : instances_) {
+    if (running.state->reason() != stop_reason::lease_lost)
+      running.state->set_reason(stop_reason::leave);
     net::kill(running.actor);
+  }
   if (!instances_.empty())
     log_.info("stopping singletons because the node is stopping", {{"count", instances_.size()}});
   instances_.clear();
@@ -135,6 +147,7 @@ void host_actor::on_down(const caf::down_msg& down) {
   // Ids are unique in one process only.
   if (known == instances_.end() || known->second.actor.get() != down.source.get())
     return;
+  known->second.state->set_ended();
   const net::guest last{std::move(known->second.actor)};
   instances_.erase(known); // The front has the actor, too.
   host_.on_exited(boot_now(), id, is_failure(down.reason), describe(down.reason));
@@ -194,27 +207,37 @@ void host_actor::carry_out(const session::host_output::spawn& output) {
 }
 
 void host_actor::carry_out(const session::host_output::check_idle& output) {
-  host_.on_idle_checked(boot_now(), output.instance, true);
+  const auto& running = instances_.at(output.instance);
+  host_.on_idle_checked(boot_now(), output.instance, running.traffic->is_active(running.actor));
 }
 
 void host_actor::carry_out(const session::host_output::check_requests& output) {
-  host_.on_requests_checked(boot_now(), output.instance, false);
+  const auto& running = instances_.at(output.instance);
+  host_.on_requests_checked(boot_now(), output.instance,
+                            running.traffic->has_open_requests(running.actor));
 }
 
 void host_actor::carry_out(const session::host_output::ask_to_exit& output) {
+  if (output.requests_open)
+    log_.warn("asking a singleton to end with requests open: half of move_timeout has passed",
+              {{"name", output.name.text()}, {"reason", to_string(output.reason)}});
+  const auto& running = instances_.at(output.instance);
+  running.state->set_reason(output.reason);
   // Of normal priority, which send_exit has not: it is handled after all that is in the mailbox.
-  instances_.at(output.instance)
-    .actor->enqueue(net::make_element(
-                      ctrl(), caf::make_message_id(caf::message_priority::normal),
+  running.actor->enqueue(
+    net::make_element(ctrl(), caf::make_message_id(caf::message_priority::normal),
                       caf::make_message(caf::exit_msg{address(), caf::exit_reason::user_shutdown})),
-                    context());
+    context());
 }
 
 void host_actor::carry_out(const session::host_output::kill& output) {
   if (output.overdue)
-    log_.info("killing singleton: it did not stop in time for its move",
-              {{"name", output.name.text()}});
-  net::kill(instances_.at(output.instance).actor);
+    log_.warn("killing a singleton that did not end within move_timeout; messages in its mailbox "
+              "are lost",
+              {{"name", output.name.text()}, {"reason", to_string(output.reason)}});
+  const auto& running = instances_.at(output.instance);
+  running.state->set_reason(output.reason);
+  net::kill(running.actor);
 }
 
 caf::actor host_actor::agent_of(session::peer_id peer) const {
@@ -226,11 +249,9 @@ void host_actor::carry_out(const session::host_output::give_handle& output) {
   if (!agent)
     return;
   auto& running = instances_.at(output.instance);
-  const auto is_remote = agent->node() != system().node();
-  if (is_remote && !running.front)
-    running.front = net::front_of(running.actor);
-  send(agent, given_atom::value, output.question, is_remote ? running.front : running.actor,
-       running.interface);
+  if (!running.front)
+    running.front = net::front_of(running.actor, running.traffic);
+  send(agent, given_atom::value, output.question, running.front, running.interface);
 }
 
 void host_actor::carry_out(const session::host_output::deny_handle& output) {
@@ -299,8 +320,12 @@ void host_actor::carry_out(const session::host_output::restarted& output) {
 }
 
 void host_actor::carry_out(const session::host_output::handing_over& output) {
-  log_.info("handing over singleton",
-            {{"name", output.name.text()}, {"token", output.grant.value}, {"nodes", output.peers}});
+  if (output.instance.valid())
+    instances_.at(output.instance).state->set_reason(output.reason);
+  log_.info("handing over singleton", {{"name", output.name.text()},
+                                       {"token", output.grant.value},
+                                       {"nodes", output.peers},
+                                       {"reason", to_string(output.reason)}});
 }
 
 void host_actor::carry_out(const session::host_output::peer_timed_out& output) {

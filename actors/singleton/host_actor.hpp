@@ -24,9 +24,11 @@
 #include <paxtor/message_type.hpp>
 
 #include "actors/common/local_messages.hpp"
+#include "actors/singleton/instance_state.hpp"
 #include "libpaxtor/registry/effects.hpp"
 #include "libpaxtor/session/singleton/host.hpp"
 #include "net/caf/arguments.hpp"
+#include "net/caf/instance_traffic.hpp"
 #include "net/caf/own_actor.hpp"
 #include "net/caf/parking_unit.hpp"
 #include "net/telemetry/log.hpp"
@@ -57,7 +59,8 @@ struct made_singleton {
   /// Null: `problem` says why.
   caf::strong_actor_ptr actor;
   std::set<std::string> interface;
-  net::backoff pauses;
+  net::packed_times times;
+  std::shared_ptr<detail::instance_state> state;
   caf::error problem;
   /// The actor runs only when this is gone: so the host monitors it before it can end.
   std::shared_ptr<void> parked{};
@@ -68,14 +71,15 @@ struct made_singleton {
 ///
 /// Mailbox: start_singleton, hand_over and stop_singletons of the session agent, and of any node
 /// ask_atom, failures_atom, and (get_atom), whose answer says only that all that was sent before
-/// has come; status_atom.
+/// has come; retire_instance_atom of an instance; status_atom.
 ///
 /// It never waits for code of the user: constructors run on starters. One starter is enough while
 /// it gets on; when it does not, another takes the orders that wait behind it.
 class host_actor : public net::own_actor {
 public:
   host_actor(caf::actor_config& cfg, std::string node, net::parking_unit* unit,
-             session::host_limits limits = {});
+             session::host_limits limits = {},
+             std::shared_ptr<const detail::lease_view> lease = nullptr);
 
   caf::behavior make_behavior() override;
   void on_exit() override;
@@ -93,7 +97,9 @@ private:
   struct instance {
     caf::strong_actor_ptr actor;
     std::set<std::string> interface;
-    /// Other nodes get this in place of `actor` (net::front_of).
+    std::shared_ptr<detail::instance_state> state;
+    std::shared_ptr<net::instance_traffic> traffic = std::make_shared<net::instance_traffic>();
+    /// Peers get this in place of `actor` (net::front_of).
     caf::strong_actor_ptr front{};
   };
 
@@ -145,6 +151,7 @@ private:
   net::logger log_;
   net::parking_unit* unit_;
   session::host host_;
+  std::shared_ptr<const detail::lease_view> lease_;
   caf::actor agent_;
   std::map<local_actor_id, instance> instances_;
   /// The agents that have asked for a handle. CAF makes a new proxy of an agent for each link, so

@@ -33,12 +33,12 @@ constexpr std::chrono::seconds slow_start{1};
 using dismiss_atom = detail::atom<"pxDismiss">;
 
 /// The numbers come from another node, so they are cut to what a clock can count.
-session::singleton_times times_of(const net::backoff& packed) {
+session::singleton_times times_of(const net::packed_times& packed) {
   const auto time = [](std::uint64_t ms) {
     constexpr std::uint64_t most = std::chrono::milliseconds{std::chrono::years{1}}.count();
     return std::chrono::milliseconds{static_cast<std::int64_t>(std::min(ms, most))};
   };
-  return {time(packed.min_ms), time(packed.max_ms)};
+  return {time(packed.min_ms), time(packed.max_ms), time(packed.idle_ms)};
 }
 
 /// Detached. Mailbox: start_singleton, one at a time, answered by made_singleton; dismiss_atom; and
@@ -46,7 +46,8 @@ session::singleton_times times_of(const net::backoff& packed) {
 /// is killed.
 class starter : public net::own_actor {
 public:
-  starter(caf::actor_config& cfg, net::parking_unit* unit);
+  starter(caf::actor_config& cfg, net::parking_unit* unit, caf::actor_addr host,
+          std::shared_ptr<const detail::lease_view> lease);
 
   caf::behavior make_behavior() override;
   const char* name() const override { return "paxtor.starter"; }
@@ -55,19 +56,27 @@ private:
   [[nodiscard]] caf::error make(const registry::singleton_spec& spec, made_singleton& out);
 
   net::parking_unit* unit_;
+  const caf::actor_addr host_;
+  const std::shared_ptr<const detail::lease_view> lease_;
   caf::actor_addr last_;
 };
 
-starter::starter(caf::actor_config& cfg, net::parking_unit* unit)
-    : net::own_actor(cfg), unit_(unit) {}
+starter::starter(caf::actor_config& cfg, net::parking_unit* unit, caf::actor_addr host,
+                 std::shared_ptr<const detail::lease_view> lease)
+    : net::own_actor(cfg), unit_(unit), host_(std::move(host)), lease_(std::move(lease)) {}
 
 caf::behavior starter::make_behavior() {
   set_error_handler([](caf::error&) {});
   return {
     [this](const registry::start_singleton& order) {
-      made_singleton out{order.name, order.grant, nullptr, {}, {}, {}};
+      made_singleton out{order.name, order.grant, nullptr, {}, {}, {}, {}};
+      out.state = std::make_shared<detail::instance_state>(order.name.text(), order.grant.value,
+                                                           lease_, host_);
+      instance_in_making making{system(), out.state};
       unit_->park();
       out.problem = make(order.spec, out);
+      if (out.actor)
+        making.made(out.actor);
       out.parked = unit_->stop_parking();
       last_ = caf::actor_cast<caf::actor_addr>(out.actor);
       return out;
@@ -86,7 +95,7 @@ caf::error starter::make(const registry::singleton_spec& spec, made_singleton& o
     return make_error(errc::start_failed, "this node has no actor type '" + spec.type
                                             + "': register it with add_actor_type");
   caf::message args;
-  if (auto problem = net::unpack_arguments(system(), spec.args, args, &out.pauses))
+  if (auto problem = net::unpack_arguments(system(), spec.args, args, &out.times))
     return make_error(errc::start_failed, "the arguments cannot be read: " + describe(problem));
   try {
     out.actor = net::make_by_name(system(), spec.type, args, unit_, out.interface);
@@ -133,7 +142,7 @@ bool host_actor::hire() {
   if (clock::now() < no_thread_until_)
     return false;
   try {
-    starters_.push_back(worker{net::spawn_own_thread<starter>(system(), unit_)});
+    starters_.push_back(worker{net::spawn_own_thread<starter>(system(), unit_, address(), lease_)});
     return true;
   } catch (const std::system_error& problem) {
     no_thread_.log(net::level::warn,
@@ -179,9 +188,11 @@ void host_actor::adopt(const made_singleton& what, const registry::singleton_spe
     return;
   }
   const local_actor_id id{what.actor->id()};
-  instances_.emplace(id, instance{what.actor, what.interface});
+  instances_.emplace(id, instance{what.actor, what.interface, what.state});
   net::monitor_exit(address(), what.actor);
-  host_.on_spawned(boot_now(), what.name, what.grant, id, times_of(what.pauses));
+  host_.on_spawned(boot_now(), what.name, what.grant, id, times_of(what.times));
+  if (what.state->adopt(id.value))
+    host_.on_retire(boot_now(), id);
 }
 
 void host_actor::look_at_starters() {

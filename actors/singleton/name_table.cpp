@@ -128,8 +128,22 @@ void name_table::link_ended(const caf::actor_control_block* host) {
     if (auto found = links_.extract(host))
       ended = std::move(found.mapped());
   }
-  if (ended)
-    lost_.fetch_add(static_cast<net::remote_requests*>(ended->get())->end());
+  const auto messages = ended ? static_cast<net::remote_requests*>(ended->get())->end() : 0;
+  if (messages == 0)
+    return;
+  const auto total = lost_.fetch_add(messages) + messages;
+  std::lock_guard guard{log_mutex_};
+  lost_log_.log(net::level::warn,
+                "messages to singletons may be lost: the link closed before their host confirmed "
+                "them",
+                {{"messages", messages}, {"total", total}});
+}
+
+void name_table::count_dropped(const term& name, std::uint64_t messages, const std::string& why) {
+  const auto total = dropped_.fetch_add(messages) + messages;
+  std::lock_guard guard{log_mutex_};
+  dropped_log_.log(net::level::warn, "a handle dropped messages to its singleton",
+                   {{"name", name.text()}, {"messages", messages}, {"total", total}, {"why", why}});
 }
 
 void name_table::close(const caf::error& why) {

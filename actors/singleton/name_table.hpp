@@ -22,6 +22,7 @@
 #include <paxtor/message_type.hpp>
 
 #include "actors/singleton/proxy_state.hpp"
+#include "net/telemetry/log.hpp"
 
 namespace paxtor::actors {
 
@@ -31,6 +32,7 @@ struct proxy_news {
     wanted, ///< messages wait
     lost,   ///< its target ended, or cannot be reached
     idle,   ///< its last handle is gone
+    more,   ///< call proxy_state::pass_more
   } what;
   std::shared_ptr<proxy_state> proxy;
 };
@@ -42,9 +44,12 @@ using proxy_news_atom = detail::atom<"pxProxies">;
 /// handle.
 class name_table : public std::enable_shared_from_this<name_table> {
 public:
-  explicit name_table(caf::actor_system& sys) : sys_(sys) {}
+  /// `buffer_bytes`: how much may wait in each proxy.
+  explicit name_table(caf::actor_system& sys, std::uint64_t buffer_bytes = std::uint64_t{16} << 20)
+      : sys_(sys), buffer_bytes_(buffer_bytes) {}
 
   [[nodiscard]] caf::actor_system& system() const { return sys_; }
+  [[nodiscard]] std::uint64_t buffer_bytes() const { return buffer_bytes_; }
 
   /// The handle for this name, type, arguments and interface: the one that exists, or a new one.
   [[nodiscard]] caf::strong_actor_ptr handle(const term& name, const registry::singleton_spec& spec,
@@ -76,7 +81,8 @@ public:
   void count_waited() { waited_.fetch_add(1, std::memory_order_relaxed); }
   /// Messages that had to wait for their singleton.
   [[nodiscard]] std::uint64_t waited() const { return waited_.load(std::memory_order_relaxed); }
-  void count_dropped() { dropped_.fetch_add(1, std::memory_order_relaxed); }
+  /// Counts and logs messages whose senders hear of no error.
+  void count_dropped(const term& name, std::uint64_t messages, const std::string& why);
   [[nodiscard]] std::uint64_t dropped() const { return dropped_.load(std::memory_order_relaxed); }
   /// Messages that were on their way when a link ended.
   [[nodiscard]] std::uint64_t lost() const { return lost_.load(std::memory_order_relaxed); }
@@ -91,6 +97,11 @@ private:
   void link_ended(const caf::actor_control_block* host);
 
   caf::actor_system& sys_;
+  const std::uint64_t buffer_bytes_;
+  /// Guards the two limiters, and nothing else.
+  std::mutex log_mutex_;
+  net::log_limiter dropped_log_;
+  net::log_limiter lost_log_;
   std::atomic<std::uint64_t> waited_{0};
   std::atomic<std::uint64_t> dropped_{0};
   std::atomic<std::uint64_t> lost_{0};

@@ -1,5 +1,6 @@
 #include "actors/singleton/proxy_state.hpp"
 
+#include <algorithm>
 #include <thread>
 #include <utility>
 
@@ -10,12 +11,24 @@
 
 #include "actors/common/answers.hpp"
 #include "actors/singleton/name_table.hpp"
+#include "net/caf/content_bytes.hpp"
 #include "net/caf/remote_requests.hpp"
 #include "net/caf/types.hpp"
 
 namespace paxtor::actors {
 
 namespace {
+
+/// Each part of a backlog shortens it by so many messages.
+constexpr std::size_t messages_per_part = 1024;
+
+/// False: it is no request, so nobody can be told.
+bool answer_with(const caf::error& why, caf::mailbox_element& what, net::executor* context) {
+  if (!what.sender || !what.mid.is_request())
+    return false;
+  net::refuse(what, why, context);
+  return true;
+}
 
 /// Orders to end, and news of ends: no reason to start a singleton.
 bool starts_nothing(const caf::mailbox_element& what) {
@@ -39,12 +52,11 @@ void proxy_state::discard(messages dropped) {
     net::destroy_elsewhere(table_->system(), std::make_shared<messages>(std::move(dropped)));
 }
 
-void proxy_state::bounce(caf::mailbox_element& what, const caf::error& why,
-                         net::executor* context) {
-  if (what.sender && what.mid.is_request())
-    net::refuse(what, why, context);
-  else
-    table_->count_dropped();
+auto proxy_state::take_first() -> waiting_message {
+  auto first = std::move(waiting_.front());
+  waiting_.pop_front();
+  waiting_bytes_ -= first.bytes;
+  return first;
 }
 
 bool proxy_state::pass_by_link(caf::actor_control_block* to, caf::mailbox_element_ptr& what,
@@ -55,13 +67,15 @@ bool proxy_state::pass_by_link(caf::actor_control_block* to, caf::mailbox_elemen
 bool proxy_state::pass_waiting(caf::actor_control_block* to, caf::mailbox_element_ptr& what) {
   if (what->mid.is_request() && what->sender && net::has_ended(what->sender.get())) {
     // Nobody wants the answer, and who gave up may have asked anew elsewhere.
-    table_->count_dropped();
+    table_->count_dropped(name_, 1, "the sender of a waiting request has ended");
     return true;
   }
   return pass_to(to, what, nullptr);
 }
 
 void proxy_state::wait_or_refuse(caf::mailbox_element_ptr what, net::executor* context) {
+  // Not under the mutex: this runs the user's `inspect`.
+  const auto bytes = waiting_message_bytes + net::content_bytes(*what);
   caf::error why;
   {
     std::lock_guard guard{mutex_};
@@ -73,45 +87,74 @@ void proxy_state::wait_or_refuse(caf::mailbox_element_ptr what, net::executor* c
     }
     if (closed_) {
       why = closed_;
-    } else if (starts_nothing(*what)) {
-      why = make_error(errc::not_delivered, "the singleton " + name_.text() + " is not running");
-    } else if (waiting_.size() >= max_waiting_messages) {
-      why = make_error(errc::overloaded, "more than " + std::to_string(max_waiting_messages)
-                                           + " messages wait for " + name_.text()
-                                           + ": reduce the send rate");
+    } else if (waiting_bytes_ >= table_->buffer_bytes()) {
+      why = make_error(errc::overloaded,
+                       std::to_string(waiting_.size()) + " messages wait for " + name_.text()
+                         + " and fill its handle: reduce the send rate, or raise handle_buffer");
     } else {
-      waiting_.push_back(std::move(what));
+      waiting_.push_back({std::move(what), bytes});
+      waiting_bytes_ += bytes;
       table_->count_waited();
       if (!std::exchange(asked_, true))
         table_->tell({proxy_news::kind::wanted, shared_from_this()});
       return;
     }
   }
-  bounce(*what, why, context);
+  if (!answer_with(why, *what, context))
+    table_->count_dropped(name_, 1, describe(why));
 }
 
 void proxy_state::connect(const caf::strong_actor_ptr& target, caf::strong_actor_ptr by) {
   if (!target)
     return;
   disconnect();
-  messages dropped;
   {
     std::lock_guard guard{mutex_};
     if (closed_)
       return;
-    held_ = target;
+    auto behind = net::behind_front(target);
+    held_ = std::move(behind.actor);
+    traffic_ = std::move(behind.counted);
     by_ = std::move(by);
-    // I32: what waits goes first; who sends now stands at the mutex until the way is direct. What
-    // cannot go, as the link is down again, waits on: the target's end is told below.
-    while (!waiting_.empty() && pass_waiting(target.get(), waiting_.front())) {
-      if (waiting_.front())
-        dropped.push_back(std::move(waiting_.front()));
-      waiting_.pop_front();
+    backlog_ = waiting_.size();
+  }
+  pass_part();
+}
+
+void proxy_state::pass_more() {
+  // The resolver lets a proxy linger only when nothing waits in it.
+  if (pass_part() && !in_use())
+    table_->tell({proxy_news::kind::idle, shared_from_this()});
+}
+
+bool proxy_state::pass_part() {
+  messages dropped;
+  caf::strong_actor_ptr target;
+  {
+    std::lock_guard guard{mutex_};
+    if (!backlog_)
+      return false;
+    // I32: what waits goes first; who sends now stands at the mutex, and then waits too or finds
+    // the way direct. A part includes all that came since the last one, so no sender outruns it.
+    const auto left = std::min(*backlog_, waiting_.size());
+    const auto rest = left - std::min(left, messages_per_part);
+    while (waiting_.size() > rest && pass_waiting(held_.get(), waiting_.front().element))
+      if (auto first = take_first(); first.element)
+        dropped.push_back(std::move(first));
+    if (rest > 0 && waiting_.size() == rest) {
+      backlog_ = rest;
+      table_->tell({proxy_news::kind::more, shared_from_this()});
+    } else {
+      // What cannot go, as the link is down again, waits on: the target's end is told below.
+      backlog_.reset();
+      asked_ = false;
+      target = held_;
+      target_.store(target.get());
     }
-    asked_ = false;
-    target_.store(target.get());
   }
   discard(std::move(dropped));
+  if (!target)
+    return false;
   // Called at once if the target has ended already. No handle is kept alive by a singleton, nor the
   // other way round.
   auto* raw = target.get();
@@ -119,6 +162,28 @@ void proxy_state::connect(const caf::strong_actor_ptr& target, caf::strong_actor
     if (auto self = weak.lock())
       self->target_ended(raw);
   });
+  return true;
+}
+
+bool proxy_state::connected() const {
+  std::lock_guard guard{mutex_};
+  return target_.load() != nullptr || backlog_;
+}
+
+bool proxy_state::exit_comes_first() const {
+  std::lock_guard guard{mutex_};
+  return !waiting_.empty() && starts_nothing(*waiting_.front().element);
+}
+
+void proxy_state::drop_first_exits() {
+  messages exits;
+  {
+    std::lock_guard guard{mutex_};
+    while (exit_comes_first())
+      exits.push_back(take_first());
+    asked_ = !waiting_.empty();
+  }
+  discard(std::move(exits));
 }
 
 void proxy_state::target_ended(caf::actor_control_block* which) {
@@ -133,6 +198,7 @@ void proxy_state::disconnect() {
   {
     std::lock_guard guard{mutex_};
     target_.store(nullptr);
+    backlog_.reset();
     old = std::move(held_);
     held_ = nullptr;
   }
@@ -159,6 +225,7 @@ void proxy_state::refuse(const caf::error& why) {
   {
     std::lock_guard guard{mutex_};
     refused.swap(waiting_);
+    waiting_bytes_ = 0;
     asked_ = false;
   }
   bounce_all(std::move(refused), why);
@@ -168,20 +235,25 @@ void proxy_state::refuse_requests_of(const net::actor_set& callers, const caf::e
   messages refused;
   {
     std::lock_guard guard{mutex_};
-    for (auto& message : waiting_)
-      if (message->mid.is_request() && callers.contains(message->sender.get()))
-        refused.push_back(std::move(message));
-    std::erase(waiting_, nullptr);
+    for (auto& message : std::exchange(waiting_, {})) {
+      const auto& element = *message.element;
+      const bool theirs = element.mid.is_request() && callers.contains(element.sender.get());
+      waiting_bytes_ -= theirs ? message.bytes : 0;
+      (theirs ? refused : waiting_).push_back(std::move(message));
+    }
   }
   bounce_all(std::move(refused), why);
 }
 
 void proxy_state::bounce_all(messages refused, const caf::error& why) {
-  for (auto& what : refused) {
+  std::uint64_t dropped = 0;
+  for (auto& [what, bytes] : refused) {
     auto sender = what->sender; // The answer takes it along, and this may be its last reference.
-    bounce(*what, why, nullptr);
+    dropped += answer_with(why, *what, nullptr) ? 0 : 1;
     what->sender = std::move(sender);
   }
+  if (dropped > 0)
+    table_->count_dropped(name_, dropped, describe(why));
   discard(std::move(refused));
 }
 

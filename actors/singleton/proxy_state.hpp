@@ -10,6 +10,7 @@
 #include <deque>
 #include <memory>
 #include <mutex>
+#include <optional>
 #include <set>
 #include <string>
 #include <utility>
@@ -31,10 +32,8 @@ namespace paxtor::actors {
 
 class name_table;
 
-/// The most messages that wait in one handle while its singleton is started or moves. Beyond, a
-/// request is answered with errc::overloaded; what is no request is dropped and counted
-/// (`dropped_messages` in cluster::status).
-inline constexpr std::size_t max_waiting_messages = 1024;
+/// What a waiting message takes beside its content.
+inline constexpr std::size_t waiting_message_bytes = 256;
 
 /// One per name, type, arguments and interface that this node uses. `deliver` is called by any
 /// thread, the rest by the name resolver. Kept alive by handles, and by the resolver while messages
@@ -69,12 +68,17 @@ public:
   /// The singleton lives at `target`: hands over what waits, then everything goes there directly.
   /// `by`: the remote_requests to its node, if that is another one.
   void connect(const caf::strong_actor_ptr& target, caf::strong_actor_ptr by = nullptr);
+  /// Goes on with `connect`. That passes a long backlog in parts, since the caller has a lease to
+  /// renew; proxy_news::kind::more asks for the next part.
+  void pass_more();
 
   /// Everything waits from now on. Returns when nobody is inside the old target any more (I33).
   void disconnect() override;
 
   void refuse(errc code, const std::string& why) override;
   [[nodiscard]] bool retire() override;
+  [[nodiscard]] bool exit_comes_first() const override;
+  void drop_first_exits() override;
 
   /// Answers the waiting requests of these actors with `why`. Other messages wait on.
   void refuse_requests_of(const net::actor_set& callers, const caf::error& why);
@@ -82,7 +86,7 @@ public:
   /// This node leaves: refuses everything from now on.
   void close(const caf::error& why);
 
-  [[nodiscard]] bool connected() const override { return target_.load() != nullptr; }
+  [[nodiscard]] bool connected() const override;
   [[nodiscard]] std::size_t waiting() const override;
   [[nodiscard]] bool in_use() const override { return users.load() > 0; }
 
@@ -101,7 +105,11 @@ public:
   caf::weak_actor_ptr handle;
 
 private:
-  using messages = std::deque<caf::mailbox_element_ptr>;
+  struct waiting_message {
+    caf::mailbox_element_ptr element;
+    std::size_t bytes;
+  };
+  using messages = std::deque<waiting_message>;
 
   /// F6: they may hold the last reference to a user's object or actor.
   void discard(messages dropped);
@@ -114,7 +122,7 @@ private:
       return pass_by_link(to, what, context);
     if (net::has_ended(to))
       return false; // The news of it is on its way.
-    net::pass_on(std::move(what), to, context);
+    net::pass_on(std::move(what), to, context, traffic_.get());
     return true;
   }
   [[nodiscard]] bool pass_by_link(caf::actor_control_block* to, caf::mailbox_element_ptr& what,
@@ -123,7 +131,10 @@ private:
   /// passed, and stays in `what`.
   [[nodiscard]] bool pass_waiting(caf::actor_control_block* to, caf::mailbox_element_ptr& what);
   void wait_or_refuse(caf::mailbox_element_ptr what, net::executor* context);
-  void bounce(caf::mailbox_element& what, const caf::error& why, net::executor* context);
+  /// True if the way is direct now.
+  bool pass_part();
+  /// REQUIRES: the mutex is held, and a message waits.
+  [[nodiscard]] waiting_message take_first();
   /// The singleton ended, or the link to it: called by its thread, perhaps while somebody is
   /// inside.
   void target_ended(caf::actor_control_block* which);
@@ -138,12 +149,16 @@ private:
   std::atomic<std::uint64_t> inside_{0};
   /// How it is reached; changed only while there is no target and nobody inside.
   caf::strong_actor_ptr by_;
+  std::shared_ptr<net::instance_traffic> traffic_;
 
   /// Recursive: a target that is just ending destroys the message that it gets, and a destructor
   /// may send to this name.
   mutable std::recursive_mutex mutex_;
   caf::strong_actor_ptr held_;
   messages waiting_;
+  std::uint64_t waiting_bytes_ = 0;
+  /// While `connect` passes on what has waited: how many were left after the last part.
+  std::optional<std::size_t> backlog_;
   bool asked_ = false;
   caf::error closed_;
 };

@@ -19,7 +19,7 @@ namespace paxtor::actors {
 /// Forwards to the singleton on the sender's thread. It is an actor of this node: sent to another
 /// node in a message, it works there too, by way of this node. Monitors and links see the end of
 /// the handle (this node leaves), not that of the singleton, which may come back elsewhere. An exit
-/// message to it goes to the singleton if one runs; it starts none.
+/// message to it goes to the singleton if one exists; it starts none.
 class singleton_proxy : public net::passive_actor {
 public:
   singleton_proxy(caf::actor_config& cfg, std::shared_ptr<proxy_state> proxy)

@@ -29,6 +29,8 @@ caf::error make_spec(caf::actor_system& sys, const std::string& type, const caf:
     return problem;
   if (options.always_on && options.start_on_demand)
     return make_error(errc::invalid, "always_on and start_on_demand exclude each other: set one");
+  if (options.always_on && options.idle_timeout)
+    return make_error(errc::invalid, "always_on and idle_timeout exclude each other: set one");
   out.activate = options.always_on         ? registry::activation::always
                  : options.start_on_demand ? registry::activation::on_demand
                                            : registry::activation::usual;
@@ -39,20 +41,30 @@ caf::error make_spec(caf::actor_system& sys, const std::string& type, const caf:
   out.where = options.fewest ? registry::placement::fewest : registry::placement::rendezvous;
   out.restart = options.restart_on_failure ? registry::restart_policy::on_failure
                                            : registry::restart_policy::never;
-  if (!options.restart_on_failure)
-    return net::pack_arguments(sys, args, out.args);
-  const auto min = options.min_backoff.count();
-  const auto max = options.max_backoff.count();
-  if (min < 1 || max < min)
-    return make_error(
-      errc::invalid,
-      "min_backoff is " + std::to_string(min) + " ms and max_backoff " + std::to_string(max)
-        + " ms: min_backoff must be at least 1 ms, and max_backoff at least min_backoff");
-  // A host counts it in nanoseconds.
-  const auto most = std::chrono::milliseconds{std::chrono::years{1}}.count();
-  return net::pack_arguments(sys, args, out.args,
-                             {static_cast<std::uint64_t>(std::min(min, most)),
-                              static_cast<std::uint64_t>(std::min(max, most))});
+  // A host counts them in nanoseconds.
+  const auto packed = [](std::chrono::milliseconds time) {
+    return static_cast<std::uint64_t>(
+      std::min<std::chrono::milliseconds>(time, std::chrono::years{1}).count());
+  };
+  net::packed_times times;
+  if (options.restart_on_failure) {
+    const auto min = options.min_backoff.count();
+    const auto max = options.max_backoff.count();
+    if (min < 1 || max < min)
+      return make_error(
+        errc::invalid,
+        "min_backoff is " + std::to_string(min) + " ms and max_backoff " + std::to_string(max)
+          + " ms: min_backoff must be at least 1 ms, and max_backoff at least min_backoff");
+    times.min_ms = packed(options.min_backoff);
+    times.max_ms = packed(options.max_backoff);
+  }
+  if (const auto idle = options.idle_timeout) {
+    if (idle->count() < 1)
+      return make_error(errc::invalid, "idle_timeout is " + std::to_string(idle->count())
+                                         + " ms: choose at least 1 ms, or leave it unset");
+    times.idle_ms = packed(*idle);
+  }
+  return net::pack_arguments(sys, args, out.args, times);
 }
 
 } // namespace paxtor::actors

@@ -66,4 +66,16 @@ caf::strong_actor_ptr make_by_name(caf::actor_system& sys, const std::string& ty
 #endif
 }
 
+bool may_be_made_by_name([[maybe_unused]] const caf::abstract_actor& actor) {
+#if CAF_VERSION_MAJOR < 1
+  return actor.getf(made_by_name_flag);
+#else
+  return true;
+#endif
+}
+
+bool has_own_thread(const caf::abstract_actor& actor) {
+  return actor.getf(caf::abstract_actor::is_blocking_flag | caf::abstract_actor::is_detached_flag);
+}
+
 } // namespace paxtor::net

@@ -7,6 +7,7 @@
 #include <string>
 #include <vector>
 
+#include <caf/abstract_actor.hpp>
 #include <caf/actor_control_block.hpp>
 #include <caf/actor_system.hpp>
 #include <caf/message.hpp>
@@ -23,5 +24,11 @@ namespace paxtor::net {
 [[nodiscard]] caf::strong_actor_ptr make_by_name(caf::actor_system& sys, const std::string& type,
                                                  caf::message& args, executor* unit,
                                                  std::set<std::string>& interface);
+
+/// False if `make_by_name` has certainly not made this actor. Its constructor may ask.
+[[nodiscard]] bool may_be_made_by_name(const caf::abstract_actor& actor);
+
+/// A blocking or detached actor runs as soon as it is made.
+[[nodiscard]] bool has_own_thread(const caf::abstract_actor& actor);
 
 } // namespace paxtor::net

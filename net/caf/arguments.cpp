@@ -31,8 +31,8 @@ caf::error problem_of(bool done, const Archive& by) {
 } // namespace
 
 caf::error pack_arguments(caf::actor_system& sys, const caf::message& args, blob& out,
-                          const backoff& pauses) {
-  if (args.empty() && pauses == backoff{}) {
+                          const packed_times& times) {
+  if (args.empty() && times == packed_times{}) {
     out = {};
     return {};
   }
@@ -59,8 +59,8 @@ caf::error pack_arguments(caf::actor_system& sys, const caf::message& args, blob
   } catch (...) {
     return make_error(errc::invalid, "the arguments cannot be sent to another node");
   }
-  if (pauses != backoff{}) {
-    const auto behind = encode(pauses);
+  if (times != packed_times{}) {
+    const auto behind = encode(times);
     const auto* const first = reinterpret_cast<const byte_buffer::value_type*>(behind.data());
     bytes.insert(bytes.end(), first, first + behind.size());
   }
@@ -72,13 +72,13 @@ caf::error pack_arguments(caf::actor_system& sys, const caf::message& args, blob
 }
 
 caf::error unpack_arguments(caf::actor_system& sys, const blob& bytes, caf::message& out,
-                            backoff* pauses) {
+                            packed_times* times) {
   out.reset();
   if (bytes.empty())
     return {};
   const auto view = bytes.view();
   // CAF 0.17 begins a message with two zero bytes. CAF 1.x begins with the number of elements, and
-  // the pauses behind an empty message do not begin with zero.
+  // the times behind an empty message do not begin with zero.
   const auto is_caf0 = view.starts_with(std::string_view{"\0\0", 2});
   if (is_caf0 != (caf_version < 10000))
     return make_error(errc::invalid,
@@ -100,10 +100,10 @@ caf::error unpack_arguments(caf::actor_system& sys, const blob& bytes, caf::mess
   } catch (...) {
     return make_error(errc::invalid, "the arguments cannot be read here");
   }
-  backoff found;
-  if (pauses != nullptr && source.remaining() > 0
+  packed_times found;
+  if (times != nullptr && source.remaining() > 0
       && decode(view.substr(view.size() - source.remaining()), found))
-    *pauses = found;
+    *times = found;
   return {};
 }
 

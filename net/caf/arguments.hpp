@@ -11,27 +11,30 @@
 #include <caf/message.hpp>
 
 #include "libpaxtor/base/blob.hpp"
+#include "libpaxtor/base/fields.hpp"
 
 namespace paxtor::net {
 
 /// The most bytes that arguments may have. A singleton that needs more asks for it in a message.
 inline constexpr std::size_t max_argument_bytes = std::size_t{64} << 10;
 
-/// The pauses before a singleton is started again. They travel behind the arguments, where hosts of
-/// versions that do not know them look at nothing: a logged command gets no field.
-struct backoff {
+/// A singleton's back-off and idle timeout. They travel behind the arguments, where hosts of
+/// versions that do not know them look at nothing: a logged command gets no field. A host of
+/// release a24e44a skips `idle_ms`.
+struct packed_times {
   std::uint64_t min_ms = 100;
   std::uint64_t max_ms = 30'000;
-  bool operator==(const backoff&) const = default;
-  void fields(auto& archive) { archive(min_ms, max_ms); }
+  std::uint64_t idle_ms = 0; ///< 0: none
+  bool operator==(const packed_times&) const = default;
+  void fields(auto& archive) { archive(min_ms, max_ms, unless_default{idle_ms}); }
 };
 
 /// ERRORS: invalid: too large, or a type that was not given to add_message_type.
 [[nodiscard]] caf::error pack_arguments(caf::actor_system& sys, const caf::message& args, blob& out,
-                                        const backoff& pauses = {});
+                                        const packed_times& times = {});
 
 /// ERRORS: CAF's own: a type that this node does not know.
 [[nodiscard]] caf::error unpack_arguments(caf::actor_system& sys, const blob& bytes,
-                                          caf::message& out, backoff* pauses = nullptr);
+                                          caf::message& out, packed_times* times = nullptr);
 
 } // namespace paxtor::net

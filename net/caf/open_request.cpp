@@ -1,11 +1,10 @@
 #include "net/caf/open_request.hpp"
 
-#if CAF_VERSION_MAJOR < 1
-
 #include <atomic>
 #include <cstddef>
 #include <utility>
 
+#include <caf/actor_cast.hpp>
 #include <caf/actor_config.hpp>
 #include <caf/actor_system.hpp>
 #include <caf/exit_reason.hpp>
@@ -18,6 +17,8 @@
 #include "net/caf/types.hpp"
 
 namespace paxtor::net {
+
+#if CAF_VERSION_MAJOR < 1
 
 void hand_back(caf::mailbox_element_ptr answer, caf::strong_actor_ptr from, executor* context) {
   caf::strong_actor_ptr next;
@@ -41,7 +42,7 @@ class open_request final : public passive_actor {
 public:
   explicit open_request(caf::actor_config& cfg) : passive_actor(cfg) {}
 
-  void begin(caf::mailbox_element& what, caf::actor_control_block* to);
+  void begin(caf::mailbox_element& what, caf::actor_control_block* to, instance_traffic* counted);
 
   /// The answer.
   void take(caf::mailbox_element_ptr answer, executor* context) override;
@@ -69,6 +70,7 @@ private:
   /// Weak, and kept from one request to the next: who asks again costs no atomic operation.
   caf::weak_actor_ptr caller_;
   caf::weak_actor_ptr asked_;
+  std::shared_ptr<instance_traffic> counted_;
   /// Stages that the request had before: behind this one.
   caf::mailbox_element::forwarding_stack behind_;
   /// The memory of the last request's stages.
@@ -179,12 +181,17 @@ void request_block::unused(caf::actor_control_block* which) {
   ++free_here.count;
 }
 
-void open_request::begin(caf::mailbox_element& what, caf::actor_control_block* to) {
+void open_request::begin(caf::mailbox_element& what, caf::actor_control_block* to,
+                         instance_traffic* counted) {
   id_ = what.mid;
   if (caller_.get() != what.sender.get())
     caller_.reset(what.sender.get());
   if (asked_.get() != to)
     asked_.reset(to);
+  if (counted_.get() != counted)
+    counted_ = counted != nullptr ? counted->shared_from_this() : nullptr;
+  if (counted != nullptr)
+    counted->on_request();
   if (!what.stages.empty())
     behind_.swap(what.stages);
   what.stages.swap(spare_);
@@ -201,6 +208,8 @@ void open_request::take(caf::mailbox_element_ptr answer, executor* context) {
   } else if (!open_.exchange(false)) {
     return;
   }
+  if (counted_)
+    counted_->on_answer();
   spare_.swap(answer->stages);
   if (!behind_.empty())
     answer->stages.swap(behind_);
@@ -215,6 +224,8 @@ void open_request::let_go() {
   if (!open_.load(std::memory_order_relaxed))
     return;
   open_.store(false, std::memory_order_relaxed);
+  if (counted_)
+    counted_->on_answer();
   auto behind = std::exchange(behind_, {});
   // Gone while it was put into the mailbox: that was closed. CAF tells the caller, but no stage.
   const auto refused = free_here.entering == this;
@@ -231,13 +242,16 @@ void open_request::let_go() {
 
 } // namespace
 
-void pass_on(caf::mailbox_element_ptr what, caf::actor_control_block* to, executor* context) {
+void pass_on(caf::mailbox_element_ptr what, caf::actor_control_block* to, executor* context,
+             instance_traffic* counted) {
+  if (counted != nullptr)
+    counted->on_message();
   if (!what->mid.is_request() || !what->sender) {
     to->get()->enqueue(std::move(what), context);
     return;
   }
   auto& request = request_block::take(*to)->request;
-  request.begin(*what, to);
+  request.begin(*what, to, counted);
   free_here.entering = &request;
   to->get()->enqueue(std::move(what), context);
   free_here.entering = nullptr;
@@ -249,52 +263,17 @@ void refuse(caf::mailbox_element& request, caf::error why, executor* context) {
             nullptr, context);
 }
 
-// -- for other nodes ------------------------------------------------------------------------------
-
-namespace {
-
-class singleton_front final : public passive_actor {
-public:
-  singleton_front(caf::actor_config& cfg, caf::strong_actor_ptr singleton)
-      : passive_actor(cfg), singleton_(std::move(singleton)) {}
-
-  void take(caf::mailbox_element_ptr what, executor* context) override {
-    pass_on(std::move(what), singleton_.get(), context);
-  }
-
-  const char* name() const override { return "paxtor.front"; }
-
-private:
-  const caf::strong_actor_ptr singleton_;
-};
-
-} // namespace
-
-caf::strong_actor_ptr front_of(const caf::strong_actor_ptr& singleton) {
-  auto* sys = singleton->home_system;
-  caf::actor_config cfg;
-  auto made = caf::make_actor<singleton_front, caf::strong_actor_ptr>(
-    sys->next_actor_id(), singleton->node(), sys, cfg, singleton);
-  singleton->get()->attach_functor([weak = caf::weak_actor_ptr{made.get()}](const caf::error& why) {
-    if (auto front = weak.lock())
-      static_cast<singleton_front*>(front->get())->cleanup(caf::error{why}, nullptr);
-  });
-  return made;
-}
-
-} // namespace paxtor::net
-
 #else
 
 // CAF 1.x answers requests that an actor has dropped, or had when it ended.
 
-#include <utility>
-
-#include <caf/actor_cast.hpp>
-
-namespace paxtor::net {
-
-void pass_on(caf::mailbox_element_ptr what, caf::actor_control_block* to, executor* context) {
+void pass_on(caf::mailbox_element_ptr what, caf::actor_control_block* to, executor* context,
+             instance_traffic* counted) {
+  if (counted != nullptr) {
+    counted->on_message();
+    if (what->mid.is_request())
+      counted->on_request();
+  }
   to->get()->enqueue(std::move(what), context);
 }
 
@@ -304,10 +283,47 @@ void refuse(caf::mailbox_element& request, caf::error why, executor* context) {
     make_element(nullptr, request.mid.response_id(), caf::make_message(std::move(why))), context);
 }
 
-caf::strong_actor_ptr front_of(const caf::strong_actor_ptr& singleton) {
-  return singleton;
+#endif
+
+// -- fronts ---------------------------------------------------------------------------------------
+
+namespace {
+
+class singleton_front final : public passive_actor {
+public:
+  singleton_front(caf::actor_config& cfg, front_target target)
+      : passive_actor(cfg), target_(std::move(target)) {}
+
+  void take(caf::mailbox_element_ptr what, executor* context) override {
+    pass_on(std::move(what), target_.actor.get(), context, target_.counted.get());
+  }
+
+  const char* name() const override { return "paxtor.front"; }
+
+  [[nodiscard]] const front_target& target() const { return target_; }
+
+private:
+  const front_target target_;
+};
+
+} // namespace
+
+caf::strong_actor_ptr front_of(const caf::strong_actor_ptr& singleton,
+                               std::shared_ptr<instance_traffic> counted) {
+  auto* sys = singleton->home_system;
+  caf::actor_config cfg;
+  auto made = caf::make_actor<singleton_front, caf::strong_actor_ptr>(
+    sys->next_actor_id(), singleton->node(), sys, cfg, front_target{singleton, std::move(counted)});
+  singleton->get()->attach_functor([weak = caf::weak_actor_ptr{made.get()}](const caf::error& why) {
+    if (auto front = weak.lock())
+      static_cast<singleton_front*>(front->get())->cleanup(caf::error{why}, nullptr);
+  });
+  return made;
+}
+
+front_target behind_front(const caf::strong_actor_ptr& given) {
+  const auto* front = dynamic_cast<const singleton_front*>(given->get());
+  return front != nullptr ? front->target() : front_target{given, nullptr};
 }
 
 } // namespace paxtor::net
-
-#endif

@@ -64,7 +64,10 @@ inline caf::behavior keeper(std::shared_ptr<keeper_notes> notes,
   using kind = actors::proxy_news::kind;
   return {[=](actors::proxy_news_atom) {
     for (const auto& [what, proxy] : table->take_news())
-      ++(what == kind::wanted ? notes->wanted : what == kind::lost ? notes->lost : notes->idle);
+      if (what == kind::more)
+        proxy->pass_more();
+      else
+        ++(what == kind::wanted ? notes->wanted : what == kind::lost ? notes->lost : notes->idle);
   }};
 }
 

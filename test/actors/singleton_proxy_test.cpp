@@ -111,7 +111,7 @@ TEST_CASE("messages of one sender arrive in order across waiting, direct and mov
         std::this_thread::yield();
       for (int i = 0; i < each; ++i) {
         // The buffer is bounded, and this is not about its bound.
-        while (proxy->waiting() > actors::max_waiting_messages / 2)
+        while (proxy->waiting() > 5000)
           std::this_thread::yield();
         caf::anon_send(handle, put_atom::value, s, i);
       }
@@ -149,7 +149,7 @@ TEST_CASE("after disconnect the old target gets nothing (I33)") {
   for (int s = 0; s < 3; ++s)
     threads.emplace_back([&, s] {
       for (int i = 0; !stop; ++i)
-        if (proxy->waiting() < actors::max_waiting_messages / 2)
+        if (proxy->waiting() < 5000)
           caf::anon_send(handle, put_atom::value, s, i);
     });
   proxy->connect(caf::actor_cast<caf::strong_actor_ptr>(target));
@@ -193,11 +193,14 @@ TEST_CASE(
   // Akka's proxy drops the oldest.
   fixture f;
   const auto handle = f.handle();
-  constexpr auto most = static_cast<int>(actors::max_waiting_messages);
-  for (int i = 0; i < most; ++i)
-    caf::anon_send(handle, put_atom::value, 0, i);
-  CHECK(f.table->dropped() == 0);
-  for (int i = 0; i < 7; ++i)
+  int most = 0;
+  for (; f.table->dropped() == 0; ++most)
+    caf::anon_send(handle, put_atom::value, 0, most);
+  --most;
+  // Enough for 1,000 messages a second during a whole move.
+  CHECK(most > 60'000);
+  CHECK(most <= 65'536);
+  for (int i = 1; i < 7; ++i)
     caf::anon_send(handle, put_atom::value, 0, 0);
   CHECK(f.table->dropped() == 7);
   caf::scoped_actor self{f.sys};
@@ -213,6 +216,23 @@ TEST_CASE(
   REQUIRE(got.size() == 2 * static_cast<std::size_t>(most));
   for (int i = 0; i < most; ++i)
     CHECK(got[2 * static_cast<std::size_t>(i) + 1] == i);
+}
+
+TEST_CASE("a handle's buffer counts bytes, and has room again when they are gone") {
+  fixture f;
+  const auto handle = f.handle();
+  const auto proxy = f.proxy_of(handle);
+  const std::string megabyte(std::size_t{1} << 20, 'x');
+  for (std::uint64_t round = 0; round < 2; ++round) {
+    for (int i = 0; i < 17; ++i)
+      caf::anon_send(handle, put_atom::value, handle, megabyte);
+    CHECK(proxy->waiting() == 16);
+    CHECK(f.table->dropped() == round * 17 + 1);
+    proxy->refuse(errc::no_host, "no host");
+  }
+  // An empty buffer takes a message of any size.
+  caf::anon_send(handle, std::string(17 * megabyte.size(), 'x'));
+  CHECK(proxy->waiting() == 1);
 }
 
 TEST_CASE("what is refused is answered, and the next message asks again") {
@@ -371,12 +391,19 @@ TEST_CASE("the end of the target is told once, and messages wait again") {
   CHECK(until([&] { return f.got(next) == std::vector<int>{0, 1, 0, 2}; }));
 }
 
-TEST_CASE("orders to end and news of ends start nothing") {
+TEST_CASE("an exit message waits, until the resolver knows whether there is anything to end") {
   fixture f;
   const auto handle = f.handle();
+  const auto proxy = f.proxy_of(handle);
   caf::anon_send_exit(handle, caf::exit_reason::kill);
-  CHECK(f.table->dropped() == 1);
-  CHECK(f.notes->wanted == 0);
+  CHECK(until([&] { return f.notes->wanted == 1; }));
+  CHECK(proxy->exit_comes_first());
+  proxy->drop_first_exits();
+  CHECK(proxy->waiting() == 0);
+  CHECK(f.table->dropped() == 0);
+  caf::anon_send(handle, put_atom::value, 0, 0);
+  CHECK(until([&] { return f.notes->wanted == 2; }));
+  CHECK_FALSE(proxy->exit_comes_first());
   const auto target = f.spawn_sink();
   f.proxy_of(handle)->connect(caf::actor_cast<caf::strong_actor_ptr>(target));
   // They go to the singleton if there is one.

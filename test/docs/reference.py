@@ -13,7 +13,7 @@ from functools import cache
 from pathlib import Path
 
 PUBLIC_HEADERS = ("admin", "cluster", "config", "document", "error", "grant", "key", "node_options", "options",
-                  "reports")
+                  "reports", "singleton_context")
 # Functions that only CAF and nlohmann-json call.
 HOOKS = {"fields", "inspect", "to_json", "from_string", "from_integer"}
 UNITS = {"": 1, "bytes": 1, "s": 1, "ms": 1, "KiB": 2**10, "MiB": 2**20, "GiB": 2**30}

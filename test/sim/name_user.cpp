@@ -47,7 +47,17 @@ public:
       later([](auto& names, time_point now, const auto& self) { names.wanted(now, self); });
   }
 
+  /// An exit message that the instance traps: only its way through the resolver counts.
+  void send_exit() {
+    if (over_ || to_ || !waiting_.empty())
+      return;
+    exit_waits_ = true;
+    if (!std::exchange(asked_, true))
+      later([](auto& names, time_point now, const auto& self) { names.wanted(now, self); });
+  }
+
   void connect(target to) {
+    exit_waits_ = false;
     note("reaches token " + to_string(to.grant) + " at p" + std::to_string(to.host));
     to_ = to;
     asked_ = false;
@@ -83,7 +93,14 @@ public:
   [[nodiscard]] const registry::singleton_spec& spec() const override { return spec_; }
   [[nodiscard]] const std::set<std::string>& interface() const override { return interface_; }
   [[nodiscard]] bool connected() const override { return to_.has_value(); }
-  [[nodiscard]] std::size_t waiting() const override { return waiting_.size(); }
+  [[nodiscard]] std::size_t waiting() const override {
+    return waiting_.size() + (exit_waits_ ? 1 : 0);
+  }
+  [[nodiscard]] bool exit_comes_first() const override { return exit_waits_; }
+  void drop_first_exits() override {
+    exit_waits_ = false;
+    asked_ = !waiting_.empty();
+  }
   [[nodiscard]] bool in_use() const override { return users_ > 0; }
 
   void disconnect() override {
@@ -92,7 +109,7 @@ public:
     to_.reset();
   }
   void refuse(errc code, const std::string& why) override {
-    asked_ = false;
+    asked_ = exit_waits_ = false;
     if (!waiting_.empty()
         && (why.ends_with(session::ended_idle) || why.ends_with(session::ended_retired)))
       owner_.all_.judge.hear(wrong("messages to a name",
@@ -136,6 +153,7 @@ private:
   const std::uint64_t handle_;
   std::optional<target> to_;
   std::deque<std::uint64_t> waiting_;
+  bool exit_waits_ = false;
   bool asked_ = false;
   bool over_ = false;
   unsigned users_ = 0;
@@ -179,6 +197,8 @@ void name_user::use(const term& name, const registry::singleton_spec& spec, gene
   if (!one)
     one = std::make_shared<proxy>(*this, name, spec);
   one->hold();
+  if (own.chance(10))
+    one->send_exit();
   if (own.chance(15))
     node_.use([&](session::agent& a, time_point t) { a.suspect(t, name); });
   const auto messages = static_cast<unsigned>(own.between(1, 4));
@@ -201,6 +221,8 @@ bool name_user::completed(const session::completion& how) {
     ours = resolver_.located(node_.now(), *found);
   else if (const auto* bad = std::get_if<session::failed>(&how))
     ours = resolver_.failed(node_.now(), *bad);
+  else if (const auto* reply = std::get_if<session::replied>(&how))
+    ours = resolver_.replied(node_.now(), *reply);
   if (ours)
     arm();
   return ours;

@@ -18,6 +18,8 @@ struct proxy final : name_proxy {
   bool direct = false;
   bool held = true;
   std::size_t messages = 0;
+  /// The first of them is an exit message.
+  bool exit = false;
   std::vector<errc> refused;
 
   const term& name() const override { return what; }
@@ -31,6 +33,8 @@ struct proxy final : name_proxy {
     refused.push_back(code);
     messages = 0;
   }
+  bool exit_comes_first() const override { return exit; }
+  void drop_first_exits() override { messages -= std::exchange(exit, false) ? 1 : 0; }
   bool retire() override { return !held; }
 };
 
@@ -107,9 +111,12 @@ private:
         const auto news = x.members[0].heard[heard_];
         if (const auto* moved = std::get_if<name_moved>(&news))
           names->moved(x.now, *moved);
-        else if (const auto* done = std::get_if<completion>(&news))
+        else if (const auto* done = std::get_if<completion>(&news)) {
           if (const auto* found = std::get_if<located>(done))
             CHECK(names->located(x.now, *found) == (found->id != glance));
+          else if (const auto* reply = std::get_if<replied>(done))
+            CHECK(names->replied(x.now, *reply));
+        }
         busy = true;
       }
       for (const auto& order : x.notices<registry::start_singleton>(1))
@@ -143,6 +150,32 @@ TEST_CASE("news that messages wait starts nothing when none waits any more") {
   f.names->wanted(f.x.now, f.one);
   f.run(100ms);
   CHECK(f.x.notices<registry::start_singleton>(1).empty());
+}
+
+TEST_CASE("an exit message reaches a singleton that exists, and starts none") {
+  fixture f;
+  const auto exiting = std::make_shared<proxy>(*f.one);
+  const auto send_exit = [&](std::size_t messages_behind) {
+    exiting->exit = true;
+    exiting->messages = 1 + messages_behind;
+    f.names->wanted(f.x.now, exiting);
+    f.run(200ms);
+  };
+  send_exit(0);
+  CHECK(f.x.notices<registry::start_singleton>(1).empty());
+  CHECK(exiting->messages == 0);
+  SUBCASE("another handle has started it") {
+    f.send();
+    f.give(f.one);
+    send_exit(0);
+    CHECK(exiting->exit);
+  }
+  SUBCASE("a message behind it starts an instance that does not get it") {
+    send_exit(1);
+    CHECK_FALSE(exiting->exit);
+  }
+  CHECK(exiting->messages == 1);
+  f.give(exiting);
 }
 
 TEST_CASE("a name's first message has it started, fetched and connected") {

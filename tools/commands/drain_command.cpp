@@ -141,13 +141,13 @@ void add_drain_command(CLI::App& app, command_line& line) {
   add_query_flags(*sub, *args);
   sub->footer(
     R"(The node accepts no new singletons until it is restarted or you run --undo. Each singleton
-on it moves: senders buffer their messages, the singleton handles those it already has, gets
-an exit message (so it can save its state), and a new instance starts on another node. No
-message is lost, and two instances never run at once. An instance that still runs 30 s after
-the exit message is killed. A singleton that no other node can host keeps running (status 1,
-with its name on stderr). If one cannot be started on any other node, it starts here again,
-and the drain stops (status 1). Locks do not move: the node's own actors hold them, and they
-are released when the node leaves.
+on it moves: senders buffer their messages, the singleton handles those it already has and
+answers its open requests, gets an exit message (so it can save its state), and a new
+instance starts on another node. No message is lost, and two instances never run at once. An
+instance that takes longer than its host's move_timeout (30 s) is killed. A singleton that no
+other node can host keeps running (status 1, with its name on stderr). If one cannot be
+started on any other node, it starts here again, and the drain stops (status 1). Locks do not
+move: the node's own actors hold them, and they are released when the node leaves.
 
 Example, to restart a program that hosts singletons:
   paxtor drain shop-1 && systemctl restart shop)");

@@ -60,7 +60,13 @@ void add_actor_type(caf::actor_system_config& cfg, const std::string& name, Ts&&
 /// As `cfg.add_actor_type<Actor>`, for a class whose constructor takes `Args` behind the config.
 template <class Actor, class... Args>
 void add_actor_type(caf::actor_system_config& cfg, const std::string& name) {
+#ifdef CAF_VERSION_MAJOR
+  // As above: a typed class needs no type ID for its handle.
+  cfg.add_actor_factory(name,
+                        caf::make_actor_factory<Actor, const std::remove_cvref_t<Args>&...>());
+#else
   cfg.add_actor_type<Actor, const std::remove_cvref_t<Args>&...>(name);
+#endif
   detail::note_type(cfg, name);
 }
 

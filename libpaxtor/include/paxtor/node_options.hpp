@@ -97,6 +97,13 @@ struct node_options {
   /// More names that the HTTP server accepts in the Host header, such as a proxy's public name.
   /// DNS names or IP addresses, without a port.
   std::vector<std::string> http_hosts{};
+  /// How much may wait in one handle while its singleton starts, moves or backs off. A message
+  /// counts as its serialized size plus 256 bytes. Beyond it, requests fail with errc::overloaded,
+  /// and other messages are dropped.
+  std::string handle_buffer = "16MiB";
+  /// How long a singleton of this node may take to end for a move or a passivation. Its host waits
+  /// at most half of that for open requests, then sends an exit message, and kills it at the end.
+  std::chrono::milliseconds move_timeout{30'000};
 
   bool operator==(const node_options&) const = default;
 };

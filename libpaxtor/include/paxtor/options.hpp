@@ -70,6 +70,10 @@ struct name_options {
   /// For tools that only want the singleton to run. These settings hold until a caller without this
   /// flag uses the name. If that caller's differ, the singleton is restarted with them.
   bool provisional = false;
+  /// Passivates the singleton when no handle has sent it a message for this long, and it has no
+  /// work left. That loses no message, and the next one starts a new instance. At least 1 ms.
+  /// It excludes `always_on`.
+  std::optional<std::chrono::milliseconds> idle_timeout{};
 };
 
 /// Which locks, singletons or entries a page lists: those that fit all that is given.

@@ -13,3 +13,4 @@
 #include <paxtor/grant.hpp>
 #include <paxtor/key.hpp>
 #include <paxtor/options.hpp>
+#include <paxtor/singleton_context.hpp>

@@ -91,8 +91,35 @@ void name_resolver::rest(time_point now, use& one) {
 
 void name_resolver::resolve(time_point now, use& one) {
   one.at = step::resolving;
-  const auto id = agent_.resolve(now, one.proxy->name(), one.proxy->spec());
+  const auto& name = one.proxy->name();
+  // A resolve starts the singleton, and a query does not.
+  const auto id = one.proxy->exit_comes_first() && !canary("EXIT_STARTS_SINGLETON")
+                    ? agent_.ask(now, registry::query_name{name}, std::nullopt)
+                    : agent_.resolve(now, name, one.proxy->spec());
   asked_[id] = one.proxy;
+}
+
+bool name_resolver::replied(time_point now, const session::replied& what) {
+  auto node = asked_.extract(what.id);
+  if (node.empty())
+    return false;
+  auto* one = find(node.mapped());
+  if (one == nullptr || one->at != step::resolving)
+    return true;
+  const auto* found = std::get_if<std::optional<singleton_report>>(what.what.get());
+  if (found != nullptr && found->has_value()) {
+    asked_[agent_.resolve(now, one->proxy->name(), one->proxy->spec())] = one->proxy;
+    return true;
+  }
+  one->at = step::idle;
+  one->lives = 0;
+  unsettle(*one);
+  one->proxy->drop_first_exits();
+  if (one->proxy->waiting() > 0)
+    resolve(now, *one);
+  else
+    rest(now, *one);
+  return true;
 }
 
 bool name_resolver::located(time_point now, const session::located& what) {

@@ -50,6 +50,11 @@ public:
   virtual void disconnect() = 0;
   /// Answers all that waits with this. The next message asks the resolver again.
   virtual void refuse(errc code, const std::string& why) = 0;
+  /// The oldest message that waits is an exit message. It is for an instance that exists, and must
+  /// not start one.
+  [[nodiscard]] virtual bool exit_comes_first() const { return false; }
+  /// Drops the exit messages that wait before all others: there is nothing to end.
+  virtual void drop_first_exits() {}
   /// Forgets the proxy. False if it has a handle (again): then nothing has happened.
   [[nodiscard]] virtual bool retire() = 0;
 };
@@ -114,6 +119,7 @@ public:
   /// True if the request was the resolver's.
   [[nodiscard]] bool located(time_point now, const session::located& what);
   [[nodiscard]] bool failed(time_point now, const session::failed& what);
+  [[nodiscard]] bool replied(time_point now, const session::replied& what);
   void moved(time_point now, const name_moved& what);
 
   // -- from hosts and links -----------------------------------------------------------------------

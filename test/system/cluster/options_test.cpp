@@ -62,6 +62,8 @@ node_options unusual() {
   x.first_start = true;
   x.token_floor = 5000;
   x.drain_on_sigterm = 25s;
+  x.handle_buffer = "3MiB";
+  x.move_timeout = 2min;
   return x;
 }
 
@@ -79,6 +81,8 @@ const std::map<std::string_view, std::vector<std::string>> wrong{
   {"standby", {"perhaps"}},
   {"labels", {"fast", "a=1,a=2", "a =1", "a=" + std::string(1100, 'x'), "paxtor.votes=no"}},
   {"capacity", {"-1", "many", "18446744073709551616"}},
+  {"handle_buffer", {"much", "off", "1KiB", "5GiB"}},
+  {"move_timeout", {"99ms", "25h", "soon"}},
   {"ttl", {"299ms", "61s", "soon"}},
   {"join_timeout", {"8761h", "-1s", "soon"}},
   {"memory", {"perhaps"}},

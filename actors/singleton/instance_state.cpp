@@ -1,0 +1,122 @@
+#include "actors/singleton/instance_state.hpp"
+
+#include <algorithm>
+#include <condition_variable>
+#include <map>
+#include <mutex>
+#include <thread>
+
+#include <caf/abstract_actor.hpp>
+#include <caf/actor.hpp>
+#include <caf/actor_cast.hpp>
+#include <caf/actor_system.hpp>
+#include <caf/send.hpp>
+
+#include "net/caf/actor_types.hpp"
+
+namespace paxtor::detail {
+
+std::chrono::nanoseconds instance_state::time_left() const {
+  const auto why = reason();
+  // I21: the node has no later session while this instance lives, so any valid lease is its own.
+  const bool over =
+    !lease_ || ended_ || why == stop_reason::lease_lost || why == stop_reason::leave;
+  return std::chrono::nanoseconds{over ? 0 : lease_->left_ns()};
+}
+
+void instance_state::retire() {
+  if (retires_.exchange(true) || ended_)
+    return;
+  // Either this sees the id, or `adopt` sees the wish.
+  const caf::actor_id id = adopted_as_;
+  if (const auto host = caf::actor_cast<caf::actor>(host_); host && id != 0)
+    caf::anon_send(host, actors::retire_instance_atom::value, id);
+}
+
+bool instance_state::adopt(caf::actor_id id) {
+  adopted_as_ = id;
+  return retires_;
+}
+
+} // namespace paxtor::detail
+
+namespace paxtor::actors {
+
+namespace {
+
+/// An actor that may be an instance waits at most so long for the constructors that run.
+constexpr std::chrono::seconds registration_patience{10};
+
+/// The instances of all actor systems of this process.
+struct instance_directory {
+  using actor_key = std::pair<const caf::actor_system*, caf::actor_id>;
+
+  std::mutex mutex;
+  std::condition_variable making_ended;
+  std::map<actor_key, std::shared_ptr<detail::instance_state>> running;
+  std::map<std::thread::id, const instance_in_making*> making;
+};
+
+/// Never destroyed: a program's actor system may be a global that ends after this would.
+instance_directory& directory_of_instances() {
+  static auto& directory = *new instance_directory;
+  return directory;
+}
+
+} // namespace
+
+instance_in_making::instance_in_making(caf::actor_system& system,
+                                       std::shared_ptr<detail::instance_state> state)
+    : system_(&system), id_before_(system.latest_actor_id()), state_(std::move(state)) {
+  auto& directory = directory_of_instances();
+  const std::lock_guard guard{directory.mutex};
+  directory.making[std::this_thread::get_id()] = this;
+}
+
+instance_in_making::~instance_in_making() {
+  if (state_)
+    state_->set_ended();
+  auto& directory = directory_of_instances();
+  const std::lock_guard guard{directory.mutex};
+  directory.making.erase(std::this_thread::get_id());
+  directory.making_ended.notify_all();
+}
+
+void instance_in_making::made(const caf::strong_actor_ptr& actor) {
+  auto& directory = directory_of_instances();
+  const instance_directory::actor_key key{system_, actor->id()};
+  {
+    const std::lock_guard guard{directory.mutex};
+    directory.running.emplace(key, std::move(state_));
+  }
+  // Both versions of CAF destroy what is attached to an actor after its `on_exit`.
+  const std::shared_ptr<void> entry{nullptr, [&directory, key](void*) {
+                                      const std::lock_guard guard{directory.mutex};
+                                      directory.running.extract(key).mapped()->set_ended();
+                                    }};
+  actor->get()->attach_functor([entry] {});
+}
+
+std::shared_ptr<detail::instance_state> find_instance(caf::actor_control_block* actor) {
+  if (actor == nullptr || !net::may_be_made_by_name(*actor->get()))
+    return nullptr;
+  auto& directory = directory_of_instances();
+  const instance_directory::actor_key key{actor->home_system, actor->id()};
+  const auto may_be_making_it = [&key](const auto& making) {
+    return making.second->system_ == key.first && making.second->id_before_ < key.second;
+  };
+  std::unique_lock guard{directory.mutex};
+  if (const auto here = directory.making.find(std::this_thread::get_id());
+      here != directory.making.end() && may_be_making_it(*here) && !directory.running.contains(key))
+    return here->second->state_;
+  // An actor with a thread of its own runs before its starter has its handle. Others are parked.
+  if (net::has_own_thread(*actor->get()))
+    directory.making_ended.wait_for(guard, registration_patience, [&] {
+      return directory.running.contains(key)
+             || std::ranges::none_of(directory.making, may_be_making_it);
+    });
+  const auto found = directory.running.find(key);
+  return found != directory.running.end() ? found->second : nullptr;
+}
+
+} // namespace paxtor::actors

@@ -1,0 +1,89 @@
+#pragma once
+
+/// \file
+/// What an instance of a singleton shares with its host, and how the instance finds it.
+
+#include <atomic>
+#include <chrono>
+#include <cstdint>
+#include <memory>
+#include <string>
+#include <utility>
+
+#include <caf/actor_addr.hpp>
+#include <caf/actor_control_block.hpp>
+#include <caf/fwd.hpp>
+
+#include <paxtor/message_type.hpp>
+#include <paxtor/options.hpp>
+
+#include "actors/common/lease_view.hpp"
+
+namespace paxtor::detail {
+
+/// The state behind a singleton_context. Thread-safe. It keeps no actor alive.
+class instance_state {
+public:
+  /// `lease`: null if the host belongs to no node.
+  instance_state(std::string key, std::uint64_t token, std::shared_ptr<const lease_view> lease,
+                 caf::actor_addr host)
+      : key_(std::move(key)), token_(token), lease_(std::move(lease)), host_(std::move(host)) {}
+
+  [[nodiscard]] const std::string& key() const { return key_; }
+  [[nodiscard]] std::uint64_t token() const { return token_; }
+  [[nodiscard]] std::chrono::nanoseconds time_left() const;
+  [[nodiscard]] stop_reason reason() const { return reason_; }
+  void retire();
+
+  // -- for the host -------------------------------------------------------------------------------
+  /// From now on `retire` tells the host. Returns true if it was called before.
+  [[nodiscard]] bool adopt(caf::actor_id id);
+  void set_reason(stop_reason reason) { reason_ = reason; }
+  void set_ended() { ended_ = true; }
+
+private:
+  const std::string key_;
+  const std::uint64_t token_;
+  const std::shared_ptr<const lease_view> lease_;
+  const caf::actor_addr host_;
+  std::atomic<caf::actor_id> adopted_as_ = 0;
+  std::atomic<stop_reason> reason_ = stop_reason::none;
+  std::atomic<bool> retires_ = false;
+  std::atomic<bool> ended_ = false;
+};
+
+} // namespace paxtor::detail
+
+namespace paxtor::actors {
+
+/// Instance -> its host: (retire_instance_atom, actor id).
+using retire_instance_atom = detail::atom<"pxRetire">;
+
+/// Lives while this thread makes an instance. The instance's constructor finds `state` meanwhile.
+class instance_in_making {
+public:
+  instance_in_making(caf::actor_system& system, std::shared_ptr<detail::instance_state> state);
+  /// Without `made`, the instance counts as ended.
+  ~instance_in_making();
+  instance_in_making(const instance_in_making&) = delete;
+  instance_in_making& operator=(const instance_in_making&) = delete;
+  instance_in_making(instance_in_making&&) = delete;
+  instance_in_making& operator=(instance_in_making&&) = delete;
+
+  /// `actor` finds the state until its `on_exit` has returned.
+  void made(const caf::strong_actor_ptr& actor);
+
+private:
+  friend std::shared_ptr<detail::instance_state> find_instance(caf::actor_control_block* actor);
+
+  const caf::actor_system* system_;
+  /// The instance's id is larger.
+  caf::actor_id id_before_;
+  std::shared_ptr<detail::instance_state> state_;
+};
+
+/// Null if `actor` is no instance of a singleton. Any thread.
+[[nodiscard]] std::shared_ptr<detail::instance_state>
+find_instance(caf::actor_control_block* actor);
+
+} // namespace paxtor::actors

@@ -1,0 +1,62 @@
+#pragma once
+
+/// \file
+/// What handles have sent to one instance of a singleton, as far as its host must know.
+
+#include <atomic>
+#include <cstdint>
+#include <memory>
+
+#include <caf/actor_control_block.hpp>
+#include <caf/config.hpp>
+
+namespace paxtor::net {
+
+/// Senders' threads write it, and the host reads it from time to time. A message costs one relaxed
+/// load. With CAF 0.17, a request also costs two additions.
+class instance_traffic : public std::enable_shared_from_this<instance_traffic> {
+public:
+  void on_message() {
+    if (!received_.load(std::memory_order_relaxed))
+      received_.store(true, std::memory_order_relaxed);
+  }
+
+#if CAF_VERSION_MAJOR < 1
+  void on_request() {
+    requests_.fetch_add(1, std::memory_order_relaxed);
+  }
+  void on_answer() {
+    answers_.fetch_add(1, std::memory_order_release);
+  }
+#else
+  void on_request() {
+    if (!had_requests_.load(std::memory_order_relaxed))
+      had_requests_.store(true, std::memory_order_relaxed);
+  }
+#endif
+
+  /// True if `instance` has had a message since the last call, runs, or has messages in its
+  /// mailbox. With CAF 0.17 also if it has open requests.
+  [[nodiscard]] bool is_active(const caf::strong_actor_ptr& instance);
+
+  /// Whether `instance` has requests that it has not answered. Call it until it says no.
+  /// REQUIRES: no more requests come.
+  ///
+  /// CAF 1.x shows nobody a promise or its answer. There, this asks the actor in its own turn
+  /// whether it waits for the answer to a request of its own, and says yes until it has told.
+  [[nodiscard]] bool has_open_requests(const caf::strong_actor_ptr& instance);
+
+private:
+  std::atomic<bool> received_ = false;
+#if CAF_VERSION_MAJOR < 1
+  /// A cache line each: one thread asks, and another one answers.
+  alignas(CAF_CACHE_LINE_SIZE) std::atomic<std::uint64_t> requests_ = 0;
+  alignas(CAF_CACHE_LINE_SIZE) std::atomic<std::uint64_t> answers_ = 0;
+#else
+  enum class probe : std::uint8_t { waits, asked, done };
+  std::atomic<bool> had_requests_ = false;
+  std::atomic<probe> probe_ = probe::waits;
+#endif
+};
+
+} // namespace paxtor::net
