@@ -71,6 +71,10 @@ inline constexpr milliseconds probe_rest{5};
 void scale_names(scale_run& run);
 void scale_drain(scale_run& run);
 
+/// Singletons of one host that all retire at once; then others that are idle as soon as they have
+/// answered.
+void scale_passivate(scale_run& run);
+
 /// A process dies that has locks, and others wait for each of them.
 void scale_heirs(scale_run& run);
 

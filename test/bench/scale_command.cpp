@@ -33,7 +33,7 @@ const std::vector<part>& parts() {
     {"names", scale_names, {200, 2000}},    {"drain", scale_drain, {200, 2000}},
     {"heirs", scale_heirs, {1000, 10'000}}, {"waiters", scale_waiters, {100, 1000}},
     {"held", scale_held, {1000, 10'000}},   {"keys", scale_keys, {1, 8, 64}},
-    {"clients", scale_clients, {2, 8}},
+    {"clients", scale_clients, {2, 8}},     {"passivate", scale_passivate, {200, 2000}},
   };
   return all;
 }
@@ -163,13 +163,14 @@ void add_bench_scale(CLI::App& bench, command_line& line) {
   sub->add_flag("--json", args->as_json, "print JSON");
   sub->footer(
     R"(Parts:
-  names    N singletons start on one host, which is then killed; time until all answer again
-  drain    the same, but the host is drained
-  heirs    a process with N locks is killed; time until the waiter of each lock has it
-  waiters  N waiters get one key in turn
-  held     cost of one more lock while N are held
-  keys     cost of one lock on N keys
-  clients  N processes join
+  names      N singletons start on one host, which is then killed; time until all answer again
+  drain      the same, but the host is drained
+  passivate  N singletons retire at once; N others start, answer, and reach their idle timeout
+  heirs      a process with N locks is killed; time until the waiter of each lock has it
+  waiters    N waiters get one key in turn
+  held       cost of one more lock while N are held
+  keys       cost of one lock on N keys
+  clients    N processes join
 
 Columns:
   EACH            time per item, or the p50 of one lock

@@ -1,5 +1,5 @@
 /// Singletons by the thousand: how fast they start, and start anew when their host is killed or
-/// drained.
+/// drained, and how fast they are passivated.
 
 #include <algorithm>
 #include <atomic>
@@ -130,6 +130,17 @@ std::uint64_t left_on_first(client& here) {
   return answer->singletons;
 }
 
+/// How many singletons the cluster has.
+std::uint64_t names_in_cluster(client& here) {
+  std::this_thread::sleep_for(milliseconds{5});
+  const auto counts =
+    await<cluster_counts>(here.system(), std::chrono::seconds{10},
+                          [&](caf::event_based_actor* self) { return here.api().counts(self); });
+  if (!counts)
+    throw std::runtime_error("the cluster does not answer: " + describe(counts.error()));
+  return counts->names;
+}
+
 } // namespace
 
 void scale_names(scale_run& run) {
@@ -155,6 +166,29 @@ void scale_drain(scale_run& run) {
   run.step(
     "asked anew", second, [&] { roll.emplace(run.here(), names, one_after_the_other); },
     [&] { return roll->answered(); });
+}
+
+void scale_passivate(scale_run& run) {
+  const auto names = start_names(run);
+  const auto host = run.nodes().member("first").child().pid();
+  run.step(
+    "retired", host,
+    [&] {
+      for (const auto& name : names)
+        caf::anon_send(name, passivate_atom::value);
+    },
+    [&] { return run.size() - names_in_cluster(run.here()); });
+  const name_options options{.labels = {{"scale", "host"}}, .idle_timeout = milliseconds{10}};
+  std::vector<caf::actor> idle;
+  for (std::uint64_t i = 0; i < run.size(); ++i)
+    idle.push_back(run.here().api().name(json{"idle", i}, "counter", {}, options));
+  std::optional<roll_call> roll;
+  run.step(
+    "started, idle, passivated", host, [&] { roll.emplace(run.here(), idle, one_after_the_other); },
+    [&] {
+      const auto answered = roll->answered();
+      return answered - std::min(answered, names_in_cluster(run.here()));
+    });
 }
 
 } // namespace paxtor::tools

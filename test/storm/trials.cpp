@@ -7,6 +7,7 @@
 #include <vector>
 
 #include <caf/all.hpp>
+#include <paxtor/singleton_context.hpp>
 
 #include "test/storm/singleton.hpp"
 #include "tools/lock_runner/guard.hpp"
@@ -34,6 +35,7 @@ namespace {
 
 using namespace std::chrono_literals;
 using crash_atom = paxtor::detail::atom<"crash">;
+using mark_atom = paxtor::detail::atom<"mark">;
 using retire_atom = paxtor::detail::atom<"retire">;
 
 /// They stay, so the faults of the next unrest move hundreds at once.
@@ -55,6 +57,11 @@ public:
       [this](crash_atom) { quit(caf::make_error(caf::sec::runtime_error)); },
       [](unknown_type x) { return x.what; },
       [this](retire_atom) { quit(); },
+      [this](mark_atom, const std::string& file, bool retires) {
+        std::ofstream{file, std::ios::app} << 'x';
+        if (retires)
+          singleton_context::of(this).retire();
+      },
     };
   }
 
@@ -100,6 +107,27 @@ public:
         break;
     }
     caf::anon_send(whom, retire_atom::value);
+  }
+
+  void passivation_loses_nothing() {
+    constexpr std::uintmax_t messages = 40;
+    const auto file = gate_ + ".marks";
+    std::uintmax_t marks = 0;
+    // A host may still lose its session or a link in a calm, but not three times in a row.
+    for (int attempt = 0; attempt < 3 && marks != messages; ++attempt) {
+      std::ofstream{file}.flush();
+      const auto whom = handle(fresh_name(), {}, {.idle_timeout = 5ms});
+      for (std::uintmax_t i = 0; i < messages; ++i) {
+        caf::anon_send(whom, mark_atom::value, file, i % 7 == 0);
+        std::this_thread::sleep_for(static_cast<int>(i % 16) * 1ms);
+      }
+      call(whom);
+      marks = std::filesystem::file_size(file);
+    }
+    std::filesystem::remove(file);
+    if (marks != messages)
+      throw std::logic_error{std::to_string(marks) + " of " + std::to_string(messages)
+                             + " messages have arrived"};
   }
 
   void slow_constructor_holds_up_nobody() {
@@ -214,6 +242,7 @@ void run_trials(tools::client& node, const std::string& gate, std::chrono::milli
         {"a message of an unknown type", &trials::unknown_type_is_named},
         {"a singleton that crashes", &trials::next_message_starts_anew},
         {"a singleton that is restarted", &trials::restarts_back_off},
+        {"a singleton that is passivated", &trials::passivation_loses_nothing},
         {"a slow constructor", &trials::slow_constructor_holds_up_nobody}}) {
     try {
       (all.*trial)();

@@ -11,6 +11,7 @@
 #include <caf/result.hpp>
 
 #include <paxtor/config.hpp>
+#include <paxtor/singleton_context.hpp>
 
 namespace paxtor::tools {
 
@@ -37,7 +38,7 @@ public:
 
 } // namespace
 
-caf::behavior counter(const std::string& node) {
+caf::behavior counter(caf::event_based_actor* self, const std::string& node) {
   const auto count = std::make_shared<std::int64_t>(0);
   return {
     [count, node](inc_atom) {
@@ -47,6 +48,7 @@ caf::behavior counter(const std::string& node) {
       return caf::result<std::int64_t, std::string>{*count, node};
     },
     [node](where_atom) { return node; },
+    [self](passivate_atom) { singleton_context::of(self).retire(); },
   };
 }
 
@@ -58,7 +60,8 @@ caf::behavior echo(caf::event_based_actor* self) {
 }
 
 void add_types(caf::actor_system_config& config, const std::string& node) {
-  add_actor_type(config, "counter", [node] { return counter(node); });
+  add_actor_type(config, "counter",
+                 [node](caf::event_based_actor* self) { return counter(self, node); });
   add_actor_type(config, "echo", echo);
   if (!node.starts_with("risky"))
     return;

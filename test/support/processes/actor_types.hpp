@@ -19,12 +19,14 @@ using inc_atom = paxtor::detail::atom<"inc">;
 using get_atom = paxtor::detail::atom<"get">;
 /// (where_atom) answers the node's name.
 using where_atom = paxtor::detail::atom<"where">;
+/// (passivate_atom) makes a counter retire.
+using passivate_atom = paxtor::detail::atom<"passivate">;
 /// (ping_atom, n) answers n; (self_atom) answers the actor's own handle: for comparing with a
 /// direct send.
 using ping_atom = paxtor::detail::atom<"ping">;
 using self_atom = paxtor::detail::atom<"self">;
 
-[[nodiscard]] caf::behavior counter(const std::string& node);
+[[nodiscard]] caf::behavior counter(caf::event_based_actor* self, const std::string& node);
 [[nodiscard]] caf::behavior echo(caf::event_based_actor* self);
 
 /// Both, under these names. A node whose name begins with "risky" also hosts "poison", which aborts

@@ -58,7 +58,7 @@ std::atomic<std::int64_t> running_counters{0};
 caf::behavior watched_counter(caf::event_based_actor* self, const std::string& node) {
   ++running_counters;
   self->attach_functor([](const caf::error&) { --running_counters; });
-  return counter(node);
+  return counter(self, node);
 }
 
 /// Lines of several threads, each whole.

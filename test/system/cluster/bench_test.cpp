@@ -75,7 +75,8 @@ TEST_CASE("bench: each part of scale comes to its end, and says what one item co
     CHECK(row["growth"] == 1);
   }
   CHECK(parts
-        == std::set<std::string>{"clients", "drain", "heirs", "held", "keys", "names", "waiters"});
+        == std::set<std::string>{"clients", "drain", "heirs", "held", "keys", "names", "passivate",
+                                 "waiters"});
 }
 
 TEST_CASE("bench: Ctrl-C leaves neither processes nor directories") {
