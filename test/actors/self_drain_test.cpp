@@ -2,6 +2,8 @@
 
 #include <atomic>
 #include <csignal>
+#include <string>
+#include <utility>
 
 #include <unistd.h>
 
@@ -57,8 +59,8 @@ TEST_CASE("drain_and_leave: a busy singleton handles what it has before its node
   add_to_pool(cluster, "y");
   CHECK_FALSE(x.api.drain_and_leave(patience));
   CHECK(has_left(x));
-  CHECK(wait<int>(slow).ok());
-  CHECK(wait<int>(behind).value == 7);
+  CHECK(wait<int>(std::move(slow)).ok());
+  CHECK(wait<int>(std::move(behind)).value == 7);
   CHECK(wait<int>(self->request(counter, patience, inc_atom::value, 1)).value == 1);
   CHECK(paxtor::code_of(x.api.drain_and_leave(patience)) == errc::not_joined);
   CHECK(paxtor::code_of(paxtor::cluster{}.drain_and_leave(patience)) == errc::not_joined);
