@@ -39,7 +39,8 @@ struct fixture {
     handle = caf::actor_cast<caf::actor>(table->handle(term{}, spec, {}));
     static_cast<actors::singleton_proxy*>(caf::actor_cast<caf::abstract_actor*>(handle))
       ->proxy()
-      ->connect(caf::actor_cast<caf::strong_actor_ptr>(target));
+      ->connect(net::front_of(caf::actor_cast<caf::strong_actor_ptr>(target),
+                              std::make_shared<net::instance_traffic>()));
   }
 
   ~fixture() {
