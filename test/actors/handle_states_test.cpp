@@ -191,7 +191,7 @@ template <class Handle>
 outcome<int> increment(scene& s, const Handle& handle, int digit) {
   auto open = s.self->request(handle, patience, inc_atom::value, digit);
   s.release();
-  return wait<int>(std::move(open));
+  return answer_of<int>(open);
 }
 
 struct promise {
@@ -217,7 +217,7 @@ const std::vector<promise> promises{
    [](scene& s, const state&) {
      auto open = s.self->request(s.name<typed_other>(s.caller), patience, where_atom::value);
      s.release();
-     CHECK(wait<std::string>(std::move(open)).code == paxtor::errc::type_mismatch);
+     CHECK(answer_of<std::string>(open).code == paxtor::errc::type_mismatch);
    }},
   {"equal calls of name give equal handles",
    [](scene& s, const state&) {
@@ -231,7 +231,7 @@ const std::vector<promise> promises{
      const auto far = s.caller.api.name("courier", "courier", {}, {.labels = {{"role", "other"}}});
      auto open = s.self->request(far, patience, s.handle, 4);
      s.release();
-     CHECK(wait<int>(std::move(open)).value == 4);
+     CHECK(answer_of<int>(open).value == 4);
    }},
   {"an exit message reaches an instance, and starts none",
    [](scene& s, const state& from) {

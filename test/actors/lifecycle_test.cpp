@@ -1,13 +1,15 @@
 // How an instance ends in good order, and what it knows about itself: moves with open requests,
 // idle timeouts, retiring, and singleton_context.
 
-#include <algorithm>
 #include <atomic>
 #include <chrono>
 #include <cstdint>
 #include <mutex>
+#include <numeric>
+#include <optional>
 #include <string>
 #include <thread>
+#include <utility>
 #include <vector>
 
 #include "libpaxtor/base/codec.hpp"
@@ -160,9 +162,9 @@ private:
 };
 
 void blocking_function(caf::blocking_actor* self) {
-  const auto key = singleton_context::of(self).key();
+  const auto context = singleton_context::of(self);
   auto running = true;
-  self->receive_while(running)([&key](caf::get_atom) { return key; },
+  self->receive_while(running)([&context](caf::get_atom) { return context.key(); },
                                [&running](const caf::exit_msg&) { running = false; });
 }
 
@@ -199,9 +201,8 @@ void drain(node& caller, const std::string& host) {
 }
 
 std::vector<int> numbers_below(int count) {
-  std::vector<int> result;
-  for (int number = 0; number < count; ++number)
-    result.push_back(number);
+  std::vector<int> result(static_cast<std::size_t>(count));
+  std::iota(result.begin(), result.end(), 0);
   return result;
 }
 
@@ -246,7 +247,7 @@ TEST_CASE("lifecycle: a move waits for a request that is answered from .then") {
     std::this_thread::sleep_for(100ms);
     CHECK(first.valid());
     seen.gate_open = true;
-    CHECK(wait<int>(std::move(open)).value == 7);
+    CHECK(answer_of<int>(open).value == 7);
     CHECK(get(caller, handle).value > first.token());
     CHECK(seen.copy(seen.ended) == std::vector{stop_reason::drain});
     CHECK_FALSE(first.valid());
@@ -262,7 +263,7 @@ TEST_CASE("lifecycle: move_timeout ends an instance that keeps a request and tra
   REQUIRE(eventually([] { return seen.blocked == 1; }));
   const auto before = std::chrono::steady_clock::now();
   drain(f.voter, "host");
-  CHECK(wait<int>(std::move(open)).code == paxtor::errc::outcome_unknown);
+  CHECK(answer_of<int>(open).code == paxtor::errc::outcome_unknown);
   CHECK(std::chrono::steady_clock::now() - before >= 390ms);
   CHECK(get(f.voter, handle).ok());
 }

@@ -173,6 +173,12 @@ outcome<T> wait(Request request) {
   return result;
 }
 
+/// The same for a request that was sent earlier.
+template <class T, class Request>
+outcome<T> answer_of(Request& request) {
+  return wait<T, Request&>(request);
+}
+
 /// An owner that can be ended: it holds its lock until `end` is called, or somebody kills it.
 class owner {
 public:
