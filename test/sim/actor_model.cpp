@@ -117,7 +117,7 @@ void actor_model::do_put(local_actor_id id, actor& who, const step& what) {
   if (what.deadline)
     deadline = node_.now() + *what.deadline;
   if (!what.owned)
-    all_.puts.offered(key.text(), value);
+    home_.record().puts.offered(key.text(), value);
   registry::put command{{}, what.owned ? owned_bucket : kept_bucket, key, value, {}};
   if (what.owned) {
     command.own_by(id);
@@ -147,10 +147,10 @@ void actor_model::do_ask(local_actor_id id, actor& who, const step& what) {
   else if (what.about == step::subject::entry)
     question = registry::query_get{what.owned ? owned_bucket : kept_bucket, key};
   about.question = describe(question);
-  about.oldest = all_.log.reads().asked(about.question);
+  about.oldest = home_.record().log.reads().asked(about.question);
   if (what.about == step::subject::entry && !what.owned) {
     about.put_key = key.text();
-    about.must_exist = all_.puts.known(key.text());
+    about.must_exist = home_.record().puts.known(key.text());
   }
   (void)node_.request("ask by a" + to_string(id), [&](session::agent& a, time_point t) {
     auto r = a.ask(t, question, deadline, id);
@@ -164,11 +164,11 @@ void actor_model::replied(const asked& about, const registry::report& what) {
   const auto kind = about.question.substr(0, about.question.find(' '));
   const auto text = describe(what);
   const auto before_all = kind == "why" ? lock_model{}.text({}) : std::string{nothing_there};
-  all_.judge.hear(
-    all_.log.reads().answered(about.question, text, about.oldest, all_.log.last(), before_all));
+  all_.judge.hear(home_.record().log.reads().answered(about.question, text, about.oldest,
+                                                      home_.record().log.last(), before_all));
   if (!about.put_key.empty())
     all_.judge.hear(
-      all_.puts.answered(about.put_key, text != nothing_there, text, about.must_exist));
+      home_.record().puts.answered(about.put_key, text != nothing_there, text, about.must_exist));
 }
 
 void actor_model::completed(session::request_id id, const session::completion& how) {
@@ -184,8 +184,8 @@ void actor_model::completed(session::request_id id, const session::completion& h
     if (!about.question.empty())
       replied(about, *reply->what);
     else if (!about.owned)
-      all_.judge.hear(
-        all_.puts.stored(about.put_key, std::get<registry::put::reply>(*reply->what)->value));
+      all_.judge.hear(home_.record().puts.stored(
+        about.put_key, std::get<registry::put::reply>(*reply->what)->value));
   }
   // The actor's own mailbox.
   home_.later(draw(random_, 0us, 200us),

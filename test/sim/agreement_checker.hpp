@@ -27,8 +27,11 @@ public:
     blob value;
   };
 
-  /// `first`: the voters of the first slot.
-  explicit agreement_checker(paxos::configuration first) { voters_[slot{1}] = std::move(first); }
+  /// `first`: the voters of the first slot. `restored`: the last slot of the backup that the
+  /// cluster starts from.
+  explicit agreement_checker(paxos::configuration first, slot restored = {}) {
+    voters_[restored.next()] = std::move(first);
+  }
 
   /// `by` has durably accepted `value` in `where` at `at`.
   [[nodiscard]] verdict accepted(voter_id by, slot where, ballot at, const blob& value);
@@ -42,8 +45,11 @@ public:
   /// What is chosen in `where`; null if nothing is.
   [[nodiscard]] const choice* chosen(slot where) const;
 
+  /// The first slot that this cluster decides.
+  [[nodiscard]] slot first_slot() const { return voters_.begin()->first; }
+
   /// The last slot such that all up to it are chosen.
-  [[nodiscard]] slot chosen_upto() const { return slot{chosen_.size()}; }
+  [[nodiscard]] slot chosen_upto() const { return slot{first_slot().value - 1 + chosen_.size()}; }
 
   /// REQUIRES: all before `where` are chosen.
   [[nodiscard]] const paxos::configuration& voters_of(slot where) const {
@@ -76,7 +82,7 @@ private:
 
   /// Per slot, what was accepted in each ballot.
   std::map<slot, std::map<ballot, tally>> tallies_;
-  std::map<slot, choice> chosen_; // 1, 2, 3 ...
+  std::map<slot, choice> chosen_; // from first_slot() on, without a gap
   /// From which slot on who votes.
   std::map<slot, paxos::configuration> voters_;
   std::map<index, seen_image> images_;

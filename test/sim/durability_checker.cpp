@@ -67,7 +67,7 @@ verdict durability_checker::starts(voter_id by, const paxos::recovered& state) {
     now.snapshot_upto = state.snapshot->upto;
   auto& mine = stores_[by];
   const auto before = std::exchange(mine, std::move(now));
-  for (auto i = slot{1}; i <= log_.chosen_upto(); i = i.next()) {
+  for (auto i = log_.first_slot(); i <= log_.chosen_upto(); i = i.next()) {
     const auto& value = log_.chosen(i)->value;
     if (!before.holds(i, value) || mine.holds(i, value))
       continue;

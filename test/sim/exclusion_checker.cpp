@@ -25,7 +25,7 @@ void exclusion_checker::thawed(moment now, unsigned process) {
 verdict exclusion_checker::granted(moment now, const std::string& resource, const claimant& who,
                                    token grant, bool restarted) {
   ++grants_;
-  auto& state = resources_[resource];
+  auto& state = resources_[scopes_[who.process] + resource];
   auto mine = std::find_if(state.live.begin(), state.live.end(),
                            [&](const ownership& x) { return x.who == who; });
   if (mine != state.live.end()) {
@@ -63,7 +63,7 @@ verdict exclusion_checker::granted(moment now, const std::string& resource, cons
 }
 
 verdict exclusion_checker::ended(moment now, const std::string& resource, const claimant& who) {
-  auto i = resources_.find(resource);
+  auto i = resources_.find(scopes_[who.process] + resource);
   if (i == resources_.end())
     return wrong("one holder",
                  resource + ": the end of " + to_string(who) + ", which never owned it");

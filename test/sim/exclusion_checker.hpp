@@ -3,6 +3,7 @@
 #include <cstdint>
 #include <map>
 #include <string>
+#include <utility>
 #include <vector>
 
 #include "libpaxtor/base/ids.hpp"
@@ -38,6 +39,11 @@ public:
 
   [[nodiscard]] verdict ended(moment now, const std::string& resource, const claimant& who);
 
+  /// From now on the owners in this process compete only with those of the same scope. A second
+  /// cluster that the promise excludes has a scope of its own; all others share the empty one.
+  /// REQUIRES: the process owns nothing.
+  void set_scope(unsigned process, std::string scope) { scopes_[process] = std::move(scope); }
+
   void paused(unsigned process);
 
   void thawed(moment now, unsigned process);
@@ -67,6 +73,7 @@ private:
 
   duration grace_;
   std::map<std::string, resource_state> resources_;
+  std::map<unsigned, std::string> scopes_;
   /// Frozen until; moment::max() while paused.
   std::map<unsigned, moment> frozen_until_;
   std::uint64_t grants_ = 0;

@@ -30,6 +30,16 @@ TEST_CASE("exclusion: one after the other is fine") {
   CHECK(c.grants() == 3);
 }
 
+TEST_CASE("exclusion: the owners of a second cluster compete only with each other") {
+  exclusion_checker c{10ms};
+  c.set_scope(bob.process, "second");
+  c.set_scope(2, "second");
+  CHECK(!c.granted(at(1), "k", alice, token{5}));
+  CHECK(!c.granted(at(2), "k", bob, token{3}));
+  CHECK(!c.ended(at(3), "k", alice));
+  CHECK(c.granted(at(4), "k", {2, 1, local_actor_id{1}}, token{9}));
+}
+
 TEST_CASE("exclusion: two owners at once are wrong") {
   exclusion_checker c{10ms};
   CHECK(!c.granted(at(1), "k", alice, token{5}));

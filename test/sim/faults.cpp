@@ -16,7 +16,10 @@ void faults::next() {
     if (stopped_)
       return;
     random_ = timing_.fork();
-    if (all_.plan.next_fault()) {
+    // Founding takes every voter, and seconds without a restart.
+    const auto& cluster = all_.clusters.current();
+    const bool spared = (!cluster.id.valid() || cluster.lost) && random_.chance(90);
+    if (all_.plan.next_fault() && !spared) {
       all_.note(all_.plan.faults(), "fault " + std::to_string(all_.plan.faults()));
       break_something();
     }

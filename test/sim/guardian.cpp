@@ -46,7 +46,7 @@ void guardian::send(process_number from, const registry::certify_end& proof) {
     if (p->alive() && p->votes())
       all_.net.send(
         from, p->number(),
-        session::node_frame{cluster_id{1}, guardian_node, voter_id{1}, session::certify{proof}});
+        session::node_frame{any_cluster, guardian_node, voter_id{1}, session::certify{proof}});
 }
 
 void guardian::forge(process& victim) {

@@ -110,6 +110,19 @@ void draw_work(generator& random, knobs& k) {
   k.hold = draw(random, 1ms, k.ttl / 2);
 }
 
+void draw_joining(generator& random, knobs& k) {
+  auto weight = [&random](unsigned off_percent, std::uint64_t most) {
+    return random.chance(off_percent) ? 0U : static_cast<unsigned>(random.between(1, most));
+  };
+  k.first_start = random.chance(40);
+  k.grows = random.chance(25);
+  k.store_fault_every = draw(random, 300ms, 2s);
+  k.wipe_weight = weight(30, 6);
+  k.old_copy_weight = weight(40, 10);
+  k.refound_weight = weight(50, 3);
+  k.restore_weight = weight(40, 4);
+}
+
 constexpr const char* shape_names[] = {"uniform", "constant", "long_tail", "distances"};
 
 std::string write_knob(unsigned value) {
@@ -181,6 +194,7 @@ knobs knobs::draw(generator random) {
   // A new cluster waits for each founder once more, so none may be lost for good.
   if ((k.change_every != duration{} || !k.loses_stores()) && random.chance(70))
     k.new_build_percent = static_cast<unsigned>(random.chance(50) ? 100 : random.between(1, 90));
+  draw_joining(random, k);
   return k;
 }
 
@@ -217,6 +231,8 @@ std::string knobs::problem() const {
     return "a range ends before it begins";
   if (fault_every <= duration{0} || spawn_every <= duration{0} || hold <= duration{0})
     return "fault_every_us, spawn_every_us and hold_us are above 0";
+  if (joins && store_fault_every <= duration{0})
+    return "store_fault_every_us is above 0";
   if (keys == 0 || names == 0 || snapshot_entries == 0 || slots_kept == 0 || effect_bytes == 0
       || reaped_at_once == 0)
     return "keys, names, snapshot_entries, slots_kept, effect_bytes and reaped_at_once are above 0";

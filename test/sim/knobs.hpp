@@ -105,11 +105,31 @@ struct knobs {
   /// upgraded when they restart (V1). 0: there are no upgrades.
   unsigned new_build_percent = 0;
 
+  // Joining (L5, B1, B2). The knobs after `joins` count only with it.
+  /// True: stores start blank, and every node runs session::joining. False: the run starts with a
+  /// formed cluster. It follows from the seed's number: see knobs_of.
+  bool joins = false;
+  /// The voters have the option first_start, until a cluster is founded again.
+  bool first_start = false;
+  /// One voter founds the cluster and the others are added, but all lists name only the first.
+  bool grows = false;
+  /// Mean time between two of the following faults, and their weights.
+  duration store_fault_every{};
+  unsigned wipe_weight = 0;
+  unsigned old_copy_weight = 0; ///< a store is copied, or the copy is put back
+  unsigned refound_weight = 0;  ///< all stores are lost, and blank voters found a cluster
+  unsigned restore_weight = 0;  ///< all stores are lost, and a backup is restored
+
   /// Never drawn. The same run with other delays, losses and repetitions, for the minimiser.
   unsigned salt = 0;
 
   /// Stores may be lost for good, with their voters.
-  [[nodiscard]] bool loses_stores() const { return !durable || lost_disk_weight != 0; }
+  [[nodiscard]] bool loses_stores() const {
+    return !durable || lost_disk_weight != 0 || (joins && wipe_weight + old_copy_weight != 0);
+  }
+
+  /// In runs that join: so many processes, from the first on, are in every node's --voters list.
+  [[nodiscard]] unsigned listed() const { return grows ? 1 : voters; }
 
   /// The knobs of a seed.
   [[nodiscard]] static knobs draw(generator random);
@@ -190,6 +210,14 @@ void knobs::each(Self& self, F&& f) {
   f("effect_bytes", self.effect_bytes);
   f("reaped_at_once", self.reaped_at_once);
   f("new_build_percent", self.new_build_percent);
+  f("joins", self.joins);
+  f("first_start", self.first_start);
+  f("grows", self.grows);
+  f("store_fault_every_us", self.store_fault_every);
+  f("wipe_weight", self.wipe_weight);
+  f("old_copy_weight", self.old_copy_weight);
+  f("refound_weight", self.refound_weight);
+  f("restore_weight", self.restore_weight);
   f("salt", self.salt);
 }
 

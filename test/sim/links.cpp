@@ -16,6 +16,9 @@ std::uint64_t links::reachable_life(const process& node, const process& voter) c
 }
 
 void links::refresh() {
+  // There join_side makes the links.
+  if (all_.how.joins)
+    return;
   for (auto& node : processes_)
     for (auto& voter : processes_) {
       if (!node->alive() || !voter->ever_voted())

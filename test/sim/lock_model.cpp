@@ -96,6 +96,8 @@ verdict lock_model::acquired(index at, owner_id who, const registry::acquire& wh
   const auto tries = what.mode == registry::acquire_mode::try_once;
   switch (reply.code) {
     case status::granted: {
+      if (paused_ && !holds(who, what.keys, reply.grant))
+        return wrong("new cluster", about() + " was granted before `begin`");
       if (!free)
         return wrong("first come, first served",
                      about() + " was granted at once, out of turn: " + text(keys.front()));
@@ -120,7 +122,7 @@ verdict lock_model::acquired(index at, owner_id who, const registry::acquire& wh
         return wrong("deadlock", about() + " was refused, but closes no cycle");
       return {};
     case status::queued:
-      if (free ? !is_to_reap(keys) : tries)
+      if (free ? !paused_ && !is_to_reap(keys) : tries)
         return wrong("first come, first served",
                      about() + " has to wait, " + (free ? "but may have it" : "but only tried"));
       if (closes_cycle(keys, who))
@@ -145,6 +147,8 @@ verdict lock_model::granted(index at, owner_id who, const registry::lock_granted
   if (wait == waits_.end())
     return wrong("a grant that was asked for",
                  about + " was granted, but does not wait any more, or never did");
+  if (paused_)
+    return wrong("new cluster", about + " was granted before `begin`");
   if (texts(what.keys) != wait->keys)
     return wrong("all keys at once", about + " was granted, but asked for " + joined(wait->keys));
   if (!can_have(wait->keys, who))
@@ -243,7 +247,7 @@ verdict lock_model::settled(bool all_reaped) {
   if (all_reaped)
     to_reap_.clear();
   for (const auto& x : waits_)
-    if (can_have(x.keys, x.who) && !is_to_reap(x.keys))
+    if (!paused_ && can_have(x.keys, x.who) && !is_to_reap(x.keys))
       return wrong("first come, first served",
                    to_string(x.who) + " waits for " + joined(x.keys) + ", which it may have");
   return {};

@@ -31,6 +31,10 @@ public:
 
   [[nodiscard]] verdict withdrawn(owner_id who, seq of, registry::status code);
 
+  /// B1: while paused, every request for a key that its owner does not hold has to wait.
+  void pause(bool paused) { paused_ = paused; }
+  [[nodiscard]] bool paused() const { return paused_; }
+
   void end_owner(owner_id who);
   /// All owners of the session end; with `keep_strict` what is held strictly stays.
   void end_session(session_id who, bool keep_strict);
@@ -96,6 +100,7 @@ private:
   /// What those had, or waited for, who have ended since all was reaped.
   std::set<std::string> to_reap_;
   std::set<std::string> touched_;
+  bool paused_ = false;
 };
 
 /// The same line, of the answer to a query_why.

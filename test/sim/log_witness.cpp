@@ -1,11 +1,13 @@
 #include "test/sim/log_witness.hpp"
 
+#include <stdexcept>
 #include <string>
 #include <vector>
 
 #include "libpaxtor/base/codec.hpp"
 #include "libpaxtor/paxos/batches.hpp"
 #include "libpaxtor/registry/image.hpp"
+#include "libpaxtor/session/voter/new_cluster.hpp"
 #include "libpaxtor/session/voter/replay.hpp"
 #include "test/sim/journal.hpp"
 
@@ -24,19 +26,38 @@ std::uint64_t draw_of(index at) {
 
 } // namespace
 
+void log_witness::continue_from(const log_past& past) {
+  for (const auto& value : past.values) {
+    // The earlier cluster's witness has accepted these entries.
+    if (const auto bad = apply_next(value))
+      throw std::runtime_error{"the log of a backup is judged anew: " + bad->what};
+    if (!past.restored_after.contains(upto_))
+      continue;
+    if (const auto image = session::first_image(state_.image()); !image || !state_.restore(*image))
+      throw std::runtime_error{"the image of a backup cannot be read"};
+    judged_.pause();
+  }
+}
+
 verdict log_witness::follow() {
   while (upto_ < log_.chosen_upto()) {
-    upto_ = upto_.next();
-    std::vector<paxos::entry> entries;
-    // As learners do: garbage is empty everywhere.
-    if (!paxos::entries_of(log_.chosen(upto_)->value, entries))
-      continue;
-    for (const auto& what : entries)
-      if (auto bad = apply(what))
-        return bad;
+    if (auto bad = apply_next(log_.chosen(upto_.next())->value))
+      return bad;
     if (auto bad = look())
       return bad;
   }
+  return {};
+}
+
+verdict log_witness::apply_next(const blob& value) {
+  upto_ = upto_.next();
+  std::vector<paxos::entry> entries;
+  // As learners do: garbage is empty everywhere.
+  if (!paxos::entries_of(value, entries))
+    return {};
+  for (const auto& what : entries)
+    if (auto bad = apply(what))
+      return bad;
   return {};
 }
 
@@ -53,6 +74,10 @@ verdict log_witness::apply(const paxos::entry& what) {
     return bad;
   if (what.kind == paxos::entry_kind::begin && level() == 0)
     return wrong("level", "entry " + to_string(last_) + " is a `begin`, and the level is 0");
+  if (what.kind == paxos::entry_kind::begin)
+    return judged_.began(last_, result, !state_.has_to_reap());
+  if (registry::awaits_begin(state_.standing().phase))
+    judged_.pause();
   if (what.kind == paxos::entry_kind::epoch) {
     if (ballot by; decode(what.data, by))
       judged_.began_epoch(by);

@@ -1,6 +1,8 @@
 #pragma once
 
 #include <cstdint>
+#include <set>
+#include <vector>
 
 #include "libpaxtor/base/ids.hpp"
 #include "libpaxtor/paxos/messages.hpp"
@@ -15,11 +17,21 @@ namespace paxtor::sim {
 /// much.
 [[nodiscard]] bool picked_for_images(index at);
 
+/// The log that led to a backup, from slot 1 on and through all earlier restores.
+struct log_past {
+  std::vector<blob> values;
+  /// The slots after which a new cluster took over.
+  std::set<slot> restored_after;
+};
+
 /// Sees each value at the moment at which it is chosen, before any node can: applies the log to a
 /// registry of its own, which it has judged entry by entry, and which every voter's must equal.
 class log_witness {
 public:
   explicit log_witness(agreement_checker& log) : log_(log) {}
+
+  /// Brings the registry and the models to the state of a backup. REQUIRES: nothing was applied.
+  void continue_from(const log_past& past);
 
   /// Applies what has been chosen since.
   [[nodiscard]] verdict follow();
@@ -32,6 +44,10 @@ public:
   [[nodiscard]] bool is_in_use() const {
     return state_.standing().phase != registry::cluster_phase::blank;
   }
+  /// B1: false until a new cluster has begun to grant.
+  [[nodiscard]] bool grants() const {
+    return state_.standing().phase == registry::cluster_phase::serving;
+  }
   [[nodiscard]] std::uint64_t level() const { return state_.standing().level; }
 
   /// The last entry that is chosen.
@@ -40,6 +56,7 @@ public:
   [[nodiscard]] versions& reads() { return judged_.reads(); }
 
 private:
+  [[nodiscard]] verdict apply_next(const blob& value);
   [[nodiscard]] verdict apply(const paxos::entry& what);
   [[nodiscard]] verdict look();
   /// V1: every voter can apply what the log has, and read what is stored.

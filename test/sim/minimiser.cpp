@@ -24,6 +24,11 @@ constexpr unsigned other_salts = 4;
 
 /// What makes a run simpler, the coarsest first. A knob that has the value already is passed over.
 const calmer all_calmer[] = {
+  {"joins", "0"},
+  {"restore_weight", "0"},
+  {"refound_weight", "0"},
+  {"old_copy_weight", "0"},
+  {"wipe_weight", "0"},
   {"change_every_us", "0"},
   {"drain_every_us", "0"},
   {"standbys", "0"},

@@ -41,7 +41,10 @@ void model_store::apply(const paxos::write& what) {
                                            durable_.accepted.upper_bound(x.upto));
                    durable_.truncated_upto = x.upto;
                  },
-                 [this](const paxos::write_snapshot& x) { durable_.snapshot = x; },
+                 [this](const paxos::write_snapshot& x) {
+                   durable_.snapshot = x;
+                   durable_.seed.reset();
+                 },
                  [this](const paxos::write_formation& x) { durable_.formation = x; },
                },
                op);

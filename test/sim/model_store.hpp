@@ -4,9 +4,12 @@
 #include <cstdint>
 #include <deque>
 #include <functional>
+#include <utility>
+#include <vector>
 
 #include "libpaxtor/base/ids.hpp"
 #include "libpaxtor/base/random.hpp"
+#include "libpaxtor/paxos/openings.hpp"
 #include "libpaxtor/paxos/output.hpp"
 
 namespace paxtor::sim {
@@ -48,10 +51,22 @@ public:
   /// What the next life starts from.
   [[nodiscard]] const paxos::recovered& read() const { return durable_; }
 
+  /// L5: a durable store counts each time that it is opened.
+  void open(std::uint64_t nonce) { openings_.own.add(nonce); }
+  void remember(std::vector<paxos::known_opening> known) { openings_.known = std::move(known); }
+  [[nodiscard]] const paxos::openings_note& openings() const { return openings_; }
+
+  /// Replaces the content, as an operator's copy or a restore does. REQUIRES: idle().
+  void replace(paxos::recovered state, paxos::openings_note openings) {
+    durable_ = std::move(state);
+    openings_ = std::move(openings);
+  }
+
 private:
   void apply(const paxos::write& what);
 
   paxos::recovered durable_;
+  paxos::openings_note openings_{true, {}, {}};
   std::deque<paxos::write> waiting_;
   /// Of those that wait, the oldest that the sync under way covers.
   std::size_t syncing_ = 0;

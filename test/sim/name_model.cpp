@@ -83,6 +83,14 @@ void name_model::end_session(session_id who) {
   });
 }
 
+void name_model::forget_unstarted() {
+  std::erase_if(all_, [&](const auto& x) {
+    if (!x.second.actor.valid())
+      touched_.insert(x.first);
+    return !x.second.actor.valid();
+  });
+}
+
 verdict name_model::located(const registry::location& where) const {
   auto i = all_.find(where.name.text());
   if (i != all_.end() && i->second.grant == where.grant && i->second.host == where.session

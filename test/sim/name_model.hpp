@@ -39,6 +39,8 @@ public:
   /// Its node says that it ended, or could not be started.
   void ended(session_id host, const term& name, token grant);
   void end_session(session_id who);
+  /// B1: the `begin` entry orders anew each start that no host has confirmed.
+  void forget_unstarted();
 
   /// Somebody is told where it lives.
   [[nodiscard]] verdict located(const registry::location& where) const;

@@ -29,7 +29,7 @@ session::node_info describe_node(generator& random, node_id id, const std::strin
       info.types.emplace_back(type);
   info.capacity = random.chance(70) ? 0 : random.between(1, 3);
   // Not by all: singletons live beside voters, too.
-  if (home.votes() && random.chance(50))
+  if (home.has_store() && random.chance(50))
     info.labels.emplace(registry::votes_label, "yes");
   return info;
 }
@@ -112,7 +112,7 @@ void node_side::send(session::to_voter what) {
   auto place = all_.where.voters.find(what.voter);
   if (place != all_.where.voters.end())
     all_.net.send(home_.number(), place->second,
-                  session::node_frame{cluster_id{1}, id_, voter_id{}, std::move(what.what)});
+                  session::node_frame{home_.cluster(), id_, voter_id{}, std::move(what.what)});
 }
 
 void node_side::handle(const session::notice& what) {
@@ -123,7 +123,7 @@ void node_side::handle(const session::notice& what) {
                  auto id = std::visit([](const auto& y) { return y.id; }, x);
                  all_.judge.hear(all_.outcomes.completed({home_.number(), home_.life(), id}));
                  if (const auto* y = std::get_if<session::granted>(&x))
-                   all_.judge.hear(all_.log.judged().delivered(agent_->session(), *y));
+                   all_.judge.hear(home_.record().log.judged().delivered(agent_->session(), *y));
                  actors_->completed(id, x);
                },
                [this](const registry::start_singleton& x) { actors_->start_singleton(x); },
@@ -163,7 +163,7 @@ void node_side::after_leaving() {
   all_.note(id_.value, home_.name() + " lets go of its directory: its stay is certified");
   const session::certify proof{{id_, {}, registry::end_reason::store_reopened, secret_, "rejoins"}};
   for (const auto& [voter, place] : all_.where.voters)
-    all_.net.send(home_.number(), place, session::node_frame{cluster_id{1}, id_, voter, proof});
+    all_.net.send(home_.number(), place, session::node_frame{any_cluster, id_, voter, proof});
   home_.later(draw(random_, 0us, all_.how.ttl), [this] { end_program(); });
 }
 

@@ -48,7 +48,7 @@ void operator_model::next_drain() {
 
 void operator_model::next_raise() {
   all_.events.after(draw_around(raises_, all_.how.ttl * 2), [this] {
-    if (all_.calm || all_.log.level() == registry::newest_level)
+    if (all_.calm || all_.clusters.current().log.level() == registry::newest_level)
       return;
     ask({0, session::voter_change::raise_level, {}, {}, {}}, 12, raises_.fork());
     next_raise();
@@ -70,7 +70,7 @@ void operator_model::drain_something() {
 
 std::vector<process*> operator_model::leaving() const {
   std::vector<process*> result;
-  const auto& now = all_.agreement.newest_voters();
+  const auto& now = all_.clusters.current().agreement.newest_voters();
   for (const auto& p : processes_)
     for (const auto& m : now.members)
       if (m.name == node_name(p->number()) && !p->core)
@@ -80,7 +80,7 @@ std::vector<process*> operator_model::leaving() const {
 
 std::vector<process*> operator_model::coming() const {
   std::vector<process*> result;
-  const auto& now = all_.agreement.newest_voters();
+  const auto& now = all_.clusters.current().agreement.newest_voters();
   for (const auto& p : processes_)
     if (p->has_store() && !now.contains(p->store_id()))
       result.push_back(p.get());
@@ -99,7 +99,7 @@ process& operator_model::one_of(const std::vector<process*>& some) {
 void operator_model::want_something() {
   const auto out = leaving();
   const auto in = coming();
-  const auto size = all_.agreement.newest_voters().members.size();
+  const auto size = all_.clusters.current().agreement.newest_voters().members.size();
   session::change_voters wish;
   wish.id = all_.plan.faults();
   const auto pick = random_.below(3);
@@ -125,7 +125,7 @@ void operator_model::ask(const session::change_voters& what, unsigned times, gen
   auto& from = *processes_[own.below(processes_.size())];
   auto& to = *processes_[own.below(processes_.size())];
   if (from.alive() && to.alive() && to.votes()) {
-    session::frame wish = session::node_frame{cluster_id{1}, operator_node, voter_id{}, what};
+    session::frame wish = session::node_frame{any_cluster, operator_node, voter_id{}, what};
     all_.note(what.id, "fault " + std::to_string(what.id) + ": an operator at " + from.name()
                          + " wants of " + to.name() + ": " + describe(wish));
     all_.net.send(from.number(), to.number(), std::move(wish));

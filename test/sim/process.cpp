@@ -3,6 +3,7 @@
 #include "libpaxtor/base/canary.hpp"
 #include "test/sim/describe.hpp"
 
+#include <algorithm>
 #include <chrono>
 #include <utility>
 
@@ -11,24 +12,73 @@ namespace paxtor::sim {
 process::process(sim_context& all, process_number number, skewed_clock clock, generator random)
     : all_(all), number_(number), clock_(clock), random_(random) {}
 
-void process::give_store(voter_id id) {
+void process::give_store(voter_id id, backup_ptr restored_from) {
   all_.where.voters[id] = number_;
   lost_store_ = false;
-  store_.emplace(id, [this, id](const paxos::write& what) {
-    for (const auto& op : what.ops)
-      if (const auto* x = std::get_if<paxos::write_accepted>(&op))
-        all_.judge.hear(all_.agreement.accepted(id, x->where, x->value.at, x->value.value));
-    all_.judge.hear(all_.durability.wrote(id, what));
-    all_.judge.hear(all_.log.follow());
-  });
+  old_copy_ = false;
+  store_.emplace(id, [this](const paxos::write& what) { on_durable(what); });
+  restored_from_ = std::move(restored_from);
+  if (!restored_from_)
+    return;
+  auto seeded = store_->read();
+  seeded.seed = restored_from_->seed;
+  store_->replace(std::move(seeded), store_->openings());
+}
+
+void process::put_back(paxos::recovered state, paxos::openings_note openings) {
+  all_.note(life_, name() + " gets an old copy of its store");
+  crash("an operator replaces its data directory");
+  cluster_of_store()->durability.lost(store_id());
+  store_->replace(std::move(state), std::move(openings));
+  old_copy_ = true;
+}
+
+cluster_record* process::cluster_of_store() const {
+  if (!has_store())
+    return nullptr;
+  if (!all_.how.joins)
+    return &all_.clusters.current();
+  const auto& formation = store_->read().formation;
+  return formation && formation->formed ? all_.clusters.find(formation->cluster) : nullptr;
+}
+
+void process::on_durable(const paxos::write& what) {
+  for (const auto& op : what.ops)
+    if (const auto* x = std::get_if<paxos::write_formation>(&op))
+      all_.formation_stored(*this, *x);
+  auto* cluster = cluster_of_store();
+  if (cluster == nullptr)
+    return;
+  for (const auto& op : what.ops)
+    if (const auto* x = std::get_if<paxos::write_accepted>(&op))
+      all_.judge.hear(
+        cluster->agreement.accepted(store_id(), x->where, x->value.at, x->value.value));
+  all_.judge.hear(cluster->durability.wrote(store_id(), what));
+  all_.judge.hear(cluster->log.follow());
+}
+
+duration process::write_time(generator& random) const {
+  return std::min(draw(random, all_.how.write_min, all_.how.write_max) * disk_slowness,
+                  all_.how.ttl * 4);
+}
+
+bool process::crash_if_disk_fails() {
+  if (disk == disk_health::fine)
+    return false;
+  crash(disk == disk_health::full ? "its disk is full" : "its disk fails");
+  return true;
 }
 
 void process::choose_build() {
+  // At level 0 there is no B1 and no B2.
+  if (all_.how.joins)
+    level_ = registry::newest_level;
   if (all_.how.new_build_percent == 0 || level_ == registry::newest_level)
     return;
   // From a copy, so that runs with and without upgrades draw the same otherwise.
   auto own = generator{random_}.fork();
-  if (life_ == 1 ? own.chance(all_.how.new_build_percent) : all_.log.is_in_use() && own.chance(60))
+  if (life_ == 1 ? own.chance(all_.how.new_build_percent)
+                 : all_.clusters.current().log.is_in_use() && own.chance(60))
     level_ = registry::newest_level;
 }
 
@@ -48,16 +98,47 @@ void process::start() {
     give_store(id);
     all_.note(id.value, name() + " has a blank store, of voter " + to_string(id));
   }
-  if (has_store())
-    all_.log.runs(store_id(), level_);
-  if (has_store()) {
-    all_.judge.hear(all_.durability.starts(store_->read().self, store_->read()));
-    voter_ = std::make_unique<voter_side>(all_, *this, *store_, random_.fork());
+  if (all_.how.joins) {
+    if (has_store() && all_.how.durable)
+      store_->open(random_.next());
+    node_ = std::make_unique<node_side>(all_, *this, random_.fork());
+    join_ =
+      std::make_unique<join_side>(all_, *this, has_store() ? &*store_ : nullptr, random_.fork());
+    join_->start();
+    return;
   }
+  cluster_ = &all_.clusters.current();
+  if (has_store())
+    make_voter(store_->read(), all_.voters);
   node_ = std::make_unique<node_side>(all_, *this, random_.fork());
   if (voter_)
     voter_->start();
   node_->start();
+}
+
+void process::enter(cluster_id cluster) {
+  all_.note(cluster.value, name() + " is in cluster " + to_string(cluster));
+  cluster_ = &all_.clusters.all().at(cluster);
+  all_.exclusion.set_scope(number_, cluster_->second ? "cluster " + to_string(cluster) + ": " : "");
+  node_->start();
+}
+
+void process::make_voter(const paxos::recovered& state, const paxos::configuration& founders) {
+  record().log.runs(state.self, level_);
+  all_.judge.hear(record().durability.starts(state.self, state));
+  voter_ = std::make_unique<voter_side>(all_, *this, *store_, state, founders, random_.fork());
+}
+
+void process::start_voter(const paxos::recovered& state, const paxos::configuration& founders) {
+  make_voter(state, founders);
+  voter_->start();
+}
+
+void process::log_names(const session::voters_now& voters) {
+  if (join_)
+    join_->log_names(voters);
+  else
+    hear_voters(voters);
 }
 
 void process::end_life() {
@@ -74,7 +155,11 @@ void process::end_life() {
   // The objects themselves go at the next event: one of them may be the caller.
   std::shared_ptr<voter_side> old_voter = std::move(voter_);
   std::shared_ptr<node_side> old_node = std::move(node_);
-  all_.events.after(duration{0}, [old_voter, old_node] {});
+  std::shared_ptr<join_side> old_join = std::move(join_);
+  all_.events.after(duration{0}, [old_voter, old_node, old_join] {});
+  if (old_join)
+    old_join->process_ended();
+  cluster_ = nullptr;
   postponed_.clear();
   all_.post.process_ended(number_);
   alive_ = false;
@@ -98,8 +183,9 @@ void process::lose_disk() {
 }
 
 void process::forget_store() {
+  if (auto* cluster = cluster_of_store())
+    cluster->durability.lost(store_id());
   lost_store_ = true;
-  all_.durability.lost(store_->read().self);
 }
 
 std::vector<voter_id> process::known_voter_ids() const {
@@ -176,6 +262,12 @@ bool process::mail_from(process_number from) {
   return true;
 }
 
+bool process::accepts(process_number from, cluster_id cluster) const {
+  return cluster == any_cluster
+         || (cluster_ != nullptr && cluster == cluster_->id
+             && (from == number_ || join_->is_linked(from)));
+}
+
 void process::receive(process_number from, const packet& what) {
   if (!alive_)
     return;
@@ -184,12 +276,14 @@ void process::receive(process_number from, const packet& what) {
       return name() + " <- p" + std::to_string(from) + " " + describe(*what);
     });
     if (const auto* x = std::get_if<session::paxos_frame>(what.get())) {
-      if (voter_)
+      if (voter_ && accepts(from, x->cluster))
         voter_->receive(*x);
     } else if (const auto* y = std::get_if<session::node_frame>(what.get())) {
-      if (voter_)
+      if (voter_ && accepts(from, y->cluster))
         voter_->receive(from, *y);
     } else if (const auto* z = std::get_if<session::voter_frame>(what.get())) {
+      if (!accepts(from, z->cluster))
+        return;
       if (z->to == node_->id())
         node_->receive(*z);
       else if (voter_)

@@ -8,6 +8,7 @@
 
 #include "libpaxtor/base/ids.hpp"
 #include "libpaxtor/base/random.hpp"
+#include "test/sim/join_side.hpp"
 #include "test/sim/model_store.hpp"
 #include "test/sim/node_side.hpp"
 #include "test/sim/sim_context.hpp"
@@ -29,8 +30,24 @@ public:
   process(const process&) = delete;
   process& operator=(const process&) = delete;
 
-  /// Gives it a blank store, with a voter id of its own (L5). REQUIRES: not alive.
-  void give_store(voter_id id);
+  /// Gives it a blank store, with a voter id of its own (L5), and perhaps the seed of a backup.
+  /// REQUIRES: not alive.
+  void give_store(voter_id id, backup_ptr restored_from = nullptr);
+
+  /// Ends the process, and replaces its store by an earlier copy. REQUIRES: has_store().
+  void put_back(paxos::recovered state, paxos::openings_note openings);
+
+  /// This life belongs to this cluster from now on, and its actors start.
+  void enter(cluster_id cluster);
+  /// Starts the roles of its voter. REQUIRES: it has entered a cluster.
+  void start_voter(const paxos::recovered& state, const paxos::configuration& founders);
+  /// Its own log names other voters than before.
+  void log_names(const session::voters_now& voters);
+
+  /// How long its disk takes for the next write.
+  [[nodiscard]] duration write_time(generator& random) const;
+  /// Call it when a write ends. An error of the disk is final: then the process ends.
+  [[nodiscard]] bool crash_if_disk_fails();
 
   /// Who votes, as far as this process knows: what its links' hellos tell it, and its own log.
   [[nodiscard]] const session::voters_now& known_voters() const { return known_voters_; }
@@ -77,6 +94,20 @@ public:
   [[nodiscard]] voter_side& voter() { return *voter_; }
   /// REQUIRES: has_store().
   [[nodiscard]] voter_id store_id() const { return store_->read().self; }
+  /// REQUIRES: has_store().
+  [[nodiscard]] const model_store& store() const { return *store_; }
+  [[nodiscard]] const backup_ptr& restored_from() const { return restored_from_; }
+  [[nodiscard]] bool has_old_copy() const { return has_store() && old_copy_; }
+  /// Null if it has no store, or one that has not formed.
+  [[nodiscard]] cluster_record* cluster_of_store() const;
+  /// The cluster of this life; not valid() while it joins.
+  [[nodiscard]] cluster_id cluster() const {
+    return cluster_ != nullptr ? cluster_->id : cluster_id{};
+  }
+  /// The checkers of that cluster. REQUIRES: it has entered one.
+  [[nodiscard]] cluster_record& record() const { return *cluster_; }
+  /// REQUIRES: alive(), in a run that joins.
+  [[nodiscard]] join_side& joining() { return *join_; }
   [[nodiscard]] node_side& node() { return *node_; }
   [[nodiscard]] std::string name() const { return "p" + std::to_string(number_); }
 
@@ -94,8 +125,8 @@ public:
   bool core = false;
   /// False: nothing may end this process; its store is in memory and must not be lost.
   [[nodiscard]] bool mortal() const { return all_.how.durable || may_lose_store || !has_store(); }
-  /// In runs that change the voters: whenever it has no store it is given a new one at its next
-  /// start, and is a standby of the cluster until it is made a voter (L6).
+  /// In runs that change the voters or join: whenever it has no store it is given a new one at its
+  /// next start, and is a standby of the cluster until it is made a voter (L6).
   bool stands_by = false;
 
   /// The highest feature level that the build of this life applies.
@@ -115,6 +146,10 @@ private:
   void end_life();
   void forget_store();
   void choose_build();
+  void make_voter(const paxos::recovered& state, const paxos::configuration& founders);
+  void on_durable(const paxos::write& what);
+  /// In runs that join, a frame counts only on a link, and within one cluster.
+  [[nodiscard]] bool accepts(process_number from, cluster_id cluster) const;
 
   sim_context& all_;
   process_number number_;
@@ -127,6 +162,10 @@ private:
   std::uint64_t life_ = 0;
   std::uint64_t level_ = 0;
   std::optional<model_store> store_;
+  backup_ptr restored_from_;
+  bool old_copy_ = false;
+  cluster_record* cluster_ = nullptr;
+  std::unique_ptr<join_side> join_;
   std::unique_ptr<voter_side> voter_;
   std::unique_ptr<node_side> node_;
   std::vector<postponed> postponed_;

@@ -15,6 +15,9 @@ class put_checker {
 public:
   void offered(const std::string& key, const std::string& value) { offered_[key].insert(value); }
 
+  /// A restored cluster may hold any value that was put in the cluster before it.
+  void inherit_offers(const put_checker& earlier) { offered_ = earlier.offered_; }
+
   /// A put of `key` was answered with `value`.
   [[nodiscard]] verdict stored(const std::string& key, const std::string& value);
 

@@ -1,5 +1,7 @@
 #include "test/sim/registry_checker.hpp"
 
+#include <cstdint>
+#include <limits>
 #include <variant>
 
 #include "test/sim/cases.hpp"
@@ -39,6 +41,28 @@ verdict registry_checker::applied(index at, const registry::command& what,
   if (names_.started_with_voters())
     if (auto bad = names_.placed(sessions_.hosts()))
       return bad;
+  keep_versions(at);
+  if (auto bad = told_.told(out.told, all_reaped))
+    return bad;
+  return locks_.settled(all_reaped);
+}
+
+void registry_checker::pause() {
+  locks_.pause(true);
+  // The registry places singletons meanwhile, but the models learn of it only from start orders.
+  reads_.skip("name ", index{std::numeric_limits<std::uint64_t>::max()});
+}
+
+verdict registry_checker::began(index at, const registry::outcome& out, bool all_reaped) {
+  if (!locks_.paused())
+    return out.effects.empty() ? verdict{} : wrong("effects", "a second `begin` has some");
+  locks_.pause(false);
+  reads_.skip("name ", at);
+  names_.forget_unstarted();
+  if (auto bad = effects(at, out))
+    return bad;
+  // These were placed earlier, among the hosts of that time.
+  (void)names_.placed({});
   keep_versions(at);
   if (auto bad = told_.told(out.told, all_reaped))
     return bad;
@@ -146,6 +170,8 @@ verdict registry_checker::effect_of(index at, const registry::effects_for& to,
                         return locks_.granted(at, {to.session, x.actor}, x);
                       },
                       [&](const registry::start_singleton& x) {
+                        if (locks_.paused())
+                          return wrong("new cluster", x.name.text() + " is started before `begin`");
                         return names_.started_by_order(at, to.session,
                                                        sessions_.find(to.session)->what, x);
                       },

@@ -26,6 +26,11 @@ public:
                                 const registry::outcome& out, bool all_reaped = true);
   void began_epoch(ballot by) { sessions_.began_epoch(by); }
 
+  /// B1: the cluster is new or restored. It grants nothing and starts nothing before `began`.
+  void pause();
+  /// The registry applied a `begin` entry at `at`, with this outcome.
+  [[nodiscard]] verdict began(index at, const registry::outcome& out, bool all_reaped = true);
+
   /// R6, R7: do the registry's own answers agree with the models?
   [[nodiscard]] verdict looks(const registry::machine& state) const;
   [[nodiscard]] verdict looks_at(const registry::machine& state, const std::string& key) const;

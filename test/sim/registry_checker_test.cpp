@@ -101,6 +101,31 @@ TEST_CASE("registry checker: a whole history is fine, and the registry agrees at
   CHECK(log.state.nothing_left());
 }
 
+TEST_CASE("registry checker: B1: a new cluster grants and starts with `begin`, and not before") {
+  log_of_one log;
+  auto one = log.open(101);
+  log.judged.pause();
+  const auto start = [&] { return resolve{log.from(one), name("s"), {"t", {}, {}, {}, {}}}; };
+  SUBCASE("a registry that does not wait") {
+    CHECK(rule(log.apply(log.wants(one, 1, "k"))) == "new cluster");
+    CHECK(rule(log.apply(start())) == "new cluster");
+  }
+  SUBCASE("one that waits") {
+    log.state.refound();
+    CHECK(!log.apply(log.wants(one, 1, "k")));
+    CHECK(!log.apply(start()));
+    outcome out;
+    log.state.begin_granting(paxtor::index{1000}, out);
+    SUBCASE("and then serves the waiter") {
+      CHECK(!log.judged.began(paxtor::index{1000}, out));
+      CHECK(!log.judged.looks_at(log.state, "\"k\""));
+    }
+    SUBCASE("and then forgets it") {
+      CHECK(rule(log.judged.began(paxtor::index{1000}, {})) == "first come, first served");
+    }
+  }
+}
+
 TEST_CASE("registry checker: a command that takes effect twice is found") {
   log_of_one log;
   auto one = log.open(101);

@@ -86,6 +86,9 @@ std::string summary(const stats& all, std::size_t findings, double seconds) {
          + n(all.fences) + " fences, " + n(all.messages_lost) + " of " + n(all.messages)
          + " messages lost\n";
   out += "operators: " + n(all.changes) + " changes of the voters, " + n(all.drains) + " drains\n";
+  out += "joining: " + n(all.clusters_founded) + " clusters founded, " + n(all.second_clusters)
+         + " beside another, " + n(all.restores) + " restores, " + n(all.old_copies)
+         + " old copies put back, " + n(all.stores_rejected) + " stores rejected\n";
   out += "checked: " + n(all.grants) + " grants (" + n(all.overlaps_exempted)
          + " overlaps of a frozen owner), " + n(all.requests) + " requests, " + n(all.slots_chosen)
          + " slots, " + n(all.images_compared) + " registry images, " + n(all.durability_checked)

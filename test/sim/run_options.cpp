@@ -25,9 +25,14 @@ generator generator_of(std::uint64_t seed) {
 
 std::string knobs_of(const run_options& options, knobs& out) {
   out = knobs::draw(generator_of(options.seed).fork());
+  // By the number and not by a draw, so that the seeds in seeds.txt stay the runs that they were.
+  out.joins = options.seed % 6 == 2 || options.seed % 6 == 3;
   for (const auto& [name, value] : options.differs.set)
     if (!out.set(name, value))
       return "no knob takes " + name + "=" + value + "; a trace begins with all of them";
+  // The founder must stay a voter, or the older cluster would not call it.
+  if (out.joins && out.grows)
+    out.change_every = {};
   return out.problem();
 }
 

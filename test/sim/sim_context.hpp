@@ -8,22 +8,20 @@
 #include <map>
 #include <string>
 #include <utility>
+#include <vector>
 
 #include "libpaxtor/base/ids.hpp"
 #include "libpaxtor/paxos/config.hpp"
 #include "libpaxtor/session/wire/lease_options.hpp"
-#include "test/sim/agreement_checker.hpp"
 #include "test/sim/checkers.hpp"
-#include "test/sim/durability_checker.hpp"
+#include "test/sim/cluster_records.hpp"
 #include "test/sim/event_queue.hpp"
 #include "test/sim/exclusion_checker.hpp"
 #include "test/sim/journal.hpp"
 #include "test/sim/knobs.hpp"
-#include "test/sim/log_witness.hpp"
 #include "test/sim/mail.hpp"
 #include "test/sim/network.hpp"
 #include "test/sim/outcome_checker.hpp"
-#include "test/sim/put_checker.hpp"
 #include "test/sim/schedule.hpp"
 #include "test/sim/stats.hpp"
 
@@ -40,10 +38,28 @@ inline constexpr duration thaw_grace = std::chrono::milliseconds{10};
   return "n" + std::to_string(number);
 }
 
+/// Where the node of this process listens.
+[[nodiscard]] inline std::string address_of(process_number number) {
+  return "p" + std::to_string(number) + ":1";
+}
+
+class process;
+
+/// In runs that join: what the operator gives the voters when they start.
+struct site_settings {
+  bool first_start = true;
+  std::uint64_t token_floor = 0;
+  /// The machines' time of day is a year behind that of the first cluster.
+  bool clocks_behind = false;
+  /// The backup that the next cluster is to start from; null: it starts blank.
+  backup_ptr restoring;
+};
+
 /// Where each id lives.
 struct directory {
   std::map<voter_id, process_number> voters;
   std::map<node_id, process_number> nodes;
+  std::vector<process*> processes;
 };
 
 struct sim_context {
@@ -79,10 +95,7 @@ struct sim_context {
   stats counts;
   exclusion_checker exclusion;
   outcome_checker outcomes;
-  put_checker puts;
-  agreement_checker agreement{{}};
-  durability_checker durability{agreement};
-  log_witness log{agreement};
+  cluster_records clusters;
   network net;
   mail_checker letters;
   mail post{events, net, how, letters};
@@ -93,13 +106,18 @@ struct sim_context {
   session::lease_options leases;
   paxos::timing times;
   paxos::limits bounds;
+  /// The first voters, in runs that start formed.
   paxos::configuration voters;
+  site_settings site;
 
   /// Called when a life of a process has ended.
   std::function<void(process_number)> process_ended = [](process_number) {};
 
   /// Called when a leader has seen a change of the voters decided, before it tells anybody.
   std::function<void()> voters_changed = [] {};
+
+  /// Called when a pledge or a formation has become durable in the store of this process.
+  std::function<void(process&, const paxos::write_formation&)> formation_stored;
 
   /// All faults have ended: actors come to an end and no new ones start.
   bool calm = false;

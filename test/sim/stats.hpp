@@ -21,6 +21,11 @@ struct stats {
   std::uint64_t forgeries = 0;
   std::uint64_t disk_errors = 0;
   std::uint64_t disks_lost = 0;
+  std::uint64_t clusters_founded = 0;
+  std::uint64_t second_clusters = 0;
+  std::uint64_t restores = 0;
+  std::uint64_t old_copies = 0;
+  std::uint64_t stores_rejected = 0;
   std::uint64_t changes = 0;
   std::uint64_t drains = 0;
   std::uint64_t fences = 0;
@@ -58,6 +63,11 @@ struct stats {
     f("forgeries", self.forgeries);
     f("disk_errors", self.disk_errors);
     f("disks_lost", self.disks_lost);
+    f("clusters_founded", self.clusters_founded);
+    f("second_clusters", self.second_clusters);
+    f("restores", self.restores);
+    f("old_copies", self.old_copies);
+    f("stores_rejected", self.stores_rejected);
     f("changes", self.changes);
     f("drains", self.drains);
     f("fences", self.fences);

@@ -4,6 +4,8 @@ namespace paxtor::sim {
 
 verdict versions::answered(const std::string& what, const std::string& state, index oldest,
                            index newest, const std::string& before_all) {
+  if (oldest < skip_until_ && what.starts_with(skipped_))
+    return {};
   ++checked_;
   const auto& all = all_[what];
   // The version that was in force at `oldest`, then each later one.

@@ -25,6 +25,12 @@ public:
       all.emplace_back(at, std::move(state));
   }
 
+  /// Questions that begin with `prefix` are not judged if they may tell a state before `until`.
+  void skip(std::string prefix, index until) {
+    skipped_ = std::move(prefix);
+    skip_until_ = until;
+  }
+
   /// Entries up to here took effect, and somebody was told.
   void told(index upto) { told_ = std::max(told_, upto); }
 
@@ -43,6 +49,8 @@ public:
 
 private:
   index told_;
+  std::string skipped_;
+  index skip_until_;
   std::map<std::string, std::vector<std::pair<index, std::string>>> all_;
   /// The oldest entry after which the last answer was true.
   std::map<std::string, index> seen_;

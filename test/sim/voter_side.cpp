@@ -11,14 +11,23 @@ namespace paxtor::sim {
 
 using namespace std::chrono_literals;
 
-voter_side::voter_side(sim_context& all, process& home, model_store& store, generator random)
-    : all_(all), home_(home), store_(store), random_(random), id_(store.read().self) {
+voter_side::voter_side(sim_context& all, process& home, model_store& store,
+                       const paxos::recovered& state, const paxos::configuration& founders,
+                       generator random)
+    : all_(all),
+      home_(home),
+      cluster_(home.record()),
+      store_(store),
+      random_(random),
+      id_(state.self) {
   auto leases = all_.leases;
-  leases.founding = {.level = home_.level(), .first_start = true};
+  leases.founding = {.level = home_.level(),
+                     .first_start = all_.site.first_start,
+                     .token_floor = all_.site.token_floor};
   voter_ = std::make_unique<ground::voter>(
-    store_.read(), all_.voters, all_.times, all_.bounds, leases, random_.fork(), home_.read_clock(),
+    state, founders, all_.times, all_.bounds, leases, random_.fork(), home_.read_clock(),
     all_.how.effect_bytes, ground::turns{random_.fork(), all_.how.late_turn_percent});
-  voter_->introduce(node_name(home_.number()), home_.name() + ":1");
+  voter_->introduce(node_name(home_.number()), address_of(home_.number()));
   voter_->ask_of(home_.known_voter_ids());
 }
 
@@ -34,7 +43,7 @@ void voter_side::tick() {
 }
 
 /// Clocks of different machines differ, now and then by a year; one in sixteen tells none, as a
-/// build before there was a time.
+/// build before there was a time. In runs that join they are right to within 100 ms, as B2 needs.
 std::uint64_t voter_side::time_of_day() const {
   constexpr std::uint64_t begin = 1'800'000'000'000;
   constexpr std::uint64_t year = std::uint64_t{365} * 24 * 3600 * 1000;
@@ -42,10 +51,13 @@ std::uint64_t voter_side::time_of_day() const {
   drawn.mix(home_.number());
   drawn.mix(id_.value);
   const auto draw = drawn.value();
-  if (draw % 16 == 0)
-    return 0;
   const auto passed =
     std::chrono::duration_cast<std::chrono::milliseconds>(all_.events.now().time_since_epoch());
+  if (all_.how.joins)
+    return begin + static_cast<std::uint64_t>(passed.count()) + draw % 100
+           - (all_.site.clocks_behind ? year : 0);
+  if (draw % 16 == 0)
+    return 0;
   return begin + static_cast<std::uint64_t>(passed.count())
          + (draw % 16 == 1 ? year : (draw >> 8) % 200'000);
 }
@@ -76,24 +88,26 @@ void voter_side::watch_log() {
     const auto where = judged_upto_.next();
     // What came as a snapshot is judged by its image.
     if (const auto* value = learner.value_of(where))
-      all_.judge.hear(all_.agreement.decided(id_, where, *value));
+      all_.judge.hear(cluster_.agreement.decided(id_, where, *value));
   }
-  if (learner.voters_since() > home_.known_voters().since) {
-    home_.hear_voters({learner.voters_since(), learner.voters()});
-    if (leads())
-      all_.voters_changed();
-  }
+  if (told_.known() && learner.voters_since() == told_.since)
+    return;
+  told_ = {learner.voters_since(), learner.voters()};
+  const bool news = told_.since > home_.known_voters().since;
+  home_.log_names(told_);
+  if (news && leads())
+    all_.voters_changed();
 }
 
 void voter_side::drain() {
   auto out = voter_->take_output();
   watch_log();
-  all_.judge.hear(all_.log.judged().told().told_by(id_, out.events));
+  all_.judge.hear(cluster_.log.judged().told().told_by(id_, out.events));
   for (auto& sent : out.send) {
     if (const auto* taught = std::get_if<paxos::learned_values>(&sent.what)) {
       auto where = taught->first;
       for (const auto& value : taught->values) {
-        all_.judge.hear(all_.agreement.decided(id_, where, value));
+        all_.judge.hear(cluster_.agreement.decided(id_, where, value));
         where = where.next();
       }
     }
@@ -101,23 +115,23 @@ void voter_side::drain() {
       auto place = all_.where.voters.find(to);
       if (place != all_.where.voters.end())
         all_.net.send(home_.number(), place->second,
-                      session::paxos_frame{cluster_id{1}, id_, to, sent.to_role, sent.what});
+                      session::paxos_frame{cluster_.id, id_, to, sent.to_role, sent.what});
     }
   }
   if (leads() && !out.to_nodes.empty())
-    all_.log.reads().told(last_index());
+    cluster_.log.reads().told(last_index());
   for (auto& sent : out.to_nodes) {
     auto route = routes_.find(sent.node);
     if (route != routes_.end())
       all_.net.send(home_.number(), route->second,
-                    session::voter_frame{cluster_id{1}, id_, sent.node, std::move(sent.what)});
+                    session::voter_frame{cluster_.id, id_, sent.node, std::move(sent.what)});
   }
   for (auto& sent : out.to_voters) {
     auto place = all_.where.voters.find(sent.voter);
     if (place != all_.where.voters.end())
       all_.net.send(
         home_.number(), place->second,
-        session::node_frame{cluster_id{1}, home_.node().id(), voter_id{}, std::move(sent.what)});
+        session::node_frame{cluster_.id, home_.node().id(), voter_id{}, std::move(sent.what)});
   }
   for (auto& request : out.relays) {
     auto leader = all_.where.voters.find(request.leader);
@@ -140,13 +154,10 @@ void voter_side::write_next() {
     return;
   writing_ = true;
   store_.begin_sync(all_.how.group_commit ? std::numeric_limits<std::size_t>::max() : 1);
-  auto takes = std::min(draw(random_, all_.how.write_min, all_.how.write_max) * home_.disk_slowness,
-                        all_.how.ttl * 4);
-  home_.later(takes, [this] {
+  home_.later(home_.write_time(random_), [this] {
     writing_ = false;
-    // An error is final: nothing may be assumed of what was written, so the voter stops.
-    if (home_.disk != disk_health::fine)
-      return home_.crash(home_.disk == disk_health::full ? "its disk is full" : "its disk fails");
+    if (home_.crash_if_disk_fails())
+      return;
     // L1: durability is told after the fact, here and nowhere else.
     voter_->persisted(home_.read_clock(), store_.complete_sync());
     drain();
@@ -159,7 +170,8 @@ void voter_side::watch_registry() {
     return;
   watched_ = last;
   if (picked_for_images(last))
-    all_.judge.hear(all_.agreement.image(id_, last, digest_of(voter_->machine().image().view())));
+    all_.judge.hear(
+      cluster_.agreement.image(id_, last, digest_of(voter_->machine().image().view())));
 }
 
 } // namespace paxtor::sim

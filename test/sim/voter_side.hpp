@@ -16,7 +16,8 @@ class process;
 /// carries out what it wants done. Passes answers back to nodes whose requests it passed on.
 class voter_side {
 public:
-  voter_side(sim_context& all, process& home, model_store& store, generator random);
+  voter_side(sim_context& all, process& home, model_store& store, const paxos::recovered& state,
+             const paxos::configuration& founders, generator random);
 
   void start();
 
@@ -47,6 +48,7 @@ private:
 
   sim_context& all_;
   process& home_;
+  cluster_record& cluster_;
   model_store& store_;
   generator random_;
   voter_id id_;
@@ -58,6 +60,8 @@ private:
   bool late_ = false;
   index watched_;
   slot judged_upto_;
+  /// The voters that the process was last told of.
+  session::voters_now told_;
 };
 
 } // namespace paxtor::sim

@@ -46,7 +46,10 @@ world::world(const run_options& options, const knobs& how)
       guardian_(all_, processes_, random_.fork()),
       faults_(all_, processes_, links_, guardian_, random_.fork()),
       hearsay_(all_, processes_, random_.fork()),
-      operator_(all_, processes_, random_.fork()) {
+      operator_(all_, processes_, random_.fork()),
+      // Not from random_, so that runs that start formed draw as if there were no joining.
+      site_(all_, processes_, generator_of(~options.seed)),
+      store_faults_(all_, processes_, site_, generator_of(~options.seed).fork()) {
   all_.story.keep(options.keep_lines);
   all_.story.follow(options.follow);
   build();
@@ -62,26 +65,24 @@ void world::build() {
     auto rate = own.between(1'000'000 - how.clock_skew_ppm, 1'000'000 + how.clock_skew_ppm);
     processes_.push_back(
       std::make_unique<process>(all_, i, skewed_clock{offset, rate}, own.fork()));
+    all_.where.processes.push_back(processes_.back().get());
   }
   auto may_be_lost = how.voters - (how.voters / 2 + 1);
-  for (process_number i = 0; i < how.voters; ++i) {
-    auto id = ids.make_id<voter_id>();
-    all_.voters.members.push_back({id, node_name(i), processes_[i]->name() + ":1"});
-    processes_[i]->give_store(id);
-  }
   for (process_number i = 0; i < processes_.size(); ++i) {
     auto& p = *processes_[i];
     p.may_lose_store = i < may_be_lost;
     p.core = how.loses_stores() && i >= may_be_lost && i < how.voters;
     p.stands_by = how.change_every != duration{} && i < how.voters + how.standbys;
   }
+  if (how.joins)
+    prepare_joining();
+  else
+    give_formed_stores(ids);
   for (const auto& p : processes_)
     all_.note(p->number(), p->name() + " is node " + node_name(p->number())
                              + (p->has_store() ? ", voter " + to_string(p->store_id()) : "")
                              + ", its clock's rate is " + std::to_string(p->clock().rate())
                              + " ppm");
-  all_.agreement = agreement_checker{all_.voters};
-  all_.log.founded_by(all_.voters);
   all_.process_ended = [this](process_number which) { faults_.process_ended(*processes_[which]); };
   all_.voters_changed = [this] { faults_.voters_changed(); };
   all_.net.attach([this](process_number to, process_number from, const packet& what) {
@@ -97,6 +98,29 @@ void world::build() {
     });
 }
 
+void world::give_formed_stores(generator ids) {
+  for (process_number i = 0; i < all_.how.voters; ++i) {
+    auto id = ids.make_id<voter_id>();
+    all_.voters.members.push_back({id, node_name(i), address_of(i)});
+    processes_[i]->give_store(id);
+  }
+  all_.clusters.make_current(all_.clusters.add(any_cluster, all_.voters, nullptr));
+}
+
+void world::prepare_joining() {
+  all_.site.first_start = all_.how.first_start;
+  for (auto& p : processes_) {
+    p->stands_by = p->number() < all_.how.voters + all_.how.standbys;
+    p->may_lose_store = p->may_lose_store && !all_.how.grows;
+  }
+  all_.formation_stored = [this](process& at, const paxos::write_formation& formation) {
+    if (formation.formed)
+      site_.store_formed(at, formation);
+    else
+      store_faults_.store_pledged();
+  };
+}
+
 void world::run() {
   unrest(options_.steps);
   if (!all_.judge.closed())
@@ -106,8 +130,12 @@ void world::run() {
 
 void world::unrest(std::uint64_t steps) {
   all_.events.after(random_.chance(50) ? all_.how.ttl : duration{0}, [this] { faults_.start(); });
-  if (all_.how.change_every != duration{})
+  if (all_.how.joins) {
+    site_.start();
+    store_faults_.start();
+  } else if (all_.how.change_every != duration{}) {
     hearsay_.start();
+  }
   operator_.start();
   while (!all_.judge.closed() && all_.events.executed() < steps && !all_.events.empty())
     all_.events.run_next();
@@ -168,6 +196,8 @@ std::string world::held_keys(const registry::machine& state) const {
 }
 
 std::string world::missing_progress() {
+  if (auto outside = all_.how.joins ? site_.missing() : ""; !outside.empty())
+    return outside;
   auto* first = leader();
   if (first == nullptr)
     return "no voter leads";
@@ -245,16 +275,18 @@ std::string world::missing_agreement() {
 }
 
 std::string world::missing_values() {
+  auto& cluster = all_.clusters.current();
   for (auto& p : processes_) {
     if (!p->votes())
       continue;
     const auto& learner = p->voter().get().get_learner();
-    if (auto short_of = all_.durability.at_rest(p->voter().id(), learner.decided_upto()))
+    if (auto short_of = cluster.durability.at_rest(p->voter().id(), learner.decided_upto()))
       return short_of->what;
-    for (const auto& [key, value] : all_.puts.answered_values()) {
+    for (const auto& [key, value] : cluster.puts.answered_values()) {
       const auto found =
         p->voter().get().machine().ask(registry::query_get{kept_bucket, term::from_canonical(key)});
-      all_.judge.hear(all_.puts.answered(key, found.has_value(), found ? found->value : "", true));
+      all_.judge.hear(
+        cluster.puts.answered(key, found.has_value(), found ? found->value : "", true));
     }
   }
   return {};
@@ -265,7 +297,7 @@ std::string world::missing_leave() {
     // The watchdog may have ended it on its way out; it was started again, and is to leave as well.
     if (p->alive() && !p->node().leaving())
       p->leave();
-    if (!p->alive() || !p->node().left())
+    if (!p->alive() || !p->node().left() || !p->cluster().valid())
       return p->name() + " does not get to leave";
   }
   for (auto& p : processes_) {
@@ -289,17 +321,19 @@ void world::count() {
   c.grants = all_.exclusion.grants();
   c.overlaps_exempted = all_.exclusion.overlaps_exempted();
   c.requests = all_.outcomes.asked_count();
-  c.changes = all_.agreement.configurations() - 1;
-  c.slots_chosen = all_.agreement.slots_chosen();
-  c.images_compared = all_.agreement.images_compared();
-  c.durability_checked = all_.durability.checked();
-  c.puts_checked = all_.puts.checked();
-  c.entries_judged = all_.log.judged().applied_count();
-  c.answers_checked = all_.log.judged().reads().checked();
+  for (const auto& [id, cluster] : all_.clusters.all()) {
+    c.changes += cluster.agreement.configurations() - 1;
+    c.slots_chosen += cluster.agreement.slots_chosen();
+    c.images_compared += cluster.agreement.images_compared();
+    c.durability_checked += cluster.durability.checked();
+    c.puts_checked += cluster.puts.checked();
+    c.entries_judged += cluster.log.judged().applied_count();
+    c.answers_checked += cluster.log.judged().reads().checked();
+    c.deadlocks += cluster.log.judged().deadlocks();
+  }
   c.messages_to_names = all_.letters.handled_count();
   c.outcomes_unknown = all_.letters.unknown_count();
   c.refused_by_names = all_.letters.refused_count();
-  c.deadlocks = all_.log.judged().deadlocks();
 }
 
 run_result run(const run_options& options) {

@@ -12,6 +12,8 @@
 #include "test/sim/operator_model.hpp"
 #include "test/sim/run_options.hpp"
 #include "test/sim/sim_context.hpp"
+#include "test/sim/site_operator.hpp"
+#include "test/sim/store_faults.hpp"
 
 namespace paxtor::sim {
 
@@ -56,6 +58,8 @@ public:
 
 private:
   void build();
+  void give_formed_stores(generator ids);
+  void prepare_joining();
   void unrest(std::uint64_t steps);
   void calm();
   /// Runs until `missing` says nothing is missing, at most `limit`.
@@ -80,6 +84,8 @@ private:
   faults faults_;
   hearsay hearsay_;
   operator_model operator_;
+  site_operator site_;
+  store_faults store_faults_;
 };
 
 } // namespace paxtor::sim

@@ -96,6 +96,46 @@ TEST_CASE("world: runs do what they are for") {
   CHECK(all.messages_lost > 100);
 }
 
+TEST_CASE("world: runs that join lose their stores in each way, and recover") {
+  install_check_handler();
+  run_options options;
+  options.steps = 10'000;
+  auto& set = options.differs.set;
+  set = {{"joins", "1"},           {"durable", "1"},
+         {"voters", "3"},          {"wipe_weight", "0"},
+         {"old_copy_weight", "0"}, {"refound_weight", "0"},
+         {"restore_weight", "0"},  {"grows", "0"}};
+  const auto happens = [&options](auto&& happened) {
+    for (options.seed = 1; options.seed <= 100; ++options.seed) {
+      const auto result = run(options);
+      INFO("seed ", options.seed, ": ", explain(result, "paxtor-sim"));
+      CHECK(!result.found);
+      if (happened(result.counts))
+        return true;
+    }
+    return false;
+  };
+  SUBCASE("founded again") {
+    set.emplace_back("refound_weight", "1");
+    CHECK(happens([](const stats& seen) { return seen.clusters_founded > 1 && seen.grants > 0; }));
+  }
+  SUBCASE("restored from a restored cluster") {
+    set.emplace_back("restore_weight", "1");
+    CHECK(happens([](const stats& seen) { return seen.restores > 1; }));
+  }
+  SUBCASE("an old copy") {
+    set.emplace_back("old_copy_weight", "1");
+    CHECK(
+      happens([](const stats& seen) { return seen.old_copies > 0 && seen.stores_rejected > 0; }));
+  }
+  SUBCASE("a second cluster") {
+    set.emplace_back("grows", "1");
+    set.emplace_back("wipe_weight", "1");
+    CHECK(happens(
+      [](const stats& seen) { return seen.second_clusters > 0 && seen.stores_rejected > 0; }));
+  }
+}
+
 TEST_CASE("world: knobs keep within their bounds, and every kind of cluster comes up") {
   bool sizes[8] = {};
   bool memory = false;

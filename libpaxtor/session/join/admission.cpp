@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "libpaxtor/base/canary.hpp"
 #include "libpaxtor/base/codec.hpp"
 
 namespace paxtor::session {
@@ -129,7 +130,7 @@ std::vector<join_effect> admission::take_output(time_point now) {
 }
 
 void admission::start_if_allowed(time_point now) {
-  if (started_ || rejected_ || !gate_.open(now))
+  if (started_ || rejected_ || (!gate_.open(now) && !canary("RESTARTED_STORES_VOTE_AT_ONCE")))
     return;
   started_ = true;
   auto state = std::exchange(state_, nullptr);
