@@ -2,6 +2,7 @@
 
 #include <caf/all.hpp>
 
+#include <paxtor/admin.hpp>
 #include <paxtor/message_type.hpp>
 
 #include "tools/lock_runner/guard.hpp"
@@ -39,6 +40,24 @@ caf::behavior singleton(caf::event_based_actor* self, std::string name, const li
   };
 }
 
+/// An operator's order for one of the singletons, of a kind that depends on `number`. The faults
+/// decide whether it is refused, so only an answer is required.
+void give_order(caf::event_based_actor* self, const cluster& api, std::uint64_t number,
+                std::uint64_t names, const std::function<void()>& done) {
+  const admin operate{api};
+  const auto name = "name-" + std::to_string(number / 4 % names);
+  const auto failed = [done](const caf::error&) { done(); };
+  const auto answered = [done](const control_report&) { done(); };
+  if (number % 4 == 0)
+    operate.restart_singleton(self, name).then(answered, failed);
+  else if (number % 4 == 1)
+    operate.move_singleton(self, name, api.node_name()).then(answered, failed);
+  else if (number % 4 == 2)
+    operate.stop_singleton(self, name).then(answered, failed);
+  else
+    operate.rebalance(self).then([done](const rebalance_report&) { done(); }, failed);
+}
+
 } // namespace
 
 void add_singleton_type(caf::actor_system_config& config, const line_writer& write) {
@@ -50,7 +69,12 @@ void add_singleton_type(caf::actor_system_config& config, const line_writer& wri
 }
 
 caf::actor singleton_of(const cluster& api, const std::string& name) {
-  return api.name(name, singleton_type, caf::make_message(name));
+  name_options options;
+  options.always_on = name.ends_with('1');
+  options.start_on_demand = name.ends_with('2');
+  if (name.ends_with('3'))
+    options.idle_timeout = std::chrono::milliseconds{50};
+  return api.name(name, singleton_type, caf::make_message(name), options);
 }
 
 struct callers::shared {
@@ -81,7 +105,12 @@ callers::callers(tools::client& node, int how_many, int names, std::chrono::mill
         self->quit();
         return;
       }
-      const auto& whom = load->singletons[load->next++ % load->singletons.size()];
+      constexpr std::uint64_t order_every = 23;
+      const auto turn = load->next++;
+      if (turn % order_every == order_every - 1)
+        return give_order(self, load->node.api(), turn / order_every, load->singletons.size(),
+                          [=] { self->delayed_send(self, load->rest, next_atom::value); });
+      const auto& whom = load->singletons[turn % load->singletons.size()];
       // R8: without a time-out. One that is never answered is busy for ever, which a calm finds.
       self->request(whom, caf::infinite, call_atom::value)
         .then(

@@ -1,12 +1,17 @@
 #include "test/storm/trials.hpp"
 
+#include <algorithm>
 #include <filesystem>
 #include <fstream>
 #include <stdexcept>
 #include <thread>
 #include <vector>
 
+#include <unistd.h>
+
 #include <caf/all.hpp>
+
+#include <paxtor/admin.hpp>
 #include <paxtor/singleton_context.hpp>
 
 #include "test/storm/singleton.hpp"
@@ -41,10 +46,17 @@ using retire_atom = paxtor::detail::atom<"retire">;
 /// They stay, so the faults of the next unrest move hundreds at once.
 constexpr int crowd_size = 1000;
 
-/// Its constructor waits for as long as the file `gate` exists.
+std::string not_in_this_process() {
+  return "not in " + std::to_string(getpid());
+}
+
+/// Its constructor waits for as long as the file `gate` exists. It throws in the process that
+/// `gate` names as not_in_this_process does.
 class trial_singleton final : public caf::event_based_actor {
 public:
   trial_singleton(caf::actor_config& cfg, const std::string& gate) : caf::event_based_actor(cfg) {
+    if (gate == not_in_this_process())
+      throw std::runtime_error{gate};
     while (std::filesystem::exists(gate))
       std::this_thread::sleep_for(5ms);
   }
@@ -72,6 +84,18 @@ private:
 
 /// A trial throws std::runtime_error if it gets no answer, std::logic_error if it gets a wrong one.
 class trials {
+  template <class Report>
+  Report ask(const auto& request) {
+    const caf::scoped_actor self{node_.system()};
+    Report result;
+    caf::error problem;
+    request(self).receive([&](const Report& told) { result = told; },
+                          [&](caf::error& why) { problem = std::move(why); });
+    if (problem)
+      throw std::runtime_error{paxtor::describe(problem)};
+    return result;
+  }
+
 public:
   trials(tools::client& node, std::string gate, std::chrono::milliseconds patience)
       : node_(node), gate_(std::move(gate)), deadline_(tools::boot_now() + patience) {}
@@ -151,6 +175,54 @@ public:
         now.joined && now.dropped_messages == before.dropped_messages)
       throw std::logic_error{"the request that was dropped is not counted"};
     caf::anon_send(slow, retire_atom::value);
+  }
+
+  void failed_start_goes_elsewhere() {
+    const auto members = ask<member_list>([&](auto& self) { return node_.api().members(self); });
+    if (std::ranges::count_if(members.members, [](auto& x) { return !x.types.empty(); }) < 2)
+      return;
+    for (int i = 0; i < 10; ++i) {
+      const auto whom = handle(fresh_name(), not_in_this_process());
+      call(whom);
+      caf::anon_send(whom, retire_atom::value);
+    }
+  }
+
+  void always_on_comes_back() {
+    const auto name = fresh_name();
+    const auto whom = handle(name, {}, {.always_on = true});
+    const auto runs_after = [&](std::uint64_t token) {
+      for (;; std::this_thread::sleep_for(std::min(left(), 50ms))) {
+        const auto why = ask<lock_report>([&](auto& self) { return node_.api().why(self, name); });
+        if (const auto& now = why.singleton;
+            now && now->state == singleton_state::running && now->token > token)
+          return now->token;
+      }
+    };
+    const auto first = runs_after(0);
+    call(whom);
+    caf::anon_send(whom, retire_atom::value);
+    runs_after(first);
+    ask<control_report>([&](auto& self) { return admin{node_.api()}.stop_singleton(self, name); });
+  }
+
+  /// As an operator would: hosts that go silent one after the other can cause a quarantine (R9).
+  void lift_quarantines() {
+    list_options page{.limit = 1000};
+    do {
+      const auto found =
+        ask<name_list>([&](auto& self) { return node_.api().list_names(self, page); });
+      for (const auto& one : found.names) {
+        if (one.state != singleton_state::quarantined)
+          continue;
+        // Another worker may have lifted it already.
+        const caf::scoped_actor self{node_.system()};
+        admin{node_.api()}
+          .lift_quarantine(self, nlohmann::json::parse(one.name), {left()})
+          .receive([](const control_report&) {}, [](const caf::error&) {});
+      }
+      page.after = found.next;
+    } while (!page.after.empty());
   }
 
   void unknown_type_is_named() {
@@ -234,6 +306,14 @@ void add_trial_type(caf::actor_system_config& config) {
   paxtor::add_actor_type<trial_singleton, std::string>(config, "trial");
 }
 
+void lift_quarantines(tools::client& node, std::chrono::milliseconds patience) {
+  try {
+    trials{node, {}, patience}.lift_quarantines();
+  } catch (const std::runtime_error&) {
+    // The probe that follows reports what does not answer.
+  }
+}
+
 void run_trials(tools::client& node, const std::string& gate, std::chrono::milliseconds patience,
                 nlohmann::json& report) {
   trials all{node, gate, patience};
@@ -243,6 +323,8 @@ void run_trials(tools::client& node, const std::string& gate, std::chrono::milli
         {"a singleton that crashes", &trials::next_message_starts_anew},
         {"a singleton that is restarted", &trials::restarts_back_off},
         {"a singleton that is passivated", &trials::passivation_loses_nothing},
+        {"a failed start", &trials::failed_start_goes_elsewhere},
+        {"an always-on singleton", &trials::always_on_comes_back},
         {"a slow constructor", &trials::slow_constructor_holds_up_nobody}}) {
     try {
       (all.*trial)();

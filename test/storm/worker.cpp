@@ -81,6 +81,7 @@ private:
     }
     if (op != "probe")
       return counts();
+    lift_quarantines(node_, std::chrono::milliseconds{order["patience_ms"].get<int>()});
     auto result = probe(node_, order);
     if (result["failed"].empty())
       run_trials(node_, args_.records + ".gate",
