@@ -262,6 +262,8 @@ void actor_model::process_ended() {
 void actor_model::use_name(generator own) {
   auto number = own.below(all_.how.names);
   auto spec = spec_of(own.chance(3) ? number + 1 : number);
+  if (all_.how.order_every != duration{} && own.chance(70))
+    spec.activate = static_cast<registry::activation>((number + 2) % 3);
   names_.use(singleton_name(number), spec, own);
 }
 

@@ -195,6 +195,10 @@ knobs knobs::draw(generator random) {
   if ((k.change_every != duration{} || !k.loses_stores()) && random.chance(70))
     k.new_build_percent = static_cast<unsigned>(random.chance(50) ? 100 : random.between(1, 90));
   draw_joining(random, k);
+  if (k.new_build_percent != 0 && random.chance(60)) {
+    k.order_every = sim::draw(random, 100ms, 2s);
+    k.poison_percent = static_cast<unsigned>(random.chance(50) ? random.between(1, 100) : 0);
+  }
   return k;
 }
 

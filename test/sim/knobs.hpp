@@ -80,6 +80,12 @@ struct knobs {
   /// Mean time between two drains (or their end) that an operator wants; zero: none.
   duration drain_every{};
 
+  /// Mean time between two orders of an operator for singletons. Zero: none, and no singleton is
+  /// always on or starts on demand.
+  duration order_every{};
+  /// Of the starts of the first name, so many crash their process soon after (R9).
+  unsigned poison_percent = 0;
+
   // What actors do.
   duration spawn_every{};
   unsigned actors_per_node = 0;
@@ -218,6 +224,8 @@ void knobs::each(Self& self, F&& f) {
   f("old_copy_weight", self.old_copy_weight);
   f("refound_weight", self.refound_weight);
   f("restore_weight", self.restore_weight);
+  f("order_every_us", self.order_every);
+  f("poison_percent", self.poison_percent);
   f("salt", self.salt);
 }
 

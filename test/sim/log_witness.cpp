@@ -74,8 +74,11 @@ verdict log_witness::apply(const paxos::entry& what) {
     return bad;
   if (what.kind == paxos::entry_kind::begin && level() == 0)
     return wrong("level", "entry " + to_string(last_) + " is a `begin`, and the level is 0");
-  if (what.kind == paxos::entry_kind::begin)
+  if (what.kind == paxos::entry_kind::begin) {
+    if (auto bad = supervision_.began(result))
+      return bad;
     return judged_.began(last_, result, !state_.has_to_reap());
+  }
   if (registry::awaits_begin(state_.standing().phase))
     judged_.pause();
   if (what.kind == paxos::entry_kind::epoch) {
@@ -90,6 +93,9 @@ verdict log_witness::apply(const paxos::entry& what) {
     return {};
   if (auto bad = judged_.applied(last_, done, result, !state_.has_to_reap()))
     return bad;
+  if (level() > 0)
+    if (auto bad = supervision_.applied(done, result, judged_.sessions()))
+      return bad;
   // R7; now and then, since it costs more than the entry.
   if (const auto& key = judged_.last_key(); !key.empty() && draw_of(last_) % 4 == 1)
     return judged_.looks_at(state_, key);
@@ -109,6 +115,9 @@ verdict log_witness::look() {
   const auto draw = draw_of(last_);
   if (draw % 8 == 2)
     if (auto bad = judged_.looks(state_))
+      return bad;
+  if (draw % 4 == 3)
+    if (auto bad = supervision_.looks(state_, judged_.sessions()))
       return bad;
   if (!picked_for_images(last_))
     return {};

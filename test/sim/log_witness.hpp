@@ -10,6 +10,7 @@
 #include "test/sim/agreement_checker.hpp"
 #include "test/sim/finding.hpp"
 #include "test/sim/registry_checker.hpp"
+#include "test/sim/supervision_checker.hpp"
 
 namespace paxtor::sim {
 
@@ -65,6 +66,7 @@ private:
   agreement_checker& log_;
   registry::machine state_;
   registry_checker judged_;
+  supervision_checker supervision_;
   slot upto_;
   index last_;
   paxos::configuration voters_;

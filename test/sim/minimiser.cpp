@@ -31,6 +31,8 @@ const calmer all_calmer[] = {
   {"wipe_weight", "0"},
   {"change_every_us", "0"},
   {"drain_every_us", "0"},
+  {"order_every_us", "0"},
+  {"poison_percent", "0"},
   {"standbys", "0"},
   {"clients", "0"},
   {"clients", "1"},

@@ -10,6 +10,13 @@ std::string place_of(session_id host, token grant) {
   return "session " + to_string(host) + " token " + to_string(grant);
 }
 
+bool votes(const registry::open_session& host) {
+  const auto label = host.labels.find("paxtor.votes");
+  return label != host.labels.end() && label->second == "yes";
+}
+
+} // namespace
+
 bool can_host(const registry::open_session& host, const registry::singleton_spec& what) {
   return std::find(host.types.begin(), host.types.end(), what.type) != host.types.end()
          && std::all_of(what.labels.begin(), what.labels.end(), [&](const auto& label) {
@@ -17,13 +24,6 @@ bool can_host(const registry::open_session& host, const registry::singleton_spec
               return has != host.labels.end() && has->second == label.second;
             });
 }
-
-bool votes(const registry::open_session& host) {
-  const auto label = host.labels.find("paxtor.votes");
-  return label != host.labels.end() && label->second == "yes";
-}
-
-} // namespace
 
 verdict name_model::started_by_order(index at, session_id to, const registry::open_session& host,
                                      const registry::start_singleton& what) {
@@ -45,7 +45,7 @@ verdict name_model::started_by_order(index at, session_id to, const registry::op
                  name + " is started at " + place_of(to, what.grant) + ", which has no room");
   all_[name] = {to, what.grant, {}};
   touched_.insert(name);
-  if (moving_.erase(name) == 0 && votes(host))
+  if (moving_.erase(name) == 0 && !failed_.contains(name) && votes(host))
     with_voters_.push_back(what);
   return {};
 }
@@ -62,8 +62,10 @@ verdict name_model::placed(const std::vector<const registry::open_session*>& hos
 
 void name_model::runs(session_id host, const term& name, token grant, local_actor_id actor) {
   auto i = all_.find(name.text());
-  if (i != all_.end() && i->second.host == host && i->second.grant == grant)
+  if (i != all_.end() && i->second.host == host && i->second.grant == grant) {
     i->second.actor = actor;
+    failed_.erase(i->first);
+  }
 }
 
 void name_model::ended(session_id host, const term& name, token grant) {

@@ -17,6 +17,10 @@ namespace paxtor::sim {
 /// What a name or an entry that is not there is said to be.
 inline constexpr const char* nothing_there = "nothing";
 
+/// Whether the node has the type and the labels.
+[[nodiscard]] bool can_host(const registry::open_session& host,
+                            const registry::singleton_spec& what);
+
 /// Where the log says that singletons are: each name is started only after its end before is an
 /// entry, on a node that can host it (R5), and nobody is sent to another place. Naive, and written
 /// apart from the registry.
@@ -29,6 +33,8 @@ public:
 
   /// It moves, to a place that was chosen before it has ended.
   void moves(const term& name) { moving_.insert(name.text()); }
+  /// Until it runs again, hosts that could not start it are passed over.
+  void start_failed(const term& name) { failed_.insert(name.text()); }
   /// The last entry started something on a node that votes.
   [[nodiscard]] bool started_with_voters() const { return !with_voters_.empty(); }
   /// Could another host it (R5)? `hosts`: the nodes that may be given singletons.
@@ -61,6 +67,7 @@ private:
   std::map<std::string, life> all_;
   std::set<std::string> touched_;
   std::set<std::string> moving_;
+  std::set<std::string> failed_;
   /// What the last entry started on nodes that vote.
   std::vector<registry::start_singleton> with_voters_;
 };

@@ -88,6 +88,12 @@ void node_side::drain(const std::string& name, bool on, duration patience) {
   });
 }
 
+void node_side::order(const registry::command& command, duration patience) {
+  (void)request("an operator's order", [&](session::agent& a, time_point t) {
+    return a.submit(t, command, t + patience);
+  });
+}
+
 void node_side::asked(session::request_id id, const std::string& what) {
   all_.judge.hear(all_.outcomes.asked(all_.events.now(), {home_.number(), home_.life(), id}, what));
 }

@@ -27,6 +27,8 @@ public:
   void leave();
   /// An operator here wants the node of this name empty of singletons, or not any more.
   void drain(const std::string& name, bool on, duration patience);
+  /// Another command of an operator.
+  void order(const registry::command& command, duration patience);
 
   /// The process dies at this instant.
   void process_ended();

@@ -3,6 +3,7 @@
 #include <utility>
 
 #include "test/sim/describe.hpp"
+#include "test/sim/script.hpp"
 
 namespace paxtor::sim {
 
@@ -22,6 +23,33 @@ void operator_model::start() {
     next_drain();
   if (all_.how.new_build_percent != 0)
     next_raise();
+  if (all_.how.order_every != duration{})
+    next_order();
+}
+
+void operator_model::next_order() {
+  all_.events.after(draw_around(orders_, all_.how.order_every), [this] {
+    if (all_.calm)
+      return;
+    auto own = orders_.fork();
+    next_order();
+    auto& from = *processes_[own.below(processes_.size())];
+    const auto node = node_name(processes_[own.below(processes_.size())]->number());
+    registry::command order = registry::control{{},
+                                                singleton_name(own.below(all_.how.names)),
+                                                static_cast<registry::control_action>(own.below(4)),
+                                                node};
+    if (own.chance(20))
+      order = registry::rebalance{{}, own.between(1, 3), {}};
+    else if (own.chance(30))
+      order = registry::drain{{}, node, own.chance(70), own.chance(30)};
+    if (!all_.plan.next_fault() || !from.alive())
+      return;
+    all_.note(all_.plan.faults(), "fault " + std::to_string(all_.plan.faults())
+                                    + ": an operator at " + from.name() + " orders "
+                                    + describe(order));
+    from.later(duration{0}, [this, &from, order] { from.node().order(order, all_.how.ttl * 2); });
+  });
 }
 
 void operator_model::next_change() {

@@ -22,7 +22,8 @@ public:
         changes_(random),
         drains_(changes_.fork()),
         random_(changes_.fork()),
-        raises_(generator{drains_}.fork()) {}
+        raises_(generator{drains_}.fork()),
+        orders_(generator{raises_}.fork()) {}
 
   void start();
 
@@ -31,6 +32,8 @@ private:
   void next_drain();
   /// V1: asks for the next feature level, whether or not all voters are upgraded.
   void next_raise();
+  /// Stops, restarts or moves a singleton, lifts its quarantine, rebalances, or repeats a drain.
+  void next_order();
   void want_something();
   void drain_something();
   void ask(const session::change_voters& what, unsigned times, generator own);
@@ -45,6 +48,7 @@ private:
   /// Of the wish at hand: each has its own.
   generator random_;
   generator raises_;
+  generator orders_;
 };
 
 } // namespace paxtor::sim

@@ -2,6 +2,7 @@
 
 #include "libpaxtor/base/canary.hpp"
 #include "test/sim/describe.hpp"
+#include "test/sim/supervision_checker.hpp"
 
 #include <algorithm>
 #include <chrono>
@@ -145,6 +146,8 @@ void process::end_life() {
   // Ownerships first: they end with the process, at this instant.
   node_->process_ended();
   ended_lives_.push_back({node_->id(), node_->secret()});
+  if (std::exchange(aborts_, false))
+    ended_lives_.back().how = crashed_by_singleton;
   all_.outcomes.process_ended(number_, life_);
   if (store_) {
     if (all_.how.durable)
@@ -165,6 +168,11 @@ void process::end_life() {
   alive_ = false;
   paused_ = false;
   all_.process_ended(number_);
+}
+
+void process::abort() {
+  aborts_ = alive_;
+  crash("a singleton aborts");
 }
 
 void process::crash(const std::string& why) {

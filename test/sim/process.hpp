@@ -58,6 +58,8 @@ public:
 
   /// The process ends at this instant, and everything in it.
   void crash(const std::string& why);
+  /// As crash, by a fault of one of its singletons.
+  void abort();
 
   /// Its disk is gone for good, and its store with it (L5); the process ends. A later life has no
   /// store. REQUIRES: it has one.
@@ -115,6 +117,8 @@ public:
   struct ended_life {
     node_id node;
     std::string secret;
+    /// What its guardian says of its end.
+    std::string how = "signal 9";
   };
   [[nodiscard]] const std::vector<ended_life>& ended_lives() const { return ended_lives_; }
 
@@ -157,6 +161,7 @@ private:
   generator random_;
   bool alive_ = false;
   bool paused_ = false;
+  bool aborts_ = false;
   bool lost_store_ = false;
   session::voters_now known_voters_;
   std::uint64_t life_ = 0;

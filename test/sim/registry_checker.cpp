@@ -128,7 +128,7 @@ verdict registry_checker::carried_out(index at, const registry::command& what,
   } else if (const auto* f = std::get_if<registry::start_failed>(&what)) {
     if (ok) {
       names_.ended(from.session, f->name, f->grant);
-      names_.moves(f->name); // The hosts that have failed are passed over.
+      names_.start_failed(f->name);
     }
   } else if (const auto* e = std::get_if<registry::singleton_exited>(&what)) {
     if (ok)

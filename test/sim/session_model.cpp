@@ -105,6 +105,11 @@ void session_model::drained(const std::string& name, bool on) {
       x.drained = on;
 }
 
+const session_model::session* session_model::find(session_id who) const {
+  const auto found = all_.find(who);
+  return found != all_.end() ? &found->second : nullptr;
+}
+
 std::vector<const registry::open_session*> session_model::hosts() const {
   std::vector<const registry::open_session*> result;
   for (const auto& [id, x] : all_)

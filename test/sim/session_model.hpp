@@ -61,6 +61,7 @@ public:
   /// Some session of this node is open.
   [[nodiscard]] bool is_here(node_id node) const;
   [[nodiscard]] session* find(session_id who);
+  [[nodiscard]] const session* find(session_id who) const;
   [[nodiscard]] std::uint64_t open_count() const;
 
 private:

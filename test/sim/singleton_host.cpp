@@ -7,6 +7,7 @@
 
 #include "test/sim/cases.hpp"
 #include "test/sim/process.hpp"
+#include "test/sim/script.hpp"
 
 namespace paxtor::sim {
 
@@ -121,6 +122,8 @@ void singleton_host::carry_out(const session::host_output::any& output) {
     cases{
       [&](const out::spawn& x) {
         const singleton_key key{x.order.name, x.order.grant};
+        if (x.order.spec.activate == registry::activation::always)
+          always_on_.insert(key);
         spawning_[key] = !all_.calm && random_.chance(10);
         home_.later(draw_around(random_, 2ms), [this, key] { spawn(key); });
       },
@@ -160,8 +163,18 @@ void singleton_host::carry_out(const session::host_output::any& output) {
           to.singleton_exited(now, x.name, x.grant, x.failed, x.reason);
         });
       },
-      [&](const out::backing_off& x) { note(x, "backs off"); },
-      [&](const out::restarted&) { ++all_.counts.restarts; },
+      [&](const out::backing_off& x) {
+        note(x, "backs off");
+        tell_agent([x](auto& to, auto now) {
+          to.backing_off(now, {{}, x.name, x.grant, true, x.failures, x.reason}, x.pause * 10);
+        });
+      },
+      [&](const out::restarted& x) {
+        ++all_.counts.restarts;
+        tell_agent([x](auto& to, auto now) {
+          to.backing_off(now, {{}, x.name, x.grant, false, x.failures, x.reason}, x.pause * 10);
+        });
+      },
       [&](const out::handing_over& x) { note(x, "is handed over"); },
       [&](const out::peer_timed_out& x) { note(x, "is not let go of in time"); },
     },
@@ -206,6 +219,14 @@ void singleton_host::spawn(const singleton_key& key) {
   }
   const auto id = node_.actors().next_actor();
   const auto [times, is_first] = times_.try_emplace(key, draw_times());
+  if (always_on_.contains(key))
+    times->second.idle_timeout = {}; // The public API refuses the two together.
+  if (all_.how.poison_percent != 0 && name == singleton_name(0)
+      && random_.chance(all_.how.poison_percent))
+    home_.later(draw(random_, 0us, all_.how.hold), [this, id] {
+      if (!all_.calm && home_.mortal() && instances_.contains(id))
+        home_.abort();
+    });
   instances_.emplace(id, instance{name, grant});
   all_.note(grant.value, home_.name() + " starts singleton " + name.text() + " as a" + to_string(id)
                            + " token " + to_string(grant));

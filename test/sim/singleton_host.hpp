@@ -81,6 +81,7 @@ private:
   host_checker checker_;
   /// Spawns that are under way, and whether each is to fail.
   std::map<singleton_key, bool> spawning_;
+  std::set<singleton_key> always_on_;
   /// The singletons that have started and not ended.
   std::map<singleton_key, session::singleton_times> times_;
   std::map<local_actor_id, instance> instances_;
