@@ -1,155 +1,214 @@
 #!/usr/bin/env python3
-"""Takes out one condition at a time, and says which of these mutants survive the tests. README.md shows how it is used."""
+"""Plants one small fault at a time, and says which of these mutants survive the tests. README.md shows how it is used."""
 
 import argparse
+import collections
+import json
 import os
 import random
 import re
 import shutil
+import signal
 import subprocess
 import sys
+import tempfile
 import time
 from pathlib import Path
 
-# In the copy: is condition `number` the one that is taken out? And a note that it was true.
-SWITCH = """#pragma once
-#include <cstdlib>
-#include <type_traits>
-#include <fcntl.h>
-#include <sys/mman.h>
-#include <unistd.h>
-namespace paxtor::mutants {
-inline int out() {
-  static const int number = [] {
-    const char* text = std::getenv("MUTANT");
-    return text == nullptr ? -1 : std::atoi(text);
-  }();
-  return number;
-}
-inline char* seen() {
-  static char* const notes = [] {
-    static char nowhere[COUNT];
-    const char* path = std::getenv("MUTANTS_SEEN");
-    const int fd = path == nullptr ? -1 : ::open(path, O_RDWR | O_CLOEXEC);
-    void* const all =
-      fd < 0 ? MAP_FAILED : ::mmap(nullptr, COUNT, PROT_READ | PROT_WRITE, MAP_SHARED, fd, 0);
-    if (fd >= 0)
-      ::close(fd);
-    return all == MAP_FAILED ? nowhere : static_cast<char*>(all);
-  }();
-  return notes;
-}
-constexpr bool holds(int number, bool condition) {
-  if (std::is_constant_evaluated())
-    return condition;
-  if (condition)
-    seen()[number] = 1;
-  return condition && number != out();
-}
-} // namespace paxtor::mutants
-"""
+HERE = Path(__file__).resolve().parent
+MAX_MUTANTS = 1 << 16  # as in switches.hpp
+
+COMMENT_OR_LITERAL = re.compile(r"""//.*|/\*[\s\S]*?\*/|"(?:\\.|[^"\\\n])*"|(?<!\w)'(?:\\.|[^'\\\n])+'""")
+CONDITION = re.compile(r"^[ }]*(?:else )?if (\()", re.MULTILINE)
+# clang-format puts blanks on both sides of a comparison, and never of a template's bracket. `< 0` and `>= 0` test
+# for the error of a system call, and are no boundaries.
+COMPARISON = re.compile(r"(?<= )(?!(?:<|>=) 0\b)[<>]=?(?= )")
+SUM = re.compile(r"^ +((?:\+\+|--)[\w.>-]+|[\w.>-]+ [-+]= [^;{}]+);", re.MULTILINE)
+# Assertions and canaries are not the product's behaviour. The bound of a counting loop would only crash.
+LEFT_OUT = re.compile(r"\b(?:PAXTOR_CHECK|static_assert|canary)(\()|\bfor (\()(?:int|auto|std::\w+) \w+ = 0;")
 
 
-def closing(text, start):
-    """Where the parenthesis that opens at `start` is closed."""
+def closing(code, start):
+    """Returns where the parenthesis that opens at `start` is closed."""
     depth = 0
-    place = start
-    while place < len(text):
-        char = text[place]
-        if char in "\"'" and not (char == "'" and text[place - 1].isalnum()):
-            place += 1
-            while text[place] != char:
-                place += 2 if text[place] == "\\" else 1
-        elif char == "(":
-            depth += 1
-        elif char == ")":
-            depth -= 1
-            if depth == 0:
-                return place
-        place += 1
+    for place in range(start, len(code)):
+        depth += {"(": 1, ")": -1}.get(code[place], 0)
+        if depth == 0:
+            return place
     raise ValueError("a parenthesis is not closed")
 
 
-def switched(text, path, found):
-    """The text with a switch at each condition that declares nothing; adds them to `found`."""
-    result, done = [], 0
-    for match in re.finditer(r"^[ }]*(?:else )?if (\()", text, re.MULTILINE):
-        begin = match.start(1)
-        end = closing(text, begin)
-        condition = text[begin + 1 : end]
-        if re.search(r"(?<![=!<>+\-|&])=(?!=)|;|canary\(", condition):
-            continue
+def sites(text):
+    """Yields (begin, end, fault, before, after) for each mutant. Its switch is `before` + text[begin:end] + `after`."""
+    code = COMMENT_OR_LITERAL.sub(lambda match: "_" * len(match[0]), text)
+    left_out = [range(match.start(), closing(code, match.start(match.lastindex))) for match in LEFT_OUT.finditer(code)]
+    for match in CONDITION.finditer(code):
+        begin, end = match.end(), closing(code, match.start(1))
+        begin += code[begin:end].rfind(";") + 1
+        if not re.search(r"(?<![=!<>])=(?!=)|}\s*\)|canary\(", code[begin:end]):
+            yield begin, end, "never true", "paxtor::mutants::holds(NUMBER, static_cast<bool>(", "))"
+    for match in COMPARISON.finditer(code):
+        if not any(match.start() in span for span in left_out):
+            other = match[0][0] if "=" in match[0] else match[0] + "="
+            yield *match.span(), f"{other} for {match[0]}", "< paxtor::mutants::boundary{NUMBER} ", ""
+    for match in SUM.finditer(code):
+        yield *match.span(1), "left out", "paxtor::mutants::holds(NUMBER, true) ? void(", ") : void()"
+
+
+def with_switches(text, path, mutants, numbers):
+    """Returns the text with a switch at each site. Appends the sites to `mutants`, and numbers the new ones."""
+    insertions = []
+    repeats = collections.Counter()
+    for begin, end, fault, before, after in sorted(sites(text)):
+        source = " ".join(text[text.rfind("\n", 0, begin) + 1 : text.find("\n", end)].split())
+        repeats[fault, source] += 1
+        # The name has no line, so that a mutant keeps its number and its records when the file changes elsewhere.
+        name = f"{path} {fault} {source} {repeats[fault, source]}"
+        number = numbers.setdefault(name, len(numbers))
         line = text.count("\n", 0, begin) + 1
-        result += [text[done : begin + 1], f"paxtor::mutants::holds({len(found)}, static_cast<bool>({condition}))"]
-        found.append(f"{path}:{line}: if ({' '.join(condition.split())})")
-        done = end
-    return "".join(result + [text[done:]])
+        mutants.append({"number": number, "path": path, "label": f"{path}:{line}: {fault}: {source}"})
+        insertions += [(begin, before.replace("NUMBER", str(number))), (end, after)]
+    for place, inserted in sorted(insertions, key=lambda insertion: insertion[0], reverse=True):
+        text = text[:place] + inserted + text[place:]
+    return '#include "test/support/mutants/switches.hpp"\n' + text
 
 
 def make(args):
-    root = Path(__file__).resolve().parents[3]
-    to = Path(args.copy).resolve()
-    files = subprocess.check_output(["git", "ls-files"], cwd=root, text=True).split("\n")[:-1]
-    found = []
+    root, copy = HERE.parents[2], Path(args.copy)
+    files = subprocess.check_output(["git", "ls-files", "-co", "--exclude-standard"], cwd=root, text=True).splitlines()
+    files = sorted(name for name in files if (root / name).is_file())
+    mutants, numbers = [], load(copy, "numbers", {})
     for name in files:
-        (to / name).parent.mkdir(parents=True, exist_ok=True)
-        if name.endswith(".cpp") and any(name.startswith(where) for where in args.where):
-            text = switched((root / name).read_text(), name, found)
-            (to / name).write_text('#include "mutants.hpp"\n' + text)
-        else:
-            shutil.copy(root / name, to / name)
-    (to / "mutants.hpp").write_text(SWITCH.replace("COUNT", str(len(found))))
-    (to / "mutants.txt").write_text("\n".join(found) + "\n")
-    print(f"{len(found)} conditions, listed in {to / 'mutants.txt'}")
+        content = (root / name).read_bytes()
+        if name.endswith(".cpp") and name.startswith(tuple(args.paths)):
+            content = with_switches(content.decode(), name, mutants, numbers).encode()
+        # An unchanged file keeps its time, so that the next build compiles little.
+        if not (copy / name).exists() or (copy / name).read_bytes() != content:
+            (copy / name).parent.mkdir(parents=True, exist_ok=True)
+            (copy / name).write_bytes(content)
+            shutil.copymode(root / name, copy / name)
+    for name in set(load(copy, "files", [])) - set(files):
+        (copy / name).unlink(missing_ok=True)
+    save(copy, "files", files)
+    save(copy, "numbers", numbers)
+    save(copy, "list", mutants)
+    print(f"{len(mutants)} mutants")
+
+
+def load(copy, table, default):
+    file = Path(copy) / f"mutants-{table}.json"
+    return json.loads(file.read_text()) if file.exists() else default
+
+
+def save(copy, table, content):
+    (Path(copy) / f"mutants-{table}.json").write_text(json.dumps(content))
+
+
+def passes(command, timeout, **variables):
+    """Runs a test in a temporary folder. Kills its process group afterwards, since a mutant may leave processes."""
+    with tempfile.TemporaryDirectory(prefix="mutant-", ignore_cleanup_errors=True) as folder:
+        os.chmod(folder, 0o755)  # Some tests change their user.
+        child = subprocess.Popen(command, cwd=folder, env={**os.environ, "TMPDIR": folder, **variables},
+                                 stdin=subprocess.DEVNULL, stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL,
+                                 start_new_session=True)
+        try:
+            return child.wait(timeout) == 0
+        except subprocess.TimeoutExpired:
+            return False
+        finally:
+            try:
+                os.killpg(child.pid, signal.SIGKILL)
+            except ProcessLookupError:
+                pass
+            child.wait()
+
+
+def test_cases(program, options):
+    """Returns {name: command} for the test cases of a doctest program."""
+    listing = subprocess.check_output([program, "--list-test-cases", *options], text=True)
+    names = re.split(r"^=+\n", listing, flags=re.MULTILINE)[1].splitlines()
+    return {name: [program, "--abort-after=1", "--test-case=" + re.sub(r"[,\\]", "?", name)] for name in names}
+
+
+def record(args):
+    program = str(Path(args.program).resolve())
+    whole = {" ".join([Path(program).name, *args.options]): [program, *args.options]}
+    recorded = {}
+    with tempfile.NamedTemporaryFile() as notes:
+        for name, command in (whole if args.whole else test_cases(program, args.options)).items():
+            Path(notes.name).write_bytes(bytes(MAX_MUTANTS))
+            began = time.monotonic()
+            if not passes(command, args.timeout, MUTANTS_REACHED=notes.name):
+                print(f"left out, because it fails or times out without a mutant: {name}", flush=True)
+                continue
+            reached = [number for number, note in enumerate(Path(notes.name).read_bytes()) if note]
+            recorded[name] = {"command": command, "seconds": time.monotonic() - began, "reached": reached}
+    save(args.copy, "tests", load(args.copy, "tests", {}) | recorded)
+    print(f"{len(recorded)} tests recorded, which take {sum(test['seconds'] for test in recorded.values()):.0f} s")
 
 
 def run(args):
-    copy = Path(args.copy).resolve()
-    found = (copy / "mutants.txt").read_text().split("\n")[:-1]
-    notes = copy / "mutants.seen"
-    command = " ".join(args.command)
+    tests = load(args.copy, "tests", {})
+    killers = dict(load(args.copy, "killers", []))
+    reaching = collections.defaultdict(list)
+    for name in sorted(tests, key=lambda name: tests[name]["seconds"]):
+        for number in tests[name]["reached"]:
+            reaching[number].append(name)
+    drawn = [mutant for mutant in load(args.copy, "list", [])
+             if mutant["path"].startswith(tuple(args.only)) and not (args.skip_killed and mutant["number"] in killers)]
+    if args.count:
+        drawn = random.Random(args.seed).sample(drawn, min(args.count, len(drawn)))
+    verdicts = collections.Counter()
+    for mutant in drawn:
+        number = mutant["number"]
+        candidates = reaching[number]
+        if candidates and args.never:
+            continue
+        if killers.get(number) in candidates:
+            candidates.insert(0, candidates.pop(candidates.index(killers[number])))
+        verdict, killer = try_mutant(number, candidates, tests, args.seconds)
+        verdicts[verdict] += 1
+        print(f"{verdict} {number} {mutant['label']}" + (f"\n    by {killer}" if killer else ""), flush=True)
+        if killer:
+            killers[number] = killer
+            save(args.copy, "killers", list(killers.items()))
+    print(f"of {len(drawn)}: " + ", ".join(f"{count} {verdict}" for verdict, count in verdicts.items()))
 
-    def test(**more):
-        began = time.monotonic()
-        try:
-            outcome = subprocess.run(command, shell=True, cwd=copy, env={**os.environ, **more}, timeout=args.timeout,
-                                     stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL).returncode
-        except subprocess.TimeoutExpired:
-            outcome = -1
-        return outcome, time.monotonic() - began
 
-    notes.write_bytes(bytes(len(found)))
-    outcome, took = test(MUTANTS_SEEN=str(notes))
-    if outcome != 0:
-        sys.exit(f"the tests fail with nothing taken out (status {outcome}): {command}")
-    seen = [number for number, note in enumerate(notes.read_bytes()) if note]
-    print(f"{took:.0f} s a run; {len(seen)} of {len(found)} conditions are ever true", flush=True)
-    if args.never:
-        print("\n".join(line for number, line in enumerate(found) if number not in set(seen)))
-    chosen = random.Random(args.seed).sample(seen, min(args.count, len(seen)))
-    survived = 0
-    for number in chosen:
-        outcome, took = test(MUTANT=str(number))
-        survived += outcome == 0
-        print(f"{'SURVIVED' if outcome == 0 else 'killed'} after {took:.0f} s: {number} {found[number]}", flush=True)
-    if chosen:
-        print(f"{survived} of {len(chosen)} survived")
+def try_mutant(number, candidates, tests, seconds):
+    """Returns the verdict, and the first test that fails."""
+    for name in candidates:
+        seconds -= tests[name]["seconds"]
+        if seconds < 0:
+            return "UNDECIDED", None
+        if not passes(tests[name]["command"], 3 + 5 * tests[name]["seconds"], MUTANT=str(number)):
+            return "killed", name
+    return "SURVIVED" if candidates else "UNREACHED", None
 
 
 def main():
     parser = argparse.ArgumentParser(description=__doc__)
     commands = parser.add_subparsers(required=True)
-    sub = commands.add_parser("make", help="copy the sources, with a switch at each condition")
-    sub.add_argument("copy", help="a new folder")
-    sub.add_argument("where", nargs="+", help="what the paths of the sources begin with: net/ actors/client/")
+    sub = commands.add_parser("make", help="copy the sources with a switch for each mutant, or update the copy")
+    sub.add_argument("copy", help="a folder")
+    sub.add_argument("paths", nargs="+", help="how the paths of the sources to mutate begin: net/ actors/client/")
     sub.set_defaults(do=make)
-    sub = commands.add_parser("run", help="run tests in a copy that was built, with one condition taken out")
+    sub = commands.add_parser("record", help="run each test case once, and note which mutants it reaches")
+    sub.add_argument("--whole", action="store_true", help="the program is one test, and not a doctest program")
+    sub.add_argument("--timeout", type=float, default=300, help="seconds; a slower test is left out (300)")
     sub.add_argument("copy")
-    sub.add_argument("--count", type=int, default=30, help="how many, drawn from those that are ever true (30)")
-    sub.add_argument("--seed", type=int, default=1, help="which are drawn (1)")
-    sub.add_argument("--timeout", type=int, default=300, help="seconds; a run that takes longer counts as killed (300)")
-    sub.add_argument("--never", action="store_true", help="list the conditions that no test makes true")
-    sub.add_argument("command", nargs="+", help="the tests, in the copy: a status that is not 0 finds the mutant")
+    sub.add_argument("program", help="a test program that was built from the copy")
+    sub.add_argument("options", nargs=argparse.REMAINDER, help="its options, such as doctest's filters")
+    sub.set_defaults(do=record)
+    sub = commands.add_parser("run", help="try mutants against the recorded tests that reach them")
+    sub.add_argument("copy")
+    sub.add_argument("--count", type=int, help="draw this many at random (default: try all)")
+    sub.add_argument("--seed", type=int, default=1, help="of the draw (1)")
+    sub.add_argument("--only", nargs="+", default=[""], metavar="PATH", help="mutants whose paths begin like this")
+    sub.add_argument("--never", action="store_true", help="run nothing, and list the mutants that no test reaches")
+    sub.add_argument("--skip-killed", action="store_true", help="leave out the mutants that an earlier run killed")
+    sub.add_argument("--seconds", type=float, default=sys.float_info.max,
+                     help="leave a mutant undecided when its next test would exceed this time")
     sub.set_defaults(do=run)
     args = parser.parse_args()
     args.do(args)
