@@ -188,7 +188,7 @@ event_list event_tables::latest(const registry::query_events& what) {
   std::uint64_t looked = 0;
   std::size_t bytes = 0;
   // Those before the first event that is listed were not asked for.
-  std::uint64_t dropped = 0;
+  std::uint64_t later_number = 0;
   const auto full = [&] {
     return looked >= max_looked_at || result.events.size() >= limit || bytes >= max_answer_bytes;
   };
@@ -198,7 +198,9 @@ event_list event_tables::latest(const registry::query_events& what) {
     for (auto x = together.rbegin(); x != together.rend() && !full(); ++x) {
       if (looked++ == 0)
         result.next_number = x->number;
-      result.missed += std::exchange(dropped, x->dropped);
+      // The registry dropped those in between, or this voter passed them with a snapshot.
+      if (const auto later = std::exchange(later_number, x->number); later > x->number)
+        result.missed += later - x->number - 1;
       if (!registry::begins_with(x->what.key, head))
         continue;
       bytes += weight(x->what);
