@@ -399,4 +399,54 @@ TEST_CASE("singleton host: the order of a drain has the bytes of release a24e44a
   CHECK((decode(stop, old) && old.grant == grant));
 }
 
+TEST_CASE("singleton host: inputs about an unknown singleton, instance or peer change nothing") {
+  fixture f;
+  f.start();
+  f.ask(alice);
+  f.take_one<out::give_handle>();
+  f.host.on_exited(f.now, second, true, "boom");
+  f.host.on_stop(f.now, second, stop_reason::leave, "it leaves");
+  f.host.on_idle_checked(f.now, second, false);
+  f.host.on_requests_checked(f.now, second, false);
+  f.host.on_let_go(f.now, bob, f.name, grant);
+  f.host.on_let_go(f.now, alice, name_of(2), grant);
+  CHECK_FALSE(f.host.failures_of(f.now, name_of(2), grant));
+  // Nor do answers to questions that were not asked.
+  f.host.on_requests_checked(f.now, first, false);
+  f.host.on_let_go(f.now, alice, f.name, grant);
+  CHECK(f.host.take_output().empty());
+  CHECK_FALSE(f.host.next_wake());
+  f.hand_over();
+  f.take_one<out::ask_to_let_go>();
+  f.host.on_idle_checked(f.now, first, false);
+  CHECK(f.take_one<out::handing_over>().reason == stop_reason::drain);
+}
+
+TEST_CASE("singleton host: an instance that retires is reported as passivated") {
+  fixture f;
+  f.start();
+  f.ask(alice);
+  f.host.on_retire(f.now, first);
+  f.host.on_let_go(f.now, alice, f.name, grant);
+  f.exit();
+  f.host.on_exited(f.now, first, false, "user_shutdown");
+  CHECK(f.take_one<out::ended>().reason == session::ended_retired);
+}
+
+TEST_CASE("singleton host: a peer's time begins when it is asked, and it is not asked in vain") {
+  fixture f{{.open_let_gos = 1}};
+  for (std::uint64_t number = 1; number <= 4; ++number) {
+    f.start({}, number);
+    f.ask(alice, number);
+    f.hand_over(number);
+  }
+  f.host.on_exited(f.now, second, true, "boom");
+  CHECK(f.take_one<out::ask_to_let_go>().name == name_of(1));
+  for (const std::uint64_t next : {3U, 4U}) {
+    f.pass(5s);
+    f.take_one<out::peer_timed_out>();
+    CHECK(f.take_one<out::ask_to_let_go>().name == name_of(next));
+  }
+}
+
 } // namespace host_test

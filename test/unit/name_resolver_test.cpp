@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "libpaxtor/session/singleton/host_output.hpp"
 #include "libpaxtor/session/singleton/name_resolver.hpp"
 #include "test/unit/agent_world.hpp"
 
@@ -17,6 +18,7 @@ struct proxy final : name_proxy {
   std::set<std::string> may_send;
   bool direct = false;
   bool held = true;
+  bool retired = false;
   std::size_t messages = 0;
   /// The first of them is an exit message.
   bool exit = false;
@@ -35,7 +37,7 @@ struct proxy final : name_proxy {
   }
   bool exit_comes_first() const override { return exit; }
   void drop_first_exits() override { messages -= std::exchange(exit, false) ? 1 : 0; }
-  bool retire() override { return !held; }
+  bool retire() override { return retired = !held; }
 };
 
 /// Node 0 has a handle of a counter, which only node 1 hosts.
@@ -91,13 +93,33 @@ public:
     }
   }
 
+  /// Tells the resolver that a later instance of the handle's singleton runs on this node.
+  void move(const proxy& handle, node_id node) {
+    names->moved(x.now,
+                 {handle.what,
+                  registry::location{
+                    handle.what, token{++last_grant_}, {}, node, "host", "host:1", {}, "counter"}});
+  }
+
+  /// Lets time pass for the resolver alone, until its next timer. Returns how long that took.
+  duration wake() {
+    const auto time = names->next_wake().value_or(x.now) - x.now;
+    x.now += time;
+    names->tick(x.now);
+    return time;
+  }
+
   world x{1};
   bool linked = true;
   std::string mismatch;
   bool starts = true;
   request_id glance{}; ///< asked without a handle
   std::vector<std::uint64_t> questions;
+  std::vector<std::uint64_t> abandoned;
+  registry::location asked_for;
   std::vector<node_id> searches;
+  std::vector<node_id> wanted_links;
+  std::vector<std::string> warnings;
   std::shared_ptr<proxy> one = std::make_shared<proxy>();
   std::optional<name_resolver> names;
 
@@ -128,18 +150,20 @@ private:
     }
   }
 
-  [[nodiscard]] bool ask_host(std::uint64_t question, const registry::location&) override {
+  [[nodiscard]] bool ask_host(std::uint64_t question, const registry::location& where) override {
+    asked_for = where;
     if (linked)
       questions.push_back(question);
     return linked;
   }
-  void forget_question(std::uint64_t) override {}
-  void link_to(node_id, const std::string&) override {}
+  void forget_question(std::uint64_t question) override { abandoned.push_back(question); }
+  void link_to(node_id node, const std::string&) override { wanted_links.push_back(node); }
   void look_for(node_id node, const std::string&) override { searches.push_back(node); }
   std::string incompatibility(node_id) const override { return mismatch; }
-  void warn(const std::string&) override {}
+  void warn(const std::string& why) override { warnings.push_back(why); }
 
   std::size_t heard_ = 0;
+  std::uint64_t last_grant_ = 1000;
   std::set<token> started_;
 };
 
@@ -281,6 +305,7 @@ TEST_CASE("a lost link reaches the names of its host a few an input, lest the le
   f.give();
   CHECK(f.one->direct);
   for (auto before = direct(); before > 0; before = direct()) {
+    REQUIRE(f.names->next_wake().has_value());
     REQUIRE(f.names->next_wake() <= f.x.now);
     f.names->tick(f.x.now);
     REQUIRE(direct() < before);
@@ -289,6 +314,144 @@ TEST_CASE("a lost link reaches the names of its host a few an input, lest the le
   // Who came after the link was lost is not concerned.
   f.names->tick(f.x.now);
   CHECK(f.one->direct);
+}
+
+TEST_CASE("a connected handle is disturbed only by news of its own instance") {
+  fixture f;
+  f.send();
+  f.give();
+  const auto where = f.asked_for;
+  f.names->moved(f.x.now, {apple, where});
+  f.names->lost(f.x.now, f.one);
+  f.names->let_go(f.x.now, apple, token{where.grant.value + 1});
+  f.names->let_go(f.x.now, key("pear"), where.grant);
+  f.run(1s);
+  CHECK(f.one->direct);
+  CHECK(f.questions.size() == 1);
+  SUBCASE("it has lost its target, and fetches the handle again") {
+    f.one->direct = false;
+    f.names->lost(f.x.now, f.one);
+    f.run(1s);
+    CHECK(f.questions.size() == 2);
+  }
+  SUBCASE("it follows each move, and takes no answer of the host before") {
+    f.move(*f.one, node_of(2));
+    f.move(*f.one, node_of(3));
+    CHECK_FALSE(f.one->direct);
+    REQUIRE(f.questions.size() == 3);
+    CHECK(f.abandoned == std::vector{f.questions[1]});
+  }
+  SUBCASE("without a message it starts nothing, and fetches nothing") {
+    f.names->moved(f.x.now, {apple, std::nullopt});
+    f.run(1s);
+    f.move(*f.one, node_of(2));
+    CHECK_FALSE(f.one->direct);
+    CHECK(f.questions.size() == 1);
+  }
+}
+
+TEST_CASE("messages are refused when a start fails, but not for news older than their resolve") {
+  for (const bool resolving : {false, true}) {
+    fixture f;
+    f.starts = !resolving;
+    f.send();
+    f.names->moved(f.x.now, {apple, std::nullopt, errc::start_failed});
+    CHECK(f.one->refused.size() == (resolving ? 0 : 1));
+  }
+}
+
+TEST_CASE("messages are refused when three instances have ended before they took one") {
+  const auto refused_after = [](int instances, std::string_view reason) {
+    fixture f;
+    f.send();
+    while (--instances > 0)
+      f.move(*f.one, node_of(1));
+    f.names->moved(f.x.now, {apple, std::nullopt, std::nullopt, std::string{reason}});
+    return f.one->refused == std::vector{errc::start_failed};
+  };
+  CHECK_FALSE(refused_after(2, "error"));
+  CHECK(refused_after(3, "error"));
+  CHECK_FALSE(refused_after(3, ended_idle));
+}
+
+TEST_CASE("a link is asked for once per host, and again and again while a handle needs it") {
+  fixture f;
+  const auto apples = f.connect("apple");
+  const auto pears = f.connect("pear");
+  const auto links = [&f] { return std::exchange(f.wanted_links, {}); };
+  f.move(*apples, node_of(2));
+  f.move(*pears, node_of(2));
+  CHECK(links() == std::vector{node_of(2)});
+  for (int i = 0; i < 2; ++i) {
+    CHECK(f.wake() == 20s);
+    CHECK(links() == std::vector{node_of(2)});
+  }
+  // A node needs no link to itself.
+  f.move(*apples, node_of(0));
+  f.move(*pears, node_of(0));
+  f.wake();
+  CHECK(links().empty());
+  CHECK_FALSE(f.names->next_wake());
+}
+
+TEST_CASE("messages wait for a link for a bounded time, and each outage is warned of once") {
+  fixture f;
+  f.linked = false;
+  f.send();
+  for (std::size_t outage = 1; outage <= 2; ++outage) {
+    f.names->looked_for(node_of(1), "connection refused");
+    CHECK(f.one->refused.empty());
+    CHECK(f.wake() == 2s);
+    CHECK(f.one->refused.size() == 1);
+    // Later messages of the same outage do not wait.
+    f.one->messages = 1;
+    f.names->wanted(f.x.now, f.one);
+    CHECK(f.one->refused.size() == 2);
+    REQUIRE(f.warnings.size() == outage);
+    CHECK(f.warnings.back().find("connection refused") != std::string::npos);
+    f.wake();
+    // The link comes, and is gone again before the host is asked.
+    f.one->refused.clear();
+    f.one->messages = 1;
+    f.names->link_up(f.x.now, node_of(1));
+  }
+}
+
+TEST_CASE("a name is forgotten when its last handle has been gone for a while") {
+  fixture f;
+  const auto release = [&f](const std::shared_ptr<proxy>& handle) {
+    handle->held = false;
+    f.names->idle(f.x.now, handle);
+  };
+  const auto first = f.connect("apple");
+  const auto second = f.connect("apple");
+  CHECK_FALSE(f.names->next_wake());
+  // One that was never used does not linger.
+  release(f.one);
+  CHECK(f.one->retired);
+  release(first);
+  f.names->tick(f.x.now + name_lingers - 1us);
+  CHECK_FALSE(first->retired);
+  CHECK(f.wake() == name_lingers);
+  CHECK(first->retired);
+  CHECK(f.names->size() == 1);
+  release(second);
+  f.wake();
+  CHECK(f.names->size() == 0);
+}
+
+TEST_CASE("a bounded number of unused names linger") {
+  fixture f;
+  for (std::size_t count = 1; count <= max_lingering + 1; ++count) {
+    const auto handle = std::make_shared<proxy>(*f.one);
+    handle->what = key(std::to_string(count));
+    handle->held = false;
+    f.names->wanted(f.x.now, handle);
+    f.names->idle(f.x.now, handle);
+    REQUIRE((f.names->next_wake() == f.x.now) == (count > max_lingering));
+  }
+  f.wake();
+  CHECK(f.names->size() == max_lingering);
 }
 
 } // namespace paxtor::session::agent_test::name_resolver_test

@@ -1,5 +1,6 @@
 #include "libpaxtor/base/digest.hpp"
 #include "libpaxtor/registry/sessions.hpp"
+#include "libpaxtor/registry/singletons/names.hpp"
 #include "libpaxtor/registry/singletons/placement.hpp"
 #include "test/unit/registry_fixture.hpp"
 
@@ -356,6 +357,99 @@ TEST_CASE("R5: fewest fills the emptiest node") {
     CHECK(members[static_cast<std::size_t>(i)].singletons == 3);
   CHECK(hash_text("") == 0xcbf29ce484222325ULL);
   CHECK(hash_text("a") == 0xaf63dc4c8601ec8cULL);
+}
+
+TEST_CASE("R1: a repeated resolve is not answered by what others have resolved since") {
+  names_world w;
+  const auto user = w.join("user");
+  const registry::resolve refused{w.open_from(user, 1), key("apple"), counter()};
+  CHECK(w.ask(refused).code == status::no_host);
+  const auto host = w.join("host", {"counter", "printer"});
+  const registry::resolve accepted{w.open_from(user, 2), key("apple"), counter()};
+  CHECK(w.ask(accepted).code == status::starting);
+  const auto order = w.order();
+  CHECK(w.ask(refused).code == status::no_host);
+  w.report(order, 5);
+  w.ask(singleton_exited{w.from(host), key("apple"), order.second.grant, false, "done"});
+  auto printer = counter();
+  printer.type = "printer";
+  CHECK(w.ask(registry::resolve{w.open_from(user, 3), key("apple"), printer}).code
+        == status::starting);
+  CHECK(w.ask(accepted).code == status::type_mismatch);
+}
+
+TEST_CASE("a caller of the wrong type gets no news, and a host's reports must fit the state") {
+  names_world w;
+  const auto host = w.join("host", {"counter"});
+  const auto user = w.join("user");
+  w.resolve(host, "apple");
+  const auto order = w.order();
+  auto printer = counter();
+  printer.type = "printer";
+  CHECK(w.resolve(user, "apple", printer).code == status::type_mismatch);
+  w.report(order, 5);
+  CHECK(w.told_of<name_located>(user).empty());
+  const auto grant = order.second.grant;
+  CHECK(w.ask(started{w.from(host), key("pear"), grant, local_actor_id{5}}).code
+        == status::not_owner);
+  for (const auto* name : {"apple", "pear"})
+    CHECK(w.ask(start_failed{w.from(host), key(name), grant, "late"}).code == status::not_owner);
+  CHECK(w.resolve(user, "apple").code == status::located);
+}
+
+TEST_CASE("a singleton that starts during its host's drain moves as soon as it has started") {
+  names_world w;
+  const auto host = w.join("host", {"counter"});
+  const auto user = w.join("user");
+  w.resolve(user, "apple");
+  const auto order = w.order();
+  w.join("next", {"counter"});
+  w.ask(drain{w.from(user), "host", true});
+  CHECK(w.told_of<hand_over>(host).empty());
+  w.report(order, 5);
+  CHECK(w.told_of<hand_over>(host).size() == 1);
+  CHECK(w.told_of<name_located>(user).empty());
+}
+
+TEST_CASE("a drain's report lists a bounded number of singletons, and says if there are more") {
+  for (const auto count : {max_waiting_shown, max_waiting_shown + 1}) {
+    names_world w;
+    const auto host = w.join("host", {"counter"});
+    for (std::size_t i = 0; i < count; ++i) {
+      outcome ignored; // The audit of each step would be quadratic.
+      w.at = w.at.next();
+      w.reg.apply(w.at, registry::resolve{w.from(host), key(std::to_string(i)), counter()},
+                  ignored);
+    }
+    report told;
+    REQUIRE(registry::decode(w.ask(drain{w.from(host), "host", true}).value, told));
+    CHECK(std::get<drain_report>(told).left.size() == max_waiting_shown);
+    CHECK(std::get<drain_report>(told).more == (count > max_waiting_shown));
+  }
+}
+
+TEST_CASE("names, types, arguments and labels count towards the limit in bytes") {
+  constexpr std::size_t bytes_each = std::size_t{1} << 16;
+  names_world w;
+  open_session open;
+  open.node = node_id{1};
+  open.name = "host";
+  open.types = {"counter"};
+  open.labels = {{"zone", std::string(96, 'z')}};
+  const auto host = w.ask(open).opened;
+  auto spec = counter();
+  spec.labels = open.labels;
+  spec.args = blob{std::string(bytes_each - 100 - spec.type.size() - 6, 'x')};
+  std::size_t accepted = 0;
+  for (std::size_t i = 0; i < max_names_bytes / bytes_each + 2; ++i) {
+    outcome out;
+    w.at = w.at.next();
+    // With its quotes, each name has 6 bytes.
+    w.reg.apply(w.at, registry::resolve{w.from(host), key(std::to_string(1000 + i)), spec}, out);
+    accepted += out.answers.at(0).what.code == status::starting ? 1 : 0;
+  }
+  CHECK(accepted == max_names_bytes / bytes_each);
+  w.reg.check_all();
 }
 
 } // namespace registry_names_test
