@@ -14,8 +14,11 @@ endif()
 find_package(doctest REQUIRED)
 include(doctest)
 
-paxtor_tests(paxtor-unit-tests DIR unit LINK paxtor_ground paxtor_storage SQLite::SQLite3)
-paxtor_tests(paxtor-actor-tests DIR actors CAF LINK paxtor_actors)
+paxtor_tests(paxtor-unit-tests DIR unit LINK paxtor_ground paxtor_storage SQLite::SQLite3 ${CMAKE_DL_LIBS})
+paxtor_tests(paxtor-actor-tests DIR actors CAF LINK paxtor_actors ${CMAKE_DL_LIBS})
+target_sources(paxtor-actor-tests PRIVATE unit/failing_calls.cpp)
+# It defines functions of the C library.
+set_source_files_properties(unit/failing_calls.cpp PROPERTIES SKIP_UNITY_BUILD_INCLUSION ON SKIP_PRECOMPILE_HEADERS ON)
 if(PAXTOR_UNITY)
   # Two halves, compiled side by side: what uses the public API, and the rest.
   set_target_properties(paxtor-actor-tests PROPERTIES UNITY_BUILD_MODE GROUP)

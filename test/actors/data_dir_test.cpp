@@ -6,8 +6,8 @@
 #include <memory>
 #include <string>
 #include <thread>
+#include <vector>
 
-#include <sys/syscall.h>
 #include <sys/wait.h>
 #include <unistd.h>
 
@@ -18,6 +18,7 @@
 
 #include "actors/config/data_dir.hpp"
 #include "test/actors/folder.hpp"
+#include "test/unit/failing_calls.hpp"
 
 namespace data_dir_test {
 
@@ -45,20 +46,11 @@ std::unique_ptr<data_dir> open(const std::string& path) {
   return std::move(*result);
 }
 
-/// While set, every fsync of this program waits.
-std::atomic<bool> disk_hangs{false};
-
 void write_file(const std::string& path, const std::string& text) {
   std::ofstream{path} << text;
 }
 
 } // namespace
-
-extern "C" int fsync(int fd) {
-  while (disk_hangs)
-    std::this_thread::sleep_for(std::chrono::milliseconds{1});
-  return static_cast<int>(::syscall(SYS_fsync, fd));
-}
 
 TEST_CASE("a data directory tells the next process which lives have ended") {
   folder f;
@@ -94,7 +86,12 @@ TEST_CASE("a life is forgotten without a wait for the disk, and for good when th
   auto dir = open(data_of(f));
   REQUIRE(dir->ended().size() == 3);
   CHECK_FALSE(dir->begin(life(4)));
-  disk_hangs = true;
+  std::atomic<bool> disk_hangs = true;
+  const paxtor::test::call_hook hook{[&](std::string_view call) {
+    while (call == "fsync" && disk_hangs)
+      std::this_thread::sleep_for(std::chrono::milliseconds{1});
+    return false;
+  }};
   auto said = std::async(std::launch::async, [&] {
     // As the session agent does it, on the transport's thread.
     dir->forget(node_id{1});
@@ -247,9 +244,11 @@ TEST_CASE("a data directory that is made is nobody else's") {
 TEST_CASE("a damaged file, or one of a newer version, is said and not used") {
   folder f;
   (void)open(data_of(f));
-  for (const char* text : {"", "nonsense", "{}", "[]", R"({"format":1,"lives":[{}]})",
-                           R"({"format":1,"lives":[{"node":"7","secret":"xyz"}]})",
-                           R"({"format":2,"lives":[]})", R"({"format":"one","lives":[]})"}) {
+  for (const char* text :
+       {"", "nonsense", "{}", "[]", R"({"format":1,"lives":[{}]})",
+        R"({"format":1,"lives":[{"node":"7","secret":"xyz"}]})",
+        R"({"format":1,"lives":[{"node":"0","secret":"00"}]})", R"({"format":1})",
+        R"({"format":2,"lives":[]})", R"({"format":"one","lives":[]})"}) {
     write_file(data_of(f) + "/lives.json", text);
     auto dir = data_dir::open(data_of(f), "a");
     REQUIRE_FALSE(dir);
@@ -296,6 +295,86 @@ TEST_CASE("starts that never joined do not push out a life that did") {
   auto dir = open(data_of(f));
   CHECK(dir->ended().size() == actors::max_lives_kept);
   CHECK(dir->ended().front().node == node_id{1});
+}
+
+TEST_CASE("a failing call of the file system is an error, and loses no earlier life") {
+  std::vector<std::string> tolerated;
+  for (int before = 0;; ++before) {
+    const folder f;
+    CHECK_FALSE(open(data_of(f))->begin(life(1)));
+    caf::error error;
+    const auto call = paxtor::test::with_failing_call(before, [&] {
+      const auto dir = data_dir::open(data_of(f), "a");
+      error = dir ? (*dir)->begin(life(2)) : dir.error();
+    });
+    if (call.empty())
+      break;
+    INFO("call ", before, ": ", call);
+    if (!error) {
+      tolerated.push_back(call);
+      continue;
+    }
+    CHECK(describe(error).find(data_of(f)) != std::string::npos);
+    CHECK(describe(error).find("Input/output error") != std::string::npos);
+    CHECK(open(data_of(f))->ended().size() == 1);
+  }
+  // Without the lock's birth, its file system or the sync of the directory, a process proves less.
+  CHECK(tolerated == std::vector<std::string>{"statx", "fstatfs", "open", "fsync"});
+}
+
+TEST_CASE("I41: a lock proves nothing unless its file system is known to be local") {
+  const folder f;
+  CHECK_FALSE(open(data_of(f))->begin(life(1)));
+  const paxtor::test::call_hook hook{[](std::string_view call) { return call == "fstatfs"; }};
+  const auto dir = open(data_of(f));
+  CHECK(dir->ended().empty());
+  CHECK(dir->forgotten().find("network file system") != std::string::npos);
+}
+
+TEST_CASE("a disk that fills while the lives are written keeps the earlier ones") {
+  const folder f;
+  CHECK_FALSE(open(data_of(f))->begin(life(1)));
+  auto dir = open(data_of(f));
+  const auto error = [&] {
+    const paxtor::test::file_size_limit limit{50};
+    return dir->begin(life(2));
+  }();
+  CHECK(error == errc::cannot_open);
+  dir.reset();
+  CHECK(open(data_of(f))->ended().size() == 1);
+}
+
+TEST_CASE("a data directory tells whose it is, and a file of lives has a size limit") {
+  const folder f;
+  CHECK(data_dir::owner_of(data_of(f)).empty());
+  CHECK_FALSE(open(data_of(f))->begin(life(1)));
+  CHECK(data_dir::owner_of(data_of(f)) == "a");
+  std::string text = R"({"format":1,"lives":[]})";
+  text.resize(1 << 20, ' ');
+  write_file(data_of(f) + "/lives.json", text);
+  // Without lives there is nothing to forget.
+  CHECK(open(data_of(f))->forgotten().empty());
+  write_file(data_of(f) + "/lives.json", text + " ");
+  CHECK_FALSE(data_dir::open(data_of(f), "a"));
+}
+
+TEST_CASE("a visit to a data directory and a node exclude each other") {
+  const folder f;
+  const auto refusal = [&f] {
+    const auto visit = actors::visit_data_dir(data_of(f));
+    return visit ? std::string{} : describe(visit.error());
+  };
+  CHECK(refusal().find("is not a directory") != std::string::npos);
+  auto dir = open(data_of(f));
+  CHECK(refusal().find("is in use by process") != std::string::npos);
+  dir.reset();
+  std::string error;
+  CHECK(paxtor::test::with_failing_call(0, [&] { error = refusal(); }) == "open");
+  CHECK(error.find("cannot be read") != std::string::npos);
+  const auto visit = actors::visit_data_dir(data_of(f));
+  REQUIRE(visit);
+  CHECK(refusal().empty());
+  CHECK_FALSE(data_dir::open(data_of(f), "a"));
 }
 
 } // namespace data_dir_test

@@ -10,10 +10,15 @@
 #include <thread>
 #include <vector>
 
+#include <sys/wait.h>
+#include <unistd.h>
+
 #include "actors/roles/disk_watch.hpp"
 #include "actors/roles/storage_actor.hpp"
+#include "libpaxtor/storage/sqlite_store.hpp"
 #include "net/caf/version.hpp"
 #include "test/actors/caf_help.hpp"
+#include "test/actors/folder.hpp"
 #include "test/actors/voter_help.hpp"
 
 namespace storage_test {
@@ -32,7 +37,7 @@ public:
 
   storage::result append(const std::vector<paxos::write>& writes) override {
     note("append " + std::to_string(writes.size()));
-    return {};
+    return {failure};
   }
 
   storage::part_written write_part(const paxos::write_snapshot& what) override {
@@ -52,6 +57,7 @@ public:
   }
 
   std::function<void(int)> on_part;
+  std::string failure; ///< of each append
 
 private:
   void note(const std::string& what) {
@@ -154,6 +160,98 @@ TEST_CASE("storage: whoever writes while a snapshot is written waits for one par
     learner->send(storage, net::stop_atom::value);
     learner->wait_for(storage);
   }
+}
+
+TEST_CASE("storage: orders that wait share a sync, up to 4 MiB") {
+  noting_storage all;
+  const caf::scoped_actor learner{all.system};
+  const caf::scoped_actor acceptor{all.system};
+  // They arrive while the storage actor is busy. With its row, each has exactly 1 MiB.
+  all.store.on_part = [&](int nth) {
+    if (nth != noting_store::parts)
+      return;
+    const auto sender = caf::actor_cast<caf::actor>(acceptor.ptr());
+    const paxos::accepted_value value{{}, blob{std::string((1U << 20) - 64, 'x')}};
+    ::test::send_as(sender, all.storage, actors::write_order{});
+    for (std::uint64_t id = 1; id <= 6; ++id)
+      ::test::send_as(sender, all.storage, order(id, paxos::write_accepted{slot{id}, value}));
+  };
+  learner->send(all.storage, order(1, snapshot(7)));
+  for (std::uint64_t id = 1; id <= 6; ++id)
+    acceptor->receive([&](const actors::written& done) { CHECK(done.upto.value == id); },
+                      caf::after(10s) >> [] { FAIL("not written"); });
+  std::vector<std::string> expected(noting_store::parts, "part of 7");
+  expected.insert(expected.end(), {"append 4", "append 2"});
+  CHECK(all.store.notes() == expected);
+  learner->send(all.storage, net::stop_atom::value);
+  learner->wait_for(all.storage);
+}
+
+TEST_CASE("storage: L1: a write that fails ends the process, and is never acknowledged") {
+  const auto child = ::fork();
+  REQUIRE(child >= 0);
+  if (child == 0) {
+    noting_storage all;
+    all.store.failure = "a planted failure";
+    const caf::scoped_actor acceptor{all.system};
+    acceptor->send(all.storage, order(1, promise()));
+    acceptor->receive([](const actors::written&) {}, caf::after(30s) >> [] {});
+    ::_exit(0);
+  }
+  int status = 0;
+  REQUIRE(::waitpid(child, &status, 0) == child);
+  CHECK((WIFEXITED(status) && WEXITSTATUS(status) == 70));
+}
+
+TEST_CASE("voters: only a disk and a history get a thread, and a formed store names its cluster") {
+  for (const bool kept : {false, true}) {
+    CAPTURE(kept);
+    node_config config;
+    caf::actor_system system{config};
+    actors::voter_setup setup;
+    setup.name = "a";
+    setup.initial_names = {"a"};
+    setup.peers = std::make_shared<net::peer_table>();
+    setup.store = kept ? std::make_shared<pretended_disk>(voter_id{1})
+                       : std::make_shared<storage::memory_store>(voter_id{1});
+    setup.history.bytes = kept ? 1 : 0;
+    const paxos::write_formation formation{cluster_id{5}, {{{voter_id{1}, "a"}}}, kept};
+    REQUIRE(setup.store->append(order(1, formation).writes).ok());
+    const auto voter = actors::spawn_voter(system, std::move(setup));
+    REQUIRE(voter);
+    CHECK((voter->storage != nullptr) == kept);
+    CHECK((voter->history != nullptr) == kept);
+    CHECK(voter->cluster.valid() == kept);
+    CHECK(net::stop_and_wait(system, {voter->supervisor}, 10s));
+    CHECK(net::settle(system, 10s));
+  }
+}
+
+TEST_CASE("voters: none starts on a store that is unreadable, newer, or another node's") {
+  node_config config;
+  caf::actor_system system{config};
+  const auto refusal = [&system](std::unique_ptr<storage::store> store) {
+    actors::voter_setup setup;
+    setup.name = "a";
+    setup.initial_names = {"a"};
+    setup.peers = std::make_shared<net::peer_table>();
+    setup.store = std::move(store);
+    const auto spawned = actors::spawn_voter(system, std::move(setup));
+    REQUIRE_FALSE(spawned);
+    return describe(spawned.error());
+  };
+  const auto store_with = [](paxos::write_op content) {
+    auto store = std::make_unique<storage::memory_store>(voter_id{1});
+    REQUIRE(store->append(order(1, std::move(content)).writes).ok());
+    return store;
+  };
+  const ::test::folder empty;
+  CHECK(refusal(std::make_unique<storage::sqlite_store>(empty.path / "none", voter_id{1}))
+          .find("does the directory exist")
+        != std::string::npos);
+  CHECK(refusal(store_with(snapshot(7))).find("another version") != std::string::npos);
+  const paxos::write_formation formed{cluster_id{5}, {{{voter_id{1}, "b"}}}, true};
+  CHECK(refusal(store_with(formed)).find("belongs to node 'b'") != std::string::npos);
 }
 
 namespace {

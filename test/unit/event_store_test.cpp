@@ -290,4 +290,26 @@ TEST_CASE("a file that is damaged, full or not to be written stops nothing") {
   }
 }
 
+TEST_CASE("a history of another version starts anew, and a row of one is passed over") {
+  using paxtor::paxos::test::meddle;
+  folder f;
+  const auto file = f.path + "/" + event_store::file_name;
+  event_store::adopt(f.path, self);
+  CHECK_FALSE(std::filesystem::exists(file));
+  log all;
+  event_store{f.path, size, self}.add({all.grant("1"), all.grant("2")});
+  event_store{f.path, size, self}.add({all.grant("3")});
+  event_store store{f.path, size, self};
+  SUBCASE("a row") {
+    meddle(file, "UPDATE events SET body = substr(body, 1, length(body) - 1) WHERE id = 1");
+    CHECK(indexes(ask(store, query_events{})) == std::vector<std::uint64_t>{3});
+    CHECK(store.take_problem().empty());
+  }
+  SUBCASE("the file") {
+    meddle(file, "PRAGMA user_version=2");
+    CHECK(ask(store, query_events{}).events.empty());
+    CHECK(store.take_problem().ends_with("the history so far is lost, and a new one starts now"));
+  }
+}
+
 } // namespace event_store_test

@@ -71,7 +71,8 @@ TEST_CASE("truncation and snapshots drop what they replace") {
 TEST_CASE("a store that outgrows its bound says so and what to do") {
   memory_store store{voter_id{7}, 16};
   CHECK(store.append({one(1, value(1, 1, "0123456789"))}).ok());
-  auto result = store.append({one(2, value(2, 1, "0123456789"))});
+  CHECK(store.append({one(2, value(2, 1, "012345"))}).ok());
+  auto result = store.append({one(3, value(3, 1, "0"))});
   CHECK_FALSE(result.ok());
   CHECK(result.why.find("limit of 16") != std::string::npos);
 }

@@ -6,6 +6,7 @@
 #include <vector>
 
 #include "libpaxtor/base/codec.hpp"
+#include "libpaxtor/registry/image.hpp"
 #include "libpaxtor/session/voter/registrar.hpp"
 
 namespace paxtor::session::registrar_test {
@@ -331,6 +332,95 @@ TEST_CASE("events wait for a tick, or for a question, which is about all before 
   REQUIRE(known.owners.size() == 1);
   CHECK(known.owners[0].actor == 1);
   CHECK_FALSE(known.owners[0].to);
+}
+
+TEST_CASE("events name a leader that joined the voters later, and many do not wait for a tick") {
+  bench x;
+  auto change =
+    x.entry(paxos::entry_kind::configure, encode(paxos::configuration{{{voter_id{4}, "d"}}}));
+  change.what.unix_ms = 5000;
+  x.self.apply({change});
+  for (std::uint64_t round = 1; round < registrar::many_events; ++round) {
+    REQUIRE(x.self.take_output().past.empty());
+    x.self.apply({x.entry(paxos::entry_kind::epoch, encode(ballot{round, voter_id{4}}))});
+  }
+  const auto told = x.self.take_output().past.events;
+  REQUIRE(told.size() == registrar::many_events);
+  CHECK(told.back().what.who.node == "d");
+}
+
+TEST_CASE("V1: a level or an image of a newer version stops the voter, and changes nothing") {
+  bench x;
+  const auto session = x.open();
+  const auto before = x.self.machine().image();
+  SUBCASE("a level") {
+    x.self.apply({x.command(registry::set_level{registry::newest_level + 1, {}})});
+  }
+  SUBCASE("an image") {
+    registry::image_writer newer;
+    newer.text(registry::image_reader{before.view()}.text(100)); // the magic word
+    newer.number(registry::image_version + 1);
+    x.self.install({slot{2}, index{2}, {}, blob{std::move(newer).take()}});
+  }
+  CHECK(x.self.unreadable() == index{2});
+  CHECK(x.self.machine().is_open(session));
+  CHECK(x.self.machine().image() == before);
+}
+
+TEST_CASE("a bounded number of questions wait for their slot, and the others are counted") {
+  bench x;
+  for (std::uint64_t id = 0; id < registrar::max_reads_waiting; ++id)
+    x.self.read({node, id, registry::query_counts{}, slot{1}, {}});
+  CHECK(x.self.dropped() == 0);
+  x.self.read({node, 0, registry::query_counts{}, slot{1}, {}});
+  CHECK(x.self.dropped() == 1);
+}
+
+TEST_CASE("R4: effects too large for a message become a sync, unless their session has ended") {
+  bench x{registrar{1}};
+  x.self.lead(true);
+  const auto holder = x.open();
+  const auto heir = x.open(node_id{11}, "m");
+  x.self.apply({x.command(x.acquire(holder, 1, 1)), x.command(x.acquire(heir, 1, 1))});
+  (void)x.self.take_output();
+  const auto close = [&x](session_id session) {
+    return x.command(registry::close_session{session, registry::end_reason::left, ""});
+  };
+  SUBCASE("it lives") {
+    x.self.apply({close(holder)});
+    const auto effects = all<registry::effects_for>(x.self.take_output());
+    REQUIRE(effects.size() == 1);
+    CHECK(effects[0].complete);
+  }
+  SUBCASE("it ends in the same turn") {
+    x.self.apply({close(holder), close(heir)});
+    CHECK(all<registry::effects_for>(x.self.take_output()).empty());
+  }
+}
+
+TEST_CASE("answers about singletons with long names are told in messages of bounded size") {
+  bench x;
+  x.self.lead(true);
+  registry::open_session host;
+  host.node = node;
+  host.name = "n";
+  host.endpoint = "h:1";
+  host.types = {"t"};
+  host.capacity = 10;
+  x.self.apply({x.command(host)});
+  registry::resolve resolve;
+  resolve.name = term::from_canonical('"' + std::string(1000, 'x') + '"');
+  resolve.spec.type = "t";
+  std::vector<paxos::decided_entry> entries;
+  for (std::uint64_t i = 1; i <= 1200; ++i) {
+    resolve.from = {session_id{1}, seq{i}, seq{i}};
+    entries.push_back(x.command(resolve));
+  }
+  x.self.apply(entries);
+  const auto told = all<answers>(x.self.take_output());
+  CHECK(told.size() > 1);
+  for (const auto& message : told)
+    CHECK(encode(message).size() <= registrar::max_answer_bytes);
 }
 
 } // namespace paxtor::session::registrar_test

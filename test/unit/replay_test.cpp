@@ -158,6 +158,10 @@ TEST_CASE("I50: an image made of the one before and the log since is the registr
   CHECK(before->upto > slot{30});
 }
 
+TEST_CASE("a short log is not made into an image that nobody wants") {
+  CHECK_FALSE(make_image({}, [] { return false; }));
+}
+
 TEST_CASE("an image that nobody wants any more is not made to its end") {
   log_maker log;
   log.epoch(1);

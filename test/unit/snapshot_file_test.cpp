@@ -87,6 +87,11 @@ TEST_CASE("snapshot file: every truncation and every changed byte is refused") {
     CHECK_FALSE(has(refusal(dir, changed), "newer version"));
   }
   CHECK(has(refusal(dir, whole + "\n"), "extra bytes"));
+  CHECK(has(refusal(dir, whole.substr(0, 20) + "\x01" + whole.substr(21)), "impossible size"));
+  auto no_slot = sample();
+  no_slot.header.upto = {};
+  REQUIRE(write_snapshot_file(dir.path + "/backup", no_slot).ok());
+  CHECK(has(read_snapshot_file(dir.path + "/backup").why(), "cannot be decoded"));
   CHECK(has(refusal(dir, "hello"), "is not a paxtor snapshot"));
   CHECK(has(read_snapshot_file(dir.path).why(), "Is a directory"));
   CHECK(has(read_snapshot_file(dir.path + "/none").why(), "No such file"));
@@ -124,6 +129,9 @@ TEST_CASE("snapshot file: nothing but a snapshot is overwritten") {
   CHECK(has(write_snapshot_file(dir.path, sample()).why, "not a regular file"));
   CHECK(has(write_snapshot_file(dir.path + "/none/backup", sample()).why, "No such file"));
   CHECK(has(write_snapshot_file(dir.path + "/notes/backup", sample()).why, "Not a directory"));
+  // The command asks before the download.
+  CHECK(has(storage::check_snapshot_target(dir.path + "/none/backup").why, "No such file"));
+  CHECK(has(storage::check_snapshot_target("").why, "is empty"));
 }
 
 TEST_CASE("seeded store: it is blank but for its seed, and a regular store once it has formed") {

@@ -117,6 +117,38 @@ TEST_CASE(
   CHECK(found.file_bytes < part * 20);
 }
 
+TEST_CASE("inspect counts the parts before and behind the snapshot in force as stale") {
+  const auto image = [](std::uint64_t upto, std::size_t parts) {
+    return write_snapshot{slot{upto}, index{upto}, stored_voters,
+                          blob{std::string(sqlite_store::image_part_bytes * parts, 'x')}};
+  };
+  folder f;
+  {
+    sqlite_store store{f.path, voter_id{7}};
+    REQUIRE(store.append({one(1, image(1, 3))}).ok());
+    REQUIRE(store.write_part(image(2, 1)).whole);
+  }
+  CHECK(paxtor::storage::inspect(f.path).stale_parts == 3);
+  // Each new part removes two stale ones.
+  REQUIRE_FALSE(sqlite_store{f.path, voter_id{7}}.write_part(image(3, 2)).whole);
+  const auto found = paxtor::storage::inspect(f.path);
+  CHECK(found.damages.empty());
+  CHECK(found.stale_parts == 2);
+}
+
+TEST_CASE("V2: a store of the first release stays a legacy one when it is opened again") {
+  folder f;
+  const write_formation formed{cluster_id{5}, stored_voters, true};
+  REQUIRE(sqlite_store{f.path, voter_id{7}}.append({one(1, formed)}).ok());
+  const auto is_legacy = [&] {
+    return sqlite_store{f.path, voter_id{7}}.load().state.formation.value_or(formed).legacy;
+  };
+  CHECK_FALSE(is_legacy());
+  meddle(f.file(), "DELETE FROM facts WHERE name = 'born'");
+  CHECK(is_legacy());
+  CHECK(is_legacy());
+}
+
 TEST_CASE("a copy is refused, a directory that was moved is not") {
   folder f;
   {

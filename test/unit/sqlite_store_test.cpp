@@ -8,11 +8,42 @@
 #include "libpaxtor/base/random.hpp"
 #include "libpaxtor/storage/memory_store.hpp"
 #include "libpaxtor/storage/sqlite_inspect.hpp"
+#include "libpaxtor/storage/sqlite_tables.hpp"
 #include "test/unit/store_help.hpp"
 
 namespace paxtor::paxos::test::sqlite_store_test {
 
 using paxtor::storage::memory_store;
+
+namespace {
+
+/// `paxtor store inspect` must report what the store holds.
+void check_inspection(const std::string& path, const recovered& state) {
+  const auto found = paxtor::storage::inspect(path);
+  CHECK(found.damages.empty());
+  CHECK(found.closed);
+  CHECK(found.self == state.self);
+  CHECK(found.promised == state.promised);
+  CHECK(found.truncated_upto == state.truncated_upto);
+  CHECK(encode(found.formation) == encode(state.formation));
+  std::uint64_t bytes = 0;
+  for (const auto& [where, accepted] : state.accepted)
+    bytes += accepted.value.size();
+  CHECK(found.slot_bytes == bytes);
+  REQUIRE(found.slots == state.accepted.size());
+  if (found.slots > 0) {
+    CHECK(found.first == state.accepted.begin()->first);
+    CHECK(found.last == state.accepted.rbegin()->first);
+  }
+  REQUIRE(found.snapshot.has_value() == state.snapshot.has_value());
+  if (state.snapshot) {
+    CHECK(found.snapshot->upto == state.snapshot->upto);
+    CHECK(found.snapshot_bytes == state.snapshot->image.size());
+  }
+  CHECK(found.stale_parts == 0);
+}
+
+} // namespace
 
 TEST_CASE("L5: a blank store keeps the voter id that it was made with") {
   folder f;
@@ -117,6 +148,7 @@ TEST_CASE("random writes, reopened at random: as the memory store has it") {
       REQUIRE(store->append(writes).ok());
       if (random.chance(20)) {
         store.reset();
+        check_inspection(f.path, model.load().state);
         store = std::make_unique<sqlite_store>(f.path, voter_id{8});
         CHECK(same(store->load().state, model.load().state));
       }
@@ -152,7 +184,54 @@ TEST_CASE("a row that does not match its checksum stops the voter, with the file
     REQUIRE_FALSE(x.outcome.ok());
     CHECK(x.outcome.why.find(f.file()) != std::string::npos);
     CHECK(x.outcome.why.find(named) != std::string::npos);
+    const auto damage = paxtor::storage::inspect(f.path).damages;
+    REQUIRE_FALSE(damage.empty());
+    CHECK(damage[0].find(std::string{named}.starts_with("not a") ? "id is missing" : named)
+          != std::string::npos);
   }
+}
+
+TEST_CASE("a row's checksum stays as earlier releases wrote it") {
+  // The start of: printf 'facts\0name\0value' | sha256sum
+  CHECK(paxtor::storage::checksum("facts", "name", "value") == 0x04204dea5011e952U);
+}
+
+TEST_CASE("inspect lists damaged pages, and a bounded number of damaged rows") {
+  using paxtor::storage::inspection;
+  folder f;
+  std::ofstream{f.file()}.close();
+  CHECK(paxtor::storage::inspect(f.path).why.find("is blank") != std::string::npos);
+  CHECK(sqlite_store{f.path, {}, sqlite_store::access::read}.load().outcome.why.find("is blank")
+        != std::string::npos);
+  {
+    sqlite_store store{f.path, voter_id{7}};
+    for (std::uint64_t i = 1; i <= inspection::max_damages + 1; ++i)
+      REQUIRE(store.append({one(i, value(i, 1, "x"))}).ok());
+  }
+  SUBCASE("rows") {
+    meddle(f.file(), "UPDATE accepted SET sum = 0");
+    CHECK(paxtor::storage::inspect(f.path).damages.size() == inspection::max_damages);
+  }
+  SUBCASE("the number of free pages") {
+    std::fstream{f.file(), std::ios::binary | std::ios::in | std::ios::out}.seekp(39) << '\7';
+    CHECK(paxtor::storage::inspect(f.path).damages.at(0).starts_with("SQLite: "));
+  }
+}
+
+TEST_CASE("a connection throws at each error, and a transaction without commit changes nothing") {
+  using paxtor::storage::connection;
+  using paxtor::storage::db_error;
+  connection db{connection::in_memory, true};
+  CHECK_THROWS_AS(db.execute("nonsense"), db_error);
+  CHECK_THROWS_AS(db.run("nonsense"), db_error);
+  CHECK_THROWS_AS(db.use("SELECT 1").bind(std::uint64_t{1}), db_error);
+  CHECK_THROWS_AS(db.use("SELECT 1").bind("text"), db_error);
+  db.execute("CREATE TABLE numbers(x)");
+  {
+    const paxtor::storage::transaction unfinished{db};
+    db.run("INSERT INTO numbers VALUES(1)");
+  }
+  CHECK_FALSE(db.use("SELECT x FROM numbers").step());
 }
 
 TEST_CASE("a torn file, another program's and a newer version's are refused and left alone") {
@@ -242,6 +321,13 @@ TEST_CASE("a damaged spot in the file that holds what was written last is notice
     }
     flip(at);
   }
+  // SQLite ignores the whole file if its header is damaged.
+  for (std::uintmax_t at = 0; at < 32; ++at) {
+    CAPTURE(at);
+    flip(at);
+    CHECK_FALSE(paxtor::storage::inspect(crashed.path).damages.empty());
+    flip(at);
+  }
   CHECK(noticed > 5 * as_torn);
   CHECK(as_torn > 0);
   CHECK(paxtor::storage::inspect(crashed.path).damages.empty());
@@ -276,7 +362,7 @@ TEST_CASE("the file that appends go to has its size from the start") {
 
 TEST_CASE("a directory that is not there, and a store that is open, say so") {
   folder f;
-  CHECK(problem(f.path + "/none").find("does the directory exist") != std::string::npos);
+  CHECK(problem(f.path + "/none").find("(errno 2); does the directory exist") != std::string::npos);
   sqlite_store store{f.path, voter_id{7}};
   REQUIRE(store.load().outcome.ok());
   CHECK(problem(f.path).find("another process has it open") != std::string::npos);

@@ -24,9 +24,11 @@ namespace fs = std::filesystem;
 /// on a disk that others write to. What a lost sync does, tests of the store find with a VFS.
 struct folder {
   folder() {
-    const fs::path memory = "/dev/shm";
-    auto text =
-      ((fs::exists(memory) ? memory : fs::temp_directory_path()) / "paxtor-store-XXXXXX").string();
+    const std::string memory = "/dev/shm";
+    auto parent = fs::temp_directory_path();
+    if (!parent.string().starts_with(memory) && fs::exists(memory))
+      parent = memory;
+    auto text = (parent / "paxtor-store-XXXXXX").string();
     REQUIRE(mkdtemp(text.data()) != nullptr);
     path = text;
   }

@@ -6,6 +6,7 @@
 #include <functional>
 #include <memory>
 
+#include <fcntl.h>
 #include <sys/stat.h>
 #include <sys/wait.h>
 #include <unistd.h>
@@ -323,6 +324,23 @@ TEST_CASE("L5: each opening is one more in the chain, and what was remembered of
   }
   CHECK(storage::inspect(f.path).openings.number == 4);
   CHECK_FALSE(storage::inspect(f.path).condemned.empty());
+}
+
+TEST_CASE("L5: a store of a second cluster is refused as that, and not as a restored one") {
+  folder f;
+  const auto why = std::string{storage::second_cluster_mark} + "move it away";
+  sqlite_store{f.path, voter_id{7}}.condemn(why);
+  CHECK(problem(f.path) == f.file() + ": " + why);
+}
+
+TEST_CASE("L5: a file is known by its birth too, where the file system tells it") {
+  folder f;
+  struct statx about {};
+  REQUIRE(::statx(AT_FDCWD, f.path.c_str(), 0, STATX_BTIME, &about) == 0);
+  const auto identity = storage::identify(f.path);
+  CHECK((identity.born_ns != 0) == ((about.stx_mask & STATX_BTIME) != 0));
+  CHECK_FALSE(storage::same_file({1, 5}, {1, 6}));
+  CHECK(storage::same_file({1, 5}, {1, 0}));
 }
 
 TEST_CASE("a copy that was only looked at is a copy still, one that was made anew is none") {

@@ -3,6 +3,7 @@
 #include <doctest/doctest.h>
 
 #include <fstream>
+#include <sstream>
 #include <string>
 #include <vector>
 
@@ -17,12 +18,13 @@ namespace paxtor::paxos::test::wal_link_test {
 namespace {
 
 /// A child process accepts the slots 1 to `slots` in `round`, and exits without closing the store.
-void write_and_crash(const folder& dir, std::uint64_t round, std::uint64_t slots) {
+void write_and_crash(const folder& dir, std::uint64_t round, std::uint64_t slots,
+                     std::size_t value_bytes = 5) {
   const auto child = ::fork();
   if (child == 0) {
     sqlite_store store{dir.path, voter_id{7}};
     for (std::uint64_t where = 1; where <= slots; ++where)
-      if (!store.append({one(where, value(where, round, "value"))}).ok())
+      if (!store.append({one(where, value(where, round, std::string(value_bytes, 'v')))}).ok())
         ::_exit(1);
     ::_exit(0);
   }
@@ -69,6 +71,22 @@ TEST_CASE("wal link: a query with SQLite after a crash does the store no harm") 
     check_whole(dir, 2, slots);
     CHECK(links_in(dir).empty());
   }
+}
+
+TEST_CASE("wal link: nor does a query after a crash in the middle of a commit") {
+  const folder dir;
+  write_and_crash(dir, 1, 3, 100'000);
+  // Erases the last frame, so that the frames before it belong to no commit.
+  constexpr std::size_t header_bytes = 32;
+  constexpr std::size_t frame_bytes = 24 + 4096;
+  std::fstream wal{dir.file() + "-wal", std::ios::binary | std::ios::in | std::ios::out};
+  std::ostringstream content;
+  content << wal.rdbuf();
+  const auto frame = (content.view().find_last_not_of('\0') - header_bytes) / frame_bytes;
+  wal.seekp(static_cast<std::streamoff>(header_bytes + frame * frame_bytes))
+    << std::string(frame_bytes, '\0') << std::flush;
+  query_with_sqlite(dir);
+  check_whole(dir, 1, 2);
 }
 
 TEST_CASE("wal link: a deleted WAL is refused, with the command that puts it back") {
