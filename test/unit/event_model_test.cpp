@@ -272,6 +272,19 @@ TEST_CASE("event model: the current owner is listed once, also if its end is sto
   CHECK(log.ask(query_history{key_1}, {current}).owners.size() == 1);
 }
 
+TEST_CASE("event model: a failed start is an owner without duration, and a quarantine is none") {
+  recorded_log log;
+  auto& failure = log.add(event_kind::singleton_start_failed, "1");
+  failure.token = 1;
+  failure.detail = "no database";
+  log.add(event_kind::singleton_quarantined, "1").token = 2;
+  log.flush();
+  const auto owners = log.ask(query_history{key_1}).owners;
+  REQUIRE(owners.size() == 1);
+  CHECK(owners[0].detail == "its start failed: no database");
+  CHECK(owners[0].from == owners[0].to);
+}
+
 TEST_CASE("event bounds: a page of large events is cut, and the next one goes on there") {
   recorded_log log;
   constexpr std::size_t detail_bytes = 50'000;

@@ -51,7 +51,7 @@ struct cluster_world : paxtor::registry::test::world {
   void add_host(const std::string& name, bool voter = false, std::uint64_t nth = 1) {
     if (nth == 1)
       nodes[name] = node_id{next_node++};
-    open_session opening{nodes.at(name), nth, name, {}, {"job"}, {}, 0, sha256(secret())};
+    open_session opening{nodes.at(name), nth, name, {}, {"job", "task"}, {}, 0, sha256(secret())};
     if (voter)
       opening.labels[votes_label] = "yes";
     hosts[name] = ask(opening).opened;
@@ -542,6 +542,213 @@ TEST_CASE("a rebalance evens the hosts out with the fewest moves, a few at a tim
   CHECK(step.hosts
         == std::map<std::string, std::uint64_t>{{"h1", 30}, {"h2", 30}, {"h3", 30}, {"voter", 0}});
   CHECK(moved == 30);
+}
+
+TEST_CASE("each order of an operator, in each state of a singleton") {
+  // The outcome of stop, restart, move and lift, once the hosts have obeyed.
+  const std::map<std::string, std::array<std::string, 4>> outcomes{
+    {"absent", {"absent", "refused", "refused", "refused"}},
+    {"starting", {"absent", "on h1", "refused", "refused"}},
+    {"running", {"absent", "on h1", "on next", "refused"}},
+    {"moving", {"absent", "on next", "on next", "refused"}},
+    {"stopping", {"absent", "refused", "refused", "refused"}},
+    {"waiting", {"absent", "waiting", "refused", "refused"}},
+    {"backing_off", {"absent", "on next", "refused", "refused"}},
+    {"quarantined", {"absent", "refused", "refused", "on next"}}};
+  const std::array actions{control_action::stop, control_action::restart, control_action::move,
+                           control_action::lift_quarantine};
+  const auto enter = [](cluster_world& w, const std::string& state) {
+    auto spec = job(activation::always);
+    if (state == "waiting")
+      spec.type = "unknown";
+    if (state != "absent")
+      w.use("a", spec);
+    if (state != "starting")
+      w.settle();
+    if (state == "quarantined") {
+      w.add_host("h2");
+      w.quarantine("a");
+    }
+    w.add_host("next");
+    if (state == "moving")
+      w.order(control_action::move, "a", "next");
+    if (state == "stopping")
+      w.order(control_action::stop, "a");
+    if (state == "backing_off") {
+      w.quit("a");
+      w.drain("h1");
+    }
+    REQUIRE(w.state("a") == state);
+  };
+  for (const auto& row : outcomes)
+    for (std::size_t i = 0; i < actions.size(); ++i) {
+      INFO(row.first, ", order ", i);
+      cluster_world w{1};
+      enter(w, row.first);
+      const bool refused = w.order(actions.at(i), "a", "next").code != status::ok;
+      w.settle();
+      const auto outcome = w.state("a") == "running" ? "on " + w.host("a") : w.state("a");
+      CHECK((refused ? std::string{"refused"} : outcome) == row.second.at(i));
+    }
+}
+
+TEST_CASE("a singleton does not move to a drained node, nor to where it is") {
+  cluster_world w{1};
+  w.run("a");
+  w.add_host("h2");
+  w.drain("h2");
+  CHECK(w.order(control_action::move, "a", "h2").detail.find("drained") != std::string::npos);
+  w.drain("h1");
+  CHECK(w.order(control_action::move, "a", "h1").code == status::ok);
+  CHECK(w.state("a") == "running");
+}
+
+TEST_CASE("R9: a death is forgotten after a probation, a false silence, or with another type") {
+  cluster_world w{4};
+  w.run("a");
+  const auto first = w.host("a");
+  SUBCASE("it has outlived a probation") {
+    w.die(first, aborted);
+    w.settle();
+    w.pass(probation_ms);
+    w.die(w.host("a"), killed);
+  }
+  SUBCASE("the silent node has come back") {
+    w.expire(first);
+    w.add_host(first, false, 2);
+  }
+  SUBCASE("the name is used for another type") {
+    w.quarantine("a");
+    w.pass(first_quarantine_ms);
+    auto task = job();
+    task.type = "task";
+    w.use("a", task);
+  }
+  w.settle();
+  w.die(w.host("a"), aborted);
+  w.settle();
+  CHECK(w.state("a") == "running");
+}
+
+TEST_CASE("R9: a node that comes back takes back its own silence, and no more") {
+  cluster_world w{4};
+  w.run("a");
+  std::string silent;
+  for (int i = 0; i < 2; ++i) {
+    w.expire(silent = w.host("a"));
+    w.settle();
+  }
+  w.add_host(silent, false, 2);
+  CHECK(w.state("a") == "absent");
+  w.run("a");
+  w.die(w.host("a"), aborted);
+  CHECK(w.report("a").retry_in == std::chrono::milliseconds{first_quarantine_ms});
+}
+
+TEST_CASE("R5: a bounded number of hosts is tried, and the error is cut between characters") {
+  cluster_world w{static_cast<int>(max_hosts_tried) + 1};
+  w.use("cron", job(activation::always));
+  std::string error = "x";
+  while (error.size() + 2 <= max_text_bytes)
+    error += "\u00e9";
+  std::size_t tried = 0;
+  for (; w.state("cron") == "starting"; ++tried) {
+    const auto now = w.report("cron");
+    w.ask(start_failed{w.from(w.hosts.at(now.node)), key("cron"), token{now.token}, error});
+  }
+  CHECK(tried == max_hosts_tried);
+  CHECK(w.report("cron").problem == ("its start failed: " + error).substr(0, max_text_bytes - 1));
+}
+
+TEST_CASE("R5: a start that fails does not undo an operator's stop or restart") {
+  for (const auto action : {control_action::stop, control_action::restart}) {
+    cluster_world w{1};
+    w.use("a", job(activation::always));
+    w.order(action, "a");
+    const token grant{w.report("a").token};
+    w.ask(start_failed{w.from(w.hosts.at("h1")), key("a"), grant, "old arguments"});
+    CHECK(w.state("a") == (action == control_action::stop ? "absent" : "starting"));
+  }
+}
+
+TEST_CASE("R5: a singleton returns to its drained node if its next host ends, and none is left") {
+  cluster_world w{1};
+  w.run("a");
+  w.add_host("h2");
+  w.drain("h1");
+  w.quit("a");
+  CHECK(w.drain("h1").moving == 1);
+  CHECK(w.answered<rebalance_report>(rebalance{w.from(w.caller), 1, {}}).moving == 1);
+  w.die("h2", killed);
+  w.settle();
+  CHECK(w.host("a") == "h1");
+}
+
+TEST_CASE("R5: a failed move is counted, and halts nothing but a drain") {
+  cluster_world w{1};
+  w.run("a");
+  w.add_host("bad");
+  w.broken = {"bad"};
+  w.order(control_action::move, "a", "bad");
+  w.settle();
+  const auto balance = w.answered<rebalance_report>(rebalance{w.from(w.caller), 1, {}});
+  CHECK(balance.failed == 1);
+  CHECK(balance.last_failure.node == "bad");
+  CHECK(w.drain("h1").moving == 1);
+}
+
+TEST_CASE("R10: an always-on singleton starts when a full host has room again") {
+  cluster_world w{0};
+  w.hosts["small"] = w.join("small", {"job"}, 1);
+  w.run("a");
+  CHECK(w.use("cron", job(activation::always)).code == status::no_host);
+  CHECK_FALSE(w.report("cron").retry_in);
+  w.quit("a");
+  w.pass(5000);
+  CHECK(w.state("cron") == "starting");
+}
+
+TEST_CASE("a provisional singleton ends if no host fits the settings that replace its own") {
+  cluster_world w{1};
+  auto spec = job();
+  spec.provisional = true;
+  w.run("a", spec);
+  spec.provisional = false;
+  spec.labels = {{"zone", "none"}};
+  w.run("a", spec);
+  CHECK(w.state("a") == "absent");
+  CHECK(w.told_of<name_gone>(w.caller).at(0).failed);
+}
+
+TEST_CASE("a report has failures only if there are some, and a bounded list of watchers") {
+  cluster_world w{1};
+  w.run("a");
+  CHECK_FALSE(w.report("a").failures);
+  const auto host = w.hosts.at("h1");
+  const token grant{w.report("a").token};
+  CHECK(w.ask(backing_off{w.from(host), key("b"), grant, true, 1, "boom"}).code
+        == status::not_owner);
+  w.ask(backing_off{w.from(host), key("a"), grant, false, 1, "boom"});
+  CHECK(w.report("a").failures == singleton_failures{1, std::nullopt, "boom"});
+  for (std::size_t i = 0; i < max_waiting_shown; ++i)
+    w.ask(resolve{w.from(w.join("user" + std::to_string(i))), key("a"), job()});
+  CHECK(w.report("a").watchers.size() == max_waiting_shown);
+  CHECK(w.report("a").watcher_count == max_waiting_shown + 1);
+}
+
+TEST_CASE("a rebalance moves a singleton only to a host with two fewer, or off a voter") {
+  const auto moves = [](int singletons, bool from_voter, bool to_voter) {
+    cluster_world w{1, from_voter};
+    for (int i = 0; i < singletons; ++i)
+      w.run("n" + std::to_string(i));
+    w.add_host("h2", to_voter);
+    return w.answered<rebalance_report>(rebalance{w.from(w.caller), 10, {}}).begun;
+  };
+  CHECK(moves(1, false, false) == 0);
+  CHECK(moves(2, false, false) == 1);
+  CHECK(moves(3, true, true) == 1);
+  CHECK(moves(3, true, false) == 3);
+  CHECK(moves(3, false, true) == 0);
 }
 
 TEST_CASE("supervision keeps its invariants and its image under random events") {

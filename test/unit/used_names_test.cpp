@@ -50,7 +50,7 @@ struct node {
   void request() {
     const resolve_request wanted{name, spec};
     const auto id = requests.next_id();
-    requests.add(id, wanted);
+    requests.add(id, wanted, {});
     requests.await_name(id, name);
     names.resolve(wanted);
   }
