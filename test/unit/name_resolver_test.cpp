@@ -138,6 +138,8 @@ private:
             CHECK(names->located(x.now, *found) == (found->id != glance));
           else if (const auto* reply = std::get_if<replied>(done))
             CHECK(names->replied(x.now, *reply));
+          else if (const auto* refusal = std::get_if<failed>(done))
+            CHECK(names->failed(x.now, *refusal));
         }
         busy = true;
       }
@@ -452,6 +454,33 @@ TEST_CASE("a bounded number of unused names linger") {
   }
   f.wake();
   CHECK(f.names->size() == max_lingering);
+}
+
+TEST_CASE("a refused resolve reaches the waiting messages, or else the log") {
+  fixture f;
+  f.one->how.type = "unknown";
+  f.send();
+  CHECK(f.one->refused == std::vector{errc::no_host});
+  CHECK(f.warnings.empty());
+  // This cluster's feature level has no always-on singletons.
+  f.one->how.activate = registry::activation::always;
+  f.names->wanted(f.x.now, f.one);
+  f.run(2s);
+  CHECK(f.warnings.size() == 1);
+}
+
+TEST_CASE("a name whose last handle goes while a caller waits for it is forgotten later") {
+  fixture f;
+  f.one->held = false;
+  f.names->wanted(f.x.now, f.one);
+  f.names->idle(f.x.now, f.one);
+  f.starts = false;
+  f.glance = f.x.at(0).resolve(f.x.now, apple, f.one->how);
+  f.run(name_lingers + 1s);
+  CHECK(f.names->size() == 0);
+  f.starts = true;
+  f.run(name_lingers);
+  CHECK(f.x.logged<registry::forget>() == 1);
 }
 
 } // namespace paxtor::session::agent_test::name_resolver_test

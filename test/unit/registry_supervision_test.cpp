@@ -751,6 +751,92 @@ TEST_CASE("a rebalance moves a singleton only to a host with two fewer, or off a
   CHECK(moves(3, false, true) == 0);
 }
 
+TEST_CASE("R9: hosts that are ended on purpose blame no singleton, however often") {
+  for (const char* how : {killed, "exited with status 70", "killed by signal 15 (SIGTERM)",
+                          "killed by signal 2 (SIGINT)", "killed by signal 1 (SIGHUP)"}) {
+    CAPTURE(how);
+    cluster_world w{3};
+    w.run("a");
+    for (int i = 0; i < 2; ++i) {
+      w.die(w.host("a"), how);
+      w.settle();
+    }
+    CHECK(w.state("a") == "running");
+  }
+}
+
+TEST_CASE("a rebalance leaves alone what starts, what is drained, and hosts at the mean") {
+  cluster_world w{1};
+  const auto begun = [&w] {
+    return w.answered<rebalance_report>(rebalance{w.from(w.caller), 10, {}}).begun;
+  };
+  for (const char* name : {"a", "b", "c", "d"})
+    w.use(name);
+  SUBCASE("starting") {
+    w.add_host("h2");
+  }
+  SUBCASE("the only host") {
+    w.settle();
+  }
+  SUBCASE("a drain that has halted") {
+    w.settle();
+    w.add_host("bad");
+    w.broken = {"bad"};
+    w.drain("h1");
+    w.settle();
+  }
+  SUBCASE("at the mean, beside a full host whose singletons cannot move") {
+    w.settle();
+    w.hosts["full"] = w.join("full", {"job", "pinned"});
+    auto pinned = job();
+    pinned.type = "pinned";
+    for (int i = 0; i < 8; ++i)
+      w.run("p" + std::to_string(i), pinned);
+    w.add_host("empty");
+  }
+  CHECK(begun() == 0);
+}
+
+TEST_CASE("S5: one entry starts or looks at a bounded number of singletons") {
+  cluster_world w{1};
+  for (const char* name : {"a", "b", "c"}) {
+    w.run(name, job(activation::always));
+    w.quit(name);
+  }
+  w.apply(advance_clock{w.reg.epoch(), first_retry_ms, ttl_ms});
+  w.apply(reap{2});
+  CHECK(w.state("b") == "starting");
+  CHECK(w.state("c") == "backing_off");
+  const auto step = w.answered<rebalance_report>(rebalance{w.from(w.caller), 10, {}});
+  CHECK(step.next == key("b").text());
+}
+
+TEST_CASE("a drain lists a bounded number of the singletons that are between two hosts") {
+  cluster_world w{1};
+  for (std::size_t i = 0; i <= max_waiting_shown; ++i)
+    w.use("n" + std::to_string(i));
+  w.settle();
+  w.add_host("h2");
+  w.drain("h1");
+  for (std::size_t i = 0; i <= max_waiting_shown; ++i)
+    w.quit("n" + std::to_string(i));
+  const auto left = w.drain("h1");
+  CHECK(left.left.size() == max_waiting_shown);
+  CHECK(left.more);
+}
+
+TEST_CASE("the history has the end of each instance, and no end without a start") {
+  cluster_world w{1};
+  w.reg.time_is(1'700'000'000'000);
+  w.run("a");
+  w.quit("a");
+  REQUIRE(w.last.told.size() == 1);
+  CHECK(w.last.told[0].what.kind == event_kind::singleton_ended);
+  w.use("b");
+  w.quit("b");
+  CHECK(w.last.told.empty());
+}
+
 TEST_CASE("supervision keeps its invariants and its image under random events") {
   for (std::uint64_t seed = 1; seed <= 40; ++seed) {
     generator random{seed};
