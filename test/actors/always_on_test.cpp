@@ -122,7 +122,7 @@ TEST_CASE("a program's settings replace those of a tool that started the singlet
   auto& voter = cluster[0];
   CHECK(increment(voter, voter.api.name("c", "counter", {}, {.restart_on_failure = true})) == 1);
   const auto settings = listed(voter, "c").value_or(paxtor::singleton_report{}).settings;
-  CHECK(settings == paxtor::singleton_settings{.restart_on_failure = true});
+  CHECK(settings == paxtor::singleton_settings{.labels = {}, .restart_on_failure = true});
 }
 
 } // namespace always_on_test
