@@ -203,4 +203,5 @@ private:
 
 } // namespace paxtor::net
 
-PAXTOR_MESSAGE_TYPE(paxtor::net::connection_ptr)
+// With CAF 1.x the spelling makes the type id. Without the leading colons it is control_report's.
+PAXTOR_MESSAGE_TYPE(::paxtor::net::connection_ptr)

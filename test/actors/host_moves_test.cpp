@@ -24,7 +24,7 @@ using namespace test;
 namespace {
 
 using hit_atom = paxtor::detail::atom<"hit">;
-using answer_atom = paxtor::detail::atom<"answer">;
+using answer_atom = paxtor::detail::atom<"answerNow">;
 
 /// What happened, in order.
 struct events {

@@ -14,6 +14,7 @@ if(PAXTOR_BUILD_TOOLS)
   list(APPEND product $<TARGET_FILE:paxtor_program>)
 endif()
 paxtor_house("every rule has a canary, the product none" "${here}/canaries.sh" "${PROJECT_SOURCE_DIR}" ${product})
+paxtor_house("no two messages have one type id" "${here}/type_numbers.py" "${PROJECT_SOURCE_DIR}")
 paxtor_house("pages quote what is compiled" "${here}/quotes.sh" "${PROJECT_SOURCE_DIR}")
 if(PAXTOR_BUILD_EXAMPLES AND PAXTOR_BUILD_TOOLS)
   paxtor_house("every source is compiled" "${here}/built.sh" "${PROJECT_SOURCE_DIR}"
