@@ -174,7 +174,7 @@ TEST_CASE("lesson: a waiter that dies is skipped, and who asked is told") {
   all.on.exit("y", local_actor_id{1});
   all.on.crash("z");
   all.run(50ms);
-  CHECK(all.told("y: refused, owner gone"));
+  CHECK(all.told("y: refused, ownership lost: the actor has ended"));
   all.run(4s);
   REQUIRE(all.told("expire_session z"));
   all.on.exit("x", local_actor_id{1});
