@@ -41,7 +41,10 @@ caf::error grace_is_over(const std::optional<drain_report>& last, std::chrono::m
   if (!last)
     return make_error(errc::timed_out, text + "the cluster did not answer");
   text += std::to_string(last->singletons) + " singleton(s) had not moved";
-  if (last->staying > 0)
+  if (!last->failures.empty())
+    text += ", and node " + last->failures.front().node + " could not start "
+            + last->failures.front().name + ": " + last->failures.front().error;
+  else if (last->staying > 0)
     text += ", and no other node could host " + std::to_string(last->staying) + " of them";
   return make_error(errc::timed_out, std::move(text));
 }

@@ -148,9 +148,14 @@ void host_actor::on_down(const caf::down_msg& down) {
   if (known == instances_.end() || known->second.actor.get() != down.source.get())
     return;
   known->second.state->set_ended();
+  const auto asked = known->second.state->reason();
   const net::guest last{std::move(known->second.actor)};
   instances_.erase(known); // The front has the actor, too.
-  host_.on_exited(boot_now(), id, is_failure(down.reason), describe(down.reason));
+  const bool failed = is_failure(down.reason);
+  // The history should say who wanted this end, and not only that it was orderly.
+  host_.on_exited(boot_now(), id, failed,
+                  failed || asked == stop_reason::none ? describe(down.reason)
+                                                       : "asked to end: " + to_string(asked));
 }
 
 void host_actor::on_handle_request(std::uint64_t question, const term& name, token grant) {

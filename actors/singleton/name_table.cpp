@@ -123,8 +123,10 @@ caf::strong_actor_ptr name_table::requests_to(const caf::strong_actor_ptr& host)
 
 void name_table::link_ended(const caf::actor_control_block* host) {
   caf::strong_actor_ptr ended;
+  bool leaves = false;
   {
     std::lock_guard guard{mutex_};
+    leaves = static_cast<bool>(closed_);
     if (auto found = links_.extract(host))
       ended = std::move(found.mapped());
   }
@@ -132,6 +134,8 @@ void name_table::link_ended(const caf::actor_control_block* host) {
   if (messages == 0)
     return;
   const auto total = lost_.fetch_add(messages) + messages;
+  if (leaves)
+    return; // A node that leaves sends what it has, and waits for no confirmation.
   std::lock_guard guard{log_mutex_};
   lost_log_.log(net::level::warn,
                 "messages to singletons may be lost: the link closed before their host confirmed "

@@ -22,6 +22,7 @@ using std::chrono::milliseconds;
 struct drain_args : query_args {
   std::string node;
   bool undo = false;
+  bool strict = false;
 };
 
 /// What is left is looked at again after this time, and with it what has found no host so far.
@@ -72,7 +73,36 @@ std::string describe_failures(const drain_report& found) {
     result += ". Node " + printable(found.failures.front().node)
               + " says: " + printable(found.failures.front().error);
   return result + ". Do not stop " + printable(found.node)
-         + ", where they are started again; mend the other hosts, and drain it once more";
+         + ", where they are started again. It accepts no new singletons until you run "
+           "paxtor drain --undo. Mend the other hosts, and drain it once more";
+}
+
+event_list events_after(client& node, const event_list& before, std::uint64_t limit,
+                        milliseconds patience) {
+  return ask_cluster<event_list>(node, patience, [&](caf::event_based_actor* self) {
+    return node.api().events(self, {.after_index = before.next_index,
+                                    .after_part = before.next_part,
+                                    .limit = limit,
+                                    .after_number = before.next_number,
+                                    .deadline = patience});
+  });
+}
+
+/// Describes the first start that has failed since the events `seen`. Empty: none has.
+std::string first_failed_start(client& node, event_list seen, milliseconds patience) {
+  constexpr std::uint64_t page_size = 1000;
+  // The history tells of 10,000 events at once at most.
+  constexpr int max_pages = 20;
+  for (int page = 0; page < max_pages; ++page) {
+    seen = events_after(node, seen, page_size, patience);
+    for (const auto& one : seen.events)
+      if (one.kind == event_kind::singleton_start_failed)
+        return "node " + printable(one.who.node) + " could not start " + printable(bare(one.key))
+               + " during the drain, so its build may be bad: " + printable(one.detail);
+    if (seen.events.size() < page_size)
+      break;
+  }
+  return {};
 }
 
 int finish(const drain_args& args, const drain_report& found) {
@@ -98,6 +128,7 @@ int fail_with(const drain_args& args, const drain_report& found, const std::stri
 int run_drain(const drain_args& args, std::chrono::milliseconds patience) {
   const auto node = join_for_command(args.given, "drain");
   const auto deadline = clock::now() + patience;
+  const auto began = args.undo ? event_list{} : events_after(*node, {}, 1, patience);
   drain_report before;
   for (bool first = true;; first = false) {
     const auto left =
@@ -110,8 +141,17 @@ int run_drain(const drain_args& args, std::chrono::milliseconds patience) {
     if (found.failed > 0 && (found.moving == 0 || clock::now() >= deadline))
       return fail_with(args, found, describe_failures(found), exit_failure);
     // One that is not drained has joined since it was.
-    if (args.undo || (found.drained && found.singletons == 0))
+    if (args.undo)
       return finish(args, found);
+    if (found.drained && found.singletons == 0) {
+      const auto failed_start = first_failed_start(*node, began, left);
+      if (args.strict && !failed_start.empty())
+        return fail_with(args, found, "all singletons have moved, but " + failed_start,
+                         exit_failure);
+      if (!failed_start.empty())
+        complain("warning: " + failed_start, exit_ok);
+      return finish(args, found);
+    }
     if (!args.given.json)
       show_progress(found, before);
     if (found.singletons > 0 && found.singletons == found.staying)
@@ -138,6 +178,8 @@ void add_drain_command(CLI::App& app, command_line& line) {
   args->timeout = "60s";
   sub->add_option("NODE", args->node, "the node's name")->required();
   sub->add_flag("--undo", args->undo, "let the node accept singletons again");
+  sub->add_flag("--strict", args->strict,
+                "exit with 1 if any host fails to start a singleton, even if another one can");
   add_query_flags(*sub, *args);
   sub->footer(
     R"(The node accepts no new singletons until it is restarted or you run --undo. Each singleton
@@ -150,7 +192,7 @@ started on any other node, it starts here again, and the drain stops (status 1).
 move: the node's own actors hold them, and they are released when the node leaves.
 
 Example, to restart a program that hosts singletons:
-  paxtor drain shop-1 && systemctl restart shop)");
+  paxtor drain --strict shop-1 && systemctl restart shop)");
 }
 
 } // namespace paxtor::tools

@@ -67,7 +67,10 @@ int tell_outcome(const singleton_args& args, const key& name, const control_repo
   std::string trouble;
   if (args.order == singleton_order::stop)
     outcome =
-      ordered.singleton ? "has stopped. The next message to it starts it again" : "does not run";
+      ordered.singleton
+        ? "has stopped. It starts again with the next message, or when a program asks for it as "
+          "always on"
+        : "does not run";
   else if (!now && args.order == singleton_order::lift)
     outcome = "is no longer quarantined. The next message starts it";
   else if (!now)

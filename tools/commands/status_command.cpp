@@ -86,6 +86,12 @@ int run_status(const query_args& args, std::chrono::milliseconds patience) {
       warnings.push_back("voter " + voter.node + " does not answer: see paxtor members");
   const auto links = link_warnings_of(*node);
   warnings.insert(warnings.end(), links.lines.begin(), links.lines.end());
+  if (counts.quarantined > 0)
+    warnings.push_back("singletons in quarantine: " + std::to_string(counts.quarantined)
+                       + "; paxtor names lists them");
+  if (counts.waiting_for_host > 0)
+    warnings.push_back("always-on singletons that run nowhere: "
+                       + std::to_string(counts.waiting_for_host) + "; paxtor names lists them");
   if (args.given.json) {
     print_json({{"cluster", cluster_name},
                 {"cluster_id", cluster_id},

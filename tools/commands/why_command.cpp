@@ -109,7 +109,7 @@ void print_singleton(const singleton_report& name) {
     std::cout << "  Settings in force: " << show_settings(*name.settings) << ".\n";
   if (!name.unreachable.empty())
     std::cout << "  That node cannot be reached from here: " << printable(name.unreachable)
-              << ". Check the address that it advertises.\n";
+              << "\n  Check the address that it advertises.\n";
   if (const auto& told = name.failures; told && told->in_a_row > 0)
     std::cout << "  It has failed "
               << (told->in_a_row == 1 ? "once" : std::to_string(told->in_a_row) + " times in a row")

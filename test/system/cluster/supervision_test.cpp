@@ -68,6 +68,7 @@ TEST_CASE("supervision: a crashing singleton costs two hosts, and its neighbours
   CHECK(refused.status == 1);
   CHECK(contains(refused.err, "quarantined"));
   CHECK(contains(cluster.run("names", {}).out, "quarantined"));
+  CHECK(contains(cluster.run("status", {"--json"}).out, "singletons in quarantine: 1"));
   CHECK(contains(cluster.run("why", {"bomb"}).out, "paxtor singleton lift"));
   CHECK(cluster.order({"lift", "bomb"}).status == 0);
   CHECK(cluster.singleton("bomb").is_null());
@@ -92,6 +93,20 @@ TEST_CASE("supervision: a bad deploy halts the drain, and no singleton vanishes"
   CHECK(cluster.order({"move", "n0", "risky-bad"}).status == 1);
   CHECK(cluster.singleton("n0")["node"] == "risky-new");
   CHECK(cluster.run("rebalance", {}).status == 1);
+}
+
+TEST_CASE("supervision: a strict drain fails if a start has failed, even if all have moved") {
+  service cluster;
+  cluster.add_host("risky-old");
+  cluster.start_singletons(12, "picky");
+  cluster.add_host("risky-bad");
+  cluster.add_host("risky-new");
+  const auto drained = cluster.run("drain", {"--strict", "risky-old"});
+  CHECK(drained.status == 1);
+  CHECK(contains(drained.err, "node risky-bad could not start"));
+  CHECK(cluster.singletons_by_node()["risky-new"] == 12);
+  CHECK(contains(cluster.run("history", {"n0"}).out, "asked to end: drain"));
+  CHECK(cluster.run("drain", {"--strict", "risky-old"}).status == 0);
 }
 
 TEST_CASE("supervision: an operator rebalances, and restarts, moves and stops a singleton") {
