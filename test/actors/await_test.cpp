@@ -177,7 +177,9 @@ TEST_CASE("owners and singletons that wait for an answer end with the lease") {
   CHECK(eventually([&] { return asks_remote.killed() && singletons_ended == 1; }));
   // The others have waited on.
   x.api.leave();
+  // NOLINTNEXTLINE(performance-move-const-arg): CAF 1.x cannot copy the handle
   CHECK(wait<paxtor::document>(std::move(query_by_bystander)).code == errc::not_joined);
+  // NOLINTNEXTLINE(performance-move-const-arg): CAF 1.x cannot copy the handle
   CHECK(wait<int>(std::move(by_bystander)).code == errc::not_joined);
   caf::anon_send_exit(local_keeper, caf::exit_reason::kill);
   caf::anon_send_exit(std::exchange(remote_keeper, nullptr), caf::exit_reason::kill);
@@ -195,6 +197,7 @@ TEST_CASE("a node leaves in good order while an owner awaits an answer that neve
   auto skipped = self->request(stuck.actor(), patience, inc_atom::value);
   x.api.leave();
   CHECK(eventually([&] { return stuck.killed(); }));
+  // NOLINTNEXTLINE(performance-move-const-arg): CAF 1.x cannot copy the handle
   CHECK(wait<int>(std::move(skipped)).code == errc::not_delivered);
   owner next{cluster[0], "apple"};
   CHECK(next.result().ok());

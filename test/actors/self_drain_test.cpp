@@ -59,7 +59,9 @@ TEST_CASE("drain_and_leave: a busy singleton handles what it has before its node
   add_to_pool(cluster, "y");
   CHECK_FALSE(x.api.drain_and_leave(patience));
   CHECK(has_left(x));
+  // NOLINTNEXTLINE(performance-move-const-arg): CAF 1.x cannot copy the handle
   CHECK(wait<int>(std::move(slow)).ok());
+  // NOLINTNEXTLINE(performance-move-const-arg): CAF 1.x cannot copy the handle
   CHECK(wait<int>(std::move(behind)).value == 7);
   CHECK(wait<int>(self->request(counter, patience, inc_atom::value, 1)).value == 1);
   CHECK(paxtor::code_of(x.api.drain_and_leave(patience)) == errc::not_joined);

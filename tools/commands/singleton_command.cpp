@@ -136,9 +136,8 @@ void add_singleton_command(CLI::App& app, command_line& line) {
 
 Example:
   paxtor singleton move billing shop-2)");
-  add_order(
-    *sub, line, singleton_order::stop, "stop", "End a singleton, even an always-on one",
-    R"(The cluster forgets the singleton and its settings. The next message to it starts it
+  add_order(*sub, line, singleton_order::stop, "stop", "End a singleton, even an always-on one",
+            R"(The cluster forgets the singleton and its settings. The next message to it starts it
 again, with the settings of that caller.
 
 Example:

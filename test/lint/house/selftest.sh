@@ -28,7 +28,7 @@ make_tree() {
   for folder in net actors examples tools test libpaxtor libpaxtor/include; do
     put $folder/README.md "# $folder"
   done
-  put net/links/a.hpp '#pragma once' '#include "net/caf/a.hpp"' '#include "libpaxtor/session/wire/a.hpp"' \
+  put net/links/a.hpp '#pragma once' '#include "net/caf/a.hpp"' '#include "libpaxtor/base/a.hpp"' \
       '#include <mutex>'
   put net/caf/a.hpp '#pragma once' '#include <caf/io/all.hpp>'
   put net/caf/README.md '# caf'
