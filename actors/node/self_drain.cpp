@@ -27,10 +27,11 @@ constexpr std::chrono::milliseconds longest_grace = std::chrono::hours{24 * 365}
 
 /// Drains the node, and returns what is left. nullopt: the cluster did not say within `patience`.
 std::optional<drain_report> ask_to_drain(caf::scoped_actor& self, const caf::actor& agent,
-                                         const std::string& name,
+                                         const std::string& name, bool retry,
                                          std::chrono::milliseconds patience) {
   std::optional<drain_report> result;
-  const auto call = detail::make_call(registry::command{registry::drain{{}, name, true}}, patience);
+  const auto call =
+    detail::make_call(registry::command{registry::drain{{}, name, true, retry}}, patience);
   self->request(agent, caf::infinite, call)
     .receive([&result](const drain_report& report) { result = report; }, [](const caf::error&) {});
   return result;
@@ -70,7 +71,8 @@ caf::error drain_node(node& leaver, std::chrono::milliseconds grace) {
     caf::scoped_actor self{agent->home_system(), true};
     const auto patience =
       std::clamp(time_left(), std::chrono::milliseconds{1}, self_drain_patience);
-    if (auto report = ask_to_drain(self, agent, leaver.name(), patience))
+    // An earlier drain of this node may have halted. This one begins anew, once.
+    if (auto report = ask_to_drain(self, agent, leaver.name(), !last, patience))
       last = std::move(report);
     if (last && last->drained && last->singletons == 0)
       return {};

@@ -2,6 +2,7 @@
 
 #include <atomic>
 #include <csignal>
+#include <stdexcept>
 #include <string>
 #include <utility>
 
@@ -40,6 +41,26 @@ caf::actor pooled(node& user) {
   return user.api.name("apple", "counter", {}, {.labels = {{"pool", "yes"}}});
 }
 
+std::atomic<bool> next_start_fails{false};
+
+class moody : public caf::event_based_actor {
+public:
+  explicit moody(caf::actor_config& cfg) : caf::event_based_actor(cfg) {
+    if (next_start_fails.exchange(false))
+      throw std::runtime_error{"not now"};
+  }
+
+  caf::behavior make_behavior() override {
+    return {[](inc_atom, int by) { return by; }};
+  }
+};
+
+const auto moody_added = [] {
+  more_types().push_back(
+    [](caf::actor_system_config& cfg) { paxtor::add_actor_type<moody>(cfg, "moody"); });
+  return true;
+}();
+
 bool has_left(node& leaver) {
   caf::scoped_actor self{*leaver.sys};
   return wait<paxtor::cluster_counts>(leaver.api.counts(self)).code == errc::not_joined;
@@ -66,6 +87,22 @@ TEST_CASE("drain_and_leave: a busy singleton handles what it has before its node
   CHECK(wait<int>(self->request(counter, patience, inc_atom::value, 1)).value == 1);
   CHECK(paxtor::code_of(x.api.drain_and_leave(patience)) == errc::not_joined);
   CHECK(paxtor::code_of(paxtor::cluster{}.drain_and_leave(patience)) == errc::not_joined);
+}
+
+TEST_CASE("drain_and_leave: it goes on with a drain that had halted") {
+  REQUIRE(moody_added);
+  nodes cluster{1};
+  auto& x = add_to_pool(cluster, "x");
+  const caf::scoped_actor self{*cluster[0].sys};
+  const auto pear = cluster[0].api.name("pear", "moody", {}, {.labels = {{"pool", "yes"}}});
+  REQUIRE(wait<int>(self->request(pear, patience, inc_atom::value, 1)).ok());
+  add_to_pool(cluster, "y");
+  next_start_fails = true;
+  REQUIRE(eventually([&] {
+    const auto left = wait<paxtor::drain_report>(paxtor::admin{cluster[0].api}.drain(self, "x"));
+    return left.value.failed == 1 && left.value.staying == 1;
+  }));
+  CHECK_FALSE(x.api.drain_and_leave(patience));
 }
 
 TEST_CASE("drain_and_leave: the node leaves also if its singleton cannot move") {
