@@ -169,7 +169,8 @@ TEST_CASE("strangers: no error goes into a stream's queue, where CAF would misre
                                   {1, 1}, address, caf::downstream_msg::close{}}));
   REQUIRE(spawn_server_answers(peer, server));
   const auto& errors = static_cast<witness&>(*sender->get());
-  CHECK(errors.others > 0);
+  // The receivers answer on their own threads, which may be slower than the spawn server.
+  CHECK(eventually([&] { return errors.others > 0; }));
   CHECK(errors.in_streams == 0);
   sys.registry().erase(sender->id());
 }
