@@ -96,7 +96,7 @@ void add_locks(page& to, const net::metrics& from) {
   to.show("paxtor_lock_hold_seconds", "Time from an owner's first grant until the owner exits",
           agent.hold, ns_per_second);
   to.count("paxtor_requests_refused_total", "Failed requests of this node, by error", 0);
-  for (auto code = 1; code <= static_cast<int>(errc::cannot_open); ++code)
+  for (auto code = 1; code <= static_cast<int>(errc::conflict); ++code)
     to.label("code", to_string(static_cast<errc>(code))).counter.value =
       static_cast<double>(agent.refused[static_cast<std::size_t>(code)].value());
   to.show("paxtor_oldest_request_seconds",

@@ -18,7 +18,7 @@ struct errc_text {
 };
 
 /// In the order of `errc`.
-inline constexpr std::array<errc_text, 16> errc_texts{{
+inline constexpr std::array<errc_text, 18> errc_texts{{
   {"none", "no error"},
   {"deadlock", "waiting would never end: take locks in one order, or lock all keys in one call"},
   {"timed_out", "the deadline passed and nothing is held: retry if you still need it"},
@@ -37,6 +37,8 @@ inline constexpr std::array<errc_text, 16> errc_texts{{
   {"wrong_cluster", "the other side belongs to another cluster, or is configured differently"},
   {"invalid", "a key, value or option is out of range or malformed"},
   {"cannot_open", "an address cannot be listened on, or a file cannot be read"},
+  {"full", "the saved state has reached its quota: erase state, or raise the quota"},
+  {"conflict", "it has changed since it was read: read it again"},
 }};
 
 [[nodiscard]] constexpr const errc_text& errc_text_of(errc code) {

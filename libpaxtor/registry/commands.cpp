@@ -137,6 +137,41 @@ bool check_token(token grant, std::string& why) {
   return grant.valid() || refuse(why, "a report without its token");
 }
 
+bool check_spec(const singleton_spec& spec, std::string& why) {
+  if (spec.type.empty())
+    return refuse(why, "a singleton without a type");
+  if (spec.args.size() > max_value_bytes)
+    return refuse(why, "the arguments of a singleton are over 64 KiB");
+  return check_text(spec.type, why) && check_labels(spec.labels, why)
+         && check_enum(spec.where, placement::fewest, why)
+         && check_enum(spec.restart, restart_policy::always, why)
+         && check_enum(spec.activate, activation::always, why) && check_note(spec.note, why);
+}
+
+bool check_writer(const save& x, std::string& why) {
+  const bool by_host = !x.by_operator && x.kind == state_kind::singleton;
+  const bool by_holder = !x.by_operator && x.kind == state_kind::lock;
+  if (x.grant.valid() != by_host || x.actor.valid() != by_holder)
+    return refuse(why, "a save without its writer");
+  if (x.kind == state_kind::lock ? x.schema != 0 || x.alarm_ms != 0 || x.tidy_ms != 0
+                                 : by_host && x.schema == 0)
+    return refuse(why, "a singleton's state has a schema, and a lock's has no schema or alarm");
+  return (x.by_operator && x.kind == state_kind::singleton) || (x.type.empty() && x.spec.empty())
+         || refuse(why, "only the import of a singleton's state names a type");
+}
+
+bool check_parts(const cell_parts& parts, std::string& why) {
+  std::size_t written = 0;
+  std::size_t erased = 0;
+  for (const auto& [name, bytes] : parts) {
+    if (!check_text(name, why))
+      return false;
+    (bytes.empty() ? erased : written) += part_size(name, bytes.size());
+  }
+  return std::max(written, erased) <= max_cell_bytes
+         || refuse(why, "the state of one key is over 1 MiB; spread it over several keys");
+}
+
 // -- commands -------------------------------------------------------------------------------------
 
 struct validator {
@@ -208,14 +243,7 @@ struct validator {
   }
 
   bool operator()(const resolve& x) const {
-    if (x.spec.type.empty())
-      return refuse(why, "a singleton without a type");
-    if (x.spec.args.size() > max_value_bytes)
-      return refuse(why, "the arguments of a singleton are over 64 KiB");
-    return check_origin(x.from, why) && check_term(x.name, why) && check_text(x.spec.type, why)
-           && check_labels(x.spec.labels, why) && check_enum(x.spec.where, placement::fewest, why)
-           && check_enum(x.spec.restart, restart_policy::always, why)
-           && check_enum(x.spec.activate, activation::always, why) && check_note(x.spec.note, why);
+    return check_spec(x.spec, why) && check_origin(x.from, why) && check_term(x.name, why);
   }
 
   bool operator()(const forget& x) const {
@@ -276,7 +304,7 @@ struct validator {
     if (x.action == control_action::move && x.node.empty())
       return refuse(why, "no node to move to");
     return check_origin(x.from, why) && check_term(x.name, why) && check_text(x.node, why)
-           && check_enum(x.action, control_action::lift_quarantine, why);
+           && check_enum(x.action, control_action::erase, why);
   }
 
   bool operator()(const rebalance& x) const {
@@ -284,6 +312,21 @@ struct validator {
       return refuse(why, "a rebalance must be allowed at least one move at a time");
     return check_origin(x.from, why)
            && (x.after.size() <= max_term_bytes || refuse(why, "`after` is no singleton's name"));
+  }
+
+  bool operator()(const save& x) const {
+    if (std::max(x.alarm_ms, x.tidy_ms) > latest_alarm_ms)
+      return refuse(why, "an alarm after the year 9999");
+    if (x.schema > max_schema || x.spec.size() > max_cell_bytes)
+      return refuse(why, "a schema above 1,000,000, or a spec over 1 MiB");
+    return check_origin(x.from, why) && check_enum(x.kind, state_kind::lock, why)
+           && check_term(x.key, why) && check_text(x.type, why) && check_writer(x, why)
+           && check_parts(x.parts, why);
+  }
+
+  bool operator()(const set_quota& x) const {
+    return (x.bytes <= max_quota || refuse(why, "the quota of saved state is 1 GiB at most"))
+           && check_origin(x.from, why);
   }
 };
 
@@ -350,6 +393,15 @@ std::string encode(const command& what) {
 
 bool decode(std::string_view bytes, command& out) {
   return paxtor::decode<command>(bytes, out);
+}
+
+std::string encode(const singleton_spec& spec) {
+  return paxtor::encode<singleton_spec>(spec);
+}
+
+bool decode(std::string_view bytes, singleton_spec& out) {
+  std::string why;
+  return paxtor::decode<singleton_spec>(bytes, out) && check_spec(out, why);
 }
 
 } // namespace paxtor::registry

@@ -28,6 +28,7 @@
 #include "libpaxtor/base/fields.hpp"
 #include "libpaxtor/base/ids.hpp"
 #include "libpaxtor/base/term.hpp"
+#include "libpaxtor/registry/cell.hpp"
 
 namespace paxtor::registry {
 
@@ -263,7 +264,11 @@ inline constexpr std::uint64_t reaped_at_first = 500;
 /// drain that left more than that. Whoever leads proposes it while something is left.
 struct reap {
   std::uint64_t most = reaped_at_first;
-  void fields(auto& archive) { archive(most); }
+  /// C5: the leader's time of day, if an alarm is due by it. The entry then starts the singletons
+  /// that sleep and are due. The registry does not keep this time.
+  std::uint64_t unix_ms = 0;
+  [[nodiscard]] std::uint64_t level() const { return unix_ms != 0 ? 1 : 0; }
+  void fields(auto& archive) { archive(most, unless_default{unix_ms}); }
 };
 
 /// V1: raises the feature level. Only a leader proposes it. It does nothing unless `at` is the
@@ -301,7 +306,8 @@ struct backing_off {
   void fields(auto& archive) { archive(from, name, grant, waits, failures, reason); }
 };
 
-enum class control_action : std::uint8_t { stop, restart, move, lift_quarantine };
+/// `erase` is a stop that also erases the singleton's cell, in the entry of its end.
+enum class control_action : std::uint8_t { stop, restart, move, lift_quarantine, erase };
 
 /// An operator's order for one singleton. The reply is the singleton as the order has left it.
 struct control {
@@ -332,11 +338,66 @@ struct rebalance {
   void fields(auto& archive) { archive(from, max_moving, after); }
 };
 
+/// Changes the cell of a key, wholly or not at all. The writer must own the key where the command
+/// stands in the log (C1). Refusals: `not_owner`; `busy` (an operator's, while the key has an
+/// owner); `conflict` (`if_version`); `full` (the quota); `invalid` (too large).
+///
+/// The log may have two saves of one session in either order (R1). A singleton's host therefore has
+/// one under way at a time (C3). Of a lock holder's saves that `replace`, the later one stays.
+struct save {
+  using reply = save_report;
+
+  origin from;
+  state_kind kind = state_kind::singleton;
+  term key;
+  /// The writer. A singleton's host gives its token, a lock's holder its actor.
+  token grant{};
+  local_actor_id actor{};
+  /// The writer is nobody's owner: it imports, repairs or erases.
+  bool by_operator = false;
+  /// If set, the cell must have this version. 0: there must be no cell.
+  std::optional<std::uint64_t> if_version{};
+  /// All parts that `parts` does not name are erased. Otherwise they stay.
+  bool replace = false;
+  /// An empty blob erases the part. A cell without parts and times ceases to exist (C7).
+  cell_parts parts{};
+  /// As in `cell`. Each save sets all three. They are 0 for a lock.
+  std::uint64_t schema = 0;
+  std::uint64_t alarm_ms = 0;
+  std::uint64_t tidy_ms = 0;
+  /// Only in an operator's save for a singleton: `stored_state::type` and `stored_state::spec`.
+  /// If the cell exists, an empty one stays as it is.
+  std::string type{};
+  blob spec{};
+
+  /// A strict holder keeps its lock when its session is lost, and may save in the next one.
+  [[nodiscard]] bool repeatable() const { return actor.valid() && replace && !if_version; }
+  [[nodiscard]] static std::uint64_t level() { return 1; }
+  [[nodiscard]] local_actor_id owning_actor() const { return actor; }
+  void own_by(local_actor_id caller) { actor = caller; }
+  void fields(auto& archive) {
+    archive(from, kind, key, grant, actor, by_operator, if_version, replace, parts, schema,
+            alarm_ms, tidy_ms, unless_default{type}, unless_default{spec});
+  }
+};
+
+/// An operator sets the quota of all cells. If they are larger already, they can only shrink (C7).
+struct set_quota {
+  using reply = cluster_counts;
+
+  origin from;
+  std::uint64_t bytes = first_quota;
+
+  [[nodiscard]] static bool repeatable() { return true; }
+  [[nodiscard]] static std::uint64_t level() { return 1; }
+  void fields(auto& archive) { archive(from, bytes); }
+};
+
 /// Append only: the position is the number in the log. A new command needs a new feature level.
 using command =
   std::variant<open_session, close_session, expire_session, acquire, withdraw, owner_exited,
                resolve, forget, started, start_failed, singleton_exited, put, certify_end, drain,
-               reap, set_level, advance_clock, backing_off, control, rebalance>;
+               reap, set_level, advance_clock, backing_off, control, rebalance, save, set_quota>;
 
 template <class Command>
 concept has_reply = requires {
@@ -392,5 +453,9 @@ void own_by(command& cmd, local_actor_id actor);
 /// As the templates of base/codec.hpp, which would be instantiated anew by everybody who asks.
 [[nodiscard]] std::string encode(const command& what);
 [[nodiscard]] bool decode(std::string_view bytes, command& out);
+
+/// A spec as a cell keeps it. `decode` also checks its bounds.
+[[nodiscard]] std::string encode(const singleton_spec& spec);
+[[nodiscard]] bool decode(std::string_view bytes, singleton_spec& out);
 
 } // namespace paxtor::registry

@@ -40,6 +40,8 @@ enum class status : std::uint8_t {
   ended,         ///< resolve (repeated): it ended since, and no news will come: resolve anew
   no_node,       ///< drain: no node of this name is in the cluster; `detail` says what to do
   quarantined,   ///< resolve: it is not started for now; `detail` says why, and for how long
+  full,          ///< save: the cell would grow beyond the quota of all cells
+  conflict,      ///< save: the cell has another version than the one named
 };
 
 /// Where a singleton lives.
@@ -88,7 +90,14 @@ struct start_singleton {
   term name;
   token grant;
   singleton_spec spec;
-  void fields(auto& archive) { archive(name, grant, spec); }
+  /// C2: the instance begins with this cell.
+  cell state{};
+  /// Above 0: `state` lacks its parts, which have this size. The host reads them with `query_state`
+  /// before it starts the instance, a few at a time.
+  std::uint64_t bytes_to_fetch = 0;
+  void fields(auto& archive) {
+    archive(name, grant, spec, unless_default{state}, unless_default{bytes_to_fetch});
+  }
 };
 
 /// A name that this session resolved now lives at `where`. While it is started (again) elsewhere

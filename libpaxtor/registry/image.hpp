@@ -51,6 +51,9 @@ public:
     number(value.value);
   }
 
+  /// Makes room for so many more bytes.
+  void reserve(std::size_t more) { bytes_.reserve(bytes_.size() + more); }
+
   [[nodiscard]] std::string take() { return std::move(bytes_); }
 
 private:

@@ -11,8 +11,8 @@ namespace paxtor::registry {
 
 /// The highest feature level that this build can apply.
 /// - Level 0 is Paxtor 0.1.0: image 8.
-/// - Level 1 adds the command `set_level`, the entry `begin`, image 9, and the supervision of
-///   singletons (singletons/names.hpp).
+/// - Level 1 adds the command `set_level`, the entry `begin`, image 9, the supervision of
+///   singletons (singletons/names.hpp), and saved state (cell.hpp).
 inline constexpr std::uint64_t newest_level = 1;
 
 /// The number of each phase is stored in images.

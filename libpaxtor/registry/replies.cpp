@@ -43,6 +43,10 @@ errc errc_of(status code) {
       return errc::name_taken;
     case status::not_owner:
       return errc::ownership_lost;
+    case status::full:
+      return errc::full;
+    case status::conflict:
+      return errc::conflict;
     case status::ok:
     case status::granted:
     case status::queued:

@@ -23,7 +23,8 @@ namespace paxtor::registry {
 using report = std::variant<lock_report, member_list, std::optional<stored_entry>, entry_list,
                             std::optional<singleton_report>, cluster_counts, voter_set,
                             drain_report, release_report, singleton_failures, lock_list, name_list,
-                            event_list, key_history, backup_part, control_report, rebalance_report>;
+                            event_list, key_history, backup_part, control_report, rebalance_report,
+                            std::optional<stored_state>, state_list, save_report>;
 
 /// An event on its way to whoever keeps the past. All events that there ever were are numbered,
 /// also those that are not told: so whoever has some of them can say how many are missing.

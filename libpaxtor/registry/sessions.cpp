@@ -190,6 +190,7 @@ void sessions::shut(session& who) {
   who.applied.clear();
   who.ended_owners.clear();
   who.forgotten.clear();
+  who.saved.clear();
   who.types.clear();
   who.labels.clear();
 }
@@ -238,7 +239,7 @@ const char* sessions::audit() const {
     if (x.id != id || !id.valid() || !x.node.valid() || x.name.empty())
       return "I13";
     if (x.name_hash != hash_text(x.name) || !x.ended_owners.indexes_agree()
-        || !x.forgotten.indexes_agree())
+        || !x.forgotten.indexes_agree() || !x.saved.indexes_agree())
       return "I13";
     if (const char* broken = x.applied.audit())
       return broken;
@@ -263,6 +264,21 @@ const char* sessions::audit() const {
 }
 
 namespace {
+
+void save_terms(image_writer& out, const tombstones<term>& keys) {
+  out.number(keys.by_seq().size());
+  for (const auto& [at, key] : keys.by_seq()) {
+    out.id(at);
+    out.text(key.text());
+  }
+}
+
+void load_terms(image_reader& in, tombstones<term>& keys) {
+  for (auto left = in.count(); left > 0 && in.ok(); --left) {
+    auto at = in.id<seq>();
+    keys.add(term::from_canonical(std::string{in.text(max_term_bytes)}), at);
+  }
+}
 
 void save_one(image_writer& out, const session& x) {
   out.id(x.id);
@@ -297,11 +313,9 @@ void save_one(image_writer& out, const session& x) {
     out.id(at);
     out.id(actor);
   }
-  out.number(x.forgotten.by_seq().size());
-  for (const auto& [at, name] : x.forgotten.by_seq()) {
-    out.id(at);
-    out.text(name.text());
-  }
+  save_terms(out, x.forgotten);
+  if (out.has(image_version))
+    save_terms(out, x.saved);
 }
 
 bool load_one(image_reader& in, session& x) {
@@ -349,11 +363,9 @@ bool load_one(image_reader& in, session& x) {
     auto at = in.id<seq>();
     x.ended_owners.add(in.id<local_actor_id>(), at);
   }
-  auto names = in.count();
-  for (std::size_t i = 0; in.ok() && i < names; ++i) {
-    auto at = in.id<seq>();
-    x.forgotten.add(term::from_canonical(std::string{in.text(max_term_bytes)}), at);
-  }
+  load_terms(in, x.forgotten);
+  if (in.has(image_version))
+    load_terms(in, x.saved);
   return in.ok();
 }
 

@@ -67,6 +67,8 @@ struct session {
   window applied;
   tombstones<local_actor_id> ended_owners;
   tombstones<term> forgotten;
+  /// The locks whose state it has replaced.
+  tombstones<term> saved;
   std::set<name_it, by_name> hosted;
   /// How many of those have started, and how many of these move. Open sessions only.
   struct tally {

@@ -21,8 +21,8 @@ inline constexpr std::uint64_t max_lost_starts = 2;
 /// Why the registry keeps a singleton that has no host. The numbers are stored in images.
 enum class idle_reason : std::uint8_t {
   none,       ///< it has a host
-  no_host,    ///< it is always on, and no node can host it
-  back_off,   ///< it is always on, and has ended or could not be started
+  no_host,    ///< it is wanted, and no node can host it
+  back_off,   ///< it is wanted, and has ended or could not be started
   quarantine, ///< R9
   /// It is as good as forgotten. Only its `lost_starts` are kept for a while.
   dormant,
@@ -57,6 +57,10 @@ struct supervision {
   seq reported;
   bool backs_off = false;
   std::uint64_t failures = 0;
+  /// C5: its wake time has started it, and it has not moved that time yet.
+  bool woken = false;
+  /// With the intent `stop`: its end erases its cell.
+  bool erases = false;
 };
 
 struct singleton {
@@ -80,6 +84,11 @@ struct singleton {
   std::set<session_id> watchers;
   supervision care{};
 };
+
+/// It should run though nobody sends it a message (R10, C5).
+[[nodiscard]] inline bool is_wanted(const singleton& x) {
+  return x.spec.activate == activation::always || x.care.woken;
+}
 
 using name_map = std::map<term, singleton>;
 using name_it = name_map::iterator;

@@ -1,7 +1,7 @@
 #pragma once
 
 /// \file
-/// The contract between the machine and its tables: sessions, locks, singletons and entries.
+/// The contract between the machine and its tables: sessions, locks, singletons, entries and cells.
 
 #include <concepts>
 #include <cstdint>
@@ -54,6 +54,12 @@ template <class Table, class Command>
 concept repeats = requires(const Table& table, const Command& cmd, const session& from,
                            answer& reply) {
   table.repeat(cmd, from, reply);
+};
+
+/// Why a command was refused; the code is `ok` if it was not.
+struct refusal {
+  status code = status::ok;
+  std::string detail{};
 };
 
 /// Makes `reply` carry the command's report.

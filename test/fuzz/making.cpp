@@ -453,6 +453,11 @@ query make_query(reader& in) {
       return query_events{in.text(2), in.number(), in.below(4), in.number()};
     case 8:
       return query_history{make_term(in), in.number(), in.number()};
+    case 10:
+      return query_state{static_cast<state_kind>(in.below(3)), make_term(in)};
+    case 11:
+      return query_states{static_cast<state_kind>(in.below(3)), in.chance(), in.text(2), in.text(4),
+                          in.number()};
     default:
       return query_counts{in.number()};
   }

@@ -102,6 +102,17 @@ TEST_CASE("V1: a resolve that is held back does not travel with another one of i
   CHECK(cluster.logged<registry::resolve>() == 1);
 }
 
+TEST_CASE("V1: an agent asks no question above the level") {
+  gate_world cluster;
+  cluster.join_all();
+  const auto ask = [&] {
+    return cluster.at(0).ask(cluster.now, registry::query_state{state_kind::lock, key("k")}, {});
+  };
+  CHECK(cluster.refusal(ask()).code == errc::invalid);
+  for (const auto& [voter, message] : cluster.members[0].sent)
+    CHECK_FALSE(std::holds_alternative<read>(message));
+}
+
 TEST_CASE("V1: the machine applies no command above the level") {
   gate_world cluster;
   cluster.join_all();

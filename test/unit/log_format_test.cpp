@@ -102,8 +102,8 @@ std::vector<answer_sample> answers() {
                         "done"};
   return {
     {lock,
-     "920096a132019ca26e310203040801c2cd012ccd025896a26e30050605a762792068616e6407a26d65ce0001117"
-     "09198a26e31020304010ba26d65ce000111700cc0"},
+     "920097a132019ca26e310203040801c2cd012ccd025896a26e30050605a762792068616e6407a26d65ce0001117"
+     "09198a26e31020304010ba26d65ce000111700cc090"},
     {member_list{{some_node(ms)}, true, {end}},
      "920193919ea26e310203a3683a31c291a5636c6f636b81a47a6f6e65a16204050607c3cd012ccd0258c39196a26"
      "e30050605a762792068616e6407"},
@@ -112,8 +112,8 @@ std::vector<answer_sample> answers() {
     {std::optional{some_singleton(end, at)},
      "9204dc0012a13102a5636c6f636ba26e3102a3683a3103040891a26e320a96a26e30050605a762792068616e640"
      "7a26d65ce000111709781a47a6f6e65a162c3c3c3c3c309a3776879019302c0a4626f6f6d"},
-    {cluster_counts{1, 2, 3, 4, 5, 6, 7, 8, 9, 10, 11, false, 12, 13},
-     "92059e0102030405060708090a0bc20c0d"},
+    {cluster_counts{1, 2, 3, 4, 5, 6, 7, 8, 9, 10, 11, false, 12, 13, 14, 15, 16, 17, at},
+     "9205dc00130102030405060708090a0bc20c0d0e0f1011ce00011170"},
     {voter_set{change_state::refused, "why", {voter}, {}, 1, 2, 3, "a, b"},
      "92069802a37768799198a26e31a3683a3102c3c3cd012c030490010203a4612c2062"},
     {drain_report{"n1", 2, 3, true, 4, 5, 6, {moving}, true, 7, {{"1", "n2", "e"}}},
@@ -132,6 +132,11 @@ std::vector<answer_sample> answers() {
     {control_report{}, "920f91c0"},
     {rebalance_report{1, 2, true, "3", 4, {"1", "n2", "e"}, {{"n1", 5}}},
      "9210970102c3a1330493a131a26e32a16581a26e3105"},
+    {std::optional{stored_state{
+       state_kind::lock, "1", 2, at, 3, "t", 4, at, at, true, 5, {{"value", "v"}}, "s"}},
+     "92119d01a13102ce0001117003a17404ce00011170ce00011170c30581a576616c7565a176a173"},
+    {state_list{{}, "2"}, "92129290a132"},
+    {save_report{1}, "92139101"},
   };
 }
 
@@ -187,6 +192,10 @@ std::vector<sample> samples() {
     {control{from, name, control_action::move, "n1"},
      "92129493cd012cce0001117007a75b2261222c315d02a26e31"},
     {rebalance{from, 3, "1"}, "92139393cd012cce000111700703a131"},
+    {save{from, state_kind::lock, name, token{11}, local_actor_id{8}, true, 2, true,
+          cell_parts{{"value", blob{"v"}}}, 3, 4, 5, "t", blob{"s"}},
+     "92149e93cd012cce000111700701a75b2261222c315d0b08c302c381a576616c7565c40176030405a174c40173"},
+    {set_quota{from, 3}, "92159293cd012cce000111700703"},
   };
 }
 
@@ -219,6 +228,7 @@ TEST_CASE("notes and times are behind what there was before, and only if there a
     // A field with its default is written if one behind it is.
     {resolve{from, name, singleton_spec{"t", blob{""}, {}, {}, {}, "", activation::always, true}},
      "92069393cd012cce0001117007a13198a174c400800000a002c3"},
+    {reap{40, 300}, "920e9228cd012c"},
     {drain{from, "n1", true, true}, "920d9493cd012cce0001117007a26e31c3c3"}};
   for (const auto& [what, recorded] : with_notes) {
     INFO(broken);
@@ -278,7 +288,8 @@ TEST_CASE("the numbers of what commands name are the ones that they always were"
   CHECK(in_order({restart_policy::never, restart_policy::on_failure, restart_policy::always}));
   CHECK(in_order({activation::usual, activation::on_demand, activation::always}));
   CHECK(in_order({control_action::stop, control_action::restart, control_action::move,
-                  control_action::lift_quarantine}));
+                  control_action::lift_quarantine, control_action::erase}));
+  CHECK(in_order({state_kind::singleton, state_kind::lock}));
 }
 
 TEST_CASE("a slot of the log has the bytes that it always had") {

@@ -39,6 +39,8 @@ int status_of(const caf::error& err) {
     case errc::not_joined:
       return exit_unavailable;
     case errc::none:
+    case errc::full:
+    case errc::conflict:
     case errc::deadlock:
     case errc::no_host:
     case errc::type_mismatch:

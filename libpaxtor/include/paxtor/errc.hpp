@@ -44,6 +44,11 @@ enum class errc : std::uint8_t {
   /// The address cannot be listened on or connected to, or a file cannot be read; the text says
   /// which.
   cannot_open,
+  /// The saved state of the cluster has reached its quota, and nothing was changed. Erase state, or
+  /// raise the quota.
+  full,
+  /// The state or entry is not as the caller expected, and nothing was changed. Read it again.
+  conflict,
 };
 
 } // namespace paxtor

@@ -31,7 +31,7 @@
 
 namespace paxtor {
 
-/// The time of day by the clock of the voter that led then. For people: no rule reads it.
+/// A time of day. In reports it is by the clock of the voter that led then, and is for people.
 using wall_time = std::chrono::sys_time<std::chrono::milliseconds>;
 
 /// Why something ended. The log has these numbers: append only.
@@ -112,7 +112,7 @@ enum class singleton_state : std::uint8_t {
   moving,
   stopping,    ///< an operator has asked it to stop or to restart
   backing_off, ///< it has failed or ended, and is started again after a pause
-  waiting,     ///< it is always on, and no node can host it
+  waiting,     ///< it is always on or its alarm is due, and no node can host it
   quarantined, ///< its hosts died soon after it started; it is not started for now
 };
 
@@ -169,6 +169,54 @@ struct singleton_report {
   }
 };
 
+/// A lock and a singleton may have the same key. Each has a state of its own.
+enum class state_kind : std::uint8_t { singleton, lock };
+
+/// The saved state of a durable singleton, or of the holders of a lock.
+struct stored_state {
+  state_kind kind = state_kind::singleton;
+  std::string key;
+  std::uint64_t version = 0;     ///< the log entry of the last save
+  std::optional<wall_time> at{}; ///< when that was
+  std::uint64_t bytes = 0;       ///< what it counts towards the quota
+  std::string type;              ///< the singleton's actor type
+  std::uint64_t schema = 0;
+  std::optional<wall_time> alarm{};
+  /// When the singleton is started to forget old idempotency keys.
+  std::optional<wall_time> tidy_at{};
+  /// An operator has stopped the singleton, so its alarm waits until a message starts it.
+  bool stopped = false;
+  /// The idempotency keys that it remembers.
+  std::uint64_t receipts = 0;
+  /// The stored bytes, if they were asked for. The part "value" is the user's value as CBOR.
+  std::map<std::string, std::string> parts{};
+  /// How to start the singleton for its alarm, if `parts` were asked for. Opaque bytes.
+  std::string spec{};
+
+  bool operator==(const stored_state&) const = default;
+  void fields(auto& archive) {
+    archive(kind, key, version, at, bytes, type, schema, alarm, tidy_at, stopped, receipts, parts,
+            spec);
+  }
+};
+
+/// A page of the saved states of one kind, by key.
+struct state_list {
+  std::vector<stored_state> states;
+  std::string next; ///< as in lock_list
+
+  bool operator==(const state_list&) const = default;
+  void fields(auto& archive) { archive(states, next); }
+};
+
+/// Answer to a save: it is on the disks of a majority.
+struct save_report {
+  std::uint64_t version = 0; ///< of the state from now on; 0: there is none
+
+  bool operator==(const save_report&) const = default;
+  void fields(auto& archive) { archive(version); }
+};
+
 /// `reserved`: nobody holds it, but its first waiter waits for another key too, or gets it in a
 /// moment.
 enum class lock_state : std::uint8_t { free, held, reserved };
@@ -182,8 +230,12 @@ struct lock_report {
   std::uint64_t waiting_count = 0;
   /// The singleton that has this key as its name.
   std::optional<singleton_report> singleton{};
+  /// The saved states of the singleton and of the lock with this key, without their parts.
+  std::vector<stored_state> saved{};
   bool operator==(const lock_report&) const = default;
-  void fields(auto& archive) { archive(key, state, holder, waiting, waiting_count, singleton); }
+  void fields(auto& archive) {
+    archive(key, state, holder, waiting, waiting_count, singleton, saved);
+  }
 };
 
 /// Answer of cluster::list_locks: what is held or waited for, by key.
@@ -273,11 +325,18 @@ struct cluster_counts {
   /// False while a new or restored cluster waits until the leases of an earlier one have ended.
   bool granting = true;
   std::uint64_t quarantined = 0;      ///< singletons
-  std::uint64_t waiting_for_host = 0; ///< always-on singletons that no node can host or start
+  std::uint64_t waiting_for_host = 0; ///< singletons that should run, but have no host
+  std::uint64_t states = 0;           ///< keys with a saved state
+  std::uint64_t state_bytes = 0;
+  std::uint64_t state_quota = 0;
+  std::uint64_t alarms = 0; ///< that are set, except those of stopped singletons
+  /// The earliest of them. If it lies in the past, that alarm is overdue.
+  std::optional<wall_time> next_alarm{};
   bool operator==(const cluster_counts&) const = default;
   void fields(auto& archive) {
     archive(sessions, expired_with_strict_locks, locks, owners, waiters, names, entries, last_index,
-            round, leader, level, granting, quarantined, waiting_for_host);
+            round, leader, level, granting, quarantined, waiting_for_host, states, state_bytes,
+            state_quota, alarms, next_alarm);
   }
 };
 

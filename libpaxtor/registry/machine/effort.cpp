@@ -14,6 +14,8 @@ std::uint64_t effort(const query& what) {
       using type = std::decay_t<decltype(x)>;
       if constexpr (std::is_same_v<type, query_events>)
         return 1; // Who keeps the past has a thread of its own.
+      else if constexpr (std::is_same_v<type, query_state>)
+        return max_listed / 10; // It copies up to 1 MiB.
       // These may walk a whole queue, or all sessions.
       else if constexpr (
         std::is_same_v<
@@ -65,7 +67,7 @@ std::uint64_t machine::effort(const command& what) const {
       result += std::min<std::uint64_t>(impl_->held.waiting(), max_cycle_steps);
   } else if (const auto* z = std::get_if<reap>(&what)) {
     // Of locks, singletons and entries, and of drains.
-    result += has_to_reap() ? 4 * z->most : 0;
+    result += has_to_reap() || z->unix_ms != 0 ? 4 * z->most : 0;
   } else if (std::holds_alternative<open_session>(what)) {
     // What stays on drained nodes for want of another may move to the new one.
     for (auto id : who.drained())

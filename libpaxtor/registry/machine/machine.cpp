@@ -111,6 +111,7 @@ void machine::impl::apply(index at, const command& what, outcome& out) {
           known.detail = std::make_unique<std::string>(reply.detail);
         from->ended_owners.drop_below(from->applied.first_gap());
         from->forgotten.drop_below(from->applied.first_gap());
+        from->saved.drop_below(from->applied.first_gap());
         if constexpr (std::is_same_v<type, acquire>)
           if (reply.code == status::queued && x.keys.size() == 1)
             note_wanted(x.keys.front(), out);
@@ -149,8 +150,12 @@ void machine::impl::send(index at, effect_list& effects, outcome& out) {
       told->at = at;
       told->previous = std::exchange(to->last_effect, at);
     }
-    for (; pos != end; ++pos)
+    auto budget = max_cells_in_orders;
+    for (; pos != end; ++pos) {
+      if (auto* order = std::get_if<start_singleton>(&pos->second))
+        states.complete(*order, budget);
       told->effects.push_back(std::move(pos->second));
+    }
   }
 }
 
@@ -196,10 +201,14 @@ std::optional<effects_for> machine::sync(session_id session, index watermark) co
   result.complete = true;
   for (auto& x : impl_->held.grants(session, token{watermark.value}))
     result.effects.emplace_back(lock_granted{x.who.actor, x.of, x.grant, std::move(x.keys)});
+  auto budget = max_cells_in_orders;
   for (auto what : to->hosted) {
     const auto& x = what->second;
-    if (!x.actor.valid() && x.grant.value > watermark.value && !impl_->held.paused())
-      result.effects.emplace_back(start_singleton{what->first, x.grant, x.spec});
+    if (!x.actor.valid() && x.grant.value > watermark.value && !impl_->held.paused()) {
+      start_singleton order{what->first, x.grant, x.spec};
+      impl_->states.complete(order, budget);
+      result.effects.emplace_back(std::move(order));
+    }
     if (x.moving.valid() && x.moving > watermark)
       result.effects.emplace_back(hand_over_of(what->first, x));
   }
@@ -245,6 +254,10 @@ bool machine::has_to_reap() const {
 
 bool machine::needs_clock() const {
   return impl_->singletons.needs_clock();
+}
+
+std::uint64_t machine::next_wake_ms() const {
+  return impl_->states.next_wake_ms();
 }
 
 std::uint64_t machine::reaped_at_once() const {

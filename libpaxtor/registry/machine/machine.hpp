@@ -105,12 +105,37 @@ struct query_history {
   std::uint64_t limit = 100;
   void fields(auto& archive) { archive(key, since_ms, limit); }
 };
-/// Append only.
-using query = std::variant<query_get, query_entries, query_why, query_members, query_name,
-                           query_counts, query_locks, query_names, query_events, query_history>;
+/// The cell of a key, with its parts.
+struct query_state {
+  using reply = std::optional<stored_state>;
+  state_kind kind = state_kind::singleton;
+  term key;
+  [[nodiscard]] static std::uint64_t level() { return 1; }
+  void fields(auto& archive) { archive(kind, key); }
+};
+/// As list_options says. With parts, a page has about 1 MiB and at least one cell.
+struct query_states {
+  using reply = state_list;
+  state_kind kind = state_kind::singleton;
+  bool with_parts = false;
+  std::string prefix{};
+  std::string after{};
+  std::uint64_t limit = 100;
+  [[nodiscard]] static std::uint64_t level() { return 1; }
+  void fields(auto& archive) { archive(kind, with_parts, prefix, after, limit); }
+};
+/// Append only. A leader drops a question that it does not know, so a new one has a `level()`.
+using query =
+  std::variant<query_get, query_entries, query_why, query_members, query_name, query_counts,
+               query_locks, query_names, query_events, query_history, query_state, query_states>;
 
 [[nodiscard]] inline bool is_of_the_past(const query& what) {
   return std::holds_alternative<query_events>(what) || std::holds_alternative<query_history>(what);
+}
+
+/// V1: no agent asks the question below this level.
+[[nodiscard]] inline std::uint64_t level_needed(const query& question) {
+  return std::visit([](const auto& x) { return level_of(x); }, question);
 }
 
 /// The cursor if `what` asks for a part of a backup, else null.
@@ -209,6 +234,8 @@ public:
   [[nodiscard]] std::uint64_t reaped_at_once() const;
   /// R9: a singleton's timer runs, so the leader should propose `advance_clock`.
   [[nodiscard]] bool needs_clock() const;
+  /// C5: from this time of day on, the leader should propose a `reap` with its time. 0: never.
+  [[nodiscard]] std::uint64_t next_wake_ms() const;
 
   /// `silent` gives what the leader knows of each session; may be empty.
   [[nodiscard]] report ask(const query& what, const silences& silent = {}) const;
@@ -234,8 +261,8 @@ public:
     ownership kind = ownership::bounded;
   };
   [[nodiscard]] std::optional<holder> holder_of(const term& key) const;
-  /// True if nothing is held, waited for, hosted or open (R6). KV entries without an owner do not
-  /// count, nor do singletons that wait for a host or for the end of a quarantine.
+  /// True if nothing is held, waited for, hosted or open (R6). Cells and KV entries without an
+  /// owner do not count, nor do singletons that wait for a host or for the end of a quarantine.
   [[nodiscard]] bool nothing_left() const;
 
 private:

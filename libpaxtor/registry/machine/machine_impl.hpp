@@ -8,6 +8,7 @@
 #include <vector>
 
 #include "libpaxtor/base/check.hpp"
+#include "libpaxtor/registry/cells/cells.hpp"
 #include "libpaxtor/registry/kv/kv.hpp"
 #include "libpaxtor/registry/locks/locks.hpp"
 #include "libpaxtor/registry/machine/machine.hpp"
@@ -21,7 +22,8 @@ struct machine::impl {
   sessions who;
   event_recorder events{who};
   locks held{events};
-  names singletons{who, events};
+  cells states;
+  names singletons{who, events, states};
   kv entries;
   ballot epoch;
   index last;
@@ -37,6 +39,7 @@ struct machine::impl {
     visit(self.held);
     visit(self.singletons);
     visit(self.entries);
+    visit(self.states);
   }
 
   void apply(index at, const command& what, outcome& out);
@@ -54,6 +57,13 @@ struct machine::impl {
   void run(index at, session& from, const owner_exited& what, answer& reply, effect_list& out);
   void run(index at, session& from, const put& what, answer& reply, effect_list& out);
   void repeat(const put& cmd, const session& from, answer& reply) const;
+
+  // machine_cells.cpp
+  void run(index at, session& from, const registry::save& cmd, answer& reply, effect_list& out);
+  static void repeat(const registry::save& cmd, const session& from, answer& reply);
+  void run(index at, session& from, const set_quota& cmd, answer& reply, effect_list& out);
+  void repeat(const set_quota& cmd, const session& from, answer& reply) const;
+  [[nodiscard]] refusal check_lock_writer(const session& from, const registry::save& cmd) const;
 
   /// Every other command goes to the one table that applies it.
   template <class Command>
@@ -118,6 +128,7 @@ struct machine::impl {
   [[nodiscard]] lock_report ask(const query_why& what, const silences& silent) const;
   [[nodiscard]] member_list ask(const query_members& what, const silences& silent) const;
   [[nodiscard]] std::optional<singleton_report> ask(const query_name& what, const silences&) const;
+  [[nodiscard]] std::optional<stored_state> ask(const query_state& what, const silences&) const;
   [[nodiscard]] cluster_counts ask(const query_counts&, const silences&) const;
   [[nodiscard]] lock_report report_of(const std::string& key, const lock& x, const silences& silent,
                                       std::size_t most_waiting) const;
@@ -129,6 +140,7 @@ struct machine::impl {
   // query_lists.cpp
   [[nodiscard]] entry_list ask(const query_entries& what, const silences&) const;
   [[nodiscard]] lock_list ask(const query_locks& what, const silences& silent) const;
+  [[nodiscard]] state_list ask(const query_states& what, const silences&) const;
   [[nodiscard]] name_list ask(const query_names& what, const silences&) const;
 
   /// The cheap part of I11-I13, after every command.

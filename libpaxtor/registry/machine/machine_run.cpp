@@ -182,6 +182,7 @@ void machine::impl::run(index at, const reap& what, outcome& out) {
   note_grants(notes, effects);
   forget_if_over(next);
   singletons.revive_due(at, what.most, effects);
+  singletons.wake_due(at, what.unix_ms, what.most, effects);
   singletons.sweep(at, what.most, effects);
   out.events.emplace_back(reaped{});
   send(at, effects, out);

@@ -150,7 +150,17 @@ lock_report machine::impl::ask(const query_why& what, const silences& silent) co
   else
     result.key = what.key.text();
   result.singleton = ask(query_name{what.key}, silent);
+  for (const auto kind : {state_kind::singleton, state_kind::lock})
+    if (const auto* kept = states.find(kind, what.key))
+      result.saved.push_back(cells::report_of(kind, what.key, *kept, false));
   return result;
+}
+
+std::optional<stored_state> machine::impl::ask(const query_state& what, const silences&) const {
+  const auto* kept = states.find(what.kind, what.key);
+  if (kept == nullptr)
+    return std::nullopt;
+  return cells::report_of(what.kind, what.key, *kept, true);
 }
 
 member_list machine::impl::ask(const query_members& what, const silences& silent) const {
@@ -239,6 +249,7 @@ cluster_counts machine::impl::ask(const query_counts&, const silences&) const {
   result.waiting_for_host =
     singletons.count(idle_reason::no_host) + singletons.count(idle_reason::back_off);
   result.entries = entries.size();
+  states.count(result);
   result.last_index = last.value;
   result.round = epoch.round;
   result.leader = epoch.voter.value;

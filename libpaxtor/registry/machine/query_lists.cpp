@@ -131,6 +131,17 @@ lock_list machine::impl::ask(const query_locks& what, const silences& silent) co
   return result;
 }
 
+state_list machine::impl::ask(const query_states& what, const silences&) const {
+  state_list result;
+  const auto look = [&](const term& key, const kept_cell& kept, std::uint64_t& looked) {
+    result.states.push_back(cells::report_of(what.kind, key, kept, what.with_parts));
+    looked += (what.with_parts ? result.states.back().bytes : key.text().size()) / 128;
+    return true;
+  };
+  result.next = walk(states.all(what.kind), what, look);
+  return result;
+}
+
 name_list machine::impl::ask(const query_names& what, const silences&) const {
   name_list result;
   result.next =

@@ -1,5 +1,6 @@
 #include "libpaxtor/registry/singletons/names.hpp"
 
+#include <algorithm>
 #include <utility>
 #include <vector>
 
@@ -32,13 +33,22 @@ bool check_type(const resolve& what, const singleton& x, answer& reply) {
 
 } // namespace
 
-std::string describe_no_host(const sessions& among, const singleton_spec& spec) {
+std::string describe_no_host(const sessions& among, const host_needs& needs) {
+  const auto& spec = needs.spec;
+  const auto too_old = [&](const auto& entry) {
+    return !entry.second.drained && can_host(entry.second, {spec})
+           && !can_host(entry.second, needs);
+  };
+  if (std::ranges::any_of(among.all(), too_old))
+    return "its saved state has the schema " + std::to_string(needs.schema)
+           + ", and no node that can host the type " + spec.type
+           + " reads that; start a build whose add_durable_type has this schema or a later one";
   auto result = "no node in the cluster hosts the type " + spec.type
                 + (spec.labels.empty() ? "" : " with the required labels")
                 + " and has free capacity";
   for (auto id : among.drained()) {
     const auto* who = among.find_open(id);
-    if (who != nullptr && can_host(*who, spec))
+    if (who != nullptr && can_host(*who, needs))
       return result + " but " + who->name
              + ", which is drained; start another, or run paxtor drain " + who->name + " --undo";
   }
@@ -90,9 +100,11 @@ void names::watch(session& who, name_it what, seq since) {
 
 /// R5: placed by what all replicas know. The start order is derived from this state (R4).
 bool names::place(index at, name_it what, effect_list& out) {
+  const auto needs = needs_of(what);
+  // Its last save may have raised the schema above what its next host reads.
   auto* host = sessions_.find_open(what->second.next);
-  if (host == nullptr)
-    host = choose_host(sessions_, what->first, what->second.spec,
+  if (host == nullptr || !reads_schema(*host, needs))
+    host = choose_host(sessions_, what->first, needs,
                        {what->second.care.failed_on, what->second.care.avoid});
   if (host == nullptr)
     return false;
@@ -122,6 +134,7 @@ void names::detach(name_it what, bool failed, const std::string& reason, effect_
 void names::gone(name_it what, bool failed, const std::string& reason, effect_list& out) {
   detach(what, failed, reason, out);
   end_idle(what);
+  cells_.set_awake(what->first, false);
   bytes_ -= bytes_of(*what);
   all_.erase(what);
 }
@@ -146,17 +159,30 @@ void names::adopt(index at, name_it what, const singleton_spec& wanted, effect_l
     ask_to_end(at, what, stop_reason::restart, out);
 }
 
+name_it names::define(const term& name, singleton_spec spec) {
+  auto [pos, fresh] = all_.try_emplace(name);
+  if (fresh)
+    bytes_ += bytes_of(*pos);
+  if (pos->second.spec.type != spec.type)
+    pos->second.lost_starts = 0;
+  replace_spec(pos, std::move(spec));
+  end_idle(pos);
+  cells_.set_awake(name, true);
+  return pos;
+}
+
 void names::resolve(index at, session& from, const registry::resolve& what, answer& reply,
                     effect_list& out) {
-  auto [pos, fresh] = all_.try_emplace(what.name);
+  auto pos = all_.find(what.name);
+  const bool fresh = pos == all_.end() || pos->second.care.idle == idle_reason::dormant;
+  if (fresh) {
+    if (auto refused = check_cell_type(what); refused.code != status::ok)
+      return refuse_with(reply, refused.code, std::move(refused.detail));
+    pos = define(what.name, what.spec);
+    cells_.set_stopped(what.name, false);
+  }
   auto& x = pos->second;
-  const bool dormant = x.care.idle == idle_reason::dormant;
-  if (fresh || dormant) {
-    if (fresh)
-      bytes_ += bytes_of(*pos);
-    if (x.spec.type != what.spec.type)
-      x.lost_starts = 0;
-    replace_spec(pos, what.spec);
+  if (fresh) {
     x.spec.provisional = x.spec.provisional && supervises_;
     if (all_.size() > max_names || bytes_ > max_names_bytes) {
       gone(pos, false, {}, out);
@@ -179,7 +205,7 @@ void names::resolve(index at, session& from, const registry::resolve& what, answ
     end_idle(pos);
     if (!place(at, pos, out)) {
       reply.code = status::no_host;
-      reply.detail = describe_no_host(sessions_, x.spec);
+      reply.detail = describe_no_host(sessions_, needs_of(pos));
       return set_aside(pos, false, reply.detail, out);
     }
   }
@@ -278,10 +304,10 @@ status names::exited(index at, session& from, const singleton_exited& what, effe
     events_.add(event_kind::singleton_ended, pos->first, x);
   end_probation(x);
   if (x.care.intent == stop_reason::stop)
-    gone(pos, false, "an operator has stopped it", out);
+    finish_stop(pos, false, "an operator has stopped it", out);
   else if (x.moving.valid() || x.care.intent != stop_reason::none)
     follow_intent(at, pos, from, out); // However it ended: that is no restart by policy.
-  else if (x.spec.activate == activation::always && !canary("ALWAYS_ON_STAYS_OFF"))
+  else if (is_wanted(x) && !canary("ALWAYS_ON_STAYS_OFF"))
     keep_running(at, pos, what.reason, out);
   else // It did start, however it ended: a message that waits already starts a new one.
     gone(pos, false, what.reason, out);
@@ -292,7 +318,7 @@ void names::follow_intent(index at, name_it what, session& from, effect_list& ou
   auto& x = what->second;
   from.hosted.erase(what);
   const bool restarts = x.care.intent == stop_reason::restart;
-  if (restarts && !from.drained && can_host(from, x.spec))
+  if (restarts && !from.drained && can_host(from, needs_of(what)))
     return start_at(at, what, from, out);
   if (supervises_) {
     end_move(what);
@@ -301,8 +327,8 @@ void names::follow_intent(index at, name_it what, session& from, effect_list& ou
   }
   if (place(at, what, out))
     return;
-  if (restarts && !can_host(from, x.spec))
-    return set_aside(what, true, describe_no_host(sessions_, x.spec), out);
+  if (restarts && !can_host(from, needs_of(what)))
+    return set_aside(what, true, describe_no_host(sessions_, needs_of(what)), out);
   start_at(at, what, from, out); // Rather where it was than nowhere.
 }
 
@@ -400,6 +426,8 @@ const char* names::audit() const {
   if (hosted != 0 || watching != 0 || bytes != bytes_)
     return "I13";
   const char* broken = audit_moves();
+  if (broken == nullptr)
+    broken = audit_cells();
   return broken != nullptr ? broken : audit_supervision();
 }
 

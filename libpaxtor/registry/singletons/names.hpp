@@ -14,10 +14,12 @@
 
 #include "libpaxtor/base/ids.hpp"
 #include "libpaxtor/base/term.hpp"
+#include "libpaxtor/registry/cells/cells.hpp"
 #include "libpaxtor/registry/effects.hpp"
 #include "libpaxtor/registry/history/event_recorder.hpp"
 #include "libpaxtor/registry/sessions.hpp"
 #include "libpaxtor/registry/singleton.hpp"
+#include "libpaxtor/registry/singletons/placement.hpp"
 #include "libpaxtor/registry/table.hpp"
 
 namespace paxtor::registry {
@@ -46,12 +48,6 @@ inline constexpr std::size_t max_hosts_tried = 16;
 /// How many failed moves a drain lists.
 inline constexpr std::size_t max_failed_moves_listed = 20;
 
-/// Why an operator's order was refused; the code is `ok` if it was not.
-struct refusal {
-  status code = status::ok;
-  std::string detail{};
-};
-
 /// The moves off one open session.
 struct departures {
   /// Singletons that have ended there, and have not started on their next host.
@@ -62,7 +58,7 @@ struct departures {
 };
 
 /// For people: why no node can host a singleton, and what to do.
-[[nodiscard]] std::string describe_no_host(const sessions& among, const singleton_spec& spec);
+[[nodiscard]] std::string describe_no_host(const sessions& among, const host_needs& needs);
 
 /// For people: what `wanted` has that `in_force` has not, as "arguments, labels". Empty: nothing.
 [[nodiscard]] std::string differences(const singleton_spec& in_force, const singleton_spec& wanted);
@@ -79,8 +75,9 @@ struct departures {
 /// it. No node keeps room for anything else, and only open sessions are drained.
 class names {
 public:
-  /// REQUIRES: both live as long as this.
-  names(sessions& who, event_recorder& events) : sessions_(who), events_(events) {}
+  /// REQUIRES: all three live as long as this.
+  names(sessions& who, event_recorder& events, cells& states)
+      : sessions_(who), events_(events), cells_(states) {}
   names(const names&) = delete;
   names& operator=(const names&) = delete;
 
@@ -166,6 +163,16 @@ public:
   /// How long its back-off or quarantine still lasts.
   [[nodiscard]] std::uint64_t ms_until_due(const singleton& x) const;
 
+  // -- names_cells.cpp ---------------------------------------------------------------------------
+
+  /// C1: whether `from` may make this save of a singleton's cell. If so, sets `source`.
+  [[nodiscard]] refusal check_writer(const session& from, const registry::save& cmd,
+                                     cell_source& source) const;
+  /// A save has changed the wake time, so the old one wants the singleton no more.
+  void wake_time_moved(const term& name, effect_list& out);
+  /// C5: starts at most `most` singletons that sleep and are due at this time of day.
+  void wake_due(index at, std::uint64_t unix_ms, std::uint64_t most, effect_list& out);
+
   // -- names_control.cpp -------------------------------------------------------------------------
 
   [[nodiscard]] refusal control(index at, const registry::control& order, effect_list& out);
@@ -200,6 +207,8 @@ private:
   [[nodiscard]] drain_report describe_drain(const session& whose) const;
 
   [[nodiscard]] name_it hosted_by(const session& from, const term& name, token grant);
+  /// Makes a singleton that is unknown or dormant one that is about to be placed.
+  name_it define(const term& name, singleton_spec spec);
   [[nodiscard]] bool place(index at, name_it what, effect_list& out);
   void watch(session& who, name_it what, seq since);
   void gone(name_it what, bool failed, const std::string& reason, effect_list& out);
@@ -244,18 +253,27 @@ private:
   /// `from` could not start it.
   void try_elsewhere(index at, name_it what, session& from, const std::string& error,
                      effect_list& out);
-  /// An always-on singleton has ended by itself.
+  /// A singleton that is wanted has ended by itself.
   void keep_running(index at, name_it what, const std::string& reason, effect_list& out);
-  /// It runs nowhere now. Keeps it if it is always on or a suspect, and forgets it otherwise.
+  /// It runs nowhere now. Keeps it if it is wanted or a suspect, and forgets it otherwise.
   void set_aside(name_it what, bool failed, const std::string& reason, effect_list& out);
   void quarantine(name_it what, const session& former, effect_list& out);
   /// REQUIRES: it is detached.
   void make_idle(name_it what, idle_reason reason, std::uint64_t pause_ms, std::string problem);
   void end_idle(name_it what);
-  /// Its idle time is over: starts it if it is always on, and sets it aside otherwise.
+  /// Its idle time is over: starts it if it is wanted, and sets it aside otherwise.
   void revive(index at, name_it what, effect_list& out);
   [[nodiscard]] timer_queue& queue_of(idle_reason reason);
   [[nodiscard]] const char* audit_supervision() const;
+
+  // -- names_cells.cpp ---------------------------------------------------------------------------
+
+  [[nodiscard]] host_needs needs_of(name_it what) const;
+  [[nodiscard]] refusal check_cell_type(const registry::resolve& cmd) const;
+  /// An operator's stop has ended it.
+  void finish_stop(name_it what, bool failed, const std::string& reason, effect_list& out);
+  void stop_cell(const term& name, bool erase);
+  [[nodiscard]] const char* audit_cells() const;
 
   // -- names_image.cpp ---------------------------------------------------------------------------
 
@@ -264,6 +282,7 @@ private:
 
   sessions& sessions_;
   event_recorder& events_;
+  cells& cells_;
   name_map all_;
   std::size_t bytes_ = 0;
   std::set<session_id> to_reap_;

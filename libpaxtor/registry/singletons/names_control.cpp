@@ -4,6 +4,7 @@
 #include <algorithm>
 #include <string>
 
+#include "libpaxtor/base/canary.hpp"
 #include "libpaxtor/registry/singletons/names.hpp"
 #include "libpaxtor/registry/singletons/placement.hpp"
 
@@ -19,12 +20,12 @@ std::size_t settled_load(const session& host) {
 }
 
 /// Where a singleton should go so that the hosts are more even; null: it should stay.
-session* emptier_host(sessions& among, const session& from, const singleton_spec& spec) {
+session* emptier_host(sessions& among, const session& from, const host_needs& needs) {
   session* best = nullptr;
   std::size_t peers = 1;
   std::size_t peers_load = settled_load(from);
   for (auto& [id, host] : among.all()) {
-    if (id == from.id || host.drained || !can_host(host, spec))
+    if (id == from.id || host.drained || !can_host(host, needs))
       continue;
     if (votes(host) == votes(from)) {
       ++peers;
@@ -48,7 +49,8 @@ refusal refuse_order(const term& name, const std::string& why) {
   return {status::invalid, "the singleton " + brief(name.text()) + " " + why};
 }
 
-refusal check_target(const session* target, const control& order, const singleton& x) {
+refusal check_target(const session* target, const control& order, const singleton& x,
+                     const host_needs& needs) {
   if (target == nullptr)
     return {status::no_node,
             "no node named " + brief(order.node) + " is in the cluster; paxtor members lists them"};
@@ -56,26 +58,34 @@ refusal check_target(const session* target, const control& order, const singleto
     return {};
   if (target->drained)
     return refuse_order(order.name, "cannot move to a drained node; see paxtor drain --undo");
-  if (!can_host(*target, x.spec))
-    return refuse_order(order.name, "cannot move to that node, which lacks its type, a required "
-                                    "label or free capacity; see paxtor members");
+  if (!can_host(*target, needs))
+    return refuse_order(order.name, "cannot move to that node, which lacks its type, its schema, a "
+                                    "required label or free capacity; see paxtor members");
   return {};
 }
 
 } // namespace
 
 refusal names::control(index at, const registry::control& order, effect_list& out) {
+  const bool erases = order.action == control_action::erase;
+  const bool stops = erases || order.action == control_action::stop;
   if (find(order.name) == nullptr) {
-    if (order.action == control_action::stop)
-      return {};
-    return refuse_order(order.name, "does not run; paxtor names lists those that do");
+    if (!stops)
+      return refuse_order(order.name, "does not run; paxtor names lists those that do");
+    stop_cell(order.name, erases);
+    return {};
   }
   const auto what = all_.find(order.name);
   auto& x = what->second;
   const bool idle = x.care.idle != idle_reason::none;
-  if (order.action == control_action::stop) {
+  if (stops) {
+    // Its instance may still save, so the cell goes with its end.
+    if (erases && canary("ERASE_BEFORE_END"))
+      stop_cell(order.name, true);
+    else
+      x.care.erases = x.care.erases || erases;
     if (idle)
-      gone(what, false, {}, out);
+      finish_stop(what, false, {}, out);
     else
       ask_to_end(at, what, stop_reason::stop, out);
     return {};
@@ -100,7 +110,7 @@ refusal names::control(index at, const registry::control& order, effect_list& ou
     return {};
   }
   auto* target = sessions_.find_named(order.node);
-  if (auto refused = check_target(target, order, x); refused.code != status::ok)
+  if (auto refused = check_target(target, order, x, needs_of(what)); refused.code != status::ok)
     return refused;
   if (x.moving.valid() ? target->id == x.next : target->id == x.host)
     return {};
@@ -139,7 +149,7 @@ rebalance_report names::rebalance(index at, const registry::rebalance& order, st
     last = pos->first.text();
     if (!can_be_told(x) || host_of(x)->drained)
       continue;
-    if (auto* target = emptier_host(sessions_, *host_of(x), x.spec)) {
+    if (auto* target = emptier_host(sessions_, *host_of(x), needs_of(pos))) {
       x.care.intent = stop_reason::move;
       begin_to_move(at, pos, *target, out);
       ++begun;

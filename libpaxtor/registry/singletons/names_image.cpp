@@ -69,6 +69,8 @@ void save_care(image_writer& out, const singleton& x) {
   out.id(care.reported);
   save_enum(out, care.backs_off);
   out.number(care.failures);
+  save_enum(out, care.woken);
+  save_enum(out, care.erases);
 }
 
 void load_care(image_reader& in, singleton& x) {
@@ -90,6 +92,8 @@ void load_care(image_reader& in, singleton& x) {
   care.reported = in.id<seq>();
   care.backs_off = load_enum(in, true);
   care.failures = in.number();
+  care.woken = load_enum(in, true);
+  care.erases = load_enum(in, true);
 }
 
 } // namespace

@@ -59,7 +59,7 @@ bool names::try_to_move(index at, name_it what, effect_list& out) {
   // One that is being started is looked at when it has: its node knows it only then.
   if (!what->second.actor.valid() || has_halted(*sessions_.find(what->second.host)))
     return false;
-  auto* next = choose_host(sessions_, what->first, what->second.spec);
+  auto* next = choose_host(sessions_, what->first, needs_of(what));
   if (next == nullptr)
     return false; // It runs on where it is, rather than nowhere.
   begin_to_move(at, what, *next, out);

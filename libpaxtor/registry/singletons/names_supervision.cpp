@@ -1,5 +1,5 @@
 // What the registry does when a singleton cannot be started (R5), when its hosts die (R9), and when
-// an always-on singleton runs nowhere (R10). All of it belongs to feature level 1.
+// one that is wanted runs nowhere (R10, C5). All of it belongs to feature level 1.
 
 #include <algorithm>
 #include <tuple>
@@ -143,7 +143,7 @@ void names::separate(std::vector<name_it>& suspects, const session& former, bool
     x.care.avoid = taken;
     if (pos >= first_of_rest)
       continue;
-    const auto* host = choose_host(sessions_, name, x.spec, {{&former.id, 1}, taken});
+    const auto* host = choose_host(sessions_, name, needs_of(*pos), {{&former.id, 1}, taken});
     if (host == nullptr)
       continue;
     // A second death among the voters can cost the cluster its majority.
@@ -159,15 +159,17 @@ void names::fail_over(index at, name_it what, const session& former, effect_list
   const auto ended = "its node " + former.name + " " + std::string{sessions_.how_ended(former.id)};
   const bool accused = std::exchange(x.care.accused, false);
   if (x.care.intent == stop_reason::stop)
-    return gone(what, false, "an operator has stopped it", out);
+    return finish_stop(what, false, "an operator has stopped it", out);
   if (accused && x.lost_starts >= max_lost_starts && !canary("KILLERS_GO_ON"))
     return quarantine(what, former, out);
   // One that was being started or moved is still wanted.
-  if (x.spec.activate == activation::on_demand && x.actor.valid() && !x.moving.valid())
+  if (x.spec.activate == activation::on_demand && x.actor.valid() && !x.moving.valid()
+      && !x.care.woken)
     return set_aside(what, false, ended, out);
   if (place(at, what, out))
     return;
-  if (auto* origin = sessions_.find_open(x.care.origin); origin && can_host(*origin, x.spec))
+  if (auto* origin = sessions_.find_open(x.care.origin);
+      origin && can_host(*origin, needs_of(what)))
     return start_at(at, what, *origin, out);
   set_aside(what, false, ended + ", and no other can host it", out);
 }
@@ -215,13 +217,13 @@ void names::try_elsewhere(index at, name_it what, session& from, const std::stri
   auto& x = what->second;
   events_.add(event_kind::singleton_start_failed, what->first, x, error);
   if (x.care.intent == stop_reason::stop)
-    return gone(what, true, error, out);
+    return finish_stop(what, true, error, out);
   from.hosted.erase(what);
   // Its spec may have been replaced since the order, so this host may be able to start it now.
   if (x.care.intent != stop_reason::restart)
     x.care.failed_on.push_back(from.id);
   auto* origin = sessions_.find_open(x.care.origin);
-  const bool may_return = origin != nullptr && can_host(*origin, x.spec)
+  const bool may_return = origin != nullptr && can_host(*origin, needs_of(what))
                           && std::ranges::count(x.care.failed_on, origin->id) == 0;
   // An operator has chosen the target of a move, unless a drain began it.
   const bool any_host = !may_return || origin->drained;
@@ -248,18 +250,18 @@ void names::keep_running(index at, name_it what, const std::string& reason, effe
 
 void names::set_aside(name_it what, bool failed, const std::string& reason, effect_list& out) {
   auto& x = what->second;
-  const bool always = x.spec.activate == activation::always && !canary("ALWAYS_ON_STAYS_OFF");
-  if (!always && x.lost_starts == 0)
+  const bool wanted = is_wanted(x) && !canary("ALWAYS_ON_STAYS_OFF");
+  if (!wanted && x.lost_starts == 0)
     return gone(what, failed, reason, out);
   detach(what, failed, reason, out);
-  if (!always)
+  if (!wanted)
     make_idle(what, idle_reason::dormant, dormant_ms, {});
   else if (failed)
     make_idle(what, idle_reason::back_off,
               doubled(first_retry_ms, x.care.retries++, longest_retry_ms),
               "its start failed: " + reason);
   else
-    make_idle(what, idle_reason::no_host, 0, describe_no_host(sessions_, x.spec));
+    make_idle(what, idle_reason::no_host, 0, describe_no_host(sessions_, needs_of(what)));
 }
 
 auto names::queue_of(idle_reason reason) -> timer_queue& {
@@ -271,6 +273,10 @@ void names::make_idle(name_it what, idle_reason reason, std::uint64_t pause_ms,
   auto& care = what->second.care;
   PAXTOR_CHECK("I68", care.idle == idle_reason::none && !what->second.host.valid());
   care.idle = reason;
+  if (reason == idle_reason::dormant) {
+    care.woken = false;
+    cells_.set_awake(what->first, false);
+  }
   care.due = reason == idle_reason::no_host ? round_ : clock_ms_ + pause_ms;
   care.problem = within_limit(std::move(problem));
   queue_of(reason).emplace(std::pair{care.due, what->first}, what);
@@ -293,10 +299,15 @@ std::size_t names::count(idle_reason reason) const {
 }
 
 void names::revive(index at, name_it what, effect_list& out) {
-  if (what->second.care.idle == idle_reason::dormant)
+  auto& x = what->second;
+  const auto was = x.care.idle;
+  if (was == idle_reason::dormant)
     return gone(what, false, {}, out);
   end_idle(what);
-  if (what->second.spec.activate != activation::always || !place(at, what, out))
+  // C5: the leader's clock says anew whether it is due, so a wrong clock leaves nothing behind.
+  if (x.care.woken && x.spec.activate != activation::always && was != idle_reason::no_host)
+    return make_idle(what, idle_reason::dormant, dormant_ms, {});
+  if (!is_wanted(x) || !place(at, what, out))
     set_aside(what, false, {}, out);
 }
 
@@ -336,10 +347,9 @@ const char* names::audit_supervision() const {
       continue;
     ++counted.at(static_cast<std::size_t>(x.care.idle));
     const auto& queue = x.care.idle == idle_reason::no_host ? unplaced_ : timers_;
-    const bool always = x.spec.activate == activation::always;
     const bool kept_for_a_reason = x.care.idle == idle_reason::quarantine
                                      ? x.lost_starts >= max_lost_starts
-                                     : always != (x.care.idle == idle_reason::dormant);
+                                     : is_wanted(x) != (x.care.idle == idle_reason::dormant);
     if (!supervises_ || x.host.valid() || x.actor.valid() || x.care.origin.valid()
         || !x.watchers.empty() || !queue.contains({x.care.due, name}) || !kept_for_a_reason)
       return "I68";

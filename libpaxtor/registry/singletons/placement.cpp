@@ -1,6 +1,7 @@
 #include "libpaxtor/registry/singletons/placement.hpp"
 
 #include <algorithm>
+#include <charconv>
 
 #include "libpaxtor/base/canary.hpp"
 #include "libpaxtor/registry/sessions.hpp"
@@ -22,10 +23,26 @@ std::uint64_t rendezvous_score(std::uint64_t name_hash, std::uint64_t node_hash)
   return z ^ (z >> 31);
 }
 
-bool can_host(const session& who, const singleton_spec& spec) {
+bool reads_schema(const session& who, const host_needs& needs) {
+  if (needs.schema == 0 || canary("ANY_SCHEMA_HOSTS"))
+    return true;
+  const auto head = needs.spec.type + "@";
+  for (auto tag = std::ranges::lower_bound(who.types, head);
+       tag != who.types.end() && tag->starts_with(head); ++tag) {
+    std::uint64_t highest = 0;
+    const auto* end = tag->data() + tag->size();
+    if (std::from_chars(tag->data() + head.size(), end, highest).ptr == end
+        && highest >= needs.schema)
+      return true;
+  }
+  return false;
+}
+
+bool can_host(const session& who, const host_needs& needs) {
+  const auto& spec = needs.spec;
   if (canary("ANY_NODE_HOSTS") && who.open)
     return true;
-  if (!who.open || !who.hosts_type(spec.type))
+  if (!who.open || !who.hosts_type(spec.type) || !reads_schema(who, needs))
     return false;
   if (who.capacity != 0 && who.load() >= who.capacity)
     return false;
@@ -37,7 +54,7 @@ bool can_host(const session& who, const singleton_spec& spec) {
   return true;
 }
 
-session* choose_host(sessions& among, const term& name, const singleton_spec& spec,
+session* choose_host(sessions& among, const term& name, const host_needs& needs,
                      const host_filter& filter) {
   auto name_hash = hash_text(name.text());
   session* best = nullptr;
@@ -45,7 +62,7 @@ session* choose_host(sessions& among, const term& name, const singleton_spec& sp
   bool best_votes = false;
   std::ptrdiff_t best_rank = 0;
   for (auto& [id, who] : among.all()) {
-    if (who.drained || !can_host(who, spec)
+    if (who.drained || !can_host(who, needs)
         || std::ranges::find(filter.excluded, id) != filter.excluded.end())
       continue;
     auto score = rendezvous_score(name_hash, who.name_hash);
@@ -53,7 +70,7 @@ session* choose_host(sessions& among, const term& name, const singleton_spec& sp
     if (canary("VOTERS_PLACE_APART"))
       score ^= rendezvous_score(name_hash, reinterpret_cast<std::uintptr_t>(&among));
     bool better = best == nullptr || score > best_score;
-    if (best != nullptr && spec.where == placement::fewest && who.load() != best->load())
+    if (best != nullptr && needs.spec.where == placement::fewest && who.load() != best->load())
       better = who.load() < best->load();
     const auto rank = std::ranges::find(filter.avoided, id) - filter.avoided.begin();
     if (best != nullptr && rank != best_rank)

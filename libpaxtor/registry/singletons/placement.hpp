@@ -18,8 +18,18 @@ class sessions;
 /// the one with the highest hosts it. When a node leaves, only its own names move.
 [[nodiscard]] std::uint64_t rendezvous_score(std::uint64_t name_hash, std::uint64_t node_hash);
 
-/// True if `who` is open, hosts the type, carries the wanted labels and has room.
-[[nodiscard]] bool can_host(const session& who, const singleton_spec& spec);
+/// What a singleton asks of its host.
+struct host_needs {
+  const singleton_spec& spec;
+  /// Of its cell. 0: it has none.
+  std::uint64_t schema = 0;
+};
+
+/// See `schema_tag`.
+[[nodiscard]] bool reads_schema(const session& who, const host_needs& needs);
+
+/// True if `who` is open, hosts the type, reads the schema, carries the wanted labels and has room.
+[[nodiscard]] bool can_host(const session& who, const host_needs& needs);
 
 /// True if `who` runs a voter or a standby.
 [[nodiscard]] bool votes(const session& who);
@@ -34,7 +44,7 @@ struct host_filter {
 
 /// The session that shall host `name`, or null if none can. Those that are drained get nothing, and
 /// those that vote only what no other can host. Costs O(sessions).
-[[nodiscard]] session* choose_host(sessions& among, const term& name, const singleton_spec& spec,
+[[nodiscard]] session* choose_host(sessions& among, const term& name, const host_needs& needs,
                                    const host_filter& filter = {});
 
 } // namespace paxtor::registry

@@ -385,7 +385,7 @@ void agent_requests::ask_again() {
 void agent_requests::flush_questions() {
   while (!io_.hold_until && !to_ask_.empty()) {
     const auto id = to_ask_.extract(to_ask_.begin()).value();
-    if (table_.asks().count(id) == 0)
+    if (table_.asks().count(id) == 0 || table_.is_held(id))
       continue;
     auto& asked = question(id);
     asked.sent_at = io_.now;

@@ -48,7 +48,10 @@ std::uint64_t level_needed(const request& asked) {
                       [](const resolve_request& x) {
                         return registry::level_needed(registry::resolve{{}, x.name, x.spec});
                       },
-                      [](const ask_request&) { return std::uint64_t{0}; },
+                      [](const ask_request& x) {
+                        const auto* question = std::get_if<registry::query>(&x.what);
+                        return question != nullptr ? registry::level_needed(*question) : 0;
+                      },
                     },
                     asked);
 }

@@ -104,7 +104,7 @@ void leader_side::tick(time_point now, std::uint64_t unix_ms) {
   proposer_.tick(now_);
   // What the log did in this tick (a leader that steps down) comes before what silence tells.
   pump();
-  lessor_.tick(now_);
+  lessor_.tick(now_, unix_ms);
   membership_.tick(now_);
 }
 

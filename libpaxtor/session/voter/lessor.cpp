@@ -104,6 +104,7 @@ void lessor::applied(time_point now, const applied_note& note) {
     wake();
   settle_held();
   needs_clock_ = note.needs_clock;
+  next_wake_ms_ = note.next_wake_ms;
   to_reap_ = note.standing.phase != registry::cluster_phase::legacy
              && ((note.to_reap && !canary("REST_IS_NOT_REAPED"))
                  || note.reaped_at_once != options_.reaped_at_once);
@@ -116,13 +117,14 @@ void lessor::admit_sessions(bool admitted) {
       propose(node, std::move(command));
 }
 
-void lessor::reap() {
+void lessor::reap(std::uint64_t unix_ms) {
   // One a tick: what others want stands between, and the heirs' nodes keep up. With more, the
   // answers to their renewals would wait behind their grants. Whoever leads next sees what is left.
-  if (!to_reap_ || reaping_ || !barrier_passed())
+  const bool wakes = next_wake_ms_ != 0 && next_wake_ms_ <= unix_ms;
+  if (!(to_reap_ || wakes) || reaping_ || !barrier_passed())
     return;
   reaping_ = true;
-  const registry::command next = registry::reap{options_.reaped_at_once};
+  const registry::command next = registry::reap{options_.reaped_at_once, wakes ? unix_ms : 0};
   ends_ += registry::most_ended(next);
   propose(node_id{}, encode(next));
 }
@@ -442,11 +444,11 @@ void lessor::refused(const lease_output::proposal& what) {
       i->second.expiring = false;
 }
 
-void lessor::tick(time_point now) {
+void lessor::tick(time_point now, std::uint64_t unix_ms) {
   wake();
   if (!barrier_passed())
     return;
-  reap();
+  reap(unix_ms);
   advance_clock(now);
   std::size_t count = 0;
   for (auto& [id, session] : sessions_) {

@@ -44,6 +44,8 @@ struct applied_note {
   registry::standing standing{};
   /// R9: a singleton's timer runs.
   bool needs_clock = false;
+  /// C5: the time of day at which the first singleton that sleeps is due. 0: none is.
+  std::uint64_t next_wake_ms = 0;
 };
 
 struct lease_output {
@@ -104,7 +106,8 @@ public:
   /// The proposer refused this proposal: its queue is full or it does not lead.
   void refused(const lease_output::proposal& what);
 
-  void tick(time_point now);
+  /// `unix_ms`: the time of day, which only alarms read (C5). 0: it is not known.
+  void tick(time_point now, std::uint64_t unix_ms = 0);
 
   /// While `admitted` is false, requests to open a session wait here.
   void admit_sessions(bool admitted);
@@ -194,7 +197,7 @@ private:
   /// Proposes what rests.
   void wake();
   /// S5: proposes the next part of an end that is not done yet.
-  void reap();
+  void reap(std::uint64_t unix_ms);
   /// R9: tells the registry now and then how much time has passed, while it needs to know.
   void advance_clock(time_point now);
   void say_not_leading(node_id to);
@@ -241,6 +244,7 @@ private:
   bool to_reap_ = false;
   bool reaping_ = false;
   bool needs_clock_ = false;
+  std::uint64_t next_wake_ms_ = 0;
   /// Up to when this leader has told the registry of the time; none: it does not now.
   std::optional<time_point> clock_told_;
   /// Nodes that were told something of this kind in this turn: once is enough.

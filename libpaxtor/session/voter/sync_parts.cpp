@@ -24,7 +24,9 @@ std::size_t weight_of(const registry::start_singleton& what) {
   auto result = overhead + what.name.text().size() + what.spec.type.size() + what.spec.args.size();
   for (auto& [name, value] : what.spec.labels)
     result += 2 * text_overhead + name.size() + value.size();
-  return result;
+  for (auto& [name, bytes] : what.state.parts)
+    result += 2 * text_overhead + name.size() + bytes.size();
+  return result + (what.state.version.valid() ? overhead : 0);
 }
 
 std::size_t weight_of(const registry::name_located& what) {

@@ -37,7 +37,7 @@ BEGIN {
 
   # The subfolders of a floor, lowest first; "." is the floor's own folder. A file includes only its own subfolder and
   # earlier ones, so no cycle can form.
-  rooms["libpaxtor/registry"] = " . history locks singletons kv machine "
+  rooms["libpaxtor/registry"] = " . history locks cells singletons kv machine "
   rooms["libpaxtor/session"] = " wire join voter client singleton "
   rooms["net"] = " transport guardian telemetry caf links "
   rooms["actors"] = " common config roles singleton client guardian node http api testing "

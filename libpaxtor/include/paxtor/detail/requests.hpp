@@ -119,6 +119,9 @@ PAXTOR_MESSAGE_TYPE(paxtor::event_list)
 PAXTOR_MESSAGE_TYPE(paxtor::key_history)
 PAXTOR_MESSAGE_TYPE(paxtor::control_report)
 PAXTOR_MESSAGE_TYPE(paxtor::rebalance_report)
+PAXTOR_MESSAGE_TYPE(std::optional<paxtor::stored_state>)
+PAXTOR_MESSAGE_TYPE(paxtor::state_list)
+PAXTOR_MESSAGE_TYPE(paxtor::save_report)
 
 namespace paxtor::detail {
 

@@ -1,0 +1,26 @@
+#include "libpaxtor/registry/cell.hpp"
+
+#include <algorithm>
+#include <optional>
+
+namespace paxtor::registry {
+
+cell cell_of(const stored_state& report) {
+  const auto in_ms = [](const std::optional<wall_time>& when) {
+    return when ? static_cast<std::uint64_t>(when->time_since_epoch().count()) : 0;
+  };
+  cell result{index{report.version}, report.schema, in_ms(report.alarm), in_ms(report.tidy_at)};
+  for (const auto& [name, bytes] : report.parts)
+    result.parts.emplace_hint(result.parts.end(), name, blob{bytes});
+  return result;
+}
+
+std::uint64_t wake_time(std::uint64_t alarm_ms, std::uint64_t tidy_ms) {
+  return alarm_ms == 0 || tidy_ms == 0 ? std::max(alarm_ms, tidy_ms) : std::min(alarm_ms, tidy_ms);
+}
+
+std::string schema_tag(std::string_view type, std::uint64_t schema) {
+  return std::string{type} + "@" + std::to_string(schema);
+}
+
+} // namespace paxtor::registry

@@ -1,0 +1,73 @@
+#pragma once
+
+/// \file
+/// A cell is the saved state of one key. Only the key's owner can change it (C1), and the next
+/// owner gets it (C2). The registry does not look into its parts.
+
+#include <cstddef>
+#include <cstdint>
+#include <functional>
+#include <map>
+#include <string>
+#include <string_view>
+
+#include <paxtor/reports.hpp>
+
+#include "libpaxtor/base/blob.hpp"
+#include "libpaxtor/base/ids.hpp"
+
+namespace paxtor::registry {
+
+/// The part that has the user's value, as CBOR.
+inline constexpr std::string_view value_part = "value";
+/// The receipt of a request that counts once (C6) is a part of this name, followed by its key.
+inline constexpr std::string_view receipt_prefix = "once:";
+
+/// What each cell and each part counts beside its texts: about what a voter needs to keep it.
+inline constexpr std::size_t cell_overhead = 256;
+inline constexpr std::size_t part_overhead = 128;
+/// The most that the parts of one cell may count together.
+inline constexpr std::size_t max_cell_bytes = std::size_t{1} << 20U;
+/// The quota of all cells until an operator sets another. Never change it: a build that began with
+/// another number would make another state of the same log.
+inline constexpr std::uint64_t first_quota = std::uint64_t{256} << 20U;
+inline constexpr std::uint64_t max_quota = std::uint64_t{1} << 30U;
+/// The end of the year 9999, in ms since 1970.
+inline constexpr std::uint64_t latest_alarm_ms = 253'402'300'799'999;
+inline constexpr std::uint64_t max_schema = 1'000'000;
+
+/// By name. No part of a cell is empty.
+using cell_parts = std::map<std::string, blob, std::less<>>;
+
+/// What the owner of a key gets of its cell. A key without a cell has the defaults.
+struct cell {
+  /// The log entry of the last save.
+  index version;
+  /// Of a singleton's value, from 1. A lock's is 0.
+  std::uint64_t schema = 0;
+  /// C5: a singleton that sleeps is started at the earlier of these two times, in ms since 1970.
+  /// 0: none. The first is the user's alarm. At the second its receipts are to be cleared away.
+  std::uint64_t alarm_ms = 0;
+  std::uint64_t tidy_ms = 0;
+  cell_parts parts{};
+
+  bool operator==(const cell&) const = default;
+  void fields(auto& archive) { archive(version, schema, alarm_ms, tidy_ms, parts); }
+};
+
+/// What a part counts towards `max_cell_bytes` and the quota.
+[[nodiscard]] constexpr std::size_t part_size(std::string_view name, std::size_t bytes) {
+  return part_overhead + name.size() + bytes;
+}
+
+/// The earlier of the times that are not 0.
+[[nodiscard]] std::uint64_t wake_time(std::uint64_t alarm_ms, std::uint64_t tidy_ms);
+
+/// The cell that the answer to a `query_state` describes.
+[[nodiscard]] cell cell_of(const stored_state& report);
+
+/// A host lists this among its types, beside `type`, if it reads cells of the schemas up to
+/// `schema`. No other host is chosen for a singleton that has such a cell.
+[[nodiscard]] std::string schema_tag(std::string_view type, std::uint64_t schema);
+
+} // namespace paxtor::registry

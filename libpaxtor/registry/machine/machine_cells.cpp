@@ -1,0 +1,70 @@
+// C1: who may change a cell.
+
+#include <string>
+#include <utility>
+
+#include "libpaxtor/base/canary.hpp"
+#include "libpaxtor/registry/machine/machine_impl.hpp"
+
+namespace paxtor::registry {
+
+refusal machine::impl::check_lock_writer(const session& from, const registry::save& cmd) const {
+  const auto* lock = held.find(cmd.key);
+  const auto* owner = lock != nullptr && !held.is_free(*lock) ? &lock->who->first : nullptr;
+  if (cmd.by_operator) {
+    if (owner == nullptr)
+      return {};
+    return {status::busy, "the lock is held, so only its holder can change its state"};
+  }
+  // F5: a strict holder may hold the lock in an earlier session of its process.
+  const auto* holding = owner != nullptr ? who.find(owner->session) : nullptr;
+  if ((holding != nullptr && holding->node == from.node && owner->actor == cmd.actor)
+      || canary("ANYBODY_SAVES"))
+    return {};
+  return {status::not_owner, "only the actor that holds the lock can save its state"};
+}
+
+void machine::impl::run(index at, session& from, const registry::save& cmd, answer& reply,
+                        effect_list& out) {
+  const bool of_lock = cmd.kind == state_kind::lock;
+  cell_source source;
+  auto refused =
+    of_lock ? check_lock_writer(from, cmd) : singletons.check_writer(from, cmd, source);
+  // R1: the log may have two saves of one holder in the wrong order. The first one then counts as
+  // made just before the second, which has replaced it.
+  const bool overtaken = of_lock && cmd.repeatable()
+                         && from.saved.ended_after(cmd.key, cmd.from.number)
+                         && !canary("SAVES_SWAP");
+  const auto* before = states.find(cmd.kind, cmd.key);
+  const auto woke_at = before != nullptr ? before->wake_ms() : 0;
+  if (refused.code == status::ok && !overtaken)
+    refused = states.write(at, events.now(), cmd, source);
+  if (refused.code != status::ok)
+    return refuse_with(reply, refused.code, std::move(refused.detail));
+
+  if (of_lock && cmd.repeatable() && from.applied.first_gap() < cmd.from.number)
+    from.saved.add(cmd.key, cmd.from.number);
+  if (!of_lock && woke_at != 0 && woke_at != wake_time(cmd.alarm_ms, cmd.tidy_ms))
+    singletons.wake_time_moved(cmd.key, out);
+  // The window remembers a token for each command, so a repeat is told the same version.
+  if (const auto* after = states.find(cmd.kind, cmd.key))
+    reply.grant = token{after->content.version.value};
+  repeat(cmd, from, reply);
+}
+
+void machine::impl::repeat(const registry::save& /*cmd*/, const session& /*from*/, answer& reply) {
+  if (reply.code == status::ok)
+    accept_with(reply, save_report{reply.grant.value});
+}
+
+void machine::impl::run(index /*at*/, session& from, const set_quota& cmd, answer& reply,
+                        effect_list& /*out*/) {
+  states.set_quota(cmd.bytes);
+  repeat(cmd, from, reply);
+}
+
+void machine::impl::repeat(const set_quota& /*cmd*/, const session& /*from*/, answer& reply) const {
+  accept_with(reply, ask(query_counts{}, {}));
+}
+
+} // namespace paxtor::registry

@@ -1,0 +1,492 @@
+// Saved state in the registry: who may write (C1), who gets it (C2), alarms (C5), the quota (C7).
+
+#include <map>
+#include <string>
+
+#include "libpaxtor/base/random.hpp"
+#include "test/unit/cluster_world.hpp"
+#include "test/unit/lessor_fixture.hpp"
+
+namespace registry_cells_test {
+
+using namespace paxtor;
+using namespace paxtor::registry;
+using namespace paxtor::registry::test;
+
+namespace {
+
+constexpr std::uint64_t noon = 1'800'000'000'000;
+
+cell_parts value_of(const std::string& bytes) {
+  return {{std::string{value_part}, blob{bytes}}};
+}
+
+/// Its hosts read the schema 1 of the type "job".
+struct state_world : cluster_world {
+  explicit state_world(int count) : cluster_world(0) {
+    for (int i = 1; i <= count; ++i)
+      add_reader("h" + std::to_string(i), 1);
+  }
+
+  void add_reader(const std::string& name, std::uint64_t schema) {
+    const auto node = nodes[name] = node_id{next_node++};
+    hosts[name] =
+      ask(open_session{
+            node, 1, name, {}, {"job", "task", schema_tag("job", schema)}, {}, 0, sha256(secret())})
+        .opened;
+    reap_all();
+  }
+
+  /// The save that the singleton's present instance would make.
+  save by_host(const std::string& name, const std::string& value, std::uint64_t alarm_ms = 0) {
+    const auto now = report(name);
+    save cmd{from(session_id{now.session}), state_kind::singleton, key(name), token{now.token}};
+    cmd.parts = value_of(value);
+    cmd.schema = 1;
+    cmd.alarm_ms = alarm_ms;
+    return cmd;
+  }
+
+  static save by_holder(origin from, std::uint64_t actor, const std::string& value) {
+    save cmd{from, state_kind::lock, key("k"), {}, local_actor_id{actor}};
+    cmd.replace = true;
+    cmd.parts = value_of(value);
+    return cmd;
+  }
+
+  save by_operator(state_kind kind, const std::string& name, const std::string& value) {
+    save cmd{from(caller), kind, key(name), {}, {}, true};
+    cmd.replace = true;
+    cmd.parts = value_of(value);
+    if (kind == state_kind::singleton) {
+      cmd.type = "job";
+      cmd.schema = 1;
+    }
+    return cmd;
+  }
+
+  /// The singleton has saved an alarm, and has ended.
+  void put_to_sleep(const std::string& name, std::uint64_t alarm_ms) {
+    run(name);
+    REQUIRE(ask(by_host(name, "v", alarm_ms)).code == status::ok);
+    quit(name);
+    REQUIRE(state(name) == "absent");
+  }
+
+  /// As a leader does it whose clock says `unix_ms`.
+  void tick(std::uint64_t unix_ms) {
+    if (reg.next_wake_ms() != 0 && reg.next_wake_ms() <= unix_ms)
+      apply(reap{reaped_at_first, unix_ms});
+    check_image();
+  }
+
+  [[nodiscard]] stored_state stored(const std::string& name,
+                                    state_kind kind = state_kind::singleton) const {
+    return query(query_state{kind, key(name)}).value_or(stored_state{});
+  }
+
+  [[nodiscard]] std::string value(const std::string& name,
+                                  state_kind kind = state_kind::singleton) const {
+    return stored(name, kind).parts["value"];
+  }
+
+  [[nodiscard]] start_singleton last_order(const std::string& name) const {
+    return told_of<start_singleton>(session_id{report(name).session}).back();
+  }
+};
+
+} // namespace
+
+TEST_CASE("C1: only the present instance of a singleton can save") {
+  state_world w{2};
+  w.run("a");
+  const auto version = w.answered<save_report>(w.by_host("a", "first")).version;
+  CHECK(version == w.at.value);
+  auto late = w.by_host("a", "late");
+  SUBCASE("its host has started it again") {
+    w.order(control_action::restart, "a");
+    w.settle();
+    late.from = w.from(late.from.session);
+    CHECK(w.ask(late).code == status::not_owner);
+  }
+  SUBCASE("its host was frozen for longer than its lease") {
+    w.expire(w.host("a"));
+    CHECK(w.ask(late).code == status::no_session);
+  }
+  SUBCASE("another node knows the token") {
+    late.from = w.from(w.caller);
+    CHECK(w.ask(late).code == status::not_owner);
+  }
+  SUBCASE("it names another version") {
+    late.if_version = version - 1;
+    CHECK(w.ask(late).code == status::conflict);
+  }
+  SUBCASE("an operator") {
+    CHECK(w.ask(w.by_operator(state_kind::singleton, "a", "late")).code == status::busy);
+  }
+  CHECK(w.value("a") == "first");
+  CHECK(w.stored("a").version == version);
+}
+
+TEST_CASE("C1: only the holder of a lock can save its state") {
+  state_world w{1};
+  const auto other = w.hosts.at("h1");
+  CHECK(w.ask(w.by_holder(w.from(w.caller), 1, "nobody")).code == status::not_owner);
+  w.lock(w.caller, 1, {"k"});
+  w.lock(other, 1, {"k"});
+  CHECK(w.ask(w.by_holder(w.from(w.caller), 1, "holder")).code == status::ok);
+  CHECK(w.ask(w.by_holder(w.from(w.caller), 2, "neighbour")).code == status::not_owner);
+  CHECK(w.ask(w.by_holder(w.from(other), 1, "waiter")).code == status::not_owner);
+  CHECK(w.ask(w.by_operator(state_kind::lock, "k", "operator")).code == status::busy);
+  w.exit(w.caller, 1);
+  CHECK(w.ask(w.by_holder(w.from(w.caller), 1, "ended")).code == status::not_owner);
+  CHECK(w.value("k", state_kind::lock) == "holder");
+  CHECK(w.stored("k", state_kind::singleton).version == 0);
+  CHECK(w.ask(w.by_holder(w.from(other), 1, "next")).code == status::ok);
+  w.exit(other, 1);
+  CHECK(w.answered<save_report>(w.by_operator(state_kind::lock, "k", "")).version == 0);
+  CHECK(w.query(query_counts{}).state_bytes == 0);
+}
+
+TEST_CASE("C1: a strict holder saves in the next session of its process") {
+  state_world w{1};
+  w.lock(w.hosts.at("h1"), 1, {"k"}, acquire_mode::wait, ownership::strict);
+  w.expire("h1");
+  w.add_host("h1", false, 2);
+  CHECK(w.ask(w.by_holder(w.from(w.hosts.at("h1")), 1, "done")).code == status::ok);
+}
+
+TEST_CASE("C1: of two saves of a holder the later stays, in whatever order the log has them") {
+  for (const std::string later : {"later", ""}) {
+    state_world w{0};
+    w.lock(w.caller, 1, {"k"});
+    w.ask(w.by_holder(w.open_from(w.caller, 3), 1, later));
+    w.check_image();
+    CHECK(w.ask(w.by_holder(w.open_from(w.caller, 2), 1, "earlier")).code == status::ok);
+    CHECK(w.value("k", state_kind::lock) == later);
+  }
+}
+
+TEST_CASE("R1: a repeated save changes nothing, and is told the same version") {
+  state_world w{0};
+  w.lock(w.caller, 1, {"k"});
+  const auto first = w.by_holder(w.open_from(w.caller, 2), 1, "first");
+  const auto version = w.answered<save_report>(first).version;
+  w.ask(w.by_holder(w.open_from(w.caller, 3), 1, "second"));
+  CHECK(w.answered<save_report>(first).version == version);
+  CHECK(w.value("k", state_kind::lock) == "second");
+}
+
+TEST_CASE("C2: the next instance gets the last save, in its order and in a sync") {
+  state_world w{2};
+  w.run("a");
+  auto first = w.by_host("a", "old");
+  first.parts.emplace("once:1", blob{"answer"});
+  first.parts.emplace("once:2", blob{"answer"});
+  w.ask(first);
+  auto second = w.by_host("a", "new", noon);
+  second.parts.emplace("once:1", blob{});
+  w.ask(second);
+  cell expected{w.at, 1, noon, 0, value_of("new")};
+  expected.parts.emplace("once:2", blob{"answer"});
+  CHECK(w.stored("a").receipts == 1);
+  w.die(w.host("a"), killed);
+  CHECK(w.last_order("a").state == expected);
+  CHECK(w.last_order("a").bytes_to_fetch == 0);
+  CHECK(cell_of(w.stored("a")) == expected);
+  const auto sync = w.reg.sync(session_id{w.report("a").session}, {}).value_or(effects_for{});
+  CHECK(std::get<start_singleton>(sync.effects.at(0)).state == expected);
+}
+
+TEST_CASE("C2: start orders carry a bounded amount of state, and name the rest") {
+  state_world w{1};
+  const auto size = max_cell_in_order / 2;
+  const auto count = 2 * max_cells_in_orders / size;
+  for (std::size_t i = 0; i <= count; ++i) {
+    const auto name = "n" + std::to_string(i);
+    w.use(name);
+    w.ask(w.by_host(name, std::string(i == 0 ? max_cell_in_order : size, 'x')));
+  }
+  w.settle();
+  w.add_reader("h2", 1);
+  w.die("h1", killed);
+  std::size_t carried = 0;
+  const auto orders = w.told_of<start_singleton>(w.hosts.at("h2"));
+  for (const auto& order : orders) {
+    CHECK(order.state.version.valid());
+    CHECK(order.state.parts.empty() == (order.bytes_to_fetch > size));
+    carried += order.state.parts.size() * size;
+  }
+  CHECK(orders.size() == count + 1);
+  CHECK(orders.front().state.parts.empty());
+  CHECK(carried <= max_cells_in_orders);
+  CHECK(carried > max_cells_in_orders / 2);
+}
+
+TEST_CASE("C2: no host gets a schema that it cannot read") {
+  state_world w{0};
+  w.add_reader("new", 10);
+  w.run("a");
+  w.add_reader("old", 9);
+  w.add_host("stateless");
+  auto upgraded = w.by_host("a", "v");
+  upgraded.schema = 10;
+  SUBCASE("a fail-over") {
+    w.ask(upgraded);
+    CHECK(w.order(control_action::move, "a", "old").code == status::invalid);
+    w.die("new", killed);
+    const auto refused = w.use("a");
+    CHECK(refused.code == status::no_host);
+    CHECK(refused.detail.find("schema 10") != std::string::npos);
+  }
+  SUBCASE("the last save of a move raises the schema") {
+    REQUIRE(w.order(control_action::move, "a", "old").code == status::ok);
+    w.ask(upgraded);
+    w.settle();
+    CHECK(w.host("a") == "new");
+  }
+  CHECK(w.told_of<start_singleton>(w.hosts.at("old")).empty());
+  CHECK(w.told_of<start_singleton>(w.hosts.at("stateless")).empty());
+}
+
+TEST_CASE("C2: state is not handed to another type") {
+  state_world w{1};
+  w.put_to_sleep("a", 0);
+  auto other = job();
+  other.type = "task";
+  CHECK(w.use("a", other).code == status::type_mismatch);
+  w.order(control_action::erase, "a");
+  CHECK(w.use("a", other).code == status::starting);
+}
+
+TEST_CASE("C2: an erase takes the last save of the instance with it") {
+  state_world w{1};
+  w.run("a");
+  w.ask(w.by_host("a", "first"));
+  w.order(control_action::erase, "a");
+  CHECK(w.ask(w.by_host("a", "last", noon)).code == status::ok);
+  SUBCASE("it ends") {
+    w.settle();
+  }
+  SUBCASE("its host dies") {
+    w.die("h1", killed);
+  }
+  CHECK(w.state("a") == "absent");
+  CHECK(w.query(query_counts{}).states == 0);
+  CHECK(w.reg.next_wake_ms() == 0);
+}
+
+TEST_CASE("C5: an alarm starts a singleton that sleeps, with its spec, and not early") {
+  state_world w{1};
+  auto spec = job();
+  spec.args = blob{"arguments"};
+  w.run("a", spec);
+  auto saved = w.by_host("a", "v", noon);
+  saved.tidy_ms = noon + 1;
+  w.ask(saved);
+  CHECK(w.reg.next_wake_ms() == 0);
+  w.quit("a");
+  CHECK(w.reg.next_wake_ms() == noon);
+  CHECK(w.query(query_counts{}).next_alarm == wall_time_of(noon));
+  w.apply(reap{1, noon - 1});
+  CHECK(w.state("a") == "absent");
+  w.tick(noon);
+  CHECK(w.last_order("a").spec == spec);
+  w.settle();
+  w.ask(w.by_host("a", "rung"));
+  w.quit("a");
+  CHECK(w.state("a") == "absent");
+  CHECK(w.reg.next_wake_ms() == 0);
+  CHECK(w.stored("a").spec.empty());
+}
+
+TEST_CASE("C5: a singleton that ends without moving its alarm is started again, with pauses") {
+  state_world w{1};
+  w.put_to_sleep("a", noon);
+  for (const auto pause : {first_retry_ms, 2 * first_retry_ms}) {
+    w.tick(noon);
+    w.settle();
+    REQUIRE(w.state("a") == "running");
+    w.quit("a");
+    w.pass(pause - 500);
+    w.tick(noon);
+    CHECK(w.state("a") == "backing_off");
+    w.pass(500);
+  }
+  // The clock that has woken it was wrong, and the next leader's is right.
+  w.tick(noon - 1);
+  CHECK(w.state("a") == "absent");
+  CHECK(w.reg.next_wake_ms() == noon);
+}
+
+TEST_CASE("C5: an alarm that is due waits for a host, and says so") {
+  state_world w{1};
+  w.put_to_sleep("a", noon);
+  w.die("h1", killed);
+  w.tick(noon);
+  CHECK(w.state("a") == "waiting");
+  CHECK(w.report("a").problem.find("no node") != std::string::npos);
+  CHECK(w.reg.next_wake_ms() == 0);
+  SUBCASE("a host joins") {
+    w.add_reader("h2", 1);
+    CHECK(w.state("a") == "starting");
+  }
+  SUBCASE("an operator takes the alarm away") {
+    w.ask(w.by_operator(state_kind::singleton, "a", "v"));
+    CHECK(w.state("a") == "absent");
+  }
+}
+
+TEST_CASE("C5: the alarm of a stopped singleton waits for a message") {
+  state_world w{1};
+  w.put_to_sleep("a", noon);
+  SUBCASE("it sleeps") {}
+  SUBCASE("it runs") {
+    w.run("a");
+  }
+  w.order(control_action::stop, "a");
+  w.settle();
+  CHECK(w.stored("a").stopped);
+  CHECK(w.reg.next_wake_ms() == 0);
+  CHECK(w.query(query_counts{}).alarms == 0);
+  w.run("a");
+  w.quit("a");
+  CHECK(w.reg.next_wake_ms() == noon);
+}
+
+TEST_CASE("C5: an imported alarm needs the spec of its type") {
+  state_world w{1};
+  w.put_to_sleep("a", noon);
+  auto imported = w.by_operator(state_kind::singleton, "b", "v");
+  imported.alarm_ms = noon - 1;
+  CHECK(w.ask(imported).code == status::invalid);
+  imported.from = w.from(w.caller);
+  imported.spec = blob{w.stored("a").spec};
+  CHECK(w.ask(imported).code == status::ok);
+  w.apply(reap{1, noon});
+  CHECK(w.state("b") == "starting");
+  CHECK(w.state("a") == "absent");
+}
+
+TEST_CASE("C5: a leader brings its time of day into the log only when an alarm is due") {
+  paxtor::session::lessor_fixture::leading_lessor leader;
+  leader.lead();
+  paxtor::session::applied_note note{slot{++leader.slots}, {}};
+  note.next_wake_ms = noon;
+  leader.keeper.applied(leader.now, note);
+  leader.keeper.tick(leader.now, noon - 1);
+  CHECK(leader.keeper.take_output().proposals.empty());
+  leader.keeper.tick(leader.now, noon);
+  CHECK(leader.keeper.take_output().proposals.at(0).command
+        == encode(command{reap{reaped_at_first, noon}}));
+  leader.keeper.tick(leader.now, noon);
+  CHECK(leader.keeper.take_output().proposals.empty());
+}
+
+TEST_CASE("C7: at the quota only growth is refused, and locks go on") {
+  state_world w{1};
+  w.run("a");
+  w.run("b");
+  w.ask(w.by_host("a", "1234"));
+  const auto used = w.query(query_counts{}).state_bytes;
+  CHECK(used == w.stored("a").bytes);
+  CHECK(w.answered<cluster_counts>(set_quota{w.from(w.caller), used + 1}).state_quota == used + 1);
+  CHECK(w.ask(w.by_host("a", "12345")).code == status::ok);
+  CHECK(w.ask(w.by_host("a", "123456")).code == status::full);
+  CHECK(w.ask(w.by_host("b", "1")).code == status::full);
+  w.check_image();
+  w.ask(set_quota{w.from(w.caller), 0});
+  CHECK(w.ask(w.by_host("a", "abcde")).code == status::ok);
+  CHECK(w.ask(w.by_host("a", "abc")).code == status::ok);
+  CHECK(w.value("a") == "abc");
+  CHECK(w.lock(w.caller, 1, {"k"}).code == status::granted);
+}
+
+TEST_CASE("C7: the parts of one cell are bounded, also when they come one by one") {
+  state_world w{1};
+  w.run("a");
+  const std::string largest(max_cell_bytes - part_size(value_part, 0), 'x');
+  CHECK(w.ask(w.by_host("a", largest + "x")).code == status::invalid);
+  CHECK(w.ask(w.by_host("a", largest)).code == status::ok);
+  auto more = w.by_host("a", "");
+  more.parts = {{"once:1", blob{"answer"}}};
+  CHECK(w.ask(more).code == status::invalid);
+  CHECK(w.stored("a").parts.size() == 1);
+}
+
+TEST_CASE("pages of states list each key once, and are bounded in bytes") {
+  state_world w{0};
+  for (const char* name : {"a", "b", "c", "d", "e"})
+    w.ask(w.by_operator(state_kind::lock, name, std::string(max_cell_bytes * 3 / 4, 'x')));
+  CHECK(w.query(query_states{state_kind::lock}).states.size() == 5);
+  CHECK(w.query(query_states{state_kind::singleton}).states.empty());
+  std::string keys;
+  query_states question{state_kind::lock, true};
+  do {
+    const auto page = w.query(question);
+    CHECK(page.states.size() <= 2);
+    for (const auto& state : page.states)
+      keys += state.key;
+    question.after = page.next;
+  } while (!question.after.empty());
+  CHECK(keys == R"("a""b""c""d""e")");
+  CHECK(w.query(query_why{key("a")}).saved.at(0).parts.empty());
+}
+
+TEST_CASE("cells keep their values, invariants and image under random events") {
+  for (std::uint64_t seed = 1; seed <= 40; ++seed) {
+    CAPTURE(seed);
+    generator random{seed};
+    state_world w{3};
+    w.ask(set_quota{w.from(w.caller), 2000});
+    std::map<std::string, std::string> expected;
+    const auto try_save = [&](const std::string& name, const save& cmd) {
+      if (w.ask(cmd).code == status::ok)
+        expected[name] = cmd.parts.begin()->second.view();
+    };
+    for (int i = 0; i < 150; ++i) {
+      const auto name = "n" + std::to_string(random.below(5));
+      const auto node = "h" + std::to_string(random.between(1, 4));
+      const std::string value(random.below(4) * 40, static_cast<char>('a' + random.below(26)));
+      const bool placed = w.find(name) && w.report(name).session != 0;
+      const auto event = random.below(12);
+      if (event < 2)
+        w.use(name, job(static_cast<activation>(random.below(3))));
+      else if (event < 5 && placed)
+        try_save(name, w.by_host(name, value, random.below(3) * noon));
+      else if (event < 5)
+        try_save(name, w.by_operator(state_kind::singleton, name, value));
+      else if (event == 5 && !w.hosts.contains(node))
+        w.add_reader(node, 1);
+      else if (event == 5)
+        w.die(node, random.chance(70) ? aborted : killed);
+      else if (event == 6)
+        w.order(static_cast<control_action>(random.below(4)), name, node);
+      else if (event == 7 && placed)
+        w.quit(name);
+      else if (event == 8)
+        w.pass(random.below(8000));
+      else if (event == 9)
+        w.tick(random.below(3) * noon);
+      else if (event == 10 && w.broken.erase(node) == 0)
+        w.broken.insert(node);
+      else
+        w.settle();
+      w.check_image();
+      CHECK(w.value(name) == expected[name]);
+      CHECK(w.query(query_counts{}).state_bytes <= 2000);
+    }
+    // In the calm, every singleton whose alarm is due runs.
+    w.broken = {};
+    w.add_reader("fresh", 1);
+    w.settle();
+    w.pass(longest_quarantine_ms);
+    w.tick(noon);
+    w.settle();
+    for (const auto& state : w.query(query_states{}).states)
+      if (state.alarm == wall_time_of(noon) && !state.stopped)
+        CHECK(w.state(state.key.substr(1, 2)) == "running");
+  }
+}
+
+} // namespace registry_cells_test
