@@ -136,7 +136,7 @@ call why_call(const key& k, const ask_options& options) {
 call events_call(const event_options& page) {
   return query_call({page.prefix},
                     registry::query_events{page.prefix, page.after_index, page.after_part,
-                                           page.limit, page.after_number},
+                                           page.limit, page.after_number, page.operators},
                     page.deadline);
 }
 

@@ -201,7 +201,8 @@ std::string to_string(change_state what) {
 std::string to_string(event_kind what) {
   return name_of(what, {"lock_granted", "lock_freed", "singleton_started", "singleton_ended",
                         "node_joined", "node_ended", "leader_elected", "voters_changed",
-                        "singleton_start_failed", "singleton_quarantined"});
+                        "singleton_start_failed", "singleton_quarantined", "operator_call",
+                        "operator_call_refused"});
 }
 
 std::string to_string(wall_time when) {

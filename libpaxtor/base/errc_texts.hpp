@@ -18,7 +18,7 @@ struct errc_text {
 };
 
 /// In the order of `errc`.
-inline constexpr std::array<errc_text, 18> errc_texts{{
+inline constexpr std::array<errc_text, 19> errc_texts{{
   {"none", "no error"},
   {"deadlock", "waiting would never end: take locks in one order, or lock all keys in one call"},
   {"timed_out", "the deadline passed and nothing is held: retry if you still need it"},
@@ -39,6 +39,7 @@ inline constexpr std::array<errc_text, 18> errc_texts{{
   {"cannot_open", "an address cannot be listened on, or a file cannot be read"},
   {"full", "the saved state has reached its quota: erase state, or raise the quota"},
   {"conflict", "it has changed since it was read: read it again"},
+  {"forbidden", "this call needs an operator's certificate"},
 }};
 
 [[nodiscard]] constexpr const errc_text& errc_text_of(errc code) {

@@ -8,6 +8,7 @@
 #include "libpaxtor/base/codec.hpp"
 #include "libpaxtor/base/digest.hpp"
 #include "libpaxtor/registry/level.hpp"
+#include "libpaxtor/registry/reports.hpp"
 
 namespace paxtor::registry {
 
@@ -328,9 +329,47 @@ struct validator {
     return (x.bytes <= max_quota || refuse(why, "the quota of saved state is 1 GiB at most"))
            && check_origin(x.from, why);
   }
+
+  bool operator()(const record_call& x) const {
+    return check_text(x.operator_name, why) && check_text(x.summary, why);
+  }
 };
 
 } // namespace
+
+std::string certify_end::summary() const {
+  return "force the release of the locks of session " + std::to_string(session.value);
+}
+
+std::string drain::summary() const {
+  return (on ? "drain node " : "undo the drain of node ") + brief(node);
+}
+
+std::string control::summary() const {
+  const auto singleton = "singleton " + brief(name.text());
+  switch (action) {
+    case control_action::stop:
+      return "stop " + singleton;
+    case control_action::restart:
+      return "restart " + singleton;
+    case control_action::move:
+      return "move " + singleton + " to node " + brief(node);
+    case control_action::erase:
+      return "stop " + singleton + " and erase its state";
+    case control_action::lift_quarantine:
+      break;
+  }
+  return "lift the quarantine of " + singleton;
+}
+
+std::string save::summary() const {
+  return std::string{replace && parts.empty() ? "erase" : "write"} + " the state of "
+         + (kind == state_kind::lock ? "lock " : "singleton ") + brief(key.text());
+}
+
+std::string set_quota::summary() const {
+  return "set the quota of saved state to " + std::to_string(bytes) + " bytes";
+}
 
 bool validate(const command& what, std::string& why) {
   return std::visit(validator{why}, what);

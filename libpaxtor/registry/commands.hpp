@@ -12,6 +12,9 @@
 ///   sent again in the next one. Without this member its caller hears `outcome_unknown`.
 /// - `owning_actor()` and `own_by(actor)`: the actor whose end undoes it, if any.
 /// - `level()`: the feature level that it needs (V1). This may depend on its fields.
+/// - `needs_operator()` or `needs_operator(sender)`: true if it is an operator's call (S6). This
+///   may depend on its fields, and on the name of the node that sends it. `summary()` then says
+///   what it does, for errors and the history.
 
 #include <cstdint>
 #include <map>
@@ -139,6 +142,8 @@ struct certify_end {
   end_reason proof = end_reason::process_died;
   std::string secret;
   std::string detail; ///< an exit status or signal, an operator's name
+  [[nodiscard]] bool needs_operator() const { return proof == end_reason::forced; }
+  [[nodiscard]] std::string summary() const;
   void fields(auto& archive) { archive(node, session, proof, secret, detail); }
 };
 
@@ -252,6 +257,9 @@ struct drain {
   /// Also goes on if the drain has halted because a move failed.
   bool retry = false;
   [[nodiscard]] static bool repeatable() { return true; }
+  /// Any node may drain itself, but it may not undo an operator's drain.
+  [[nodiscard]] bool needs_operator(std::string_view sender) const { return !on || node != sender; }
+  [[nodiscard]] std::string summary() const;
   void fields(auto& archive) { archive(from, node, on, unless_default{retry}); }
 };
 
@@ -320,6 +328,8 @@ struct control {
 
   [[nodiscard]] bool repeatable() const { return action == control_action::move; }
   [[nodiscard]] static std::uint64_t level() { return 1; }
+  [[nodiscard]] static bool needs_operator() { return true; }
+  [[nodiscard]] std::string summary() const;
   void fields(auto& archive) { archive(from, name, action, node); }
 };
 
@@ -335,6 +345,8 @@ struct rebalance {
 
   [[nodiscard]] static bool repeatable() { return true; }
   [[nodiscard]] static std::uint64_t level() { return 1; }
+  [[nodiscard]] static bool needs_operator() { return true; }
+  [[nodiscard]] static std::string summary() { return "rebalance the singletons"; }
   void fields(auto& archive) { archive(from, max_moving, after); }
 };
 
@@ -375,6 +387,8 @@ struct save {
   [[nodiscard]] static std::uint64_t level() { return 1; }
   [[nodiscard]] local_actor_id owning_actor() const { return actor; }
   void own_by(local_actor_id caller) { actor = caller; }
+  [[nodiscard]] bool needs_operator() const { return by_operator; }
+  [[nodiscard]] std::string summary() const;
   void fields(auto& archive) {
     archive(from, kind, key, grant, actor, by_operator, if_version, replace, parts, schema,
             alarm_ms, tidy_ms, unless_default{type}, unless_default{spec});
@@ -390,14 +404,28 @@ struct set_quota {
 
   [[nodiscard]] static bool repeatable() { return true; }
   [[nodiscard]] static std::uint64_t level() { return 1; }
+  [[nodiscard]] static bool needs_operator() { return true; }
+  [[nodiscard]] std::string summary() const;
   void fields(auto& archive) { archive(from, bytes); }
 };
 
+/// S6: tells the history that the leader has admitted or refused an operator's call. It changes
+/// nothing else. Only a leader proposes it.
+struct record_call {
+  node_id node;
+  /// The operator that the node's certificate names. Empty: none, so the call was refused.
+  std::string operator_name;
+  std::string summary;
+
+  [[nodiscard]] static std::uint64_t level() { return 1; }
+  void fields(auto& archive) { archive(node, operator_name, summary); }
+};
+
 /// Append only: the position is the number in the log. A new command needs a new feature level.
-using command =
-  std::variant<open_session, close_session, expire_session, acquire, withdraw, owner_exited,
-               resolve, forget, started, start_failed, singleton_exited, put, certify_end, drain,
-               reap, set_level, advance_clock, backing_off, control, rebalance, save, set_quota>;
+using command = std::variant<open_session, close_session, expire_session, acquire, withdraw,
+                             owner_exited, resolve, forget, started, start_failed, singleton_exited,
+                             put, certify_end, drain, reap, set_level, advance_clock, backing_off,
+                             control, rebalance, save, set_quota, record_call>;
 
 template <class Command>
 concept has_reply = requires {
@@ -434,6 +462,25 @@ template <class Command>
 /// V1: below this level no agent sends the command, no leader proposes it, and no machine applies
 /// it.
 [[nodiscard]] std::uint64_t level_needed(const command& cmd);
+
+/// S6: the `summary()` of a command or request that is an operator's call when the node named
+/// `sender` makes it. Otherwise empty.
+template <class Request>
+[[nodiscard]] std::string operator_call_of(const Request& request, std::string_view sender) {
+  if constexpr (requires { request.needs_operator(sender); })
+    return request.needs_operator(sender) ? request.summary() : std::string{};
+  else if constexpr (requires { request.needs_operator(); })
+    return request.needs_operator() ? request.summary() : std::string{};
+  else
+    return {};
+}
+
+/// The same for the alternative that a variant holds.
+template <class... Requests>
+[[nodiscard]] std::string operator_call_of(const std::variant<Requests...>& request,
+                                           std::string_view sender) {
+  return std::visit([sender](const auto& x) { return operator_call_of(x, sender); }, request);
+}
 
 /// The error text for a command that needs a higher level than the one in force.
 [[nodiscard]] std::string describe_low_level(std::uint64_t needed, std::uint64_t in_force);

@@ -42,6 +42,7 @@ enum class status : std::uint8_t {
   quarantined,   ///< resolve: it is not started for now; `detail` says why, and for how long
   full,          ///< save: the cell would grow beyond the quota of all cells
   conflict,      ///< save: the cell has another version than the one named
+  forbidden,     ///< S6: the leader has refused an operator's call; never in the log or an image
 };
 
 /// Where a singleton lives.

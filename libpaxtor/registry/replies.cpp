@@ -41,6 +41,8 @@ errc errc_of(status code) {
       return errc::type_mismatch;
     case status::name_taken:
       return errc::name_taken;
+    case status::forbidden:
+      return errc::forbidden;
     case status::not_owner:
       return errc::ownership_lost;
     case status::full:

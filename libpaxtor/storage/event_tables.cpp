@@ -4,6 +4,7 @@
 #include <chrono>
 #include <set>
 #include <string_view>
+#include <tuple>
 
 #include "libpaxtor/registry/reports.hpp"
 
@@ -25,7 +26,12 @@ std::string row_of_node(std::uint64_t session) {
   return "n" + std::to_string(session); // No key in canonical form is one.
 }
 
+/// No key in canonical form is this text.
+constexpr std::string_view operator_calls_row = "operators";
+
 std::string row_key(const event& what) {
+  if (what.kind == event_kind::operator_call || what.kind == event_kind::operator_call_refused)
+    return std::string{operator_calls_row};
   const bool node = what.kind == event_kind::node_joined || what.kind == event_kind::node_ended;
   return node ? row_of_node(what.who.session) : what.key;
 }
@@ -212,7 +218,31 @@ event_list event_tables::latest(const registry::query_events& what) {
   return result;
 }
 
+event_list event_tables::latest_operator_calls(std::uint64_t limit) {
+  event_list result;
+  std::tie(result.next_index, result.next_part) = last_;
+  std::size_t bytes = 0;
+  const auto full = [&] { return result.events.size() >= limit || bytes >= max_answer_bytes; };
+  auto row = db_.use("SELECT body FROM keys JOIN events USING(id) WHERE key = ? "
+                     "ORDER BY id DESC");
+  row.bind(operator_calls_row);
+  while (!full() && row.step()) {
+    auto together = read_events(row.bytes(0));
+    for (auto x = together.rbegin(); x != together.rend() && !full(); ++x) {
+      if (row_key(x->what) != operator_calls_row)
+        continue;
+      bytes += weight(x->what);
+      x->what.number = x->number;
+      result.events.push_back(std::move(x->what));
+    }
+  }
+  std::reverse(result.events.begin(), result.events.end());
+  return result;
+}
+
 event_list event_tables::find(const registry::query_events& what) {
+  if (what.operators)
+    return latest_operator_calls(std::clamp<std::uint64_t>(what.limit, 1, registry::max_listed));
   if (what.after_index == 0)
     return latest(what);
   const auto head = registry::key_head(what.prefix);

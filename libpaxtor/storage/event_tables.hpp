@@ -48,6 +48,7 @@ private:
   void drop_old(std::uint64_t now_ms);
   void drop_first();
   [[nodiscard]] event_list latest(const registry::query_events& what);
+  [[nodiscard]] event_list latest_operator_calls(std::uint64_t limit);
   /// Fills in how a node's session ended, if it has, for an owner whose own end is not kept.
   void end_with_node(past_owner& who);
   void add_past(const event& what, std::vector<past_owner>& owners);

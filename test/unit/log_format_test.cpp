@@ -196,6 +196,7 @@ std::vector<sample> samples() {
           cell_parts{{"value", blob{"v"}}}, 3, 4, 5, "t", blob{"s"}},
      "92149e93cd012cce000111700701a75b2261222c315d0b08c302c381a576616c7565c40176030405a174c40173"},
     {set_quota{from, 3}, "92159293cd012cce000111700703"},
+    {record_call{node_id{1}, "o", "s"}, "92169301a16fa173"},
   };
 }
 

@@ -48,6 +48,7 @@ int status_of(const caf::error& err) {
     case errc::not_delivered:
     case errc::overloaded:
     case errc::outcome_unknown:
+    case errc::forbidden:
       return exit_failure;
   }
   return exit_failure;

@@ -17,6 +17,7 @@ namespace {
 struct history_args : query_args {
   std::string key;
   std::string since;
+  bool operators = false;
 };
 
 std::string how_it_ended(const past_owner& one) {
@@ -48,8 +49,38 @@ void print(const key_history& all) {
   flush_output();
 }
 
+int list_operator_calls(const history_args& args, std::optional<wall_time> since,
+                        std::chrono::milliseconds patience) {
+  constexpr std::size_t most = 1000;
+  const auto node = join_for_command(args.given, "history");
+  auto answer = ask_cluster<event_list>(*node, patience, [&](caf::event_based_actor* self) {
+    return node->api().events(self, {.limit = most, .deadline = patience, .operators = true});
+  });
+  std::erase_if(answer.events, [&](const event& call) {
+    return (call.kind != event_kind::operator_call
+            && call.kind != event_kind::operator_call_refused)
+           || call.at < since;
+  });
+  table out{{"AT", "OPERATOR", "NODE", "CALL"}};
+  for (const auto& call : answer.events) {
+    if (args.given.json)
+      print_json(call);
+    out.add({call.at ? show_time(*call.at) : "?", show(call.who.note), show(call.who.node),
+             (call.kind == event_kind::operator_call ? "" : "refused: ") + call.detail});
+  }
+  if (answer.events.size() == most)
+    mention("earlier calls are not shown");
+  if (args.given.json)
+    return exit_ok;
+  if (out.empty())
+    std::cout << "No operator's call is recorded. Only voters with require_operator record them.\n";
+  else
+    out.print(std::cout);
+  flush_output();
+  return exit_ok;
+}
+
 int run_history(const history_args& args, std::chrono::milliseconds patience) {
-  const auto about = typed_key(args.key);
   std::optional<wall_time> since;
   if (!args.since.empty()) {
     const auto ago = parse_duration(args.since);
@@ -57,6 +88,9 @@ int run_history(const history_args& args, std::chrono::milliseconds patience) {
       return complain("--since takes a duration, such as 2h: " + ago.why(), exit_usage);
     since = now() - *ago;
   }
+  if (args.operators)
+    return list_operator_calls(args, since, patience);
+  const auto about = typed_key(args.key);
   const auto node = join_for_command(args.given, "history");
   const auto answer = ask_cluster<key_history>(*node, patience, [&](caf::event_based_actor* self) {
     return node->api().history(self, about, {.since = since, .deadline = patience});
@@ -74,7 +108,13 @@ void add_history_command(CLI::App& app, command_line& line) {
   const auto [sub, args] =
     add_query(app, line, "history",
               "Show the past owners of a lock, and how each one lost or released it", run_history);
-  sub->add_option("KEY", args->key, typed_help)->required();
+  auto* key_option = sub->add_option("KEY", args->key, typed_help)->required();
+  sub
+    ->add_flag("--operators", args->operators,
+               "list the operators' calls instead of a key's owners")
+    ->excludes(key_option)
+    ->trigger_on_parse()
+    ->each([key_option](const std::string&) { key_option->required(false); });
   sub
     ->add_option("--since", args->since,
                  "only owners that held the lock within this time before now")

@@ -52,6 +52,11 @@ std::string sentence(const event& what) {
       return "node " + node + " is the leader";
     case event_kind::voters_changed:
       return "the voters are " + printable(what.detail);
+    case event_kind::operator_call:
+      return "operator " + printable(what.who.note) + " on node " + node + " asks to "
+             + printable(what.detail);
+    case event_kind::operator_call_refused:
+      return "node " + node + " is no operator, and may not " + printable(what.detail);
   }
   return to_string(what.kind) + " " + key;
 }

@@ -135,7 +135,7 @@ export function shorten(text, most = 120) {
 export const ownerName = owner => (owner.note ? visible(owner.note) : `actor ${owner.actor}`);
 
 /// Commands like `paxtor lock` make up their node's name: "lock-db1-5694-ea347e".
-export const isMadeUp = node => /-\d+-[0-9a-f]{6}$/.test(node ?? '');
+export const isMadeUp = node => /-\d+-[0-9a-f]{6}(@.+)?$/.test(node ?? '');
 
 // --- What the cluster says, in plain sentences. A sentence is a list of parts: texts, {key}, {owner}
 // and {node}; feed.js makes elements of them, `spoken` one string.
@@ -182,6 +182,8 @@ const sentences = {
   node_ended: e => [{node: e.node}, ` ${nodeEnding(e.reason)}`],
   leader_elected: e => [{node: e.node}, ' is the new leader'],
   voters_changed: e => [`The voters are now ${visible(e.detail ?? 'others')}`],
+  operator_call: e => [`Operator ${visible(e.note ?? '')} asked to ${visible(e.detail ?? '')}`],
+  operator_call_refused: e => [{node: e.node}, ` is no operator, and may not ${visible(e.detail ?? '')}`],
 };
 
 export const sentence = event =>
@@ -195,6 +197,8 @@ export const singletonState = state =>
 export function mark(event) {
   if (event.event === 'lock_granted' || event.event === 'singleton_started') return 'got';
   if (event.event === 'leader_elected' || event.event === 'voters_changed') return 'lead';
+  if (event.event === 'operator_call') return 'lead';
+  if (event.event === 'operator_call_refused') return 'lost';
   if (['singleton_start_failed', 'singleton_quarantined'].includes(event.event)) return 'lost';
   if (event.reason && !inGoodOrder(event.reason)) return 'lost';
   return event.event.startsWith('node_') ? 'node' : 'free';

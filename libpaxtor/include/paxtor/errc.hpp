@@ -49,6 +49,8 @@ enum class errc : std::uint8_t {
   full,
   /// The state or entry is not as the caller expected, and nothing was changed. Read it again.
   conflict,
+  /// The call needs an operator's certificate (node_options::require_operator). Nothing was done.
+  forbidden,
 };
 
 } // namespace paxtor

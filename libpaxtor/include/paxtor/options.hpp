@@ -101,6 +101,9 @@ struct event_options {
   /// count as one.
   std::uint64_t after_number = 0;
   std::optional<std::chrono::milliseconds> deadline{};
+  /// Lists the latest `limit` operators' calls instead, however old. It ignores `prefix` and the
+  /// place. A leader of version 0.1.0 ignores this field.
+  bool operators = false;
 };
 
 struct history_options {

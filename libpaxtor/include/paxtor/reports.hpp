@@ -519,6 +519,8 @@ enum class event_kind : std::uint8_t {
   voters_changed,         ///< `detail`: the voters, as "a, b, c"
   singleton_start_failed, ///< `who` could not start `key`: `detail`
   singleton_quarantined,  ///< `key` is not started for now: `detail`
+  operator_call,          ///< the operator `who.note` has asked on `who.node` for `detail`
+  operator_call_refused,  ///< `who.node` has asked for `detail` without an operator's certificate
 };
 
 /// Something that the log decided. Every voter tells the same of it.

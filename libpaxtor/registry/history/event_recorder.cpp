@@ -130,6 +130,21 @@ void event_recorder::voters_are(std::string names) {
     made->detail = std::move(names);
 }
 
+void event_recorder::called(const record_call& call, session_id caller) {
+  if (now_ == 0)
+    return;
+  count();
+  const bool refused = call.operator_name.empty();
+  // Anybody can cause a refusal. An admitted call is recorded even when the budget is spent.
+  if (refused && !take_lasting())
+    return;
+  if (auto* made = make(refused ? event_kind::operator_call_refused : event_kind::operator_call)) {
+    made->who = describe({caller, {}}, call.operator_name);
+    made->who.node_id = call.node.value;
+    made->detail = call.summary;
+  }
+}
+
 void event_recorder::save(image_writer& out) const {
   out.number(now_);
   out.number(number_);

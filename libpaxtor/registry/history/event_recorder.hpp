@@ -12,6 +12,7 @@
 #include <paxtor/reports.hpp>
 
 #include "libpaxtor/base/ids.hpp"
+#include "libpaxtor/registry/commands.hpp"
 #include "libpaxtor/registry/sessions.hpp"
 
 namespace paxtor::registry {
@@ -92,6 +93,8 @@ public:
   void add(event_kind kind, const session& who);
   void elected(ballot by);
   void voters_are(std::string names);
+  /// S6. `caller` is not valid() if the node has no session.
+  void called(const record_call& call, session_id caller);
 
   /// False: events are counted as ever, but not made. For who wants the state alone.
   void tell(bool on) { telling_ = on; }

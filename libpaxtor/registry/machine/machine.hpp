@@ -84,6 +84,8 @@ struct query_counts {
   /// not a query of its own, so that a leader of an older version answers, and does not drop the
   /// frame.
   std::optional<backup_cursor> backup{};
+  [[nodiscard]] bool needs_operator() const { return backup.has_value(); }
+  [[nodiscard]] static std::string summary() { return "download a backup"; }
   void fields(auto& archive) { archive(unused, unless_default{backup}); }
 };
 /// As event_options says. The registry knows the present alone, so it answers this and the next
@@ -95,7 +97,10 @@ struct query_events {
   std::uint64_t after_part = 0;
   std::uint64_t limit = 100;
   std::uint64_t after_number = 0;
-  void fields(auto& archive) { archive(prefix, after_index, after_part, limit, after_number); }
+  bool operators = false;
+  void fields(auto& archive) {
+    archive(prefix, after_index, after_part, limit, after_number, unless_default{operators});
+  }
 };
 /// `since_ms`: see cluster::history, since 1970; 0: all.
 struct query_history {

@@ -194,6 +194,11 @@ void machine::impl::run(index, const advance_clock& command, outcome&) {
     singletons.advance_clock(command.elapsed_ms, command.ttl_ms);
 }
 
+void machine::impl::run(index, const record_call& call, outcome&) {
+  const auto sessions_of_node = who.of_node(call.node);
+  events.called(call, sessions_of_node.empty() ? session_id{} : sessions_of_node.back());
+}
+
 // -- locks ----------------------------------------------------------------------------------------
 
 /// Turns ended waits into effects, and into what a repeat of the acquire is answered.

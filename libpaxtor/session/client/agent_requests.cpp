@@ -358,7 +358,10 @@ void agent_requests::answered(const read_answer& what) {
     return;
   }
   rule_.answered(io_.now, question(id).sent_at);
-  table_.reply(id, reply_to(question(id), what.what));
+  if (what.forbidden.empty())
+    table_.reply(id, reply_to(question(id), what.what));
+  else
+    table_.fail(id, errc::forbidden, what.forbidden);
 }
 
 void agent_requests::answered(const certified& what) {
@@ -374,7 +377,7 @@ void agent_requests::answered(const certified& what) {
     if (what.problem.empty())
       table_.reply(id, release_report{what.closed, {}});
     else
-      table_.fail(id, errc::invalid, what.problem);
+      table_.fail(id, what.forbidden ? errc::forbidden : errc::invalid, what.problem);
   }
 }
 

@@ -63,18 +63,24 @@ void leader_side::step(time_point now, const node_frame& frame) {
   // Sessions: "through any voter, if it cannot reach the leader"; at most once. The node is told of
   // the leader all the same (by the lessor), so that it goes direct from now on if it can.
   const auto& known = state();
+  caller from{frame.from};
+  if (frame.operator_name || frame.relayed_by.valid())
+    from.operator_name = frame.operator_name;
   if (!known.leading && known.leader.valid() && known.leader != self_
       && !frame.relayed_by.valid()) {
     auto& passed_on = out_.relays.emplace_back(leader_output::relay{known.leader, frame});
     passed_on.frame.relayed_by = self_;
+    passed_on.frame.operator_name = frame.operator_name.value_or("");
     ++relayed_;
   }
-  if (const auto* change = std::get_if<change_voters>(&frame.what))
-    membership_.step(now_, frame.from, *change);
-  else if (const auto* report = std::get_if<voter_report>(&frame.what))
+  if (const auto* change = std::get_if<change_voters>(&frame.what)) {
+    if (lessor_.permits(now_, from, frame.what))
+      membership_.step(now_, frame.from, *change);
+  } else if (const auto* report = std::get_if<voter_report>(&frame.what)) {
     membership_.step(now_, *report);
-  else
-    lessor_.step(now_, frame.from, frame.what);
+  } else {
+    lessor_.step(now_, from, frame.what);
+  }
 }
 
 void leader_side::applied(time_point now, const std::vector<applied_note>& notes) {
@@ -190,6 +196,7 @@ bool leader_side::pump_lessor() {
   for (auto id : wanted.confirms)
     if (state().leading)
       proposer_.confirm(now_, id);
+  move_behind(out_.notices, std::move(wanted.notices));
   move_behind(news().watermarks, std::move(wanted.watermarks));
   move_behind(news().reads, std::move(wanted.reads));
   move_behind(out_.to_nodes, std::move(wanted.send));

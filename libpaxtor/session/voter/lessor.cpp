@@ -8,6 +8,7 @@
 #include "libpaxtor/base/canary.hpp"
 #include "libpaxtor/base/check.hpp"
 #include "libpaxtor/base/codec.hpp"
+#include "libpaxtor/paxos/visit.hpp"
 
 namespace paxtor::session {
 
@@ -34,6 +35,7 @@ void lessor::leadership_changed([[maybe_unused]] time_point now, const paxos::le
   state_ = state;
   if (epoch_ended) {
     void_confirmations();
+    rights_ = {}; // S6: its records may be lost with the epoch.
     // To be refused, if this voter leads no more: their node is told where to go.
     wake();
   }
@@ -153,7 +155,7 @@ void lessor::advance_clock(time_point now) {
 void lessor::handle(time_point now, const registry::session_opened& what) {
   // S1: opened in this epoch, or learned late: it is heard of now, which is not before phase 1
   // ended.
-  sessions_.try_emplace(what.session, open{what.node, now, false});
+  sessions_.try_emplace(what.session, open{what.node, now, false, what.name});
 }
 
 void lessor::handle(time_point, const registry::session_closed& what) {
@@ -174,15 +176,71 @@ void lessor::handle(time_point, const registry::lock_wanted& what) {
 
 // -- what nodes say ----------------------------------------------------------------------------
 
-void lessor::step(time_point now, node_id from, node_message what) {
+void lessor::step(time_point now, const caller& from, node_message what) {
   if (!state_.leading) {
-    say_not_leading(from);
+    say_not_leading(from.node);
     return;
   }
-  std::visit([&](auto& x) { handle(now, from, std::move(x)); }, what);
+  if (!permits(now, from, what))
+    return;
+  std::visit(paxos::overloaded{[&](submit& x) { handle(now, from, std::move(x)); },
+                               [&](auto& x) { handle(now, from.node, std::move(x)); }},
+             what);
 }
 
-lessor::admission lessor::admit(node_id from, const std::string& bytes, bool patient) {
+bool lessor::permits(time_point now, const caller& from, const node_message& message) {
+  if (!options_.require_operator || !state_.leading)
+    return true;
+  const auto summary = operator_call_in(message);
+  if (summary.empty())
+    return true;
+  const auto verdict = judge_call(now, from, summary, {});
+  if (verdict == rights::verdict::forbidden)
+    out_.send.push_back({from.node, refusal_of(message)});
+  return verdict == rights::verdict::allowed;
+}
+
+bool lessor::permits_command(time_point now, const caller& from, const registry::command& command) {
+  const auto* origin = registry::origin_of(command);
+  if (!options_.require_operator || origin == nullptr)
+    return true;
+  const auto summary = registry::operator_call_of(command, sessions_.at(origin->session).name);
+  if (summary.empty())
+    return true;
+  const auto verdict =
+    judge_call(now, from, summary, registry::is_repeatable(command) ? seq{} : origin->number);
+  if (verdict == rights::verdict::forbidden) {
+    registry::answer refusal;
+    refusal.number = origin->number;
+    refusal.code = registry::status::forbidden;
+    refusal.detail = describe_forbidden(summary);
+    out_.send.push_back({from.node, answers{origin->session, {std::move(refusal)}}});
+  }
+  return verdict == rights::verdict::allowed;
+}
+
+rights::verdict lessor::judge_call(time_point now, const caller& from, const std::string& summary,
+                                   seq number) {
+  const auto verdict = rights_.judge(now, from, summary, number);
+  if (verdict == rights::verdict::unknown)
+    ++dropped_;
+  for (const auto& call : rights_.take_records()) {
+    const auto known = std::find_if(sessions_.begin(), sessions_.end(),
+                                    [&](const auto& x) { return x.second.node == call.node; });
+    const auto node = known != sessions_.end() ? known->second.name : to_string(call.node);
+    out_.notices.push_back(call.operator_name.empty()
+                             ? "node " + node + " is no operator, and may not " + call.summary
+                             : "operator " + call.operator_name + " on node " + node + " asks to "
+                                 + call.summary);
+    if (registry::level_of(call) <= level_)
+      propose(node_id{}, encode(registry::command{call}));
+  }
+  return verdict;
+}
+
+lessor::admission lessor::admit(time_point now, const caller& sender, const std::string& bytes,
+                                bool patient) {
+  const auto from = sender.node;
   registry::command what;
   if (!decode(bytes, what)) {
     ++dropped_; // Without a number there is nobody to answer.
@@ -230,6 +288,8 @@ lessor::admission lessor::admit(node_id from, const std::string& bytes, bool pat
     ++dropped_;
     return admission::refused;
   }
+  if (!permits_command(now, sender, what))
+    return admission::refused;
   if (opened != nullptr && !admits_sessions_) {
     // A node that finds no room here asks again.
     if (joining_.size() < max_joining)
@@ -272,7 +332,8 @@ void lessor::propose(node_id from, std::string command) {
     std::rotate(out_.proposals.begin(), std::prev(out_.proposals.end()), out_.proposals.end());
 }
 
-void lessor::handle(time_point, node_id from, submit&& what) {
+void lessor::handle(time_point now, const caller& sender, submit&& what) {
+  const auto from = sender.node;
   if (what.commands.size() > registry::max_window) {
     ++dropped_;
     say_overloaded(from);
@@ -285,7 +346,7 @@ void lessor::handle(time_point, node_id from, submit&& what) {
     const bool has_time = patient != what.patient.end() && *patient == i;
     if (has_time)
       ++patient;
-    const auto verdict = admit(from, bytes, has_time);
+    const auto verdict = admit(now, sender, bytes, has_time);
     if (may_rest(verdict)) {
       resting_kind_ = verdict;
       resting_.push_back({from, std::move(bytes)});
@@ -439,6 +500,8 @@ void lessor::refused(const lease_output::proposal& what) {
   // Of our own, and not in flight.
   if (std::holds_alternative<registry::reap>(proposed))
     reaping_ = false; // The next tick proposes it again.
+  if (std::holds_alternative<registry::record_call>(proposed))
+    rights_ = {}; // The caller's repeat is recorded.
   if (auto* expire = std::get_if<registry::expire_session>(&proposed))
     if (auto i = sessions_.find(expire->session); i != sessions_.end() && expire->at == state_.at)
       i->second.expiring = false;

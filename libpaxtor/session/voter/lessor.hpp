@@ -5,11 +5,13 @@
 #include <memory>
 #include <set>
 #include <string>
+#include <utility>
 #include <vector>
 
 #include "libpaxtor/base/ids.hpp"
 #include "libpaxtor/base/time.hpp"
 #include "libpaxtor/paxos/output.hpp"
+#include "libpaxtor/session/voter/rights.hpp"
 #include "libpaxtor/session/wire/lease_options.hpp"
 #include "libpaxtor/session/wire/messages.hpp"
 
@@ -61,6 +63,8 @@ struct lease_output {
   /// For the registrar.
   std::vector<ready_read> reads;
   std::vector<watermark_note> watermarks;
+  /// S6: lines for this voter's log.
+  std::vector<std::string> notices;
 };
 
 /// The leader's side of sessions (S1, S2, S3) and where commands and reads come in. It sits beside
@@ -97,8 +101,15 @@ public:
   /// From the registrar.
   void applied(time_point now, const applied_note& note);
 
-  /// From a node.
-  void step(time_point now, node_id from, node_message what);
+  /// From a node that is no operator.
+  void step(time_point now, node_id from, node_message what) {
+    step(now, caller{from}, std::move(what));
+  }
+  void step(time_point now, const caller& from, node_message what);
+
+  /// S6: false if this voter leads and `message` is an operator's call that `from` may not make.
+  /// The message is then answered or dropped. `step` checks this itself.
+  [[nodiscard]] bool permits(time_point now, const caller& from, const node_message& message);
 
   /// The proposer's confirmations.
   void confirmed(time_point now, const paxos::proposer_output::confirmed& done);
@@ -136,6 +147,7 @@ private:
     /// S2: an expire was proposed in this epoch and may be decided; never taken back within the
     /// epoch unless the proposer refused it.
     bool expiring = false;
+    std::string name{};
   };
   struct waiting_renew {
     node_id node;
@@ -161,7 +173,7 @@ private:
   };
 
   // One per message of a node.
-  void handle(time_point now, node_id from, submit&& what);
+  void handle(time_point now, const caller& sender, submit&& what);
   void handle(time_point now, node_id from, renew&& what);
   void handle(time_point now, node_id from, read&& what);
   void handle(time_point now, node_id from, certify&& what);
@@ -185,7 +197,13 @@ private:
     waiter   ///< an acquire that can only be queued: likewise
   };
   /// Whether `from` may have this command proposed; answers or counts it if not.
-  admission admit(node_id from, const std::string& bytes, bool patient);
+  admission admit(time_point now, const caller& sender, const std::string& bytes, bool patient);
+  /// S6: as `permits`. REQUIRES: the command is valid, and of an open session of `from`.
+  [[nodiscard]] bool permits_command(time_point now, const caller& from,
+                                     const registry::command& command);
+  /// S6: asks `rights_`, and records the call.
+  [[nodiscard]] rights::verdict judge_call(time_point now, const caller& from,
+                                           const std::string& summary, seq number);
   /// Proposes it, and before it what rests.
   void propose(node_id from, std::string command);
   /// A command alone in the log costs a write and a round of messages that the next one would wait
@@ -250,6 +268,7 @@ private:
   /// Nodes that were told something of this kind in this turn: once is enough.
   std::set<node_id> told_not_leading_;
   std::set<node_id> told_overloaded_;
+  rights rights_;
   lease_output out_;
   std::uint64_t dropped_ = 0;
 };

@@ -105,8 +105,9 @@ bool may_come_from(std::string_view bytes, node_id node, voter_id voter) {
   if (voter.valid())
     return true;
   // What a voter has stored is for voters to say, and for standbys, which have an id too.
+  // S6: the leader believes what a relay says of a node's certificate.
   if (which == number_of<node_frame>())
-    return node_id{from} == node && what != number_of<voter_report, node_message>();
+    return node_id{from} == node && relay == 0 && what != number_of<voter_report, node_message>();
   return which != number_of<voter_frame>();
 }
 

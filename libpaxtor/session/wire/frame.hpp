@@ -6,6 +6,7 @@
 /// version adds. How frames change from version to version: docs/internals/versions.md.
 
 #include <cstdint>
+#include <optional>
 #include <string>
 #include <string_view>
 #include <variant>
@@ -83,7 +84,12 @@ struct node_frame {
   node_id from;
   voter_id relayed_by;
   node_message what;
-  void fields(auto& archive) { archive(cluster, from, relayed_by, what); }
+  /// S6: the operator that the certificate of `from` names; empty: none. The voter that gets the
+  /// frame from the node sets it, whatever the node wrote. A relay of Paxtor 0.1.0 leaves it out.
+  std::optional<std::string> operator_name{};
+  void fields(auto& archive) {
+    archive(cluster, from, relayed_by, what, unless_default{operator_name});
+  }
 };
 
 /// Voter -> node, perhaps through the voter that relayed.

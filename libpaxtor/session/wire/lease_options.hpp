@@ -47,6 +47,8 @@ struct lease_options {
   founding_options founding{};
   /// R9: the timers of singletons run this many times too fast. Only tests change it.
   std::uint32_t clock_speed = 1;
+  /// S6: as the leader, this voter admits operators' calls only from operators.
+  bool require_operator = false;
 
   /// S: a node renews this often.
   [[nodiscard]] duration renew_every() const { return ttl / 6; }

@@ -64,6 +64,8 @@ struct change_voters {
   std::string address;
   /// replace: the node that comes; empty: the same, with a new store or at a new address.
   std::string with;
+  [[nodiscard]] bool needs_operator() const { return kind != voter_change::look; }
+  [[nodiscard]] std::string summary() const;
   void fields(auto& archive) { archive(id, kind, name, address, with); }
 };
 
@@ -110,7 +112,9 @@ struct session_over {
 struct read_answer {
   std::uint64_t id = 0;
   std::string what; ///< encode(registry::report)
-  void fields(auto& archive) { archive(id, what); }
+  /// S6: why the leader has refused an operator's call. Paxtor 0.1.0 reads only `what`.
+  std::string forbidden{};
+  void fields(auto& archive) { archive(id, what, unless_default{forbidden}); }
 };
 
 /// I do not lead; try `leader` if it is valid(). `at`: the highest ballot known there.
@@ -133,7 +137,9 @@ struct certified {
   session_id session;
   std::uint64_t closed = 0;
   std::string problem;
-  void fields(auto& archive) { archive(node, session, closed, problem); }
+  /// S6: the problem is that the asker is no operator.
+  bool forbidden = false;
+  void fields(auto& archive) { archive(node, session, closed, problem, unless_default{forbidden}); }
 };
 
 /// Voter -> node. Append only.

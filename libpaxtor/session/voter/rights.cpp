@@ -1,0 +1,55 @@
+#include "libpaxtor/session/voter/rights.hpp"
+
+#include <utility>
+#include <variant>
+
+#include "libpaxtor/base/canary.hpp"
+#include "libpaxtor/registry/reports.hpp"
+
+namespace paxtor::session {
+
+std::string operator_call_in(const node_message& message) {
+  if (const auto* question = std::get_if<read>(&message))
+    return registry::operator_call_of(question->what, {});
+  if (const auto* request = std::get_if<certify>(&message))
+    return registry::operator_call_of(request->proof, {});
+  return registry::operator_call_of(message, {});
+}
+
+std::string describe_forbidden(const std::string& summary) {
+  return "only an operator may " + summary
+         + ": use an operator's certificate ('paxtor certs issue operator NAME' makes one)";
+}
+
+voter_message refusal_of(const node_message& message) {
+  const auto why = describe_forbidden(operator_call_in(message));
+  if (const auto* request = std::get_if<certify>(&message))
+    return certified{request->proof.node, request->proof.session, 0, why, true};
+  if (const auto* question = std::get_if<read>(&message))
+    return read_answer{question->id, {}, why};
+  // Nodes of Paxtor 0.1.0 show this report.
+  voter_set report;
+  report.state = change_state::refused;
+  report.why = why;
+  return read_answer{std::get<change_voters>(message).id, registry::encode(report), why};
+}
+
+rights::verdict rights::judge(time_point now, const caller& from, const std::string& summary,
+                              seq number) {
+  if (!from.operator_name)
+    return canary("OLD_RELAY_VOUCHES") ? verdict::allowed : verdict::unknown;
+  const std::string name{from.operator_name->substr(0, registry::max_note_bytes)};
+  if (recent_.size() >= max_recent)
+    recent_.clear();
+  const auto [last, first] = recent_.try_emplace({from.node, name, summary, number}, now);
+  if (first || now - last->second > repeat_within)
+    records_.push_back({from.node, name, summary.substr(0, registry::max_text_bytes)});
+  last->second = now;
+  return name.empty() && !canary("ANYBODY_OPERATES") ? verdict::forbidden : verdict::allowed;
+}
+
+std::vector<registry::record_call> rights::take_records() {
+  return std::exchange(records_, {});
+}
+
+} // namespace paxtor::session

@@ -1,0 +1,72 @@
+#pragma once
+
+/// \file
+/// S6: who may make an operator's call, and what the history and the log say about it.
+
+#include <chrono>
+#include <cstddef>
+#include <cstdint>
+#include <map>
+#include <optional>
+#include <string>
+#include <string_view>
+#include <tuple>
+#include <vector>
+
+#include "libpaxtor/base/ids.hpp"
+#include "libpaxtor/base/time.hpp"
+#include "libpaxtor/registry/commands.hpp"
+#include "libpaxtor/session/wire/messages.hpp"
+
+namespace paxtor::session {
+
+/// The node that a request comes from.
+struct caller {
+  node_id node;
+  /// The operator that its certificate names; empty: none. No value: a voter of Paxtor 0.1.0 has
+  /// relayed the request, so nothing is known of the certificate.
+  std::optional<std::string_view> operator_name = std::string_view{};
+};
+
+/// The summary of `message` if it is an operator's call, else empty. A `submit` is never one: each
+/// of its commands is judged by itself.
+[[nodiscard]] std::string operator_call_in(const node_message& message);
+
+/// The error text for a caller that is no operator.
+[[nodiscard]] std::string describe_forbidden(const std::string& summary);
+
+/// The answer to a forbidden `message`. REQUIRES: `operator_call_in(message)` is not empty.
+[[nodiscard]] voter_message refusal_of(const node_message& message);
+
+/// Judges operators' calls on the leader. The lessor owns it.
+class rights {
+public:
+  /// Callers ask again until a drain or a change of the voters is done. A repeat within this time
+  /// is not recorded.
+  static constexpr std::chrono::seconds repeat_within{10};
+  /// Calls that are remembered for that.
+  static constexpr std::size_t max_recent = 1024;
+
+  enum class verdict : std::uint8_t {
+    allowed,
+    forbidden,
+    /// The call must be dropped without an answer. The old relay has told its node who leads, and
+    /// a refusal could overtake the copy that the node sends directly.
+    unknown,
+  };
+
+  /// `number` tells apart two calls with the same summary that each take effect; otherwise it is
+  /// not valid().
+  [[nodiscard]] verdict judge(time_point now, const caller& from, const std::string& summary,
+                              seq number = {});
+
+  /// The calls that were judged for the first time, for the history.
+  [[nodiscard]] std::vector<registry::record_call> take_records();
+
+private:
+  /// When each was last made, by node, operator, summary and number.
+  std::map<std::tuple<node_id, std::string, std::string, seq>, time_point> recent_;
+  std::vector<registry::record_call> records_;
+};
+
+} // namespace paxtor::session
