@@ -194,8 +194,12 @@ constexpr option table[] = {
   {"tls_key", &o::tls_key, stay::command, "FILE", none, "PEM file of its private key"},
   {"tls_ca", &o::tls_ca, stay::command, "FILE", none,
    "PEM file of the authority that signed all nodes' certificates"},
+  {"tls_crl", &o::tls_crl, stay::command, "FILE", none,
+   "file of the authority's revocation lists, in PEM or DER"},
   {"tls_names", &o::tls_names, stay::command, "on|off", defaults{"on"},
    "require each node's name in its certificate: URI:paxtor://CLUSTER/NODE"},
+  {"require_operator", &o::require_operator, stay::node, "on|off", defaults{"off"},
+   "for all voters: drains, backups and other operators' calls need an operator's certificate"},
   {"insecure", &o::insecure, stay::command, "on|off", defaults{"off"},
    "allow plain TCP beyond loopback"},
   // Others wait only for the end of a process that holds something.
@@ -213,12 +217,12 @@ auto members_of(node_options& x) {
   auto& [cluster, name, listen, advertise, http, voters, standby, labels, capacity, ttl,
          join_timeout, data_dir, memory, history, tls_certificate, tls_key, tls_ca, tls_names,
          insecure, guardian, guardian_program, guardian_awaits, log_level, first_start, token_floor,
-         drain_on_sigterm, http_hosts, handle_buffer, move_timeout] = x;
+         drain_on_sigterm, http_hosts, handle_buffer, move_timeout, tls_crl, require_operator] = x;
   return std::tie(cluster, name, listen, advertise, http, voters, standby, labels, capacity, ttl,
                   join_timeout, data_dir, memory, history, tls_certificate, tls_key, tls_ca,
                   tls_names, insecure, guardian, guardian_program, guardian_awaits, log_level,
                   first_start, token_floor, drain_on_sigterm, http_hosts, handle_buffer,
-                  move_timeout);
+                  move_timeout, tls_crl, require_operator);
 }
 static_assert(
   std::tuple_size_v<decltype(members_of(std::declval<node_options&>()))> == std::size(table) + 1,

@@ -134,7 +134,7 @@ caf::error check_founding(plan& out) {
 }
 
 caf::error check_file(const char* option, const std::string& path) {
-  const auto fd = ::open(path.c_str(), O_RDONLY | O_CLOEXEC);
+  const auto fd = ::open(path.c_str(), O_RDONLY | O_CLOEXEC | O_NONBLOCK);
   if (fd < 0)
     return make_error(errc::cannot_open, "paxtor." + std::string{option} + ": '" + path
                                            + "' cannot be read: " + std::strerror(errno));
@@ -151,21 +151,28 @@ caf::error check_file(const char* option, const std::string& path) {
   return {};
 }
 
-/// Whether this node's own certificate has its name: the others would refuse it.
-caf::error check_names(const plan& what) {
-  const auto& options = what.options;
-  std::string ignored;
-  const auto context = net::make_tls_context(what.tls, ignored);
-  // What is wrong with the files themselves is told when they are used.
-  if (!context || !options.tls_names)
-    return {};
-  const auto may = net::may_speak_as(net::names_in(SSL_CTX_get0_certificate(context.get())),
-                                     options.cluster, options.name);
-  if (may >= net::needed_by(what.keeps_log(), what.is_voter))
-    return {};
-  return wrong("the certificate " + options.tls_certificate + " does not have this node's name, '"
-               + options.name
-               + "': " + net::remedy(options.cluster, options.name, what.keeps_log()));
+/// Whether the others would refuse this node's certificate.
+caf::error check_credentials(plan& out) {
+  const auto own = net::load_credentials(out.tls);
+  if (!own)
+    return make_error(errc::cannot_open, own.why());
+  out.tls_needs = tls_needs_of(out.options, out.keeps_log(), out.is_voter);
+  for (const auto& fault : net::find_faults(*own, out.tls_needs)) {
+    if (fault.fatal)
+      return make_error(
+        fault.kind == net::tls_fault::cause::name ? errc::invalid : errc::cannot_open, fault.text);
+    out.tls_warning = fault.text;
+  }
+  return {};
+}
+
+caf::error check_rights(plan& out) {
+  const auto& options = out.options;
+  out.leases.require_operator = options.require_operator && out.keeps_log();
+  if (out.leases.require_operator && (out.tls.empty() || !options.tls_names))
+    return wrong("paxtor.require-operator needs TLS with tls-names on, because a certificate says "
+                 "who is an operator: 'paxtor certs' makes the files");
+  return {};
 }
 
 caf::error check_tls(plan& out) {
@@ -184,9 +191,11 @@ caf::error check_tls(plan& out) {
       if (auto problem = check_file(option, path))
         return problem;
   }
-  out.tls = {options.tls_certificate, options.tls_key, options.tls_ca};
+  out.tls = {options.tls_certificate, options.tls_key, options.tls_ca, options.tls_crl};
+  if (out.tls.empty() && !options.tls_crl.empty())
+    return wrong("paxtor.tls-crl needs tls-certificate, tls-key and tls-ca");
   if (!out.tls.empty())
-    if (auto problem = check_names(out))
+    if (auto problem = check_credentials(out))
       return problem;
   // Names are not looked up: they may mean another address tomorrow.
   const std::string outside = " is not known to be a loopback address, as localhost, 127.0.0.1 and "
@@ -258,6 +267,23 @@ std::string data_dir_warning(const std::string& node) {
            "(paxtor.data-dir), or accept the risk with --memory (paxtor.memory)";
 }
 
+net::tls_needs tls_needs_of(const node_options& options, bool keeps_log, bool listed) {
+  net::tls_needs needs;
+  needs.dials = !listed || options.voters.size() > 1;
+  needs.listens = !options.listen.empty() || !options.http.empty();
+  needs.must_accept = keeps_log;
+  if (options.tls_names)
+    needs.check_names = [cluster = options.cluster, name = options.name, keeps_log,
+                         listed](const std::vector<std::string>& names) -> std::string {
+      if (net::may_speak_as(names, cluster, name) >= net::needed_by(keeps_log, listed))
+        return {};
+      return "does not have this node's name, '" + name + "' (it has "
+             + (names.empty() ? "no subjectAltName" : printable(join_text(names, ", ")))
+             + "): " + net::remedy(cluster, name, keeps_log);
+    };
+  return needs;
+}
+
 caf::expected<plan> make_plan(const node_options& options) {
   plan result;
   result.options = options;
@@ -266,8 +292,9 @@ caf::expected<plan> make_plan(const node_options& options) {
     result.options.name = data_dir::owner_of(options.data_dir);
   if (result.options.name.empty())
     result.options.name = default_name();
-  constexpr step steps[] = {check_each, check_voters,   check_standby, check_addresses, check_times,
-                            check_tls,  check_guardian, check_owner,   check_founding};
+  constexpr step steps[] = {check_each,     check_voters, check_standby,  check_addresses,
+                            check_times,    check_tls,    check_guardian, check_owner,
+                            check_founding, check_rights};
   for (auto check : steps)
     if (auto problem = check(result))
       return problem;
@@ -283,6 +310,8 @@ caf::expected<plan> make_plan(const node_options& options) {
     result.labels.emplace(registry::votes_label, "yes");
   if (result.labels.size() < registry::max_labels)
     result.labels.emplace(registry::version_label, PAXTOR_VERSION);
+  if (result.leases.require_operator && result.labels.size() < registry::max_labels)
+    result.labels.emplace(require_operator_label, "yes");
   // The label only feeds warnings, so it gives way to the user's own.
   if (result.lacks_data_dir() && result.labels.size() < registry::max_labels)
     result.labels.emplace(data_dir_label, "missing");

@@ -37,6 +37,9 @@ struct plan {
   /// It has no vote yet, and wants the log; or its data directory has a store.
   bool is_standby = false;
   net::tls_files tls;
+  net::tls_needs tls_needs;
+  /// A fault of the certificate with which some clusters work; empty: none.
+  std::string tls_warning;
   std::optional<net::endpoint> listen;
   std::optional<net::endpoint> advertise;
   /// Of the HTTP door, if there is one.
@@ -67,6 +70,13 @@ inline constexpr const char* data_dir_label = "paxtor.data-dir";
 
 /// The text of that warning.
 [[nodiscard]] std::string data_dir_warning(const std::string& node);
+
+/// A voter or standby with `require_operator` has this label, so that `paxtor status` can warn
+/// about those without.
+inline constexpr const char* require_operator_label = "paxtor.require-operator";
+
+/// What a node with these options needs of its certificate. `listed`: it is in `options.voters`.
+[[nodiscard]] net::tls_needs tls_needs_of(const node_options& options, bool keeps_log, bool listed);
 
 /// ERRORS: invalid (which option, what to write), cannot_open (which file).
 [[nodiscard]] caf::expected<plan> make_plan(const node_options& options);

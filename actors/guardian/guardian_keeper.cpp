@@ -88,7 +88,7 @@ std::unique_ptr<guardian_keeper> guardian_keeper::make(guardian_setup setup, std
 guardian_keeper::guardian_keeper(guardian_setup setup)
     : setup_(std::move(setup)), log_(setup_.node_name), inbox_(std::make_shared<inbox>()) {
   // The guardian goes to another directory.
-  for (auto* file : {&setup_.tls.certificate, &setup_.tls.key, &setup_.tls.ca})
+  for (auto* file : {&setup_.tls.certificate, &setup_.tls.key, &setup_.tls.ca, &setup_.tls.crl})
     *file = absolute(*file);
   secret_ = make_secret();
   given_ = setup_.voters;

@@ -41,7 +41,7 @@ caf::expected<std::unique_ptr<door>> door::open(caf::actor_system& sys, const ac
   options.other_hosts = what.options.http_hosts;
   std::string why;
   if (!what.tls.empty()) {
-    options.tls = net::certificates::open(what.tls, why);
+    options.tls = net::certificates::open(what.tls, why, what.tls_needs);
     if (!options.tls)
       return make_error(errc::cannot_open, "paxtor.http: " + why);
   }

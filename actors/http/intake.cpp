@@ -90,10 +90,8 @@ void intake::accept_some() {
     ::setsockopt(fd, SOL_SOCKET, SO_SNDBUF, &unread_bytes, sizeof(unread_bytes));
     net::channel socket{fd};
     if (options_.tls) {
-      std::string news;
-      socket.tls = net::make_tls_session(options_.tls->context(news), fd, true);
-      if (!news.empty())
-        net::log(net::level::warn, news);
+      std::string news; // The node's connector logs the same.
+      socket.tls = net::make_tls_session(options_.tls->context(news).get(), fd, true);
       if (!socket.tls)
         continue;
     }

@@ -39,7 +39,7 @@ struct intake_options {
   /// More such names, in any case: those that a proxy passes on.
   std::vector<std::string> other_hosts;
   /// Null: plain HTTP. Else clients need a certificate of the same CA.
-  std::unique_ptr<net::certificates> tls;
+  std::shared_ptr<net::certificates> tls;
   /// On the intake's thread: must not block. False: there is no room, and `what` is as it was.
   std::function<bool(arrival& what)> take;
 };

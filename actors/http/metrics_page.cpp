@@ -96,7 +96,7 @@ void add_locks(page& to, const net::metrics& from) {
   to.show("paxtor_lock_hold_seconds", "Time from an owner's first grant until the owner exits",
           agent.hold, ns_per_second);
   to.count("paxtor_requests_refused_total", "Failed requests of this node, by error", 0);
-  for (auto code = 1; code <= static_cast<int>(errc::conflict); ++code)
+  for (auto code = 1; code <= static_cast<int>(errc::forbidden); ++code)
     to.label("code", to_string(static_cast<errc>(code))).counter.value =
       static_cast<double>(agent.refused[static_cast<std::size_t>(code)].value());
   to.show("paxtor_oldest_request_seconds",
@@ -179,8 +179,11 @@ void add_links(page& to, net::peer_table& peers) {
            "Frames dropped because they claimed to come from another node", net.forged);
   const auto left = peers.numbers().certificate_left();
   to.show("paxtor_certificate_left_seconds",
-          "Time until this node's TLS certificate expires; +Inf without one",
+          "Time until this node's TLS certificate or its authority expires; +Inf without one",
           left ? static_cast<double>(left->count()) : HUGE_VAL);
+  to.show("paxtor_certificate_renewal_refused",
+          "1 while the TLS files on disk are wrong, so that this node keeps the previous ones",
+          peers.refused_renewal().empty() ? 0 : 1);
   const auto voters = peers.self().voters.voters.members;
   if (voters.empty())
     return;

@@ -32,7 +32,8 @@ reply report_exception() {
 
 } // namespace
 
-server::server(intake_options options, handler answer) : answer_(std::move(answer)) {
+server::server(intake_options options, handler answer)
+    : answer_(std::move(answer)), tls_(options.tls) {
   options.take = [this](arrival& what) { return take(what); };
   intake_.emplace(std::move(options));
 }
@@ -79,10 +80,17 @@ void server::respond(arrival& what) const {
     answer = report_exception();
   }
   if (send(what.by, response_bytes(what.asked, answer)) && answer.stream && !what.asked.head_only) {
+    std::optional<net::peer_certificate> client;
+    if (what.by.tls)
+      client.emplace(what.by.tls.get());
+    const auto is_trusted = [&] {
+      std::string news;
+      return !client || client->recheck(tls_->context(news)).empty();
+    };
     // A client that has closed its sending side counts as gone. Else an idle stream would keep its
     // place until the next heartbeat.
     const writer write = [&](std::string_view bytes) {
-      return open_ && !what.by.has(POLLRDHUP) && send(what.by, bytes);
+      return open_ && !what.by.has(POLLRDHUP) && is_trusted() && send(what.by, bytes);
     };
     while (answer.stream(write)) {
     }

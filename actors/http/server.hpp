@@ -43,6 +43,8 @@ private:
   [[nodiscard]] bool is_full() const { return busy_ >= max_answers; }
 
   const handler answer_;
+  /// Null: plain HTTP.
+  const std::shared_ptr<net::certificates> tls_;
   std::atomic<bool> open_ = true;
   std::atomic<std::size_t> busy_ = 0;
   /// Each has a thread of its own. Those that are done go when the next begins.

@@ -127,6 +127,8 @@ caf::expected<std::shared_ptr<node>> node::join(caf::actor_system& sys, const pl
     return result;
   }
   auto why = why_not(timeout);
+  if (!what.tls_warning.empty())
+    why = make_error(code_of(why), what.tls_warning + "; " + describe(why));
   undo();
   return why;
 }
@@ -258,6 +260,7 @@ caf::expected<std::uint16_t> node::start_hub(const session::hello_frame& hello) 
   options.boxes.host = caf::actor_cast<caf::strong_actor_ptr>(host_);
   options.listener = agent_;
   options.tls = plan_.tls;
+  options.needs = plan_.tls_needs;
   options.check_names = plan_.options.tls_names;
   if (!plan_.tls.empty() && !options.check_names && plan_.listen)
     log_.warn(
@@ -284,8 +287,8 @@ caf::expected<std::uint16_t> node::start_hub(const session::hello_frame& hello) 
 }
 
 caf::error node::start(net::parking_unit* unit, const std::function<void()>& started) {
-  if (auto problem = net::check_tls(plan_.tls))
-    return problem;
+  if (!plan_.tls_warning.empty())
+    log_.warn("other nodes may refuse this node's certificate", {{"why", plan_.tls_warning}});
   if (plan_.listen)
     net::wait_for_port(*plan_.listen, plan_.options.join_timeout);
   try {

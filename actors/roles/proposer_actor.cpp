@@ -76,7 +76,15 @@ void proposer_actor::persisted(write_id) {
 
 void proposer_actor::on_node(const session::node_frame& from) {
   setup().peers->note_route(from.from, from.relayed_by);
-  side_->step(boot_now(), from);
+  if (from.relayed_by.valid())
+    return side_->step(boot_now(), from);
+  // S6: the node's certificate counts, and not what the node says.
+  auto name = setup().peers->operator_of(from.from);
+  if (name.empty() && !from.operator_name)
+    return side_->step(boot_now(), from);
+  auto stamped = from;
+  stamped.operator_name = std::move(name);
+  side_->step(boot_now(), stamped);
 }
 
 void proposer_actor::on_news(const session::log_news& news) {

@@ -65,7 +65,7 @@ void voter_link::dial() {
     options.secure = [this](int fd, bool accepted) {
       // The node beside it logs what is new about certificates.
       std::string news;
-      return net::make_tls_session(context_.tls->context(news), fd, accepted);
+      return net::make_tls_session(context_.tls->context(news).get(), fd, accepted);
     };
   dialer_.emplace(context_.loop, std::move(options),
                   [this](net::dial_result result) { on_dialed(std::move(result)); });

@@ -4,14 +4,17 @@
 #include <fstream>
 #include <utility>
 
+#include "libpaxtor/base/text.hpp"
 #include "net/telemetry/log.hpp"
 
 namespace paxtor::net {
 
 namespace {
 
-/// The end of a certificate is warned of also in a cluster to which nobody comes.
-constexpr std::chrono::minutes check_certificate_every{1};
+/// Renewals and revocations count also in a cluster to which nobody comes.
+constexpr std::chrono::seconds check_certificates_every{1};
+/// Thousands of links take a second to verify, and handshakes must go on meanwhile.
+constexpr std::chrono::milliseconds longest_recheck{100};
 
 /// Once the node is away, its port may go to any program that calls somebody.
 void warn_of_port(std::uint16_t port) {
@@ -30,14 +33,13 @@ void warn_of_port(std::uint16_t port) {
 
 connector::connector(std::uint64_t self, std::unique_ptr<certificates> tls, events callbacks)
     : self_(self), tls_(std::move(tls)), events_(std::move(callbacks)) {
-  if (tls_ && events_.certificate_lasts)
+  if (tls_ && events_.certificate_is) {
+    events_.certificate_is(tls_->state());
     loop_.post([this] {
-      certificate_check_.emplace(loop_, [this] {
-        events_.certificate_lasts(time_left(context()));
-        certificate_check_->set(timer::clock::now() + check_certificate_every);
-      });
+      certificate_check_.emplace(loop_, [this] { check_certificates(); });
       certificate_check_->set(timer::clock::now());
     });
+  }
   loop_.start("paxtor.connect");
 }
 
@@ -49,18 +51,45 @@ void connector::stop() {
   });
 }
 
-SSL_CTX* connector::context() {
+tls_context connector::context() {
   std::string news;
-  auto* const result = tls_->context(news);
+  auto result = tls_->context(news);
   if (!news.empty())
     log(level::warn, news);
   return result;
 }
 
+connection_ptr connector::watch(connection_ptr link) {
+  if (link && certificate_check_)
+    watched_.push_back(link);
+  return link;
+}
+
+void connector::check_certificates() {
+  const auto current = context();
+  events_.certificate_is(tls_->state());
+  const auto until = timer::clock::now() + longest_recheck;
+  std::erase_if(watched_, [&](const std::weak_ptr<connection>& watched) {
+    const auto link = watched.lock();
+    if (!link || timer::clock::now() >= until)
+      return !link;
+    const auto why = link->recheck(current);
+    if (why.empty())
+      return false;
+    log(level::warn, "ending a link whose certificate is no longer trusted",
+        {{"why", why},
+         {"names", join_text(link->names().value_or(std::vector<std::string>{}), ",")}});
+    link->cut(why);
+    return true;
+  });
+  const auto now = timer::clock::now();
+  certificate_check_->set(now >= until ? now + longest_recheck : now + check_certificates_every);
+}
+
 handshake::securing connector::securing() {
   if (!tls_)
     return nullptr;
-  return [this](int fd, bool accepted) { return make_tls_session(context(), fd, accepted); };
+  return [this](int fd, bool accepted) { return make_tls_session(context().get(), fd, accepted); };
 }
 
 bool connector::listen(const endpoint& where, std::atomic<std::uint16_t>& port, std::string& why) {

@@ -13,7 +13,9 @@
 #include <optional>
 #include <string>
 #include <string_view>
+#include <vector>
 
+#include "net/transport/connection.hpp"
 #include "net/transport/dialer.hpp"
 #include "net/transport/link.hpp"
 #include "net/transport/listener.hpp"
@@ -30,8 +32,8 @@ public:
     /// Whether users' messages may come with this ticket.
     std::function<bool(std::uint64_t ticket)> is_expected;
     std::function<void(std::string why)> turned_away;
-    /// How long the certificate in use is still valid: told at the start, and then every minute.
-    std::function<void(std::chrono::seconds left)> certificate_lasts;
+    /// Called at the start, and then every second.
+    std::function<void(certificate_state)> certificate_is;
   };
 
   /// `self`: this node's id. `tls` may be null: plain TCP.
@@ -56,6 +58,10 @@ public:
   /// for the look-up of the host's name.
   void dial(call wanted, std::function<void(dial_result)> done);
 
+  /// Cuts the connection as soon as the authorities or revocation lists no longer trust its peer.
+  /// Returns it. REQUIRES: it is called on the connector's thread.
+  connection_ptr watch(connection_ptr link);
+
   /// Whether guardians are let in from now on: they are for voters. At first they are not.
   void admit_guardians(bool yes) { guardians_ = yes; }
 
@@ -65,7 +71,8 @@ public:
 private:
   void start_dialer(const call& wanted, const std::function<void(dial_result)>& done);
   /// Logs what is new about the certificate. REQUIRES: there is TLS.
-  [[nodiscard]] SSL_CTX* context();
+  [[nodiscard]] tls_context context();
+  void check_certificates();
   [[nodiscard]] handshake::securing securing();
   /// The answer to a preamble. `why`: it is turned away.
   [[nodiscard]] char judge(std::string_view what, std::uint64_t caller, std::string& why) const;
@@ -79,6 +86,7 @@ private:
   std::optional<listener> listener_;
   std::list<std::optional<dialer>> dialers_;
   std::optional<timer> certificate_check_;
+  std::vector<std::weak_ptr<connection>> watched_;
 };
 
 } // namespace paxtor::net

@@ -28,18 +28,19 @@ guardian_server::guardian_server(std::shared_ptr<peer_table> peers, std::string 
                                  std::size_t most)
     : peers_(std::move(peers)), node_name_(std::move(node_name)), most_(most) {}
 
-void guardian_server::adopt(transport& by, channel socket, node_id guardian) {
+connection_ptr guardian_server::adopt(transport& by, channel socket, node_id guardian) {
   auto link = std::make_shared<connection>(std::move(socket), guardian.value, max_guardian_frame,
                                            max_answers_waiting);
   {
     std::lock_guard guard{mutex_};
     // What is turned away is closed here; its guardian tries again, later.
     if (dismissed_ || linked_.size() >= most_)
-      return;
+      return nullptr;
     linked_.insert(link);
   }
   peers_->guardian_linked(guardian, link);
   by.adopt(link, shared_from_this());
+  return link;
 }
 
 void guardian_server::dismiss() {

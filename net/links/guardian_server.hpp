@@ -30,8 +30,9 @@ public:
   /// `most`: guardians linked at once; more are turned away. Each node of the cluster has one.
   guardian_server(std::shared_ptr<peer_table> peers, std::string node_name, std::size_t most);
 
-  /// Takes over a link whose handshake is done. Any thread.
-  void adopt(transport& by, channel socket, node_id guardian);
+  /// Takes over a link whose handshake is done, and returns it; null if it is turned away. Any
+  /// thread.
+  connection_ptr adopt(transport& by, channel socket, node_id guardian);
   /// This node is no voter any more: all links end.
   void dismiss();
 

@@ -27,6 +27,39 @@ std::uint64_t name_bits(const std::string& node_name) {
   return result != 0 ? result : random_bits + 1;
 }
 
+/// The NAME in SCHEME CLUSTER/NAME or SCHEME */NAME; empty: `uri` is neither.
+std::string_view name_in_uri(std::string_view uri, std::string_view scheme,
+                             std::string_view cluster) {
+  if (!uri.starts_with(scheme))
+    return {};
+  uri.remove_prefix(scheme.size());
+  for (const auto prefix : {cluster, std::string_view{"*"}})
+    if (uri.starts_with(prefix) && uri.substr(prefix.size()).starts_with('/'))
+      return uri.substr(prefix.size() + 1);
+  return {};
+}
+
+allowed allows_name(const std::vector<std::string>& names, const std::string& cluster,
+                    const std::string& node) {
+  const bool hosts_count = std::ranges::none_of(
+    names, [](const std::string& name) { return name.starts_with(client_scheme); });
+  auto result = allowed::no;
+  for (const std::string_view one : names) {
+    auto found = allowed::no;
+    if (one.starts_with(node_scheme)) {
+      const auto path = one.substr(node_scheme.size());
+      // Clusters and nodes may have slashes in their names; then both must be written out.
+      const auto whole = path == cluster + "/" + node || path == "*/" + node;
+      const auto any = path == cluster + "/*" || path == "*/*";
+      found = whole ? allowed::yes : any ? allowed::as_client : allowed::no;
+    } else if (hosts_count && (one == node || one.substr(0, one.find('.')) == node)) {
+      found = allowed::as_listed;
+    }
+    result = std::max(result, found);
+  }
+  return result;
+}
+
 } // namespace
 
 std::string caf_mismatch(const session::hello_frame& mine, const session::hello_frame& theirs) {
@@ -44,22 +77,35 @@ std::string caf_mismatch(const session::hello_frame& mine, const session::hello_
 
 allowed may_speak_as(const std::vector<std::string>& names, const std::string& cluster,
                      const std::string& node) {
-  constexpr std::string_view scheme = "paxtor://";
-  auto result = allowed::no;
-  for (const std::string_view one : names) {
-    auto found = allowed::no;
-    if (one.starts_with(scheme)) {
-      const auto path = one.substr(scheme.size());
-      // Clusters and nodes may have slashes in their names; then both must be written out.
-      const auto whole = path == cluster + "/" + node || path == "*/" + node;
-      const auto any = path == cluster + "/*" || path == "*/*";
-      found = whole ? allowed::yes : any ? allowed::as_client : allowed::no;
-    } else if (one == node || one.substr(0, one.find('.')) == node) {
-      found = allowed::as_listed;
-    }
-    result = std::max(result, found);
+  const auto result = allows_name(names, cluster, node);
+  const auto at = node.find('@');
+  if (result != allowed::no || at == std::string::npos)
+    return result;
+  return std::min(allows_name(names, cluster, node.substr(at + 1)), allowed::as_client);
+}
+
+std::string operator_in(const std::vector<std::string>& names, std::string_view cluster) {
+  // With a slash, it is an operator of the cluster CLUSTER/MORE.
+  for (const auto& uri : names)
+    if (const auto name = name_in_uri(uri, operator_scheme, cluster);
+        !name.empty() && name.find('/') == std::string_view::npos)
+      return std::string{name};
+  return {};
+}
+
+std::string certified_name(const std::vector<std::string>& names, const std::string& cluster,
+                           const std::string& generated) {
+  if (may_speak_as(names, cluster, generated) != allowed::no)
+    return generated;
+  for (const std::string_view name : names) {
+    const auto node = name.find("://") != std::string_view::npos
+                        ? name_in_uri(name, node_scheme, cluster)
+                        : name.substr(0, name.find('.'));
+    if (auto longer = generated + "@" + std::string{node};
+        !node.empty() && may_speak_as(names, cluster, longer) != allowed::no)
+      return longer;
   }
-  return result;
+  return generated;
 }
 
 node_id make_node_id(const std::string& node_name, std::uint64_t random) {

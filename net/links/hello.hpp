@@ -5,6 +5,7 @@
 
 #include <cstdint>
 #include <string>
+#include <string_view>
 #include <vector>
 
 #include "libpaxtor/session/wire/frame.hpp"
@@ -26,12 +27,27 @@ enum class allowed : std::uint8_t { no, as_client, as_listed, yes };
   return listed ? allowed::as_listed : keeps_log ? allowed::yes : allowed::as_client;
 }
 
+/// The schemes of the URIs in a certificate. CLUSTER/NAME follows each.
+inline constexpr std::string_view node_scheme = "paxtor://";
+/// S6: its holder is the operator NAME.
+inline constexpr std::string_view operator_scheme = "paxtor-operator://";
+/// Its DNS names are only for HTTPS, so a program on a voter's machine cannot pose as that voter.
+inline constexpr std::string_view client_scheme = "paxtor-client://";
+
 /// Whether a certificate with these subjectAltNames may speak as this node of this cluster. Each is
 /// a URI, "paxtor://CLUSTER/NODE" ("*" for any cluster; "*" for any node that does not vote), or a
 /// DNS name, whose first part or whole is the node's name. A DNS name makes no standby: a
-/// company's CA gives one to every host.
+/// company's CA gives one to every host. A certificate for NODE also allows clients named ANY@NODE.
 [[nodiscard]] allowed may_speak_as(const std::vector<std::string>& names,
                                    const std::string& cluster, const std::string& node);
+
+/// The operator of this cluster that a certificate with these names stands for; empty: none.
+[[nodiscard]] std::string operator_in(const std::vector<std::string>& names,
+                                      std::string_view cluster);
+
+/// A command's generated name, with @NODE behind it if the certificate is only for that node.
+[[nodiscard]] std::string certified_name(const std::vector<std::string>& names,
+                                         const std::string& cluster, const std::string& generated);
 
 /// An id for a node of this name. It shows the name, so a certificate decides who may have it: an
 /// id is what others' sessions are told apart by.

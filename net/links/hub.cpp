@@ -25,7 +25,7 @@ caf::actor spawn_hub(caf::actor_system& sys, std::shared_ptr<peer_table> peers,
   std::unique_ptr<certificates> tls;
   if (!options.tls.empty()) {
     std::string why;
-    tls = certificates::open(options.tls, why);
+    tls = certificates::open(options.tls, why, options.needs);
     if (!tls) {
       log(level::error, why);
       return {};

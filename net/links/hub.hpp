@@ -58,6 +58,8 @@ struct hub_options {
   std::chrono::milliseconds dial_timeout{1000};
   /// Certificates; empty: plain TCP.
   tls_files tls;
+  /// What renewed files must be good for.
+  tls_needs needs;
   /// With TLS: a node speaks only under names that its certificate has.
   bool check_names = true;
   /// Linked nodes at once, and as many guardians; voters are let in beyond.

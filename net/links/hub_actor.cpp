@@ -104,7 +104,7 @@ hub_actor::hub_actor(caf::actor_config& cfg, std::shared_ptr<peer_table> peers, 
   };
   events.accepted = [this, me](channel socket, std::string_view what, std::uint64_t caller) {
     if (what == guardian_preamble) {
-      guardians_->adopt(*transport_, std::move(socket), paxtor::node_id{caller});
+      connector_->watch(guardians_->adopt(*transport_, std::move(socket), paxtor::node_id{caller}));
     } else if (what == users_preamble) {
       auto made = make_wire(home_system(), wires_, std::move(socket), wires_->expected(caller));
       // What CAF's own doorman does with a new connection.
@@ -114,14 +114,15 @@ hub_actor::hub_actor(caf::actor_config& cfg, std::shared_ptr<peer_table> peers, 
       post_to(me, turned_away_atom::value, "too many connections have not said hello yet");
     } else {
       ++strangers_at_door_;
-      post_to(me, accepted_atom::value, std::make_shared<connection>(std::move(socket), caller));
+      post_to(me, accepted_atom::value,
+              connector_->watch(std::make_shared<connection>(std::move(socket), caller)));
     }
   };
   events.turned_away = [me](std::string why) {
     post_to(me, turned_away_atom::value, std::move(why));
   };
-  events.certificate_lasts = [peers = peers_](std::chrono::seconds left) {
-    peers->numbers().net.certificate_ends.set(std::time(nullptr) + left.count());
+  events.certificate_is = [peers = peers_](certificate_state state) {
+    peers->set_certificate(std::move(state));
   };
   transport_ = std::make_unique<transport>();
   router_ = std::make_shared<frame_router>(peers_, wires_, me);
@@ -158,10 +159,10 @@ void hub_actor::try_target(std::uint64_t id, target& one) {
   one.link = nullptr;
   const connector::call wanted{one.address, node_preamble, join_.self().node.value,
                                options_.dial_timeout, one.first_address};
-  connector_->dial(wanted, [me = address(), id](dial_result result) {
+  connector_->dial(wanted, [this, me = address(), id](dial_result result) {
     if (result.socket.fd() >= 0)
       post_to(me, dialed_atom::value, id,
-              std::make_shared<connection>(std::move(result.socket), 0));
+              connector_->watch(std::make_shared<connection>(std::move(result.socket), 0)));
     else if (result.reached_self)
       post_to(me, reached_self_atom::value, id);
     else

@@ -6,6 +6,7 @@
 #include <caf/actor_control_block.hpp>
 
 #include "net/caf/types.hpp"
+#include "net/links/hello.hpp"
 #include "net/links/hub.hpp"
 
 namespace paxtor::net {
@@ -140,6 +141,28 @@ void peer_table::note_route(node_id node, voter_id relay) {
   if (routes_.size() >= max_routes && routes_.count(node) == 0)
     routes_.clear();
   routes_[node] = relay;
+}
+
+std::string peer_table::operator_of(node_id node) const {
+  std::lock_guard guard{mutex_};
+  const auto* who = lookup(node);
+  if (who == &self_)
+    return operator_in(certificate_.names, self_.hello.cluster_name);
+  if (who == nullptr || !who->link)
+    return {};
+  const auto& names = who->link->names();
+  return names ? operator_in(*names, self_.hello.cluster_name) : std::string{};
+}
+
+std::string peer_table::refused_renewal() const {
+  std::lock_guard guard{mutex_};
+  return certificate_.refused;
+}
+
+void peer_table::set_certificate(certificate_state own) {
+  numbers_.net.certificate_ends.set(own.ends.time_since_epoch().count());
+  std::lock_guard guard{mutex_};
+  certificate_ = std::move(own);
 }
 
 void peer_table::guardian_linked(node_id id, connection_ptr who) {

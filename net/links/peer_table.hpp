@@ -90,6 +90,12 @@ public:
   [[nodiscard]] std::optional<peer> find(node_id node) const;
   [[nodiscard]] std::optional<peer> find(voter_id voter) const;
 
+  /// S6: the operator that the certificate of a linked node, or of this one, names. Empty: none.
+  [[nodiscard]] std::string operator_of(node_id node) const;
+
+  /// Why this node does not use the certificate files on its disk; empty: it does.
+  [[nodiscard]] std::string refused_renewal() const;
+
   /// All linked nodes but this one.
   [[nodiscard]] std::vector<peer> all() const;
 
@@ -112,6 +118,7 @@ public:
 
   // -- the hub's ----------------------------------------------------------------------------------
   void set_self(session::hello_frame hello, mailboxes own);
+  void set_certificate(certificate_state own);
   /// Again when its hello changes. Its host stays known.
   void linked(peer who);
   void unlinked(node_id node);
@@ -144,6 +151,7 @@ private:
   mutable std::mutex mutex_;
   peer self_;
   mailboxes own_;
+  certificate_state certificate_;
   std::map<node_id, peer> nodes_;
   std::map<voter_id, node_id> voters_;
   std::map<node_id, voter_id> routes_;

@@ -17,7 +17,8 @@ constexpr std::size_t gathered_bytes = std::size_t{16} << 10;
 connection::connection(channel socket, std::uint64_t peer, std::size_t most,
                        std::size_t most_unsent)
     : peer_(peer),
-      names_(socket.tls ? std::optional{names_of_peer(socket.tls.get())} : std::nullopt),
+      certificate_(socket.tls ? std::optional{peer_certificate{socket.tls.get()}} : std::nullopt),
+      names_(certificate_ ? std::optional{certificate_->names()} : std::nullopt),
       most_unsent_(most_unsent),
       heard_at_(clock::now().time_since_epoch()),
       reader_(most),

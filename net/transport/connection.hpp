@@ -56,6 +56,10 @@ public:
   [[nodiscard]] std::uint64_t peer() const { return peer_; }
   /// The names in the other side's certificate; none: this is plain TCP.
   [[nodiscard]] const std::optional<std::vector<std::string>>& names() const { return names_; }
+  /// As peer_certificate::recheck. Always call it from the same thread.
+  [[nodiscard]] std::string recheck(const tls_context& current) {
+    return certificate_ ? certificate_->recheck(current) : std::string{};
+  }
 
   /// False: it is closed, or too much waits: then it is cut.
   bool send(mailbox to, std::string_view frame, leaves when = leaves::now);
@@ -93,6 +97,7 @@ private:
   void close();
 
   const std::uint64_t peer_;
+  std::optional<peer_certificate> certificate_;
   const std::optional<std::vector<std::string>> names_;
   const std::size_t most_unsent_;
   std::atomic<clock::duration> heard_at_;

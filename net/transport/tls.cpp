@@ -3,26 +3,21 @@
 #include <algorithm>
 #include <climits>
 #include <csignal>
+#include <filesystem>
+#include <system_error>
 #include <utility>
 
 #include <openssl/err.h>
 #include <openssl/x509_vfy.h>
-#include <openssl/x509v3.h>
 #include <sys/stat.h>
 
 namespace paxtor::net {
 
 namespace {
 
-std::string last_tls_error() {
-  std::string result;
-  while (auto code = ERR_get_error()) {
-    char text[256];
-    ERR_error_string_n(code, text, sizeof(text));
-    if (result.empty())
-      result = text;
-  }
-  return result.empty() ? "the other side closed the connection" : result;
+int days_until(std::chrono::sys_seconds end) {
+  const auto now = std::chrono::floor<std::chrono::seconds>(std::chrono::system_clock::now());
+  return static_cast<int>(std::chrono::floor<std::chrono::days>(end - now).count());
 }
 
 /// Why the last call on this session failed, with a subject: "its certificate has expired".
@@ -32,13 +27,11 @@ std::string fault_of(SSL* session) {
   switch (const auto verdict = SSL_get_verify_result(session)) {
     case X509_V_OK:
       break;
-    case X509_V_ERR_CERT_HAS_EXPIRED:
-      return "its certificate has expired";
-    case X509_V_ERR_CERT_NOT_YET_VALID:
-      return "its certificate is not valid yet: are both clocks right?";
+    case X509_V_ERR_INVALID_PURPOSE:
+      return std::string{"its certificate lacks the usage "}
+             + (SSL_is_server(session) == 1 ? "clientAuth" : "serverAuth");
     default:
-      return "its certificate is not signed by this node's CA: "
-             + std::string{X509_verify_cert_error_string(verdict)};
+      return "its certificate " + describe_verdict(verdict);
   }
   // What the other side said before it closed.
   if (reason > SSL_AD_REASON_OFFSET)
@@ -54,8 +47,10 @@ std::string fault_of(SSL* session) {
       return "it does not speak TLS: does it run without certificates?";
     case SSL_R_PEER_DID_NOT_RETURN_A_CERTIFICATE:
       return "it has no certificate";
+    case SSL_R_UNSUPPORTED_PROTOCOL:
+      return "it does not speak TLS 1.3";
     default:
-      return last_tls_error();
+      return openssl_reason();
   }
 }
 
@@ -73,46 +68,9 @@ tls_io outcome(SSL* session, int result) {
 } // namespace
 
 tls_context make_tls_context(const tls_files& files, std::string& why) {
-  if (files.certificate.empty() || files.key.empty() || files.ca.empty()) {
-    why = "TLS needs a certificate, its key and the CA's certificate: give all three files";
-    return nullptr;
-  }
-  tls_context context{SSL_CTX_new(TLS_method()), SSL_CTX_free};
-  if (!context) {
-    why = "OpenSSL cannot create a context: " + last_tls_error();
-    return nullptr;
-  }
-  auto ctx = context.get();
-  ERR_clear_error();
-  if (SSL_CTX_use_certificate_chain_file(ctx, files.certificate.c_str()) != 1) {
-    why = "cannot use the certificate " + files.certificate + ": " + last_tls_error();
-    return nullptr;
-  }
-  if (SSL_CTX_use_PrivateKey_file(ctx, files.key.c_str(), SSL_FILETYPE_PEM) != 1) {
-    why = "cannot use the key " + files.key + ": " + last_tls_error();
-    return nullptr;
-  }
-  if (SSL_CTX_check_private_key(ctx) != 1) {
-    why = "the key " + files.key + " does not belong to the certificate " + files.certificate;
-    return nullptr;
-  }
-  if (SSL_CTX_load_verify_locations(ctx, files.ca.c_str(), nullptr) != 1) {
-    why = "cannot use the CA's certificate " + files.ca + ": " + last_tls_error();
-    return nullptr;
-  }
-  SSL_CTX_set_min_proto_version(ctx, TLS1_3_VERSION);
-  // Both sides show a certificate of the CA; names in certificates are not compared with addresses.
-  SSL_CTX_set_verify(ctx, SSL_VERIFY_PEER | SSL_VERIFY_FAIL_IF_NO_PEER_CERT, nullptr);
-  // Else OpenSSL builds and verifies the own chain in each handshake, and sends the root along,
-  // which the other side has. What is wrong with the chain is for that side to say.
-  SSL_CTX_build_cert_chain(ctx, SSL_BUILD_CHAIN_FLAG_UNTRUSTED | SSL_BUILD_CHAIN_FLAG_NO_ROOT
-                                  | SSL_BUILD_CHAIN_FLAG_IGNORE_ERROR
-                                  | SSL_BUILD_CHAIN_FLAG_CLEAR_ERROR);
-  SSL_CTX_set_mode(ctx, SSL_MODE_NO_AUTO_CHAIN);
-  SSL_CTX_set_session_cache_mode(ctx, SSL_SESS_CACHE_OFF);
-  SSL_CTX_set_num_tickets(ctx, 0);
-  SSL_CTX_set_mode(ctx, SSL_MODE_ENABLE_PARTIAL_WRITE | SSL_MODE_ACCEPT_MOVING_WRITE_BUFFER);
-  return context;
+  const auto loaded = load_credentials(files);
+  why = loaded.why();
+  return loaded ? loaded->context : nullptr;
 }
 
 tls_session make_tls_session(SSL_CTX* context, int fd, bool accepted) {
@@ -126,30 +84,27 @@ tls_session make_tls_session(SSL_CTX* context, int fd, bool accepted) {
   return session;
 }
 
-std::vector<std::string> names_in(const X509* certificate) {
-  std::vector<std::string> result;
-  if (certificate == nullptr)
-    return result;
-  const std::unique_ptr<GENERAL_NAMES, decltype(&GENERAL_NAMES_free)> all{
-    static_cast<GENERAL_NAMES*>(
-      X509_get_ext_d2i(certificate, NID_subject_alt_name, nullptr, nullptr)),
-    GENERAL_NAMES_free};
-  for (int i = 0; i < sk_GENERAL_NAME_num(all.get()); ++i) {
-    int kind = 0;
-    const auto* value = GENERAL_NAME_get0_value(sk_GENERAL_NAME_value(all.get(), i), &kind);
-    if (kind != GEN_URI && kind != GEN_DNS)
-      continue;
-    const auto* text = static_cast<const ASN1_STRING*>(value);
-    result.emplace_back(reinterpret_cast<const char*>(ASN1_STRING_get0_data(text)),
-                        static_cast<std::size_t>(ASN1_STRING_length(text)));
+peer_certificate::peer_certificate(SSL* session) {
+  auto* const verified = SSL_get0_verified_chain(session);
+  for (int i = 0; i < sk_X509_num(verified); ++i) {
+    X509_up_ref(sk_X509_value(verified, i));
+    chain_.emplace_back(sk_X509_value(verified, i), X509_free);
   }
-  return result;
+  SSL_CTX_up_ref(SSL_get_SSL_CTX(session));
+  trusted_by_ = {SSL_get_SSL_CTX(session), SSL_CTX_free};
 }
 
-std::vector<std::string> names_of_peer(SSL* session) {
-  const std::unique_ptr<X509, decltype(&X509_free)> peer{SSL_get1_peer_certificate(session),
-                                                         X509_free};
-  return names_in(peer.get());
+std::vector<std::string> peer_certificate::names() const {
+  return names_in(chain_.empty() ? nullptr : chain_.front().get());
+}
+
+std::string peer_certificate::recheck(const tls_context& current) {
+  if (current == trusted_by_)
+    return {};
+  if (const auto verdict = verify_chain(current.get(), chain_); verdict != X509_V_OK)
+    return "its certificate " + describe_verdict(verdict);
+  trusted_by_ = current;
+  return {};
 }
 
 tls_step tls_handshake(SSL* session, std::string& why) {
@@ -204,75 +159,97 @@ void block_sigpipe() {
   done = true;
 }
 
-std::unique_ptr<certificates> certificates::open(tls_files files, std::string& why) {
+std::unique_ptr<certificates> certificates::open(tls_files files, std::string& why,
+                                                 tls_needs needs) {
+  // The program may change its directory later.
+  for (auto* path : {&files.certificate, &files.key, &files.ca, &files.crl})
+    if (std::error_code error; !path->empty())
+      if (auto whole = std::filesystem::absolute(*path, error); !error)
+        *path = whole.string();
   std::unique_ptr<certificates> result{new certificates};
-  result->files_ = std::move(files);
+  result->needs_ = std::move(needs);
+  result->used_.files = std::move(files);
   // Before they are read: a file that is renewed in between is read again.
   result->seen_ = result->stamps();
-  result->context_ = make_tls_context(result->files_, why);
-  return result->context_ ? std::move(result) : nullptr;
+  const auto loaded = load_credentials(result->used_.files);
+  if (!loaded) {
+    why = loaded.why();
+    return nullptr;
+  }
+  result->used_ = *loaded;
+  result->expiry_ = first_expiry(*loaded);
+  return result;
 }
 
 std::string certificates::stamps() const {
   std::string result;
-  for (const auto* path : {&files_.certificate, &files_.key, &files_.ca}) {
+  const auto& files = used_.files;
+  for (const auto* path : {&files.certificate, &files.key, &files.ca, &files.crl}) {
     struct stat what {};
-    if (::stat(path->c_str(), &what) == 0)
+    if (!path->empty() && ::stat(path->c_str(), &what) == 0)
       result += std::to_string(what.st_ino) + ":" + std::to_string(what.st_size) + ":"
-                + std::to_string(what.st_mtim.tv_sec) + "." + std::to_string(what.st_mtim.tv_nsec);
+                + std::to_string(what.st_ctim.tv_sec) + "." + std::to_string(what.st_ctim.tv_nsec);
     result += " ";
   }
   return result;
 }
 
-SSL_CTX* certificates::context(std::string& news) {
+std::string certificates::reload() {
+  const auto fresh = load_credentials(used_.files);
+  if (!fresh)
+    return fresh.why();
+  const auto known = find_faults(used_, needs_);
+  for (const auto& fault : find_faults(*fresh, needs_))
+    if (fault.fatal || std::ranges::find(known, fault.kind, &tls_fault::kind) == known.end())
+      return fault.text;
+  used_ = *fresh;
+  expiry_ = first_expiry(used_);
+  return {};
+}
+
+tls_context certificates::context(std::string& news) {
+  const std::lock_guard guard{mutex_};
   const auto now = clock::now();
   if (now < look_at_)
-    return context_.get();
+    return used_.context;
   look_at_ = now + std::chrono::seconds{1};
-  auto found = stamps();
-  if (found != seen_) {
-    std::string why;
-    if (auto fresh = make_tls_context(files_, why)) {
-      context_ = std::move(fresh);
-      seen_ = std::move(found);
-      problem_.clear();
-      warn_at_ = {};
-      news = "the certificate " + files_.certificate + " was reloaded: it is valid for "
-             + std::to_string(days_left(context_.get())) + " days";
-    } else if (why != std::exchange(problem_, why)) {
-      news =
-        "the certificate files have changed, but the previous certificates stay in use: " + why;
-    }
+  // Refused files are tried again and again: a certificate may become valid.
+  if (auto found = stamps(); found == seen_) {
+    refused_.clear();
+  } else if (auto why = reload(); why.empty()) {
+    seen_ = std::move(found);
+    refused_.clear();
+    warn_at_ = {};
+    news = "the certificate " + used_.files.certificate + " was reloaded: it is valid for "
+           + std::to_string(days_until(expiry_.at)) + " days";
+  } else if (found != tried_) {
+    tried_ = std::move(found); // Somebody may still be copying them.
+    reported_ = false;
+  } else if (!std::exchange(reported_, true)) {
+    refused_ = std::move(why);
+    news =
+      "the certificate files have changed, but the previous certificates stay in use: " + refused_;
   }
   if (news.empty())
     news = warning();
-  return context_.get();
+  return used_.context;
+}
+
+certificate_state certificates::state() const {
+  const std::lock_guard guard{mutex_};
+  return {expiry_.at, names_in(used_.chain.front().get()), refused_};
 }
 
 std::string certificates::warning() {
   const auto now = clock::now();
-  const auto left = days_left(context_.get());
+  const auto left = days_until(expiry_.at);
   if (left >= warn_days || now < warn_at_)
     return {};
   warn_at_ = now + std::chrono::hours{24};
-  return "the certificate " + files_.certificate
+  return expiry_.subject
          + (left < 0 ? " has expired: other nodes reject new connections from this node"
                      : " expires in " + std::to_string(left) + " days")
          + ". Renew the file: it is reloaded automatically";
-}
-
-std::chrono::seconds time_left(SSL_CTX* context) {
-  const auto* own = SSL_CTX_get0_certificate(context);
-  int days = 0;
-  int seconds = 0;
-  if (own == nullptr || ASN1_TIME_diff(&days, &seconds, nullptr, X509_get0_notAfter(own)) != 1)
-    return {};
-  return std::chrono::days{days} + std::chrono::seconds{seconds};
-}
-
-int days_left(SSL_CTX* context) {
-  return static_cast<int>(std::chrono::floor<std::chrono::days>(time_left(context)).count());
 }
 
 } // namespace paxtor::net

@@ -7,29 +7,20 @@
 #include <chrono>
 #include <cstdint>
 #include <memory>
+#include <mutex>
 #include <string>
 #include <vector>
 
 #include <openssl/ssl.h>
 
-namespace paxtor::net {
+#include "net/transport/credentials.hpp"
 
-using tls_context = std::shared_ptr<SSL_CTX>;
+namespace paxtor::net {
 
 struct tls_session_deleter {
   void operator()(SSL* session) const { SSL_free(session); }
 };
 using tls_session = std::unique_ptr<SSL, tls_session_deleter>;
-
-/// PEM files: a certificate, its key, and the CA's certificate. All three, or none: plain TCP.
-struct tls_files {
-  std::string certificate;
-  std::string key;
-  std::string ca;
-
-  void fields(auto& archive) { archive(certificate, key, ca); }
-  [[nodiscard]] bool empty() const { return certificate.empty() && key.empty() && ca.empty(); }
-};
 
 /// Null with `why` (which file, and what is wrong) if they cannot be used.
 [[nodiscard]] tls_context make_tls_context(const tls_files& files, std::string& why);
@@ -37,10 +28,25 @@ struct tls_files {
 /// A session on a connected, non-blocking socket.
 [[nodiscard]] tls_session make_tls_session(SSL_CTX* context, int fd, bool accepted);
 
-/// The URIs and DNS names among a certificate's subjectAltNames.
-[[nodiscard]] std::vector<std::string> names_in(const X509* certificate);
-/// Those of the other side's certificate. REQUIRES: the handshake is done.
-[[nodiscard]] std::vector<std::string> names_of_peer(SSL* session);
+/// The certificate of a connection's other side, which may lose its trust while the connection is
+/// open. For one thread.
+class peer_certificate {
+public:
+  /// REQUIRES: the handshake is done.
+  explicit peer_certificate(SSL* session);
+
+  /// As names_in.
+  [[nodiscard]] std::vector<std::string> names() const;
+
+  /// Why the authorities or revocation lists of `current` refuse it; empty: they do not. It costs
+  /// nothing unless the context is new. Its expiry does not count: the peer has usually renewed it
+  /// long ago.
+  [[nodiscard]] std::string recheck(const tls_context& current);
+
+private:
+  std::vector<x509_ptr> chain_;
+  tls_context trusted_by_;
+};
 
 enum class tls_step : std::uint8_t { done, want_read, want_write, failed };
 
@@ -63,17 +69,29 @@ void block_sigpipe();
 /// From when on before its end a certificate is warned of.
 inline constexpr int warn_days = 14;
 
-/// The TLS context for new connections, of certificates that are renewed while the process runs, as
-/// most are today. Connections that are open keep theirs. For one thread.
+struct certificate_state {
+  /// Of the certificate in use, or of an authority above it.
+  std::chrono::sys_seconds ends;
+  std::vector<std::string> names;
+  /// Why the files on disk are not in use; empty: they are.
+  std::string refused;
+};
+
+/// The TLS context for new connections, of files that are renewed while the process runs.
+/// Connections that are open keep theirs. Thread-safe.
 class certificates {
 public:
-  /// Null with `why`, as make_tls_context.
-  [[nodiscard]] static std::unique_ptr<certificates> open(tls_files files, std::string& why);
+  /// Null with `why`, as make_tls_context. The caller judges the first files (find_faults), and
+  /// later ones must meet `needs`.
+  [[nodiscard]] static std::unique_ptr<certificates> open(tls_files files, std::string& why,
+                                                          tls_needs needs = {});
 
-  /// Reads the files anew if they have changed: looks at most once a second. If they cannot be
-  /// used, as while they are being written, the context stays what it was. `news`: a line for the
-  /// log, if there is something to say.
-  [[nodiscard]] SSL_CTX* context(std::string& news);
+  /// Reads the files anew if they have changed: looks at most once a second. If they would fail at
+  /// a start, or have a fault that the ones in use do not have, the context stays what it was.
+  /// `news`: a line for the log, if there is something to say.
+  [[nodiscard]] tls_context context(std::string& news);
+
+  [[nodiscard]] certificate_state state() const;
 
 private:
   using clock = std::chrono::steady_clock;
@@ -82,18 +100,21 @@ private:
 
   /// Which files these are, and when they were written.
   [[nodiscard]] std::string stamps() const;
+  /// Returns why it has not taken the files.
+  [[nodiscard]] std::string reload();
   [[nodiscard]] std::string warning();
 
-  tls_files files_;
-  tls_context context_;
+  mutable std::mutex mutex_;
+  tls_needs needs_;
+  credentials used_;
+  expiry expiry_;
+  /// The stamps of the files in use, and of those that were refused last.
   std::string seen_;
-  std::string problem_;
+  std::string tried_;
+  std::string refused_;
+  bool reported_ = false;
   clock::time_point look_at_;
   clock::time_point warn_at_;
 };
-
-/// Whole days until the certificate of this context ends; negative: it has ended.
-[[nodiscard]] int days_left(SSL_CTX* context);
-[[nodiscard]] std::chrono::seconds time_left(SSL_CTX* context);
 
 } // namespace paxtor::net

@@ -5,6 +5,8 @@
 #include "actors/common/limits.hpp"
 #include "actors/guardian/guardian_program.hpp"
 #include "net/caf/modules.hpp"
+#include "net/links/hello.hpp"
+#include "net/transport/pem.hpp"
 #include "tools/cli/exit_status.hpp"
 
 namespace paxtor::tools {
@@ -80,17 +82,24 @@ std::unique_ptr<client> join_for_command(const settings& given, const std::strin
   auto usual = actors::default_options(kind);
   usual.name = unique_name(tool);
   usual.guardian_awaits = std::move(guardian_awaits);
-  const auto options = given.resolve(kind, std::move(usual));
-  if (!options)
-    throw failure{options.why(), exit_usage};
+  const auto generated = usual.name;
+  const auto resolved = given.resolve(kind, std::move(usual));
+  if (!resolved)
+    throw failure{resolved.why(), exit_usage};
+  auto options = *resolved;
+  // On a voter's machine, the certificate may be that voter's. `join` reports a wrong file.
+  if (options.name == generated && options.tls_names && !options.tls_certificate.empty())
+    if (const auto own = net::read_pem({}, options.tls_certificate, net::pem_kind::certificate))
+      options.name = net::certified_name(net::names_in(own->certificates.front().get()),
+                                         options.cluster, generated);
   check_may_start_enough();
-  if (std::string why; kind == stay::owner && options->guardian
-                       && actors::find_guardian(options->guardian_program, why).empty())
+  if (std::string why; kind == stay::owner && options.guardian
+                       && actors::find_guardian(options.guardian_program, why).empty())
     mention("no guardian: " + as_flags(why)
             + ". If this process is killed, its lock is free only after the ttl, and a "
               "strict one after 'paxtor release --force'");
   caf::error problem;
-  auto result = client::join(*options, problem);
+  auto result = client::join(options, problem);
   // Here a time that ran out says that this node cannot join: scripts should not take it for a
   // lock's timeout.
   if (!result)

@@ -57,6 +57,18 @@ std::vector<std::string> cluster_warnings(const member_list& list) {
   return result;
 }
 
+/// S6: the running voters that have `require_operator`, and those that do not.
+std::pair<std::vector<std::string>, std::vector<std::string>>
+split_by_rights(const member_list& list, const std::vector<std::string>& voters) {
+  std::vector<std::string> with;
+  std::vector<std::string> without;
+  for (const auto& member : list.members)
+    if (member.open && std::ranges::find(voters, member.node) != voters.end())
+      (member.labels.contains(actors::require_operator_label) ? with : without)
+        .push_back(member.node);
+  return {with, without};
+}
+
 int run_status(const query_args& args, std::chrono::milliseconds patience) {
   const auto node = join_for_command(args.given, "status");
   const auto& api = node->api();
@@ -84,6 +96,11 @@ int run_status(const query_args& args, std::chrono::milliseconds patience) {
   for (const auto& voter : log.voters)
     if (!voter.alive)
       warnings.push_back("voter " + voter.node + " does not answer: see paxtor members");
+  const auto [guarded, unguarded] = split_by_rights(members, voter_names);
+  const bool require_operator = !guarded.empty() && unguarded.empty();
+  if (!guarded.empty() && !unguarded.empty())
+    warnings.push_back("require_operator is off on " + join_text(unguarded, ", ")
+                       + ": while such a voter leads, anybody can make operators' calls");
   const auto links = link_warnings_of(*node);
   warnings.insert(warnings.end(), links.lines.begin(), links.lines.end());
   if (counts.quarantined > 0)
@@ -101,6 +118,7 @@ int run_status(const query_args& args, std::chrono::milliseconds patience) {
                 {"level", counts.level},
                 {"versions", versions},
                 {"certificate_left_ms", json(local)["certificate_left_ms"]},
+                {"require_operator", require_operator},
                 {"warnings", warnings},
                 {"outdated_voter_lists", links.outdated},
                 {"counts", counts}});
@@ -132,6 +150,8 @@ int run_status(const query_args& args, std::chrono::milliseconds patience) {
     row("tls", node->options().tls_certificate + " expires in " + std::to_string(days) + " days"
                  + (days < net::warn_days ? ": renew it" : ""));
   }
+  if (require_operator)
+    row("rights", "operators' calls need an operator's certificate");
   for (const auto& warning : warnings)
     row("warning", warning);
   flush_output();

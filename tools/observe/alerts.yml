@@ -100,8 +100,17 @@ groups:
         annotations:
           summary: The certificate of node {{ $labels.instance }} expires within 14 days. After that, the node cannot open new links.
           action: >-
-            Renew the file: the node reloads it within a minute. If your certificates are short-lived on purpose, lower the
+            Renew the file: the node reloads it within seconds. If your certificates are short-lived on purpose, lower the
             threshold.
+      - alert: PaxtorCertificateRenewalRefused
+        expr: paxtor_certificate_renewal_refused > 0
+        for: 1m
+        labels: {severity: warning}
+        annotations:
+          summary: Node {{ $labels.instance }} has refused its new TLS files. It keeps the previous ones until it restarts.
+          action: >-
+            Do not restart it. Its log and 'paxtor certs check' say what is wrong. Until you correct that, it also ignores
+            new revocations.
       - alert: PaxtorSingletonQuarantined
         expr: max by (job) (paxtor_cluster_singletons_quarantined) > 0
         labels: {severity: critical}

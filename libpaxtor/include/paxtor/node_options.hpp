@@ -104,6 +104,13 @@ struct node_options {
   /// How long a singleton of this node may take to end for a move or a passivation. Its host waits
   /// at most half of that for open requests, then sends an exit message, and kills it at the end.
   std::chrono::milliseconds move_timeout{30'000};
+  /// A file with the authority's revocation lists, in PEM or DER. Peers whose certificate it lists
+  /// are refused, and their links are ended.
+  std::string tls_crl{};
+  /// For voters, and the same on all of them: drains, changes of the voters, forced releases,
+  /// backups and the other calls of `admin` need an operator's certificate, and the history records
+  /// them. Others get errc::forbidden. Needs TLS and `tls_names`.
+  bool require_operator = false;
 
   bool operator==(const node_options&) const = default;
 };

@@ -54,7 +54,9 @@ node_options unusual() {
   x.tls_certificate = "/x/certificate";
   x.tls_key = "/x/key";
   x.tls_ca = "/x/ca";
+  x.tls_crl = "/x/crl";
   x.tls_names = false;
+  x.require_operator = true;
   x.insecure = true;
   x.guardian = false;
   x.guardian_program = "/x/guardian";
@@ -88,6 +90,7 @@ const std::map<std::string_view, std::vector<std::string>> wrong{
   {"memory", {"perhaps"}},
   {"history", {"much", "1KiB", "65GiB"}},
   {"tls_names", {"perhaps"}},
+  {"require_operator", {"perhaps"}},
   {"insecure", {"perhaps", "2", "enable"}},
   {"guardian", {"perhaps"}},
   {"log_level", {"loud"}},
