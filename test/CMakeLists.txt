@@ -75,6 +75,14 @@ if(PAXTOR_BUILD_TOOLS)
   endif()
 endif()
 
+if(PAXTOR_BUILD_TOOLS AND NOT PAXTOR_SANITIZE)
+  foreach(part IN ITEMS Authority WrongFiles Renewal Rights)
+    add_test(NAME "certs: ${part}" COMMAND python3 -B "${CMAKE_CURRENT_SOURCE_DIR}/system/certs/certs_test.py"
+                                           $<TARGET_FILE:paxtor_program> ${part})
+    set_tests_properties("certs: ${part}" PROPERTIES LABELS certs TIMEOUT 600)
+  endforeach()
+endif()
+
 # Needs packages of its own, so it is a part of its own of `./tools/check --deep`.
 if(PAXTOR_BUILD_TOOLS)
   add_subdirectory(system/browser)

@@ -2,7 +2,7 @@
 find_package(CLI11 REQUIRED)
 
 # The commands and what only they use are the program's. The rest is for the demo, the benchmarks and tests as well.
-file(GLOB shared CONFIGURE_DEPENDS cli/*.cpp lock_runner/*.cpp commands/*.cpp)
+file(GLOB shared CONFIGURE_DEPENDS cli/*.cpp certs/*.cpp lock_runner/*.cpp commands/*.cpp)
 set(commands ${shared})
 set(for_commands "/(.*_commands?|owners|query|runnable|supervision|terminal)\\.cpp$")
 list(FILTER commands INCLUDE REGEX "${for_commands}")

@@ -55,7 +55,8 @@ def script_of(page: Path) -> str:
         script += block["shown"] or block["hidden"]
     # A loopback address of its own keeps the page's fixed ports free, whatever else runs.
     address = "127." + ".".join(str(random.randint(1, 254)) for _ in range(3))
-    return script.replace("127.0.0.1", address)
+    machines = address.rpartition(".")[0] + "."
+    return script.replace("127.0.0.1", address).replace("10.0.0.", machines)
 
 
 def stop_children() -> None:

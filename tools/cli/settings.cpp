@@ -4,6 +4,7 @@
 #include <cctype>
 #include <cstdio>
 #include <cstdlib>
+#include <filesystem>
 #include <random>
 
 #include <unistd.h>
@@ -28,6 +29,15 @@ struct given {
   std::string origin; ///< "--ttl", "PAXTOR_TTL", "paxtor.json:4: \"ttl\""
 };
 
+/// Lets a config file name the files beside it, wherever its directory is copied.
+nlohmann::json expand_config_dir(const nlohmann::json& value, const std::string& file) {
+  const auto* text = value.get_ptr<const std::string*>();
+  if (text == nullptr || !text->starts_with(config_dir_prefix))
+    return value;
+  return (std::filesystem::path{file}.parent_path() / text->substr(config_dir_prefix.size()))
+    .string();
+}
+
 result<std::map<std::string, given>> from_file(const std::string& file) {
   const auto entries = read_config(file);
   if (!entries)
@@ -37,7 +47,8 @@ result<std::map<std::string, given>> from_file(const std::string& file) {
     if (actors::find_option(entry.key) == nullptr)
       return problem{entry.origin + ": unknown key \"" + entry.key + "\"; "
                      + actors::suggest_option(entry.key)};
-    found[entry.key] = {entry.value, entry.origin + ": \"" + entry.key + "\""};
+    found[entry.key] = {expand_config_dir(entry.value, file),
+                        entry.origin + ": \"" + entry.key + "\""};
   }
   return found;
 }

@@ -6,6 +6,7 @@
 
 #include <map>
 #include <string>
+#include <string_view>
 #include <vector>
 
 #include "actors/config/option_table.hpp"
@@ -18,6 +19,9 @@ class App;
 namespace paxtor::tools {
 
 using actors::stay;
+
+/// At the start of a value in a config file, it stands for that file's directory.
+inline constexpr std::string_view config_dir_prefix = "${config_dir}/";
 
 /// What the command line says about the node. Flags live here while CLI11 parses.
 struct settings {

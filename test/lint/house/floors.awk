@@ -41,7 +41,7 @@ BEGIN {
   rooms["libpaxtor/session"] = " wire join voter client singleton "
   rooms["net"] = " transport guardian telemetry caf links "
   rooms["actors"] = " common config roles singleton client guardian node http api testing "
-  rooms["tools"] = " cli lock_runner commands . "
+  rooms["tools"] = " cli certs lock_runner commands . "
 
   split("base paxos registry session values", names, " ")
   for (i in names) pure[names[i]] = 1
