@@ -127,6 +127,7 @@ void singleton_host::carry_out(const session::host_output::any& output) {
         spawning_[key] = !all_.calm && random_.chance(10);
         home_.later(draw_around(random_, 2ms), [this, key] { spawn(key); });
       },
+      [](const out::load_state&) {}, // No type is durable here.
       [&](const out::check_idle& x) {
         auto& running = instances_.at(x.instance);
         const bool active = std::exchange(running.received, false) || running.open_requests > 0;

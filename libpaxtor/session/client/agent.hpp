@@ -114,6 +114,8 @@ public:
   [[nodiscard]] bool all_ended() const;
   /// Not valid() while there is none that may be used.
   [[nodiscard]] session_id session() const;
+  /// V1: the cluster's feature level, as the last renewal has told it.
+  [[nodiscard]] std::uint64_t level() const { return session_.level; }
   /// True while a grant of this session is worth something at `now`: before the fence.
   [[nodiscard]] bool valid(time_point now) const;
   /// How near a lease came to its end: the least that one had left when it was renewed or lost; the

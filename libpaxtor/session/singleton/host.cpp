@@ -30,7 +30,32 @@ void host::on_start(const registry::start_singleton& order) {
   hosted.number = last_number_;
   hosted.order = order;
   by_name_.emplace(std::pair{order.name, order.grant}, hosted.number);
-  output_.emplace_back(host_output::spawn{order});
+  start_instance(hosted);
+}
+
+void host::start_instance(singleton& hosted) {
+  hosted.state = phase::spawning;
+  auto& order = hosted.order;
+  const bool durable = durable_types_.contains(order.spec.type);
+  if (durable && hosted.first_instance.valid() && !canary("RESTART_FROM_OLD_STATE"))
+    output_.emplace_back(
+      host_output::load_state{order.name, order.grant, registry::max_cell_bytes});
+  // At a level without cells, the load fails with the error that says how to raise the level.
+  else if (durable && (order.bytes_to_fetch > 0 || level_ < registry::save::level()))
+    output_.emplace_back(host_output::load_state{order.name, order.grant, order.bytes_to_fetch});
+  else
+    output_.emplace_back(host_output::spawn{order});
+  if (!canary("RESTART_FROM_OLD_STATE"))
+    order.state = {};
+}
+
+void host::on_state_loaded(time_point now, const term& name, token grant, registry::cell state) {
+  auto* hosted = find(name, grant);
+  PAXTOR_CHECK("I34", hosted != nullptr && hosted->state == phase::spawning);
+  if (hosted->stopped)
+    finish(now, *hosted, true, "it was stopped while its state was loaded");
+  else
+    output_.emplace_back(host_output::spawn{{name, grant, hosted->order.spec, std::move(state)}});
 }
 
 void host::on_spawned(time_point now, const term& name, token grant, local_actor_id instance,
@@ -376,8 +401,7 @@ void host::on_timer(time_point now, singleton& hosted) {
   switch (hosted.step) {
     case hand_over_step::none:
       if (hosted.state == phase::backing_off) {
-        hosted.state = phase::spawning;
-        output_.emplace_back(host_output::spawn{hosted.order});
+        start_instance(hosted);
       } else if (hosted.retires) {
         plan_passivation(now, hosted);
       } else {

@@ -52,6 +52,9 @@ struct singleton_times {
 /// **Restart.** If its policy says so, a failed instance is followed by a new one after a pause,
 /// under the same token. Requests for its handle wait meanwhile.
 ///
+/// **State.** An instance of a durable type begins with its cell (C2). The host loads the cell if
+/// the start order lacks it, and before each restart.
+///
 /// **Hand-over.** An order, an idle timeout or `on_retire` ends a singleton without loss:
 /// 1. Every peer that got its handle is asked to let go. A peer answers over the link that its
 ///    messages took, so they are all in the instance's mailbox by then.
@@ -67,10 +70,14 @@ struct singleton_times {
 /// I58 nobody gets the handle of a singleton that is being handed over.
 class host {
 public:
-  explicit host(host_limits limits = {}) : limits_(limits) {}
+  explicit host(host_limits limits = {}, std::set<std::string> durable_types = {})
+      : limits_(limits), durable_types_(std::move(durable_types)) {}
 
   // -- from the node's agent; orders may be repeated (R4) -----------------------------------------
   void on_start(const registry::start_singleton& order);
+  /// The cluster's feature level, as the agent has heard it. It is 0 until this is called.
+  void on_level(std::uint64_t level) { level_ = level; }
+  void on_state_loaded(time_point now, const term& name, token grant, registry::cell state);
   /// Also ends a singleton that waits for its restart.
   void on_hand_over(time_point now, const registry::hand_over& order);
   /// F1: kills the singleton that `started` has named so, and does not restart it. `cause` is for
@@ -172,6 +179,8 @@ private:
   void set_timer(singleton& hosted, std::optional<time_point> due);
   void on_timer(time_point now, singleton& hosted);
 
+  /// Begins to make the singleton's next instance.
+  void start_instance(singleton& hosted);
   /// Every failure passes here. Either the singleton backs off, or it ends.
   void fail(time_point now, singleton& hosted, const std::string& reason);
   /// Every end passes here. Destroys `hosted`.
@@ -190,6 +199,8 @@ private:
   void ask_to_let_go(time_point now, peer_id peer);
 
   host_limits limits_;
+  std::set<std::string> durable_types_;
+  std::uint64_t level_ = 0;
   std::map<std::uint64_t, singleton> all_;
   std::uint64_t last_number_ = 0;
   std::map<std::pair<term, token>, std::uint64_t> by_name_;

@@ -35,6 +35,15 @@ struct spawn {
   registry::start_singleton order;
 };
 
+/// Read the cell of a durable singleton through the node's save_queue. The driver answers with
+/// `on_state_loaded` or `on_spawn_failed`.
+struct load_state {
+  term name;
+  token grant;
+  /// The most that it is expected to have.
+  std::uint64_t bytes = 0;
+};
+
 /// Has the instance had a message since the last check, or has it work left? The driver answers
 /// with `on_idle_checked`.
 struct check_idle {
@@ -146,7 +155,7 @@ struct peer_timed_out {
 
 using any = std::variant<spawn, check_idle, check_requests, ask_to_exit, kill, give_handle,
                          deny_handle, ask_to_let_go, started, start_failed, ended, backing_off,
-                         restarted, handing_over, peer_timed_out>;
+                         restarted, handing_over, peer_timed_out, load_state>;
 
 } // namespace host_output
 

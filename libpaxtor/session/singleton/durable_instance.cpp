@@ -1,0 +1,183 @@
+#include "libpaxtor/session/singleton/durable_instance.hpp"
+
+#include <algorithm>
+#include <utility>
+
+#include "libpaxtor/base/canary.hpp"
+
+namespace paxtor::session {
+
+durable_instance::durable_instance(term name, token grant, const registry::cell& stored,
+                                   durable_settings settings)
+    : name_(std::move(name)),
+      grant_(grant),
+      settings_(settings),
+      receipts_(stored),
+      version_(stored.version),
+      schema_(settings.schema),
+      alarm_ms_(stored.alarm_ms),
+      saved_alarm_ms_(stored.alarm_ms),
+      tidy_ms_(stored.tidy_ms) {
+  for (const auto& [part, bytes] : stored.parts) {
+    if (part == registry::value_part) {
+      value_ = bytes;
+      schema_ = std::max<std::uint64_t>(stored.schema, 1);
+    } else if (!part.starts_with(registry::receipt_prefix)) {
+      foreign_bytes_ += registry::part_size(part, bytes.size());
+    }
+  }
+}
+
+void durable_instance::on_edit() {
+  edited_ = true;
+  gate_.on_change();
+}
+
+void durable_instance::set_alarm(std::uint64_t due_ms) {
+  due_ms = std::min(due_ms, registry::latest_alarm_ms);
+  if (std::exchange(alarm_ms_, due_ms) == due_ms)
+    return;
+  alarm_paused_until_ms_ = 0;
+  gate_.on_change();
+}
+
+// -- requests that count once ---------------------------------------------------------------------
+
+std::size_t durable_instance::bytes_beside_receipts(const blob& encoded) const {
+  return foreign_bytes_
+         + (encoded.empty() ? 0 : registry::part_size(registry::value_part, encoded.size()));
+}
+
+auto durable_instance::check_key(std::uint64_t now_ms, std::string_view key,
+                                 std::uint64_t expires_ms) -> key_status {
+  if (key.empty() || key.size() > max_idempotency_key_bytes)
+    return key_status::invalid;
+  receipts_.forget_expired(now_ms, gate_.next_save());
+  if (receipts_.find(key) != nullptr)
+    return key_status::repeated;
+  if (expires_ms != 0 && now_ms >= expires_ms)
+    return key_status::expired;
+  // The last quarter of the room stays free, so that the value can grow.
+  const auto room =
+    registry::max_cell_bytes - std::min(registry::max_cell_bytes, bytes_beside_receipts(value_));
+  return receipts_.bytes() > room / 4 * 3 ? key_status::no_room : key_status::fresh;
+}
+
+void durable_instance::record(std::uint64_t now_ms, const std::string& key,
+                              std::uint64_t expires_ms, std::optional<blob> reply) {
+  receipts_.add(key, {std::max(now_ms + settings_.remember_ms, expires_ms), std::move(reply)},
+                gate_.next_save());
+  gate_.on_change();
+}
+
+const std::optional<blob>& durable_instance::reply_of(std::string_view key) const {
+  return receipts_.find(key)->content.reply;
+}
+
+// -- replies --------------------------------------------------------------------------------------
+
+bool durable_instance::admit(reply_id reply, bool lease_valid) {
+  return gate_.admit(reply, lease_valid);
+}
+
+bool durable_instance::admit_repeat(reply_id reply, std::string_view key) {
+  return gate_.admit_after(reply, receipts_.find(key)->save);
+}
+
+// -- time -----------------------------------------------------------------------------------------
+
+std::uint64_t durable_instance::alarm_runs_at() const {
+  return alarm_ms_ == 0 || closing_ ? 0 : std::max(alarm_ms_, alarm_paused_until_ms_);
+}
+
+std::uint64_t durable_instance::next_wake_ms() const {
+  return registry::wake_time(alarm_runs_at(), tidy_ms_);
+}
+
+void durable_instance::tick(std::uint64_t now_ms) {
+  if (tidy_ms_ == 0 || now_ms < tidy_ms_)
+    return;
+  tidy_ms_ = 0;
+  gate_.on_change();
+}
+
+std::optional<std::uint64_t> durable_instance::take_due_alarm(std::uint64_t now_ms) {
+  const auto at = alarm_runs_at();
+  if (at == 0 || now_ms < at)
+    return std::nullopt;
+  return std::exchange(alarm_ms_, 0);
+}
+
+void durable_instance::on_alarm_done() {
+  alarm_pause_ms_ = alarm_paused_until_ms_ = 0;
+  gate_.on_change();
+}
+
+void durable_instance::on_alarm_failed(std::uint64_t now_ms, std::uint64_t due_ms) {
+  alarm_ms_ = due_ms;
+  alarm_pause_ms_ = std::min(std::max(alarm_pause_ms_ * 2, settings_.first_alarm_pause_ms),
+                             settings_.longest_alarm_pause_ms);
+  alarm_paused_until_ms_ = now_ms + alarm_pause_ms_;
+}
+
+// -- saves ----------------------------------------------------------------------------------------
+
+result<registry::save> durable_instance::take_save(std::uint64_t now_ms, const blob& encoded) {
+  const bool writes_value = edited_ && (encoded != value_ || schema_ != settings_.schema);
+  receipts_.forget_expired(now_ms, gate_.next_save());
+  const auto bytes = bytes_beside_receipts(writes_value ? encoded : value_) + receipts_.bytes();
+  if (bytes > registry::max_cell_bytes)
+    return problem{
+      "the state would have " + std::to_string(bytes) + " bytes, "
+      + std::to_string(receipts_.bytes()) + " of them for idempotency keys, but the limit is "
+      + std::to_string(registry::max_cell_bytes) + ": spread it over several singletons"};
+  registry::save command;
+  command.key = name_;
+  command.grant = grant_;
+  command.if_version = version_.value;
+  if (!writes_value || !canary("RECEIPT_SAVED_APART"))
+    command.parts = receipts_.take_changes();
+  if (writes_value) {
+    // A value that nobody edits keeps its schema, so older code can still host it.
+    schema_ = settings_.schema;
+    value_ = encoded;
+    command.parts.emplace(registry::value_part, encoded);
+  }
+  if (!writes_value || !canary("ALARM_SAVED_APART"))
+    saved_alarm_ms_ = alarm_ms_;
+  tidy_ms_ = receipts_.last_expiry_ms();
+  command.schema = schema_;
+  command.alarm_ms = saved_alarm_ms_;
+  command.tidy_ms = tidy_ms_;
+  edited_ = false;
+  gate_.on_save_sent();
+  // Only the canaries leave something behind.
+  if (receipts_.has_changes() || saved_alarm_ms_ != alarm_ms_)
+    gate_.on_change();
+  return command;
+}
+
+std::vector<reply_id> durable_instance::on_saved(index version) {
+  version_ = version;
+  return gate_.on_saved();
+}
+
+errc durable_instance::code_for_callers(errc code) {
+  // These two say that nothing was changed, and that the next instance would be refused too.
+  return code == errc::full || code == errc::invalid ? code : errc::outcome_unknown;
+}
+
+// -- the end --------------------------------------------------------------------------------------
+
+void durable_instance::close() {
+  closing_ = true;
+  // Otherwise the singleton would be started only to erase what is forgotten already.
+  if (receipts_.has_changes())
+    gate_.on_change();
+}
+
+bool durable_instance::may_exit() const {
+  return closing_ && (gate_.settled() || canary("EXIT_BEFORE_SAVE"));
+}
+
+} // namespace paxtor::session

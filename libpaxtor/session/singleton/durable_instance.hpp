@@ -1,0 +1,144 @@
+#pragma once
+
+/// \file
+/// The rules of one instance of a durable singleton: its saves, replies, alarm and receipts.
+
+#include <cstddef>
+#include <cstdint>
+#include <optional>
+#include <string>
+#include <string_view>
+#include <vector>
+
+#include <paxtor/errc.hpp>
+
+#include "libpaxtor/base/blob.hpp"
+#include "libpaxtor/base/ids.hpp"
+#include "libpaxtor/base/result.hpp"
+#include "libpaxtor/base/term.hpp"
+#include "libpaxtor/registry/cell.hpp"
+#include "libpaxtor/registry/commands.hpp"
+#include "libpaxtor/session/singleton/receipts.hpp"
+#include "libpaxtor/session/singleton/reply_gate.hpp"
+
+namespace paxtor::session {
+
+struct durable_settings {
+  /// Of the values that this build writes.
+  std::uint64_t schema = 1;
+  /// How long an idempotency key is remembered.
+  std::uint64_t remember_ms = 3'600'000;
+  /// The pause after an alarm's handler has failed. It doubles up to the second value.
+  std::uint64_t first_alarm_pause_ms = 1000;
+  std::uint64_t longest_alarm_pause_ms = 300'000;
+};
+
+/// The driver keeps the user's value, and encodes it only when a save needs it. It runs one *turn*
+/// (a handler) at a time, and takes a save only between turns. So a turn is saved whole or not at
+/// all. All times are the host's time of day, in ms since 1970.
+///
+/// - A request: `check_key` if it has a key; the handler, which may call `on_edit` and `set_alarm`;
+///   `record` if it has a key; `admit`.
+/// - At `next_wake_ms`: `tick`, and `take_due_alarm`. If that returns a time: the handler, and then
+///   `on_alarm_done` or `on_alarm_failed`.
+/// - After any of these, or later: if `wants_save`, pass `take_save` to the node's save_queue. Its
+///   result leads to `on_saved`, or else to `abandon` and the end of the instance.
+/// - To end in good order: `close`, and go on saving until `may_exit`.
+class durable_instance {
+public:
+  /// What happens to a request with an idempotency key.
+  enum class key_status : std::uint8_t {
+    fresh,    ///< run its handler
+    repeated, ///< do not run it: reply with `reply_of`, through `admit_repeat`
+    no_room,  ///< refuse it as overloaded
+    expired,  ///< refuse it: it may have run, and its receipt be gone
+    invalid,  ///< the key is empty or too long
+  };
+
+  durable_instance(term name, token grant, const registry::cell& stored, durable_settings settings);
+
+  /// The value of the last save that was taken, and its schema. Empty: there is none.
+  [[nodiscard]] const blob& value() const { return value_; }
+  [[nodiscard]] std::uint64_t schema() const { return schema_; }
+
+  // -- during a turn ------------------------------------------------------------------------------
+  void on_edit();
+  /// 0 cancels the alarm.
+  void set_alarm(std::uint64_t due_ms);
+  [[nodiscard]] std::uint64_t alarm_ms() const { return alarm_ms_; }
+
+  // -- requests that count once (C6) --------------------------------------------------------------
+  /// A request may say when it expires; 0: never. Its receipt is kept at least until then, so no
+  /// copy can run again, however long it has waited somewhere.
+  [[nodiscard]] key_status check_key(std::uint64_t now_ms, std::string_view key,
+                                     std::uint64_t expires_ms = 0);
+  /// The handler of a fresh key has run.
+  void record(std::uint64_t now_ms, const std::string& key, std::uint64_t expires_ms,
+              std::optional<blob> reply);
+  /// REQUIRES: the key is `repeated`. nullopt: the reply is not known.
+  [[nodiscard]] const std::optional<blob>& reply_of(std::string_view key) const;
+  /// The caller has its reply, and knows that no copy of the request exists. This causes no save.
+  void forget(std::string_view key) { receipts_.forget(key, gate_.next_save()); }
+
+  // -- replies (C4) -------------------------------------------------------------------------------
+  /// As reply_gate::admit.
+  [[nodiscard]] bool admit(reply_id reply, bool lease_valid);
+  /// A repeat waits only for its receipt, so the refusal of a later save does not concern it.
+  [[nodiscard]] bool admit_repeat(reply_id reply, std::string_view key);
+
+  // -- time (C5) ----------------------------------------------------------------------------------
+  /// 0: never.
+  [[nodiscard]] std::uint64_t next_wake_ms() const;
+  void tick(std::uint64_t now_ms);
+  /// Unsets an alarm that is due, and returns its time.
+  [[nodiscard]] std::optional<std::uint64_t> take_due_alarm(std::uint64_t now_ms);
+  void on_alarm_done();
+  /// Sets the alarm again, and pauses. REQUIRES: the driver has undone the handler's edits.
+  void on_alarm_failed(std::uint64_t now_ms, std::uint64_t due_ms);
+
+  // -- saves (C3) ---------------------------------------------------------------------------------
+  [[nodiscard]] bool wants_save() const { return gate_.wants_save(); }
+  /// The value in memory may differ from `value()`.
+  [[nodiscard]] bool edited() const { return edited_; }
+  /// `encoded` is the value now, or empty to erase it. It is ignored unless `edited()`.
+  /// REQUIRES: wants_save(). ERRORS: the cell would be too large; treat that as a refusal.
+  [[nodiscard]] result<registry::save> take_save(std::uint64_t now_ms, const blob& encoded);
+  /// Returns the replies that leave now.
+  [[nodiscard]] std::vector<reply_id> on_saved(index version);
+  /// Returns the replies that wait. Their callers get an error.
+  [[nodiscard]] std::vector<reply_id> abandon() { return gate_.abandon(); }
+  /// That error's code, if a save has failed with `code`.
+  [[nodiscard]] static errc code_for_callers(errc code);
+
+  // -- the end ------------------------------------------------------------------------------------
+  /// From now on no alarm is due.
+  void close();
+  [[nodiscard]] bool closing() const { return closing_; }
+  [[nodiscard]] bool may_exit() const;
+
+private:
+  [[nodiscard]] std::size_t bytes_beside_receipts(const blob& encoded) const;
+  [[nodiscard]] std::uint64_t alarm_runs_at() const;
+
+  term name_;
+  token grant_;
+  durable_settings settings_;
+  reply_gate gate_;
+  receipts receipts_;
+  index version_;
+  blob value_;
+  std::uint64_t schema_;
+  /// Parts that this build does not know. They stay as they are.
+  std::size_t foreign_bytes_ = 0;
+  bool edited_ = false;
+  bool closing_ = false;
+  std::uint64_t alarm_ms_;
+  /// As in the last save that was taken.
+  std::uint64_t saved_alarm_ms_;
+  std::uint64_t tidy_ms_;
+  /// After a failure of the alarm's handler.
+  std::uint64_t alarm_pause_ms_ = 0;
+  std::uint64_t alarm_paused_until_ms_ = 0;
+};
+
+} // namespace paxtor::session

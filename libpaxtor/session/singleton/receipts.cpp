@@ -1,0 +1,72 @@
+#include "libpaxtor/session/singleton/receipts.hpp"
+
+#include <algorithm>
+
+#include "libpaxtor/base/check.hpp"
+#include "libpaxtor/base/codec.hpp"
+
+namespace paxtor::session {
+
+namespace {
+
+std::string receipt_part(std::string_view key) {
+  return std::string{registry::receipt_prefix}.append(key);
+}
+
+} // namespace
+
+receipts::receipts(const registry::cell& stored) {
+  for (const auto& [name, bytes] : stored.parts) {
+    if (!name.starts_with(registry::receipt_prefix))
+      continue;
+    receipt content;
+    if (!paxtor::decode(bytes.view(), content))
+      content = {stored.tidy_ms};
+    insert(name.substr(registry::receipt_prefix.size()),
+           {std::move(content), 0, registry::part_size(name, bytes.size())});
+  }
+}
+
+auto receipts::find(std::string_view key) const -> const entry* {
+  const auto known = by_key_.find(key);
+  return known != by_key_.end() ? &known->second : nullptr;
+}
+
+void receipts::insert(const std::string& key, entry added) {
+  auto& until_ms = added.content.until_ms;
+  until_ms = std::clamp<std::uint64_t>(until_ms, 1, registry::latest_alarm_ms);
+  const auto [place, is_new] = by_key_.emplace(key, std::move(added));
+  PAXTOR_CHECK("C6", is_new);
+  by_expiry_.emplace(place->second.content.until_ms, place->first);
+  bytes_ += place->second.bytes;
+}
+
+void receipts::add(const std::string& key, receipt content, std::uint64_t save) {
+  if (content.reply && content.reply->size() > max_kept_reply_bytes)
+    content.reply.reset();
+  auto name = receipt_part(key);
+  blob bytes{paxtor::encode(content)};
+  insert(key, {std::move(content), save, registry::part_size(name, bytes.size())});
+  changes_.insert_or_assign(std::move(name), std::move(bytes));
+}
+
+void receipts::forget(std::string_view key, std::uint64_t next_save) {
+  const auto known = by_key_.find(key);
+  if (known == by_key_.end() || known->second.save >= next_save)
+    return;
+  changes_.insert_or_assign(receipt_part(key), blob{});
+  bytes_ -= known->second.bytes;
+  by_expiry_.erase({known->second.content.until_ms, known->first});
+  by_key_.erase(known);
+}
+
+void receipts::forget_expired(std::uint64_t now_ms, std::uint64_t next_save) {
+  for (auto next = by_expiry_.begin(); next != by_expiry_.end() && next->first <= now_ms;)
+    forget((next++)->second, next_save);
+}
+
+std::uint64_t receipts::last_expiry_ms() const {
+  return by_expiry_.empty() ? 0 : by_expiry_.rbegin()->first;
+}
+
+} // namespace paxtor::session

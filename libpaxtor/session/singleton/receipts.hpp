@@ -1,0 +1,79 @@
+#pragma once
+
+/// \file
+/// The idempotency keys that a durable singleton remembers (C6).
+
+#include <cstddef>
+#include <cstdint>
+#include <functional>
+#include <map>
+#include <optional>
+#include <set>
+#include <string>
+#include <string_view>
+#include <utility>
+
+#include "libpaxtor/base/blob.hpp"
+#include "libpaxtor/registry/cell.hpp"
+
+namespace paxtor::session {
+
+inline constexpr std::size_t max_idempotency_key_bytes = 256;
+/// A longer reply is not kept. Its receipt still keeps the request from running again.
+inline constexpr std::size_t max_kept_reply_bytes = std::size_t{16} << 10U;
+
+/// What a receipt's part of the cell holds.
+struct receipt {
+  /// It is kept at least until this time of day, in ms since 1970.
+  std::uint64_t until_ms = 0;
+  /// Opaque. nullopt: the request has run, but its reply is not known.
+  std::optional<blob> reply{};
+  void fields(auto& archive) { archive(until_ms, reply); }
+};
+
+/// The receipts of one instance, and how they differ from those in its last save.
+class receipts {
+public:
+  struct entry {
+    receipt content;
+    /// The number of the save that has it, as reply_gate counts.
+    std::uint64_t save = 0;
+    std::size_t bytes = 0;
+  };
+
+  /// A receipt that cannot be read counts as one without a reply.
+  explicit receipts(const registry::cell& stored);
+  receipts(const receipts&) = delete;
+  receipts& operator=(const receipts&) = delete;
+  receipts(receipts&&) = default;
+  receipts& operator=(receipts&&) = default;
+  ~receipts() = default;
+
+  [[nodiscard]] const entry* find(std::string_view key) const;
+  /// REQUIRES: the key is not known.
+  void add(const std::string& key, receipt content, std::uint64_t save);
+  /// Does nothing unless the key's receipt is in a save before `next_save`.
+  void forget(std::string_view key, std::uint64_t next_save);
+  /// Forgets the receipts whose time is over, under the same condition.
+  void forget_expired(std::uint64_t now_ms, std::uint64_t next_save);
+
+  /// What all receipts count towards the size of the cell.
+  [[nodiscard]] std::size_t bytes() const { return bytes_; }
+  [[nodiscard]] std::size_t size() const { return by_key_.size(); }
+  /// When the last one expires. 0: there is none.
+  [[nodiscard]] std::uint64_t last_expiry_ms() const;
+  [[nodiscard]] bool has_changes() const { return !changes_.empty(); }
+  /// The parts that the next save writes or erases.
+  [[nodiscard]] registry::cell_parts take_changes() { return std::exchange(changes_, {}); }
+
+private:
+  void insert(const std::string& key, entry added);
+
+  std::map<std::string, entry, std::less<>> by_key_;
+  /// The views refer to the keys of `by_key_`.
+  std::set<std::pair<std::uint64_t, std::string_view>> by_expiry_;
+  registry::cell_parts changes_;
+  std::size_t bytes_ = 0;
+};
+
+} // namespace paxtor::session

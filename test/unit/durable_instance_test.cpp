@@ -1,0 +1,252 @@
+// session::durable_instance alone: the test plays the actor and the registry.
+
+#include "libpaxtor/session/singleton/durable_instance.hpp"
+
+#include <cstdint>
+#include <string>
+#include <vector>
+
+#include <doctest/doctest.h>
+
+namespace durable_instance_test {
+
+using namespace paxtor;
+using session::reply_id;
+using replies = std::vector<reply_id>;
+using key_status = session::durable_instance::key_status;
+
+namespace {
+
+constexpr reply_id first{1};
+constexpr reply_id second{2};
+constexpr reply_id third{3};
+constexpr std::uint64_t hour = 3'600'000;
+
+struct fixture {
+  std::uint64_t now = 1000 * hour;
+  registry::cell stored;
+  session::durable_instance instance = next_life();
+
+  [[nodiscard]] session::durable_instance next_life(std::uint64_t schema = 1) const {
+    return {term::from_canonical("1"), token{7}, stored, {.schema = schema}};
+  }
+
+  registry::save send(const std::string& value = {}) {
+    REQUIRE(instance.wants_save());
+    const auto command = instance.take_save(now, blob{value});
+    REQUIRE(command);
+    return *command;
+  }
+
+  replies commit(const registry::save& command) {
+    REQUIRE(command.if_version == stored.version.value);
+    for (const auto& [name, bytes] : command.parts) {
+      stored.parts.erase(name);
+      if (!bytes.empty())
+        stored.parts.emplace(name, bytes);
+    }
+    stored = {stored.version.next(), command.schema, command.alarm_ms, command.tidy_ms,
+              stored.parts};
+    return instance.on_saved(stored.version);
+  }
+
+  /// A request with this key edits the value, and replies "ok".
+  void run(const std::string& key, std::uint64_t expires_ms = 0) {
+    REQUIRE(instance.check_key(now, key) == key_status::fresh);
+    instance.on_edit();
+    instance.record(now, key, expires_ms, blob{"ok"});
+  }
+};
+
+} // namespace
+
+TEST_CASE_FIXTURE(fixture, "C4: a reply waits for every change that its handler could see") {
+  CHECK(instance.admit(first, true));
+  CHECK_FALSE(instance.wants_save());
+
+  instance.on_edit();
+  CHECK_FALSE(instance.admit(first, true));
+  const auto open = send("a");
+  CHECK_FALSE(instance.admit(second, true)); // It has read the unsaved value.
+  instance.on_edit();
+  CHECK_FALSE(instance.admit(third, true));
+  CHECK(commit(open) == replies{first, second});
+  CHECK(commit(send("b")) == replies{third});
+  CHECK(instance.admit(first, true));
+}
+
+TEST_CASE_FIXTURE(fixture, "C4: without a lease a read waits for a save that is sent after it") {
+  instance.on_edit();
+  const auto open = send("a");
+  CHECK_FALSE(instance.admit(first, false));
+  CHECK(commit(open).empty());
+  const auto proof = send();
+  CHECK(proof.parts.empty());
+  CHECK(commit(proof) == replies{first});
+}
+
+TEST_CASE_FIXTURE(fixture, "C3: changes during a save are merged into the next one") {
+  instance.on_edit();
+  const auto open = send("a");
+  for (int i = 0; i < 100; ++i)
+    run("k" + std::to_string(i));
+  CHECK_FALSE(instance.wants_save());
+  commit(open);
+  const auto merged = send("b");
+  CHECK(merged.parts.size() == 101);
+  commit(merged);
+  CHECK_FALSE(instance.wants_save());
+
+  instance.on_edit();
+  CHECK(send("b").parts.empty()); // An equal value is not sent again.
+}
+
+TEST_CASE_FIXTURE(fixture, "C3: an instance exits only after its last save") {
+  instance.on_edit();
+  const auto open = send("a");
+  instance.on_edit();
+  instance.close();
+  CHECK_FALSE(instance.may_exit());
+  commit(open);
+  CHECK_FALSE(instance.may_exit());
+  commit(send("b"));
+  CHECK(instance.may_exit());
+}
+
+TEST_CASE_FIXTURE(fixture, "C3: a value that is too large is refused before it is sent") {
+  const auto most = registry::max_cell_bytes - registry::part_size(registry::value_part, 0);
+  instance.on_edit();
+  commit(send(std::string(most, 'x')));
+  instance.on_edit();
+  CHECK_FALSE(instance.admit(first, true));
+  const auto refused = instance.take_save(now, blob{std::string(most + 1, 'x')});
+  CHECK(refused.why().starts_with("the state would have 1048577 bytes"));
+  CHECK(instance.abandon() == replies{first});
+}
+
+TEST_CASE_FIXTURE(fixture, "C2: a value keeps its schema until it is edited") {
+  instance.on_edit();
+  commit(send("a"));
+  instance = next_life(3);
+  CHECK(instance.value().view() == "a");
+  CHECK(instance.schema() == 1);
+  instance.set_alarm(now);
+  commit(send());
+  CHECK(stored.schema == 1);
+  instance.on_edit();
+  commit(send("a"));
+  CHECK(stored.schema == 3);
+  instance.on_edit();
+  commit(send({}));
+  CHECK(stored.parts.empty());
+}
+
+TEST_CASE_FIXTURE(fixture, "C6: a receipt is saved with its change") {
+  run("order-17");
+  commit(send("a"));
+  instance = next_life();
+  CHECK(instance.value().view() == "a");
+  REQUIRE(instance.check_key(now, "order-17") == key_status::repeated);
+  CHECK(instance.reply_of("order-17") == blob{"ok"});
+  CHECK(instance.admit_repeat(first, "order-17"));
+}
+
+TEST_CASE_FIXTURE(fixture, "C6: a repeat waits for its own receipt and for nothing else") {
+  run("a");
+  CHECK_FALSE(instance.admit_repeat(first, "a"));
+  const auto open = send("a");
+  run("b");
+  CHECK_FALSE(instance.admit_repeat(second, "b"));
+  CHECK_FALSE(instance.admit_repeat(third, "a"));
+  CHECK(commit(open) == replies{first, third});
+  CHECK(instance.admit_repeat(first, "a"));
+  CHECK(instance.abandon() == replies{second});
+}
+
+TEST_CASE_FIXTURE(fixture, "C6: a receipt stays until its time is over") {
+  run("short");
+  run("long", now + 3 * hour);
+  commit(send("a"));
+  CHECK(stored.tidy_ms == now + 3 * hour);
+  instance = next_life();
+  now += hour - 1;
+  CHECK(instance.check_key(now, "short") == key_status::repeated);
+  CHECK(instance.check_key(++now, "short") == key_status::fresh);
+  instance.tick(now);
+  CHECK_FALSE(instance.wants_save());
+
+  now = instance.next_wake_ms();
+  instance.tick(now);
+  commit(send());
+  CHECK(stored.parts.size() == 1);
+  CHECK(stored.tidy_ms == 0);
+  CHECK(instance.next_wake_ms() == 0);
+  CHECK(instance.check_key(now, "long", now) == key_status::expired);
+}
+
+TEST_CASE_FIXTURE(fixture, "C6: a forgotten receipt is erased by the next save or at the end") {
+  run("a");
+  instance.forget("a"); // It is not saved yet, so nobody can have its reply.
+  commit(send("a"));
+  CHECK(stored.parts.size() == 2);
+  instance.forget("a");
+  CHECK_FALSE(instance.wants_save());
+  instance.close();
+  commit(send());
+  CHECK(stored.parts.size() == 1);
+  CHECK(stored.tidy_ms == 0);
+}
+
+TEST_CASE_FIXTURE(fixture, "C6: bad keys and too many keys are refused") {
+  CHECK(instance.check_key(now, "") == key_status::invalid);
+  CHECK(instance.check_key(now, std::string(257, 'k')) == key_status::invalid);
+  int keys = 0;
+  while (instance.check_key(now, std::to_string(keys)) == key_status::fresh)
+    run(std::to_string(keys++));
+  CHECK(keys > 5000);
+  CHECK(instance.check_key(now, "new") == key_status::no_room);
+  CHECK(instance.check_key(now, "0") == key_status::repeated);
+  commit(send(std::string(200'000, 'x')));
+  CHECK(instance.check_key(now + hour, "new") == key_status::fresh);
+}
+
+TEST_CASE_FIXTURE(fixture, "C6: a long or damaged reply still keeps its request from running") {
+  instance.record(now, "long", 0, blob{std::string(session::max_kept_reply_bytes + 1, 'x')});
+  commit(send());
+  stored.parts.emplace("once:damaged", blob{"\xc1"});
+  instance = next_life();
+  for (const auto* key : {"long", "damaged"}) {
+    REQUIRE(instance.check_key(now, key) == key_status::repeated);
+    CHECK_FALSE(instance.reply_of(key));
+  }
+}
+
+TEST_CASE_FIXTURE(fixture, "C5: an alarm is unset by the save that has its change") {
+  instance.set_alarm(now + 10);
+  commit(send());
+  instance = next_life();
+  CHECK(instance.next_wake_ms() == now + 10);
+  CHECK_FALSE(instance.take_due_alarm(now + 9));
+  CHECK(instance.take_due_alarm(now + 50) == now + 10);
+  instance.on_edit();
+  instance.on_alarm_done();
+  commit(send("rung"));
+  CHECK(stored.alarm_ms == 0);
+}
+
+TEST_CASE_FIXTURE(fixture, "C5: an alarm that fails stays set and is tried after a longer pause") {
+  const auto due = now;
+  instance.set_alarm(due);
+  for (const std::uint64_t pause : {1000U, 2000U, 4000U}) {
+    REQUIRE(instance.take_due_alarm(now) == due);
+    instance.on_alarm_failed(now, due);
+    CHECK(instance.next_wake_ms() == now + pause);
+    CHECK_FALSE(instance.take_due_alarm(now + pause - 1));
+    now += pause;
+  }
+  instance.close();
+  CHECK_FALSE(instance.take_due_alarm(now));
+  CHECK(send().alarm_ms == due);
+}
+
+} // namespace durable_instance_test

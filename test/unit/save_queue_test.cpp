@@ -1,0 +1,193 @@
+// session::save_queue and session::host, beside a real agent and registry.
+
+#include "libpaxtor/session/singleton/save_queue.hpp"
+
+#include "libpaxtor/session/singleton/host.hpp"
+#include "test/unit/agent_world.hpp"
+
+namespace paxtor::session::agent_test::save_queue_test {
+
+namespace {
+
+/// One node that hosts the durable type "account".
+struct durable_world : world {
+  explicit durable_world(save_limits limits = {}, std::uint64_t level = 1)
+      : world(1, {}, {"account", registry::schema_tag("account", 1)}), queue(at(0), limits) {
+    join_all();
+    if (level > 0)
+      apply(registry::set_level{level, machine.epoch()});
+    REQUIRE(until([&] { return at(0).level() == level; }));
+    hosting.on_level(at(0).level());
+  }
+
+  /// Passes on what the agent, the queue and the host have to say. Spawns are only noted.
+  bool drive() {
+    for (const auto& heard : std::exchange(members[0].heard, {})) {
+      if (const auto* order = std::get_if<registry::start_singleton>(&heard))
+        hosting.on_start(*order);
+      else if (std::holds_alternative<session_down>(heard))
+        queue.on_session_down(now);
+      else if (const auto* outcome = std::get_if<completion>(&heard))
+        complete(*outcome);
+    }
+    queue.tick(now);
+    for (auto& output : queue.take_output()) {
+      if (const auto* result = std::get_if<save_result>(&output))
+        results.push_back(*result);
+      else if (auto& loaded = std::get<load_result>(output); loaded.problem.empty())
+        hosting.on_state_loaded(now, loaded.name, loaded.grant, std::move(loaded.state));
+      else
+        hosting.on_spawn_failed(now, loaded.name, loaded.grant, loaded.problem);
+    }
+    hosting.tick(now);
+    for (const auto& output : hosting.take_output()) {
+      if (const auto* load = std::get_if<host_output::load_state>(&output))
+        queue.load(now, load->name, load->grant, load->bytes);
+      else if (const auto* spawn = std::get_if<host_output::spawn>(&output))
+        spawns.push_back(spawn->order);
+      else if (const auto* refused = std::get_if<host_output::start_failed>(&output))
+        start_problem = refused->reason;
+    }
+    return true;
+  }
+
+  void complete(const completion& outcome) {
+    if (const auto* error = std::get_if<failed>(&outcome))
+      queue.on_failed(now, *error);
+    else if (const auto* reply = std::get_if<replied>(&outcome))
+      queue.on_replied(now, *reply);
+  }
+
+  bool drive_until(const std::function<bool()>& done, duration within = 20s) {
+    return until([&] { return drive() && done(); }, within);
+  }
+
+  void resolve(const std::string& name) {
+    registry::singleton_spec spec;
+    spec.type = "account";
+    spec.restart = registry::restart_policy::on_failure;
+    at(0).resolve(now, key(name), spec);
+  }
+
+  /// The nth instance has the id n.
+  registry::start_singleton start(const std::string& name) {
+    const auto id = spawns.size() + 1;
+    resolve(name);
+    REQUIRE(drive_until([&] { return spawns.size() == id; }));
+    const auto order = spawns.back();
+    hosting.on_spawned(now, order.name, order.grant, local_actor_id{id}, {});
+    at(0).started(now, order.name, order.grant, local_actor_id{id});
+    return order;
+  }
+
+  void save(const registry::start_singleton& order, const std::string& value) {
+    registry::save command;
+    command.key = order.name;
+    command.grant = order.grant;
+    command.schema = 1;
+    command.parts.emplace(registry::value_part, blob{value});
+    queue.save(now, hosting.instance_of(order.name, order.grant), command);
+  }
+
+  [[nodiscard]] std::string last_value() const {
+    const auto& parts = spawns.back().state.parts;
+    return parts.empty() ? "" : std::string{parts.begin()->second.view()};
+  }
+
+  save_queue queue;
+  host hosting{{}, {"account"}};
+  std::vector<save_result> results;
+  std::vector<registry::start_singleton> spawns;
+  std::string start_problem;
+};
+
+} // namespace
+
+TEST_CASE("C3: a restart begins with the save that was under way") {
+  durable_world cluster{{.requests = 1}};
+  const auto bob = cluster.start("bob");
+  const auto alice = cluster.start("alice");
+  // Alice's save waits behind Bob's, so a load could overtake it.
+  cluster.members[0].lose_answers = true;
+  cluster.save(bob, "b");
+  cluster.save(alice, "a");
+  cluster.hosting.on_exited(cluster.now, local_actor_id{2}, true, "it threw");
+  CHECK_FALSE(cluster.drive_until([&] { return cluster.spawns.size() == 3; }, 500ms));
+  cluster.members[0].lose_answers = false;
+  REQUIRE(cluster.drive_until([&] { return cluster.spawns.size() == 3; }));
+  CHECK(cluster.last_value() == "a");
+  CHECK(cluster.spawns.back().state.version == cluster.results.at(1).version);
+  CHECK(cluster.queue.empty());
+}
+
+TEST_CASE("C3: a node's saves under way are bounded in bytes") {
+  durable_world cluster{{.bytes = 2500}};
+  std::vector<registry::start_singleton> orders;
+  for (const auto* name : {"a", "b", "c", "d"})
+    orders.push_back(cluster.start(name));
+  for (std::size_t i = 0; i < orders.size(); ++i)
+    cluster.save(orders[i], std::string(i < 3 ? 1000 : 5000, 'x'));
+  cluster.settle();
+  CHECK(cluster.logged<registry::save>() == 2);
+  REQUIRE(cluster.drive_until([&] { return cluster.results.size() == 4; }));
+  for (const auto& result : cluster.results)
+    CHECK(result.code == errc::none);
+}
+
+TEST_CASE("C3: saves and loads fail when the session is over") {
+  durable_world cluster{{.requests = 1}};
+  const auto bob = cluster.start("bob");
+  const auto alice = cluster.start("alice");
+  cluster.members[0].cut = true;
+  cluster.save(bob, "b");
+  cluster.save(alice, "a");
+  cluster.queue.load(cluster.now, alice.name, alice.grant, 0);
+  cluster.run(60s);
+  for (const auto& heard : std::exchange(cluster.members[0].heard, {}))
+    if (const auto* outcome = std::get_if<completion>(&heard))
+      cluster.complete(*outcome);
+  cluster.queue.on_session_down(cluster.now);
+  const auto outputs = cluster.queue.take_output();
+  REQUIRE(outputs.size() == 3);
+  CHECK(std::get<save_result>(outputs[0]).code == errc::outcome_unknown);
+  CHECK(std::get<save_result>(outputs[1]).code == errc::ownership_lost);
+  CHECK(std::get<load_result>(outputs[2]).problem.ends_with("lost its session, or has left"));
+  CHECK(cluster.queue.empty());
+}
+
+TEST_CASE("C3: a save that the agent has no room for is sent later") {
+  durable_world cluster;
+  const auto alice = cluster.start("alice");
+  std::vector<request_id> locks;
+  for (std::size_t i = 0; i < command_queue::max_backlog; ++i)
+    locks.push_back(cluster.lock(0, 9, "busy"));
+  cluster.save(alice, "a");
+  for (const auto id : locks)
+    cluster.at(0).cancel(cluster.now, id);
+  cluster.settle();
+  CHECK(cluster.logged<registry::save>() == 0);
+  REQUIRE(cluster.drive_until([&] { return !cluster.results.empty(); }));
+  CHECK(cluster.results[0].code == errc::none);
+}
+
+TEST_CASE("C2: a host loads the cell that its start order lacks") {
+  durable_world cluster;
+  auto order = cluster.start("alice");
+  cluster.save(order, "large");
+  REQUIRE(cluster.drive_until([&] { return !cluster.results.empty(); }));
+  order.grant = order.grant.next();
+  order.bytes_to_fetch = 5;
+  cluster.hosting.on_start(order);
+  REQUIRE(cluster.drive_until([&] { return cluster.spawns.size() == 2; }));
+  CHECK(cluster.last_value() == "large");
+}
+
+TEST_CASE("V1: a durable singleton does not start at level 0") {
+  durable_world cluster{{}, 0};
+  cluster.resolve("alice");
+  REQUIRE(cluster.drive_until([&] { return !cluster.start_problem.empty(); }));
+  CHECK(cluster.start_problem.ends_with("then run 'paxtor members raise-level'"));
+  CHECK(cluster.spawns.empty());
+}
+
+} // namespace paxtor::session::agent_test::save_queue_test
