@@ -134,6 +134,26 @@ TEST_CASE("certificates: as whom one may speak") {
   CHECK(may({"other", "paxtor://shop/*", "db1"}) == allowed::as_listed);
 }
 
+TEST_CASE("certificates: a node's certificate allows commands, but a host's makes no voter") {
+  for (const auto* name : {"paxtor://shop/db1", "paxtor://*/db1", "db1.example.org"}) {
+    CHECK(certified_name({"paxtor://bank/db2", name}, "shop", "lock-1") == "lock-1@db1");
+    CHECK(may_speak_as({name}, "shop", "lock-1@db1") == allowed::as_client);
+    CHECK(may_speak_as({name}, "shop", "lock-1@db2") == allowed::no);
+  }
+  CHECK(certified_name({"paxtor://shop/db1", "paxtor://shop/*"}, "shop", "lock-1") == "lock-1");
+  CHECK(may_speak_as({"paxtor-client://shop/web", "paxtor://shop/*", "db1"}, "shop", "db1")
+        == allowed::as_client);
+}
+
+TEST_CASE("certificates: an operator belongs to one cluster") {
+  CHECK(operator_in({"paxtor://shop/*", "paxtor-operator://shop/alice"}, "shop") == "alice");
+  CHECK(operator_in({"paxtor-operator://*/alice"}, "shop") == "alice");
+  for (const auto* name : {"paxtor-operator://bank/alice", "paxtor-operator://shop2/alice",
+                           "paxtor-operator://shop/eu/alice", "paxtor-operator://shop/",
+                           "paxtor://shop/alice", "paxtor-client://shop/alice"})
+    CHECK_MESSAGE(operator_in({name}, "shop").empty(), name);
+}
+
 TEST_CASE("endpoint: what people write") {
   auto plain = parse_endpoint("host.example:7000");
   REQUIRE(plain);

@@ -219,8 +219,9 @@ void certificate_authority::check_new(const std::vector<holder>& holders) const 
     if (!seen.insert(name).second)
       throw failure{"'" + name + "' is named twice", exit_usage};
     if (issued_.contains(name))
-      throw failure{"'" + name + "' already has a certificate: run 'paxtor certs renew " + name
-                      + "', with --new-key if its key is lost or revoked, or choose another name",
+      throw failure{"'" + name
+                      + "' already has a certificate: use 'paxtor certs renew', with --new-key if "
+                        "its key is lost or revoked, or choose another name",
                     exit_failure};
     if (is_taken(dir_ / name))
       throw failure{(dir_ / name).string() + " exists, and is not overwritten: move it away",
