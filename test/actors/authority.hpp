@@ -27,7 +27,7 @@ public:
     if (::mkdtemp(pattern.data()) == nullptr)
       throw std::runtime_error("cannot make the folder " + pattern);
     folder_ = pattern;
-    run("openssl req -x509 -newkey ec -pkeyopt ec_paramgen_curve:prime256v1 -nodes -days 2 -subj "
+    run("openssl req -x509 -newkey ec -pkeyopt ec_paramgen_curve:prime256v1 -nodes -days 99 -subj "
         "/CN=ca "
         "-keyout ca.key -out ca.pem");
     run("openssl req -newkey ec -pkeyopt ec_paramgen_curve:prime256v1 -nodes -subj /CN=node "
