@@ -9,6 +9,7 @@
 #include "actors/api/module.hpp"
 #include "actors/common/limits.hpp"
 #include "actors/node/self_drain.hpp"
+#include "actors/singleton/once_relay.hpp"
 #include "net/caf/types.hpp"
 #include "net/caf/version.hpp"
 
@@ -56,6 +57,26 @@ caf::actor cluster::agent(caf::actor_system& asking) const {
                 : asking.spawn<caf::hidden>(closed_door, make_error(errc::not_joined,
                                                                     "this node has not joined the "
                                                                     "cluster, or has left it"));
+}
+
+std::pair<caf::strong_actor_ptr, once> cluster::relay_to(caf::actor_system& asking,
+                                                         caf::strong_actor_ptr singleton,
+                                                         std::chrono::milliseconds timeout) const {
+  // So much may the host's clock be ahead of this node's.
+  constexpr std::chrono::minutes clock_error{10};
+  const auto relay = impl_ && singleton ? impl_->names().relay() : nullptr;
+  if (!relay) {
+    const auto why =
+      impl_ && !impl_->leaving()
+        ? make_error(errc::invalid, "the handle is null: get one from cluster::name")
+        : make_error(errc::not_joined, "this node has not joined the cluster, or has left it");
+    const auto door = asking.spawn<caf::hidden>(closed_door, why);
+    return {caf::actor_cast<caf::strong_actor_ptr>(door), {}};
+  }
+  const auto valid_for = static_cast<std::uint64_t>((timeout + clock_error).count());
+  return {relay,
+          {static_cast<actors::once_relay*>(relay->get())->expect(std::move(singleton), timeout),
+           impl_->clock().now_ms() + valid_for}};
 }
 
 caf::actor_system* cluster::system() const {

@@ -8,6 +8,7 @@
 #include <caf/settings.hpp>
 
 #include <paxtor/error.hpp>
+#include <paxtor/once.hpp>
 
 #include "actors/api/legacy.hpp"
 #include "actors/api/module.hpp"
@@ -88,6 +89,9 @@ void load(caf::actor_system_config& cfg) {
     return;
   detail::add_error_renderer(cfg);
   detail::add_options(cfg);
+#if CAF_VERSION_MAJOR < 1
+  cfg.add_message_type<once>("paxtor::once");
+#endif
   net::load_middleman(cfg);
   net::load_module<actors::module>(cfg);
 }

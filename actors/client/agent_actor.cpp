@@ -51,6 +51,7 @@ bool agent_actor::is_urgent(const caf::mailbox_element& what) const {
          || (fenced_
              && (content.match_elements<caf::down_msg>()
                  || content.match_elements<singleton_started>()
+                 || content.match_elements<session::host_output::load_state>()
                  || content.match_elements<singleton_failed>()
                  || content.match_elements<singleton_ended>()));
 }
@@ -103,6 +104,7 @@ void agent_actor::begin_with(const begin& what) {
     answer(turn.now, *resolver_);
   });
   resolver_.emplace(*agent_, *host_links_, setup_.info.id, 2 * setup_.leases.expire_after());
+  saves_.emplace(*agent_);
   refuse_others([this] { ++bad_frames_; });
   become(caf::behavior{requests().or_else(network()).or_else(local())});
   input turn{this};
@@ -180,6 +182,7 @@ caf::message_handler agent_actor::local() {
       input turn{this};
       agent_->tick(turn.now);
       resolver_->tick(turn.now);
+      saves_->tick(turn.now);
       report_lost_lease(turn.now);
     },
     [this](flush_atom) {
@@ -199,6 +202,16 @@ caf::message_handler agent_actor::local() {
         else
           resolver_->idle(turn.now, proxy);
       }
+    },
+    [this](save_request& request) {
+      input turn{this};
+      const local_actor_id instance{request.instance.id()};
+      savers_.insert_or_assign(instance, std::move(request.instance));
+      saves_->save(turn.now, instance, std::move(request.command));
+    },
+    [this](const session::host_output::load_state& order) {
+      input turn{this};
+      saves_->load(turn.now, order.name, order.grant, order.bytes);
     },
     [this](const singleton_started& what) {
       input turn{this};
@@ -247,6 +260,8 @@ void agent_actor::on_exit() {
   setup_.progress->left(false);
   // Whoever keeps an answer of this actor keeps its memory, which must keep nothing else: neither
   // other actors nor the data directory's lock.
+  saves_.reset();
+  savers_.clear();
   resolver_.reset();
   host_links_.reset();
   agent_.reset();
@@ -280,6 +295,8 @@ void agent_actor::flush(time_point now) {
     const auto out = agent_->take_output();
     // I36: first the watchdog, then the owners.
     update_lease(now);
+    for (auto& result : saves_->take_output())
+      std::visit([this](auto& outcome) { take(outcome); }, result);
     if (out.send.empty() && out.notices.empty())
       break;
     send_frames(out.send);
@@ -321,6 +338,7 @@ void agent_actor::arm(time_point now) {
   auto next = agent_->next_wake();
   if (auto wake = resolver_->next_wake())
     next = std::min(next, *wake);
+  next = std::min(next, saves_->next_wake().value_or(next));
   // F1: the fence must not be late, even if NTP slows the clock of CAF's timers.
   if (agent_->valid(now)) {
     const auto to_fence = agent_->lease().lease_end - setup_.leases.margin() - now;
@@ -340,7 +358,21 @@ void agent_actor::take(const session::completion& what) {
   std::visit([this](const auto& outcome) { complete(outcome); }, what);
 }
 
+void agent_actor::take(session::save_result& outcome) {
+  const auto saver = savers_.extract(outcome.instance);
+  auto instance = caf::actor_cast<caf::strong_actor_ptr>(saver.mapped());
+  if (instance)
+    caf::anon_send(caf::actor_cast<caf::actor>(instance), std::move(outcome));
+  const net::guest last{std::move(instance)};
+}
+
+void agent_actor::take(session::load_result& outcome) {
+  send(host_, std::move(outcome));
+}
+
 void agent_actor::take(const registry::start_singleton& what) {
+  if (std::exchange(host_level_, agent_->level()) != agent_->level())
+    send(host_, level_atom::value, host_level_);
   send(host_, what);
 }
 
@@ -398,6 +430,7 @@ void agent_actor::take(const session::session_up& what) {
 }
 
 void agent_actor::take(const session::session_down& what) {
+  saves_->on_session_down(now_);
   if (what.session.valid())
     send(host_, no_starts_atom::value);
   if (leaving_)

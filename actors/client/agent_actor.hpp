@@ -26,6 +26,7 @@
 #include "actors/common/local_messages.hpp"
 #include "actors/singleton/host_links.hpp"
 #include "actors/singleton/name_table.hpp"
+#include "actors/singleton/save_messages.hpp"
 #include "libpaxtor/session/client/agent.hpp"
 #include "libpaxtor/session/wire/frame.hpp"
 #include "net/caf/inline_actor.hpp"
@@ -134,6 +135,8 @@ private:
   void take(const session::session_down& what);
   void take(const session::session_left& what);
   void take(const session::settings_ignored& notice);
+  void take(session::save_result& outcome);
+  void take(session::load_result& outcome);
   void link_changed(time_point now, const session::hello_frame& hello, bool up);
   void frame(time_point now, const std::string& bytes);
   void owner_down(const caf::down_msg& what);
@@ -179,6 +182,11 @@ private:
   std::optional<session::agent> agent_;
   std::optional<host_links> host_links_;
   std::optional<session::name_resolver> resolver_;
+  std::optional<session::save_queue> saves_;
+  /// The durable instances that have a save under way.
+  std::map<local_actor_id, caf::actor_addr> savers_;
+  /// The feature level that the host was told last.
+  std::uint64_t host_level_ = 0;
   caf::actor hub_;
   caf::actor host_;
   caf::actor voter_;

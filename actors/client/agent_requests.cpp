@@ -168,6 +168,8 @@ bool agent_actor::settle_proof(session::request_id id, const std::string& proble
 }
 
 void agent_actor::complete(const session::failed& what) {
+  if (saves_->on_failed(now_, what))
+    return;
   if (what.code == errc::timed_out && is_orphaned()) {
     // A proof is kept for the next start.
     if (proving_.erase(what.id) == 0)
@@ -209,7 +211,7 @@ void agent_actor::complete(const session::located& what) {
 }
 
 void agent_actor::complete(const session::replied& what) {
-  if (resolver_->replied(now_, what))
+  if (saves_->on_replied(now_, what) || resolver_->replied(now_, what))
     return;
   const auto asked = waiting_.find(what.id);
   if (settle_proof(what.id, {}) || asked == waiting_.end())

@@ -35,7 +35,7 @@ timeout_before(std::chrono::nanoseconds left) noexcept {
   return time_point{duration{boot_ns() / 1000}};
 }
 
-/// The time of day, for people alone: Unix time in ms, 0 before 1970.
+/// The time of day, which no lease reads: Unix time in ms, 0 before 1970.
 [[nodiscard]] inline std::uint64_t unix_ms() noexcept {
   timespec ts{};
   ::clock_gettime(CLOCK_REALTIME, &ts);

@@ -9,6 +9,7 @@
 #include <string>
 #include <vector>
 
+#include "actors/common/time_of_day.hpp"
 #include "libpaxtor/base/ids.hpp"
 #include "libpaxtor/registry/commands.hpp"
 #include "libpaxtor/storage/store.hpp"
@@ -27,6 +28,8 @@ struct simulated_process {
   std::function<void()> on_watchdog;
   /// The store of a voter or standby without a data directory. It outlives the run.
   std::shared_ptr<storage::store> store;
+  /// All nodes of a test cluster share it.
+  std::shared_ptr<const time_of_day> clock = std::make_shared<time_of_day>();
 };
 
 } // namespace paxtor::actors

@@ -235,6 +235,7 @@ caf::error node::start_voter() {
   setup.leases = plan_.leases;
   setup.seed = random.next();
   setup.listener = agent_;
+  setup.clock = clock_;
   setup.history = {plan_.history_bytes, plan_.options.data_dir};
   auto made = spawn_voter(*sys_, std::move(setup));
   if (!made)
@@ -289,6 +290,8 @@ caf::expected<std::uint16_t> node::start_hub(const session::hello_frame& hello) 
 caf::error node::start(net::parking_unit* unit, const std::function<void()>& started) {
   if (!plan_.tls_warning.empty())
     log_.warn("other nodes may refuse this node's certificate", {{"why", plan_.tls_warning}});
+  if (auto problem = check_durable_types(*sys_))
+    return problem;
   if (plan_.listen)
     net::wait_for_port(*plan_.listen, plan_.options.join_timeout);
   try {
@@ -306,6 +309,10 @@ caf::error node::start(net::parking_unit* unit, const std::function<void()>& sta
   if (!plan_.listen)
     setup.info.idle_types.swap(setup.info.types);
   hosts_singletons_ = !setup.info.types.empty();
+  if (hosts_singletons_)
+    for (const auto& [type, settings] : durable_types(*sys_))
+      setup.info.types.push_back(
+        registry::schema_tag(type, static_cast<std::uint64_t>(settings.schema)));
   guardian_ = make_guardian();
   if (guardian_)
     setup.info.seal = guardian_->seal();
@@ -333,7 +340,8 @@ caf::error node::start(net::parking_unit* unit, const std::function<void()>& sta
   else
     agent_ = net::spawn_own_thread<agent_actor>(*sys_, std::move(setup));
   const session::host_limits limits{.move_timeout = plan_.options.move_timeout};
-  host_ = net::spawn_own_thread<host_actor>(*sys_, plan_.options.name, unit, limits, lease_);
+  host_ =
+    net::spawn_own_thread<host_actor>(*sys_, plan_.options.name, unit, limits, lease_, clock_);
   names_->resolver(agent_);
   if (plan_.keeps_log())
     if (auto problem = start_voter())
@@ -388,6 +396,12 @@ caf::actor node::agent() const {
 caf::actor_system* node::system() const {
   std::lock_guard guard{mutex_};
   return stopped_ ? nullptr : sys_;
+}
+
+void node::on_time_moved() const {
+  std::lock_guard guard{mutex_};
+  if (host_)
+    caf::anon_send(host_, time_moved_atom::value);
 }
 
 bool node::leaving() const {

@@ -28,6 +28,7 @@
 #include "actors/common/lease_view.hpp"
 #include "actors/config/data_dir.hpp"
 #include "actors/config/plan.hpp"
+#include "actors/config/simulated_process.hpp"
 #include "actors/guardian/guardian_keeper.hpp"
 #include "actors/node/metrics_sources.hpp"
 #include "actors/roles/voter_actor.hpp"
@@ -89,6 +90,11 @@ public:
   /// the links are not closed within `timeout`.
   [[nodiscard]] bool cut_off(std::chrono::milliseconds timeout);
 
+  [[nodiscard]] name_table& names() const { return *names_; }
+  [[nodiscard]] const time_of_day& clock() const { return *clock_; }
+  /// For the test kit, which has advanced `clock`: durable instances look at their alarms.
+  void on_time_moved() const;
+
   /// As all grants of this node read it.
   [[nodiscard]] const detail::lease_view& lease() const { return *lease_; }
 
@@ -120,6 +126,8 @@ private:
 
   caf::actor_system* sys_;
   const plan plan_;
+  const std::shared_ptr<const time_of_day> clock_ =
+    plan_.simulated ? plan_.simulated->clock : std::make_shared<time_of_day>();
   net::logger log_;
   std::shared_ptr<net::peer_table> peers_;
   std::shared_ptr<name_table> names_;

@@ -101,7 +101,7 @@ void proposer_actor::on_news(const applied_news& news) {
 
 void proposer_actor::tick() {
   side_->introduce(setup().node_name, setup().peers->self().endpoint);
-  side_->tick(boot_now(), unix_ms());
+  side_->tick(boot_now(), setup().clock->now_ms());
 }
 
 void proposer_actor::flush() {

@@ -14,6 +14,7 @@
 #include <utility>
 #include <vector>
 
+#include "actors/common/time_of_day.hpp"
 #include "actors/roles/role_messages.hpp"
 #include "libpaxtor/paxos/output.hpp"
 #include "libpaxtor/session/wire/frame.hpp"
@@ -38,6 +39,7 @@ struct role_setup {
   voter_id self;
   std::shared_ptr<net::peer_table> peers;
   std::shared_ptr<store_access> store;
+  std::shared_ptr<const time_of_day> clock = std::make_shared<time_of_day>();
 };
 
 /// Where a role's messages leave: to other voters as frames, to own roles as local messages. May be

@@ -31,7 +31,7 @@ caf::expected<voter_handles> spawn_voter(caf::actor_system& sys, voter_setup set
                                            + "', and this node is named '" + setup.name
                                            + "': give each node its own directory, or start it as "
                                            + known);
-  role_setup role{setup.name, state->self, setup.peers, store};
+  role_setup role{setup.name, state->self, setup.peers, store, setup.clock};
   voter_handles result;
   result.id = state->self;
   result.store = store->describe();

@@ -17,6 +17,7 @@
 
 #include <paxtor/message_type.hpp>
 
+#include "actors/common/time_of_day.hpp"
 #include "actors/roles/role_messages.hpp"
 #include "libpaxtor/base/ids.hpp"
 #include "libpaxtor/paxos/config.hpp"
@@ -54,6 +55,7 @@ struct voter_setup {
     std::uint64_t bytes = 0;
     std::string directory{};
   } history{};
+  std::shared_ptr<const time_of_day> clock = std::make_shared<time_of_day>();
 };
 
 /// All take (net::stop_atom) through `supervisor`, which stops the roles and ends. `supervisor`

@@ -39,14 +39,24 @@ bool is_failure(const caf::error& reason) {
          && reason != caf::exit_reason::unreachable;
 }
 
+std::set<std::string> names_of_types(const std::map<std::string, durable_type>& types) {
+  std::set<std::string> names;
+  for (const auto& [name, type] : types)
+    names.insert(name);
+  return names;
+}
+
 } // namespace
 
 host_actor::host_actor(caf::actor_config& cfg, std::string node, net::parking_unit* unit,
-                       session::host_limits limits, std::shared_ptr<const detail::lease_view> lease)
+                       session::host_limits limits, std::shared_ptr<const detail::lease_view> lease,
+                       std::shared_ptr<const time_of_day> wall_clock)
     : net::own_actor(cfg),
-      log_(std::move(node)),
+      log_(node),
       unit_(unit),
-      host_(limits),
+      durable_types_(durable_types(home_system())),
+      durable_start_{std::move(node), {}, std::move(wall_clock)},
+      host_(limits, names_of_types(durable_types_)),
       lease_(std::move(lease)) {}
 
 caf::behavior host_actor::make_behavior() {
@@ -57,7 +67,23 @@ caf::behavior host_actor::make_behavior() {
   refuse_others([] {});
   set_error_handler([](caf::error&) {});
   return {
-    [this](const begin& what) { agent_ = what.agent; },
+    [this](const begin& what) {
+      agent_ = what.agent;
+      durable_start_.agent = caf::actor_cast<caf::actor_addr>(agent_);
+    },
+    [this](level_atom, std::uint64_t level) { host_.on_level(level); },
+    [this](session::load_result& loaded) {
+      if (loaded.problem.empty())
+        host_.on_state_loaded(boot_now(), loaded.name, loaded.grant, std::move(loaded.state));
+      else
+        host_.on_spawn_failed(boot_now(), loaded.name, loaded.grant, loaded.problem);
+      flush();
+    },
+    [this](time_moved_atom) {
+      for (const auto& [id, running] : instances_)
+        if (running.durable)
+          caf::anon_send(caf::actor_cast<caf::actor>(running.actor), time_moved_atom::value);
+    },
     [this](const registry::start_singleton& order) {
       host_.on_start(order);
       flush();
@@ -115,6 +141,8 @@ bool host_actor::is_urgent(const caf::mailbox_element& what) const {
   const auto& content = what.content();
   return content.match_elements<stop_singletons>() || content.match_elements<caf::down_msg>()
          || content.match_elements<registry::start_singleton>()
+         || content.match_elements<level_atom, std::uint64_t>()
+         || content.match_elements<session::load_result>()
          || content.match_elements<no_starts_atom>();
 }
 
@@ -213,7 +241,16 @@ void host_actor::carry_out(const session::host_output::spawn& output) {
 
 void host_actor::carry_out(const session::host_output::check_idle& output) {
   const auto& running = instances_.at(output.instance);
-  host_.on_idle_checked(boot_now(), output.instance, running.traffic->is_active(running.actor));
+  const auto alarm_ms = running.state->alarm_ms();
+  const auto idle_ms = static_cast<std::uint64_t>(
+    std::chrono::ceil<std::chrono::milliseconds>(running.idle_timeout).count());
+  const bool alarm_is_near = alarm_ms != 0 && alarm_ms <= durable_start_.clock->now_ms() + idle_ms;
+  host_.on_idle_checked(boot_now(), output.instance,
+                        running.traffic->is_active(running.actor) || alarm_is_near);
+}
+
+void host_actor::carry_out(const session::host_output::load_state& output) {
+  send(agent_, output);
 }
 
 void host_actor::carry_out(const session::host_output::check_requests& output) {

@@ -24,7 +24,9 @@
 #include <paxtor/message_type.hpp>
 
 #include "actors/common/local_messages.hpp"
+#include "actors/singleton/durable_types.hpp"
 #include "actors/singleton/instance_state.hpp"
+#include "actors/singleton/save_messages.hpp"
 #include "libpaxtor/registry/effects.hpp"
 #include "libpaxtor/session/singleton/host.hpp"
 #include "net/caf/arguments.hpp"
@@ -69,9 +71,10 @@ struct made_singleton {
 /// One per node; detached. It drives session::host, which decides what happens to this node's
 /// singletons: this actor only spawns, monitors, kills and sends.
 ///
-/// Mailbox: start_singleton, hand_over and stop_singletons of the session agent, and of any node
-/// ask_atom, failures_atom, and (get_atom), whose answer says only that all that was sent before
-/// has come; retire_instance_atom of an instance; status_atom.
+/// Mailbox: start_singleton, hand_over, stop_singletons, level_atom and load_result of the session
+/// agent, and of any node ask_atom, failures_atom, and (get_atom), whose answer says only that all
+/// that was sent before has come; retire_instance_atom of an instance; time_moved_atom;
+/// status_atom.
 ///
 /// It never waits for code of the user: constructors run on starters. One starter is enough while
 /// it gets on; when it does not, another takes the orders that wait behind it.
@@ -79,7 +82,8 @@ class host_actor : public net::own_actor {
 public:
   host_actor(caf::actor_config& cfg, std::string node, net::parking_unit* unit,
              session::host_limits limits = {},
-             std::shared_ptr<const detail::lease_view> lease = nullptr);
+             std::shared_ptr<const detail::lease_view> lease = nullptr,
+             std::shared_ptr<const time_of_day> wall_clock = std::make_shared<time_of_day>());
 
   caf::behavior make_behavior() override;
   void on_exit() override;
@@ -101,6 +105,8 @@ private:
     std::shared_ptr<net::instance_traffic> traffic = std::make_shared<net::instance_traffic>();
     /// Peers get this in place of `actor` (net::front_of).
     caf::strong_actor_ptr front{};
+    duration idle_timeout{};
+    bool durable = false;
   };
 
   void on_down(const caf::down_msg& down);
@@ -112,6 +118,7 @@ private:
   /// Carries out the outputs of `host_`, and sets the timer.
   void flush();
   void carry_out(const session::host_output::spawn& output);
+  void carry_out(const session::host_output::load_state& output);
   void carry_out(const session::host_output::check_idle& output);
   void carry_out(const session::host_output::check_requests& output);
   void carry_out(const session::host_output::ask_to_exit& output);
@@ -150,6 +157,9 @@ private:
 
   net::logger log_;
   net::parking_unit* unit_;
+  const std::map<std::string, durable_type> durable_types_;
+  /// What all durable instances start with, beside their cells.
+  durable_start durable_start_;
   session::host host_;
   std::shared_ptr<const detail::lease_view> lease_;
   caf::actor agent_;

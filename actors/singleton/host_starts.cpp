@@ -47,7 +47,7 @@ session::singleton_times times_of(const net::packed_times& packed) {
 class starter : public net::own_actor {
 public:
   starter(caf::actor_config& cfg, net::parking_unit* unit, caf::actor_addr host,
-          std::shared_ptr<const detail::lease_view> lease);
+          std::shared_ptr<const detail::lease_view> lease, durable_start durable);
 
   caf::behavior make_behavior() override;
   const char* name() const override { return "paxtor.starter"; }
@@ -58,12 +58,17 @@ private:
   net::parking_unit* unit_;
   const caf::actor_addr host_;
   const std::shared_ptr<const detail::lease_view> lease_;
+  const durable_start durable_;
   caf::actor_addr last_;
 };
 
 starter::starter(caf::actor_config& cfg, net::parking_unit* unit, caf::actor_addr host,
-                 std::shared_ptr<const detail::lease_view> lease)
-    : net::own_actor(cfg), unit_(unit), host_(std::move(host)), lease_(std::move(lease)) {}
+                 std::shared_ptr<const detail::lease_view> lease, durable_start durable)
+    : net::own_actor(cfg),
+      unit_(unit),
+      host_(std::move(host)),
+      lease_(std::move(lease)),
+      durable_(std::move(durable)) {}
 
 caf::behavior starter::make_behavior() {
   set_error_handler([](caf::error&) {});
@@ -72,9 +77,13 @@ caf::behavior starter::make_behavior() {
       made_singleton out{order.name, order.grant, nullptr, {}, {}, {}, {}};
       out.state = std::make_shared<detail::instance_state>(order.name.text(), order.grant.value,
                                                            lease_, host_);
+      auto start = std::make_unique<durable_start>(durable_);
+      start->state = order.state;
+      out.state->set_durable_start(std::move(start));
       instance_in_making making{system(), out.state};
       unit_->park();
       out.problem = make(order.spec, out);
+      out.state->set_durable_start(nullptr);
       if (out.actor)
         making.made(out.actor);
       out.parked = unit_->stop_parking();
@@ -99,6 +108,8 @@ caf::error starter::make(const registry::singleton_spec& spec, made_singleton& o
     return make_error(errc::start_failed, "the arguments cannot be read: " + describe(problem));
   try {
     out.actor = net::make_by_name(system(), spec.type, args, unit_, out.interface);
+  } catch (const unreadable_state& problem) {
+    return make_error(errc::start_failed, problem.what());
   } catch (const std::exception& ex) {
     return make_error(errc::start_failed, "its constructor threw: " + std::string{ex.what()});
   } catch (...) {
@@ -142,7 +153,8 @@ bool host_actor::hire() {
   if (clock::now() < no_thread_until_)
     return false;
   try {
-    starters_.push_back(worker{net::spawn_own_thread<starter>(system(), unit_, address(), lease_)});
+    starters_.push_back(
+      worker{net::spawn_own_thread<starter>(system(), unit_, address(), lease_, durable_start_)});
     return true;
   } catch (const std::system_error& problem) {
     no_thread_.log(net::level::warn,
@@ -188,9 +200,18 @@ void host_actor::adopt(const made_singleton& what, const registry::singleton_spe
     return;
   }
   const local_actor_id id{what.actor->id()};
-  instances_.emplace(id, instance{what.actor, what.interface, what.state});
+  auto& added =
+    instances_.emplace(id, instance{what.actor, what.interface, what.state}).first->second;
+  auto packed = what.times;
+  if (const auto type = durable_types_.find(spec.type); type != durable_types_.end()) {
+    added.durable = true;
+    if (packed.idle_ms == 0 && spec.activate != registry::activation::always)
+      packed.idle_ms = static_cast<std::uint64_t>(type->second.idle_ms.value_or(0));
+  }
+  const auto times = times_of(packed);
+  added.idle_timeout = times.idle_timeout;
   net::monitor_exit(address(), what.actor);
-  host_.on_spawned(boot_now(), what.name, what.grant, id, times_of(what.times));
+  host_.on_spawned(boot_now(), what.name, what.grant, id, times);
   if (what.state->adopt(id.value))
     host_.on_retire(boot_now(), id);
 }

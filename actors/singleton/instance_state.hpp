@@ -7,6 +7,7 @@
 #include <chrono>
 #include <cstdint>
 #include <memory>
+#include <stdexcept>
 #include <string>
 #include <utility>
 
@@ -18,6 +19,26 @@
 #include <paxtor/options.hpp>
 
 #include "actors/common/lease_view.hpp"
+#include "actors/common/time_of_day.hpp"
+#include "libpaxtor/registry/cell.hpp"
+
+namespace paxtor::actors {
+
+/// What the constructor of a durable instance gets from its host.
+struct durable_start {
+  std::string node;
+  caf::actor_addr agent;
+  std::shared_ptr<const time_of_day> clock;
+  registry::cell state{};
+};
+
+/// That constructor throws this. The text becomes the error of the start.
+class unreadable_state : public std::runtime_error {
+public:
+  using std::runtime_error::runtime_error;
+};
+
+} // namespace paxtor::actors
 
 namespace paxtor::detail {
 
@@ -35,6 +56,18 @@ public:
   [[nodiscard]] stop_reason reason() const { return reason_; }
   void retire();
 
+  // -- for a durable instance ---------------------------------------------------------------------
+  /// These two are called by the thread that makes the instance.
+  void set_durable_start(std::unique_ptr<actors::durable_start> start) {
+    durable_start_ = std::move(start);
+  }
+  [[nodiscard]] std::unique_ptr<actors::durable_start> take_durable_start() {
+    return std::move(durable_start_);
+  }
+  /// 0: it has no alarm. The host does not passivate an instance whose alarm is near.
+  void set_alarm_ms(std::uint64_t due_ms) { alarm_ms_.store(due_ms, std::memory_order_relaxed); }
+  [[nodiscard]] std::uint64_t alarm_ms() const { return alarm_ms_; }
+
   // -- for the host -------------------------------------------------------------------------------
   /// From now on `retire` tells the host. Returns true if it was called before.
   [[nodiscard]] bool adopt(caf::actor_id id);
@@ -46,6 +79,8 @@ private:
   const std::uint64_t token_;
   const std::shared_ptr<const lease_view> lease_;
   const caf::actor_addr host_;
+  std::unique_ptr<actors::durable_start> durable_start_;
+  std::atomic<std::uint64_t> alarm_ms_ = 0;
   std::atomic<caf::actor_id> adopted_as_ = 0;
   std::atomic<stop_reason> reason_ = stop_reason::none;
   std::atomic<bool> retires_ = false;

@@ -8,6 +8,7 @@
 
 #include <paxtor/error.hpp>
 
+#include "actors/singleton/once_relay.hpp"
 #include "actors/singleton/singleton_proxy.hpp"
 #include "libpaxtor/base/codec.hpp"
 #include "net/caf/remote_requests.hpp"
@@ -121,6 +122,16 @@ caf::strong_actor_ptr name_table::requests_to(const caf::strong_actor_ptr& host)
   return made;
 }
 
+caf::strong_actor_ptr name_table::relay() {
+  std::lock_guard guard{mutex_};
+  if (!relay_ && !closed_) {
+    caf::actor_config cfg;
+    relay_ = caf::make_actor<once_relay, caf::strong_actor_ptr>(sys_.next_actor_id(), sys_.node(),
+                                                                &sys_, cfg);
+  }
+  return relay_;
+}
+
 void name_table::link_ended(const caf::actor_control_block* host) {
   caf::strong_actor_ptr ended;
   bool leaves = false;
@@ -155,9 +166,11 @@ void name_table::close(const caf::error& why) {
   std::map<proxy_key, std::shared_ptr<proxy_state>> closing;
   std::vector<caf::strong_actor_ptr> handles;
   std::vector<const caf::actor_control_block*> links;
+  caf::strong_actor_ptr last_relay;
   {
     std::lock_guard guard{mutex_};
     closed_ = why;
+    last_relay.swap(relay_);
     for (const auto& [host, requests] : links_)
       links.push_back(host);
     closing.swap(proxies_);
@@ -171,13 +184,17 @@ void name_table::close(const caf::error& why) {
     link_ended(host);
   for (const auto& handle : handles)
     static_cast<singleton_proxy*>(handle->get())->cleanup(caf::error{why}, nullptr);
+  if (last_relay)
+    static_cast<once_relay*>(last_relay->get())->close();
 }
 
 void name_table::refuse_requests_of(const net::actor_set& callers) {
   std::vector<std::shared_ptr<proxy_state>> proxies;
   std::vector<caf::strong_actor_ptr> links;
+  caf::strong_actor_ptr used_relay;
   {
     std::lock_guard guard{mutex_};
+    used_relay = relay_;
     for (const auto& [key, proxy] : proxies_)
       proxies.push_back(proxy);
     for (const auto& [host, requests] : links_)
@@ -189,6 +206,8 @@ void name_table::refuse_requests_of(const net::actor_set& callers) {
     proxy->refuse_requests_of(callers, why);
   for (const auto& link : links)
     static_cast<net::remote_requests*>(link->get())->give_up_requests_of(callers);
+  if (used_relay)
+    static_cast<once_relay*>(used_relay->get())->refuse_requests_of(callers);
 }
 
 std::size_t name_table::size() const {

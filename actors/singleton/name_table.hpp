@@ -78,6 +78,9 @@ public:
   /// lasts; null for this node. `host`: that node's host actor.
   [[nodiscard]] caf::strong_actor_ptr requests_to(const caf::strong_actor_ptr& host);
 
+  /// The node's once_relay, made at the first call. Null after `close`.
+  [[nodiscard]] caf::strong_actor_ptr relay();
+
   void count_waited() { waited_.fetch_add(1, std::memory_order_relaxed); }
   /// Messages that had to wait for their singleton.
   [[nodiscard]] std::uint64_t waited() const { return waited_.load(std::memory_order_relaxed); }
@@ -109,6 +112,7 @@ private:
   std::map<proxy_key, std::shared_ptr<proxy_state>> proxies_;
   /// By the host actor's proxy, which lives as long as the link.
   std::map<const caf::actor_control_block*, caf::strong_actor_ptr> links_;
+  caf::strong_actor_ptr relay_;
   caf::error closed_;
   /// A mutex of its own: proxies tell the resolver while they hold theirs.
   mutable std::mutex resolver_mutex_;

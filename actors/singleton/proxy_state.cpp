@@ -11,6 +11,7 @@
 
 #include "actors/common/answers.hpp"
 #include "actors/singleton/name_table.hpp"
+#include "net/caf/atoms.hpp"
 #include "net/caf/content_bytes.hpp"
 #include "net/caf/remote_requests.hpp"
 #include "net/caf/types.hpp"
@@ -74,6 +75,8 @@ bool proxy_state::pass_waiting(caf::actor_control_block* to, caf::mailbox_elemen
 }
 
 void proxy_state::wait_or_refuse(caf::mailbox_element_ptr what, net::executor* context) {
+  if (what->content().match_elements<net::forget_key_atom, std::string>())
+    return;
   // Not under the mutex: this runs the user's `inspect`.
   const auto bytes = waiting_message_bytes + net::content_bytes(*what);
   caf::error why;

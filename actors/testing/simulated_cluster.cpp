@@ -118,6 +118,7 @@ void simulated_cluster::start(const std::vector<simulated_node*>& targets) {
     if (target->needs_end())
       end(*target, simulated_node::ending::stop);
   simulated_process process;
+  process.clock = clock_;
   process.proofs = unsettled_proofs();
   process.proof_settled = [proofs = proofs_](node_id ended) {
     const std::lock_guard guard{proofs->mutex};
@@ -265,6 +266,31 @@ test_node& simulated_cluster::leader() {
     if (voter.leads)
       return node(voter.node);
   throw failure{"the leader has just been removed from the voters: ask again"};
+}
+
+wall_time simulated_cluster::now() const {
+  return wall_time{std::chrono::milliseconds{clock_->now_ms()}};
+}
+
+void simulated_cluster::advance_time(std::chrono::milliseconds by) {
+  constexpr wall_time latest = std::chrono::sys_days{std::chrono::year{2200} / 1 / 1};
+  if (by.count() < 0 || by > latest - now())
+    throw failure{"the time of a test cluster can only move forward, and up to the year 2200"};
+  clock_->advance(static_cast<std::uint64_t>(by.count()));
+  for (const auto& each : members_)
+    if (each.node->running())
+      each.node->on_time_moved();
+}
+
+void simulated_cluster::wait_for_alarms() {
+  const auto due = now();
+  wait_until("all due alarms have run (each needs a host, and a handler that does not throw)", [&] {
+    const auto counts =
+      ask<cluster_counts>("wait for alarms", [&](const cluster& api, const auto& self) {
+        return api.counts(self, {.deadline = timeout()});
+      });
+    return !counts.next_alarm || *counts.next_alarm > due;
+  });
 }
 
 void simulated_cluster::wait_until(const std::string& description,

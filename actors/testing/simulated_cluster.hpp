@@ -35,6 +35,9 @@ public:
 
   [[nodiscard]] testing::test_node* find_host(const key& singleton);
   [[nodiscard]] testing::test_node& leader();
+  [[nodiscard]] wall_time now() const;
+  void advance_time(std::chrono::milliseconds by);
+  void wait_for_alarms();
   void wait_until(const std::string& description, const std::function<bool()>& condition) const;
 
 private:
@@ -72,6 +75,7 @@ private:
   /// As last seen: a test may change the voters through `admin`.
   std::vector<std::string> voter_names_;
   std::shared_ptr<open_proofs> proofs_ = std::make_shared<open_proofs>();
+  std::shared_ptr<time_of_day> clock_ = std::make_shared<time_of_day>();
   std::vector<member> members_;
 };
 

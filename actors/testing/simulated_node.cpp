@@ -131,6 +131,10 @@ void simulated_node::report_proof(const registry::certify_end& proof) const {
     caf::anon_send(agent, proof);
 }
 
+void simulated_node::on_time_moved() const {
+  current().joined->on_time_moved();
+}
+
 node_options simulated_node::configure(caf::actor_system_config& config) const {
   load(config);
   // CAF's default is a thread for each core, in each node.

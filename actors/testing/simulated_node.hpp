@@ -45,9 +45,10 @@ public:
   [[nodiscard]] cluster& api() const;
   void kill_at_end(const caf::strong_actor_ptr& actor);
   void report_proof(const registry::certify_end& proof) const;
+  void on_time_moved() const;
 
-  /// Begins a run: makes its config and actor system. `process` needs only its proofs and
-  /// `proof_settled`. REQUIRES: not needs_end().
+  /// Begins a run: makes its config and actor system. `process` needs only its proofs,
+  /// `proof_settled` and clock. REQUIRES: not needs_end().
   void prepare(simulated_process process);
   /// Joins with the prepared run.
   void join();

@@ -98,6 +98,16 @@ test_node& test_cluster::leader() const {
   return impl_->leader();
 }
 
+wall_time test_cluster::now() const {
+  return impl_->now();
+}
+
+void test_cluster::advance_time(std::chrono::milliseconds by, bool wait_for_alarms) {
+  impl_->advance_time(by);
+  if (wait_for_alarms)
+    impl_->wait_for_alarms();
+}
+
 void test_cluster::wait_until(const std::string& description,
                               const std::function<bool()>& condition) const {
   impl_->wait_until(description, condition);

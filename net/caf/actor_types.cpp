@@ -43,6 +43,25 @@ bool has_actor_type(const caf::actor_system& sys, const std::string& type) {
   return all_of(sys).count(type) != 0;
 }
 
+void add_factory(
+  caf::actor_system_config& cfg, const std::string& type,
+  std::function<caf::strong_actor_ptr(caf::actor_system&, caf::actor_config&, caf::message&)>
+    make) {
+  auto factory = [make = std::move(make)](caf::actor_system& sys, caf::actor_config& config,
+                                          caf::message& args) -> caf::actor_factory_result {
+    const auto made = make(sys, config, args);
+    return {made, made ? made->get()->message_types() : std::set<std::string>{}};
+  };
+#if CAF_VERSION_MAJOR < 1
+  cfg.add_actor_factory(type, [factory](caf::actor_config& config, caf::message& args) {
+    return factory(config.host->system(), config, args);
+  });
+#else
+  cfg.add_actor_factory(type, std::move(factory));
+#endif
+  detail::note_type(cfg, type);
+}
+
 caf::strong_actor_ptr make_by_name(caf::actor_system& sys, const std::string& type,
                                    caf::message& args, executor* unit,
                                    std::set<std::string>& interface) {

@@ -3,6 +3,7 @@
 /// \file
 /// The actor types that a program can start by name.
 
+#include <functional>
 #include <set>
 #include <string>
 #include <vector>
@@ -18,6 +19,11 @@ namespace paxtor::net {
 
 [[nodiscard]] std::vector<std::string> actor_types(const caf::actor_system& sys);
 [[nodiscard]] bool has_actor_type(const caf::actor_system& sys, const std::string& type);
+
+/// Registers an actor type. `make` returns null if the type does not take the arguments.
+void add_factory(
+  caf::actor_system_config& cfg, const std::string& type,
+  std::function<caf::strong_actor_ptr(caf::actor_system&, caf::actor_config&, caf::message&)> make);
 
 /// Null: it does not take these arguments. `interface` is empty if any message may be sent to it.
 /// Throws what its constructor throws.

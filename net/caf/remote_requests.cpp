@@ -14,6 +14,7 @@
 #include <paxtor/error.hpp>
 
 #include "libpaxtor/base/canary.hpp"
+#include "net/caf/atoms.hpp"
 #include "net/caf/broker.hpp"
 #include "net/caf/open_request.hpp"
 #include "net/caf/version.hpp"
@@ -64,7 +65,9 @@ bool remote_requests::pass_on(caf::mailbox_element_ptr& what, caf::actor_control
     std::lock_guard guard{mutex_};
     if (ended_)
       return false;
-    if (!what->mid.is_request() || !what->sender) {
+    if (what->content().match_elements<forget_key_atom, std::string>()) {
+      // Its loss does not count.
+    } else if (!what->mid.is_request() || !what->sender) {
       ++sent_;
       if (!std::exchange(asking_, true))
         ask_host();

@@ -70,6 +70,15 @@ inline constexpr std::uint32_t caf_version =
 #endif
 }
 
+/// Moves the message out of an element.
+[[nodiscard]] inline caf::message take_content(caf::mailbox_element& element) {
+#if CAF_VERSION_MAJOR < 1
+  return element.move_content_to_message();
+#else
+  return std::move(element.payload);
+#endif
+}
+
 /// Actors by their identity. It keeps none of them alive.
 using actor_set = std::set<const caf::actor_control_block*>;
 

@@ -12,10 +12,10 @@ from collections.abc import Callable, Iterator
 from functools import cache
 from pathlib import Path
 
-PUBLIC_HEADERS = ("admin", "cluster", "config", "document", "error", "grant", "key", "node_options", "options",
-                  "reports", "singleton_context")
+PUBLIC_HEADERS = ("admin", "cluster", "config", "document", "durable", "error", "grant", "key", "node_options", "once",
+                  "options", "reports", "singleton_context")
 # Functions that only CAF and nlohmann-json call.
-HOOKS = {"fields", "inspect", "to_json", "from_string", "from_integer"}
+HOOKS = {"fields", "inspect", "to_json", "from_string", "from_integer", "message_types", "on_exit"}
 UNITS = {"": 1, "bytes": 1, "s": 1, "ms": 1, "KiB": 2**10, "MiB": 2**20, "GiB": 2**30}
 
 
@@ -64,9 +64,9 @@ def declarations(code: str) -> Iterator[tuple[str, str]]:
 
 def public_api(code: str, scope: str = "") -> Iterator[tuple[str, str, bool]]:
     """Yields (class or "", name, whether it is a function) for all that is public and not deprecated."""
-    for declaration, body in declarations(code.split("private:")[0] if scope else code):
-        head = re.sub(r"template <.*?> |\[\[nodiscard\]\] |public: ", "", declaration)
-        if re.search(r"\[\[deprecated|\boperator\b|^(friend|using|concept|enum|static_assert)\b", head):
+    for declaration, body in declarations(re.split("private:|protected:", code)[0] if scope else code):
+        head = re.sub(r"template <.*?> |\[\[nodiscard\]\] |public: |(?<=std::function)<.*>", "", declaration)
+        if re.search(r"\[\[deprecated|\boperator\b|= delete$|^(friend|using|concept|enum|static_assert)\b", head):
             continue
         if head.startswith("namespace"):
             if head == "namespace paxtor":
@@ -158,7 +158,7 @@ def check_http(page: str, root: Path, _: Path) -> Iterator[str]:
 @cache
 def constants(root: Path) -> list[tuple[str, str, int]]:
     """Returns (file, name, value) of each constant that is a number, or a number shifted left."""
-    pattern = r"constexpr [\w:]+ (\w+)(?: = |\{)(?:[\w:]+\{)?([\d']+)\}?(?: << (\d+))?;"
+    pattern = r"constexpr [\w:]+ (\w+)(?: = |\{)(?:[\w:]+\{)?([\d']+)\}?(?: << (\d+)U?)?;"
     return [(str(path), name, int(number.replace("'", "")) << int(shift or 0))
             for folder in ("libpaxtor", "net", "actors", "tools") for path in (root / folder).rglob("*.?pp")
             for name, number, shift in re.findall(pattern, read(path))]

@@ -3,6 +3,7 @@
 /// \file
 /// The cluster as one node sees it.
 
+#include <algorithm>
 #include <chrono>
 #include <cstdint>
 #include <memory>
@@ -27,6 +28,7 @@
 #include <paxtor/error.hpp>
 #include <paxtor/grant.hpp>
 #include <paxtor/key.hpp>
+#include <paxtor/once.hpp>
 #include <paxtor/options.hpp>
 #include <paxtor/reports.hpp>
 
@@ -116,6 +118,24 @@ public:
                   "name<H>: H is caf::actor or a caf::typed_actor");
     return caf::actor_cast<Handle>(
       named(k, type, std::move(args), options, interface_of<Handle>()));
+  }
+
+  /// Sends `(once, args...)` with a new idempotency key to a durable singleton's handle.
+  /// It sends the request again through any fail-over until `timeout`, and the request counts once.
+  /// One that is sent again may be overtaken by later ones. The singleton's `current_sender` is
+  /// not `self`.
+  /// ERRORS: those of `name` and of the handler. After outcome_unknown or CAF's request_timeout,
+  /// the request may have been carried out, or may still be, but at most once.
+  template <class Self, class Handle, class... Args>
+  auto request_once(Self&& self, const Handle& singleton, std::chrono::milliseconds timeout,
+                    Args&&... args) const {
+    auto* asker = detail::self_pointer(self);
+    timeout = std::clamp<std::chrono::milliseconds>(timeout, std::chrono::milliseconds{1},
+                                                    std::chrono::years{1});
+    auto [relay, key] =
+      relay_to(asker->home_system(), caf::actor_cast<caf::strong_actor_ptr>(singleton), timeout);
+    return detail::request_within(asker, caf::actor_cast<Handle>(std::move(relay)), timeout,
+                                  std::move(key), std::forward<Args>(args)...);
   }
 
   /// Where the singleton lives; starts it if needed. Answers `whereabouts`.
@@ -263,6 +283,10 @@ private:
   [[nodiscard]] caf::actor_system* system() const;
   /// Answers not_joined to `asking` if there is no node, or none any more.
   [[nodiscard]] caf::actor agent(caf::actor_system& asking) const;
+  /// An actor that takes one request with this key, and passes it on to `singleton`.
+  [[nodiscard]] std::pair<caf::strong_actor_ptr, once>
+  relay_to(caf::actor_system& asking, caf::strong_actor_ptr singleton,
+           std::chrono::milliseconds timeout) const;
   [[nodiscard]] caf::strong_actor_ptr named(const key& k, const std::string& type,
                                             caf::message args, const name_options& options,
                                             std::set<std::string> interface) const;

@@ -2,7 +2,8 @@
 
 /// \file
 /// Paxtor: cluster-wide locks and cluster-wide singleton actors for CAF. Beside it there is
-/// <paxtor/admin.hpp> for what operators do.
+/// <paxtor/durable.hpp> for singletons that keep their state, and <paxtor/admin.hpp> for what
+/// operators do.
 ///
 /// Define PAXTOR_NO_JSON_INCLUDE to compile faster: the headers then only declare nlohmann::json
 /// and `document`. Include <paxtor/document.hpp> in the files that use them.

@@ -95,19 +95,20 @@ public:
   [[nodiscard]] caf::expected<Answer> request(const Handle& receiver, Args&&... args) const {
     require_own(caf::actor_cast<caf::strong_actor_ptr>(receiver));
     const caf::scoped_actor self{system()};
-    caf::expected<Answer> result{caf::make_error(caf::sec::request_timeout)};
-    const auto on_error = [&result](caf::error& error) { result = std::move(error); };
 #ifdef CAF_VERSION_MAJOR
-    auto response = self->mail(std::forward<Args>(args)...).request(receiver, timeout());
+    return receive<Answer>(self->mail(std::forward<Args>(args)...).request(receiver, timeout()));
 #else
-    auto response = self->request(receiver, timeout(), std::forward<Args>(args)...);
+    return receive<Answer>(self->request(receiver, timeout(), std::forward<Args>(args)...));
 #endif
-    if constexpr (std::is_void_v<Answer>)
-      std::move(response).receive([&result] { result = caf::expected<void>{}; }, on_error);
-    else
-      std::move(response).receive([&result](Answer& answer) { result = std::move(answer); },
-                                  on_error);
-    return result;
+  }
+
+  /// The same through `cluster::request_once`.
+  template <class Answer, class Handle, class... Args>
+  [[nodiscard]] caf::expected<Answer> request_once(const Handle& receiver, Args&&... args) const {
+    require_own(caf::actor_cast<caf::strong_actor_ptr>(receiver));
+    const caf::scoped_actor self{system()};
+    return receive<Answer>(
+      cluster().request_once(self, receiver, timeout(), std::forward<Args>(args)...));
   }
 
   /// Ends the node as `kill -9` ends a process with a guardian. Its links close without a word,
@@ -138,6 +139,19 @@ private:
 
   test_node(actors::simulated_cluster& owner, actors::simulated_node& node)
       : owner_(owner), node_(node) {}
+
+  template <class Answer, class Response>
+  [[nodiscard]] static caf::expected<Answer> receive(Response&& response) {
+    caf::expected<Answer> result{caf::make_error(caf::sec::request_timeout)};
+    const auto on_error = [&result](caf::error& error) { result = std::move(error); };
+    if constexpr (std::is_void_v<Answer>)
+      std::forward<Response>(response).receive([&result] { result = caf::expected<void>{}; },
+                                               on_error);
+    else
+      std::forward<Response>(response).receive(
+        [&result](Answer& answer) { result = std::move(answer); }, on_error);
+    return result;
+  }
 
   [[nodiscard]] std::chrono::milliseconds timeout() const;
   void require_own(const caf::strong_actor_ptr& actor) const;
@@ -175,6 +189,13 @@ public:
   [[nodiscard]] test_node* find_host(const key& singleton) const;
   /// Waits until a voter leads, and returns it.
   [[nodiscard]] test_node& leader() const;
+
+  /// The time of day of all nodes, as `durable<T>::now` tells it.
+  [[nodiscard]] wall_time now() const;
+  /// Moves that time forward, for alarms and idempotency keys. Leases, idle timeouts and CAF's
+  /// timers do not notice. With `wait_for_alarms`, it returns when all alarms that are due by then
+  /// have run and their changes are saved, and throws if one is still due at the timeout.
+  void advance_time(std::chrono::milliseconds by, bool wait_for_alarms = true);
 
   /// Calls `condition` until it is true. At the timeout it throws, with `description` and the state
   /// of each node in the text.

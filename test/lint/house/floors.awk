@@ -21,7 +21,7 @@ BEGIN {
   # above base is data.
   data = " paxos/bounds paxos/config paxos/messages paxos/output paxos/visit session/wire/frame " \
          "session/wire/lease_options session/join/join_messages session/voter/voter_news " \
-         "registry/commands registry/effects registry/level registry/reports "
+         "registry/cell registry/commands registry/effects registry/level registry/reports "
   drives["acceptor_actor"] = " paxos/acceptor "
   drives["proposer_actor"] = " session/voter/leader_side "
   drives["learner_actor"] = " session/voter/applier "
@@ -32,6 +32,8 @@ BEGIN {
   drives["agent_actor"] = drives["answers"] = drives["call"] = " session/client/agent "
   drives["host_links"] = drives["proxy_state"] = " session/singleton/name_resolver "
   drives["host_actor"] = " session/singleton/host "
+  drives["durable_core"] = " session/singleton/durable_instance "
+  drives["save_messages"] = " session/singleton/host_output session/singleton/save_queue "
 
   may["values"] = " values "
 

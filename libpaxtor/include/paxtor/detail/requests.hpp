@@ -91,6 +91,13 @@ auto request(caf::scheduled_actor* self, const caf::actor& receiver, Request mes
   return caf::event_based_mail(caf::dynamically_typed{}, self, std::move(message))
     .request(receiver, caf::infinite);
 }
+
+template <class Handle, class... Args>
+auto request_within(caf::scheduled_actor* self, const Handle& receiver,
+                    std::chrono::milliseconds timeout, Args&&... args) {
+  return caf::event_based_mail(caf::dynamically_typed{}, self, std::forward<Args>(args)...)
+    .request(receiver, timeout);
+}
 #endif
 
 template <class Other>
@@ -135,6 +142,12 @@ using run_atom = detail::atom<"pxRun">;
 template <class Self, class Request>
 auto request(Self* self, const caf::actor& receiver, Request message) {
   return self->request(receiver, caf::infinite, std::move(message));
+}
+
+template <class Self, class Handle, class... Args>
+auto request_within(Self* self, const Handle& receiver, std::chrono::milliseconds timeout,
+                    Args&&... args) {
+  return self->request(receiver, timeout, std::forward<Args>(args)...);
 }
 
 /// Compares equal to caf::exit_reason::unhandled_exception (CAF 1.x: sec::runtime_error); `what` is

@@ -1,0 +1,451 @@
+#include "actors/singleton/durable_core.hpp"
+
+#include <algorithm>
+#include <chrono>
+#include <exception>
+#include <utility>
+
+#include <caf/actor_cast.hpp>
+#include <caf/send.hpp>
+#include <caf/system_messages.hpp>
+
+#include <paxtor/error.hpp>
+
+#include "libpaxtor/base/cbor.hpp"
+#include "net/caf/arguments.hpp"
+#include "net/caf/atoms.hpp"
+#include "net/caf/user_content.hpp"
+
+namespace paxtor::detail {
+
+namespace {
+
+/// An instance to itself.
+using settle_atom = atom<"pxSettle">;
+/// An instance to itself: (alarm_timer_atom, the timer's number).
+using alarm_timer_atom = atom<"pxAlarm">;
+
+/// Timers do not follow a wall clock that is set, and each keeps its actor's memory alive.
+constexpr std::uint64_t longest_timer_ms = 30'000;
+
+/// REQUIRES: an exception is being handled.
+std::string text_of_exception() {
+  try {
+    throw;
+  } catch (const std::exception& error) {
+    return error.what();
+  } catch (...) {
+    return "an exception that is not a std::exception";
+  }
+}
+
+caf::message error_reply(errc code, std::string text) {
+  return caf::make_message(make_error(code, std::move(text)));
+}
+
+} // namespace
+
+durable_core::durable_core(durable_actor& self, durable_setup setup,
+                           std::shared_ptr<instance_state> instance,
+                           const actors::durable_start& start)
+    : self_(&self),
+      setup_(std::move(setup)),
+      instance_(std::move(instance)),
+      context_(singleton_context::of(self_)),
+      agent_(caf::actor_cast<caf::actor>(start.agent)),
+      clock_(start.clock),
+      log_(start.node),
+      rules_(term::from_canonical(instance_->key()), token{instance_->token()}, start.state,
+             {.schema = setup_.options->schema,
+              .remember_ms = static_cast<std::uint64_t>(setup_.options->remember.count())}) {
+  instance_->set_alarm_ms(rules_.alarm_ms());
+}
+
+// -- start and end --------------------------------------------------------------------------------
+
+void durable_core::load_value() {
+  if (rules_.value().empty())
+    return;
+  const auto& options = *setup_.options;
+  const auto unreadable = [&](const std::string& why) {
+    return actors::unreadable_state{
+      "its saved state (schema " + std::to_string(rules_.schema())
+      + ") cannot be read by this program (schema " + std::to_string(options.schema) + "): " + why
+      + "; the state is kept: correct the program or its upgrade function, or repair the state "
+        "with 'paxtor state'"};
+  };
+  if (rules_.schema() > options.schema)
+    throw unreadable("it is newer");
+  const auto decoded = decode_cbor(rules_.value().view());
+  if (!decoded)
+    throw unreadable(decoded.why());
+  try {
+    auto value = *decoded;
+    if (rules_.schema() < options.schema && options.upgrade)
+      options.upgrade(value, rules_.schema());
+    self_->state_from_json(value);
+    const auto known = self_->state_to_json();
+    if (value.is_object() && known.is_object())
+      for (auto& [field, content] : value.get_ref<nlohmann::json::object_t&>())
+        if (!known.contains(field))
+          unknown_fields_.emplace(field, std::move(content));
+  } catch (...) {
+    throw unreadable(text_of_exception());
+  }
+}
+
+caf::behavior durable_core::own_handlers() {
+  return {
+    [this](settle_atom) {
+      settles_soon_ = false;
+      settle();
+    },
+    [this](const session::save_result& outcome) { on_save_result(outcome); },
+    [this](net::forget_key_atom, const std::string& key) { rules_.forget(key); },
+    [this](alarm_timer_atom, std::uint64_t number) {
+      if (number != timer_number_)
+        return;
+      timer_ms_ = 0;
+      settle();
+    },
+    [this](actors::time_moved_atom) {
+      timer_ms_ = 0;
+      settle();
+    },
+  };
+}
+
+caf::behavior durable_core::make_behavior() {
+  // As CAF's own two, but they wait for the last save.
+  self_->set_error_handler([this](caf::error& error) { quit(std::move(error)); });
+  self_->set_exit_handler([this](caf::exit_msg& exit) {
+    if (exit.reason)
+      quit(std::move(exit.reason));
+  });
+  self_->scheduled_actor::set_default_handler(
+    [this](caf::scheduled_actor* self, auto& message) -> net::default_answer {
+      const auto& content = self->current_mailbox_element()->content();
+      if (!content.template match_elements<settle_atom>()
+          && !content.template match_elements<session::save_result>())
+        return caf::print_and_drop(self, message);
+      on_refused(errc::outcome_unknown, "a durable actor must not call `become`");
+      return caf::make_message();
+    });
+  settle_soon(); // An alarm that is overdue runs before the first message.
+  auto handlers = std::exchange(setup_.make_behavior, nullptr)(self_);
+  return net::intercept(handlers,
+                        [this, handlers, own = own_handlers()](net::handler_call& call) mutable {
+                          if (!call.invoke(own))
+                            on_message(call, handlers);
+                        });
+}
+
+void durable_core::quit(caf::error reason) {
+  if (rules_.closing())
+    return;
+  exit_reason_ = std::move(reason);
+  rules_.close();
+  settle_soon();
+}
+
+void durable_core::on_exit() {
+  break_promises(make_error(errc::outcome_unknown,
+                            "the singleton ended before it knew that its state was saved: check "
+                            "before you resend the request, or use an idempotency key"));
+  // These may hold handles.
+  actions_.clear();
+  alarm_handler_ = nullptr;
+  setup_.make_behavior = nullptr;
+  agent_ = nullptr;
+}
+
+void durable_core::break_promises(const caf::error& why) {
+  for (const auto id : rules_.abandon())
+    if (auto& promise = held_.at(id).promise; promise.pending())
+      net::break_promise(promise, why);
+  held_.clear();
+}
+
+// -- what handlers call ---------------------------------------------------------------------------
+
+void durable_core::note_edit() {
+  erased_ = false;
+  rules_.on_edit();
+  settle_soon();
+}
+
+void durable_core::erase() {
+  self_->reset_state();
+  note_edit();
+  erased_ = true;
+  unknown_fields_.clear();
+  set_alarm(0);
+}
+
+void durable_core::after_save(std::function<void()> action) {
+  if (!action)
+    return;
+  actions_.push_back(std::move(action));
+  settle_soon();
+}
+
+void durable_core::on_alarm(std::function<void(wall_time)> handler) {
+  alarm_handler_ =
+    handler ? std::make_shared<std::function<void(wall_time)>>(std::move(handler)) : nullptr;
+}
+
+void durable_core::set_alarm(std::uint64_t due_ms) {
+  rules_.set_alarm(due_ms);
+  settle_soon();
+}
+
+// -- messages -------------------------------------------------------------------------------------
+
+void durable_core::on_message(net::handler_call& call, caf::behavior& handlers) {
+  if (rules_.closing()) {
+    call.outcome = net::handler_call::status::handled;
+    if (self_->current_mailbox_element()->mid.is_request())
+      call.reply = error_reply(errc::not_delivered, "the singleton was ending: resend the request");
+    return;
+  }
+  if (call.message.empty() || !call.message.match_element<once>(0)) {
+    if (call.invoke(handlers))
+      admit_reply(call);
+    return;
+  }
+  // A copy: the handler may move it out of the message.
+  const auto key = call.message.get_as<once>(0);
+  const auto now = now_ms();
+  const bool had_sender = self_->current_sender() != nullptr;
+  if (!check_key(call, key, now) || !call.invoke(handlers))
+    return;
+  // A handler that makes a promise takes the sender, whatever it returns.
+  if (had_sender && !self_->current_sender())
+    call.reply.reset();
+  rules_.record(now, key.key, key.expires_ms, packed(call.reply));
+  settle_soon();
+  admit_reply(call);
+}
+
+bool durable_core::check_key(net::handler_call& call, const once& key, std::uint64_t now) {
+  using status = session::durable_instance::key_status;
+  const auto found = rules_.check_key(now, key.key, key.expires_ms);
+  if (found == status::fresh)
+    return true;
+  call.outcome = net::handler_call::status::handled;
+  if (found == status::repeated)
+    call.reply = unpacked(rules_.reply_of(key.key));
+  else if (found == status::no_room)
+    call.reply = error_reply(errc::overloaded,
+                             "the singleton has no room for another idempotency key: try again "
+                             "later, shorten durable_options::remember, or use more singletons");
+  else if (found == status::expired)
+    call.reply = error_reply(errc::timed_out, "the request had expired by the clock of the "
+                                              "singleton's host: check the nodes' clocks");
+  else
+    call.reply =
+      error_reply(errc::invalid, "an idempotency key must have 1 to "
+                                   + std::to_string(session::max_idempotency_key_bytes) + " bytes");
+  const bool is_request = self_->current_mailbox_element()->mid.is_request();
+  if (!is_request && found != status::repeated)
+    log_.warn("a durable singleton dropped a message",
+              {{"name", instance_->key()}, {"why", describe(call.reply->get_as<caf::error>(0))}});
+  // An error would end the sender of a message that is no request.
+  if (!is_request && call.reply->match_elements<caf::error>())
+    call.reply.reset();
+  if (found != status::repeated)
+    admit_reply(call);
+  else if (const session::reply_id id{++last_reply_};
+           has_receiver(call) && !rules_.admit_repeat(id, key.key))
+    hold_reply(id, call);
+  return false;
+}
+
+std::optional<blob> durable_core::packed(const std::optional<caf::message>& reply) const {
+  blob bytes;
+  if (!reply || !net::unknown_type(self_->system(), *reply).empty()
+      || net::pack_arguments(self_->system(), *reply, bytes))
+    return std::nullopt;
+  return bytes;
+}
+
+caf::message durable_core::unpacked(const std::optional<blob>& reply) const {
+  caf::message values;
+  if (reply && !net::unpack_arguments(self_->system(), *reply, values))
+    return values;
+  return error_reply(errc::outcome_unknown,
+                     "a request with this idempotency key has been handled, but its reply could "
+                     "not be kept: read the singleton's state");
+}
+
+bool durable_core::has_receiver(const net::handler_call& call) const {
+  const auto& element = *self_->current_mailbox_element();
+  return call.reply && element.sender && (element.mid.is_request() || !call.reply->empty());
+}
+
+void durable_core::admit_reply(net::handler_call& call) {
+  if (!actions_.empty())
+    admit_actions();
+  const session::reply_id id{++last_reply_};
+  if (has_receiver(call) && !rules_.admit(id, context_.valid()))
+    hold_reply(id, call);
+}
+
+void durable_core::hold_reply(session::reply_id id, net::handler_call& call) {
+  if (call.reply)
+    held_.emplace_hint(held_.end(), id,
+                       held{self_->make_response_promise(), std::move(*call.reply)});
+  call.reply.reset();
+  if (rules_.wants_save())
+    settle_soon();
+}
+
+void durable_core::admit_actions() {
+  for (auto& action : std::exchange(actions_, {})) {
+    const session::reply_id id{++last_reply_};
+    if (rules_.admit(id, context_.valid()))
+      action();
+    else
+      held_.emplace_hint(held_.end(), id, held{.action = std::move(action)});
+  }
+}
+
+// -- between handlers -----------------------------------------------------------------------------
+
+void durable_core::settle_soon() {
+  if (!std::exchange(settles_soon_, true))
+    self_->enqueue(
+      net::make_element(nullptr, caf::make_message_id(), caf::make_message(settle_atom::value)),
+      self_->context());
+}
+
+void durable_core::settle() {
+  admit_actions();
+  const auto now = now_ms();
+  rules_.tick(now);
+  run_alarm(now);
+  instance_->set_alarm_ms(rules_.alarm_ms());
+  set_timer(now);
+  if (rules_.wants_save())
+    save(now);
+  else if (rules_.may_exit() && actions_.empty())
+    self_->scheduled_actor::quit(exit_reason_);
+}
+
+void durable_core::run_alarm(std::uint64_t now) {
+  const auto due = rules_.take_due_alarm(now);
+  if (!due)
+    return;
+  const auto handler = alarm_handler_;
+  if (!handler) {
+    log_.warn("a durable singleton's alarm was due, but it has no handler: call on_alarm",
+              {{"name", instance_->key()}});
+    rules_.on_alarm_done();
+    return;
+  }
+  const auto state_before = self_->state_to_json();
+  auto unknown_before = unknown_fields_;
+  const bool had_no_value = erased_ || (!rules_.edited() && rules_.value().empty());
+  const auto actions_before = actions_.size();
+  try {
+    (*handler)(wall_time{std::chrono::milliseconds{*due}});
+  } catch (...) {
+    log_.warn("a durable singleton's alarm handler threw: its changes are undone, and it will run "
+              "again",
+              {{"name", instance_->key()}, {"why", text_of_exception()}});
+    self_->state_from_json(state_before);
+    unknown_fields_ = std::move(unknown_before);
+    erased_ = had_no_value;
+    actions_.resize(actions_before);
+    rules_.on_alarm_failed(now, *due);
+    return;
+  }
+  rules_.on_alarm_done();
+  admit_actions();
+}
+
+void durable_core::set_timer(std::uint64_t now) {
+  const auto wake = rules_.next_wake_ms();
+  if (wake == 0)
+    return;
+  if (wake <= now) {
+    settle_soon();
+    return;
+  }
+  const auto at = std::min(wake, now + longest_timer_ms);
+  if (timer_ms_ != 0 && timer_ms_ <= at)
+    return;
+  timer_ms_ = at;
+  self_->delayed_send(self_, std::chrono::milliseconds{at - now}, alarm_timer_atom::value,
+                      ++timer_number_);
+}
+
+// -- saves ----------------------------------------------------------------------------------------
+
+result<blob> durable_core::encode_value() const {
+  if (!rules_.edited() || erased_)
+    return blob{};
+  try {
+    auto value = self_->state_to_json();
+    if (value.is_object())
+      value.get_ref<nlohmann::json::object_t&>().insert(unknown_fields_.begin(),
+                                                        unknown_fields_.end());
+    const auto bytes = encode_cbor(value);
+    if (!bytes)
+      return problem{bytes.why()};
+    return blob{*bytes};
+  } catch (...) {
+    return problem{"to_json threw: " + text_of_exception()};
+  }
+}
+
+void durable_core::save(std::uint64_t now) {
+  const auto value = encode_value();
+  if (!value) {
+    on_refused(errc::invalid, value.why());
+    return;
+  }
+  if (const auto command = rules_.take_save(now, *value); !command)
+    on_refused(errc::invalid, command.why());
+  else if (agent_) // Without an agent the node has ended, and its host kills this instance.
+    caf::anon_send(agent_, actors::save_request{self_->address(), *command});
+}
+
+void durable_core::on_save_result(const session::save_result& outcome) {
+  if (outcome.code != errc::none) {
+    on_refused(outcome.code, outcome.detail);
+    return;
+  }
+  // All replies leave even if an action throws.
+  std::exception_ptr thrown;
+  for (const auto id : rules_.on_saved(outcome.version)) {
+    auto released = std::move(held_.extract(id).mapped());
+    try {
+      if (released.action)
+        released.action();
+      else
+        released.promise.deliver(std::move(released.reply));
+    } catch (...) {
+      thrown = std::current_exception();
+    }
+  }
+  if (thrown)
+    std::rethrow_exception(thrown);
+  settle();
+}
+
+void durable_core::on_refused(errc code, const std::string& why) {
+  const auto told = session::durable_instance::code_for_callers(code);
+  const auto error =
+    make_error(told, (told == errc::outcome_unknown
+                        ? "the singleton ended before it knew that its state was saved: "
+                        : "the singleton's state was not saved, and nothing has changed: ")
+                       + why);
+  if (told != errc::outcome_unknown)
+    log_.warn("a durable singleton ends because its state cannot be saved",
+              {{"name", instance_->key()}, {"why", why}});
+  break_promises(error);
+  self_->scheduled_actor::quit(error);
+}
+
+} // namespace paxtor::detail

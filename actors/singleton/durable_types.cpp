@@ -1,0 +1,66 @@
+#include "actors/singleton/durable_types.hpp"
+
+#include <utility>
+
+#include <caf/actor_system.hpp>
+#include <caf/actor_system_config.hpp>
+#include <caf/config_value.hpp>
+#include <caf/settings.hpp>
+
+#include <paxtor/error.hpp>
+
+#include "libpaxtor/registry/cell.hpp"
+
+namespace paxtor::actors {
+
+namespace {
+
+/// Each type is a list in this group of the config: schema, remember_ms, and perhaps idle_ms.
+constexpr const char* durable_group = "paxtor-durable-types";
+
+} // namespace
+
+void note_durable_type(caf::actor_system_config& cfg, const std::string& name,
+                       const durable_type& type) {
+  caf::config_value::list numbers;
+  numbers.emplace_back(type.schema);
+  numbers.emplace_back(type.remember_ms);
+  if (type.idle_ms)
+    numbers.emplace_back(*type.idle_ms);
+  cfg.content[std::string{durable_group}].as_dictionary().insert_or_assign(
+    name, caf::config_value{std::move(numbers)});
+}
+
+std::map<std::string, durable_type> durable_types(const caf::actor_system& sys) {
+  std::map<std::string, durable_type> types;
+  const auto& groups = caf::content(sys.config());
+  const auto group = groups.find(std::string{durable_group});
+  if (group == groups.end())
+    return types;
+  for (const auto& [name, value] : caf::get<caf::config_value::dictionary>(group->second)) {
+    const auto& numbers = caf::get<caf::config_value::list>(value);
+    auto& type = types[name];
+    type.schema = caf::get<caf::config_value::integer>(numbers.at(0));
+    type.remember_ms = caf::get<caf::config_value::integer>(numbers.at(1));
+    if (numbers.size() > 2)
+      type.idle_ms = caf::get<caf::config_value::integer>(numbers[2]);
+  }
+  return types;
+}
+
+caf::error check_durable_types(const caf::actor_system& sys) {
+  for (const auto& [name, type] : durable_types(sys)) {
+    const auto refuse = [prefix = "durable type '" + name + "': "](const std::string& problem) {
+      return make_error(errc::invalid, prefix + problem);
+    };
+    if (type.schema < 1 || std::cmp_greater(type.schema, registry::max_schema))
+      return refuse("choose a schema from 1 to " + std::to_string(registry::max_schema));
+    if (type.remember_ms < 1)
+      return refuse("`remember` must be at least 1 ms");
+    if (type.idle_ms.value_or(1) < 1)
+      return refuse("`idle` must be at least 1 ms, or std::nullopt to keep its instances running");
+  }
+  return {};
+}
+
+} // namespace paxtor::actors

@@ -1,0 +1,31 @@
+#pragma once
+
+/// \file
+/// What a node must know of the types that `add_durable_type` has put into its config.
+
+#include <cstdint>
+#include <map>
+#include <optional>
+#include <string>
+
+#include <caf/error.hpp>
+#include <caf/fwd.hpp>
+
+namespace paxtor::actors {
+
+/// As the program has given them: `check_durable_types` says whether they are in range.
+struct durable_type {
+  std::int64_t schema = 1;
+  std::int64_t remember_ms = 1;
+  std::optional<std::int64_t> idle_ms{};
+};
+
+void note_durable_type(caf::actor_system_config& cfg, const std::string& name,
+                       const durable_type& type);
+
+[[nodiscard]] std::map<std::string, durable_type> durable_types(const caf::actor_system& sys);
+
+/// ERRORS: invalid, with the type and the option.
+[[nodiscard]] caf::error check_durable_types(const caf::actor_system& sys);
+
+} // namespace paxtor::actors

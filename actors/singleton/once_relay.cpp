@@ -1,0 +1,199 @@
+#include "actors/singleton/once_relay.hpp"
+
+#include <algorithm>
+#include <charconv>
+#include <random>
+#include <string_view>
+#include <utility>
+#include <vector>
+
+#include <caf/actor_system.hpp>
+#include <caf/event_based_actor.hpp>
+#include <caf/exit_reason.hpp>
+
+#include <paxtor/error.hpp>
+#include <paxtor/once.hpp>
+
+#include "libpaxtor/base/digest.hpp"
+#include "net/caf/atoms.hpp"
+#include "net/caf/open_request.hpp"
+#include "net/caf/version.hpp"
+
+namespace paxtor::actors {
+
+namespace {
+
+/// The relay to itself: (once_retry_atom, the number of a call).
+using once_retry_atom = detail::atom<"pxTryAgain">;
+
+constexpr std::chrono::milliseconds first_once_pause{1};
+constexpr std::chrono::milliseconds longest_once_pause{500};
+
+std::string random_key_prefix() {
+  std::random_device random;
+  std::string bytes(12, '\0');
+  for (auto& byte : bytes)
+    byte = static_cast<char>(random());
+  return to_hex(bytes) + "-";
+}
+
+/// A first try that finds no host is a mistake in the program, and its caller hears that at once.
+/// Later the same errors only mean that the fail-over is not done.
+bool is_worth_another_try(errc code, bool first_try) {
+  return code == errc::not_delivered || code == errc::outcome_unknown
+         || (!first_try
+             && (code == errc::no_host || code == errc::start_failed || code == errc::overloaded));
+}
+
+/// True if the singleton has looked for the key's receipt, so the reply also covers earlier tries.
+bool comes_from_singleton(errc code) {
+  return code == errc::none || code == errc::full || code == errc::invalid;
+}
+
+} // namespace
+
+once_relay::once_relay(caf::actor_config& cfg)
+    : net::passive_actor(cfg), prefix_(random_key_prefix()) {}
+
+std::string once_relay::expect(caf::strong_actor_ptr target, std::chrono::milliseconds timeout) {
+  const std::lock_guard guard{mutex_};
+  ++last_number_;
+  if (!closed_)
+    calls_.emplace_hint(calls_.end(), last_number_,
+                        call{std::move(target), clock::now() + timeout});
+  return prefix_ + std::to_string(last_number_);
+}
+
+void once_relay::take(caf::mailbox_element_ptr element, net::executor* context) {
+  if (element->mid.is_response())
+    on_reply(*element, context);
+  else if (element->mid.is_request() && element->sender)
+    on_request(*element, context);
+  else if (element->content().match_elements<once_retry_atom, std::uint64_t>())
+    send_try(element->content().get_as<std::uint64_t>(1), context);
+}
+
+void once_relay::on_request(caf::mailbox_element& element, net::executor* context) {
+  // A singleton sees this actor as its sender, and may send it anything.
+  std::uint64_t number = 0;
+  if (const auto& content = element.content(); !content.empty() && content.match_element<once>(0))
+    if (const std::string_view key = content.get_as<once>(0).key; key.starts_with(prefix_))
+      std::from_chars(key.data() + prefix_.size(), key.data() + key.size(), number);
+  std::unique_lock guard{mutex_};
+  const auto expected = calls_.find(number);
+  if (expected == calls_.end() || expected->second.caller) {
+    const bool closed = closed_;
+    guard.unlock();
+    net::refuse(element,
+                closed
+                  ? make_error(errc::not_joined, "this node has left the cluster")
+                  : make_error(errc::invalid, "the sender of a request_once is not its caller: "
+                                              "put the caller's handle into the message"),
+                context);
+    return;
+  }
+  expected->second.caller = std::move(element.sender);
+  expected->second.id = element.mid;
+  expected->second.request = net::take_content(element);
+  guard.unlock();
+  send_try(number, context);
+}
+
+void once_relay::send_try(std::uint64_t number, net::executor* context) {
+  std::unique_lock guard{mutex_};
+  const auto open = calls_.find(number);
+  if (open == calls_.end() || !open->second.caller)
+    return;
+  const auto target = open->second.target;
+  auto request = open->second.request;
+  guard.unlock();
+  target->enqueue(net::make_element(ctrl(), caf::make_message_id(number), std::move(request)),
+                  context);
+}
+
+void once_relay::on_reply(caf::mailbox_element& element, net::executor* context) {
+  auto reply = net::take_content(element);
+  const auto code =
+    reply.match_elements<caf::error>() ? code_of(reply.get_as<caf::error>(0)) : errc::none;
+  const auto number = element.mid.request_id().integer_value();
+  std::unique_lock guard{mutex_};
+  const auto found = calls_.find(number);
+  if (found == calls_.end() || !found->second.caller)
+    return;
+  auto& open = found->second;
+  const bool first_try = open.pause.count() == 0;
+  const auto pause = std::clamp(open.pause * 2, first_once_pause, longest_once_pause);
+  if (is_worth_another_try(code, first_try) && clock::now() + 2 * pause < open.deadline
+      && !net::has_ended(open.caller.get())) {
+    open.uncertain = open.uncertain || code == errc::outcome_unknown;
+    open.pause = pause;
+    guard.unlock();
+    retry_after(number, pause);
+    return;
+  }
+  const auto done = std::move(calls_.extract(found).mapped());
+  guard.unlock();
+  if (done.uncertain && !comes_from_singleton(code) && code != errc::outcome_unknown) {
+    give_up(done, "its last try failed (" + describe(reply.get_as<caf::error>(0)) + ")", context);
+    return;
+  }
+  // There is no other copy, so the singleton can forget the key.
+  if (first_try && code == errc::none)
+    done.target->enqueue(net::make_element(nullptr, caf::make_message_id(),
+                                           caf::make_message(net::forget_key_atom::value,
+                                                             done.request.get_as<once>(0).key)),
+                         context);
+  done.caller->enqueue(
+    net::make_element(std::move(element.sender), done.id.response_id(), std::move(reply)), context);
+}
+
+void once_relay::retry_after(std::uint64_t number, std::chrono::milliseconds pause) {
+  // This may be the thread of CAF's clock, which cannot set a timer.
+  home_system().spawn<caf::hidden>(
+    [relay = caf::strong_actor_ptr{ctrl()}, number, pause](caf::event_based_actor* self) {
+      auto& timer = self->system().clock();
+      timer.schedule_message(timer.now() + pause, relay,
+                             net::make_element(nullptr, caf::make_message_id(),
+                                               caf::make_message(once_retry_atom::value, number)));
+    });
+}
+
+void once_relay::give_up(const call& open, const std::string& why, net::executor* context) {
+  if (!open.caller)
+    return;
+  auto error = make_error(errc::outcome_unknown, "the request may have been carried out, and " + why
+                                                   + ": check before you resend it");
+  open.caller->enqueue(
+    net::make_element(nullptr, open.id.response_id(), caf::make_message(std::move(error))),
+    context);
+}
+
+void once_relay::refuse_requests_of(const net::actor_set& callers) {
+  std::vector<call> refused;
+  {
+    const std::lock_guard guard{mutex_};
+    for (auto open = calls_.begin(); open != calls_.end();) {
+      if (callers.contains(open->second.caller.get()))
+        refused.push_back(std::move(calls_.extract(open++).mapped()));
+      else
+        ++open;
+    }
+  }
+  for (const auto& open : refused)
+    give_up(open, "the node stops its owners", nullptr);
+}
+
+void once_relay::close() {
+  std::map<std::uint64_t, call> refused;
+  {
+    const std::lock_guard guard{mutex_};
+    if (std::exchange(closed_, true))
+      return;
+    refused.swap(calls_);
+  }
+  for (const auto& [number, open] : refused)
+    give_up(open, "this node has left the cluster", nullptr);
+  cleanup(caf::exit_reason::user_shutdown, nullptr);
+}
+
+} // namespace paxtor::actors

@@ -1,0 +1,73 @@
+#pragma once
+
+/// \file
+/// The caller's side of `cluster::request_once` (C6).
+
+#include <chrono>
+#include <cstdint>
+#include <map>
+#include <mutex>
+#include <string>
+
+#include <caf/actor_control_block.hpp>
+#include <caf/error.hpp>
+#include <caf/message.hpp>
+#include <caf/message_id.hpp>
+
+#include <paxtor/errc.hpp>
+
+#include "net/caf/passive_actor.hpp"
+
+namespace paxtor::actors {
+
+/// Passes a request on to its singleton, sends it again while it fails in a way that a fail-over
+/// explains, and passes the reply back. It runs on the threads of its senders.
+///
+/// A node has one for all calls, because CAF sends two more messages over a link for each new
+/// sender. Thread-safe.
+class once_relay final : public net::passive_actor {
+public:
+  explicit once_relay(caf::actor_config& cfg);
+
+  /// Returns a new idempotency key. A request to this actor that begins with it goes to `target`.
+  [[nodiscard]] std::string expect(caf::strong_actor_ptr target, std::chrono::milliseconds timeout);
+
+  void take(caf::mailbox_element_ptr element, net::executor* context) override;
+
+  /// F1: answers the open requests of these actors.
+  void refuse_requests_of(const net::actor_set& callers);
+  /// The node leaves: answers all requests, also later ones.
+  void close();
+
+  [[nodiscard]] const char* name() const override { return "paxtor.once"; }
+
+private:
+  using clock = std::chrono::steady_clock;
+
+  struct call {
+    caf::strong_actor_ptr target;
+    clock::time_point deadline;
+    caf::strong_actor_ptr caller{};
+    caf::message_id id{};
+    caf::message request{};
+    /// Before the next try. Zero during the first one.
+    std::chrono::milliseconds pause{};
+    /// A try may have been carried out.
+    bool uncertain = false;
+  };
+
+  void on_request(caf::mailbox_element& element, net::executor* context);
+  void on_reply(caf::mailbox_element& element, net::executor* context);
+  void send_try(std::uint64_t number, net::executor* context);
+  void retry_after(std::uint64_t number, std::chrono::milliseconds pause);
+  static void give_up(const call& open, const std::string& why, net::executor* context);
+
+  /// Random. A key is this, followed by the number of its call.
+  const std::string prefix_;
+  std::mutex mutex_;
+  std::map<std::uint64_t, call> calls_;
+  std::uint64_t last_number_ = 0;
+  bool closed_ = false;
+};
+
+} // namespace paxtor::actors

@@ -1,0 +1,36 @@
+#pragma once
+
+/// \file
+/// What durable instances, their host and the agent tell each other, within one process.
+
+#include <cstdint>
+
+#include <caf/actor_addr.hpp>
+
+#include <paxtor/message_type.hpp>
+
+#include "libpaxtor/registry/commands.hpp"
+#include "libpaxtor/session/singleton/host_output.hpp"
+#include "libpaxtor/session/singleton/save_queue.hpp"
+
+namespace paxtor::actors {
+
+/// Instance -> agent, which answers with a session::save_result. It has no sender, so that the
+/// agent's thread never holds the last reference to the instance (F6).
+struct save_request {
+  caf::actor_addr instance;
+  registry::save command;
+};
+
+/// Agent -> host: (level_atom, the cluster's feature level).
+using level_atom = detail::atom<"pxLevel">;
+/// Test kit -> host -> its durable instances: the time of day has jumped.
+using time_moved_atom = detail::atom<"pxTimeMove">;
+
+} // namespace paxtor::actors
+
+PAXTOR_MESSAGE_TYPE(paxtor::actors::save_request)
+PAXTOR_MESSAGE_TYPE(paxtor::session::save_result)
+// Host -> agent, and its answer.
+PAXTOR_MESSAGE_TYPE(paxtor::session::host_output::load_state)
+PAXTOR_MESSAGE_TYPE(paxtor::session::load_result)

@@ -1,0 +1,160 @@
+#include "libpaxtor/base/cbor.hpp"
+
+#include <algorithm>
+#include <cmath>
+#include <cstdint>
+#include <limits>
+#include <optional>
+#include <vector>
+
+#include <nlohmann/json.hpp>
+
+#include "libpaxtor/base/digest.hpp"
+#include "libpaxtor/base/json.hpp"
+
+namespace paxtor {
+
+namespace {
+
+bool is_encodable(const nlohmann::json& value, std::size_t levels_left) {
+  if (!value.is_structured())
+    return !value.is_discarded();
+  return levels_left > 0 && std::all_of(value.begin(), value.end(), [&](const auto& item) {
+           return is_encodable(item, levels_left - 1);
+         });
+}
+
+enum class cbor_type : std::uint8_t { positive, negative, bytes, text, array, map, tag, simple };
+
+struct cbor_head {
+  cbor_type type = cbor_type::positive;
+  std::uint64_t number = 0;
+};
+
+/// Takes the head of the next item off `rest`. Refuses indefinite lengths.
+std::optional<cbor_head> take_cbor_head(std::string_view& rest) {
+  if (rest.empty())
+    return std::nullopt;
+  const auto first = static_cast<unsigned char>(rest.front());
+  const unsigned info = first & 31U;
+  const std::size_t extra = info < 24 ? 0 : std::size_t{1} << (info - 24);
+  if (info > 27 || rest.size() <= extra)
+    return std::nullopt;
+  cbor_head head{static_cast<cbor_type>(first >> 5U), extra == 0 ? info : 0};
+  for (const char byte : rest.substr(1, extra))
+    head.number = head.number << 8U | static_cast<unsigned char>(byte);
+  rest.remove_prefix(1 + extra);
+  return head;
+}
+
+/// The library's reader recurses without a limit, and trusts the lengths that it reads.
+bool is_bounded_cbor(std::string_view rest) {
+  std::vector<std::uint64_t> items_left{1};
+  while (!items_left.empty()) {
+    if (items_left.back() == 0) {
+      items_left.pop_back();
+      continue;
+    }
+    --items_left.back();
+    auto head = take_cbor_head(rest);
+    if (head && head->type == cbor_type::tag) { // the subtype of bytes
+      head = take_cbor_head(rest);
+      if (head && head->type != cbor_type::bytes)
+        return false;
+    }
+    if (!head)
+      return false;
+    if (head->type == cbor_type::bytes || head->type == cbor_type::text) {
+      if (head->number > rest.size())
+        return false;
+      rest.remove_prefix(head->number);
+    } else if (head->type == cbor_type::array || head->type == cbor_type::map) {
+      if (head->number > rest.size() || items_left.size() > max_state_depth)
+        return false;
+      items_left.push_back(head->number * (head->type == cbor_type::map ? 2 : 1));
+    }
+  }
+  return rest.empty();
+}
+
+/// The value that an object such as {"$float":"nan"} stands for.
+std::optional<nlohmann::json> unescaped_value(const std::string& form, const std::string& text) {
+  using limits = std::numeric_limits<double>;
+  if (form == "$float" && text == "nan")
+    return nlohmann::json(limits::quiet_NaN());
+  if (form == "$float" && (text == "inf" || text == "-inf"))
+    return nlohmann::json(text == "inf" ? limits::infinity() : -limits::infinity());
+  const auto bytes = form == "$bytes" || form == "$string" ? from_hex(text) : std::nullopt;
+  if (!bytes)
+    return std::nullopt;
+  if (form == "$string")
+    return nlohmann::json(*bytes);
+  return nlohmann::json::binary(std::vector<std::uint8_t>(bytes->begin(), bytes->end()));
+}
+
+} // namespace
+
+result<std::string> encode_cbor(const nlohmann::json& value) {
+  if (!is_encodable(value, max_state_depth))
+    return problem{"the value is nested deeper than " + std::to_string(max_state_depth)
+                   + " levels, or comes from a failed parse"};
+  std::string bytes;
+  nlohmann::json::to_cbor(value, bytes);
+  return bytes;
+}
+
+result<nlohmann::json> decode_cbor(std::string_view bytes) {
+  if (is_bounded_cbor(bytes)) {
+    auto value =
+      nlohmann::json::from_cbor(bytes, true, false, nlohmann::json::cbor_tag_handler_t::store);
+    if (!value.is_discarded())
+      return value;
+  }
+  return problem{"the saved value is not valid CBOR, or is nested deeper than "
+                 + std::to_string(max_state_depth) + " levels"};
+}
+
+nlohmann::json to_plain_json(const nlohmann::json& value) {
+  if (value.is_binary()) {
+    const auto& bytes = value.get_binary();
+    return {{"$bytes", to_hex(std::string(bytes.begin(), bytes.end()))}};
+  }
+  if (const auto* text = value.get_ptr<const std::string*>(); text != nullptr && !is_utf8(*text))
+    return {{"$string", to_hex(*text)}};
+  if (const auto* number = value.get_ptr<const double*>();
+      number != nullptr && !std::isfinite(*number))
+    return {{"$float", std::isnan(*number) ? "nan" : (*number > 0 ? "inf" : "-inf")}};
+  if (value.is_array()) {
+    auto plain = nlohmann::json::array();
+    for (const auto& item : value)
+      plain.push_back(to_plain_json(item));
+    return plain;
+  }
+  if (!value.is_object())
+    return value;
+  auto plain = nlohmann::json::object();
+  for (auto member = value.begin(); member != value.end(); ++member)
+    plain[is_utf8(member.key()) ? member.key() : "$string:" + to_hex(member.key())] =
+      to_plain_json(*member);
+  return plain;
+}
+
+nlohmann::json from_plain_json(const nlohmann::json& plain) {
+  if (plain.is_array()) {
+    auto value = nlohmann::json::array();
+    for (const auto& item : plain)
+      value.push_back(from_plain_json(item));
+    return value;
+  }
+  if (!plain.is_object())
+    return plain;
+  if (plain.size() == 1 && plain.front().is_string())
+    if (auto value = unescaped_value(plain.begin().key(), plain.front().get<std::string>()))
+      return std::move(*value);
+  auto value = nlohmann::json::object();
+  for (auto member = plain.begin(); member != plain.end(); ++member)
+    value[member.key()] = from_plain_json(*member);
+  return value;
+}
+
+} // namespace paxtor

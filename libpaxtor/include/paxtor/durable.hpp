@@ -1,0 +1,238 @@
+#pragma once
+
+/// \file
+/// Durable singletons: actors whose state is saved in the cluster's log, and outlives any crash.
+
+#include <chrono>
+#include <cstdint>
+#include <functional>
+#include <memory>
+#include <optional>
+#include <set>
+#include <string>
+#include <type_traits>
+#include <utility>
+
+#include <caf/actor_cast.hpp>
+#include <caf/actor_system.hpp>
+#include <caf/actor_system_config.hpp>
+#include <caf/behavior.hpp>
+#include <caf/event_based_actor.hpp>
+#include <caf/typed_actor.hpp>
+#include <caf/typed_behavior.hpp>
+#include <nlohmann/json.hpp>
+
+#include <paxtor/once.hpp>
+#include <paxtor/reports.hpp>
+#include <paxtor/singleton_context.hpp>
+
+namespace paxtor {
+
+/// The settings of one durable type. `join` refuses values that are out of range.
+struct durable_options {
+  /// Passivates an instance that has had no message for this long, unless its alarm is as near.
+  /// nullopt: never. `name_options::idle_timeout` and `always_on` take precedence. At least 1 ms.
+  std::optional<std::chrono::milliseconds> idle = std::chrono::minutes{2};
+  /// How long an idempotency key is remembered, by the hosts' clocks. At least 1 ms.
+  std::chrono::milliseconds remember = std::chrono::hours{1};
+  /// The version of the state's format, 1 to 1,000,000. Raise it when older code must not read what
+  /// this code writes: the cluster gives no state to a host with a lower schema.
+  std::uint64_t schema = 1;
+  /// Called once before state of the lower schema `from` is read. It converts `state` to `schema`.
+  /// If it throws, the start fails and the saved state stays as it is.
+  std::function<void(nlohmann::json& state, std::uint64_t from)> upgrade{};
+};
+
+/// The state of a singleton that has only an alarm and idempotency keys.
+struct no_state {};
+
+class durable_actor;
+
+namespace detail {
+
+class durable_core;
+
+/// What one instance is made with.
+struct durable_setup {
+  std::shared_ptr<const durable_options> options;
+  std::set<std::string> interface;
+  std::function<caf::behavior(durable_actor*)> make_behavior{};
+};
+
+} // namespace detail
+
+/// The part of `durable<T>` that does not depend on T. Only the actor itself may call it.
+///
+/// **The reply gate.** What a message handler returns, a value or an error, leaves only when all
+/// changes so far are on the disks of a majority. The actor handles more messages meanwhile, and
+/// their changes share the next save. The gate does not hold back `send`, `request`, `delegate`,
+/// your own response promises, or any other side effect: put those into `after_save`.
+///
+/// A returned error undoes nothing. An exception ends the actor, and drops its unsaved changes. So
+/// does a refused save: then the callers that wait hear `full` or `invalid`.
+class durable_actor : public caf::event_based_actor {
+public:
+  ~durable_actor() override;
+  durable_actor(const durable_actor&) = delete;
+  durable_actor& operator=(const durable_actor&) = delete;
+  durable_actor(durable_actor&&) = delete;
+  durable_actor& operator=(durable_actor&&) = delete;
+
+  /// Runs `action` in this actor once the current handler's changes, and all earlier ones, are
+  /// saved. It runs at most once: not at all if the actor ends before.
+  void after_save(std::function<void()> action);
+
+  /// Sets the handler of the alarm. It gets the time that the alarm was set to. The alarm is unset
+  /// by the same save that has the handler's changes. So those happen exactly once, although the
+  /// handler may run again after a crash. If it throws, its changes of the state are undone, and it
+  /// runs again after a pause of 1 s, which doubles up to 5 minutes.
+  void on_alarm(std::function<void(wall_time due)> handler);
+  /// Replaces the singleton's one alarm, which is saved like the state. The cluster starts a
+  /// singleton that does not run when its alarm is due.
+  template <class Duration>
+  void set_alarm(std::chrono::sys_time<Duration> due) {
+    set_alarm_to(std::chrono::ceil<std::chrono::milliseconds>(due));
+  }
+  void cancel_alarm();
+  [[nodiscard]] std::optional<wall_time> alarm() const;
+  /// The host's time of day. The test kit can advance it.
+  [[nodiscard]] wall_time now() const;
+
+  /// Resets the state to its default, erases the saved value, and cancels the alarm. Idempotency
+  /// keys stay until they expire.
+  void erase();
+
+  /// The instance's key, lease and reason to stop, and `retire`.
+  [[nodiscard]] const singleton_context& singleton() const;
+  /// The fencing token, for other systems. Saves are fenced without it.
+  [[nodiscard]] std::uint64_t token() const { return singleton().token(); }
+
+  /// Takes no more messages, and ends the actor when its last save is answered.
+  void quit(caf::error reason = {});
+
+  /// These would bypass the gate. Keep the actor's mode in its state.
+  void become(const auto&...) = delete;
+  void unbecome() = delete;
+  void set_default_handler(const auto&) = delete;
+
+  [[nodiscard]] const char* name() const override { return "paxtor.durable"; }
+  [[nodiscard]] std::set<std::string> message_types() const override;
+  void on_exit() final;
+
+protected:
+  durable_actor(caf::actor_config& cfg, detail::durable_setup setup);
+
+  /// Reads the saved value. ERRORS: throws if it cannot, which fails the start.
+  void load_value();
+  void note_edit();
+
+private:
+  friend class detail::durable_core;
+
+  caf::behavior make_behavior() final;
+  void set_alarm_to(wall_time due);
+
+  [[nodiscard]] virtual nlohmann::json state_to_json() const = 0;
+  virtual void state_from_json(const nlohmann::json& value) = 0;
+  virtual void reset_state() = 0;
+
+  std::unique_ptr<detail::durable_core> core_;
+};
+
+/// The `self` of a durable singleton. T is default-constructible, and has nlohmann's `to_json` and
+/// `from_json`. With NLOHMANN_DEFINE_TYPE_NON_INTRUSIVE_WITH_DEFAULT, new fields take their
+/// defaults. Saved top-level fields that T does not have are kept.
+template <class T = no_state>
+class durable final : public durable_actor {
+public:
+  durable(caf::actor_config& cfg, detail::durable_setup setup)
+      : durable_actor(cfg, std::move(setup)) {
+    load_value();
+  }
+
+  explicit durable(caf::actor_config& cfg) : durable_actor(cfg, {}) {
+    static_assert(std::is_void_v<T>, "only the cluster starts a durable actor: register it with "
+                                     "paxtor::add_durable_type, and reach it with cluster::name");
+  }
+
+  [[nodiscard]] const T& state() const { return state_; }
+
+  /// The state, for a change that is saved after this handler. Do not keep the reference: a later
+  /// change through it would not be noticed.
+  T& edit() {
+    note_edit();
+    return state_;
+  }
+
+private:
+  [[nodiscard]] nlohmann::json state_to_json() const override {
+    if constexpr (std::is_empty_v<T>)
+      return nlohmann::json::object();
+    else
+      return state_;
+  }
+
+  void state_from_json([[maybe_unused]] const nlohmann::json& value) override {
+    if constexpr (!std::is_empty_v<T>)
+      state_ = value.template get<T>();
+  }
+
+  void reset_state() override { state_ = T(); }
+
+  T state_ = T();
+};
+
+namespace detail {
+
+/// Returns null if the type does not take these arguments.
+using durable_spawner = std::function<caf::strong_actor_ptr(
+  caf::actor_system& sys, caf::actor_config& cfg, caf::message& args, durable_setup setup)>;
+
+void register_durable_type(caf::actor_system_config& cfg, const std::string& name,
+                           durable_options options, durable_spawner spawner);
+
+inline std::set<std::string> interface_of_behavior(caf::actor_system&, const caf::behavior*) {
+  return {};
+}
+
+template <class... Signatures>
+std::set<std::string> interface_of_behavior(caf::actor_system& sys,
+                                            const caf::typed_behavior<Signatures...>*) {
+  return sys.message_types<caf::typed_actor<Signatures...>>();
+}
+
+template <class Behavior, class T, class... Args>
+durable_spawner spawner_of(std::function<Behavior(durable<T>*, Args...)> function) {
+  return [function = std::move(function)](caf::actor_system& sys, caf::actor_config& cfg,
+                                          caf::message& args,
+                                          durable_setup setup) -> caf::strong_actor_ptr {
+    const auto bind = [&](const std::decay_t<Args>&... values) {
+      setup.make_behavior = [function, values...](durable_actor* self) -> caf::behavior {
+        return function(static_cast<durable<T>*>(self), values...).unbox();
+      };
+    };
+    if constexpr (sizeof...(Args) > 0)
+      (void)caf::behavior{bind}(args);
+    else if (args.empty())
+      bind();
+    if (!setup.make_behavior)
+      return nullptr;
+    setup.interface = interface_of_behavior(sys, static_cast<const Behavior*>(nullptr));
+    return caf::actor_cast<caf::strong_actor_ptr>(
+      sys.spawn_class<durable<T>, caf::no_spawn_options>(cfg, std::move(setup)));
+  };
+}
+
+} // namespace detail
+
+/// Lets this program host durable singletons of the type `name`. `function` takes a `durable<T>*`,
+/// and then the arguments that callers give to `cluster::name`. It returns a `caf::behavior`, or
+/// the `behavior_type` of a typed actor. It runs at each start, after the state has been read.
+template <class Function>
+void add_durable_type(caf::actor_system_config& cfg, const std::string& name, Function function,
+                      durable_options options = {}) {
+  detail::register_durable_type(cfg, name, std::move(options),
+                                detail::spawner_of(std::function{std::move(function)}));
+}
+
+} // namespace paxtor

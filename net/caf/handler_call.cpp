@@ -1,0 +1,106 @@
+#include "net/caf/handler_call.hpp"
+
+#include <utility>
+
+#include <caf/detail/behavior_impl.hpp>
+#include <caf/detail/invoke_result_visitor.hpp>
+#include <caf/make_counted.hpp>
+#include <caf/sec.hpp>
+
+namespace paxtor::net {
+
+namespace {
+
+/// Keeps a handler's result, which CAF's own visitor would send.
+class reply_keeper final : public caf::detail::invoke_result_visitor {
+public:
+  explicit reply_keeper(std::optional<caf::message>& reply) : reply_(&reply) {}
+
+  void operator()(caf::error& error) override { *reply_ = caf::make_message(std::move(error)); }
+  void operator()(caf::message& values) override { *reply_ = std::move(values); }
+#if CAF_VERSION_MAJOR < 1
+  void operator()() override {}
+  void operator()(const caf::none_t&) override {
+    *reply_ = caf::make_message(caf::make_error(caf::sec::unexpected_response));
+  }
+#endif
+
+private:
+  std::optional<caf::message>* reply_;
+};
+
+class intercepting_behavior final : public caf::detail::behavior_impl {
+public:
+  intercepting_behavior(const caf::behavior& inner, std::function<void(handler_call&)> around)
+      : inner_(inner), around_(std::move(around)) {
+#if CAF_VERSION_MAJOR >= 1
+    timeout_ = caf::infinite;
+#endif
+    if (inner)
+      timeout_ = inner.timeout();
+  }
+
+  using behavior_impl::invoke;
+
+#if CAF_VERSION_MAJOR < 1
+  caf::match_case::result invoke(caf::detail::invoke_result_visitor& sender,
+                                 content& message) override {
+    const auto outcome = run(sender, message);
+    if (outcome == handler_call::status::skipped)
+      return caf::match_case::skip;
+    return outcome == handler_call::status::handled ? caf::match_case::match
+                                                    : caf::match_case::no_match;
+  }
+#else
+  bool invoke(caf::detail::invoke_result_visitor& sender, content& message) override {
+    return run(sender, message) == handler_call::status::handled;
+  }
+#endif
+
+  void handle_timeout() override {
+    inner_.handle_timeout();
+  }
+
+private:
+  handler_call::status run(caf::detail::invoke_result_visitor& sender, content& message) {
+    handler_call call{message};
+    around_(call);
+    if (call.reply)
+      sender(*call.reply);
+    return call.outcome;
+  }
+
+  caf::behavior inner_;
+  std::function<void(handler_call&)> around_;
+};
+
+} // namespace
+
+bool handler_call::invoke(caf::behavior& handlers) {
+  reply_keeper keeper{reply};
+#if CAF_VERSION_MAJOR < 1
+  const auto result = handlers(keeper, message);
+  if (result != caf::match_case::no_match)
+    outcome = result == caf::match_case::match ? status::handled : status::skipped;
+#else
+  if (handlers(keeper, message))
+    outcome = status::handled;
+#endif
+  return outcome == status::handled;
+}
+
+caf::behavior intercept(const caf::behavior& inner, std::function<void(handler_call&)> around) {
+  return caf::behavior{
+    caf::behavior::impl_ptr{caf::make_counted<intercepting_behavior>(inner, std::move(around))}};
+}
+
+void break_promise(caf::response_promise& promise, const caf::error& why) {
+  if (!promise.async())
+    promise.deliver(why);
+#if CAF_VERSION_MAJOR >= 1
+  else // CAF drops an empty reply. It would send an error for a promise that is only destroyed.
+    promise.deliver();
+#endif
+}
+
+} // namespace paxtor::net
