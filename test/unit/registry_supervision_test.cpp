@@ -266,6 +266,19 @@ TEST_CASE("R10: an always-on singleton that ends or cannot start is tried after 
   CHECK(w.state("cron") == "running");
 }
 
+TEST_CASE("R10: when its last host dies, an always-on singleton goes back to one where it failed") {
+  cluster_world w{2};
+  REQUIRE(w.use("cron", job(activation::always)).code == status::starting);
+  const auto first = w.host("cron");
+  const token grant{w.report("cron").token};
+  w.ask(start_failed{w.from(w.hosts.at(first)), key("cron"), grant, "no database"});
+  REQUIRE(w.host("cron") != first);
+  w.die(w.host("cron"), killed);
+  CHECK(w.state("cron") == "backing_off");
+  w.pass(first_retry_ms);
+  CHECK(w.host("cron") == first);
+}
+
 TEST_CASE("R10: a singleton that starts on demand does not fail over, but it moves") {
   cluster_world w{3};
   w.run("a", job(activation::on_demand));

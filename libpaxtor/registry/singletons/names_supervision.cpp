@@ -171,6 +171,12 @@ void names::fail_over(index at, name_it what, const session& former, effect_list
   if (auto* origin = sessions_.find_open(x.care.origin);
       origin && can_host(*origin, needs_of(what)))
     return start_at(at, what, *origin, out);
+  // R10: it has a host, on which its start has failed once. So it needs a pause, and no new node.
+  if (is_wanted(x) && !x.care.failed_on.empty()) {
+    detach(what, false, ended, out);
+    return make_idle(what, idle_reason::back_off, first_retry_ms,
+                     ended + ", and its start had failed on the others");
+  }
   set_aside(what, false, ended + ", and no other can host it", out);
 }
 
