@@ -210,7 +210,7 @@ caf::error node::open_data(agent_setup& setup) {
   return data_->begin({id_, std::move(secret), plan_.options.name});
 }
 
-caf::error node::start_voter() {
+caf::error node::start_voter(std::string seal) {
   voter_setup setup;
   setup.name = plan_.options.name;
   for (const auto& one : plan_.voters) {
@@ -236,6 +236,7 @@ caf::error node::start_voter() {
   setup.seed = random.next();
   setup.listener = agent_;
   setup.clock = clock_;
+  setup.seal = {id_, std::move(seal)};
   setup.history = {plan_.history_bytes, plan_.options.data_dir};
   auto made = spawn_voter(*sys_, std::move(setup));
   if (!made)
@@ -335,6 +336,7 @@ caf::error node::start(net::parking_unit* unit, const std::function<void()>& sta
   setup.lease = lease_;
   setup.dog = dog_;
   setup.progress = progress_;
+  auto seal = setup.info.seal;
   if (canary("ROLES_SHARE_THREADS"))
     agent_ = sys_->spawn<agent_actor, caf::hidden>(std::move(setup));
   else
@@ -344,7 +346,7 @@ caf::error node::start(net::parking_unit* unit, const std::function<void()>& sta
     net::spawn_own_thread<host_actor>(*sys_, plan_.options.name, unit, limits, lease_, clock_);
   names_->resolver(agent_);
   if (plan_.keeps_log())
-    if (auto problem = start_voter())
+    if (auto problem = start_voter(std::move(seal)))
       return problem;
   session::hello_frame hello;
   hello.cluster_name = plan_.options.cluster;
@@ -491,6 +493,7 @@ void node::stop() {
   // does while the agent is too busy to say that none does.
   while (agent_ && !progress_->wait_ended(plan_.options.ttl))
     log_.error("waiting for lock owners or singletons that have not stopped");
+  hand_over();
   end_actors();
   // The agent may have left after `leave` had lost its patience.
   send_proofs_away();
@@ -503,6 +506,14 @@ void node::stop() {
   data_.reset();
   log_.info("node stopped");
   net::flush_log(flush_patience);
+}
+
+void node::hand_over() {
+  const auto is_voter = [](const net::peer& linked) { return linked.hello.voter.valid(); };
+  if (!voter_ || std::ranges::none_of(peers_->all(), is_voter))
+    return;
+  // The offer and the choice each last for the shortest election timeout, and end with a tick.
+  retire_voter(*voter_, std::chrono::ceil<std::chrono::milliseconds>(3 * plan_.times.election_min));
 }
 
 void node::end_actors() {

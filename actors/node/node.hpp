@@ -113,7 +113,7 @@ private:
   [[nodiscard]] caf::error start(net::parking_unit* unit, const std::function<void()>& started);
   /// Tells the guardian of changes of the voters, as long as there is one.
   [[nodiscard]] std::function<void(const paxos::configuration&)> guardian_news() const;
-  [[nodiscard]] caf::error start_voter();
+  [[nodiscard]] caf::error start_voter(std::string seal);
   /// Takes the data directory, if there is one. Its lives that have ended are proofs (F4).
   [[nodiscard]] caf::error open_data(agent_setup& setup);
   /// Null if it is off, or there can be none: then a line has said why.
@@ -121,6 +121,8 @@ private:
   [[nodiscard]] caf::expected<std::uint16_t> start_hub(const session::hello_frame& hello);
   /// F4: if the cluster has heard of every end, nobody needs to prove any.
   void send_proofs_away();
+  /// L7: if this node's voter leads, waits until a follower has taken over.
+  void hand_over();
   /// Sends each its order to end and waits for it.
   void end_actors();
 

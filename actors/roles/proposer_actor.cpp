@@ -64,6 +64,7 @@ bool proposer_actor::is_little_work(const net::content& what) const {
 void proposer_actor::start(const role_start& begin) {
   side_.emplace(*begin.state, begin.voters, times_, bounds_, leases_, random_.fork(), boot_now());
   side_->ask_of(begin.known_voters);
+  side_->set_seal(setup().seal);
 }
 
 void proposer_actor::step(voter_id from, const paxos::message& what) {
@@ -99,6 +100,25 @@ void proposer_actor::on_news(const applied_news& news) {
   side_->applied(boot_now(), news.notes);
 }
 
+void proposer_actor::on_news(const retire_order& order) {
+  side_->retire(boot_now());
+  if (side_->get_proposer().hands_over())
+    retiring_ = order;
+  else
+    order.done->set_value();
+}
+
+void proposer_actor::finish_retiring() {
+  const net::logger log{setup().node_name};
+  const auto& state = side_->state();
+  if (const auto successor = state.leading ? std::nullopt : setup().peers->find(state.leader))
+    log.info("handed over the leader's role", {{"to", successor->hello.node_name}});
+  else
+    log.info("no follower has taken over the leader's role: the others will hold an election");
+  retiring_->done->set_value();
+  retiring_.reset();
+}
+
 void proposer_actor::tick() {
   side_->introduce(setup().node_name, setup().peers->self().endpoint);
   side_->tick(boot_now(), setup().clock->now_ms());
@@ -118,6 +138,11 @@ void proposer_actor::flush() {
                   {cluster(), setup().peers->self().node, voter_id{}, std::move(report.what)});
   for (auto& request : out.relays)
     send_to_voter(request.leader, std::move(request.frame));
+  if (const auto ended = side_->get_proposer().ended_leader();
+      std::exchange(ended_leader_, ended) != ended)
+    net::logger{setup().node_name}.info("the leader's process has ended: electing another one");
+  if (retiring_ && !side_->get_proposer().hands_over())
+    finish_retiring();
 }
 
 void proposer_actor::send_to_voter(voter_id to, session::node_frame frame) {

@@ -53,6 +53,7 @@ protected:
   void on_news(const applied_news& news) override;
   void on_news(const session::log_news& news) override;
   void on_news(const known_voters& news) override;
+  void on_news(const retire_order& order) override;
   void tick() override;
   void flush() override;
   [[nodiscard]] duration tick_every() const override { return times_.tick; }
@@ -60,6 +61,7 @@ protected:
 
 private:
   void send_to_voter(voter_id to, session::node_frame frame);
+  void finish_retiring();
 
   paxos::timing times_;
   paxos::limits bounds_;
@@ -67,6 +69,10 @@ private:
   generator random_;
   std::optional<session::leader_side> side_;
   commit_watch commits_;
+  /// The node waits for the end of a hand-over.
+  std::optional<retire_order> retiring_;
+  /// The last one whose end was logged.
+  ballot ended_leader_;
 };
 
 } // namespace paxtor::actors

@@ -107,6 +107,7 @@ caf::behavior role_actor::make_behavior() {
     hears<session::log_news>(),
     hears<known_voters>(),
     hears<snapshot_image>(),
+    hears<retire_order>(),
     [this](tick_atom) {
       tick();
       arm_tick();

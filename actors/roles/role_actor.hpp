@@ -40,6 +40,8 @@ struct role_setup {
   std::shared_ptr<net::peer_table> peers;
   std::shared_ptr<store_access> store;
   std::shared_ptr<const time_of_day> clock = std::make_shared<time_of_day>();
+  /// F4: the seal of this process; empty if it has none.
+  paxos::process_seal seal{};
 };
 
 /// Where a role's messages leave: to other voters as frames, to own roles as local messages. May be
@@ -88,6 +90,7 @@ protected:
   virtual void on_news(const session::log_news&) { drop("news"); }
   virtual void on_news(const known_voters&) { drop("news"); }
   virtual void on_news(const snapshot_image&) { drop("a snapshot's image"); }
+  virtual void on_news(const retire_order&) { drop("an order to retire"); }
   virtual void tick() {}
   /// Carries out everything that the role wants, until it wants nothing.
   virtual void flush() = 0;

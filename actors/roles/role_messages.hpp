@@ -4,6 +4,7 @@
 /// What passes between the actors of one voter: structs, never encoded, never over the wire.
 
 #include <cstdint>
+#include <future>
 #include <memory>
 #include <optional>
 #include <vector>
@@ -62,6 +63,11 @@ struct known_voters {
   std::vector<voter_id> ids;
 };
 
+/// node -> proposer: the voter is about to stop (L7). `done` is fulfilled, or dropped, when it may.
+struct retire_order {
+  std::shared_ptr<std::promise<void>> done;
+};
+
 /// Told on the storage actor's thread that all writes up to `upto` are durable: whoever has to
 /// answer for them is spared the way back to its own thread.
 class written_hook {
@@ -112,6 +118,7 @@ PAXTOR_MESSAGE_TYPE(paxtor::actors::applied_news)
 PAXTOR_MESSAGE_TYPE(paxtor::session::leader_news)
 PAXTOR_MESSAGE_TYPE(paxtor::session::log_news)
 PAXTOR_MESSAGE_TYPE(paxtor::actors::known_voters)
+PAXTOR_MESSAGE_TYPE(paxtor::actors::retire_order)
 PAXTOR_MESSAGE_TYPE(paxtor::actors::write_order)
 PAXTOR_MESSAGE_TYPE(paxtor::actors::written)
 PAXTOR_MESSAGE_TYPE(paxtor::actors::snapshot_order)

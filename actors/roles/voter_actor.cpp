@@ -1,6 +1,9 @@
 #include "actors/roles/voter_actor.hpp"
 
+#include <future>
 #include <utility>
+
+#include <caf/send.hpp>
 
 #include "actors/roles/acceptor_actor.hpp"
 #include "actors/roles/history_actor.hpp"
@@ -31,7 +34,7 @@ caf::expected<voter_handles> spawn_voter(caf::actor_system& sys, voter_setup set
                                            + "', and this node is named '" + setup.name
                                            + "': give each node its own directory, or start it as "
                                            + known);
-  role_setup role{setup.name, state->self, setup.peers, store, setup.clock};
+  role_setup role{setup.name, state->self, setup.peers, store, setup.clock, setup.seal};
   voter_handles result;
   result.id = state->self;
   result.store = store->describe();
@@ -61,6 +64,13 @@ caf::expected<voter_handles> spawn_voter(caf::actor_system& sys, voter_setup set
   inside.listener = std::move(setup.listener);
   result.supervisor = net::spawn_own_thread<supervisor_actor>(sys, std::move(inside));
   return result;
+}
+
+void retire_voter(const voter_handles& voter, std::chrono::milliseconds patience) {
+  auto done = std::make_shared<std::promise<void>>();
+  const auto retired = done->get_future();
+  caf::anon_send(voter.proposer, retire_order{std::move(done)});
+  (void)retired.wait_for(patience);
 }
 
 } // namespace paxtor::actors

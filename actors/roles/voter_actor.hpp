@@ -5,6 +5,7 @@
 /// that makes snapshots, and the supervisor that starts and stops them, tells them who votes, and
 /// says how they are.
 
+#include <chrono>
 #include <cstdint>
 #include <map>
 #include <memory>
@@ -56,6 +57,8 @@ struct voter_setup {
     std::string directory{};
   } history{};
   std::shared_ptr<const time_of_day> clock = std::make_shared<time_of_day>();
+  /// F4: the seal of this process; empty if it has none.
+  paxos::process_seal seal{};
 };
 
 /// All take (net::stop_atom) through `supervisor`, which stops the roles and ends. `supervisor`
@@ -76,5 +79,9 @@ struct voter_handles : colleagues {
 /// drop what they get.
 /// ERRORS: errc::cannot_open: the store cannot be read, or is another node's.
 [[nodiscard]] caf::expected<voter_handles> spawn_voter(caf::actor_system& sys, voter_setup setup);
+
+/// L7: prepares the voter to stop. If it leads, this blocks until a follower has taken over, or the
+/// offer has run out, and for `patience` at most.
+void retire_voter(const voter_handles& voter, std::chrono::milliseconds patience);
 
 } // namespace paxtor::actors

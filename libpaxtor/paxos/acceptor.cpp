@@ -6,6 +6,7 @@
 
 #include "libpaxtor/base/canary.hpp"
 #include "libpaxtor/base/check.hpp"
+#include "libpaxtor/base/digest.hpp"
 #include "libpaxtor/paxos/bounds.hpp"
 #include "libpaxtor/paxos/visit.hpp"
 
@@ -103,7 +104,8 @@ void acceptor::on_accept(voter_id from, const accept& asked) {
 }
 
 void acceptor::on_heartbeat(voter_id from, const heartbeat& asked) {
-  if (asked.at.voter != from || !plausible(asked.at, promised_)) {
+  if (asked.at.voter != from || !plausible(asked.at, promised_)
+      || asked.seal.digest.size() > digest_bytes) {
     ++dropped_;
     return;
   }
@@ -113,8 +115,13 @@ void acceptor::on_heartbeat(voter_id from, const heartbeat& asked) {
     return;
   }
   observe(asked.at, asked.decided_upto, true);
+  heard_seal_ = asked.seal;
   // I3: the confirmation rests on the promise alone.
   send_after(promise_write_, from, role::proposer, heartbeat_reply{asked.at, asked.round});
+  // L7: a follower with a slow disk applies later than the others.
+  if (std::ranges::find(asked.offered_to, self_) != asked.offered_to.end())
+    send_after(canary("SLOW_DISK_APPLIES") ? durable_ : rests_on(), self_, role::proposer,
+               observed{asked.at, asked.decided_upto, {}, true});
 }
 
 void acceptor::on_truncate(voter_id from, const truncate& asked) {
@@ -225,6 +232,7 @@ void acceptor::tell_observed() {
   const bool alive = std::exchange(sign_of_life_, false) || what.at != told_.at;
   const bool news = what.at != told_.at || what.decided_upto > told_.decided_upto;
   told_ = what;
+  auto seal = std::exchange(heard_seal_, {});
   // The leader's own learner counts for itself, and its proposer knows that it leads.
   if (what.at.voter == self_) {
     if (alive)
@@ -234,7 +242,7 @@ void acceptor::tell_observed() {
   if (alive || news)
     send(self_, role::learner, what);
   if (alive)
-    send(self_, role::proposer, what);
+    send(self_, role::proposer, observed{what.at, what.decided_upto, std::move(seal)});
 }
 
 /// The own learner's news of accepts changes nothing for anybody else, and a wake-up for each would

@@ -100,6 +100,7 @@ private:
   // What was heard of a leader and not yet told, and the last that was told.
   std::optional<observed> heard_;
   bool sign_of_life_ = false;
+  process_seal heard_seal_;
   observed told_;
 
   /// For the own learner: the voter is a follower, and nobody waits for it.

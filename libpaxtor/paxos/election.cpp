@@ -28,6 +28,12 @@ bool election::hears_other(time_point now, voter_id asking) const {
   return heard_of_ != asking && now - heard_at_ < times_.election_min;
 }
 
+void election::leader_ended(time_point now, std::size_t rank) {
+  heard_at_ = now - times_.election_min;
+  back_off_ = times_.tick;
+  deadline_ = now + static_cast<duration::rep>(rank) * times_.tick;
+}
+
 void election::begin(time_point now, ballot next) {
   asked_ = next;
   granted_.assign(1, self_);

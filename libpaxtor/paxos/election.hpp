@@ -1,6 +1,7 @@
 #pragma once
 
 #include <algorithm>
+#include <cstddef>
 #include <cstdint>
 #include <vector>
 
@@ -28,6 +29,10 @@ public:
   /// True while a leader other than `asking` was heard within election_min. Also just after the
   /// start, when a leader may live that has not been heard yet.
   [[nodiscard]] bool hears_other(time_point now, voter_id asking) const;
+
+  /// L8: the leader has ended for sure. It is heard no more, and it is time to try after `rank`
+  /// ticks.
+  void leader_ended(time_point now, std::size_t rank);
 
   /// True when it is time to try.
   [[nodiscard]] bool due(time_point now) const { return now >= deadline_; }

@@ -104,8 +104,10 @@ void learner::on_value(time_point now, ballot at, slot where, const batch& value
   here->value_at = at;
   here->value = value;
   // A leader's word overtook its value.
-  if (where <= heard_.decided_upto && at == heard_.at)
+  if (where <= heard_.decided_upto && at == heard_.at) {
     here->decided = here->told = true;
+    told_by_ = std::max(told_by_, at);
+  }
   advance(now);
 }
 
@@ -163,8 +165,10 @@ void learner::on_observed(time_point now, const observed& told) {
     if (decided_upto_.value + 1 + i > told.decided_upto.value)
       break;
     auto& here = window_[i];
-    if (!here.decided && here.value_at.valid() && here.value_at == told.at)
+    if (!here.decided && here.value_at.valid() && here.value_at == told.at) {
       here.decided = here.told = true;
+      told_by_ = std::max(told_by_, told.at);
+    }
   }
   if (told.at >= heard_.at)
     heard_ = told;
@@ -263,6 +267,7 @@ void learner::on_learned(time_point now, voter_id from, const learned_values& to
       if (!here->decided) {
         here->value = value;
         here->decided = here->told = true;
+        taught_upto_ = std::max(taught_upto_, where);
       }
     }
     where = where.next();
@@ -332,6 +337,7 @@ void learner::install(time_point now, write_snapshot image) {
   }
   decided_upto_ = image.upto;
   told_upto_ = image.upto;
+  taught_upto_ = std::max(taught_upto_, image.upto);
   last_index_ = image.last;
   voters_ = image.voters;
   changed_at_ = image.voters_since;
@@ -485,7 +491,7 @@ learner_output learner::take_output() {
   if (advanced_upto_ < decided_upto_) {
     advanced_upto_ = decided_upto_;
     // First of all, so that no decision is seen before the own proposer can know of it.
-    advanced news{decided_upto_, voters_, told_upto_};
+    advanced news{decided_upto_, voters_, told_upto_, told_by_, taught_upto_};
     out_.send.insert(out_.send.begin(), outgoing{{self_}, role::proposer, std::move(news)});
   }
   handed_index_ = last_index_;

@@ -160,6 +160,8 @@ private:
 
   slot advanced_upto_; // the last that the own proposer was told
   slot told_upto_;     // the last that was decided by another's word
+  ballot told_by_;     // the highest whose leader's word has decided a slot
+  slot taught_upto_;   // the last that was decided by another learner's word
   std::uint64_t dropped_ = 0;
   learner_output out_;
 };

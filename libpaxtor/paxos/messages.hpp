@@ -50,12 +50,32 @@ struct accepted_value {
   void fields(auto& archive) { archive(at, value); }
 };
 
+/// F4: one run of a node, and the SHA-256 of its secret. Empty if nobody can certify its end.
+struct process_seal {
+  node_id node;
+  std::string digest;
+
+  bool operator==(const process_seal&) const = default;
+  void fields(auto& archive) { archive(node, digest); }
+};
+
+/// F4: what a death certificate shows to open that seal.
+struct death_proof {
+  node_id node;
+  std::string secret;
+
+  bool operator==(const death_proof&) const = default;
+  void fields(auto& archive) { archive(node, secret); }
+};
+
 /// Pre-vote: would you promise this ballot? Changes nothing where it is asked. proposer ->
 /// proposer.
 struct prevote_request {
   ballot next;
   slot decided_upto;
-  void fields(auto& archive) { archive(next, decided_upto); }
+  /// L8: the leader's death certificate, if that is why the candidate asks.
+  death_proof proof{};
+  void fields(auto& archive) { archive(next, decided_upto, unless_default{proof}); }
 };
 
 /// proposer -> proposer. `granted` is false while the asked voter hears a leader, or knows a higher
@@ -64,7 +84,9 @@ struct prevote_reply {
   ballot next;
   bool granted = false;
   ballot highest_seen;
-  void fields(auto& archive) { archive(next, granted, highest_seen); }
+  /// L7: the leader has chosen the candidate as its successor, which needs no other pre-vote.
+  bool chosen = false;
+  void fields(auto& archive) { archive(next, granted, highest_seen, unless_default{chosen}); }
 };
 
 /// Phase 1a for all slots from `from` on. proposer -> acceptor.
@@ -121,7 +143,13 @@ struct heartbeat {
   ballot at;
   std::uint64_t round = 0;
   slot decided_upto;
-  void fields(auto& archive) { archive(at, round, decided_upto); }
+  /// L8: the seal of the leader's process.
+  process_seal seal{};
+  /// L7: the leader offers its role to these voters.
+  std::vector<voter_id> offered_to{};
+  void fields(auto& archive) {
+    archive(at, round, decided_upto, unless_default{seal}, unless_default{offered_to});
+  }
 };
 
 /// The acceptor has promised nothing above `at` at this moment. acceptor -> proposer.
@@ -188,7 +216,14 @@ struct accepted_here {
 struct observed {
   ballot at;
   slot decided_upto;
-  void fields(auto& archive) { archive(at, decided_upto); }
+  /// For the proposer: the seal in that leader's heartbeat.
+  process_seal seal{};
+  /// For the proposer: that leader has offered its role to this voter, and all that was
+  /// accepted by then is durable. This may come late, so it is no sign of life.
+  bool offered = false;
+  void fields(auto& archive) {
+    archive(at, decided_upto, unless_default{seal}, unless_default{offered});
+  }
 };
 
 /// Local, learner -> its own proposer: all slots up to `upto` are decided, known here and applied,
@@ -200,7 +235,11 @@ struct advanced {
   /// hears this of a slot of its own epoch stands down: it may have proposed something else there
   /// (see docs/internals/log.md).
   slot told_upto;
-  void fields(auto& archive) { archive(upto, voters, told_upto); }
+  /// The highest ballot whose leader has told of a slot, and the last slot that another learner has
+  /// taught instead, which names no ballot. The word of an earlier leader ends no epoch.
+  ballot told_by{};
+  slot taught_upto{};
+  void fields(auto& archive) { archive(upto, voters, told_upto, told_by, taught_upto); }
 };
 
 /// Local, learner -> its own acceptor: a snapshot up to `upto` is durable; slots up to `upto` may

@@ -74,6 +74,7 @@ proposer::proposer(voter_id self, configuration voters, slot decided_upto, ballo
       bounds_(bounds),
       now_(now),
       election_(self, times, random, now),
+      succession_(times.election_min),
       prepared_at_(now),
       round_at_(now),
       majority_at_(now) {}
@@ -101,7 +102,7 @@ void proposer::tick(time_point now) {
     case phase::following:
     case phase::asking:
       // L6: who is no voter does not campaign.
-      if (election_.due(now_) && voters_.contains(self_))
+      if (election_.due(now_) && may_campaign())
         ask_votes();
       break;
     case phase::preparing:
@@ -124,12 +125,13 @@ void proposer::tick(time_point now) {
 
 void proposer::ask_votes() {
   phase_ = phase::asking;
+  succession_.withdraw_offer();
   state_ = {false, state_.at, {}};
   // A round above all that was seen: so a voter uses a round at most once.
   const ballot next{highest_seen_.round + 1, self_};
   election_.begin(now_, next);
   if (auto to = others(); !to.empty())
-    send(std::move(to), role::proposer, prevote_request{next, decided_upto_});
+    send(std::move(to), role::proposer, prevote_request{next, decided_upto_, succession_.proof()});
   if (election_.won(voters_) || canary("NO_PREVOTE"))
     start_phase_one();
 }
@@ -139,6 +141,8 @@ void proposer::on_prevote_request(voter_id from, const prevote_request& asked) {
     ++dropped_;
     return;
   }
+  // L8: the request may be quicker than the guardian's own certificate.
+  note_leader_ended(asked.proof);
   // L3: nobody is helped against a leader that is heard, or that we are: a leader counts as heard
   // while a majority confirms it. A candidate that has won a pre-vote is given its time too.
   const bool is_heard = phase_ == phase::leading && now_ - majority_at_ < times_.election_min;
@@ -146,14 +150,28 @@ void proposer::on_prevote_request(voter_id from, const prevote_request& asked) {
   // Nor somebody who has much to learn first, perhaps by a snapshot, in front of one who has the
   // log.
   const bool lacks_log = asked.decided_upto.value + bounds_.slots_kept < decided_upto_.value;
-  const bool granted = !busy && !lacks_log && voters_.contains(from) && asked.next > highest_seen_;
-  send({from}, role::proposer, prevote_reply{asked.next, granted, highest_seen_});
+  const bool eligible = !lacks_log && voters_.contains(from) && asked.next > highest_seen_;
+  const bool chosen = eligible && phase_ == phase::leading && succession_.choose(now_, from);
+  const bool granted = chosen || (eligible && !busy);
+  send({from}, role::proposer, prevote_reply{asked.next, granted, highest_seen_, chosen});
+  // L8: one candidate is enough. Of two that ask at once, the higher ballot goes on.
+  if (granted && !succession_.proof().secret.empty() && asked.next > election_.asked())
+    election_.campaign(now_);
 }
 
 void proposer::on_prevote_reply(voter_id from, const prevote_reply& told) {
   const bool absurd = told.highest_seen.valid() && !plausible(told.highest_seen, highest_seen_);
   if (from == self_ || absurd) {
     ++dropped_;
+    return;
+  }
+  // L7: the leader's choice stands for the pre-votes of all who hear that leader.
+  if (told.chosen && phase_ == phase::following && from == state_.leader
+      && told.highest_seen == state_.at && told.next > highest_seen_ && may_campaign()
+      && succession_.has_applied(now_, told.next)) {
+    state_ = {false, state_.at, {}};
+    election_.begin(now_, told.next);
+    start_phase_one();
     return;
   }
   if (phase_ != phase::asking || told.next != election_.asked() || !voters_.contains(from))
@@ -171,8 +189,13 @@ void proposer::saw(ballot at) {
 }
 
 void proposer::on_observed(const observed& told) {
-  if (told.at < state_.at || told.at.voter == self_)
+  // L8: messages of a leader can still arrive after its end.
+  if (told.at < state_.at || told.at.voter == self_ || succession_.is_posthumous(now_, told.at))
     return;
+  if (told.offered) {
+    on_offer(told);
+    return;
+  }
   if ((phase_ == phase::leading || phase_ == phase::preparing) && told.at < ballot_)
     return;
   saw(told.at);
@@ -180,6 +203,8 @@ void proposer::on_observed(const observed& told) {
   phase_ = phase::following;
   state_ = {false, told.at, told.at.voter};
   election_.heard(now_, told.at.voter);
+  succession_.withdraw_offer();
+  succession_.follow(told.at, told.seal);
 }
 
 void proposer::stand_down() {
@@ -223,8 +248,58 @@ void proposer::on_rejected(voter_id from, const rejected& told) {
   }
   saw(told.promised);
   stand_down();
-  // Its leader shows soon; if there is none, we try above it.
-  election_.retreat(now_);
+  // Its leader shows soon; if there is none, we try above it. A successor has its full time (L7).
+  if (hands_over())
+    election_.campaign(now_);
+  else
+    election_.retreat(now_);
+}
+
+// -- succession (L7, L8) --------------------------------------------------------------------------
+
+void proposer::hand_over(time_point now, std::vector<voter_id> successors) {
+  now_ = now;
+  if (phase_ != phase::leading)
+    return;
+  succession_.offer(now_, std::move(successors));
+  start_round();
+}
+
+void proposer::retire(time_point now) {
+  now_ = now;
+  retiring_ = true;
+  if (canary("LEADER_LEAVES_SILENTLY"))
+    return;
+  if (phase_ == phase::asking)
+    stand_down();
+  else if (phase_ == phase::preparing) // Its first heartbeat carries the offer.
+    succession_.offer(now_, others());
+  else
+    hand_over(now, others());
+}
+
+void proposer::on_offer(const observed& offer) {
+  const bool follows = phase_ == phase::following && offer.at == state_.at;
+  const bool lags = decided_upto_.value + succession::max_lag < offer.decided_upto.value;
+  if (!follows || lags || !may_campaign())
+    return;
+  const ballot next{highest_seen_.round + 1, self_};
+  succession_.apply(now_, next);
+  send({offer.at.voter}, role::proposer, prevote_request{next, decided_upto_});
+}
+
+void proposer::process_ended(time_point now, const death_proof& proof) {
+  now_ = now;
+  if (note_leader_ended(proof) && election_.due(now_) && may_campaign())
+    ask_votes();
+}
+
+bool proposer::note_leader_ended(const death_proof& proof) {
+  if (canary("CERTIFICATE_STARTS_NO_ELECTION") || !succession_.take_proof(now_, proof))
+    return false;
+  state_ = {false, state_.at, {}};
+  election_.leader_ended(now_, rank_after(voters_, succession_.ended().voter, self_));
+  return true;
 }
 
 // -- phase 1
@@ -234,6 +309,7 @@ void proposer::start_phase_one() {
   ballot_ = election_.asked();
   saw(ballot_);
   election_.campaign(now_);
+  succession_.follow({}, {});
   phase_ = phase::preparing;
   phase_one_.emplace(self_, ballot_, decided_upto_.next());
   send_prepares();
@@ -288,7 +364,7 @@ void proposer::ask_on(voter_id from) {
   round_at_ = now_;
   // A round that confirms nothing.
   if (auto to = others(); !to.empty())
-    send(std::move(to), role::acceptor, heartbeat{ballot_, 0, decided_upto_});
+    send(std::move(to), role::acceptor, heartbeat{ballot_, 0, decided_upto_, seal_});
 }
 
 void proposer::try_finish_phase_one() {
@@ -348,7 +424,8 @@ void proposer::start_round() {
         to.push_back(member.id);
     }
   }
-  send(std::move(to), role::acceptor, heartbeat{ballot_, rounds_.start(), decided_upto_});
+  send(std::move(to), role::acceptor,
+       heartbeat{ballot_, rounds_.start(), decided_upto_, seal_, succession_.offered_to(now_)});
 }
 
 void proposer::on_heartbeat_reply(voter_id from, const heartbeat_reply& told) {
@@ -404,7 +481,11 @@ void proposer::on_advanced(const advanced& told) {
     // Told by another that a slot of our epoch is decided: a later leader may have decided
     // something else there than we proposed, and our followers would believe that it was ours. The
     // epoch is over. So it is when we are no voter any more.
-    if (told.told_upto >= pipeline_->first() || !voters_.contains(self_)) {
+    // A slot that an earlier leader decided is no such case: phase 1 has recovered that very value.
+    // After a hand-over, the learner often hears the predecessor's last word this late.
+    const bool by_predecessor =
+      told.told_by.valid() && told.told_by < ballot_ && told.taught_upto < pipeline_->first();
+    if ((told.told_upto >= pipeline_->first() && !by_predecessor) || !voters_.contains(self_)) {
       stand_down();
       election_.retreat(now_);
       return;

@@ -4,6 +4,7 @@
 #include <deque>
 #include <map>
 #include <optional>
+#include <utility>
 #include <vector>
 
 #include "libpaxtor/base/ids.hpp"
@@ -15,6 +16,7 @@
 #include "libpaxtor/paxos/output.hpp"
 #include "libpaxtor/paxos/phase_one.hpp"
 #include "libpaxtor/paxos/pipeline.hpp"
+#include "libpaxtor/paxos/succession.hpp"
 
 namespace paxtor::paxos {
 
@@ -97,6 +99,26 @@ public:
   /// else it is never answered, as any confirmation that is open when the leadership is lost.
   void confirm(time_point now, std::uint64_t id);
 
+  /// L7: offers the leader's role to these followers, and leads on until one has taken it. Does
+  /// nothing unless it leads.
+  void hand_over(time_point now, std::vector<voter_id> successors);
+
+  /// L7: this voter is about to stop. It campaigns no more, and offers its role if it has one.
+  void retire(time_point now);
+
+  /// L7: true from an offer until another leader is heard, or the offer has run out.
+  [[nodiscard]] bool hands_over() const { return succession_.offers(now_); }
+
+  /// L8: the seal of this process (F4), for the heartbeats. Its secret must stay unknown
+  /// while this proposer runs.
+  void set_seal(process_seal seal) { seal_ = std::move(seal); }
+
+  /// L8: starts an election if this proves the end of the followed leader.
+  void process_ended(time_point now, const death_proof& proof);
+
+  /// L8: the highest ballot whose leader is known here to have ended.
+  [[nodiscard]] ballot ended_leader() const { return succession_.ended(); }
+
   /// All that is to be sent since the last call. Call it after each turn: batches and rounds are
   /// cut here.
   [[nodiscard]] proposer_output take_output();
@@ -122,7 +144,11 @@ private:
   void on_heartbeat_reply(voter_id from, const heartbeat_reply& told);
   void on_observed(const observed& told);
   void on_advanced(const advanced& told);
+  void on_offer(const observed& offer);
 
+  /// False: it does not prove that the followed leader has ended.
+  bool note_leader_ended(const death_proof& proof);
+  [[nodiscard]] bool may_campaign() const { return voters_.contains(self_) && !retiring_; }
   void ask_votes();
   void start_phase_one();
   void send_prepares();
@@ -147,6 +173,9 @@ private:
   std::uint64_t unix_ms_ = 0;
 
   election election_;
+  succession succession_;
+  process_seal seal_;
+  bool retiring_ = false;
   phase phase_ = phase::following;
   ballot ballot_; // ours, while preparing or leading
   std::optional<phase_one> phase_one_;

@@ -495,7 +495,7 @@ session::node_message make_node_message(reader& in) {
     case 4: {
       change_voters what;
       what.id = in.number();
-      what.kind = static_cast<voter_change>(in.below(5));
+      what.kind = static_cast<voter_change>(in.below(7));
       what.name = std::string{"v"} + static_cast<char>('0' + in.below(6));
       what.address = in.chance() ? "127.0.0.1:4801" : in.text(8);
       if (in.chance())

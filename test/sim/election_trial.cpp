@@ -1,6 +1,7 @@
 #include "test/sim/election_trial.hpp"
 
 #include <algorithm>
+#include <chrono>
 
 namespace paxtor::sim {
 
@@ -84,6 +85,56 @@ void election_trial::one_link() {
           + std::to_string(changes) + " times in " + std::to_string(timeouts)
           + " election timeouts");
   heal();
+}
+
+bool election_trial::is_ready_for_succession(process& leads) const {
+  const auto is_ready = [&leads](const auto& p) {
+    if (!p->alive() || p->node().leaving() || p->node().leader() != leads.voter().id())
+      return false;
+    return !p->votes()
+           || (p->level() > 0 && p->voter().disk_idle()
+               && p->voter().last_index() == leads.voter().last_index());
+  };
+  return others(leads).size() + 1 == leads.voter().voters().members.size() && !others(leads).empty()
+         && leads.voter().get().get_proposer().idle() && std::ranges::all_of(processes_, is_ready);
+}
+
+void election_trial::quick_succession(guardian& proofs) {
+  // A succession takes up to nine messages in a row, and two writes.
+  const auto& how = all_.how;
+  const auto turns = how.late_turn_percent != 0 ? std::chrono::milliseconds{3} : duration{0};
+  const auto needed = 12 * (how.delay_max + turns) + 6 * how.write_max;
+  // No follower's election timeout ends sooner.
+  const auto limit = all_.times.election_min - all_.times.heartbeat - all_.times.tick;
+  if (how.shape == delay_shape::long_tail || needed > limit)
+    return;
+  // Links that were down are made again, and the followers hear the leader's seal.
+  run_for(all_.how.ttl);
+  auto* old = leader();
+  if (all_.judge.closed() || old == nullptr || !is_ready_for_succession(*old))
+    return;
+  const auto old_id = old->voter().id();
+  const bool killed = random_.chance(50);
+  if (killed) {
+    old->crash("killed, in a trial");
+    proofs.certify(old->number(), old->ended_lives().back());
+  } else {
+    old->voter().retire([old] { old->crash("stopped, in a trial"); });
+  }
+  std::vector<process*> uninformed;
+  for (const auto& p : processes_)
+    if (p.get() != old)
+      uninformed.push_back(p.get());
+  for (const auto end = all_.events.now() + limit; !all_.judge.closed() && !uninformed.empty();) {
+    if (all_.events.now() >= end)
+      return stuck("the leader " + old->name() + (killed ? " was killed" : " was stopped")
+                   + ", and " + uninformed.front()->name()
+                   + " did not hear of a successor at once");
+    all_.events.run_next();
+    std::erase_if(uninformed, [old_id](process* p) {
+      return !p->alive() || (p->node().leader().valid() && p->node().leader() != old_id);
+    });
+  }
 }
 
 void election_trial::deaf_leader() {

@@ -4,6 +4,7 @@
 #include <vector>
 
 #include "libpaxtor/base/random.hpp"
+#include "test/sim/guardian.hpp"
 #include "test/sim/links.hpp"
 #include "test/sim/sim_context.hpp"
 
@@ -25,7 +26,13 @@ public:
   /// Cuts the leader from all that is sent to it, and runs until another leads.
   void deaf_leader();
 
+  /// L7, L8, S7: stops the leader, or kills it and certifies that. Every node must know its
+  /// successor before an election timeout can end. Does nothing if links or disks are too slow to
+  /// tell, or if a voter is down or runs a build of level 0.
+  void quick_succession(guardian& proofs);
+
 private:
+  [[nodiscard]] bool is_ready_for_succession(process& leads) const;
   [[nodiscard]] process* leader() const;
   /// The other voters of its configuration that live; none if they are no majority.
   [[nodiscard]] std::vector<process*> others(process& leads) const;

@@ -25,6 +25,9 @@ public:
   /// A life of `host` ended.
   void process_ended(const process& host);
 
+  /// Sends the certificate to all voters now.
+  void certify(process_number host, const process::ended_life& life);
+
   /// F4: must end nothing.
   void forge(process& victim);
 
@@ -33,7 +36,6 @@ public:
 
 private:
   void certify_later(process_number host, const process::ended_life& life, unsigned times);
-  void certify(process_number host, const process::ended_life& life);
   void send(process_number from, const registry::certify_end& proof);
 
   sim_context& all_;

@@ -194,6 +194,9 @@ knobs knobs::draw(generator random) {
   // A new cluster waits for each founder once more, so none may be lost for good.
   if ((k.change_every != duration{} || !k.loses_stores()) && random.chance(70))
     k.new_build_percent = static_cast<unsigned>(random.chance(50) ? 100 : random.between(1, 90));
+  // From a copy, so that the other knobs of a seed do not depend on it.
+  if (auto own = generator{random}.fork(); own.chance(50))
+    k.move_leader_every = sim::draw(own, k.ttl / 4, k.ttl * 3);
   draw_joining(random, k);
   if (k.new_build_percent != 0 && random.chance(60)) {
     k.order_every = sim::draw(random, 100ms, 2s);

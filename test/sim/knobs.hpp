@@ -77,6 +77,9 @@ struct knobs {
   unsigned standbys = 0;
   unsigned at_change_percent = 0; ///< of changes are followed by a cut at once
 
+  /// Mean time between two moves of the leader that an operator wants (L7); zero: none.
+  duration move_leader_every{};
+
   /// Mean time between two drains (or their end) that an operator wants; zero: none.
   duration drain_every{};
 
@@ -197,6 +200,7 @@ void knobs::each(Self& self, F&& f) {
   f("change_every_us", self.change_every);
   f("standbys", self.standbys);
   f("at_change_percent", self.at_change_percent);
+  f("move_leader_every_us", self.move_leader_every);
   f("drain_every_us", self.drain_every);
   f("spawn_every_us", self.spawn_every);
   f("actors_per_node", self.actors_per_node);

@@ -166,6 +166,11 @@ void node_side::after_leaving() {
   // data directory must be true while this process lives.
   if (!agent_->all_ended())
     return home_.later(10ms, [this] { after_leaving(); });
+  // L7: or it ends now, as after SIGTERM.
+  if (home_.votes() && home_.level() > 0 && random_.chance(70))
+    return home_.voter().retire([this] { home_.crash("left"); });
+  if (home_.votes())
+    home_.voter().unseal();
   all_.note(id_.value, home_.name() + " lets go of its directory: its stay is certified");
   const session::certify proof{{id_, {}, registry::end_reason::store_reopened, secret_, "rejoins"}};
   for (const auto& [voter, place] : all_.where.voters)
@@ -177,6 +182,8 @@ void node_side::end_program() {
   if (!all_.calm)
     return home_.crash("left");
   // Voters stay for the last checks.
+  if (home_.votes())
+    home_.voter().unseal();
   actors_->process_ended();
   ended_ = true;
 }

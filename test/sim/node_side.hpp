@@ -59,6 +59,7 @@ public:
   /// F4: what a certificate of this life's end must show.
   [[nodiscard]] const std::string& secret() const { return secret_; }
   [[nodiscard]] session_id session() const { return agent_->session(); }
+  [[nodiscard]] voter_id leader() const { return agent_->leader(); }
   [[nodiscard]] bool leaving() const { return leaving_; }
   [[nodiscard]] bool left() const { return left_; }
   /// It left while all was calm, and no actor of it lives any more.

@@ -25,6 +25,27 @@ void operator_model::start() {
     next_raise();
   if (all_.how.order_every != duration{})
     next_order();
+  if (all_.how.move_leader_every != duration{}
+      && (all_.how.joins || all_.how.new_build_percent != 0))
+    next_leader_move();
+}
+
+void operator_model::next_leader_move() {
+  all_.events.after(draw_around(moves_, all_.how.move_leader_every), [this] {
+    if (all_.calm)
+      return;
+    auto own = moves_.fork();
+    next_leader_move();
+    const auto successor = own.below(all_.how.voters + all_.how.standbys);
+    const auto times = static_cast<unsigned>(own.between(1, 3));
+    if (all_.plan.next_fault())
+      ask({all_.plan.faults(),
+           session::voter_change::move_leader,
+           node_name(processes_[successor]->number()),
+           {},
+           {}},
+          times, own);
+  });
 }
 
 void operator_model::next_order() {

@@ -23,7 +23,8 @@ public:
         drains_(changes_.fork()),
         random_(changes_.fork()),
         raises_(generator{drains_}.fork()),
-        orders_(generator{raises_}.fork()) {}
+        orders_(generator{raises_}.fork()),
+        moves_(generator{orders_}.fork()) {}
 
   void start();
 
@@ -34,6 +35,8 @@ private:
   void next_raise();
   /// Stops, restarts or moves a singleton, lifts its quarantine, rebalances, or repeats a drain.
   void next_order();
+  /// L7: asks that some process become the leader, also one that is down or no voter.
+  void next_leader_move();
   void want_something();
   void drain_something();
   void ask(const session::change_voters& what, unsigned times, generator own);
@@ -49,6 +52,7 @@ private:
   generator random_;
   generator raises_;
   generator orders_;
+  generator moves_;
 };
 
 } // namespace paxtor::sim

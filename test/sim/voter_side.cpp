@@ -5,6 +5,7 @@
 #include <limits>
 #include <utility>
 
+#include "libpaxtor/base/digest.hpp"
 #include "test/sim/process.hpp"
 
 namespace paxtor::sim {
@@ -31,7 +32,32 @@ voter_side::voter_side(sim_context& all, process& home, model_store& store,
   voter_->ask_of(home_.known_voter_ids());
 }
 
+void voter_side::retire(action done) {
+  all_.note(home_.life(), home_.name() + " retires its voter");
+  retired_ = std::move(done);
+  voter_->retire(home_.read_clock());
+  drain();
+}
+
+void voter_side::unseal() {
+  sealed_ = false;
+  voter_->set_seal({});
+}
+
+void voter_side::watch_ended_leader() {
+  const auto ended = voter_->get_proposer().ended_leader();
+  if (std::exchange(ended_leader_, ended) == ended)
+    return;
+  auto& leader = *all_.where.processes.at(all_.where.voters.at(ended.voter));
+  all_.note(leader.number(), home_.name() + " knows that the leader " + leader.name() + " is dead");
+  if (leader.alive() && leader.votes() && leader.voter().sealed_ && leader.voter().leads()
+      && leader.voter().get().state().at == ended)
+    all_.judge.hear(wrong("living leader", home_.name() + " takes a certificate for the end of "
+                                             + leader.name() + ", which lives and leads"));
+}
+
 void voter_side::start() {
+  voter_->set_seal({home_.node().id(), sha256(home_.node().secret())});
   home_.later(draw(random_, duration{0}, all_.times.tick), [this] { tick(); });
   drain();
 }
@@ -122,9 +148,15 @@ void voter_side::drain() {
     cluster_.log.reads().told(last_index());
   for (auto& sent : out.to_nodes) {
     auto route = routes_.find(sent.node);
-    if (route != routes_.end())
-      all_.net.send(home_.number(), route->second,
-                    session::voter_frame{cluster_.id, id_, sent.node, std::move(sent.what)});
+    if (route == routes_.end()) {
+      // A new leader announces itself (S7) to nodes that have never asked it anything.
+      const auto* renewal = std::get_if<session::renewed>(&sent.what);
+      route = all_.where.nodes.find(sent.node);
+      if (renewal == nullptr || route == all_.where.nodes.end())
+        continue;
+    }
+    all_.net.send(home_.number(), route->second,
+                  session::voter_frame{cluster_.id, id_, sent.node, std::move(sent.what)});
   }
   for (auto& sent : out.to_voters) {
     auto place = all_.where.voters.find(sent.voter);
@@ -142,6 +174,9 @@ void voter_side::drain() {
     store_.append(std::move(write));
   write_next();
   watch_registry();
+  watch_ended_leader();
+  if (retired_ && !voter_->get_proposer().hands_over())
+    home_.later(duration{0}, std::exchange(retired_, nullptr));
   if (voter_->busy() && !std::exchange(late_, true))
     home_.later(draw(random_, 0us, 1ms), [this] {
       late_ = false;

@@ -28,6 +28,12 @@ public:
   /// For a standby: these vote now.
   void ask_of(const std::vector<voter_id>& voters) { voter_->ask_of(voters); }
 
+  /// L7: hands the leader's role over if it has it, as a node does that stops. Then calls `done`.
+  void retire(action done);
+  /// Its node's secret is about to be shown, although this voter runs on. Only the simulator does
+  /// that: in production the voter ends first.
+  void unseal();
+
   [[nodiscard]] const ground::voter& get() const { return *voter_; }
   [[nodiscard]] voter_id id() const { return id_; }
   [[nodiscard]] index last_index() const { return voter_->applied(); }
@@ -45,6 +51,7 @@ private:
   void write_next();
   void watch_log();
   void watch_registry();
+  void watch_ended_leader();
 
   sim_context& all_;
   process& home_;
@@ -58,6 +65,10 @@ private:
   bool writing_ = false;
   /// A late turn of a role is on its way.
   bool late_ = false;
+  bool sealed_ = true;
+  /// Set while it retires.
+  action retired_;
+  ballot ended_leader_;
   index watched_;
   slot judged_upto_;
   /// The voters that the process was last told of.

@@ -151,6 +151,10 @@ void world::calm() {
     election_trial trial{all_, processes_, links_, random_.fork(), since};
     random_.chance(50) ? trial.one_link() : trial.deaf_leader();
     run_until("healed", patience(all_.how), [this] { return missing_progress(); });
+  } else if (!all_.judge.closed() && all_.how.durable
+             && (all_.how.joins || all_.how.new_build_percent != 0)) {
+    election_trial{all_, processes_, links_, random_.fork(), since}.quick_succession(guardian_);
+    run_until("succeeded", patience(all_.how), [this] { return missing_progress(); });
   }
   if (all_.judge.closed())
     return;

@@ -34,6 +34,34 @@ TEST_CASE("a leader's death fences nobody, and its successor is found quickly") 
     CHECK(x.notices<fence>(i).empty());
 }
 
+TEST_CASE("S7: an announcement gives no lease, and the node turns to the new leader at once") {
+  world x{1};
+  x.join_all();
+  x.run(100ms);
+  auto& node = x.at(0);
+  const auto lease_end = node.lease().lease_end;
+  const auto dropped = node.dropped();
+  (void)node.acquire(x.now, local_actor_id{1}, {key("k")}, {});
+  REQUIRE(node.take_output().send.size() == 1); // It is lost with the old leader.
+  const voter_id successor{1 + (x.leader.value % 3)};
+  node.link_up(x.now, successor);
+  const renewed announcement{node.session(), 0, ballot{1000, successor}};
+  node.step(x.now, successor, announcement);
+  CHECK(node.leader() == successor);
+  CHECK(node.lease().lease_end == lease_end);
+  CHECK(node.dropped() == dropped);
+  const auto sent = node.take_output().send;
+  REQUIRE(sent.size() == 2);
+  CHECK(std::holds_alternative<renew>(sent[0].what));
+  CHECK(std::holds_alternative<submit>(sent[1].what));
+  CHECK(sent[1].voter == successor);
+  // A repeated announcement, and a late one of an earlier leader, change nothing.
+  node.step(x.now, successor, announcement);
+  node.step(x.now, x.leader, renewed{node.session(), 0, ballot{999, x.leader}});
+  CHECK(node.leader() == successor);
+  CHECK(node.take_output().send.empty());
+}
+
 TEST_CASE("leaders that live shorter than the time between renewals fence nobody") {
   lease_options leases;
   leases.ttl = 15s;

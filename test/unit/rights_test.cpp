@@ -113,8 +113,9 @@ TEST_CASE("S6: forced releases, backups and changes of the voters need an operat
   CHECK(proposed(leader.send(alice, backup)) == texts{"alice: download a backup"});
   CHECK(leader.keeper.take_output().confirms.size() == 1);
 
-  for (const auto kind : {voter_change::add, voter_change::remove, voter_change::replace,
-                          voter_change::raise_level, static_cast<voter_change>(99)}) {
+  for (const auto kind :
+       {voter_change::add, voter_change::remove, voter_change::replace, voter_change::raise_level,
+        voter_change::move_leader, static_cast<voter_change>(99)}) {
     const change_voters change{6, kind, "c", {}, {}};
     CHECK_FALSE(leader.keeper.permits(leader.now, client, change));
     // A node of 0.1.0 reads only this report.

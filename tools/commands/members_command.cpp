@@ -159,7 +159,7 @@ void split_node(const std::string& text, std::string& name, std::string& address
 CLI::App* add_change(CLI::App& members, const std::shared_ptr<query_args>& outer,
                      command_line& line, const char* name, const char* help,
                      const std::shared_ptr<change_args>& args) {
-  args->timeout = "5min";
+  args->timeout = args->wish.kind == voter_change::move_leader ? "10s" : "5min";
   auto* sub = members.add_subcommand(name, help);
   add_query_flags(*sub, *args);
   sub->callback([args, outer, &members, sub, &line] {
@@ -230,6 +230,17 @@ standby, or the node NAME itself with a new data directory or at a new address.
 Examples:
   paxtor members replace c e=10.0.0.5:4800    # e takes c's place
   paxtor members replace c 10.0.0.9:4800      # c itself, on a new machine)");
+
+  auto move = std::make_shared<change_args>();
+  move->wish.kind = voter_change::move_leader;
+  sub = add_change(members, outer, line, "move-leader", "Make another voter the leader", move);
+  sub->add_option("NAME", move->wish.node, "the voter that is to lead")->required();
+  sub->footer(
+    R"(Locks and singletons stay where they are. If NAME is down or lags behind, the command fails
+and the leader stays. You need not run it before you stop a leader: that hands over by itself.
+
+Example:
+  paxtor members move-leader b)");
 
   auto raise = std::make_shared<change_args>();
   raise->wish.kind = voter_change::raise_level;

@@ -120,6 +120,14 @@ public:
     return change_voters(self, {voter_change::raise_level, {}, {}, {}}, options);
   }
 
+  /// Makes the voter `node` the leader. Locks and singletons stay where they are, and requests wait
+  /// for a few round trips. It is refused if `node` is down, lags behind or runs Paxtor 0.1.0. As
+  /// change_voters.
+  template <class Self>
+  auto move_leader(Self&& self, std::string node, const ask_options& options = {}) const {
+    return change_voters(self, {voter_change::move_leader, std::move(node), {}, {}}, options);
+  }
+
 private:
   cluster of_;
 };

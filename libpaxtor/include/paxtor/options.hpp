@@ -134,7 +134,7 @@ struct rebalance_options {
 };
 
 /// A change of one voter; `look` changes nothing.
-enum class voter_change : std::uint8_t { look, add, remove, replace, raise_level };
+enum class voter_change : std::uint8_t { look, add, remove, replace, raise_level, move_leader };
 
 /// How the voters should change.
 struct voter_wish {

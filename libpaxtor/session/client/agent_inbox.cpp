@@ -20,6 +20,12 @@ void agent_inbox::take(voter_id from, const voter_message& what) {
                    ++io_.dropped;
                    return;
                  }
+                 if (x.n == 0) {
+                   // S7. The renewal brings the effects that the old leader did not send (R4).
+                   if (heard_leader(from, x.by))
+                     cycle_.drive();
+                   return;
+                 }
                  // First the lease: what is answered need not be sent again to a leader just found.
                  cycle_.renewed(x.n);
                  session_.level = std::max(session_.level, x.level);
@@ -61,15 +67,16 @@ void agent_inbox::probe() {
   cycle_.drive();
 }
 
-void agent_inbox::heard_leader(voter_id from, ballot by) {
+bool agent_inbox::heard_leader(voter_id from, ballot by) {
   const bool looked_for = !io_.finder.known();
   const bool other = io_.finder.heard_leader(from, by);
   if (other || (looked_for && io_.finder.known()))
     cycle_.found_leader(other);
   if (!other)
-    return;
+    return false;
   io_.commands.send_again();
   all_.requests.ask_again();
+  return true;
 }
 
 void agent_inbox::on_not_leading(voter_id from, const not_leading& what) {

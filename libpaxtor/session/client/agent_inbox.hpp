@@ -25,7 +25,8 @@ private:
   void on_effects(voter_id from, const registry::effects_for& what);
   void on_not_leading(voter_id from, const not_leading& what);
   /// Takes note of a message that only leaders send. `by`: its ballot, if the message tells.
-  void heard_leader(voter_id from, ballot by = {});
+  /// True if this is another leader or epoch than before.
+  bool heard_leader(voter_id from, ballot by = {});
   void answered(const registry::answer& what);
   void carry_out(const registry::effect& what);
 

@@ -5,6 +5,7 @@
 #include <utility>
 #include <variant>
 
+#include "libpaxtor/base/canary.hpp"
 #include "libpaxtor/base/codec.hpp"
 
 namespace paxtor::session {
@@ -46,10 +47,12 @@ leader_side::leader_side(const paxos::recovered& state, const paxos::configurati
                          const lease_options& leases, generator random, time_point now)
     : self_(state.self),
       now_(now),
+      knows_succession_(leases.founding.level > 0),
       proposer_(make_proposer(state, initial, times, bounds, random, now)),
       lessor_(state.self, leases),
       membership_(state.self, times, leases.founding.level),
-      founding_(leases, now) {
+      founding_(leases, now),
+      kept_(times.election_min) {
   lessor_.admit_sessions(founding_.admits_sessions());
 }
 
@@ -60,6 +63,16 @@ void leader_side::step(time_point now, voter_id from, const paxos::message& mess
 
 void leader_side::step(time_point now, const node_frame& frame) {
   now_ = std::max(now_, now);
+  if (knows_succession_ && (!state().leading || proposer_.hands_over())) {
+    if (const auto* certificate = std::get_if<certify>(&frame.what))
+      proposer_.process_ended(now_, {certificate->proof.node, certificate->proof.secret});
+    if (!canary("REQUESTS_NOT_KEPT"))
+      kept_.keep(now_, frame);
+  }
+  route(frame);
+}
+
+void leader_side::route(const node_frame& frame) {
   // Sessions: "through any voter, if it cannot reach the leader"; at most once. The node is told of
   // the leader all the same (by the lessor), so that it goes direct from now on if it can.
   const auto& known = state();
@@ -102,6 +115,17 @@ void leader_side::introduce(std::string name, std::string address) {
   membership_.introduce(std::move(name), std::move(address));
 }
 
+void leader_side::set_seal(paxos::process_seal seal) {
+  if (knows_succession_)
+    proposer_.set_seal(std::move(seal));
+}
+
+void leader_side::retire(time_point now) {
+  now_ = std::max(now_, now);
+  if (knows_succession_)
+    proposer_.retire(now_);
+}
+
 void leader_side::tick(time_point now, std::uint64_t unix_ms) {
   now_ = std::max(now_, now);
   unix_ms_ = unix_ms;
@@ -112,6 +136,7 @@ void leader_side::tick(time_point now, std::uint64_t unix_ms) {
   pump();
   lessor_.tick(now_, unix_ms);
   membership_.tick(now_);
+  kept_.expire(now_);
 }
 
 leader_output leader_side::take_output() {
@@ -147,6 +172,9 @@ bool leader_side::pump_proposer() {
     lessor_.leadership_changed(now_, *proposed.changed);
     membership_.leadership_changed(now_, *proposed.changed);
     founding_.leadership_changed();
+    if (proposed.changed->leader.valid())
+      for (const auto& frame : kept_.take(now_))
+        route(frame);
   }
   move_behind(out_.send, std::move(proposed.send));
   for (const auto& done : proposed.confirmations)
@@ -215,9 +243,11 @@ bool leader_side::pump_membership() {
     if (!propose({paxos::entry_kind::command, encode(raise)}))
       membership_.refused();
   }
+  if (!wanted.successors.empty())
+    proposer_.hand_over(now_, wanted.successors);
   move_behind(out_.to_nodes, std::move(wanted.send));
   move_behind(out_.to_voters, std::move(wanted.reports));
-  return wanted.proposal || wanted.level;
+  return wanted.proposal || wanted.level || !wanted.successors.empty();
 }
 
 } // namespace paxtor::session

@@ -11,6 +11,7 @@
 #include "libpaxtor/base/time.hpp"
 #include "libpaxtor/paxos/proposer.hpp"
 #include "libpaxtor/session/voter/founding.hpp"
+#include "libpaxtor/session/voter/kept_requests.hpp"
 #include "libpaxtor/session/voter/lessor.hpp"
 #include "libpaxtor/session/voter/membership.hpp"
 #include "libpaxtor/session/voter/voter_news.hpp"
@@ -65,6 +66,11 @@ public:
   /// For a standby, whose part of the log may not tell yet who votes now: these do.
   void ask_of(std::vector<voter_id> voters) { membership_.ask_of(std::move(voters)); }
 
+  /// L8: see paxos::proposer::set_seal.
+  void set_seal(paxos::process_seal seal);
+  /// L7: this voter is about to stop. It should run on while get_proposer().hands_over().
+  void retire(time_point now);
+
   /// Call at least every `timing::tick`. `unix_ms`: the time of day, for people alone (I66); 0: not
   /// known, and the log has none.
   void tick(time_point now, std::uint64_t unix_ms = 0);
@@ -84,6 +90,8 @@ private:
   /// people need no better. Nothing is proposed for the time's sake.
   static constexpr std::chrono::milliseconds stamp_every{100};
 
+  /// Serves a node's request, or passes it on to the leader.
+  void route(const node_frame& frame);
   /// Proposes it, with the time if that is due.
   [[nodiscard]] bool propose(paxos::entry what);
   /// Carries what one part says to the others, until all are quiet.
@@ -98,10 +106,13 @@ private:
 
   voter_id self_;
   time_point now_;
+  /// False for a voter that behaves as Paxtor 0.1.0, which has no L7, L8 and S7.
+  bool knows_succession_;
   paxos::proposer proposer_;
   lessor lessor_;
   membership membership_;
   founding founding_;
+  kept_requests kept_;
   slot stored_upto_;
   paxos::configuration log_voters_;
   /// The time of day, and when it was that.

@@ -82,6 +82,13 @@ void lessor::void_confirmations() {
   waiting_ = 0;
 }
 
+void lessor::announce() {
+  if (options_.founding.level == 0 || canary("NEW_LEADER_IS_SILENT"))
+    return;
+  for (const auto& [id, session] : sessions_)
+    out_.send.push_back({session.node, renewed{id, 0, state_.at, level_}});
+}
+
 void lessor::say_not_leading(node_id to) {
   if (!told_not_leading_.insert(to).second)
     return;
@@ -97,6 +104,7 @@ void lessor::say_overloaded(node_id to) {
 // -- what the registry says --------------------------------------------------------------------
 
 void lessor::applied(time_point now, const applied_note& note) {
+  const bool was_ready = barrier_passed();
   for (auto& event : note.events)
     std::visit([&](const auto& x) { handle(now, x); }, event);
   applied_ = std::max(applied_, note.upto);
@@ -104,6 +112,8 @@ void lessor::applied(time_point now, const applied_note& note) {
   lock_waits_ = note.waiting;
   if (lock_waits_ > 0 && resting_kind_ == admission::release)
     wake();
+  if (!was_ready && barrier_passed())
+    announce();
   settle_held();
   needs_clock_ = note.needs_clock;
   next_wake_ms_ = note.next_wake_ms;

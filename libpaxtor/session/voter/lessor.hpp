@@ -218,6 +218,8 @@ private:
   void reap(std::uint64_t unix_ms);
   /// R9: tells the registry now and then how much time has passed, while it needs to know.
   void advance_clock(time_point now);
+  /// S7: tells the node of every session that this voter leads.
+  void announce();
   void say_not_leading(node_id to);
   void say_overloaded(node_id to);
   void void_confirmations();

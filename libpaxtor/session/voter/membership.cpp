@@ -403,9 +403,54 @@ membership::ruling membership::raise_level() const {
   return {outcome::waiting, "feature level " + level + " is being decided", {}, true};
 }
 
-time_point membership::asked_since(const change_voters& what) {
-  std::erase_if(wishes_,
-                [this](const wish& x) { return now_ - x.asked > forget_after * alive_within_; });
+bool membership::ignores_offers(voter_id id) const {
+  const auto reported = known_.find(id);
+  return reported != known_.end() && reported->second.what.level == 0;
+}
+
+membership::ruling membership::move_leader(const std::string& name) const {
+  const auto* successor = member(name);
+  if (successor == nullptr)
+    return {
+      outcome::refused, name + " is not a voter; the voters are " + paxos::names_of(voters_), {}};
+  if (successor->id == self_)
+    return settled_ ? ruling{outcome::done, name + " is the leader", {}}
+                    : ruling{outcome::waiting, "the new leader is still recovering the log", {}};
+  if (ignores_offers(successor->id))
+    return {outcome::refused,
+            name + " runs a version of Paxtor that cannot take over from a leader: upgrade it",
+            {}};
+  if (now_ - judging_since_ <= alive_within_)
+    return {outcome::waiting, name + " is taking over", {}, false, {successor->id}};
+  return {outcome::refused,
+          name
+            + (heard_since(fresh_since_, successor->id)
+                 ? " has not taken over, because it lags behind or its disk is slow"
+                 : " does not answer")
+            + ": " + name_ + " stays the leader; try again, or choose another voter",
+          {}};
+}
+
+membership::ruling membership::hand_over_first(ruling verdict, wish& removal) const {
+  if (own_level_ == 0 || !verdict.next || verdict.next->contains(self_))
+    return verdict;
+  std::vector<voter_id> successors;
+  for (const auto& voter : verdict.next->members)
+    if (voters_.contains(voter.id) && alive(voter.id) && !ignores_offers(voter.id))
+      successors.push_back(voter.id);
+  removal.offered = removal.offered.value_or(now_);
+  if (successors.empty() || now_ - *removal.offered > alive_within_
+      || canary("LEADER_REMOVES_ITSELF"))
+    return verdict;
+  return {outcome::waiting, name_ + " is handing over the leader's role", {}, false, successors};
+}
+
+membership::wish& membership::wish_for(const change_voters& what) {
+  std::erase_if(wishes_, [this](const wish& x) {
+    // A move has its patience again when somebody asks for it anew.
+    const auto kept = x.what.kind == voter_change::move_leader ? 1 : forget_after;
+    return now_ - x.asked > kept * alive_within_;
+  });
   const auto same = [&what](const wish& x) {
     return x.what.kind == what.kind && x.what.name == what.name && x.what.address == what.address
            && x.what.with == what.with;
@@ -417,7 +462,7 @@ time_point membership::asked_since(const change_voters& what) {
     known = wishes_.insert(wishes_.end(), {what, now_, now_});
   }
   known->asked = now_;
-  return known->since;
+  return *known;
 }
 
 membership::ruling membership::judge(const change_voters& what) const {
@@ -434,6 +479,10 @@ membership::ruling membership::judge(const change_voters& what) const {
       return replace(what);
     case voter_change::raise_level:
       return raise_level();
+    case voter_change::move_leader:
+      if (own_level_ == 0)
+        break;
+      return move_leader(what.name);
   }
   return {
     outcome::refused, "the leader does not support this change: it runs an older version", {}};
@@ -453,11 +502,20 @@ void membership::step(time_point now, node_id from, const change_voters& what) {
     out_.send.push_back({from, not_leading{leader, state_.at}});
     return;
   }
-  if (what.kind != voter_change::look) {
-    judging_since_ = asked_since(what);
+  ruling verdict;
+  if (what.kind == voter_change::look) {
+    verdict = judge(what);
+  } else {
+    auto& wanted = wish_for(what);
+    judging_since_ = wanted.since;
     fresh_since_ = std::max(judging_since_, now_ - alive_within_ / 2);
+    verdict = hand_over_first(judge(what), wanted);
+    if (what.kind == voter_change::move_leader && verdict.what == outcome::refused)
+      std::erase_if(wishes_,
+                    [](const wish& x) { return x.what.kind == voter_change::move_leader; });
   }
-  auto verdict = judge(what);
+  if (!verdict.successors.empty())
+    out_.successors = verdict.successors;
   if (verdict.next)
     put_forward(*verdict.next);
   if (verdict.raises) {

@@ -21,6 +21,8 @@ struct membership_output {
   std::optional<paxos::configuration> proposal;
   /// V1: the feature level to propose; if it is refused, call `refused`.
   std::optional<std::uint64_t> level;
+  /// L7: for proposer::hand_over, unless it is empty.
+  std::vector<voter_id> successors;
   /// Answers to nodes.
   std::vector<to_node> send;
   /// What this voter says of itself to other voters.
@@ -102,6 +104,8 @@ private:
     change_voters what;
     time_point since;
     time_point asked;
+    /// L7: since when this leader, which the change removes, has offered its role.
+    std::optional<time_point> offered{};
   };
   using outcome = change_state;
   struct ruling {
@@ -109,15 +113,22 @@ private:
     std::string why;
     std::optional<paxos::configuration> next;
     bool raises = false;
+    std::vector<voter_id> successors{};
   };
 
-  /// Since when this has been asked for.
-  [[nodiscard]] time_point asked_since(const change_voters& what);
+  /// The wish for this change; a new one unless it has been asked for lately.
+  [[nodiscard]] wish& wish_for(const change_voters& what);
   [[nodiscard]] ruling judge(const change_voters& what) const;
   [[nodiscard]] ruling add(const change_voters& what) const;
   [[nodiscard]] ruling remove(const change_voters& what) const;
   [[nodiscard]] ruling replace(const change_voters& what) const;
   [[nodiscard]] ruling raise_level() const;
+  [[nodiscard]] ruling move_leader(const std::string& name) const;
+  /// L7: a leader hands its role over before it is removed. Returns `verdict` if that does not
+  /// remove it, or if nobody takes the role in time.
+  [[nodiscard]] ruling hand_over_first(ruling verdict, wish& removal) const;
+  /// Its build is known to ignore offers.
+  [[nodiscard]] bool ignores_offers(voter_id id) const;
   [[nodiscard]] ruling admit(const std::string& name, const std::string& address,
                              const std::string& leaves) const;
   /// As `next` if it may be proposed now.

@@ -18,6 +18,8 @@ std::string change_voters::summary() const {
       return "replace " + voter + " with " + registry::brief(with.empty() ? name : with) + place;
     case voter_change::raise_level:
       return "raise the feature level";
+    case voter_change::move_leader:
+      return "move the leader to " + voter;
   }
   return "change the voters";
 }

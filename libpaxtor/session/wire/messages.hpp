@@ -93,7 +93,8 @@ struct answers {
   void fields(auto& archive) { archive(session, items); }
 };
 
-/// `by`: the ballot that was confirmed by a majority after renew(n) arrived (S1).
+/// `by`: the ballot that was confirmed by a majority after renew(n) arrived (S1). No renewal has
+/// the number 0: with it a new leader announces itself, and grants no lease (S7).
 struct renewed {
   session_id session;
   std::uint64_t n = 0;

@@ -77,6 +77,8 @@ PAXTOR_SCOPE_MEMBER(learner, log_first_)
 PAXTOR_SCOPE_MEMBER(learner, heard_)
 PAXTOR_SCOPE_MEMBER(learner, behind_upto_)
 PAXTOR_SCOPE_MEMBER(learner, told_upto_)
+PAXTOR_SCOPE_MEMBER(learner, told_by_)
+PAXTOR_SCOPE_MEMBER(learner, taught_upto_)
 
 namespace {
 
@@ -180,6 +182,8 @@ void describe(const learner& role, std::string& out) {
   put(out, role.*reach(learner_heard_{}));
   put(out, role.*reach(learner_behind_upto_{}));
   put(out, role.*reach(learner_told_upto_{}));
+  put(out, role.*reach(learner_told_by_{}));
+  put(out, role.*reach(learner_taught_upto_{}));
   for (const auto& value : role.*reach(learner_log_{}))
     put(out, value);
   out += '|';

@@ -20,6 +20,17 @@ void append(std::vector<T>& to, std::vector<T>&& from) {
 /// What an applier may do in one turn, when that is drawn: enough for a few commands.
 constexpr std::uint64_t little_effort = 4;
 
+/// Paxtor 0.1.0 skips the fields that it does not know.
+paxos::message without_new_fields(paxos::message message) {
+  if (auto* beat = std::get_if<paxos::heartbeat>(&message))
+    *beat = {beat->at, beat->round, beat->decided_upto};
+  else if (auto* request = std::get_if<paxos::prevote_request>(&message))
+    request->proof = {};
+  else if (auto* reply = std::get_if<paxos::prevote_reply>(&message))
+    reply->chosen = false;
+  return message;
+}
+
 } // namespace
 
 voter::voter(const paxos::recovered& state, const paxos::configuration& initial,
@@ -29,6 +40,7 @@ voter::voter(const paxos::recovered& state, const paxos::configuration& initial,
     : self_(state.self),
       now_(now),
       how_(std::move(how)),
+      old_build_(leases.founding.level == 0),
       acceptor_(state, bounds),
       leader_(state, initial, times, bounds, leases, random, now),
       applier_(state, initial, times, bounds, now, effect_bytes) {
@@ -52,7 +64,8 @@ void voter::step(time_point now, const paxos::envelope& message) {
   // As the actors do with a frame that is not for them.
   if (message.to == self_ && is_foreign(self_, message.from, message.what)
       && message.to_role <= role::learner)
-    put(message.to_role, message.from, message.what);
+    put(message.to_role, message.from,
+        old_build_ ? without_new_fields(message.what) : message.what);
 }
 
 void voter::step(time_point now, const session::node_frame& frame) {
@@ -93,6 +106,12 @@ void voter::introduce(std::string name, std::string address) {
 void voter::ask_of(const std::vector<voter_id>& voters) {
   leader_.ask_of(voters);
   applier_.ask_of(voters);
+}
+
+void voter::retire(time_point now) {
+  now_ = std::max(now_, now);
+  leader_.retire(now_);
+  turn_of_leader();
 }
 
 voter_output voter::take_output() {

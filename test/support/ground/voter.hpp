@@ -60,6 +60,9 @@ public:
 
   void introduce(std::string name, std::string address);
   void ask_of(const std::vector<voter_id>& voters);
+  void set_seal(paxos::process_seal seal) { leader_.set_seal(std::move(seal)); }
+  /// L7: it should run on while get_proposer().hands_over().
+  void retire(time_point now);
 
   /// Lets the roles take their turns, and hands out what they want.
   [[nodiscard]] voter_output take_output();
@@ -96,6 +99,8 @@ private:
   voter_id self_;
   time_point now_;
   turns how_;
+  /// It stands for a voter of Paxtor 0.1.0.
+  bool old_build_;
   paxos::acceptor acceptor_;
   session::leader_side leader_;
   session::applier applier_;
