@@ -296,6 +296,8 @@ Example:
   paxtor bench --store sqlite --part cycles
   paxtor bench keys --count 1000000
   paxtor bench failover --runs 50
+  paxtor bench leader --store sqlite
+  paxtor bench distance
   paxtor bench recovery --locks 100000
   paxtor bench scale --part names)");
   app.callback([args, &line, &app] {
@@ -333,6 +335,8 @@ from after the next owner took over. Without guardians a run takes about a ttl.
 Example:
   paxtor bench failover --runs 50 --kill owner)");
   failover->callback([args, &line] { line.chosen = [args] { return run_failover(*args); }; });
+  add_bench_leader(app, line);
+  add_bench_distance(app, line);
   add_bench_keys(app, args, line);
   add_bench_recovery(app, line);
   add_bench_scale(app, line);

@@ -13,15 +13,19 @@ std::vector<std::string> flags_of(const failover_options& how) {
   return {"--ttl", how.ttl, "--guardian", how.guardian ? "on" : "off"};
 }
 
-std::unique_ptr<client> join_test_cluster(const test_cluster& nodes, const std::string& ttl) {
+std::unique_ptr<client>
+join_test_cluster(const test_cluster& nodes, const std::string& ttl,
+                  const std::function<void(caf::actor_system_config&)>& add_hosted) {
   node_options options;
   options.name = unique_name("bench");
   options.voters = split(nodes.voters(), ',');
   options.log_level = "off";
   options.guardian = false; // it is not killed
   options.ttl = *parse_duration(ttl);
+  if (add_hosted)
+    options.listen = "127.0.0.1:0";
   caf::error problem;
-  auto result = client::join(options, problem);
+  auto result = client::join(options, problem, add_hosted);
   if (!result)
     throw std::runtime_error("cannot join: " + describe(problem));
   return result;

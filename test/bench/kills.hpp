@@ -27,9 +27,11 @@ struct instant {
 /// The flags of the test_cluster's nodes.
 [[nodiscard]] std::vector<std::string> flags_of(const failover_options& how);
 
-/// This process, as a client node of the test_cluster. Throws std::runtime_error.
-[[nodiscard]] std::unique_ptr<client> join_test_cluster(const test_cluster& nodes,
-                                                        const std::string& ttl);
+/// This process, as a client node of the test_cluster. With `add_hosted` it listens, and hosts the
+/// types that this adds. Throws std::runtime_error.
+[[nodiscard]] std::unique_ptr<client>
+join_test_cluster(const test_cluster& nodes, const std::string& ttl,
+                  const std::function<void(caf::actor_system_config&)>& add_hosted = {});
 
 /// The name of the voter that leads, as that one says itself. Throws std::runtime_error.
 [[nodiscard]] std::string leader_of(test_cluster& nodes);

@@ -38,7 +38,7 @@ void test_member::require_ready(milliseconds patience) {
 
 test_cluster::test_cluster(const std::vector<std::string>& names,
                            const std::vector<std::string>& flags, int printer_fd,
-                           const std::string& store_under)
+                           const std::string& store_under, const address_proxy& proxy)
     : flags_(flags), printer_fd_(printer_fd) {
   if (!store_under.empty())
     store_.emplace(store_under, "paxtor-bench");
@@ -47,7 +47,7 @@ test_cluster::test_cluster(const std::vector<std::string>& names,
   // A port that was free a moment ago may be taken now: try others.
   for (int attempts_left = 2;; --attempts_left) {
     try {
-      start(names);
+      start(names, proxy);
       return;
     } catch (const std::runtime_error&) {
       if (attempts_left == 0)
@@ -62,11 +62,16 @@ test_cluster::~test_cluster() {
   descendants{}.kill_all();
 }
 
-void test_cluster::start(const std::vector<std::string>& names) {
-  address_book addresses;
-  voters_ = addresses.voters(names);
+void test_cluster::start(const std::vector<std::string>& names, const address_proxy& proxy) {
+  address_book listening;
+  address_book dialed;
   for (const auto& name : names)
-    members_.push_back(spawn(name, addresses.of(name), {}, data_dir(name)));
+    dialed.set(name, proxy ? proxy(listening.of(name)) : listening.of(name));
+  voters_ = dialed.voters(names);
+  for (const auto& name : names)
+    members_.push_back(spawn(name, dialed.of(name),
+                             {"--listen", listening.of(name), "--advertise", dialed.of(name)},
+                             data_dir(name)));
   for (const auto& member : members_)
     member->require_ready(std::chrono::seconds{20});
 }

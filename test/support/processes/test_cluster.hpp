@@ -3,6 +3,7 @@
 /// \file
 /// A cluster of child processes of this program on loopback: for the demo and for benchmarks.
 
+#include <functional>
 #include <map>
 #include <memory>
 #include <optional>
@@ -48,12 +49,16 @@ private:
 
 class test_cluster {
 public:
+  /// Gets the address at which a voter listens, and returns the one that all others dial.
+  using address_proxy = std::function<std::string(const std::string&)>;
+
   /// Starts voters of these names and waits until all are ready. `printer_fd` becomes descriptor 3
   /// of each. `store_under`: if not empty, each voter keeps its log in a data directory; all of
   /// them lie in a new directory below this one, which is gone when the test_cluster is. Throws
   /// std::runtime_error if they do not get ready.
   test_cluster(const std::vector<std::string>& names, const std::vector<std::string>& flags,
-               int printer_fd = -1, const std::string& store_under = {});
+               int printer_fd = -1, const std::string& store_under = {},
+               const address_proxy& proxy = {});
 
   /// Kills all of them, and the guardians that they leave: those have nobody to tell any more, but
   /// would try for seconds.
@@ -88,7 +93,7 @@ public:
   }
 
 private:
-  void start(const std::vector<std::string>& names);
+  void start(const std::vector<std::string>& names, const address_proxy& proxy);
   std::unique_ptr<test_member> spawn(const std::string& name, const std::string& address,
                                      const std::vector<std::string>& more,
                                      const std::string& directory = {});
