@@ -128,6 +128,11 @@ void crew::begin(const fault& one, boot_time until) {
     case fault_kind::leave:
       at(one.who.front()).leave(until);
       return;
+    case fault_kind::lead:
+      leader_moves_.push_back(
+        start_program(at(one.who.front()).at(), {"members", "move-leader", one.who.front(),
+                                                 "--timeout", "2s", "--join-timeout", "2s"}));
+      return;
     case fault_kind::fill:
       at(one.who.front()).fill_disk();
       break;
@@ -217,6 +222,7 @@ void crew::heal(bool not_all) {
   for (const auto& one : faults_)
     end_fault(one);
   faults_.clear();
+  leader_moves_.clear();
   if (not_all) {
     fault deaf;
     deaf.kind = fault_kind::isolate;
@@ -242,6 +248,7 @@ void crew::crash_somebody() {
 
 void crew::end() {
   hogs_.clear();
+  leader_moves_.clear();
   for (const auto& one : nodes_) {
     one->stay_away();
     if (one->running()) {
@@ -281,7 +288,8 @@ void crew::count(report& out) const {
   out.relayed_bytes = relay_->bytes();
 }
 
-std::string crew::ask_program(const machine& at, const std::vector<std::string>& command) const {
+std::unique_ptr<tools::process> crew::start_program(const machine& at,
+                                                    const std::vector<std::string>& command) const {
   auto words = on(at);
   words.push_back(setup_.program);
   words.insert(words.end(), command.begin(), command.end());
@@ -290,9 +298,13 @@ std::string crew::ask_program(const machine& at, const std::vector<std::string>&
   words.insert(words.end(), setup_.links.begin(), setup_.links.end());
   tools::process_options options;
   options.pipe_stderr = true;
-  tools::process child{words, options};
-  const auto said = child.read_all(std::chrono::seconds{10});
-  return said + child.read_errors(std::chrono::seconds{1});
+  return std::make_unique<tools::process>(words, options);
+}
+
+std::string crew::ask_program(const machine& at, const std::vector<std::string>& command) const {
+  const auto child = start_program(at, command);
+  const auto said = child->read_all(std::chrono::seconds{10});
+  return said + child->read_errors(std::chrono::seconds{1});
 }
 
 } // namespace paxtor::storm

@@ -60,6 +60,8 @@ private:
   };
 
   [[nodiscard]] node& at(const std::string& name);
+  [[nodiscard]] std::unique_ptr<tools::process>
+  start_program(const machine& at, const std::vector<std::string>& command) const;
   void end_fault(const running& one);
   /// Brings packet filters, delays and hogs in line with the faults that are on.
   void apply();
@@ -75,6 +77,8 @@ private:
   std::vector<std::unique_ptr<node>> nodes_;
   std::vector<running> faults_;
   std::vector<std::unique_ptr<tools::process>> hogs_;
+  /// Commands that move the leader. They may fail, because of the other faults.
+  std::vector<std::unique_ptr<tools::process>> leader_moves_;
   /// The rules that are in force, by machine.
   std::map<std::string, std::string> rules_;
   std::optional<bool> majority_;

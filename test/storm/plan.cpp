@@ -32,6 +32,8 @@ constexpr std::array<shape, fault_kinds> shapes{{
   {fault_kind::restore, "restore", 6, milliseconds{2000}, milliseconds{8000}},
   {fault_kind::fill, "full disk", 5, milliseconds{1000}, milliseconds{5000}},
   {fault_kind::hog, "CPU hogs", 5, milliseconds{1000}, milliseconds{4000}},
+  // Not drawn like the others: see add_leader_moves.
+  {fault_kind::lead, "move the leader to", 0, milliseconds{0}, milliseconds{0}},
 }};
 
 const shape& shape_of(fault_kind kind) {
@@ -128,6 +130,8 @@ public:
       case fault_kind::hog:
         one.amount = static_cast<unsigned>(random_.between(1, 4));
         return true;
+      case fault_kind::lead:
+        break;
     }
     return false;
   }
@@ -171,6 +175,27 @@ private:
   bool lost_ = false;
 };
 
+/// Before half of the faults that hit a voter, makes that voter the leader. So the fault hits a
+/// leader, or a successor in the middle of a hand-over.
+void add_leader_moves(generator random, const std::vector<machine>& machines,
+                      std::vector<fault>& faults) {
+  std::vector<fault> moves;
+  for (const auto& planned : faults) {
+    const auto is_hit = [&planned](const machine& m) {
+      return m.voter() && planned.who == std::vector{m.name};
+    };
+    if (std::ranges::none_of(machines, is_hit) || !random.chance(50))
+      continue;
+    auto& move = moves.emplace_back();
+    move.kind = fault_kind::lead;
+    move.who = planned.who;
+    move.at = planned.at - draw_time(random, {}, std::min(planned.at, milliseconds{500}));
+  }
+  faults.insert(faults.begin(), moves.begin(), moves.end());
+  std::stable_sort(faults.begin(), faults.end(),
+                   [](const fault& x, const fault& y) { return x.at < y.at; });
+}
+
 } // namespace
 
 const char* name_of(fault_kind kind) {
@@ -202,6 +227,8 @@ std::string describe(const fault& one) {
   auto result = show(one.at) + ": " + name_of(one.kind);
   for (const auto& who : one.who)
     result += " " + who;
+  if (one.kind == fault_kind::lead)
+    return result;
   if (!one.other.empty())
     result += (one.kind == fault_kind::one_way ? " -> " : " ") + one.other;
   if (one.kind == fault_kind::loss)
@@ -239,6 +266,8 @@ std::vector<fault> draw_faults(generator& random, const std::vector<machine>& ma
     if (drawn.fill(one))
       result.push_back(std::move(one));
   }
+  // With a copy of the generator, so that the other faults of a seed do not depend on these.
+  add_leader_moves(generator{random}.fork(), machines, result);
   return result;
 }
 

@@ -50,9 +50,10 @@ enum class fault_kind : std::uint8_t {
   restore,    ///< after `lasts` SIGKILL, and a new start with an old copy of its store put back
   fill,       ///< the disk of `who` is full
   hog,        ///< `amount` processes that do nothing but burn CPU
+  lead,       ///< `paxtor members move-leader who`
 };
 
-inline constexpr std::size_t fault_kinds = 14;
+inline constexpr std::size_t fault_kinds = 15;
 
 [[nodiscard]] const char* name_of(fault_kind kind);
 
