@@ -20,7 +20,7 @@ std::uint64_t singleton_context::token() const {
 }
 
 bool singleton_context::valid() const {
-  return time_left() > std::chrono::nanoseconds::zero();
+  return state_ && state_->valid();
 }
 
 std::chrono::nanoseconds singleton_context::time_left() const {

@@ -62,7 +62,8 @@ public:
     return left > 0 ? left : 0;
   }
 
-  /// The same of the session that is open now.
+  /// The same two of the session that is open now.
+  [[nodiscard]] bool valid() const noexcept { return valid(session_.load()); }
   [[nodiscard]] std::int64_t left_ns() const noexcept { return left_ns(session_.load()); }
 
   /// F5: silence takes nothing from a strict owner, so the loss of its session does not either.

@@ -135,7 +135,7 @@ caf::behavior durable_core::make_behavior() {
   auto handlers = std::exchange(setup_.make_behavior, nullptr)(self_);
   return net::intercept(handlers,
                         [this, handlers, own = own_handlers()](net::handler_call& call) mutable {
-                          if (!call.invoke(own))
+                          if (self_->current_message_id().is_request() || !call.invoke(own))
                             on_message(call, handlers);
                         });
 }
@@ -287,7 +287,7 @@ void durable_core::admit_reply(net::handler_call& call) {
   if (!actions_.empty())
     admit_actions();
   const session::reply_id id{++last_reply_};
-  if (has_receiver(call) && !rules_.admit(id, context_.valid()))
+  if (has_receiver(call) && !rules_.admit(id, instance_->valid()))
     hold_reply(id, call);
 }
 
@@ -303,7 +303,7 @@ void durable_core::hold_reply(session::reply_id id, net::handler_call& call) {
 void durable_core::admit_actions() {
   for (auto& action : std::exchange(actions_, {})) {
     const session::reply_id id{++last_reply_};
-    if (rules_.admit(id, context_.valid()))
+    if (rules_.admit(id, instance_->valid()))
       action();
     else
       held_.emplace_hint(held_.end(), id, held{.action = std::move(action)});

@@ -16,12 +16,14 @@
 
 namespace paxtor::detail {
 
-std::chrono::nanoseconds instance_state::time_left() const {
+bool instance_state::is_over() const {
   const auto why = reason();
   // I21: the node has no later session while this instance lives, so any valid lease is its own.
-  const bool over =
-    !lease_ || ended_ || why == stop_reason::lease_lost || why == stop_reason::leave;
-  return std::chrono::nanoseconds{over ? 0 : lease_->left_ns()};
+  return !lease_ || ended_ || why == stop_reason::lease_lost || why == stop_reason::leave;
+}
+
+std::chrono::nanoseconds instance_state::time_left() const {
+  return std::chrono::nanoseconds{is_over() ? 0 : lease_->left_ns()};
 }
 
 void instance_state::retire() {

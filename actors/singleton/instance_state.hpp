@@ -52,6 +52,7 @@ public:
 
   [[nodiscard]] const std::string& key() const { return key_; }
   [[nodiscard]] std::uint64_t token() const { return token_; }
+  [[nodiscard]] bool valid() const { return !is_over() && lease_->valid(); }
   [[nodiscard]] std::chrono::nanoseconds time_left() const;
   [[nodiscard]] stop_reason reason() const { return reason_; }
   void retire();
@@ -75,6 +76,8 @@ public:
   void set_ended() { ended_ = true; }
 
 private:
+  [[nodiscard]] bool is_over() const;
+
   const std::string key_;
   const std::uint64_t token_;
   const std::shared_ptr<const lease_view> lease_;

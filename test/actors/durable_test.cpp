@@ -87,6 +87,11 @@ caf::result<int> carry_out(account_actor* self, const std::string& order, int nu
   } else if (order == "later") {
     self->request(caf::actor_cast<caf::actor>(self), patience, where_atom::value)
       .then([self, number](int) { self->edit().cents += number; });
+  } else if (order == "await") {
+    self->edit().cents += number;
+    paxtor::cluster::of(self->system())
+      .counts(self)
+      .await([self, number](const paxtor::cluster_counts&) { self->edit().cents += number; });
   } else if (order == "throw") {
     self->edit().cents += number;
     throw std::runtime_error{"as ordered"};
@@ -117,6 +122,10 @@ caf::behavior bank(account_actor* self) {
     [self](inc_atom, int cents) { return deposit(self, cents); },
     [self](const once&, inc_atom, int cents) { return deposit(self, cents); },
     [self](const once&, hang_atom) { self->make_response_promise().deliver(++seen->deposits); },
+    [self](const once&, stop_atom) {
+      ++seen->deposits;
+      (void)self->make_response_promise();
+    },
     [self](where_atom) { return self->state().cents; },
     [self](order_atom, const std::string& order, int number) {
       return carry_out(self, order, number);
@@ -259,7 +268,8 @@ TEST_CASE("durable: state outlives a crash, a drain, a stop and a restart of all
     caf::anon_send(world.alice, inc_atom::value, 1);
   world.cluster.host_of("alice").drain();
   CHECK(world.order("quit", 1) == 106);
-  CHECK(world.order("later", 4) == 106);
+  CHECK(world.order("await", 1) == 107);
+  CHECK(world.order("later", 2) == 108);
   world.cluster.wait_until("the continuation has run", [&] { return world.read() == 110; });
 
   for (const auto* name : {"v1", "n1", "n2"})
@@ -370,9 +380,70 @@ TEST_CASE("durable: request_once leaves no keys behind, and fails at once if it 
     return wait<int>(api.request_once(self, receiver, 10min, inc_atom::value, 1)).code;
   };
   CHECK(code_for(api.name("x", "misspelt")) == errc::no_host);
+  CHECK(code_for(api.name("x", "")) == errc::invalid);
   CHECK(code_for(caf::actor{}) == errc::invalid);
   api.leave();
   CHECK(code_for(world.alice) == errc::not_joined);
+}
+
+TEST_CASE("durable: every request_once counts once while hosts and the voter crash") {
+  bank_world world;
+  constexpr int callers = 16;
+  std::atomic<int> replies = 0;
+  std::atomic<int> failures = 0;
+  std::atomic<int> running = callers;
+  std::atomic<bool> stops = false;
+  REQUIRE(world.read() == 0);
+  for (int i = 0; i < callers; ++i)
+    world.caller.spawn([&, api = world.caller.cluster()](caf::event_based_actor* self) {
+      self->send(self, inc_atom::value);
+      return caf::behavior{[&, api, self](inc_atom) {
+        const auto go_on = [&, self](std::atomic<int>& counter) {
+          ++counter;
+          if (stops)
+            --running;
+          else
+            self->send(self, inc_atom::value);
+        };
+        api.request_once(self, world.alice, patience, inc_atom::value, 1)
+          .then([&, go_on](int) { go_on(replies); },
+                [&, go_on](const caf::error&) { go_on(failures); });
+      }};
+    });
+  for (int round = 0; round < 5; ++round) {
+    const int before = replies;
+    world.cluster.wait_until("requests go on", [&] { return replies > before + 3 * callers; });
+    auto& victim = round == 2 ? world.cluster.node("v1") : world.cluster.host_of("alice");
+    victim.crash();
+    victim.restart();
+  }
+  stops = true;
+  world.cluster.wait_until("all callers are done", [&] { return running == 0; });
+  CHECK(failures == 0);
+  CHECK(world.read() == replies);
+}
+
+TEST_CASE("durable: request_once gives up at its timeout, and when its caller loses a lock") {
+  auto options = with_banks();
+  options.configure = [add_types = options.configure](auto& config, paxtor::node_options& node) {
+    add_types(config, node);
+    node.ttl = 3s;
+  };
+  bank_world world{options};
+  const auto& api = world.caller.cluster();
+  const caf::scoped_actor self{world.caller.system()};
+  REQUIRE(world.read() == 0);
+  const auto dropped = wait<int>(api.request_once(self, world.alice, 300ms, stop_atom::value));
+  CHECK((dropped.code == errc::outcome_unknown || dropped.error == caf::sec::request_timeout));
+  CHECK(world.read() == 0);
+  CHECK(seen->deposits == 1);
+
+  // F1: nothing else could wake an owner that blocks.
+  REQUIRE(wait<paxtor::grant>(api.lock(self, "job")).ok());
+  world.cluster.node("v1").crash();
+  const auto fenced =
+    wait<int>(api.request_once(self, api.name("bob", "account"), patience, inc_atom::value, 1));
+  CHECK(fenced.code == errc::outcome_unknown);
 }
 
 TEST_CASE("durable: an alarm wakes its singleton, and changes the state once") {
