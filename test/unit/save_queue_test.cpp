@@ -74,7 +74,7 @@ struct durable_world : world {
     const auto id = spawns.size() + 1;
     resolve(name);
     REQUIRE(drive_until([&] { return spawns.size() == id; }));
-    const auto order = spawns.back();
+    auto order = spawns.back();
     hosting.on_spawned(now, order.name, order.grant, local_actor_id{id}, {});
     at(0).started(now, order.name, order.grant, local_actor_id{id});
     return order;

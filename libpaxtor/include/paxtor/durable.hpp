@@ -231,8 +231,8 @@ durable_spawner spawner_of(std::function<Behavior(durable<T>*, Args...)> functio
 template <class Function>
 void add_durable_type(caf::actor_system_config& cfg, const std::string& name, Function function,
                       durable_options options = {}) {
-  detail::register_durable_type(cfg, name, std::move(options),
-                                detail::spawner_of(std::function{std::move(function)}));
+  detail::durable_spawner spawner = detail::spawner_of(std::function{std::move(function)});
+  detail::register_durable_type(cfg, name, std::move(options), std::move(spawner));
 }
 
 } // namespace paxtor
