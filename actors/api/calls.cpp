@@ -84,6 +84,9 @@ call whereis_call(caf::actor_system& sys, const key& name, const std::string& ty
 call put_call(std::string bucket, const key& k, const nlohmann::json& value,
               const put_options& options) {
   registry::put command{{}, std::move(bucket), term_of(k), {}, {}};
+  if (nests_deeper(value, max_term_depth))
+    return invalid_call("the value is nested too deep: use at most "
+                        + std::to_string(max_term_depth) + " levels");
   try {
     // Canonical, as keys are: sorted by nlohmann's map, and compact. The bound is the registry's.
     command.value = value.dump();

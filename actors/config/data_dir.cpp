@@ -147,6 +147,20 @@ bool is_covered(const std::string& lock, int fd) {
          && (there.st_dev != ours.st_dev || there.st_ino != ours.st_ino);
 }
 
+/// Null if the file cannot be read, or is larger or deeper than any that a node writes.
+json read_lives(const std::string& file) {
+  constexpr std::size_t max_depth = 8;
+  std::error_code problem;
+  const auto size = std::filesystem::file_size(file, problem);
+  if (problem || size > max_file_bytes)
+    return nullptr;
+  std::string text(size, '\0');
+  std::ifstream{file}.read(text.data(), static_cast<std::streamsize>(size));
+  if (find_too_deep(text, max_depth) != std::string::npos)
+    return nullptr;
+  return json::parse(text, nullptr, false);
+}
+
 std::optional<node_life> life_from(const json& value) {
   if (!value.is_object() || !value.contains("node") || !value["node"].is_string()
       || !value.contains("secret") || !value["secret"].is_string())
@@ -204,8 +218,7 @@ caf::expected<std::unique_ptr<data_dir>> data_dir::open(const std::string& path,
 std::string data_dir::owner_of(const std::string& path) {
   if (path.empty())
     return {};
-  std::ifstream in{path + lives_name};
-  const auto all = json::parse(in, nullptr, false);
+  const auto all = read_lives(path + lives_name);
   return all.is_object() ? text_in(all, "node") : std::string{};
 }
 
@@ -232,8 +245,7 @@ caf::error data_dir::load() {
   };
   if (std::filesystem::file_size(file, problem) > max_file_bytes || problem)
     return bad("cannot be read or is too large");
-  std::ifstream in{file};
-  const auto all = json::parse(in, nullptr, false);
+  const auto all = read_lives(file);
   if (!all.is_object() || !all.contains("lives") || !all["lives"].is_array())
     return bad("is damaged");
   if (const auto theirs = all.find("format"); theirs == all.end() || *theirs != format)

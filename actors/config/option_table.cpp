@@ -393,10 +393,11 @@ std::string option::read(const json& value, node_options& out) const {
   return std::visit(
     [&](auto member) -> std::string {
       if (!take(value, out.*member))
-        return "want " + std::string{wanted[where.index()]} + ", have " + json_text(value);
+        return "want " + std::string{wanted[where.index()]} + ", have "
+               + shortened(json_text(value));
       if (value == "" && !std::holds_alternative<std::vector<std::string> node_options::*>(where))
         return "empty: write " + std::string{form} + ", or leave it out";
-      return fault_of(*this, out.*member);
+      return shortened(fault_of(*this, out.*member));
     },
     where);
 }

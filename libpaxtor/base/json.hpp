@@ -1,6 +1,8 @@
 #pragma once
 
+#include <cstddef>
 #include <string>
+#include <string_view>
 
 #include <nlohmann/json_fwd.hpp>
 
@@ -15,5 +17,12 @@ namespace paxtor {
 
 /// The text of a field of an object; empty if there is none.
 [[nodiscard]] std::string text_in(const nlohmann::json& object, const char* name);
+
+/// The offset of the first bracket that nests deeper than `max_depth`, or npos. Check foreign text
+/// with it before parsing: copying, comparing and printing a value recurse once per level.
+[[nodiscard]] std::size_t find_too_deep(std::string_view text, std::size_t max_depth);
+
+/// Whether the value has more than `max_depth` levels of arrays and objects.
+[[nodiscard]] bool nests_deeper(const nlohmann::json& value, std::size_t max_depth);
 
 } // namespace paxtor

@@ -82,6 +82,11 @@ std::size_t edits(std::string_view a, std::string_view b) {
   return row[b.size()];
 }
 
+/// Whether the byte continues a character of UTF-8.
+bool is_continuation(char byte) {
+  return (static_cast<unsigned char>(byte) & 0xc0) == 0x80;
+}
+
 } // namespace
 
 std::string nearest(std::string_view typed, const std::vector<std::string>& known) {
@@ -119,6 +124,19 @@ std::string printable(std::string_view text) {
     }
   }
   return result;
+}
+
+std::string shortened(std::string_view text) {
+  constexpr std::size_t kept = 300;
+  if (text.size() <= 2 * kept)
+    return std::string{text};
+  const auto character_at = [text](std::size_t at) {
+    for (const auto least = at - 3; at > least && is_continuation(text[at]);)
+      --at;
+    return at;
+  };
+  return std::string{text.substr(0, character_at(kept))} + " ... "
+         + std::string{text.substr(character_at(text.size() - kept))};
 }
 
 std::vector<std::string> split(std::string_view text, char at) {

@@ -33,6 +33,9 @@ result<std::uint64_t> parse_bytes(std::string_view text);
 /// written must not steer a terminal, nor begin a line of its own.
 [[nodiscard]] std::string printable(std::string_view text);
 
+/// `text` without its middle if it is very long. For an error that quotes its input.
+[[nodiscard]] std::string shortened(std::string_view text);
+
 /// The parts between `at`, without the blanks around each; empty parts are left out.
 [[nodiscard]] std::vector<std::string> split(std::string_view text, char at);
 [[nodiscard]] std::string join_text(const std::vector<std::string>& parts,

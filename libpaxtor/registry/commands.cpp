@@ -7,6 +7,7 @@
 
 #include "libpaxtor/base/codec.hpp"
 #include "libpaxtor/base/digest.hpp"
+#include "libpaxtor/base/json.hpp"
 #include "libpaxtor/registry/level.hpp"
 #include "libpaxtor/registry/reports.hpp"
 
@@ -52,35 +53,12 @@ bool is_plain_list(std::string_view text) {
   return is_plain(rest);
 }
 
-/// Before the parser sees it: its output is as deep as its input.
-bool is_too_deep(std::string_view text) {
-  std::size_t depth = 0;
-  bool quoted = false;
-  for (std::size_t i = 0; i < text.size(); ++i) {
-    char c = text[i];
-    if (quoted) {
-      if (c == '\\')
-        ++i;
-      else if (c == '"')
-        quoted = false;
-    } else if (c == '"') {
-      quoted = true;
-    } else if (c == '[' || c == '{') {
-      if (++depth > max_term_depth)
-        return true;
-    } else if ((c == ']' || c == '}') && depth > 0) {
-      --depth;
-    }
-  }
-  return false;
-}
-
 bool is_canonical(std::string_view text, std::size_t most) {
   if (text.size() > most)
     return false;
   if (is_plain(text) || is_plain_list(text))
     return true;
-  if (text.empty() || is_too_deep(text))
+  if (text.empty() || find_too_deep(text, max_term_depth) != std::string_view::npos)
     return false;
   try {
     auto value = nlohmann::json::parse(text, nullptr, false);

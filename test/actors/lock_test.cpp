@@ -280,6 +280,8 @@ TEST_CASE("a value that JSON cannot hold is refused, not changed") {
   for (const nlohmann::json& bad :
        {nlohmann::json{1.5, std::nan("")}, nlohmann::json::binary({1, 2})})
     CHECK(wait<paxtor::document>(cluster[0].api.put(self, "b", "k", bad)).code == errc::invalid);
+  const auto deep = nlohmann::json::parse(std::string(100'000, '[') + std::string(100'000, ']'));
+  CHECK(wait<paxtor::document>(cluster[0].api.put(self, "b", "k", deep)).code == errc::invalid);
   const nlohmann::json good{{"x", {1.5, 2.0, -1, 1e300, "\u00e4", nullptr}}};
   CHECK(wait<paxtor::document>(cluster[0].api.put(self, "b", "k", good)).ok());
 }

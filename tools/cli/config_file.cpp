@@ -11,6 +11,9 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "libpaxtor/base/json.hpp"
+#include "libpaxtor/base/text.hpp"
+
 namespace paxtor::tools {
 
 namespace {
@@ -91,7 +94,23 @@ std::string reason_of(const std::string& what) {
   const auto colon = text.find(": ");
   if (text.starts_with("parse error") && colon != std::string::npos)
     text = text.substr(colon + 2);
-  return text;
+  return shortened(text);
+}
+
+/// Names the usual causes of a syntax error at `offset`. Empty: it is none of them.
+std::string usual_cause(std::string_view text, std::size_t offset) {
+  if (trimmed(text).empty())
+    return R"(the file is empty: write one object, such as {"name": "a"})";
+  if (offset >= text.size())
+    return {};
+  const char found = text[offset];
+  if (found == '/' || found == '#')
+    return "comments are not allowed: remove this one";
+  if (found == '\'')
+    return "write texts in double quotes";
+  if ((found == '}' || found == ']') && trimmed(text.substr(0, offset)).ends_with(','))
+    return std::string{"remove the comma before this '"} + found + "'";
+  return {};
 }
 
 /// Empty if it was read. A pipe is read to its end too (a shell's `<(...)`), but it must not hang
@@ -134,16 +153,24 @@ std::string read_whole(const std::string& file, std::string& text) {
 } // namespace
 
 result<std::vector<config_entry>> parse_config(const std::string& file, std::string_view text) {
+  if (text.starts_with("\xff\xfe") || text.starts_with("\xfe\xff"))
+    return problem{file + ":1: the file is in UTF-16: save it as UTF-8"};
   // The parser takes a zero byte for the end of the text, and would ignore all behind it.
   if (const auto zero = text.find('\0'); zero != std::string_view::npos)
     return problem{position(file, text, zero)
                    + ": not JSON: it contains a NUL byte; is this a text file?"};
+  if (const auto deep = find_too_deep(text, max_config_depth); deep != std::string_view::npos)
+    return problem{position(file, text, deep) + ": nested deeper than "
+                   + std::to_string(max_config_depth)
+                   + " levels: an option takes a plain value or a list of texts"};
   nlohmann::json value;
   try {
     value = nlohmann::json::parse(text);
   } catch (const nlohmann::json::parse_error& err) {
-    return problem{position(file, text, start_of_token(text, err.byte > 0 ? err.byte - 1 : 0))
-                   + ": not JSON: " + reason_of(err.what())};
+    const auto offset = err.byte > 0 ? err.byte - 1 : 0;
+    const auto cause = usual_cause(text, offset);
+    return problem{position(file, text, start_of_token(text, offset))
+                   + ": not JSON: " + (cause.empty() ? reason_of(err.what()) : cause)};
   } catch (const nlohmann::json::exception& err) {
     // A number that is too large: the error has no place, but quotes the number.
     const auto reason = reason_of(err.what());
@@ -160,7 +187,7 @@ result<std::vector<config_entry>> parse_config(const std::string& file, std::str
   key_place first;
   key_place twice;
   if (!places_of_keys(text, places, first, twice))
-    return problem{file + ":" + std::to_string(twice.line) + ": \"" + twice.key
+    return problem{file + ":" + std::to_string(twice.line) + ": \"" + shortened(twice.key)
                    + "\" appears twice (first in line " + std::to_string(first.line)
                    + "): keep one"};
   std::vector<config_entry> entries;

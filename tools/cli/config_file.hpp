@@ -18,6 +18,7 @@ namespace paxtor::tools {
 
 /// What a config file may have at most.
 inline constexpr std::size_t max_config_bytes = std::size_t{1} << 20;
+inline constexpr std::size_t max_config_depth = 8;
 /// How long a pipe may keep silent.
 inline constexpr std::chrono::milliseconds config_patience{5000};
 
@@ -30,7 +31,7 @@ struct config_entry {
 };
 
 /// The entries of `text` in the file's order; or one line with file, line and column if the text is
-/// not JSON, not an object, or names a key twice.
+/// not JSON, not an object, nested too deep, or names a key twice.
 result<std::vector<config_entry>> parse_config(const std::string& file, std::string_view text);
 
 /// The same from a file; also fails if it cannot be read, is too large, or is a pipe that nobody

@@ -45,7 +45,7 @@ result<std::map<std::string, given>> from_file(const std::string& file) {
   std::map<std::string, given> found;
   for (const auto& entry : *entries) {
     if (actors::find_option(entry.key) == nullptr)
-      return problem{entry.origin + ": unknown key \"" + entry.key + "\"; "
+      return problem{entry.origin + ": unknown key \"" + shortened(entry.key) + "\"; "
                      + actors::suggest_option(entry.key)};
     found[entry.key] = {expand_config_dir(entry.value, file),
                         entry.origin + ": \"" + entry.key + "\""};
