@@ -76,6 +76,9 @@ if(PAXTOR_BUILD_TESTS)
                        ENVIRONMENT PAXTOR_VOTERS=nonsense PASS_REGULAR_EXPRESSION "PAXTOR_VOTERS: .*nonsense")
   set_tests_properties("examples: PAXTOR_VOTERS is overridden" PROPERTIES
                        ENVIRONMENT PAXTOR_VOTERS=b=127.0.0.1:0 PASS_REGULAR_EXPRESSION "PAXTOR_VOTERS is ignored")
+  add_test(NAME "examples: a misspelt variable is named" COMMAND example-quickstart)
+  set_tests_properties("examples: a misspelt variable is named" PROPERTIES
+                       ENVIRONMENT PAXTOR_VOTER=x PASS_REGULAR_EXPRESSION "did you mean PAXTOR_VOTERS")
   get_property(tests DIRECTORY PROPERTY TESTS)
   set_tests_properties(${tests} PROPERTIES LABELS examples TIMEOUT 120)
 endif()

@@ -13,6 +13,7 @@
 #include "actors/api/legacy.hpp"
 #include "actors/api/module.hpp"
 #include "actors/config/option_table.hpp"
+#include "actors/config/typed_input.hpp"
 #include "libpaxtor/base/text.hpp"
 #include "net/caf/modules.hpp"
 #include "net/caf/options.hpp"
@@ -147,6 +148,17 @@ caf::expected<node_options> options_of(const caf::actor_system_config& cfg) {
 
 void actors::warn_of_ignored_variables(const caf::actor_system_config& cfg,
                                        const node_options& chosen) {
+  // The node has not set up the log yet.
+  const auto open_log = [&chosen] {
+    if (net::level least{}; net::parse_level(chosen.log_level, least))
+      net::set_level(least);
+  };
+  for (const auto& warning : misspelt_variables()) {
+    open_log();
+    net::log(net::level::warn, warning);
+    // A misspelt PAXTOR_VOTERS ends the program before the log's thread would run.
+    net::flush_log(std::chrono::milliseconds{100});
+  }
   const auto& all = caf::content(cfg);
   const auto group = all.find(detail::from_code_group);
   if (group == all.end())
@@ -161,9 +173,7 @@ void actors::warn_of_ignored_variables(const caf::actor_system_config& cfg,
     if (text == nullptr || *text == '\0' || is_chosen(text) || !from_code.contains(one.dashed())
         || !is_chosen(from_code[one.dashed()]))
       continue;
-    // The node has not set up the log yet.
-    if (net::level least{}; net::parse_level(chosen.log_level, least))
-      net::set_level(least);
+    open_log();
     net::log(net::level::warn, one.variable() + " is ignored, because the program sets this option",
              {{"override_with", "--paxtor." + one.dashed()}});
   }

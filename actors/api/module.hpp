@@ -55,8 +55,9 @@ private:
   std::unique_ptr<sigterm_watch> sigterm_;
 };
 
-/// Logs each environment variable that the program's code overrides. Whoever set the variable
-/// cannot see that, unlike a flag or a config file. `chosen` is the result of `options_of(cfg)`.
+/// Logs each environment variable that is misspelt, or that the program's code overrides. Whoever
+/// set the variable cannot see that, unlike a flag or a config file. `chosen` is the result of
+/// `options_of(cfg)`.
 void warn_of_ignored_variables(const caf::actor_system_config& cfg, const node_options& chosen);
 
 } // namespace paxtor::actors

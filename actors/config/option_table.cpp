@@ -12,6 +12,7 @@
 #include <caf/message.hpp>
 #include <paxtor/error.hpp>
 
+#include "actors/config/typed_input.hpp"
 #include "libpaxtor/base/check.hpp"
 #include "libpaxtor/base/exact_json.hpp"
 #include "libpaxtor/base/json.hpp"
@@ -93,6 +94,8 @@ bool is_pair(const std::string& text) {
 std::string voter_fault(const std::string& text) {
   if (!is_pair(text))
     return "'" + text + "' is not NAME=HOST:PORT";
+  if (split_pairs(text).size() > 1 && node_fault(text.substr(0, text.find('='))).empty())
+    return "'" + text + "' has several voters: make each its own entry of the list";
   const auto name = text.substr(0, text.find('='));
   if (auto why = node_fault(name); !why.empty())
     return why;
@@ -242,10 +245,6 @@ bool take(const json& value, std::string& to) {
 
 bool take(const json& value, std::vector<std::string>& to) {
   to.clear();
-  if (value.is_string()) {
-    to = split(value.get_ref<const std::string&>(), ',');
-    return true;
-  }
   for (const auto& [name, item] : value.items()) {
     if (!value.is_structured() || !item.is_string())
       return false;
@@ -276,9 +275,9 @@ bool take(const json& value, milliseconds& to) {
 }
 
 bool take(const json& value, bool& to) {
-  const auto text = value.is_string()    ? value.get<std::string>()
-                    : value.is_boolean() ? value.dump()
-                                         : "";
+  auto text = value.is_string() ? value.get<std::string>() : value.is_boolean() ? value.dump() : "";
+  for (auto& letter : text)
+    letter = static_cast<char>(std::tolower(static_cast<unsigned char>(letter)));
   to = text == "true" || text == "on" || text == "yes" || text == "1";
   return to || text == "false" || text == "off" || text == "no" || text == "0";
 }
@@ -310,6 +309,8 @@ std::string size_fault(const option& what, const std::string& text) {
 std::string fault_of(const option& what, const std::string& text) {
   if (what.form == "SIZE")
     return size_fault(what, text);
+  if (what.is_path())
+    return path_fault(text);
   return what.fault == nullptr ? std::string{} : what.fault(text);
 }
 
@@ -372,6 +373,10 @@ bool option::is_flag() const {
   return std::holds_alternative<bool node_options::*>(where) && usual.library == "off";
 }
 
+bool option::is_path() const {
+  return form == "FILE" || form == "DIR";
+}
+
 std::string option::explain(std::string_view default_value) const {
   std::string text{help};
   if (const auto bounds = bounds_of(*this); !bounds.empty())
@@ -382,20 +387,26 @@ std::string option::explain(std::string_view default_value) const {
 }
 
 std::string option::read(const json& value, node_options& out) const {
-  if (value.is_string()
-      && std::holds_alternative<std::vector<std::string> node_options::*>(where)) {
+  if (value.is_string()) {
     const auto& text = value.get_ref<const std::string&>();
-    if (text.starts_with('[') || text.starts_with('{')) {
-      const auto inner = parse_exact_json(text, max_term_depth);
-      return inner ? read(*inner, out) : inner.why();
+    if (std::holds_alternative<std::vector<std::string> node_options::*>(where)) {
+      if (const auto start = trimmed(text); start.starts_with('[') || start.starts_with('{')) {
+        const auto inner = parse_exact_json(text, max_term_depth);
+        return inner ? read(*inner, out) : inner.why();
+      }
+      const bool has_pairs = form.find('=') != std::string_view::npos;
+      return read(json(has_pairs ? split_pairs(text) : split_words(text)), out);
     }
+    if (const auto bare = is_path() ? path_without_line_end(text) : without_line_end(text);
+        bare != text)
+      return read(json(bare), out);
   }
   return std::visit(
     [&](auto member) -> std::string {
       if (!take(value, out.*member))
         return "want " + std::string{wanted[where.index()]} + ", have "
                + shortened(json_text(value));
-      if (value == "" && !std::holds_alternative<std::vector<std::string> node_options::*>(where))
+      if (value == "")
         return "empty: write " + std::string{form} + ", or leave it out";
       return shortened(fault_of(*this, out.*member));
     },

@@ -64,6 +64,9 @@ struct option {
   /// True for what is off unless its name is given, without a value.
   [[nodiscard]] bool is_flag() const;
 
+  /// True if the value names a file or a directory.
+  [[nodiscard]] bool is_path() const;
+
   /// Help with bounds, and with `default_value` unless it is empty or a flag's.
   [[nodiscard]] std::string explain(std::string_view default_value) const;
 

@@ -89,9 +89,10 @@ bool is_continuation(char byte) {
 
 } // namespace
 
-std::string nearest(std::string_view typed, const std::vector<std::string>& known) {
+std::string nearest(std::string_view typed, const std::vector<std::string>& known,
+                    std::size_t letters_per_edit) {
   std::string best;
-  auto least = std::max<std::size_t>(2, typed.size() / 2);
+  auto least = std::max<std::size_t>(2, typed.size() / letters_per_edit);
   for (const auto& candidate : known) {
     const auto distance = edits(typed, candidate);
     if (distance < least || (distance == least && best.empty())) {

@@ -4,6 +4,7 @@
 /// What people type: times, lists, names with typos.
 
 #include <chrono>
+#include <cstddef>
 #include <cstdint>
 #include <string>
 #include <string_view>
@@ -23,8 +24,10 @@ result<std::chrono::milliseconds> parse_duration(std::string_view text);
 /// "64MiB", "500KiB", "2GiB": in bytes.
 result<std::uint64_t> parse_bytes(std::string_view text);
 
-/// The entry of `known` that `typed` was probably meant to be; empty if none is near.
-[[nodiscard]] std::string nearest(std::string_view typed, const std::vector<std::string>& known);
+/// The entry of `known` that `typed` was probably meant to be; empty if none is near. Near
+/// means two edits, or one for every `letters_per_edit` letters.
+[[nodiscard]] std::string nearest(std::string_view typed, const std::vector<std::string>& known,
+                                  std::size_t letters_per_edit = 2);
 
 /// `text` without the blanks around it.
 [[nodiscard]] std::string_view trimmed(std::string_view text);

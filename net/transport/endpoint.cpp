@@ -71,6 +71,10 @@ result<endpoint> parse_endpoint(const std::string& text) {
     return problem{"an address of more than 300 characters: write HOST:PORT"};
   endpoint result;
   std::string_view rest{text};
+  if (const auto scheme = rest.find("://"); scheme != std::string_view::npos)
+    return wrong("write HOST:PORT, without '" + text.substr(0, scheme + 3) + "'");
+  if (std::ranges::any_of(text, [](unsigned char c) { return c <= ' ' || c == 0x7f || c == ';'; }))
+    return wrong("write one HOST:PORT and nothing else");
   if (rest.starts_with('[')) {
     auto end = rest.find("]:");
     if (end == std::string_view::npos)
@@ -88,10 +92,10 @@ result<endpoint> parse_endpoint(const std::string& text) {
       return wrong("the port is missing; write HOST:PORT");
     result.host = rest.substr(0, colon);
     rest.remove_prefix(colon + 1);
-    if (result.host.find(':') != std::string::npos)
+    if (result.host.find(':') != std::string::npos && (address_in(result.host) || address_in(text)))
       return wrong("write an IPv6 address as [ADDRESS]:PORT");
-    if (result.host.find_first_of(" \t/@") != std::string::npos)
-      return wrong("write HOST:PORT and nothing else");
+    if (result.host.find_first_of(":/@") != std::string::npos)
+      return wrong("write one HOST:PORT and nothing else");
   }
   // Names of hosts are the same in capitals; the same address must be the same text.
   for (auto& letter : result.host)

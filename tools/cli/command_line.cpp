@@ -6,6 +6,7 @@
 
 #include <CLI/CLI.hpp>
 
+#include "actors/config/typed_input.hpp"
 #include "libpaxtor/registry/image.hpp"
 #include "libpaxtor/session/wire/versions.hpp"
 #include "libpaxtor/storage/sqlite_store.hpp"
@@ -62,6 +63,8 @@ int complain_usage(const CLI::App& app, const CLI::ParseError& err) {
         what = "'" + word + "' must come after '" + where.get_name() + "'";
       else if (near.empty() && where.get_name() == "lock")
         what += "; if it belongs to your command, write: paxtor lock KEY -- command " + word;
+      else if (!word.starts_with('-') && word != extra.front())
+        what = "unexpected '" + extra.front() + "'; separate the entries of a list with commas";
     }
   }
   for (auto& c : what) {
@@ -69,6 +72,21 @@ int complain_usage(const CLI::App& app, const CLI::ParseError& err) {
       c = ' ';
   }
   return complain(what + " (see " + full_name(where) + " --help)", exit_usage);
+}
+
+/// What is wrong with an argument FILE or DIR of the command; empty: nothing. The node's options
+/// are checked where they are read, since they also come from variables and files.
+std::string fault_of_paths(const CLI::App& command) {
+  for (const auto* option : command.get_options()) {
+    const auto kind = option->get_positional() ? option->get_name() : option->get_type_name();
+    if ((kind != "FILE" && kind != "DIR") || option->get_group() == "Node")
+      continue;
+    for (const auto& path : option->results()) {
+      if (const auto why = actors::path_fault(path); !why.empty())
+        return option->get_name() + ": " + why;
+    }
+  }
+  return {};
 }
 
 /// The versions of the formats that this build speaks and writes, as "wire 5-6 image 8 store 2".
@@ -119,6 +137,8 @@ int run(const program& what, int argc, char** argv) {
   }
   if (line.has_tail && picked(app).get_name() != "lock")
     return complain("only 'paxtor lock' takes a command after --", exit_usage);
+  if (const auto why = fault_of_paths(picked(app)); !why.empty())
+    return complain(why, exit_usage);
   try {
     return line.chosen();
   } catch (const failure& why) {

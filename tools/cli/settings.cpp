@@ -11,7 +11,9 @@
 
 #include <CLI/CLI.hpp>
 
+#include "actors/config/typed_input.hpp"
 #include "tools/cli/config_file.hpp"
+#include "tools/cli/exit_status.hpp"
 #include "tools/cli/text.hpp"
 
 // CLI11 could read variables and config files, too. Its errors do not name the variable, nor the
@@ -38,7 +40,10 @@ nlohmann::json expand_config_dir(const nlohmann::json& value, const std::string&
     .string();
 }
 
-result<std::map<std::string, given>> from_file(const std::string& file) {
+result<std::map<std::string, given>> from_file(const std::string& typed) {
+  const auto file = actors::path_without_line_end(typed);
+  if (const auto why = actors::path_fault(file); !why.empty())
+    return problem{"cannot read the config file: " + why};
   const auto entries = read_config(file);
   if (!entries)
     return problem{entries.why()};
@@ -100,6 +105,8 @@ void settings::inherit(const settings& outer) {
 }
 
 result<node_options> settings::resolve(stay kind, node_options usual) const {
+  for (const auto& warning : actors::misspelt_variables())
+    mention(warning);
   auto path = config_file;
   if (path.empty()) {
     if (const char* text = std::getenv("PAXTOR_CONFIG"); text != nullptr)

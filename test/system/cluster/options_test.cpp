@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <csignal>
 #include <cstdlib>
+#include <filesystem>
 #include <fstream>
 #include <limits>
 #include <map>
@@ -79,7 +80,7 @@ const std::map<std::string_view, std::vector<std::string>> wrong{
   {"listen", {"here", "h:65536"}},
   {"advertise", {"here"}},
   {"http", {"here", "h:65536"}},
-  {"http_hosts", {"h:80", "https://h", "*", "a b", "h,h"}},
+  {"http_hosts", {"h:80", "https://h", "*", "a/b", "h,h"}},
   {"standby", {"perhaps"}},
   {"labels", {"fast", "a=1,a=2", "a =1", "a=" + std::string(1100, 'x'), "paxtor.votes=no"}},
   {"capacity", {"-1", "many", "18446744073709551616"}},
@@ -98,6 +99,9 @@ const std::map<std::string_view, std::vector<std::string>> wrong{
   {"token_floor", {"-1", "many"}},
   {"drain_on_sigterm", {"25h", "-1s", "soon"}},
 };
+
+const std::vector<std::string> wrong_paths{"~/data",   "$HOME/data", "/x/${NAME}", "/x/$(POD)",
+                                           "/x/data ", "/x/a\tb",    "'/x/data'"};
 
 /// What a door made of one option: the node's, or the complaint.
 struct outcome {
@@ -278,9 +282,9 @@ TEST_CASE("options: what is wrong is refused at every door, with the same words"
   for (const auto& one : actors::all_options()) {
     const bool any_text = one.fault == nullptr && one.write({}).is_string() && one.write({}) == "";
     REQUIRE_MESSAGE(any_text != wrong.contains(one.name), std::string{one.name});
-    if (any_text)
+    if (any_text && !one.is_path())
       continue;
-    for (const auto& text : wrong.at(one.name)) {
+    for (const auto& text : any_text ? wrong_paths : wrong.at(one.name)) {
       node_options bad = given();
       const auto why = one.read(text, bad);
       CHECK_MESSAGE(!why.empty(), text);
@@ -293,6 +297,50 @@ TEST_CASE("options: what is wrong is refused at every door, with the same words"
         CHECK_MESSAGE(got.why == door.origin(one) + ": " + why, name);
       }
     }
+  }
+}
+
+TEST_CASE("options: lists take the separators that people use, and values a line end") {
+  struct sample {
+    const char* name;
+    const char* text;
+    json value;
+  };
+  const auto voters = json::array({"a=h:1", "b=[::1]:2"});
+  const auto labels = json::array({"disk=ssd", "zone=1"});
+  const std::vector<sample> samples{
+    {"voters", "a=h:1 b=[::1]:2", voters},
+    {"voters", "a=h:1\r\nb=[::1]:2\r\n", voters},
+    {"voters", "a=h:1;b=[::1]:2", voters},
+    {"voters", " a=h:1,\n\tb=[::1]:2,", voters},
+    {"voters", "my node=h:1", json::array({"my node=h:1"})},
+    {"labels", "disk=ssd zone=1", labels},
+    {"labels", "disk=ssd; zone=1", labels},
+    {"labels", "rack=row 3 zone=1", json::array({"rack=row 3", "zone=1"})},
+    {"labels", "run=x --fast=1", json::array({"run=x --fast=1"})},
+    {"labels", R"(["query=a=1 b=2"])", json::array({"query=a=1 b=2"})},
+    {"http_hosts", "a.example b.example", json::array({"a.example", "b.example"})},
+    {"data_dir", "/x/data\r", "/x/data"},
+    {"name", "a\r", "a"},
+    {"ttl", "5s\n", "5s"},
+    {"insecure", "True\r", true},
+  };
+  for (const auto& [name, text, value] : samples) {
+    const auto& one = *actors::find_option(name);
+    for (const auto set : {through_flag, through_variable, through_caf_variable, through_json}) {
+      const auto got = set(one, text);
+      INFO(std::string{text}, got.why);
+      CHECK(one.write(got.options).dump() == value.dump());
+    }
+  }
+}
+
+TEST_CASE("options: a directory that has an odd name already stays in use") {
+  const paxtor::test::scratch dir;
+  for (const auto* name : {"data\r", "data "}) {
+    std::filesystem::create_directory(dir.file(name));
+    CHECK(through_variable(*actors::find_option("data_dir"), dir.file(name)).options.data_dir
+          == dir.file(name));
   }
 }
 
