@@ -87,6 +87,16 @@ bool is_continuation(char byte) {
   return (static_cast<unsigned char>(byte) & 0xc0) == 0x80;
 }
 
+/// The bytes of the first character of UTF-8, or 1 if the text begins with none.
+std::size_t character_size(std::string_view text) {
+  const auto first = static_cast<unsigned char>(text.front());
+  if (first < 0xc2 || first > 0xf4)
+    return 1;
+  const std::size_t size = first < 0xe0 ? 2 : first < 0xf0 ? 3 : 4;
+  const auto rest = text.substr(1, size - 1);
+  return rest.size() == size - 1 && std::ranges::all_of(rest, is_continuation) ? size : 1;
+}
+
 } // namespace
 
 std::string nearest(std::string_view typed, const std::vector<std::string>& known,
@@ -113,13 +123,15 @@ std::string printable(std::string_view text) {
   const auto byte = [text](std::size_t i) { return static_cast<unsigned char>(text[i]); };
   std::string result;
   for (std::size_t at = 0; at < text.size();) {
-    // U+009B, for one, begins what ESC [ does.
-    const bool wide = byte(at) == 0xc2 && at + 1 < text.size() && (byte(at + 1) & 0xe0) == 0x80;
-    if (!wide && byte(at) >= 0x20 && byte(at) != 0x7f) {
-      result += text[at++];
+    const auto size = character_size(text.substr(at));
+    // U+009B, for one, begins what ESC [ does, and so does that byte alone on an 8-bit terminal.
+    const auto code = size == 2 && byte(at) == 0xc2 ? byte(at + 1) : byte(at);
+    if (code >= 0x20 && (code < 0x7f || code >= 0xa0)) {
+      result += text.substr(at, size);
+      at += size;
       continue;
     }
-    for (const auto end = at + (wide ? 2 : 1); at < end; ++at) {
+    for (const auto end = at + size; at < end; ++at) {
       constexpr std::string_view digits = "0123456789abcdef";
       result += {'\\', 'x', digits[byte(at) >> 4], digits[byte(at) & 15]};
     }

@@ -224,8 +224,8 @@ bool confirmed(const store_args& args, const std::string& id) {
                "voters are lost. Never start a lost voter's data directory again: a majority\n"
                "of them would revive the old cluster, and both clusters would grant the same\n"
                "locks. Keep a copy of "
-            << args.directory << " first.\nTo continue, type the old cluster's id, " << id << ": "
-            << std::flush;
+            << printable(args.directory) << " first.\nTo continue, type the old cluster's id, "
+            << id << ": " << std::flush;
   std::string typed;
   std::getline(std::cin, typed);
   return same(typed);
@@ -293,7 +293,7 @@ int run_force(const store_args& args) {
             << "  2. Start this voter. Add the usual --cluster, --ttl and TLS settings, here\n"
             << "     and below:\n"
             << "       paxtor node --name " << name << " " << voters << " --data-dir "
-            << args.directory << "\n"
+            << printable(args.directory) << "\n"
             << "  3. Add each further voter, with an empty data directory:\n"
             << "       paxtor node --name NAME --standby --listen HOST:PORT " << voters
             << " --data-dir DIR\n"

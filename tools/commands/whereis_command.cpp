@@ -71,7 +71,7 @@ int run_whereis(const whereis_args& args, std::chrono::milliseconds patience) {
                 {"type", where.type},
                 {"token", where.token}});
   else
-    std::cout << name.text() << ", a " << printable(where.type) << ", lives on node "
+    std::cout << printable(name.text()) << ", a " << printable(where.type) << ", lives on node "
               << printable(where.node)
               << (where.endpoint.empty() ? "" : " at " + printable(where.endpoint)) << ", token "
               << where.token << '\n';

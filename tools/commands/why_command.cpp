@@ -129,16 +129,17 @@ int run_why(const why_args& args, std::chrono::milliseconds patience) {
     print_json(answer);
     return exit_ok;
   }
+  const auto name = printable(about.text());
   if (answer.holder)
-    print_holder(about.text(), *answer.holder);
+    print_holder(name, *answer.holder);
   else if (answer.state == lock_state::reserved)
-    std::cout << about.text()
+    std::cout << name
               << " is not held, but reserved: its first waiter also waits for another key, or is "
                  "about to get the lock.\n";
   else if (answer.singleton)
-    std::cout << "No lock " << about.text() << " is held.\n";
+    std::cout << "No lock " << name << " is held.\n";
   else
-    std::cout << about.text() << " is free.\n";
+    std::cout << name << " is free.\n";
   print_waiting(answer);
   if (answer.singleton)
     print_singleton(*answer.singleton);
