@@ -2,7 +2,6 @@
 
 #include <algorithm>
 #include <charconv>
-#include <cstdio>
 #include <optional>
 #include <utility>
 #include <vector>
@@ -12,6 +11,7 @@
 
 #include <paxtor/error.hpp>
 
+#include "actors/common/typed_time.hpp"
 #include "actors/http/event_stream.hpp"
 #include "libpaxtor/base/json.hpp"
 #include "libpaxtor/base/text.hpp"
@@ -93,33 +93,6 @@ std::string read_page(const request& from, list_options& out) {
   if (!waited.empty() && waited != "0" && waited != "1")
     return "waited must be 1 or 0, not '" + waited + "'";
   return read_number(from, "limit", out.limit);
-}
-
-/// A time as reports have it, to the second or finer; or how long ago, by this machine's clock.
-std::optional<wall_time> read_since(const std::string& text) {
-  using namespace std::chrono;
-  int year = 0;
-  unsigned month = 0;
-  unsigned day = 0;
-  int hour = 0;
-  int minute = 0;
-  int second = 0;
-  int read = 0;
-  if (std::sscanf(text.c_str(), "%4d-%2u-%2uT%2d:%2d:%2d%n", &year, &month, &day, &hour, &minute,
-                  &second, &read)
-      == 6) {
-    const year_month_day date{std::chrono::year{year}, std::chrono::month{month},
-                              std::chrono::day{day}};
-    const auto rest = text.substr(static_cast<std::size_t>(read));
-    const auto is_utc = rest == "Z" || (rest.starts_with('.') && rest.ends_with('Z'));
-    if (!date.ok() || !is_utc)
-      return std::nullopt;
-    return wall_time{sys_days{date}} + hours{hour} + minutes{minute} + seconds{second};
-  }
-  const auto ago = parse_duration(text);
-  if (!ago)
-    return std::nullopt;
-  return time_point_cast<milliseconds>(system_clock::now()) - *ago;
 }
 
 json owner_in(const json& holder) {
@@ -237,11 +210,13 @@ reply api::why(const std::string& key, const request&) {
 reply api::history(const std::string& key, const request& what) {
   std::optional<wall_time> since;
   if (const auto text = parameter(what, "since"); !text.empty()) {
-    since = read_since(text);
-    if (!since)
-      return refusal(
-        400, "since must be a time such as 2026-01-31T03:12:11Z or a duration such as 90min, not '"
-               + text + "'");
+    const auto now =
+      std::chrono::floor<std::chrono::milliseconds>(std::chrono::system_clock::now());
+    // The client's time zone is not known here.
+    const auto time = actors::parse_past_time(text, now, actors::missing_zone::refused);
+    if (!time)
+      return refusal(400, "since: " + time.why());
+    since = *time;
   }
   return ask<key_history>([&](auto& self) {
     return door_.history(self, key::from_user(key),

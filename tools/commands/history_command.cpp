@@ -4,6 +4,7 @@
 
 #include <CLI/CLI.hpp>
 
+#include "actors/common/typed_time.hpp"
 #include "tools/cli/exit_status.hpp"
 #include "tools/cli/owners.hpp"
 #include "tools/cli/query.hpp"
@@ -83,10 +84,10 @@ int list_operator_calls(const history_args& args, std::optional<wall_time> since
 int run_history(const history_args& args, std::chrono::milliseconds patience) {
   std::optional<wall_time> since;
   if (!args.since.empty()) {
-    const auto ago = parse_duration(args.since);
-    if (!ago)
-      return complain("--since takes a duration, such as 2h: " + ago.why(), exit_usage);
-    since = now() - *ago;
+    const auto time = actors::parse_past_time(args.since, now(), actors::missing_zone::local);
+    if (!time)
+      return complain("--since: " + time.why(), exit_usage);
+    since = *time;
   }
   if (args.operators)
     return list_operator_calls(args, since, patience);
@@ -117,7 +118,8 @@ void add_history_command(CLI::App& app, command_line& line) {
     ->each([key_option](const std::string&) { key_option->required(false); });
   sub
     ->add_option("--since", args->since,
-                 "only owners that held the lock within this time before now")
+                 "only owners since then: a duration (2h), a date (2026-01-31), or a time (03:12, "
+                 "'2026-01-31 03:12'), which is local unless it ends with Z or an offset")
     ->type_name("TIME");
   add_query_flags(*sub, *args);
   sub->footer("Example:\n  paxtor history backup --since 24h");
