@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <array>
 #include <atomic>
+#include <cerrno>
 #include <condition_variable>
 #include <csignal>
 #include <cstdio>
@@ -16,7 +17,8 @@
 
 #include <poll.h>
 #include <pthread.h>
-#include <spdlog/sinks/stdout_color_sinks.h>
+#include <spdlog/details/os.h>
+#include <spdlog/sinks/base_sink.h>
 #include <spdlog/spdlog.h>
 #include <sys/syscall.h>
 #include <unistd.h>
@@ -126,6 +128,33 @@ void use(std::shared_ptr<spdlog::logger> what) {
   all.targets.push_back(std::move(what));
 }
 
+/// Writes to descriptor 2. spdlog's own sink holds the lock of stdio's stderr while it writes, and
+/// `exit` waits for that lock: a pipe that nobody reads would keep the process from ending.
+class descriptor_sink final : public spdlog::sinks::base_sink<std::mutex> {
+  void sink_it_(const spdlog::details::log_msg& message) override {
+    spdlog::memory_buf_t formatted;
+    formatter_->format(message, formatted);
+    std::string text{formatted.data(), formatted.size()};
+    if (coloured_ && message.color_range_end > message.color_range_start) {
+      // In the order of spdlog's levels.
+      constexpr std::array colours{"\033[37m",   "\033[36m",   "\033[32m", "\033[1;33m",
+                                   "\033[1;31m", "\033[1;41m", ""};
+      text.insert(message.color_range_end, "\033[m");
+      text.insert(message.color_range_start, colours.at(static_cast<std::size_t>(message.level)));
+    }
+    for (std::string_view rest = text; !rest.empty();) {
+      if (const auto written = ::write(STDERR_FILENO, rest.data(), rest.size()); written >= 0)
+        rest.remove_prefix(static_cast<std::size_t>(written));
+      else if (errno != EINTR)
+        return;
+    }
+  }
+
+  void flush_() override {}
+
+  const bool coloured_ = ::isatty(STDERR_FILENO) != 0 && spdlog::details::os::is_color_terminal();
+};
+
 /// The program's logger, or null.
 std::shared_ptr<spdlog::logger> make_or_get() {
   // Two nodes of one process may be the first at the same time.
@@ -133,7 +162,7 @@ std::shared_ptr<spdlog::logger> make_or_get() {
   std::lock_guard guard{first};
   if (auto known = spdlog::get("paxtor"))
     return known;
-  auto made = spdlog::stderr_color_mt("paxtor");
+  auto made = spdlog::create<descriptor_sink>("paxtor");
   made->set_pattern("%H:%M:%S.%e %^%-5l%$ %v");
   return made;
 }

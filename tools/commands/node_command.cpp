@@ -3,12 +3,9 @@
 #include <algorithm>
 #include <chrono>
 #include <csignal>
-#include <cstdio>
-#include <iostream>
 #include <memory>
 #include <utility>
 
-#include <stdio_ext.h>
 #include <sys/prctl.h>
 #include <unistd.h>
 
@@ -58,7 +55,7 @@ bool is_stored(client& node) {
   }
 }
 
-void print_ready(const node_options& options, const cluster& api, bool json) {
+std::string ready_line(const node_options& options, const cluster& api, bool json) {
   const auto status = api.status();
   const auto role = to_string(status.role);
   const auto& address = status.endpoint;
@@ -68,24 +65,20 @@ void print_ready(const node_options& options, const cluster& api, bool json) {
   const auto or_null = [](const std::string& text) {
     return text.empty() ? nlohmann::json{} : nlohmann::json(text);
   };
-  if (json) {
-    // Not by print_json: a node whose stdout is full does its work, and ends well.
-    std::cout << json_line({{"ready", true},
-                            {"name", options.name},
-                            {"address", address},
-                            {"role", role},
-                            {"cluster", options.cluster},
-                            {"pid", getpid()},
-                            {"store", or_null(status.store)},
-                            {"http", or_null(page)}})
-              << std::endl;
-  } else {
-    std::cout << "ready: node " << options.name << ", " << role << " of cluster " << options.cluster
-              << (address.empty() ? ", not listening" : ", at " + address)
-              << (status.store.empty() ? std::string{} : ", log in " + status.store)
-              << (page.empty() ? std::string{} : ", dashboard at " + page) << " (pid " << getpid()
-              << ")" << std::endl;
-  }
+  if (json)
+    return json_line({{"ready", true},
+                      {"name", options.name},
+                      {"address", address},
+                      {"role", role},
+                      {"cluster", options.cluster},
+                      {"pid", getpid()},
+                      {"store", or_null(status.store)},
+                      {"http", or_null(page)}});
+  return printable("ready: node " + options.name + ", " + role + " of cluster " + options.cluster
+                   + (address.empty() ? ", not listening" : ", at " + address)
+                   + (status.store.empty() ? std::string{} : ", log in " + status.store)
+                   + (page.empty() ? std::string{} : ", dashboard at " + page) + " (pid "
+                   + std::to_string(getpid()) + ")");
 }
 
 /// Which signals end a node. A service manager's reload and logrotate send SIGHUP to all nodes: it
@@ -105,6 +98,22 @@ public:
 private:
   bool had_terminal_ = terminal{}.found();
 };
+
+/// Waits until stdout takes the line. Returns the signal that ends the node meanwhile, or 0.
+int print_ready(signals& stop, const end_signals& ends, const std::string& name,
+                const std::string& line) {
+  int number = 0;
+  try {
+    do {
+      number = write_out(stop, line + '\n');
+    } while (number != 0 && number != SIGPIPE && !ends(number));
+    if (number != SIGPIPE)
+      return number;
+  } catch (const failure&) {
+    // A node whose stdout is closed or full does its work, and ends well.
+  }
+  return complain("node " + name + " is ready, but cannot write the ready line to stdout", 0);
+}
 
 /// Asks the kernel to kill this process when its parent ends. False: the parent has just ended.
 bool exit_with_parent() {
@@ -158,15 +167,10 @@ int run_node(const settings& given, type_adder add_types, bool tied_to_parent) {
     last_signal = wait_for_end(stop, std::chrono::milliseconds{50});
     ended = last_signal != 0 && ends(last_signal);
   }
-  if (!ended)
-    print_ready(options, node->api(), given.json);
-  if (!std::cout.flush()) {
-    // Said now, to whoever waits for that line; a node whose stdout was closed does its work.
-    complain("node " + options.name + " is ready, but cannot write the ready line to stdout", 0);
-    // What could not be written would be tried again at the end.
-    __fpurge(stdout);
-    std::clearerr(stdout);
-    std::cout.clear();
+  if (!ended) {
+    last_signal =
+      print_ready(stop, ends, options.name, ready_line(options, node->api(), given.json));
+    ended = last_signal != 0;
   }
   int status = exit_ok;
   // A voter or standby may have the last copy of the log, so it stays when its cluster is replaced.
