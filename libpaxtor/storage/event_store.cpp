@@ -56,8 +56,8 @@ void event_store::with_tables(Use use) {
   }
 }
 
-void event_store::add(const std::vector<registry::told_event>& events) {
-  with_tables([&](event_tables& tables) { tables.add(events); });
+void event_store::add(const std::vector<registry::told_event>& events, const clock_reading& now) {
+  with_tables([&](event_tables& tables) { tables.add(events, now); });
 }
 
 registry::report event_store::answer(const registry::query& what, registry::report known) {

@@ -25,7 +25,7 @@ public:
   /// cannot be written, that one begins anew.
   static void adopt(const std::string& directory, voter_id owner);
 
-  void add(const std::vector<registry::told_event>& events);
+  void add(const std::vector<registry::told_event>& events, const clock_reading& now = {});
 
   /// REQUIRES: is_of_the_past(what), and `known` is the registry's answer to it.
   [[nodiscard]] registry::report answer(const registry::query& what, registry::report known);

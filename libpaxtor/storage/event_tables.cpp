@@ -114,7 +114,7 @@ void event_tables::open(voter_id owner) {
     last_ = {row.number(0), row.number(1)};
 }
 
-void event_tables::add(const std::vector<registry::told_event>& events) {
+void event_tables::add(const std::vector<registry::told_event>& events, const clock_reading& now) {
   const auto first = std::find_if(events.begin(), events.end(),
                                   [this](const auto& x) { return place_of(x.what) > last_; });
   if (first == events.end())
@@ -135,8 +135,8 @@ void event_tables::add(const std::vector<registry::told_event>& events) {
     from = to;
   }
   // A leader whose clock is fast must not end what every voter remembers.
-  const auto own = std::chrono::floor<std::chrono::milliseconds>(std::chrono::system_clock::now());
-  drop_old(ms_of(std::min(events.back().what.at.value_or(own), own)));
+  const auto own = std::chrono::floor<std::chrono::milliseconds>(now.wall);
+  drop_old(aging_.observe(ms_of(std::min(events.back().what.at.value_or(own), own)), now.steady));
   all.commit();
   last_ = last;
 }
@@ -169,7 +169,7 @@ void event_tables::drop_first() {
   db_.use("DELETE FROM events WHERE id = ?").bind(id).run();
 }
 
-void event_tables::drop_old(std::uint64_t now_ms) {
+void event_tables::drop_old(std::optional<std::uint64_t> trusted_ms) {
   const auto first = [this](const char* what) {
     auto row = db_.use(what);
     return row.step() ? row.number(0) : 0;
@@ -178,10 +178,15 @@ void event_tables::drop_old(std::uint64_t now_ms) {
     return (first("PRAGMA page_count") - first("PRAGMA freelist_count")) * event_page_bytes
            > max_bytes_;
   };
+  // A row with a time in the future goes with the row after it, or it would keep all later ones.
+  const auto too_old = [&](std::uint64_t now_ms) {
+    auto row = db_.use("SELECT at FROM events WHERE at <= ? ORDER BY id LIMIT 1");
+    row.bind(now_ms);
+    return row.step() && row.number(0) + max_age_ms < now_ms;
+  };
   // The last row stays, however large it is.
-  while (
-    first("SELECT count(*) FROM (SELECT 1 FROM events LIMIT 2)") == 2
-    && (too_many() || first("SELECT at FROM events ORDER BY id LIMIT 1") + max_age_ms < now_ms))
+  while (first("SELECT count(*) FROM (SELECT 1 FROM events LIMIT 2)") == 2
+         && (too_many() || (trusted_ms && too_old(*trusted_ms))))
     drop_first();
 }
 

@@ -4,11 +4,13 @@
 /// What has happened, as rows of SQLite: for questions about the past.
 
 #include <cstdint>
+#include <optional>
 #include <string>
 #include <utility>
 #include <vector>
 
 #include "libpaxtor/registry/machine/machine.hpp"
+#include "libpaxtor/storage/aging_clock.hpp"
 #include "libpaxtor/storage/sqlite_db.hpp"
 
 namespace paxtor::storage {
@@ -19,7 +21,7 @@ namespace paxtor::storage {
 /// when it is opened. All functions throw db_error.
 class event_tables {
 public:
-  /// What is older goes, by the log's time and by this machine's.
+  /// What is older goes, by the log's time and by this machine's: see aging_clock.
   static constexpr std::uint64_t max_age_ms = std::uint64_t{30} * 24 * 3600 * 1000;
   /// Events in a row.
   static constexpr std::size_t max_together = 256;
@@ -33,7 +35,7 @@ public:
 
   /// In one transaction. Those that it has are passed over: a voter that is started again tells
   /// them again.
-  void add(const std::vector<registry::told_event>& events);
+  void add(const std::vector<registry::told_event>& events, const clock_reading& now);
 
   [[nodiscard]] event_list find(const registry::query_events& what);
   /// `known`: who has the key now.
@@ -45,7 +47,7 @@ private:
 
   void open(voter_id owner);
   void insert(const std::vector<registry::told_event>& together);
-  void drop_old(std::uint64_t now_ms);
+  void drop_old(std::optional<std::uint64_t> trusted_ms);
   void drop_first();
   [[nodiscard]] event_list latest(const registry::query_events& what);
   [[nodiscard]] event_list latest_operator_calls(std::uint64_t limit);
@@ -55,6 +57,7 @@ private:
 
   connection db_;
   std::uint64_t max_bytes_;
+  aging_clock aging_;
   place last_{};
   /// From here on nothing is missing but what no voter told. Unix time in ms.
   std::uint64_t whole_since_ = 0;

@@ -4,6 +4,7 @@
 
 #include <algorithm>
 #include <fstream>
+#include <optional>
 #include <string>
 #include <vector>
 
@@ -31,6 +32,11 @@ wall_time at(std::uint64_t ms) {
   static const auto ended =
     std::chrono::floor<std::chrono::milliseconds>(std::chrono::system_clock::now() - 1h);
   return ended - std::chrono::milliseconds{month} + std::chrono::milliseconds{ms};
+}
+
+storage::clock_reading clocks_in(std::chrono::seconds time) {
+  const storage::clock_reading now;
+  return {now.wall + time, now.steady + time};
 }
 
 /// Makes events as the registry numbers them: entry i happens after i ms of that month.
@@ -236,22 +242,54 @@ TEST_CASE("it stays as small as it should, and forgets the oldest") {
     late.what.at = at(month + 10'000);
     for (int i = 0; i < 10; ++i)
       store.add({late});
-    late = all.grant("1");
-    late.what.at = at(month + 10'000);
-    store.add({late});
-    CHECK(ask(store, {"", 0, 0, 1000}).events.size() <= 2);
+    for (const auto later : {1h, 2h}) {
+      late = all.grant("1");
+      late.what.at = at(month + 10'000);
+      store.add({late}, clocks_in(later));
+    }
+    CHECK(ask(store, {"", 0, 0, 1000}).events.size() == 3);
   }
 }
 
 TEST_CASE("a leader whose clock is months ahead ends no history") {
   event_store store{{}, size, self};
   log all;
-  for (const auto when : {month, 4 * month, month + 1}) {
+  auto later = 0h;
+  for (const auto when : {month, 4 * month, 4 * month, month + 1}) {
     auto event = all.grant("1");
     event.what.at = at(when);
-    store.add({event});
+    store.add({event}, clocks_in(later++));
   }
-  CHECK(ask(store, query_events{}).events.size() == 3);
+  CHECK(ask(store, query_events{}).events.size() == 4);
+}
+
+TEST_CASE("clocks that are all a year ahead for a while end no history") {
+  const folder f;
+  std::optional<event_store> store{std::in_place, f.path, size, self};
+  log all;
+  const auto add = [&](std::chrono::seconds later, std::chrono::days error) {
+    auto now = clocks_in(later);
+    now.wall += error;
+    auto event = all.grant("1");
+    event.what.at = std::chrono::floor<std::chrono::milliseconds>(now.wall);
+    store->add({event}, now);
+  };
+  const std::chrono::days right{0};
+  const std::chrono::days year{365};
+  add(0s, right);
+  SUBCASE("while the voter runs") {}
+  SUBCASE("when it starts") {
+    store.emplace(f.path, size, self);
+  }
+  add(2h, year);
+  add(2h + 50min, year);
+  add(2h + 55min, right);
+  add(4h, right);
+  CHECK(ask(*store, query_events{}).events.size() == 5);
+  // The events with the wrong time do not keep the later ones for a year.
+  add(std::chrono::days{40}, right);
+  add(std::chrono::days{40} + 1h, right);
+  CHECK(indexes(ask(*store, query_events{})) == std::vector<std::uint64_t>{6, 7});
 }
 
 TEST_CASE("a file that is damaged, full or not to be written stops nothing") {

@@ -54,8 +54,8 @@ struct node_options {
   /// cluster of such voters is lost when more than half of them are started again at once.
   bool memory = false;
   /// How much a voter or standby keeps of what has happened (cluster::history, cluster::events): a
-  /// size such as "64MiB", or "off": then it tells only the present, and no events. Nothing older
-  /// than 30 days. In `data_dir`; without one in memory.
+  /// size such as "64MiB", or "off": then it tells only the present, and no events. It deletes
+  /// what is older than 30 days. In `data_dir`; without one in memory.
   std::string history = "64MiB";
   /// PEM files. All three, or none. Needed for any address but loopback, unless `insecure`.
   std::string tls_certificate{};
