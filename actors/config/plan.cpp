@@ -197,11 +197,11 @@ caf::error check_tls(plan& out) {
   if (!out.tls.empty())
     if (auto problem = check_credentials(out))
       return problem;
-  // Names are not looked up: they may mean another address tomorrow.
+  // Only names below localhost are looked up: others may mean another address tomorrow.
   const std::string outside = " is not known to be a loopback address, as localhost, 127.0.0.1 and "
                               "[::1] are: set tls-certificate, tls-key and tls-ca, ";
   // It tells whoever asks of all keys and owners, so `insecure` is not enough.
-  if (out.http && out.tls.empty() && !net::is_loopback(out.http->host))
+  if (out.http && out.tls.empty() && !net::stays_on_loopback(*out.http))
     return wrong("paxtor.http " + options.http + outside
                  + "and give browsers and scrapers a certificate from that CA");
   if (!out.tls.empty() || options.insecure)
@@ -211,12 +211,12 @@ caf::error check_tls(plan& out) {
                  + "or --paxtor.insecure if everybody who can reach the port may be trusted with "
                    "the cluster");
   };
-  if (out.listen && !net::is_loopback(out.listen->host))
+  if (out.listen && !net::stays_on_loopback(*out.listen))
     return open_to_all("paxtor.listen " + options.listen);
-  if (out.advertise && !net::is_loopback(out.advertise->host))
+  if (out.advertise && !net::stays_on_loopback(*out.advertise))
     return open_to_all("paxtor.advertise " + options.advertise);
   for (const auto& one : out.voters)
-    if (!net::is_loopback(one.address.host))
+    if (!net::stays_on_loopback(one.address))
       return open_to_all("paxtor.voters: " + one.name + "=" + to_string(one.address));
   return {};
 }
@@ -282,6 +282,26 @@ net::tls_needs tls_needs_of(const node_options& options, bool keeps_log, bool li
              + "): " + net::remedy(cluster, name, keeps_log);
     };
   return needs;
+}
+
+std::string loopback_warning(const plan& node) {
+  if (!node.listen || net::is_loopback(node.listen->host))
+    return {};
+  const auto& name = node.listen->host;
+  const auto is_on_this_machine = [&name](const plan::voter& voter) {
+    return voter.address.host == name || net::is_loopback(voter.address.host);
+  };
+  if (node.voters.size() > 1 && std::ranges::all_of(node.voters, is_on_this_machine))
+    return {};
+  const auto found = net::look_up(*node.listen, AI_PASSIVE).all;
+  if (found.empty() || !net::is_loopback(found.front().host()))
+    return {};
+  const auto port = ":" + std::to_string(node.listen->port);
+  return "the name " + name + " resolves to " + found.front().host()
+         + " on this machine, so this node listens only on loopback, and other machines cannot "
+           "reach it: set the option listen to 0.0.0.0"
+         + port + (node.reached_at() ? "" : " and advertise to " + name + port)
+         + ", or correct the name's line in /etc/hosts";
 }
 
 caf::expected<plan> make_plan(const node_options& options) {

@@ -78,6 +78,10 @@ inline constexpr const char* require_operator_label = "paxtor.require-operator";
 /// What a node with these options needs of its certificate. `listed`: it is in `options.voters`.
 [[nodiscard]] net::tls_needs tls_needs_of(const node_options& options, bool keeps_log, bool listed);
 
+/// Warns of a node that listens on a host name which this machine maps to loopback, as Debian does
+/// with its own name. Empty: all is well. Blocks for the look-up.
+[[nodiscard]] std::string loopback_warning(const plan& node);
+
 /// ERRORS: invalid (which option, what to write), cannot_open (which file).
 [[nodiscard]] caf::expected<plan> make_plan(const node_options& options);
 

@@ -168,7 +168,8 @@ std::function<void(const paxos::configuration&)> node::guardian_news() const {
       auto where = net::parse_endpoint(who.address);
       const auto given = std::find_if(plan.voters.begin(), plan.voters.end(),
                                       [&who](const auto& one) { return one.name == who.name; });
-      if (where)
+      // Only this node's own list knows of a name's final dot.
+      if (where && (given == plan.voters.end() || given->address != *where))
         others.push_back({who.name, *where});
       else if (given != plan.voters.end())
         others.push_back(*given);
@@ -293,6 +294,8 @@ caf::error node::start(net::parking_unit* unit, const std::function<void()>& sta
     log_.warn("other nodes may refuse this node's certificate", {{"why", plan_.tls_warning}});
   if (auto problem = check_durable_types(*sys_))
     return problem;
+  if (const auto warning = loopback_warning(plan_); !warning.empty())
+    log_.warn(warning);
   if (plan_.listen)
     net::wait_for_port(*plan_.listen, plan_.options.join_timeout);
   try {

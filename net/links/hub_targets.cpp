@@ -86,9 +86,13 @@ void hub_actor::follow_voters() {
     auto& all = wanted[who.name];
     if (auto where = parse_endpoint(who.address))
       all.push_back(*where);
-    for (const auto& one : options_.targets)
-      if (one.name == who.name && (all.empty() || all.front() != one.address))
-        all.push_back(one.address);
+    for (const auto& one : options_.targets) {
+      if (one.name != who.name)
+        continue;
+      // Only this node's own list knows of a name's final dot.
+      std::erase(all, one.address);
+      all.push_back(one.address);
+    }
   }
   for (auto& [id, one] : targets_) {
     if (one.name.empty())

@@ -6,7 +6,9 @@
 #include <cerrno>
 #include <charconv>
 #include <cstring>
+#include <fstream>
 #include <optional>
+#include <sstream>
 #include <stdexcept>
 #include <string_view>
 #include <utility>
@@ -14,6 +16,7 @@
 #include <arpa/inet.h>
 #include <netinet/in.h>
 #include <poll.h>
+#include <strings.h>
 #include <sys/socket.h>
 
 #include "net/transport/quiet_thread.hpp"
@@ -61,6 +64,27 @@ std::optional<address_bytes> address_in(const std::string& host) {
   return result;
 }
 
+bool is_in_hosts_file(const std::string& name) {
+  std::ifstream file{"/etc/hosts"};
+  for (std::string line; std::getline(file, line);) {
+    std::istringstream words{line.substr(0, line.find('#'))};
+    for (std::string word; words >> word;) {
+      if (::strcasecmp(word.c_str(), name.c_str()) == 0)
+        return true;
+    }
+  }
+  return false;
+}
+
+/// The name as the resolver wants it. With a final dot it would match neither a number nor a line
+/// of /etc/hosts.
+std::string name_to_ask(const endpoint& where, int flags) {
+  const bool needs_dot = where.absolute && (flags & AI_NUMERICHOST) == 0
+                         && where.host != "localhost" && !address_in(where.host)
+                         && !is_in_hosts_file(where.host);
+  return needs_dot ? where.host + "." : where.host;
+}
+
 } // namespace
 
 result<endpoint> parse_endpoint(const std::string& text) {
@@ -103,7 +127,8 @@ result<endpoint> parse_endpoint(const std::string& text) {
       break;
     else if (letter >= 'A' && letter <= 'Z')
       letter = static_cast<char>(letter - 'A' + 'a');
-  if (result.host.ends_with('.') && result.host.size() > 1)
+  result.absolute = result.host.ends_with('.') && result.host.size() > 1;
+  if (result.absolute)
     result.host.pop_back();
   if (result.host.empty())
     return wrong("the host is missing; write HOST:PORT");
@@ -123,6 +148,15 @@ bool is_loopback(const std::string& host) {
     return true;
   const auto bytes = address_in(host);
   return bytes && (is_v4(*bytes) ? (*bytes)[12] == 127 : *bytes == v6_loopback);
+}
+
+bool stays_on_loopback(const endpoint& where) {
+  if (!where.host.ends_with(".localhost"))
+    return is_loopback(where.host);
+  const auto found = look_up(where).all;
+  return !found.empty() && std::ranges::all_of(found, [](const socket_address& address) {
+    return is_loopback(address.host());
+  });
 }
 
 bool is_unspecified(const std::string& host) {
@@ -170,10 +204,10 @@ addresses look_up(const endpoint& where, int flags) {
   hints.ai_socktype = SOCK_STREAM;
   hints.ai_flags = AI_NUMERICSERV | flags;
   addrinfo* found = nullptr;
-  const auto code =
-    ::getaddrinfo(where.host.c_str(), std::to_string(where.port).c_str(), &hints, &found);
+  const auto name = name_to_ask(where, flags);
+  const auto code = ::getaddrinfo(name.c_str(), std::to_string(where.port).c_str(), &hints, &found);
   if (code != 0)
-    return {{}, "cannot resolve '" + where.host + "': " + ::gai_strerror(code)};
+    return {{}, "cannot resolve '" + name + "': " + ::gai_strerror(code)};
   addresses result;
   for (const auto* one = found; one != nullptr; one = one->ai_next) {
     auto& copy = result.all.emplace_back();

@@ -19,16 +19,23 @@ namespace paxtor::net {
 struct endpoint {
   std::string host;
   std::uint16_t port = 0;
+  /// The name was written with a final dot, so the resolver must try no search domains. Only
+  /// `look_up` heeds it: peers, also those of older releases, compare addresses without the dot.
+  bool absolute = false;
 
-  bool operator==(const endpoint&) const = default;
+  bool operator==(const endpoint& other) const { return host == other.host && port == other.port; }
 };
 
 [[nodiscard]] result<endpoint> parse_endpoint(const std::string& text);
 
 [[nodiscard]] std::string to_string(const endpoint& what);
 
-/// However it is written: 127.1, ::ffff:127.0.0.1, localhost.
+/// However it is written: 127.1, ::ffff:127.0.0.1, localhost, a.localhost. Asks no resolver.
 [[nodiscard]] bool is_loopback(const std::string& host);
+
+/// As `is_loopback`, but a name below localhost counts only if it resolves to loopback alone: some
+/// resolvers ask the network for it. Blocks for that look-up.
+[[nodiscard]] bool stays_on_loopback(const endpoint& where);
 
 /// An address that one can listen at, but not connect to: 0.0.0.0, ::, or 0.
 [[nodiscard]] bool is_unspecified(const std::string& host);

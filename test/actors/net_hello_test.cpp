@@ -175,6 +175,23 @@ TEST_CASE("endpoint: what people write") {
   }
 }
 
+TEST_CASE("endpoint: only an IPv6 address gets advice on IPv6") {
+  for (const auto* text : {"::1:80", "::1", "2001:db8::1:4800", "fe80::1"})
+    CHECK_MESSAGE(says(parse_endpoint(text).why(), "IPv6"), text);
+  for (const auto* text : {"h:1 b=h:2", "h:1\nh:2", "h:1;h:2", "h:1,h:2", "http://h:1", "h:1:2"}) {
+    CHECK_FALSE(parse_endpoint(text));
+    CHECK_MESSAGE(!says(parse_endpoint(text).why(), "IPv6"), text);
+  }
+}
+
+TEST_CASE("endpoint: a final dot matters only to the resolver") {
+  const auto dotted = *parse_endpoint("host.example.:1");
+  CHECK(dotted.absolute);
+  CHECK(dotted == *parse_endpoint("host.example:1"));
+  for (const auto* text : {"localhost.:1", "127.0.0.1.:1"})
+    CHECK_MESSAGE(!look_up(*parse_endpoint(text)).all.empty(), text);
+}
+
 TEST_CASE("endpoint: loopback") {
   CHECK(is_loopback("127.0.0.1"));
   CHECK(is_loopback("127.9.9.9"));
