@@ -100,7 +100,7 @@ caf::expected<std::shared_ptr<node>> module::join(const plan& what) {
     net::set_level(least);
   http_.reset();
   auto all = what;
-  if (what.http) {
+  if (what.http || what.health) {
     auto opened = http::door::open(sys_, what);
     if (!opened)
       return std::move(opened.error());

@@ -73,6 +73,12 @@ std::string address_fault(const std::string& text) {
   return where.why();
 }
 
+std::string fixed_address_fault(const std::string& text) {
+  if (const auto where = net::parse_endpoint(text); where && where->port == 0)
+    return "'" + text + "' has port 0: probes need a fixed port";
+  return address_fault(text);
+}
+
 std::string host_fault(const std::string& text) {
   const auto is_in_names = [](unsigned char c) {
     return (c < 0x80 && std::isalnum(c) != 0) || c == '.' || c == '-' || c == '_' || c == ':';
@@ -159,6 +165,8 @@ constexpr option table[] = {
   {"http_hosts", &o::http_hosts, stay::node, "HOST,...", none,
    "more names that the HTTP server accepts as Host, such as a proxy's public name", host_fault, 0,
    64},
+  {"health", &o::health, stay::node, "HOST:PORT", none,
+   "address that serves only /livez and /readyz, over plain HTTP, for probes", fixed_address_fault},
   {"standby", &o::standby, stay::node, "on|off", defaults{"off"},
    "replicate the log without voting, ready to become a voter: see 'paxtor members'"},
   {"labels", &o::labels, stay::node, "KEY=VALUE,...", none,
@@ -220,12 +228,13 @@ auto members_of(node_options& x) {
   auto& [cluster, name, listen, advertise, http, voters, standby, labels, capacity, ttl,
          join_timeout, data_dir, memory, history, tls_certificate, tls_key, tls_ca, tls_names,
          insecure, guardian, guardian_program, guardian_awaits, log_level, first_start, token_floor,
-         drain_on_sigterm, http_hosts, handle_buffer, move_timeout, tls_crl, require_operator] = x;
+         drain_on_sigterm, http_hosts, handle_buffer, move_timeout, tls_crl, require_operator,
+         health] = x;
   return std::tie(cluster, name, listen, advertise, http, voters, standby, labels, capacity, ttl,
                   join_timeout, data_dir, memory, history, tls_certificate, tls_key, tls_ca,
                   tls_names, insecure, guardian, guardian_program, guardian_awaits, log_level,
                   first_start, token_floor, drain_on_sigterm, http_hosts, handle_buffer,
-                  move_timeout, tls_crl, require_operator);
+                  move_timeout, tls_crl, require_operator, health);
 }
 static_assert(
   std::tuple_size_v<decltype(members_of(std::declval<node_options&>()))> == std::size(table) + 1,

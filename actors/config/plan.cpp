@@ -103,6 +103,8 @@ caf::error check_addresses(plan& out) {
       + ": correct the one that is wrong, or set paxtor.advertise to the address that peers dial");
   if (!options.http.empty())
     out.http = *net::parse_endpoint(options.http);
+  if (!options.health.empty())
+    out.health = *net::parse_endpoint(options.health);
   if (out.advertise && net::is_unspecified(out.advertise->host))
     return wrong("paxtor.advertise is " + options.advertise
                  + ", which peers cannot connect to: set it to the HOST:PORT that peers dial");

@@ -44,6 +44,8 @@ struct plan {
   std::optional<net::endpoint> advertise;
   /// Of the HTTP door, if there is one.
   std::optional<net::endpoint> http;
+  /// Of the server for probes, if there is one.
+  std::optional<net::endpoint> health;
   /// All of them, this node too if it is one; in the order given.
   std::vector<voter> voters;
   std::map<std::string, std::string> labels;

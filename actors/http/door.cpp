@@ -33,9 +33,34 @@ reply file(std::string_view name) {
   return {200, std::string{found->type}, std::string{found->content}};
 }
 
+/// `option` names the address in errors.
+caf::error start_server(const std::string& option, intake_options options, handler answer,
+                        std::unique_ptr<server>& out) {
+  try {
+    out = std::make_unique<server>(std::move(options), std::move(answer));
+    return {};
+  } catch (const std::runtime_error& ex) {
+    return make_error(errc::cannot_open, option + ": its thread cannot be started: " + ex.what());
+  }
+}
+
 } // namespace
 
 caf::expected<std::unique_ptr<door>> door::open(caf::actor_system& sys, const actors::plan& what) {
+  std::unique_ptr<door> made{new door{sys, what.options.cluster}};
+  if (what.http)
+    if (auto problem = made->serve_all(what))
+      return problem;
+  if (what.health)
+    if (auto problem = made->serve_probes(*what.health))
+      return problem;
+  return made;
+}
+
+door::door(caf::actor_system& sys, std::string cluster_name)
+    : sys_(sys), cluster_name_(std::move(cluster_name)) {}
+
+caf::error door::serve_all(const actors::plan& what) {
   intake_options options;
   options.host = what.http->host;
   options.other_hosts = what.options.http_hosts;
@@ -49,21 +74,33 @@ caf::expected<std::unique_ptr<door>> door::open(caf::actor_system& sys, const ac
   options.listener = net::open_listener(where, where.port, why);
   if (options.listener.fd() < 0)
     return make_error(errc::cannot_open, "paxtor.http: " + why);
-  std::unique_ptr<door> made{new door{sys, what.options.cluster, to_string(where)}};
-  try {
-    made->server_ =
-      std::make_unique<server>(std::move(options), [self = made.get()](const request& asked) {
-        return self->answer(asked);
-      });
-  } catch (const std::runtime_error& ex) {
-    return make_error(errc::cannot_open,
-                      std::string{"paxtor.http: its thread cannot be started: "} + ex.what());
-  }
-  return made;
+  address_ = to_string(where);
+  return start_server(
+    "paxtor.http", std::move(options), [this](const request& asked) { return answer(asked); },
+    server_);
 }
 
-door::door(caf::actor_system& sys, std::string cluster_name, std::string address)
-    : sys_(sys), cluster_name_(std::move(cluster_name)), address_(std::move(address)) {}
+caf::error door::serve_probes(const net::endpoint& where) {
+  intake_options options;
+  // Load balancers send whatever name they were given.
+  options.any_host = true;
+  std::string why;
+  std::uint16_t port = 0;
+  options.listener = net::open_listener(where, port, why);
+  if (options.listener.fd() < 0)
+    return make_error(errc::cannot_open, "paxtor.health: " + why);
+  return start_server(
+    "paxtor.health", std::move(options),
+    [this](const request& asked) { return answer_probe(asked); }, probe_server_);
+}
+
+reply door::answer_probe(const request& asked) const {
+  if (asked.path == "/livez")
+    return live();
+  if (asked.path == "/readyz")
+    return ready(asked.query.contains("lease"));
+  return refusal(404, "this address serves only /livez and /readyz: see the option http");
+}
 
 void door::belongs_to(const std::shared_ptr<actors::node>& who) {
   std::lock_guard guard{mutex_};
@@ -73,10 +110,8 @@ void door::belongs_to(const std::shared_ptr<actors::node>& who) {
 
 reply door::answer(const request& what) {
   const std::string_view path{what.path};
-  if (path == "/livez")
-    return live();
-  if (path == "/readyz")
-    return ready(what.query.contains("lease"));
+  if (path == "/livez" || path == "/readyz")
+    return answer_probe(what);
   if (path == "/metrics")
     return metrics();
   if (path == "/")

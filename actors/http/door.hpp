@@ -34,15 +34,18 @@ public:
   door(const door&) = delete;
   door& operator=(const door&) = delete;
 
-  /// HOST:PORT, with the port that it got.
+  /// HOST:PORT, with the port that it got. Empty if only probes are served.
   [[nodiscard]] const std::string& address() const { return address_; }
 
   /// The node that it speaks of.
   void belongs_to(const std::shared_ptr<actors::node>& who);
 
 private:
-  door(caf::actor_system& sys, std::string cluster_name, std::string address);
+  door(caf::actor_system& sys, std::string cluster_name);
 
+  [[nodiscard]] caf::error serve_all(const actors::plan& what);
+  [[nodiscard]] caf::error serve_probes(const net::endpoint& where);
+  [[nodiscard]] reply answer_probe(const request& asked) const;
   [[nodiscard]] reply answer(const request& what);
   [[nodiscard]] reply live() const;
   [[nodiscard]] reply ready(bool lease_only) const;
@@ -50,13 +53,14 @@ private:
 
   caf::actor_system& sys_;
   const std::string cluster_name_;
-  const std::string address_;
+  std::string address_;
 
   mutable std::mutex mutex_;
   std::shared_ptr<actors::node> node_;
   std::shared_ptr<api> api_;
-  /// Last, so that it ends first: it uses the others.
+  /// Last, so that they end first: they use the others.
   std::unique_ptr<server> server_;
+  std::unique_ptr<server> probe_server_;
 };
 
 } // namespace paxtor::http

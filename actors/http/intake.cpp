@@ -138,7 +138,7 @@ bool intake::judge(client& one) {
     say(one, head.parsed, refusal(head.status, head.problem));
     return false;
   }
-  if (!is_ours(one, head.host)) {
+  if (!options_.any_host && !is_ours(one, head.host)) {
     say(
       one, head.parsed,
       refusal(421,

@@ -38,6 +38,8 @@ struct intake_options {
   std::string host;
   /// More such names, in any case: those that a proxy passes on.
   std::vector<std::string> other_hosts;
+  /// For a server that tells nothing which a foreign page must not read.
+  bool any_host = false;
   /// Null: plain HTTP. Else clients need a certificate of the same CA.
   std::shared_ptr<net::certificates> tls;
   /// On the intake's thread: must not block. False: there is no room, and `what` is as it was.

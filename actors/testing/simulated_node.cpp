@@ -151,6 +151,9 @@ node_options simulated_node::configure(caf::actor_system_config& config) const {
                     "guardian, because the test kit sets them"};
   if (const auto http = net::parse_endpoint(chosen.http); http && !net::is_loopback(http->host))
     throw failure{"node " + name() + ": the test kit uses only loopback: set http to 127.0.0.1:0"};
+  if (const auto health = net::parse_endpoint(chosen.health);
+      health && !net::is_loopback(health->host))
+    throw failure{"node " + name() + ": the test kit uses only loopback: set health to 127.0.0.1"};
   chosen.memory = chosen.data_dir.empty();
   return chosen;
 }

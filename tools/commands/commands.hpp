@@ -17,6 +17,7 @@ using type_adder = void (*)(caf::actor_system_config& config, const std::string&
 void add_node_command(CLI::App& app, command_line& line, type_adder add_types = nullptr);
 void add_lock_command(CLI::App& app, command_line& line);
 void add_status_command(CLI::App& app, command_line& line);
+void add_health_command(CLI::App& app, command_line& line);
 void add_members_command(CLI::App& app, command_line& line);
 void add_whereis_command(CLI::App& app, command_line& line);
 /// `get` and `put`.

@@ -111,6 +111,9 @@ struct node_options {
   /// backups and the other calls of `admin` need an operator's certificate, and the history records
   /// them. Others get errc::forbidden. Needs TLS and `tls_names`.
   bool require_operator = false;
+  /// host:port of a second HTTP server that answers only /livez and /readyz. It uses no TLS and may
+  /// listen on any address, so probes need no certificate. Empty: none.
+  std::string health{};
 
   bool operator==(const node_options&) const = default;
 };

@@ -42,6 +42,7 @@ node_options unusual() {
   x.listen = "127.0.0.1:7";
   x.advertise = "[::1]:8";
   x.http = "127.0.0.1:9";
+  x.health = "0.0.0.0:10";
   x.http_hosts = {"paxtor.example", "2001:db8::1"};
   x.voters = {"a=127.0.0.1:1", "b=[::1]:2"};
   x.standby = true;
@@ -80,6 +81,7 @@ const std::map<std::string_view, std::vector<std::string>> wrong{
   {"listen", {"here", "h:65536"}},
   {"advertise", {"here"}},
   {"http", {"here", "h:65536"}},
+  {"health", {"here", "h:0"}},
   {"http_hosts", {"h:80", "https://h", "*", "a/b", "h,h"}},
   {"standby", {"perhaps"}},
   {"labels", {"fast", "a=1,a=2", "a =1", "a=" + std::string(1100, 'x'), "paxtor.votes=no"}},
