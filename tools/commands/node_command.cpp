@@ -16,6 +16,7 @@
 #include "tools/cli/client.hpp"
 #include "tools/cli/exit_status.hpp"
 #include "tools/cli/query.hpp"
+#include "tools/cli/service.hpp"
 #include "tools/cli/signals.hpp"
 #include "tools/cli/stay.hpp"
 #include "tools/cli/terminal.hpp"
@@ -140,6 +141,10 @@ int run_node(const settings& given, type_adder add_types, bool tied_to_parent) {
   const auto grace = std::exchange(options.drain_on_sigterm, {});
   actors::raise_descriptors();
   check_may_start_enough();
+  // Process 1 starts no guardian, so it has no child of its own.
+  reap_orphans_as_init();
+  const service_notifier service;
+  service.status("joining " + join_text(options.voters, ", "));
   signals stop;
   const end_signals ends;
   std::unique_ptr<client> node;
@@ -159,15 +164,18 @@ int run_node(const settings& given, type_adder add_types, bool tied_to_parent) {
   bool ended = false;
   int last_signal = 0;
   for (bool told = false; !ended && (awaits_vote(*node) || (told && !is_stored(*node)));) {
-    if (!std::exchange(told, true))
-      complain("node " + options.name
-                 + " has joined with an empty log and cannot vote yet: do not restart another "
-                   "voter until it is ready",
-               0);
+    if (!std::exchange(told, true)) {
+      const auto news = "node " + options.name
+                        + " has joined with an empty log and cannot vote yet: do not restart "
+                          "another voter until it is ready";
+      service.status(news);
+      complain(news, 0);
+    }
     last_signal = wait_for_end(stop, std::chrono::milliseconds{50});
     ended = last_signal != 0 && ends(last_signal);
   }
   if (!ended) {
+    service.ready(ready_line(options, node->api(), false));
     last_signal =
       print_ready(stop, ends, options.name, ready_line(options, node->api(), given.json));
     ended = last_signal != 0;
@@ -187,6 +195,7 @@ int run_node(const settings& given, type_adder add_types, bool tied_to_parent) {
   }
   // The second signal does not wait.
   impatience quit{stop, {}, ends};
+  service.stopping();
   // The log says why if the drain is not complete.
   if (last_signal == SIGTERM && grace.count() > 0)
     (void)cluster{node->api()}.drain_and_leave(grace);
@@ -214,8 +223,9 @@ Each flag has an environment variable (--join-timeout: PAXTOR_JOIN_TIMEOUT) and 
 --config file ("join_timeout"). Flags override variables, and variables override the file.
 
 The node prints one line on stdout when it is ready. A voter prints it once its vote counts;
-you may then restart the next voter. A guardian (a small separate process) tells the cluster
-at once if the node dies. With --guardian off, a dead node's locks are freed after the ttl.
+you may then restart the next voter. It tells systemd (Type=notify) at the same moment. A guardian
+(a small separate process) tells the cluster at once if the node dies. With --guardian off, a
+dead node's locks are freed after the ttl.
 
 Example:
   paxtor node --name a --data-dir data/a \
