@@ -2,10 +2,11 @@
 x-voter: &voter
   image: localhost/paxtor
   restart: always
-  init: true # The node would be process 1, which must reap what others leave behind.
+  healthcheck: {test: [CMD, paxtor, health, "127.0.0.1:4881"], interval: 5s, start_period: 30s}
   environment:
     PAXTOR_VOTERS: a=a:4800,b=b:4800,c=c:4800
     PAXTOR_DATA_DIR: /var/lib/paxtor/node
+    PAXTOR_HEALTH: 127.0.0.1:4881
     # Only for this network, which nobody else is in. Else: TLS.
     PAXTOR_INSECURE: "on"
     # It would end with the container, and could tell nothing.
