@@ -1,0 +1,31 @@
+# A pod with an operator's certificate, for `kubectl exec`. Delete it when you are done.
+apiVersion: v1
+kind: Pod
+metadata: {name: operator, namespace: paxtor}
+spec:
+  terminationGracePeriodSeconds: 1
+  automountServiceAccountToken: false
+  enableServiceLinks: false
+  securityContext:
+    runAsNonRoot: true
+    runAsUser: 10001
+    runAsGroup: 10001
+    fsGroup: 10001
+    seccompProfile: {type: RuntimeDefault}
+  containers:
+    - name: operator
+      image: registry.example/paxtor:0.2.0
+      command: [sleep, infinity]
+      envFrom:
+        - configMapRef: {name: paxtor}
+      env:
+        - {name: PAXTOR_TLS_CERTIFICATE, value: /run/paxtor/node.pem}
+        - {name: PAXTOR_TLS_KEY, value: /run/paxtor/node.key}
+      securityContext:
+        allowPrivilegeEscalation: false
+        capabilities: {drop: [ALL]}
+      volumeMounts:
+        - {name: certificates, mountPath: /run/paxtor, readOnly: true}
+  volumes:
+    - name: certificates
+      secret: {secretName: paxtor-operator, defaultMode: 0440}
