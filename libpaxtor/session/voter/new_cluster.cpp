@@ -11,6 +11,13 @@
 
 namespace paxtor::session {
 
+namespace {
+
+constexpr const char* snapshot_of_other_version =
+  "the store's snapshot is of another version of paxtor: use that version";
+
+} // namespace
+
 bool can_go_on(const paxos::recovered& state) {
   const auto& stored = state.seed ? state.seed : state.snapshot;
   return !stored || registry::is_image(stored->image.view());
@@ -42,6 +49,29 @@ std::optional<blob> first_image(const blob& old) {
   return state.image();
 }
 
+replayed_store replay_store(const paxos::recovered& stored) {
+  if (!can_go_on(stored))
+    return {snapshot_of_other_version};
+  auto base = stored.snapshot ? stored.snapshot : stored.seed;
+  if (!base && stored.formation && stored.formation->legacy)
+    base = legacy_origin(stored.formation->voters);
+  replayed_store result{{}, replay{base}};
+  auto& log = result.log;
+  const auto& accepted = stored.accepted;
+  for (auto next = accepted.upper_bound(log.upto()); next != accepted.end(); ++next) {
+    if (next->first != log.upto().next()) {
+      result.left_out = static_cast<std::uint64_t>(std::distance(next, accepted.end()));
+      break;
+    }
+    log.apply(next->second.value);
+    ++result.applied;
+  }
+  if (const auto where = log.unreadable())
+    result.why =
+      "entry " + to_string(*where) + " was written by a newer version of paxtor; use that version";
+  return result;
+}
+
 new_cluster force_new_cluster(const paxos::recovered& old, voter_id fresh, std::string name) {
   new_cluster result;
   if (!old.formation || !old.formation->formed) {
@@ -50,7 +80,7 @@ new_cluster force_new_cluster(const paxos::recovered& old, voter_id fresh, std::
     return result;
   }
   if (!can_go_on(old)) {
-    result.why = "the store's snapshot is of another version of paxtor: use that version";
+    result.why = snapshot_of_other_version;
     return result;
   }
   if (const auto known = name_of(old); name.empty()) {
@@ -64,21 +94,13 @@ new_cluster force_new_cluster(const paxos::recovered& old, voter_id fresh, std::
     return result;
   }
   result.old_cluster = old.formation->cluster;
-  replay log{old.snapshot || !old.formation->legacy ? old.snapshot
-                                                    : legacy_origin(old.formation->voters)};
-  for (auto next = old.accepted.upper_bound(log.upto()); next != old.accepted.end(); ++next) {
-    if (next->first != log.upto().next()) {
-      result.left_out = static_cast<std::uint64_t>(std::distance(next, old.accepted.end()));
-      break;
-    }
-    log.apply(next->second.value);
-    ++result.applied;
-  }
-  if (const auto where = log.unreadable()) {
-    result.why =
-      "entry " + to_string(*where) + " was written by a newer version of paxtor; use that version";
+  const auto replayed = replay_store(old);
+  result.why = replayed.why;
+  result.applied = replayed.applied;
+  result.left_out = replayed.left_out;
+  if (!result.why.empty())
     return result;
-  }
+  const auto& log = replayed.log;
   const paxos::configuration alone{{{fresh, std::move(name)}}};
   auto& made = result.state;
   made.self = fresh;

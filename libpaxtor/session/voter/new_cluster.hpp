@@ -6,8 +6,22 @@
 
 #include "libpaxtor/base/ids.hpp"
 #include "libpaxtor/paxos/output.hpp"
+#include "libpaxtor/session/voter/replay.hpp"
 
 namespace paxtor::session {
+
+/// What the store of a stopped voter holds: its snapshot, and the slots that it accepted behind
+/// that, up to the first gap. Some of those may never have been decided.
+struct replayed_store {
+  /// Why the store cannot be read, as one line; empty if it can.
+  std::string why;
+  replay log{std::nullopt};
+  std::uint64_t applied = 0;
+  /// Slots behind the gap.
+  std::uint64_t left_out = 0;
+};
+
+[[nodiscard]] replayed_store replay_store(const paxos::recovered& stored);
 
 /// A cluster of one, made of what one voter of a lost cluster still has.
 struct new_cluster {

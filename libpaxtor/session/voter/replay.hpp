@@ -6,6 +6,7 @@
 
 #include <functional>
 #include <optional>
+#include <utility>
 
 #include "libpaxtor/base/blob.hpp"
 #include "libpaxtor/base/ids.hpp"
@@ -33,6 +34,7 @@ public:
   void apply(const paxos::batch& value);
 
   [[nodiscard]] const registry::machine& state() const { return state_; }
+  [[nodiscard]] registry::machine take_state() && { return std::move(state_); }
   [[nodiscard]] slot upto() const { return upto_; }
   [[nodiscard]] index last() const { return last_; }
   /// The first entry that this build cannot read: from there on the state is not the log's.
