@@ -10,6 +10,7 @@
 
 #include <caf/all.hpp>
 #include <nlohmann/json.hpp>
+#include <paxtor/admin.hpp>
 #include <paxtor/document.hpp>
 #include <paxtor/paxtor.hpp>
 
@@ -75,6 +76,37 @@ void locks(caf::scoped_actor& self, const paxtor::cluster& cluster) {
              on_error);
 }
 
+void lock_state(caf::scoped_actor& self, const paxtor::cluster& cluster) {
+  auto& sys = self->home_system();
+  const auto import_batch = [&](const paxtor::grant& grant) {
+    caf::scoped_actor helper{sys};
+    int offset = 0;
+    caf::error failure;
+    const auto keep_error = [&](const caf::error& error) { failure = error; };
+    cluster.load(helper, grant, "import")
+      .receive(
+        [&](const paxtor::document& state) {
+          if (state.found)
+            offset = state.value.at("offset");
+        },
+        keep_error);
+    if (failure)
+      return failure;
+    // Import the 100 rows from `offset` here. Then save how far the work has come.
+    cluster.save(helper, grant, "import", {{"offset", offset + 100}})
+      .receive([](const paxtor::save_report&) {}, keep_error);
+    return failure;
+  };
+  cluster.with_lock(self, "import", import_batch).receive([] {}, on_error);
+  cluster.with_lock(self, "import", import_batch).receive([] {}, on_error);
+  cluster.load(self, "import")
+    .receive(
+      [](const paxtor::document& state) {
+        expect(state.value == nlohmann::json{{"offset", 200}}, "the second holder goes on");
+      },
+      on_error);
+}
+
 caf::behavior counter(int start) {
   return {[count = start](caf::add_atom, int amount) mutable { return count += amount; }};
 }
@@ -129,6 +161,12 @@ void entries(caf::scoped_actor& self, const paxtor::cluster& cluster) {
         });
   } while (!after.empty());
   expect(workers == std::vector<std::string>{"\"a\""}, "the list has the owned entry");
+
+  auto erased = false;
+  paxtor::admin{cluster}
+    .erase_entry(self, "settings", "shards", {.if_value = "16"})
+    .receive([&](const paxtor::erase_report& result) { erased = result.erased; }, on_error);
+  expect(erased, "the unchanged entry is erased");
 }
 
 struct config : caf::actor_system_config {
@@ -150,6 +188,7 @@ void caf_main(caf::actor_system& sys, const config& cfg) {
   }
   caf::scoped_actor self{sys};
   locks(self, *cluster);
+  lock_state(self, *cluster);
   singletons(self, *cluster);
   entries(self, *cluster);
 }

@@ -14,6 +14,7 @@
 
 #include "actors/client/call.hpp"
 #include "actors/singleton/specs.hpp"
+#include "libpaxtor/base/exact_json.hpp"
 #include "libpaxtor/base/json.hpp"
 #include "net/transport/endpoint.hpp"
 
@@ -111,6 +112,19 @@ call get_call(const std::string& bucket, const key& k, const ask_options& option
   return query_call({bucket}, registry::query_get{bucket, term_of(k)}, options.deadline);
 }
 
+call erase_entry_call(std::string bucket, const key& k, const erase_options& options) {
+  if (!is_utf8(bucket))
+    return invalid_call("the bucket's name is not UTF-8");
+  registry::erase_entry command{{}, std::move(bucket), term_of(k), {}, options.if_since};
+  if (options.if_value) {
+    const auto value = parse_exact_json(*options.if_value, max_term_depth);
+    if (!value)
+      return invalid_call("if_value: " + value.why());
+    command.if_value = value->dump();
+  }
+  return call_about(k, registry::command{std::move(command)}, options.deadline);
+}
+
 // -- queries --------------------------------------------------------------------------------------
 
 call list_locks_call(const list_options& page) {
@@ -129,6 +143,11 @@ call list_names_call(const list_options& page) {
 call list_entries_call(const std::string& bucket, const list_options& page) {
   return query_call({bucket, page.prefix, page.node},
                     registry::query_entries{bucket, page.prefix, page.after, page.limit},
+                    page.deadline);
+}
+
+call list_buckets_call(const list_options& page) {
+  return query_call({page.prefix}, registry::query_buckets{page.prefix, page.after, page.limit},
                     page.deadline);
 }
 
@@ -193,6 +212,10 @@ call drain_call(std::string node, const drain_options& options) {
 
 call stop_singleton_call(const key& name, const ask_options& options) {
   return control_call(name, registry::control_action::stop, {}, options);
+}
+
+call erase_singleton_call(const key& name, const ask_options& options) {
+  return control_call(name, registry::control_action::erase, {}, options);
 }
 
 call restart_singleton_call(const key& name, const ask_options& options) {

@@ -10,7 +10,9 @@
 
 #include <nlohmann/json.hpp>
 
+#include "libpaxtor/base/cbor.hpp"
 #include "libpaxtor/base/json.hpp"
+#include "libpaxtor/registry/cell.hpp"
 
 namespace paxtor {
 
@@ -90,6 +92,10 @@ json value_of(const stored_entry& x) {
           {"value", term_of(x.value)},
           {"since", x.since},
           {"owner", x.owned_by ? value_of(*x.owned_by) : json(nullptr)}};
+}
+
+json value_of(const bucket_report& bucket) {
+  return {{"name", shown(bucket.name)}, {"entries", bucket.entries}, {"bytes", bucket.bytes}};
 }
 
 json value_of(const node_report& x) {
@@ -190,6 +196,10 @@ std::string to_string(singleton_state what) {
     what, {"starting", "running", "moving", "stopping", "backing_off", "waiting", "quarantined"});
 }
 
+std::string to_string(state_kind kind) {
+  return name_of(kind, {"singleton", "lock"});
+}
+
 std::string to_string(node_role what) {
   return name_of(what, {"client", "standby", "voter"});
 }
@@ -256,7 +266,8 @@ void to_json(json& out, const lock_report& what) {
          {"waiting", list_of(what.waiting)},
          {"waiting_count", what.waiting_count},
          {"cycle", nullptr}, // I15: what would close one is refused.
-         {"singleton", what.singleton ? json(*what.singleton) : json(nullptr)}};
+         {"singleton", what.singleton ? json(*what.singleton) : json(nullptr)},
+         {"saved", what.saved}};
 }
 
 void to_json(json& out, const lock_list& what) {
@@ -277,6 +288,40 @@ void to_json(json& out, const entry_list& what) {
          {"next", shown_or_null(what.next)}};
 }
 
+void to_json(json& out, const bucket_list& page) {
+  out = {{"buckets", list_of(page.buckets)}, {"next", shown_or_null(page.next)}};
+}
+
+void to_json(json& out, const erase_report& report) {
+  out = {{"erased", report.erased}};
+}
+
+void to_json(json& out, const stored_state& state) {
+  out = {{"kind", to_string(state.kind)},
+         {"key", term_of(state.key)},
+         {"version", state.version},
+         {"at", value_of(state.at)},
+         {"bytes", state.bytes},
+         {"type", shown_or_null(state.type)},
+         {"schema", state.schema != 0 ? json(state.schema) : json(nullptr)},
+         {"alarm", value_of(state.alarm)},
+         {"tidy_at", value_of(state.tidy_at)},
+         {"stopped", state.stopped},
+         {"receipts", state.receipts}};
+  if (const auto part = state.parts.find(std::string{registry::value_part});
+      part != state.parts.end())
+    if (const auto value = decode_cbor(part->second))
+      out["value"] = to_plain_json(*value);
+}
+
+void to_json(json& out, const state_list& page) {
+  out = {{"states", page.states}, {"next", shown_or_null(page.next)}};
+}
+
+void to_json(json& out, const save_report& report) {
+  out = {{"version", report.version}};
+}
+
 void to_json(json& out, const cluster_counts& what) {
   const auto epoch = std::to_string(what.round) + "." + std::to_string(what.leader);
   out = {{"sessions", what.sessions},
@@ -288,6 +333,11 @@ void to_json(json& out, const cluster_counts& what) {
          {"quarantined", what.quarantined},
          {"waiting_for_host", what.waiting_for_host},
          {"kv", what.entries},
+         {"states", what.states},
+         {"state_bytes", what.state_bytes},
+         {"state_quota", what.state_quota},
+         {"alarms", what.alarms},
+         {"next_alarm", value_of(what.next_alarm)},
          {"last_index", what.last_index},
          {"level", what.level},
          {"granting", what.granting},

@@ -107,6 +107,7 @@ private:
     time_point since{};
     /// Who wants to own what it asks for.
     caf::actor_id owner = 0;
+    bool wants_document = false; ///< as in detail::call_body
   };
 
   /// Somebody who asked for something that ends with them.
@@ -156,7 +157,7 @@ private:
   [[nodiscard]] caf::message_handler requests();
   caf::result<caf::message> on_call(time_point now, const detail::call_body& call);
   caf::result<caf::message> submit(time_point now, registry::command command,
-                                   const detail::call_body& call);
+                                   const detail::call_body& call, local_actor_id asker);
   /// The second half of a forced release, once it is known who holds the key.
   void release_holder(pending one, const lock_report& why);
   caf::result<caf::message> wait_for(session::request_id id, caf::actor_id owner = 0);

@@ -35,8 +35,7 @@ caf::error invalid(std::string text) {
   return make_error(errc::invalid, std::move(text));
 }
 
-void deliver_value(caf::response_promise& whom, const std::string& value) {
-  auto answer = document_for(value);
+void deliver_document(caf::response_promise& whom, caf::expected<document> answer) {
   if (answer)
     whom.deliver(std::move(*answer));
   else
@@ -86,12 +85,23 @@ caf::result<caf::message> agent_actor::wait_for(session::request_id id, caf::act
 // -- requests -------------------------------------------------------------------------------------
 
 caf::result<caf::message> agent_actor::on_call(time_point now, const detail::call_body& call) {
+  auto asker = local_sender();
+  if (const auto& holder = call.on_behalf_of) {
+    const auto known = *holder ? owners_.find(holder->id()) : owners_.end();
+    if (known == owners_.end() || known->second.who != *holder)
+      return make_error(errc::ownership_lost,
+                        "the owner of this grant has ended, or is an actor of another node");
+    asker = local_actor_id{known->first};
+  }
   if (const auto* command = std::get_if<registry::command>(&call.request))
-    return submit(now, *command, call);
+    return submit(now, *command, call, asker);
   const auto deadline = deadline_at(now, call.deadline);
-  const auto asker = local_sender();
-  if (const auto* query = std::get_if<registry::query>(&call.request))
-    return wait_for(agent_->ask(now, *query, deadline, asker));
+  if (const auto* query = std::get_if<registry::query>(&call.request)) {
+    const auto id = agent_->ask(now, *query, deadline, asker);
+    auto result = wait_for(id);
+    waiting_.at(id).wants_document = call.wants_document;
+    return result;
+  }
   if (const auto* change = std::get_if<session::change_voters>(&call.request))
     return wait_for(agent_->change(now, *change, deadline, asker));
   if (const auto* release = std::get_if<detail::forced_release>(&call.request)) {
@@ -106,10 +116,10 @@ caf::result<caf::message> agent_actor::on_call(time_point now, const detail::cal
 }
 
 caf::result<caf::message> agent_actor::submit(time_point now, registry::command command,
-                                              const detail::call_body& call) {
+                                              const detail::call_body& call, local_actor_id asker) {
   local_actor_id owning;
   if (call.needs_owner != nullptr) {
-    const auto sender = watch_sender();
+    const auto sender = call.on_behalf_of ? asker : watch_sender();
     if (!sender)
       return invalid(call.needs_owner);
     owning = *sender;
@@ -122,7 +132,7 @@ caf::result<caf::message> agent_actor::submit(time_point now, registry::command 
     resolver_->glanced_at(now, name->name);
   }
   const auto deadline = deadline_at(now, call.deadline);
-  return wait_for(agent_->submit(now, std::move(command), deadline, local_sender()), owning.value);
+  return wait_for(agent_->submit(now, std::move(command), deadline, asker), owning.value);
 }
 
 void agent_actor::release_holder(pending one, const lock_report& why) {
@@ -231,9 +241,14 @@ void agent_actor::complete(const session::replied& what) {
     [&one]<class Report>(const Report& told) {
       if constexpr (std::is_same_v<Report, std::optional<stored_entry>>) {
         if (told)
-          deliver_value(one.promise, told->value);
+          deliver_document(one.promise, document_for(told->value));
         else
           one.promise.deliver(document{nullptr, false});
+      } else if constexpr (std::is_same_v<Report, std::optional<stored_state>>) {
+        if (one.wants_document)
+          deliver_document(one.promise, document_for(told));
+        else
+          one.promise.deliver(told);
       } else if constexpr (std::is_same_v<Report, release_report>) {
         one.promise.deliver(release_report{told.closed, std::move(*one.release->holder)});
       } else if constexpr (caf::is_allowed_unsafe_message_type<Report>::value) {

@@ -35,6 +35,10 @@ struct call_body {
   /// Not null: the sender becomes the command's owner. A sender that is no actor of this process
   /// gets this text as its error.
   const char* needs_owner = nullptr;
+  /// If set, this owner of a lock takes the sender's place. The request fails if it is stopped.
+  std::optional<caf::actor_addr> on_behalf_of{};
+  /// A `query_state` is answered with its value as a `document`.
+  bool wants_document = false;
 };
 
 [[nodiscard]] inline call make_call(call_body::content request,

@@ -8,6 +8,7 @@
 #include <caf/expected.hpp>
 #include <nlohmann/json.hpp>
 
+#include "libpaxtor/base/cbor.hpp"
 #include "libpaxtor/base/json.hpp"
 
 namespace paxtor::actors {
@@ -83,6 +84,16 @@ caf::expected<document> document_for(const std::string& value) {
     return make_error(errc::invalid,
                       "the entry's value is not JSON: do all nodes run the same version?");
   return document{std::move(result), true};
+}
+
+caf::expected<document> document_for(const std::optional<stored_state>& state) {
+  const std::string name{registry::value_part};
+  if (!state || !state->parts.contains(name))
+    return document{nullptr, false};
+  const auto value = decode_cbor(state->parts.at(name));
+  if (!value)
+    return make_error(errc::invalid, value.why() + "; see paxtor state export and erase");
+  return document{*value, true};
 }
 
 } // namespace paxtor::actors

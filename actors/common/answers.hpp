@@ -4,6 +4,7 @@
 /// From the session agent's notices to the answers of the public API.
 
 #include <memory>
+#include <optional>
 #include <string>
 
 #include <caf/error.hpp>
@@ -26,5 +27,8 @@ namespace paxtor::actors {
 
 /// The value of an entry. ERRORS: invalid: a peer answered with something that is no JSON.
 [[nodiscard]] caf::expected<document> document_for(const std::string& value);
+
+/// The value of a lock's state. ERRORS: invalid: an operator has imported bytes that are no CBOR.
+[[nodiscard]] caf::expected<document> document_for(const std::optional<stored_state>& state);
 
 } // namespace paxtor::actors

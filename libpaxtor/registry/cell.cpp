@@ -5,6 +5,13 @@
 
 namespace paxtor::registry {
 
+std::size_t counted_size(const stored_state& state) {
+  auto size = cell_overhead + state.key.size() + state.type.size() + state.spec.size();
+  for (const auto& [name, bytes] : state.parts)
+    size += part_size(name, bytes.size());
+  return size;
+}
+
 cell cell_of(const stored_state& report) {
   const auto in_ms = [](const std::optional<wall_time>& when) {
     return when ? static_cast<std::uint64_t>(when->time_since_epoch().count()) : 0;

@@ -63,6 +63,9 @@ struct cell {
 /// The earlier of the times that are not 0.
 [[nodiscard]] std::uint64_t wake_time(std::uint64_t alarm_ms, std::uint64_t tidy_ms);
 
+/// What `state` would count towards the quota. REQUIRES: it has its parts and spec.
+[[nodiscard]] std::size_t counted_size(const stored_state& state);
+
 /// The cell that the answer to a `query_state` describes.
 [[nodiscard]] cell cell_of(const stored_state& report);
 

@@ -135,7 +135,8 @@ bool check_writer(const save& x, std::string& why) {
   if (x.kind == state_kind::lock ? x.schema != 0 || x.alarm_ms != 0 || x.tidy_ms != 0
                                  : by_host && x.schema == 0)
     return refuse(why, "a singleton's state has a schema, and a lock's has no schema or alarm");
-  return (x.by_operator && x.kind == state_kind::singleton) || (x.type.empty() && x.spec.empty())
+  return (x.by_operator && x.kind == state_kind::singleton)
+         || (x.type.empty() && x.spec.empty() && !x.stopped)
          || refuse(why, "only the import of a singleton's state names a type");
 }
 
@@ -303,6 +304,12 @@ struct validator {
            && check_parts(x.parts, why);
   }
 
+  bool operator()(const erase_entry& x) const {
+    if (!x.if_value.empty() && !is_canonical(x.if_value, max_value_bytes))
+      return refuse(why, "a value is over 64 KiB, nested too deep or not canonical JSON");
+    return check_origin(x.from, why) && check_text(x.bucket, why) && check_term(x.key, why);
+  }
+
   bool operator()(const set_quota& x) const {
     return (x.bytes <= max_quota || refuse(why, "the quota of saved state is 1 GiB at most"))
            && check_origin(x.from, why);
@@ -347,6 +354,11 @@ std::string save::summary() const {
 
 std::string set_quota::summary() const {
   return "set the quota of saved state to " + std::to_string(bytes) + " bytes";
+}
+
+// Without the key, so that the history has one line for all keys of `paxtor erase --all`.
+std::string erase_entry::summary() const {
+  return "erase entries of the bucket " + brief(bucket);
 }
 
 bool validate(const command& what, std::string& why) {

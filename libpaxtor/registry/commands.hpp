@@ -381,6 +381,8 @@ struct save {
   /// If the cell exists, an empty one stays as it is.
   std::string type{};
   blob spec{};
+  /// Only in such a save, too: `stored_state::stopped`. Unset: it stays as it is.
+  std::optional<bool> stopped{};
 
   /// A strict holder keeps its lock when its session is lost, and may save in the next one.
   [[nodiscard]] bool repeatable() const { return actor.valid() && replace && !if_version; }
@@ -391,7 +393,7 @@ struct save {
   [[nodiscard]] std::string summary() const;
   void fields(auto& archive) {
     archive(from, kind, key, grant, actor, by_operator, if_version, replace, parts, schema,
-            alarm_ms, tidy_ms, unless_default{type}, unless_default{spec});
+            alarm_ms, tidy_ms, unless_default{type}, unless_default{spec}, unless_default{stopped});
   }
 };
 
@@ -421,11 +423,30 @@ struct record_call {
   void fields(auto& archive) { archive(node, operator_name, summary); }
 };
 
+/// An operator erases a put-once entry. It is refused as `conflict` if the entry exists, but
+/// differs from a condition that is set.
+struct erase_entry {
+  using reply = erase_report;
+
+  origin from;
+  std::string bucket;
+  term key;
+  /// Canonical JSON; empty: any value. Numbers that are equal match.
+  std::string if_value{};
+  std::optional<std::uint64_t> if_since{};
+
+  [[nodiscard]] bool repeatable() const { return if_since.has_value(); }
+  [[nodiscard]] static std::uint64_t level() { return 1; }
+  [[nodiscard]] static bool needs_operator() { return true; }
+  [[nodiscard]] std::string summary() const;
+  void fields(auto& archive) { archive(from, bucket, key, if_value, if_since); }
+};
+
 /// Append only: the position is the number in the log. A new command needs a new feature level.
 using command = std::variant<open_session, close_session, expire_session, acquire, withdraw,
                              owner_exited, resolve, forget, started, start_failed, singleton_exited,
                              put, certify_end, drain, reap, set_level, advance_clock, backing_off,
-                             control, rebalance, save, set_quota, record_call>;
+                             control, rebalance, save, set_quota, record_call, erase_entry>;
 
 template <class Command>
 concept has_reply = requires {

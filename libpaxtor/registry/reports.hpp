@@ -20,11 +20,12 @@ namespace paxtor::registry {
 /// Any answer to a question: of the registry, of who votes (voter_set), or of a singleton's host
 /// (singleton_failures). nullopt: there is no such entry or singleton. Append only, as the fields
 /// of each.
-using report = std::variant<lock_report, member_list, std::optional<stored_entry>, entry_list,
-                            std::optional<singleton_report>, cluster_counts, voter_set,
-                            drain_report, release_report, singleton_failures, lock_list, name_list,
-                            event_list, key_history, backup_part, control_report, rebalance_report,
-                            std::optional<stored_state>, state_list, save_report>;
+using report =
+  std::variant<lock_report, member_list, std::optional<stored_entry>, entry_list,
+               std::optional<singleton_report>, cluster_counts, voter_set, drain_report,
+               release_report, singleton_failures, lock_list, name_list, event_list, key_history,
+               backup_part, control_report, rebalance_report, std::optional<stored_state>,
+               state_list, save_report, bucket_list, erase_report>;
 
 /// An event on its way to whoever keeps the past. All events that there ever were are numbered,
 /// also those that are not told: so whoever has some of them can say how many are missing.

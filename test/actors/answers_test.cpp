@@ -44,7 +44,8 @@ TEST_CASE("a report is JSON with all its fields, null where nothing is known") {
   lock_report why;
   why.key = "\"apple\"";
   CHECK(nlohmann::json(why) == nlohmann::json::parse(R"({"key": "apple", "state": "free",
-    "holder": null, "waiting": [], "waiting_count": 0, "cycle": null, "singleton": null})"));
+    "holder": null, "waiting": [], "waiting_count": 0, "cycle": null, "singleton": null,
+    "saved": []})"));
   why.state = lock_state::held;
   auto& holder = why.holder.emplace();
   holder.node = "a";

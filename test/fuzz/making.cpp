@@ -458,6 +458,8 @@ query make_query(reader& in) {
     case 11:
       return query_states{static_cast<state_kind>(in.below(3)), in.chance(), in.text(2), in.text(4),
                           in.number()};
+    case 12:
+      return query_buckets{in.text(2), in.text(2), in.number()};
     default:
       return query_counts{in.number()};
   }

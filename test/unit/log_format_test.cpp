@@ -137,6 +137,8 @@ std::vector<answer_sample> answers() {
      "92119d01a13102ce0001117003a17404ce00011170ce00011170c30581a576616c7565a176a173"},
     {state_list{{}, "2"}, "92129290a132"},
     {save_report{1}, "92139101"},
+    {bucket_list{{{"b", 1, 2}}, "c"}, "9214929193a1620102a163"},
+    {erase_report{true}, "921591c3"},
   };
 }
 
@@ -197,6 +199,7 @@ std::vector<sample> samples() {
      "92149e93cd012cce000111700701a75b2261222c315d0b08c302c381a576616c7565c40176030405a174c40173"},
     {set_quota{from, 3}, "92159293cd012cce000111700703"},
     {record_call{node_id{1}, "o", "s"}, "92169301a16fa173"},
+    {erase_entry{from, "b", name, "1", 2}, "92179593cd012cce0001117007a162a75b2261222c315da13102"},
   };
 }
 
@@ -229,6 +232,8 @@ TEST_CASE("notes and times are behind what there was before, and only if there a
     // A field with its default is written if one behind it is.
     {resolve{from, name, singleton_spec{"t", blob{""}, {}, {}, {}, "", activation::always, true}},
      "92069393cd012cce0001117007a13198a174c400800000a002c3"},
+    {save{from, {}, name, {}, {}, true, {}, true, {}, 3, 4, 5, "t", blob{"s"}, true},
+     "92149f93cd012cce000111700700a1310000c3c0c380030405a174c40173c3"},
     {reap{40, 300}, "920e9228cd012c"},
     {drain{from, "n1", true, true}, "920d9493cd012cce0001117007a26e31c3c3"}};
   for (const auto& [what, recorded] : with_notes) {

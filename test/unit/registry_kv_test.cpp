@@ -1,5 +1,6 @@
 #include "libpaxtor/registry/kv/kv.hpp"
 
+#include "libpaxtor/registry/replies.hpp"
 #include "test/unit/registry_fixture.hpp"
 
 namespace registry_kv_test {
@@ -8,6 +9,26 @@ using namespace paxtor;
 using namespace paxtor::registry;
 using paxtor::registry::test::key;
 using paxtor::registry::test::world;
+
+namespace {
+
+struct erasing_world : world {
+  erasing_world() {
+    begin_epoch(1);
+    apply(set_level{1, ballot{1, voter_id{1}}});
+    node = join("a");
+  }
+
+  bool erased(const erase_entry& cmd) {
+    const auto reply = reply_of(cmd, ask(cmd));
+    REQUIRE(reply);
+    return std::get<erase_report>(*reply).erased;
+  }
+
+  session_id node;
+};
+
+} // namespace
 
 TEST_CASE("put answers the value chosen first") {
   world w;
@@ -71,6 +92,67 @@ TEST_CASE("list pages through a bucket in the order of its keys") {
   CHECK(rest.entries.size() == 2);
   CHECK(rest.next.empty());
   CHECK(w.query(query_entries{"none", "", "", 3}).entries.empty());
+}
+
+TEST_CASE("an entry is erased only if it meets the conditions, and can then be put again") {
+  erasing_world w;
+  w.ask(put{w.from(w.node), "b", key("x"), "[1.0]", {}});
+  const auto since = w.query(query_get{"b", key("x")})->since;
+  CHECK(w.ask(erase_entry{w.from(w.node), "b", key("x"), "[2]"}).code == status::conflict);
+  CHECK(w.ask(erase_entry{w.from(w.node), "b", key("x"), "[1]", since + 1}).code
+        == status::conflict);
+  CHECK(w.ask(erase_entry{w.from(w.node), "b", key("x"), "[ 1"}).code == status::invalid);
+  CHECK_FALSE(w.erased({w.from(w.node), "c", key("x")}));
+  CHECK(w.erased({w.from(w.node), "b", key("x"), "[1]", since}));
+  CHECK_FALSE(w.erased({w.from(w.node), "b", key("x"), "[1]", since}));
+  CHECK(w.query(query_buckets{}).buckets.empty());
+  CHECK(w.ask(put{w.from(w.node), "b", key("x"), "2", {}}).value == "2");
+}
+
+TEST_CASE("a repeated put brings no erased entry back, and a repeated erase spares a new one") {
+  erasing_world w;
+  const put first{w.open_from(w.node, 1), "b", key("x"), "1", {}};
+  const erase_entry erase{w.open_from(w.node, 2), "b", key("x")};
+  w.ask(first);
+  CHECK(w.erased(erase));
+  const auto repeat = w.ask(first);
+  CHECK_FALSE(must_send_again(first, repeat));
+  CHECK(repeat.value == "1");
+  CHECK_FALSE(w.query(query_get{"b", key("x")}));
+  w.ask(put{w.open_from(w.node, 3), "b", key("x"), "2", {}});
+  REQUIRE(w.reg.restore(w.reg.image()));
+  CHECK(w.erased(erase));
+  CHECK(w.ask(first).value == "1");
+  CHECK(w.query(query_get{"b", key("x")})->value == "2");
+}
+
+TEST_CASE("an erased entry no longer belongs to its owner") {
+  erasing_world w;
+  w.ask(put{w.from(w.node), "b", key("x"), "1", 4});
+  CHECK(w.erased({w.from(w.node), "b", key("x")}));
+  w.ask(put{w.from(w.node), "b", key("x"), "2", {}});
+  w.exit(w.node, 4);
+  CHECK(w.query(query_get{"b", key("x")})->value == "2");
+}
+
+TEST_CASE("nothing is erased below level 1") {
+  world w;
+  const auto a = w.join("a");
+  w.ask(put{w.from(a), "b", key("x"), "1", {}});
+  CHECK(w.ask(erase_entry{w.from(a), "b", key("x")}).code == status::invalid);
+  CHECK(w.query(query_get{"b", key("x")}));
+}
+
+TEST_CASE("buckets are listed in pages, with their sizes") {
+  erasing_world w;
+  for (const auto* bucket : {"a", "b", "b/1", "b/2", "c"})
+    w.ask(put{w.from(w.node), bucket, key("1"), "22", {}});
+  w.ask(put{w.from(w.node), "b", key("2"), "4444", {}});
+  const auto first = w.query(query_buckets{"b", "", 2});
+  CHECK(first == bucket_list{{{"b", 2, 8}, {"b/1", 1, 3}}, "b/1"});
+  CHECK(w.query(query_buckets{"b", first.next, 2}) == bucket_list{{{"b/2", 1, 3}}, ""});
+  CHECK(w.query(query_buckets{"b", "b", 1}).buckets.at(0).name == "b/1");
+  CHECK(w.query(query_buckets{}).buckets.size() == 5);
 }
 
 TEST_CASE("the store keeps no empty bucket") {

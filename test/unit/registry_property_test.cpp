@@ -40,6 +40,8 @@ class harness {
 public:
   explicit harness(std::uint64_t seed) : random_(seed) {
     begin_epoch();
+    if (seed % 2 == 0)
+      apply(set_level{1, epoch_});
     // S5: most ends take several entries in some histories, and none does in others.
     if (seed % 3 != 0)
       apply(reap{seed % 3});
@@ -96,7 +98,9 @@ private:
     auto actor = local_actor_id{x.actors[random_.below(x.actors.size())]};
     auto what = random_.below(100);
     command made;
-    if (what < 50) {
+    if (random_.chance(12)) {
+      made = entry_command(x);
+    } else if (what < 50) {
       acquire a;
       a.from = x.from();
       a.actor = actor;
@@ -134,6 +138,15 @@ private:
     flight_.push_back(made);
     if (random_.chance(20))
       flight_.push_back(made);
+  }
+
+  /// The entries of "b" have owners. Those of "plain" have none, and `model_entries` follows them.
+  command entry_command(node& sender) {
+    const auto value = std::to_string(random_.below(3));
+    if (random_.chance(50))
+      return put{sender.from(), "plain", key(random_key()), value, {}};
+    return erase_entry{sender.from(), random_.chance(70) ? "plain" : "b", key(random_key()),
+                       random_.chance(50) ? value : ""};
   }
 
   command host_report(node& x) {
@@ -239,6 +252,33 @@ private:
     one_.check_all();
     same(last_, other);
     model(what);
+    model_entries(what);
+  }
+
+  /// Each put and each erase takes effect once, however often it is in the log.
+  void model_entries(const command& cmd) {
+    const auto* added = std::get_if<put>(&cmd);
+    const auto* erase = std::get_if<erase_entry>(&cmd);
+    if ((added == nullptr && erase == nullptr) || last_.answers.empty()
+        || (added != nullptr ? added->bucket : erase->bucket) != "plain")
+      return;
+    const auto& told = last_.answers.front();
+    const auto code = told.what.code;
+    if ((code == status::ok || code == status::conflict)
+        && applied_.emplace(told.session, told.what.number).second) {
+      if (added != nullptr) {
+        CHECK(told.what.value == plain_.emplace(added->key.text(), added->value).first->second);
+      } else if (const auto found = plain_.find(erase->key.text()); found != plain_.end()) {
+        const bool matches = erase->if_value.empty() || erase->if_value == found->second;
+        CHECK(matches == (code == status::ok));
+        if (matches)
+          plain_.erase(found);
+      }
+    }
+    std::map<std::string, std::string> stored;
+    for (const auto& entry : one_.ask(query_entries{"plain"}).entries)
+      stored.emplace(entry.key, entry.value);
+    CHECK(stored == plain_);
   }
 
   void same(const outcome& x, const outcome& y) {
@@ -315,6 +355,8 @@ private:
   std::set<owner_id> gone_;
   std::map<std::string, std::optional<machine::holder>> holders_;
   std::map<std::string, std::uint64_t> tokens_;
+  std::map<std::string, std::string> plain_;
+  std::set<std::pair<session_id, seq>> applied_;
 };
 
 } // namespace

@@ -71,6 +71,7 @@ TEST_CASE("S6: only an operator's command is proposed, and both are recorded") {
      "move singleton 7 to node m"},
     {registry::rebalance{{}, 1, {}}, "rebalance the singletons"},
     {erase_state(), "erase the state of singleton 7"},
+    {registry::erase_entry{{}, "b", name}, "erase entries of the bucket b"},
     {registry::set_quota{{}, 5}, "set the quota of saved state to 5 bytes"}};
   for (const auto& call : calls) {
     guarded_lessor leader;

@@ -4,6 +4,7 @@
 /// What operators ask of the cluster: `paxtor drain`, `members` and `release` are made of it. Not
 /// in <paxtor/paxtor.hpp>.
 
+#include <cstdint>
 #include <string>
 #include <utility>
 
@@ -70,6 +71,59 @@ public:
   template <class Self>
   auto rebalance(Self&& self, const rebalance_options& options = {}) const {
     return of_.submit(self, detail::rebalance_call(options));
+  }
+
+  /// Reads a saved state with its parts, and starts no singleton. Answers a
+  /// `std::optional<stored_state>`. This and the next six calls need feature level 1.
+  template <class Self>
+  auto get_state(Self&& self, state_kind kind, const key& k,
+                 const ask_options& options = {}) const {
+    return of_.submit(self, detail::get_state_call(kind, k, options));
+  }
+
+  /// As cluster::list_states, but with the parts. A page has about 1 MiB at most.
+  template <class Self>
+  auto export_states(Self&& self, state_kind kind, const list_options& page = {}) const {
+    return of_.submit(self, detail::list_states_call(kind, true, page));
+  }
+
+  /// Saves what get_state or export_states has answered. It replaces an existing state only if
+  /// `options.if_version` names its version. Answers a `save_report`.
+  /// ERRORS: busy: the key has an owner; conflict; full; type_mismatch; outcome_unknown.
+  template <class Self>
+  auto import_state(Self&& self, const stored_state& state,
+                    const state_options& options = {}) const {
+    return of_.submit(self, detail::import_state_call(state, options));
+  }
+
+  /// Erases the state of a key that has no owner, with its alarm. Answers a `save_report`.
+  /// ERRORS: busy: the key has an owner; conflict; outcome_unknown.
+  template <class Self>
+  auto erase_state(Self&& self, state_kind kind, const key& k,
+                   const state_options& options = {}) const {
+    return of_.submit(self, detail::erase_state_call(kind, k, options));
+  }
+
+  /// As stop_singleton, and erases the singleton's state when its instance has ended.
+  template <class Self>
+  auto erase_singleton(Self&& self, const key& name, const ask_options& options = {}) const {
+    return of_.submit(self, detail::erase_singleton_call(name, options));
+  }
+
+  /// Sets the quota of all saved state, to 1 GiB at most. Answers `cluster_counts`. A quota below
+  /// the current size erases nothing, but no state can grow.
+  template <class Self>
+  auto set_state_quota(Self&& self, std::uint64_t bytes, const ask_options& options = {}) const {
+    return of_.submit(self, detail::set_state_quota_call(bytes, options));
+  }
+
+  /// Erases a put-once entry, also an owned one. Answers an `erase_report`. With `if_since`, the
+  /// node sends the call again after a lost session, so `erased` can be false for its own erase.
+  /// ERRORS: conflict: the entry fails a condition of `options`; outcome_unknown.
+  template <class Self>
+  auto erase_entry(Self&& self, std::string bucket, const key& k,
+                   const erase_options& options = {}) const {
+    return of_.submit(self, detail::erase_entry_call(std::move(bucket), k, options));
   }
 
   /// Says that the owner of `k` has ended, although nothing proves it. Frees what its node's

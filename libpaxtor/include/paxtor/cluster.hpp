@@ -97,6 +97,37 @@ public:
     return detail::request(asker, worker, detail::run_atom::value);
   }
 
+  /// Replaces the saved state of the lock `k`, which `self` must hold. Null erases it. Answers a
+  /// `save_report` when a majority has it on disk; wait for that before the holder ends. A holder
+  /// that has lost the lock can never write, even if it was frozen. Needs feature level 1.
+  /// ERRORS: ownership_lost: `self` does not hold the lock; invalid: the value is over 1 MiB as
+  /// CBOR, or deeper than 100 levels; full; timed_out; outcome_unknown.
+  template <class Self>
+  auto save(Self&& self, const key& k, const nlohmann::json& value,
+            const ask_options& options = {}) const {
+    return submit(self, detail::save_call(nullptr, k, value, options));
+  }
+
+  /// Reads the saved state of the lock `k`. Anybody may, and the read is linearizable. Answers a
+  /// `document`, whose `found` is false if there is none. Needs feature level 1.
+  template <class Self>
+  auto load(Self&& self, const key& k, const ask_options& options = {}) const {
+    return submit(self, detail::load_call(nullptr, k, options));
+  }
+
+  /// The same two calls in the name of the owner of `held`, for any actor of its actor system, such
+  /// as a scoped_actor in the function of with_lock. They fail at once when that owner is stopped.
+  template <class Self>
+  auto save(Self&& self, const grant& held, const key& k, const nlohmann::json& value,
+            const ask_options& options = {}) const {
+    return submit(self, detail::save_call(&held, k, value, options));
+  }
+
+  template <class Self>
+  auto load(Self&& self, const grant& held, const key& k, const ask_options& options = {}) const {
+    return submit(self, detail::load_call(&held, k, options));
+  }
+
   /// An ordinary actor handle for the singleton `k`. Nothing starts until the first message; then
   /// the cluster agrees on a node that has the actor type `type`
   /// (caf::actor_system_config::add_actor_type) and starts it there with `args`, once.
@@ -181,6 +212,19 @@ public:
   template <class Self>
   auto list_entries(Self&& self, std::string bucket, list_options which = {}) const {
     return submit(self, detail::list_entries_call(bucket, which));
+  }
+
+  /// The buckets whose name begins with the prefix. Answers a `bucket_list`. Needs feature level 1.
+  template <class Self>
+  auto list_buckets(Self&& self, const list_options& page = {}) const {
+    return submit(self, detail::list_buckets_call(page));
+  }
+
+  /// The saved states of singletons or of locks, without their parts. Answers a `state_list`.
+  /// Needs feature level 1.
+  template <class Self>
+  auto list_states(Self&& self, state_kind kind, const list_options& page = {}) const {
+    return submit(self, detail::list_states_call(kind, false, page));
   }
 
   /// Who holds the key, since which token, how long its node has been silent, who waits; and the

@@ -9,10 +9,10 @@
 
 namespace paxtor {
 
-/// What `get` and `put` of a `cluster` answer.
+/// What `get`, `put` and `load` of a `cluster` answer.
 struct document {
   nlohmann::json value;
-  /// get: false if there is no such entry (`value` is null).
+  /// get, load: false if there is no such entry or state (`value` is null).
   bool found = true;
 };
 

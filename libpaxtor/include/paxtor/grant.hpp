@@ -52,6 +52,9 @@ public:
   /// unasked. Zero once it is false; nanoseconds::max() for a strict owner.
   [[nodiscard]] std::chrono::nanoseconds time_left() const;
 
+  /// The actor that owns the keys.
+  [[nodiscard]] const caf::actor_addr& owner() const { return owner_; }
+
 private:
   std::uint64_t token_ = 0;
   std::vector<std::string> keys_;

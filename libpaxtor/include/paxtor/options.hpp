@@ -153,4 +153,20 @@ struct put_options {
   std::optional<std::chrono::milliseconds> deadline{};
 };
 
+/// The conditions of admin::erase_entry. An entry that fails one stays (errc::conflict).
+struct erase_options {
+  /// JSON text, as `stored_entry::value` or `document::value.dump()`.
+  std::optional<std::string> if_value{};
+  /// `stored_entry::since`. Unlike the value, it differs if the entry was erased and put again.
+  std::optional<std::uint64_t> if_since{};
+  std::optional<std::chrono::milliseconds> deadline{};
+};
+
+/// Of an operator's change of a saved state.
+struct state_options {
+  /// The `stored_state::version` that it must have, or else errc::conflict. 0: it must not exist.
+  std::optional<std::uint64_t> if_version{};
+  std::optional<std::chrono::milliseconds> deadline{};
+};
+
 } // namespace paxtor

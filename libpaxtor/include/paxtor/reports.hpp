@@ -309,6 +309,33 @@ struct entry_list {
   void fields(auto& archive) { archive(bucket, entries, next); }
 };
 
+/// A bucket that has entries. The numbers include owned entries whose owner has just ended.
+struct bucket_report {
+  std::string name;
+  std::uint64_t entries = 0;
+  std::uint64_t bytes = 0; ///< of their keys and values
+
+  bool operator==(const bucket_report&) const = default;
+  void fields(auto& archive) { archive(name, entries, bytes); }
+};
+
+/// Answer of cluster::list_buckets.
+struct bucket_list {
+  std::vector<bucket_report> buckets; ///< by name
+  std::string next;                   ///< as in lock_list
+
+  bool operator==(const bucket_list&) const = default;
+  void fields(auto& archive) { archive(buckets, next); }
+};
+
+/// Answer of admin::erase_entry.
+struct erase_report {
+  bool erased = false; ///< false: there was no such entry
+
+  bool operator==(const erase_report&) const = default;
+  void fields(auto& archive) { archive(erased); }
+};
+
 /// Answer of cluster::counts: how much there is of everything.
 struct cluster_counts {
   std::uint64_t sessions = 0; ///< nodes in the cluster
@@ -588,6 +615,7 @@ struct key_history {
 [[nodiscard]] std::string to_string(end_reason what);
 [[nodiscard]] std::string to_string(lock_state what);
 [[nodiscard]] std::string to_string(singleton_state what);
+[[nodiscard]] std::string to_string(state_kind kind);
 [[nodiscard]] std::string to_string(node_role what);
 [[nodiscard]] std::string to_string(change_state what);
 [[nodiscard]] std::string to_string(event_kind what);
@@ -600,6 +628,12 @@ void to_json(nlohmann::json& out, const lock_list& what);
 void to_json(nlohmann::json& out, const name_list& what);
 void to_json(nlohmann::json& out, const member_list& what);
 void to_json(nlohmann::json& out, const entry_list& what);
+void to_json(nlohmann::json& out, const bucket_list& page);
+void to_json(nlohmann::json& out, const erase_report& report);
+/// Has the member "value" if `state` has that part, and it is valid CBOR.
+void to_json(nlohmann::json& out, const stored_state& state);
+void to_json(nlohmann::json& out, const state_list& page);
+void to_json(nlohmann::json& out, const save_report& report);
 void to_json(nlohmann::json& out, const cluster_counts& what);
 void to_json(nlohmann::json& out, const node_status& what);
 void to_json(nlohmann::json& out, const voter_set& what);

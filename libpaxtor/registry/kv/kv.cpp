@@ -1,5 +1,7 @@
 #include "libpaxtor/registry/kv/kv.hpp"
 
+#include <nlohmann/json.hpp>
+
 #include "libpaxtor/base/canary.hpp"
 #include "libpaxtor/registry/commands.hpp"
 #include "libpaxtor/registry/image.hpp"
@@ -12,6 +14,13 @@ namespace {
 /// `who` with actor 0 is a whole session.
 bool is_of(owner_id owner, owner_id who) {
   return who.actor.valid() ? owner == who : owner.session == who.session;
+}
+
+/// A put of 1.0 is stored as it was written, and is the value 1.
+bool is_same_value(const std::string& stored, const std::string& expected) {
+  return stored == expected
+         || nlohmann::json::parse(stored, nullptr, false)
+              == nlohmann::json::parse(expected, nullptr, false);
 }
 
 } // namespace
@@ -32,10 +41,38 @@ const kv::entry* kv::add(const std::string& name, const term& key, entry x) {
   if (!fresh)
     return nullptr;
   ++size_;
-  bytes_ += key.text().size() + what->second.value.size();
+  const auto bytes = key.text().size() + what->second.value.size();
+  bytes_ += bytes;
+  where->second.bytes += bytes;
   if (const auto& owner = what->second.owner)
     owned_.insert({*owner, what->second.since, where, what});
   return &what->second;
+}
+
+void kv::apply(const erase_entry& cmd, const command_context& context) {
+  // An entry whose owner has ended is left to `reap`.
+  if (const auto* found = get(cmd.bucket, cmd.key)) {
+    if ((cmd.if_since && *cmd.if_since != found->since.value)
+        || (!cmd.if_value.empty() && !is_same_value(found->value, cmd.if_value)))
+      return refuse_with(context.reply, status::conflict,
+                         "the entry is not the expected one, and was not erased: read it again");
+    // The window remembers a token for each command, so a repeat gets the same report.
+    context.reply.grant = token{context.at.value};
+    if (found->owner)
+      owned_.erase({*found->owner, found->since, {}, {}});
+    const auto where = buckets_.find(cmd.bucket);
+    remove(where, where->second.find(cmd.key));
+  }
+  repeat(cmd, context.from, context.reply);
+}
+
+void kv::repeat(const erase_entry& /*cmd*/, const session& /*from*/, answer& reply) {
+  if (reply.code == status::ok)
+    accept_with(reply, erase_report{reply.grant.valid()});
+}
+
+std::uint64_t kv::effort(const erase_entry& cmd, std::uint64_t /*batch_limit*/) {
+  return cmd.if_value.empty() ? 0 : max_value_bytes / 512; // It may parse two values.
 }
 
 const kv::entry* kv::get(const std::string& name, const term& key) const {
@@ -56,12 +93,18 @@ kv::owned_it kv::first_of(owner_id who) const {
   return first != owned_.end() && is_of(first->owner, who) ? first : owned_.end();
 }
 
-kv::owned_it kv::erase(owned_it one) {
-  bytes_ -= one->what->first.text().size() + one->what->second.value.size();
-  one->where->second.erase(one->what);
-  if (one->where->second.empty())
-    buckets_.erase(one->where); // R6
+void kv::remove(std::map<std::string, bucket>::iterator where, bucket::iterator pos) {
+  const auto bytes = pos->first.text().size() + pos->second.value.size();
+  bytes_ -= bytes;
+  where->second.bytes -= bytes;
+  where->second.erase(pos);
+  if (where->second.empty())
+    buckets_.erase(where); // R6
   --size_;
+}
+
+kv::owned_it kv::erase(owned_it one) {
+  remove(one->where, one->what);
   return owned_.erase(one);
 }
 
@@ -120,6 +163,7 @@ void kv::migrate_keys(std::vector<key_collision>& collisions) {
         current = collisions.back().spare;
       }
       bytes_ = bytes_ - old.text().size() + current.text().size();
+      entries.bytes = entries.bytes - old.text().size() + current.text().size();
       moved.key() = std::move(current);
       entries.insert(std::move(moved));
     }
@@ -134,6 +178,7 @@ const char* kv::audit() const {
     if (entries.empty())
       return "I13";
     count += entries.size();
+    const auto bytes_before = bytes;
     for (const auto& [key, x] : entries) {
       bytes += key.text().size() + x.value.size();
       if (x.owner) {
@@ -144,6 +189,8 @@ const char* kv::audit() const {
           return "I13";
       }
     }
+    if (bytes - bytes_before != entries.bytes)
+      return "I13";
   }
   for (auto who : to_reap_) {
     if (first_of(who) == owned_.end())

@@ -1,7 +1,7 @@
 #pragma once
 
 /// \file
-/// Put-once entries: the value chosen first stays, until its owner ends if it has one.
+/// Put-once entries: the value chosen first stays, until its owner ends or an operator erases it.
 
 #include <cstdint>
 #include <map>
@@ -13,11 +13,11 @@
 #include "libpaxtor/base/ids.hpp"
 #include "libpaxtor/base/term.hpp"
 #include "libpaxtor/registry/effects.hpp"
+#include "libpaxtor/registry/table.hpp"
 
 namespace paxtor::registry {
 
-class image_reader;
-class image_writer;
+struct erase_entry;
 
 /// The most entries in all buckets. Beyond, a put is refused as invalid.
 inline constexpr std::size_t max_kv_entries = std::size_t{1} << 20;
@@ -31,12 +31,18 @@ public:
     std::optional<owner_id> owner;
     index since;
   };
-  using bucket = std::map<term, entry>;
+  struct bucket : std::map<term, entry> {
+    std::size_t bytes = 0; ///< of its keys and values
+  };
 
   /// Chooses `value` unless there is one already. Null: the store is full. REQUIRES: what is there
   /// is no entry whose owner has ended.
   const entry* put(index at, const std::string& name, const term& key, const std::string& value,
                    std::optional<owner_id> owner);
+
+  void apply(const erase_entry& cmd, const command_context& context);
+  static void repeat(const erase_entry& cmd, const session& from, answer& reply);
+  [[nodiscard]] static std::uint64_t effort(const erase_entry& cmd, std::uint64_t batch_limit);
 
   [[nodiscard]] const entry* get(const std::string& name, const term& key) const;
   /// Null if it is empty. It may have entries that are not there any more: see `has_ended`.
@@ -92,6 +98,8 @@ private:
   /// Of this owner (actor 0: of the session); none: owned_.end().
   [[nodiscard]] owned_it first_of(owner_id who) const;
   owned_it erase(owned_it one);
+  /// Leaves `owned_` to the caller.
+  void remove(std::map<std::string, bucket>::iterator where, bucket::iterator pos);
   const entry* add(const std::string& name, const term& key, entry what);
 
   std::map<std::string, bucket> buckets_;

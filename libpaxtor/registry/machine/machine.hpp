@@ -129,10 +129,19 @@ struct query_states {
   [[nodiscard]] static std::uint64_t level() { return 1; }
   void fields(auto& archive) { archive(kind, with_parts, prefix, after, limit); }
 };
+/// The buckets whose name begins with `prefix`; `after` is a name.
+struct query_buckets {
+  using reply = bucket_list;
+  std::string prefix{};
+  std::string after{};
+  std::uint64_t limit = 100;
+  [[nodiscard]] static std::uint64_t level() { return 1; }
+  void fields(auto& archive) { archive(prefix, after, limit); }
+};
 /// Append only. A leader drops a question that it does not know, so a new one has a `level()`.
-using query =
-  std::variant<query_get, query_entries, query_why, query_members, query_name, query_counts,
-               query_locks, query_names, query_events, query_history, query_state, query_states>;
+using query = std::variant<query_get, query_entries, query_why, query_members, query_name,
+                           query_counts, query_locks, query_names, query_events, query_history,
+                           query_state, query_states, query_buckets>;
 
 [[nodiscard]] inline bool is_of_the_past(const query& what) {
   return std::holds_alternative<query_events>(what) || std::holds_alternative<query_history>(what);

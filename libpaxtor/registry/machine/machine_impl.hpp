@@ -140,6 +140,7 @@ struct machine::impl {
 
   // query_lists.cpp
   [[nodiscard]] entry_list ask(const query_entries& what, const silences&) const;
+  [[nodiscard]] bucket_list ask(const query_buckets& query, const silences&) const;
   [[nodiscard]] lock_list ask(const query_locks& what, const silences& silent) const;
   [[nodiscard]] state_list ask(const query_states& what, const silences&) const;
   [[nodiscard]] name_list ask(const query_names& what, const silences&) const;

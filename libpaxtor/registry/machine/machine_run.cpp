@@ -324,20 +324,26 @@ void machine::impl::run(index at, session& from, const put& what, answer& reply,
     reply.code = status::invalid;
     reply.detail = "the store is full: it keeps " + std::to_string(max_kv_entries) + " entries and "
                    + std::to_string(max_kv_bytes >> 20)
-                   + " MiB at most; owned entries are deleted when their owner ends";
+                   + " MiB at most; 'paxtor buckets' shows what takes the room, and 'paxtor erase' "
+                     "frees it";
     return;
   }
   reply.value = chosen->value;
+  // R1: an operator may erase the entry before a repeat, which must not bring it back. So the
+  // window remembers that this put has won. Below level 1 nothing is erased, and images stay equal.
+  if (chosen->since == at && level >= erase_entry::level())
+    reply.grant = token{at.value};
 }
 
 void machine::impl::repeat(const put& cmd, const session&, answer& reply) const {
   if (reply.code != status::ok)
     return;
-  if (const auto* chosen = entries.get(cmd.bucket, cmd.key))
+  if (reply.grant.valid())
+    reply.value = cmd.value;
+  else if (const auto* chosen = entries.get(cmd.bucket, cmd.key))
     reply.value = chosen->value;
   else
-    refuse_with(reply, status::not_owner,
-                "the entry has since been deleted because its owner ended");
+    refuse_with(reply, status::not_owner, "the entry has since been erased");
 }
 
 } // namespace paxtor::registry

@@ -100,6 +100,22 @@ entry_list machine::impl::ask(const query_entries& what, const silences&) const 
   return result;
 }
 
+bucket_list machine::impl::ask(const query_buckets& query, const silences&) const {
+  const auto& all = entries.all();
+  const auto limit = std::clamp<std::uint64_t>(query.limit, 1, max_listed);
+  bucket_list result;
+  auto pos =
+    query.after < query.prefix ? all.lower_bound(query.prefix) : all.upper_bound(query.after);
+  for (; pos != all.end() && pos->first.starts_with(query.prefix); ++pos) {
+    if (result.buckets.size() == limit) {
+      result.next = result.buckets.back().name;
+      break;
+    }
+    result.buckets.push_back({pos->first, pos->second.size(), pos->second.bytes});
+  }
+  return result;
+}
+
 lock_list machine::impl::ask(const query_locks& what, const silences& silent) const {
   const auto is_there = [&](const owner_id& id) {
     const auto* of = who.find(id.session);

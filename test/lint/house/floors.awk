@@ -43,7 +43,7 @@ BEGIN {
   rooms["libpaxtor/session"] = " wire join voter client singleton "
   rooms["net"] = " transport guardian telemetry caf links "
   rooms["actors"] = " common config roles singleton client guardian node http api testing "
-  rooms["tools"] = " cli certs lock_runner commands . "
+  rooms["tools"] = " cli certs lock_runner state commands . "
 
   split("base paxos registry session values", names, " ")
   for (i in names) pure[names[i]] = 1

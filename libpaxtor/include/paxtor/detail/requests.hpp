@@ -52,6 +52,8 @@ struct call {
 [[nodiscard]] call list_locks_call(const list_options& page);
 [[nodiscard]] call list_names_call(const list_options& page);
 [[nodiscard]] call list_entries_call(const std::string& bucket, const list_options& page);
+[[nodiscard]] call list_buckets_call(const list_options& page);
+[[nodiscard]] call erase_entry_call(std::string bucket, const key& k, const erase_options& options);
 [[nodiscard]] call why_call(const key& k, const ask_options& options);
 [[nodiscard]] call events_call(const event_options& page);
 [[nodiscard]] call history_call(const key& k, const history_options& options);
@@ -66,6 +68,16 @@ struct call {
                                        const ask_options& options);
 [[nodiscard]] call lift_quarantine_call(const key& name, const ask_options& options);
 [[nodiscard]] call rebalance_call(const rebalance_options& options);
+[[nodiscard]] call erase_singleton_call(const key& name, const ask_options& options);
+// `held` is null if the caller itself is the holder.
+[[nodiscard]] call load_call(const grant* held, const key& k, const ask_options& options);
+[[nodiscard]] call save_call(const grant* held, const key& k, const nlohmann::json& value,
+                             const ask_options& options);
+[[nodiscard]] call get_state_call(state_kind kind, const key& k, const ask_options& options);
+[[nodiscard]] call list_states_call(state_kind kind, bool with_parts, const list_options& page);
+[[nodiscard]] call import_state_call(const stored_state& state, const state_options& options);
+[[nodiscard]] call erase_state_call(state_kind kind, const key& k, const state_options& options);
+[[nodiscard]] call set_state_quota_call(std::uint64_t bytes, const ask_options& options);
 
 /// Sends `event_list`s to `watcher` until it ends, or this node has left.
 void start_watch(caf::actor agent, const caf::actor& watcher, std::string prefix);
@@ -129,6 +141,8 @@ PAXTOR_MESSAGE_TYPE(paxtor::rebalance_report)
 PAXTOR_MESSAGE_TYPE(std::optional<paxtor::stored_state>)
 PAXTOR_MESSAGE_TYPE(paxtor::state_list)
 PAXTOR_MESSAGE_TYPE(paxtor::save_report)
+PAXTOR_MESSAGE_TYPE(paxtor::bucket_list)
+PAXTOR_MESSAGE_TYPE(paxtor::erase_report)
 
 namespace paxtor::detail {
 
