@@ -148,6 +148,8 @@ const api::route api::routes[] = {
   {"locks", "", "prefix node waited after limit", &api::locks},
   {"names", "", "prefix node after limit", &api::names},
   {"entries", "BUCKET", "bucket prefix after limit", &api::entries},
+  {"buckets", "", "prefix after limit", &api::buckets},
+  {"states", "", "kind prefix after limit", &api::states},
   {"why", "KEY", "key", &api::why},
   {"history", "KEY", "key since", &api::history},
   {"graph", "", "", &api::graph},
@@ -199,6 +201,25 @@ reply api::entries(const std::string& bucket, const request& what) {
   if (const auto fault = read_page(what, page); !fault.empty())
     return refusal(400, fault);
   return ask<entry_list>([&](auto& self) { return door_.list_entries(self, bucket, page); });
+}
+
+reply api::buckets(const std::string&, const request& what) {
+  list_options page;
+  if (const auto fault = read_page(what, page); !fault.empty())
+    return refusal(400, fault);
+  return ask<bucket_list>([&](auto& self) { return door_.list_buckets(self, page); });
+}
+
+// Without the values: they are the application's data, and this server has no users or passwords.
+reply api::states(const std::string&, const request& what) {
+  list_options page;
+  if (const auto fault = read_page(what, page); !fault.empty())
+    return refusal(400, fault);
+  const auto typed = parameter(what, "kind");
+  if (!typed.empty() && typed != "singleton" && typed != "lock")
+    return refusal(400, "kind must be singleton or lock, not '" + typed + "'");
+  const auto kind = typed == "lock" ? state_kind::lock : state_kind::singleton;
+  return ask<state_list>([&](auto& self) { return door_.list_states(self, kind, page); });
 }
 
 reply api::why(const std::string& key, const request&) {

@@ -1,5 +1,7 @@
 #include "actors/http/metrics_page.hpp"
 
+#include <algorithm>
+#include <chrono>
 #include <cmath>
 #include <cstdint>
 #include <fstream>
@@ -222,12 +224,31 @@ void add_log(page& to, const net::metrics& from) {
   to.show("paxtor_cluster_singletons", "Singletons in the cluster", learner.names);
   to.show("paxtor_cluster_singletons_quarantined",
           "Singletons that are not started because their hosts died", learner.quarantined);
-  to.show("paxtor_cluster_singletons_waiting", "Always-on singletons that run nowhere",
+  to.show("paxtor_cluster_singletons_waiting",
+          "Singletons that are always on or due for an alarm, but run nowhere",
           learner.waiting_for_host);
   to.count("paxtor_sessions_ended_total", "On the leader: node sessions that ended, by reason", 0);
   for (auto reason = 0; reason <= static_cast<int>(end_reason::forced); ++reason)
     to.label("reason", to_string(static_cast<end_reason>(reason))).counter.value =
       static_cast<double>(learner.ended[static_cast<std::size_t>(reason)].value());
+}
+
+void add_stored_data(page& to, const net::metrics& from) {
+  const auto& learner = from.learner;
+  to.show("paxtor_cluster_entries", "Put-once entries in the cluster", learner.entries);
+  to.show("paxtor_cluster_states", "Singletons and locks that have a saved state", learner.states);
+  to.show("paxtor_cluster_state_bytes", "Size of all saved state, as the quota counts it",
+          learner.state_bytes);
+  to.show("paxtor_cluster_state_quota_bytes", "Size at which saved state can no longer grow",
+          learner.state_quota);
+  to.show("paxtor_cluster_alarms", "Alarms that are set, except those of stopped singletons",
+          learner.alarms);
+  const std::chrono::milliseconds due{learner.next_alarm.value()};
+  const std::chrono::duration<double> late =
+    std::chrono::duration<double>{std::chrono::system_clock::now().time_since_epoch()} - due;
+  to.show("paxtor_cluster_alarm_overdue_seconds",
+          "Time since the oldest unhandled alarm was due; 0 if none is due",
+          due.count() == 0 ? 0 : std::max(late.count(), 0.0));
 }
 
 void add_disk(page& to, const net::metrics& from) {
@@ -256,6 +277,7 @@ std::string metrics_page(const metrics_sources& from) {
   add_links(result, from.peers);
   if (from.keeps_log) {
     add_log(result, numbers);
+    add_stored_data(result, numbers);
     add_disk(result, numbers);
   }
   return result.text();

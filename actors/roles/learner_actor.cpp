@@ -218,6 +218,12 @@ void learner_actor::count() const {
   to.names.set(static_cast<std::int64_t>(all.names));
   to.quarantined.set(static_cast<std::int64_t>(all.quarantined));
   to.waiting_for_host.set(static_cast<std::int64_t>(all.waiting_for_host));
+  to.states.set(static_cast<std::int64_t>(all.states));
+  to.state_bytes.set(static_cast<std::int64_t>(all.state_bytes));
+  to.state_quota.set(static_cast<std::int64_t>(all.state_quota));
+  to.alarms.set(static_cast<std::int64_t>(all.alarms));
+  to.next_alarm.set(all.next_alarm.value_or(wall_time{}).time_since_epoch().count());
+  to.entries.set(static_cast<std::int64_t>(all.entries));
 }
 
 void learner_actor::watch_disk() {

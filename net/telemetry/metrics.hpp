@@ -150,6 +150,12 @@ struct metrics {
     gauge names;
     gauge quarantined;
     gauge waiting_for_host;
+    gauge states;
+    gauge state_bytes;
+    gauge state_quota;
+    gauge alarms;
+    gauge next_alarm; ///< milliseconds since 1970; 0: none is set
+    gauge entries;
     std::array<counter, reasons> ended; ///< sessions, by end_reason; the leader alone counts
   } learner;
 

@@ -124,10 +124,39 @@ groups:
         for: 2m
         labels: {severity: warning}
         annotations:
-          summary: An always-on singleton has run nowhere for two minutes.
+          summary: A singleton that is always on, or due for an alarm, has run nowhere for two minutes.
           action: >-
             'paxtor why NAME' says whether it lacks a host or fails to start. If it is no longer needed, run
             'paxtor singleton stop NAME'.
+      - alert: PaxtorStateNearQuota
+        expr: max by (job) (paxtor_cluster_state_bytes / paxtor_cluster_state_quota_bytes) > 0.8
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: Saved state takes more than 80 % of its quota. At the quota, no state can grow.
+          action: >-
+            'paxtor state list --largest 10' shows what takes the room. Erase what is not needed with 'paxtor state erase'. If
+            the voters have memory to spare, raise the quota with 'paxtor state quota SIZE'.
+      - alert: PaxtorStateRefused
+        # The node that asked counts a refusal, and it may be a command that nobody scrapes.
+        expr: >-
+          max by (job) (paxtor_cluster_state_bytes / paxtor_cluster_state_quota_bytes) > 0.99
+          or sum by (job) (increase(paxtor_requests_refused_total{code="full"}[5m])) > 0
+        labels: {severity: critical}
+        annotations:
+          summary: Saved state is at its quota, so saves that make a state larger are refused. Locks still work.
+          action: >-
+            Raise the quota with 'paxtor state quota SIZE', or erase state. See PaxtorStateNearQuota.
+      - alert: PaxtorAlarmOverdue
+        # The minimum, because a voter that is behind still sees alarms that have been handled.
+        expr: min by (job) (paxtor_cluster_alarm_overdue_seconds) > 60
+        for: 1m
+        labels: {severity: warning}
+        annotations:
+          summary: The alarm of a durable singleton has been due for more than a minute, and is not handled.
+          action: >-
+            'paxtor state list --overdue' shows which one, and 'paxtor why NAME' says whether it lacks a host or fails to
+            start. If it runs, read its host's log, and compare the clocks of that host and the leader.
       - alert: PaxtorOldWaiter
         expr: paxtor_oldest_request_seconds > 600
         labels: {severity: warning}

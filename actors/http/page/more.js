@@ -1,16 +1,18 @@
 // What the first picture does without, and what is loaded behind it: who waits for whom, singletons,
-// events, curves.
+// saved state, events, curves.
 
 import {repeat, repeatWhenOld} from './api.js';
 import {refreshCurves} from './curves.js';
 import {addEvents, feedState} from './feed.js';
 import {refreshSingletons, singletonEvent} from './singletons.js';
+import {refreshStates} from './states.js';
 import {follow} from './stream.js';
 import {refreshWaits} from './waits.js';
 import {parseJson} from './words.js';
 
 const polls = [
   repeatWhenOld(refreshSingletons, 3000, '#singletons'),
+  repeatWhenOld(refreshStates, 5000, '#states'),
   repeatWhenOld(refreshWaits, 3000, '#waits'),
 ];
 

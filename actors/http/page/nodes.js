@@ -1,7 +1,7 @@
 // Whether there is a cluster at all, in a sentence or an alarm; and its nodes: who leads, who votes, who
 // is silent and for how long.
 
-import {el, fill, find, since} from './dom.js';
+import {el, fill, find, now, since} from './dom.js';
 import {locksAddress} from './locks.js';
 import {
   amounts,
@@ -10,6 +10,7 @@ import {
   inGoodOrder,
   nodeEnding,
   plural,
+  stateWarnings,
   summary,
   visible,
 } from './words.js';
@@ -42,7 +43,8 @@ export function showSummary(told, members) {
   );
   const href = locksAddress({order: told.counts.waiters > 0 ? 'waits' : ''});
   fill(find('#amounts'), el('a', {href}, amounts(told.counts)));
-  fill(find('#warnings'), dataDirWarning(members.members));
+  const warnings = [dataDirWarning(members.members), ...stateWarnings(told.counts, now())];
+  fill(find('#warnings'), warnings.filter(Boolean).join(' ') || null);
   fill(
     find('#cluster-name'),
     `${visible(told.cluster ?? '')}, seen from node `,

@@ -1,8 +1,10 @@
 // The sheet of one key: who holds it, what that owner says of itself, who waits, who had it before.
 
 import {get, repeat} from './api.js';
-import {el, fill, find, focusAgain, moment, ownerCell, since} from './dom.js';
+import {el, fill, find, focusAgain, moment, now, ownerCell, since} from './dom.js';
 import {
+  alarmText,
+  byteSize,
   count,
   duration,
   ending,
@@ -41,6 +43,8 @@ function verdict(why) {
         queue,
       ];
     }
+    if (!why.singleton && why.saved.some(state => state.kind === 'singleton'))
+      return ['A singleton with this name is not running. The next message starts it.'];
     return why.singleton
       ? ['No lock with this key is held, but a singleton has this name.']
       : ['Free. ', queue];
@@ -157,6 +161,23 @@ function singleton(one) {
   );
 }
 
+function savedState(state) {
+  return el(
+    'section',
+    null,
+    el('h3', null, `Saved state of the ${state.kind}`),
+    el(
+      'dl',
+      null,
+      fact('Size', byteSize(state.bytes)),
+      fact('Version', String(state.version), state.at && [', saved ', since(state.at), ' ago']),
+      state.type && fact('Type', el('bdi', null, visible(state.type)), `, schema ${state.schema}`),
+      state.alarm && fact('Alarm', moment(state.alarm), ` (${alarmText(state, now())})`),
+      state.receipts > 0 && fact('Remembers', plural(state.receipts, 'idempotency key')),
+    ),
+  );
+}
+
 function pastRow(one) {
   const lasted = one.from && one.to ? new Date(one.to) - new Date(one.from) : null;
   return el(
@@ -263,6 +284,7 @@ function show(why, told, asked) {
     why.holder && holderFacts(why.holder),
     queue(why),
     singleton(why.singleton),
+    why.saved.map(savedState),
     history(told),
   );
 }

@@ -13,6 +13,13 @@ export function measure(value) {
   return String(Number(value.toPrecision(value >= 10 ? 3 : 2)));
 }
 
+/// Bytes as "812 bytes", "3.2 KiB", "256 MiB".
+export function byteSize(bytes) {
+  const power = [3, 2, 1].find(exponent => bytes >= 1024 ** exponent);
+  if (!power) return plural(bytes, 'byte');
+  return `${Math.floor((bytes * 10) / 1024 ** power) / 10} ${['KiB', 'MiB', 'GiB'][power - 1]}`;
+}
+
 const units = [
   ['day', 86400000, ' day', ' days'],
   ['hour', 3600000, ' h'],
@@ -261,3 +268,28 @@ export function summary(voters, leader) {
 export const amounts = counts =>
   `${plural(counts.locks, 'lock is', 'locks are')} held, ` +
   `${plural(counts.waiters, 'request is waiting', 'requests are waiting')}.`;
+
+/// True if an alarm is later than a start or a fail-over can explain. `now`: ms since 1970.
+export const isOverdue = (alarm, now) => Boolean(alarm) && now - new Date(alarm) > 10000;
+
+/// What is wrong with the saved state of the cluster, as sentences.
+export function stateWarnings(counts, now) {
+  const warnings = [];
+  if (counts.state_bytes > 0.8 * counts.state_quota) {
+    warnings.push(
+      `Saved state takes ${byteSize(counts.state_bytes)} of its quota of ${byteSize(counts.state_quota)}. ` +
+        'At the quota, no state can grow.',
+    );
+  }
+  if (isOverdue(counts.next_alarm, now))
+    warnings.push(`An alarm is overdue by ${duration(now - new Date(counts.next_alarm))}.`);
+  return warnings;
+}
+
+/// "in 4 min 12 s", "overdue by 2 min": when the alarm of a saved state rings.
+export function alarmText({alarm, stopped}, now) {
+  if (stopped) return 'stopped: it waits for a message';
+  const left = new Date(alarm) - now;
+  if (left > 0) return `in ${duration(left)}`;
+  return isOverdue(alarm, now) ? `overdue by ${duration(-left)}` : 'due';
+}

@@ -63,6 +63,13 @@ TEST_CASE("http: the cluster, its nodes, locks, names and entries") {
   CHECK(get(a.port, "/api/v1/entries/colours").json().at("entries").at(0).at("value") == "blue");
   CHECK(get(a.port, "/api/v1/entries?bucket=colours").json().at("entries").size() == 1);
   CHECK(get(a.port, "/api/v1/names").json().at("names").empty());
+  CHECK(get(a.port, "/api/v1/buckets").json().at("buckets").at(0).at("name") == "colours");
+  REQUIRE(wait<paxtor::save_report>(a.api.save(self, holder.result().value, "stock/42", 7)).ok());
+  const auto state = get(a.port, "/api/v1/states?kind=lock").json().at("states").at(0);
+  CHECK(state.at("key") == "stock/42");
+  CHECK_FALSE(state.contains("value"));
+  CHECK(get(a.port, "/api/v1/why/stock/42").json().at("saved").at(0) == state);
+  CHECK(get(a.port, "/api/v1/states").json().at("states").empty());
 }
 
 TEST_CASE("http: lists come in pages") {
@@ -157,6 +164,7 @@ TEST_CASE("http: what is wrong gets a status, and a word on what to do") {
     {"/api/v1/why/%7B%22a", 400},
     {"/api/v1/why/" + std::string(5000, 'k'), 400},
     {"/api/v1/why/" + std::string(9000, 'k'), 414},
+    {"/api/v1/states?kind=entry", 400},
     {"/api/v1/entries/", 400},
     {"/api/v1/entries/%FF", 400},
     {"/api/v1/locks?limit=0", 400},

@@ -8,6 +8,7 @@
 
 #include <paxtor/error.hpp>
 
+#include "libpaxtor/registry/commands.hpp"
 #include "test/actors/http/web.hpp"
 
 namespace http_metrics_test {
@@ -86,6 +87,28 @@ TEST_CASE("http, metrics: locks, refusals, waits and commits are counted") {
     CHECK(value_of(last, "paxtor_commit_seconds_bucket{le=\"+Inf\"}")
           == value_of(last, "paxtor_commit_seconds_count"));
   }
+}
+
+TEST_CASE("http, metrics: saved state, its quota, and an alarm that no host handles") {
+  web_node a;
+  const auto metric = [&](const char* name) {
+    return value_of(get(a.port, "/metrics").body, name);
+  };
+  CHECK(metric("paxtor_cluster_alarm_overdue_seconds") == 0);
+  paxtor::stored_state state;
+  state.key = "1";
+  state.type = "bank";
+  state.schema = 1;
+  state.alarm = std::chrono::floor<std::chrono::seconds>(std::chrono::system_clock::now()) - 1h;
+  state.spec = paxtor::registry::encode(paxtor::registry::singleton_spec{"bank", {}, {}});
+  caf::scoped_actor self{*a.sys};
+  REQUIRE(wait<paxtor::save_report>(paxtor::admin{a.api}.import_state(self, state)).ok());
+  REQUIRE(eventually([&] { return metric("paxtor_cluster_alarm_overdue_seconds") >= 3600; }));
+  CHECK(metric("paxtor_cluster_alarm_overdue_seconds") < 7200);
+  CHECK(metric("paxtor_cluster_states") == 1);
+  CHECK(metric("paxtor_cluster_alarms") == 1);
+  CHECK(metric("paxtor_cluster_state_bytes") == paxtor::registry::counted_size(state));
+  CHECK(metric("paxtor_cluster_state_quota_bytes") == paxtor::registry::first_quota);
 }
 
 TEST_CASE("http, metrics: singletons, links and frames between nodes") {

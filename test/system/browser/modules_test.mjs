@@ -17,6 +17,8 @@ writeFileSync(join(folder, 'package.json'), '{"type": "module"}');
 const load = name => import(pathToFileURL(join(folder, name)));
 
 const {
+  alarmText,
+  byteSize,
   duration,
   exactTime,
   jsonText,
@@ -26,6 +28,7 @@ const {
   momentText,
   parseJson,
   shorten,
+  stateWarnings,
   visible,
 } = await load('words.js');
 const {repeat} = await load('api.js');
@@ -387,4 +390,17 @@ test('nodes that keep the log in memory without --memory are named in a warning'
     dataDirWarning([member('c', missing), member('b', {}), member('a', missing)]),
     /^No data directory on a, c: /,
   );
+});
+
+test('a nearly full quota and an overdue alarm are warnings', () => {
+  const now = Date.parse('2026-01-31T12:00:00Z');
+  const calm = {state_bytes: 80, state_quota: 100, next_alarm: '2026-01-31T11:59:55Z'};
+  assert.deepEqual(stateWarnings(calm, now), []);
+  assert.deepEqual(stateWarnings({...calm, next_alarm: null}, now), []);
+  assert.match(stateWarnings({...calm, state_bytes: 81}, now)[0], /81 bytes of its quota of 100/);
+  assert.deepEqual(stateWarnings(calm, now + 55000), ['An alarm is overdue by 1 min.']);
+  assert.equal(alarmText({alarm: '2026-01-31T13:00:00Z'}, now), 'in 1 h');
+  assert.equal(alarmText({alarm: calm.next_alarm}, now), 'due');
+  assert.match(alarmText({alarm: calm.next_alarm, stopped: true}, now), /^stopped/);
+  assert.deepEqual([1, 1536, 2 ** 28].map(byteSize), ['1 byte', '1.5 KiB', '256 MiB']);
 });

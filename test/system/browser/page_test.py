@@ -124,6 +124,21 @@ class PageTest(Page):
         self.browser.wait_text("#singletons-body", f"orders moved from {where} to")
         self.browser.wait_text("#nodes-body", "drained")
 
+    def test_saved_state_and_an_overdue_alarm_are_shown(self):
+        path = f"{self.cluster.folder.name}/late.jsonl"
+        with open(path, "w", encoding="utf-8") as out:
+            out.write('{"kind":"singleton","key":"late","type":"bank","schema":3,"value":1,'
+                      '"alarm":"2001-01-01T00:00:00Z","spec":"95a462616e6bc400800000"}')
+        self.cluster.run("state", "import", path)
+        self.addCleanup(self.cluster.run, "state", "erase", "late")
+        self.open()
+        self.browser.wait_text("#warnings", "An alarm is overdue by")
+        self.browser.wait_text("#states-body", "1 key takes", "of 256 MiB", "late", "overdue")
+        self.browser.save("state")
+        self.assertEqual(self.browser.violations(), [])
+        self.open("#/lock/late")
+        self.browser.wait_text("#why", "schema 3", "overdue by")
+
     def test_everybody_can_use_it_in_each_size_and_colour(self):
         self.hold("invoice/2026-05")
         self.cluster.lock("invoice/2026-05")
