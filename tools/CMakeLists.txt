@@ -2,9 +2,9 @@
 find_package(CLI11 REQUIRED)
 
 # The commands and what only they use are the program's. The rest is for the demo, the benchmarks and tests as well.
-file(GLOB shared CONFIGURE_DEPENDS cli/*.cpp certs/*.cpp lock_runner/*.cpp commands/*.cpp)
+file(GLOB shared CONFIGURE_DEPENDS cli/*.cpp certs/*.cpp lock_runner/*.cpp state/*.cpp commands/*.cpp)
 set(commands ${shared})
-set(for_commands "/(.*_commands?|owners|query|runnable|supervision|terminal)\\.cpp$")
+set(for_commands "/(.*_commands?|job_state|owners|query|runnable|state_[a-z]*|supervision|terminal)\\.cpp$")
 list(FILTER commands INCLUDE REGEX "${for_commands}")
 list(REMOVE_ITEM shared ${commands})
 add_library(paxtor_tools STATIC ${shared})

@@ -26,12 +26,6 @@ caf::behavior tally(paxtor::durable<int>* self) {
   }};
 }
 
-const bool tally_added = [] {
-  more_types().push_back(
-    [](caf::actor_system_config& cfg) { paxtor::add_durable_type(cfg, "erasable-tally", tally); });
-  return true;
-}();
-
 } // namespace
 
 TEST_CASE("lock state: only the holder saves, and the next holder gets the last save") {
@@ -129,8 +123,10 @@ TEST_CASE("admin: state is exported, imported and erased, within the quota") {
 }
 
 TEST_CASE("admin: a running singleton's state is erased, and an import brings all of it back") {
-  REQUIRE(tally_added);
+  more_types().push_back(
+    [](caf::actor_system_config& cfg) { paxtor::add_durable_type(cfg, "erasable-tally", tally); });
   nodes cluster{1};
+  more_types().pop_back();
   auto& a = cluster[0];
   const paxtor::admin ops{a.api};
   caf::scoped_actor self{*a.sys};

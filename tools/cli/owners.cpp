@@ -18,7 +18,9 @@ std::string format(const char* how, const std::tm& when) {
 }
 
 std::tm local(wall_time when) {
-  const auto seconds = std::chrono::system_clock::to_time_t(when);
+  // Not `to_time_t`: its nanoseconds end in the year 2262, and an alarm may be later.
+  const std::time_t seconds =
+    std::chrono::floor<std::chrono::seconds>(when.time_since_epoch()).count();
   std::tm result{};
   ::localtime_r(&seconds, &result);
   return result;
@@ -63,6 +65,28 @@ std::string show_age(const std::optional<wall_time>& when) {
 
 std::string show_since(const std::optional<wall_time>& when) {
   return when ? ", since " + show_time(*when) + " (" + show_age(when) + ")" : std::string{};
+}
+
+bool is_overdue(const std::optional<wall_time>& alarm) {
+  return alarm && now() - *alarm > std::chrono::seconds{10};
+}
+
+std::string show_alarm(const stored_state& state) {
+  const auto left = *state.alarm - now();
+  std::string when = left.count() > 0 ? "in " + show_duration(left) : "due";
+  if (state.stopped)
+    when = "stopped: it waits for a message";
+  else if (is_overdue(state.alarm))
+    when = "overdue by " + show_duration(-left);
+  return show_time(*state.alarm) + " (" + when + ")";
+}
+
+std::string show_state_usage(const cluster_counts& counts) {
+  const auto percent =
+    counts.state_quota == 0 ? 100 : counts.state_bytes * 100 / counts.state_quota;
+  return std::to_string(counts.states) + (counts.states == 1 ? " key, " : " keys, ")
+         + show_size(counts.state_bytes) + " of " + show_size(counts.state_quota) + " ("
+         + std::to_string(percent) + " %)";
 }
 
 } // namespace paxtor::tools

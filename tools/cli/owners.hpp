@@ -1,7 +1,7 @@
 #pragma once
 
 /// \file
-/// Owners and times as people read them.
+/// Owners, times and saved state as people read them.
 
 #include <optional>
 #include <string>
@@ -30,5 +30,14 @@ namespace paxtor::tools {
 
 /// ", since 03:12:11 (4 min 12 s)"; "" if it is not known.
 [[nodiscard]] std::string show_since(const std::optional<wall_time>& when);
+
+/// True if the alarm is later than a start or a fail-over can explain, by this machine's clock.
+[[nodiscard]] bool is_overdue(const std::optional<wall_time>& alarm);
+
+/// "03:12:11 (in 4 min 12 s)", or "(overdue by ...)". REQUIRES: the state has an alarm.
+[[nodiscard]] std::string show_alarm(const stored_state& state);
+
+/// "12 keys, 3.2 KiB of 256 MiB (0 %)".
+[[nodiscard]] std::string show_state_usage(const cluster_counts& counts);
 
 } // namespace paxtor::tools

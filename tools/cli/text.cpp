@@ -37,6 +37,15 @@ std::string show_duration(std::chrono::microseconds time) {
   return text;
 }
 
+std::string show_size(std::uint64_t bytes) {
+  constexpr std::pair<const char*, int> units[] = {{" GiB", 30}, {" MiB", 20}, {" KiB", 10}};
+  for (const auto& [unit, shift] : units)
+    if (const auto tenths = (bytes * 10) >> shift; tenths >= 10)
+      return std::to_string(tenths / 10)
+             + (tenths % 10 != 0 ? "." + std::to_string(tenths % 10) : "") + unit;
+  return std::to_string(bytes) + (bytes == 1 ? " byte" : " bytes");
+}
+
 std::size_t columns(std::string_view text) {
   std::size_t count = 0;
   for (std::size_t i = 0; i < text.size(); ++i) {

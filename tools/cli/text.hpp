@@ -6,6 +6,7 @@
 
 #include <chrono>
 #include <cstddef>
+#include <cstdint>
 #include <iosfwd>
 #include <string>
 #include <string_view>
@@ -24,6 +25,9 @@ using paxtor::trimmed;
 
 /// "350 ms", "3.2 s", "4 min 12 s", "2 d 3 h": for people.
 [[nodiscard]] std::string show_duration(std::chrono::microseconds time);
+
+/// "812 bytes", "3.2 KiB", "256 MiB": for people.
+[[nodiscard]] std::string show_size(std::uint64_t bytes);
 
 /// Columns that UTF-8 `text` takes in a terminal, escape sequences left out.
 [[nodiscard]] std::size_t columns(std::string_view text);

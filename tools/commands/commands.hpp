@@ -20,9 +20,9 @@ void add_status_command(CLI::App& app, command_line& line);
 void add_health_command(CLI::App& app, command_line& line);
 void add_members_command(CLI::App& app, command_line& line);
 void add_whereis_command(CLI::App& app, command_line& line);
-/// `get` and `put`.
+/// `get`, `put` and `erase`.
 void add_entry_commands(CLI::App& app, command_line& line);
-/// `locks`, `names` and `entries`.
+/// `locks`, `names`, `entries` and `buckets`.
 void add_list_commands(CLI::App& app, command_line& line);
 void add_history_command(CLI::App& app, command_line& line);
 void add_watch_command(CLI::App& app, command_line& line);
@@ -33,6 +33,7 @@ void add_drain_command(CLI::App& app, command_line& line);
 /// `singleton stop`, `restart`, `move` and `lift`.
 void add_singleton_command(CLI::App& app, command_line& line);
 void add_rebalance_command(CLI::App& app, command_line& line);
+void add_state_command(CLI::App& app, command_line& line);
 void add_snapshot_command(CLI::App& app, command_line& line);
 void add_certs_command(CLI::App& app, command_line& line);
 void add_store_command(CLI::App& app, command_line& line);

@@ -1,5 +1,5 @@
-/// `paxtor locks`, `names` and `entries`: what there is, a page at a time, so that a million are no
-/// problem.
+/// `paxtor locks`, `names`, `entries` and `buckets`: what there is, a page at a time, so that a
+/// million are no problem.
 
 #include <algorithm>
 #include <functional>
@@ -158,6 +158,26 @@ int run_entries(const list_args& args, std::chrono::milliseconds patience) {
   return exit_ok;
 }
 
+int run_buckets(const list_args& args, std::chrono::milliseconds patience) {
+  each_page<bucket_list>(
+    args, patience, "buckets",
+    [](const cluster& api, auto* self, const list_options& which) {
+      return api.list_buckets(self, which);
+    },
+    [&](const bucket_list& page) {
+      const auto rows = [&] {
+        table out{{"BUCKET", ">ENTRIES", ">SIZE"}};
+        for (const auto& bucket : page.buckets)
+          out.add({bucket.name, std::to_string(bucket.entries), show_size(bucket.bytes)});
+        return out;
+      };
+      print_page(
+        args.given.json, [&] { return nlohmann::json(page)["buckets"]; }, rows);
+      return page.buckets.size();
+    });
+  return exit_ok;
+}
+
 constexpr const char* prefix_help =
   "only keys with this prefix: invoice matches invoice/7 and [\"invoice\",7]";
 
@@ -195,6 +215,13 @@ void add_list_commands(CLI::App& app, command_line& line) {
     sub->add_option("BUCKET", args->bucket, "the bucket's name")->required();
     sub->add_option("PREFIX", args->which.prefix, prefix_help);
     sub->footer("Example:\n  paxtor entries settings");
+  }
+  {
+    const auto [sub, args] =
+      add_query(app, line, "buckets", "List the buckets, with their sizes", run_buckets);
+    add_query_flags(*sub, *args);
+    sub->add_option("PREFIX", args->which.prefix, "only buckets whose name begins with this");
+    sub->footer("Example:\n  paxtor buckets");
   }
 }
 

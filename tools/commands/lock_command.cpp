@@ -25,6 +25,7 @@
 #include "tools/cli/text.hpp"
 #include "tools/commands/commands.hpp"
 #include "tools/lock_runner/guard.hpp"
+#include "tools/lock_runner/job_state.hpp"
 #include "tools/lock_runner/runnable.hpp"
 #include "tools/lock_runner/supervision.hpp"
 
@@ -40,6 +41,7 @@ struct lock_args {
   std::string note;
   bool try_once = false;
   bool strict = false;
+  job_options job;
 };
 
 /// What the owner actor and the main thread share. The owner holds the lock and, once granted,
@@ -185,6 +187,8 @@ void see_it_freed(client& node, const key& wanted, const grant& held) {
 int run_lock(const lock_args& args, const command_line& line) {
   if (line.tail.empty())
     return complain("lock: no command given; usage: paxtor lock KEY -- COMMAND ARGS", exit_usage);
+  if (const auto problem = args.job.problem(); !problem.empty())
+    return complain(problem, exit_usage);
   lock_options options;
   options.try_once = args.try_once;
   options.kind = args.strict ? ownership::strict : ownership::bounded;
@@ -205,6 +209,8 @@ int run_lock(const lock_args& args, const command_line& line) {
     return complain(line_not_run(command, problem), status_not_run(problem));
   // The token is filled in after the grant; until then this is the longest one.
   std::vector<std::string> variables{"PAXTOR_TOKEN=18446744073709551615", key_variable};
+  if (args.job.with_file)
+    variables.push_back(job_options::sample_variable());
   if (const auto why = why_too_long(line.tail, variables); !why.empty())
     return complain("lock: " + why, exit_usage);
   if (const auto outer = enclosing_keys(); !outer.empty()) {
@@ -245,7 +251,11 @@ int run_lock(const lock_args& args, const command_line& line) {
   verdict end;
   if (held) {
     variables.front() = "PAXTOR_TOKEN=" + std::to_string(held->token());
-    end = supervision{child, incoming, *held, args.strict}.run(command, variables);
+    job_state job{args.job, *node, incoming, *held, wanted.front()};
+    if (auto not_run = job.begin(variables))
+      end = std::move(*not_run);
+    else
+      end = job.finish(supervision{child, incoming, *held, args.strict}.run(command, variables));
   } else if (options.deadline == std::chrono::milliseconds{0}
              && code_of(held.error()) == errc::busy) {
     // Not --try, so a status of its own: what was asked for is a time, and it is over.
@@ -306,6 +316,15 @@ void add_lock_command(CLI::App& app, command_line& line) {
       "--note", args->note,
       "description of this owner in `why`, `locks` and `history` (default: COMMAND's name)")
     ->type_name("TEXT");
+  auto* once = sub->add_option("--once", args->job.mark,
+                               "do not run COMMAND (status 0) if it has succeeded with this mark");
+  once->type_name("MARK");
+  sub
+    ->add_flag("--at-most-once", args->job.at_most_once,
+               "save the mark of --once before COMMAND runs, so that a failed run is not repeated")
+    ->needs(once);
+  sub->add_flag("--state", args->job.with_file,
+                "give COMMAND the file $PAXTOR_STATE, and save it if COMMAND succeeds");
   args->given.add_to(*sub, stay::owner);
   // It prints no data of its own.
   sub->remove_option(sub->get_option("--json"));
@@ -318,8 +337,11 @@ loses its lease, they are all killed before another owner can get the lock (stat
 'paxtor lock' inside COMMAND is a separate owner, and deadlocks between the two are not
 detected: lock all keys in one call, or give the inner one a --timeout.
 
-Example:
-  paxtor lock stock/42 --timeout 30s -- sh -c './deploy --fence $PAXTOR_TOKEN')");
+The cluster keeps the last 64 marks and the state file, under the first KEY.
+
+Examples:
+  paxtor lock stock/42 --timeout 30s -- sh -c './deploy --fence $PAXTOR_TOKEN'
+  paxtor lock backup --once "2026-01-31" -- ./backup.sh)");
   sub->callback([args, sub, &line] {
     args->keys = other_words(*sub);
     args->keys.insert(args->keys.begin(), args->first_key);

@@ -102,14 +102,17 @@ nlohmann::json snapshot_json(const std::string& path, const snapshot_file& file,
           {"entries", counts.entries},
           {"locks", counts.locks},
           {"singletons", counts.names},
-          {"sessions", counts.sessions}};
+          {"sessions", counts.sessions},
+          {"states", counts.states},
+          {"state_bytes", counts.state_bytes}};
 }
 
 std::string snapshot_summary(const snapshot_file& file, const cluster_counts& counts) {
   return "cluster " + printable(file.header.cluster_name) + " (id " + to_string(file.header.cluster)
          + ") as of " + utc_text(file.header.saved_unix_ms) + "; entries: "
          + std::to_string(counts.entries) + ", locks: " + std::to_string(counts.locks)
-         + ", singletons: " + std::to_string(counts.names);
+         + ", singletons: " + std::to_string(counts.names)
+         + ", saved states: " + std::to_string(counts.states);
 }
 
 // -- save -----------------------------------------------------------------------------------------
@@ -255,6 +258,7 @@ int run_snapshot_inspect(const snapshot_file_args& args) {
   out.add({"entries", std::to_string(counts.entries)});
   out.add({"locks", std::to_string(counts.locks)});
   out.add({"singletons", std::to_string(counts.names)});
+  out.add({"saved state", show_state_usage(counts)});
   out.add({"sessions", std::to_string(counts.sessions)});
   out.add({"size", std::to_string(header.image_bytes) + " bytes of data"});
   out.add({"checksum", "ok, SHA-256 " + to_hex(header.image_sha256)});

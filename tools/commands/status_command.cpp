@@ -11,6 +11,7 @@
 #include "libpaxtor/registry/level.hpp"
 #include "net/transport/tls.hpp"
 #include "tools/cli/exit_status.hpp"
+#include "tools/cli/owners.hpp"
 #include "tools/cli/query.hpp"
 #include "tools/cli/text.hpp"
 #include "tools/commands/commands.hpp"
@@ -107,8 +108,14 @@ int run_status(const query_args& args, std::chrono::milliseconds patience) {
     warnings.push_back("singletons in quarantine: " + std::to_string(counts.quarantined)
                        + "; paxtor names lists them");
   if (counts.waiting_for_host > 0)
-    warnings.push_back("always-on singletons that run nowhere: "
+    warnings.push_back("singletons that should run, but run nowhere: "
                        + std::to_string(counts.waiting_for_host) + "; paxtor names lists them");
+  if (counts.state_bytes > counts.state_quota / 5 * 4)
+    warnings.push_back("the saved state is near or at its quota: " + show_state_usage(counts)
+                       + "; see paxtor state list --largest 10, and paxtor state quota");
+  if (is_overdue(counts.next_alarm))
+    warnings.push_back("an alarm is overdue by " + show_age(counts.next_alarm)
+                       + "; paxtor state list --overdue shows which");
   if (args.given.json) {
     print_json({{"cluster", cluster_name},
                 {"cluster_id", cluster_id},
@@ -143,6 +150,8 @@ int run_status(const query_args& args, std::chrono::milliseconds patience) {
                  + " owners, " + std::to_string(counts.waiters) + " waiting");
   row("names", std::to_string(counts.names) + " singletons");
   row("entries", std::to_string(counts.entries));
+  if (counts.level > 0)
+    row("state", show_state_usage(counts) + ", alarms: " + std::to_string(counts.alarms));
   row("log", "at index " + std::to_string(counts.last_index) + ", epoch "
                + std::to_string(counts.round) + "." + std::to_string(counts.leader));
   if (local.certificate_left) {

@@ -79,7 +79,15 @@ void print(std::ostream& out, view now, const view& before, std::size_t rows) {
       << look.bold("   singletons ") << now.counts.names << look.bold("   log ")
       << with_rate(now.counts.last_index, before.counts.last_index, seconds)
       << (now.counts.round != before.counts.round ? look.yellow("   a new leader, " + leader) : "")
-      << "\n\n";
+      << '\n';
+  if (now.counts.states > 0) {
+    const auto& alarm = now.counts.next_alarm;
+    out << look.bold("state ") << show_state_usage(now.counts) << look.bold("   alarms ")
+        << now.counts.alarms
+        << (is_overdue(alarm) ? look.yellow(", overdue by " + show_age(alarm)) : "") << '\n';
+    rows -= rows > 0 ? 1 : 0;
+  }
+  out << '\n';
   auto& nodes = now.members.members;
   std::stable_sort(nodes.begin(), nodes.end(), [](const node_report& x, const node_report& y) {
     return x.locks + x.waits + x.singletons > y.locks + y.waits + y.singletons;

@@ -119,6 +119,17 @@ void print_singleton(const singleton_report& name) {
               << ".\n";
 }
 
+void print_saved(const stored_state& state) {
+  std::cout << "The " << to_string(state.kind) << " has a saved state of " << show_size(state.bytes)
+            << ", version " << state.version
+            << (state.at ? ", saved " + show_age(state.at) + " ago" : "") << ".\n";
+  if (state.kind == state_kind::singleton)
+    std::cout << "  Type " << printable(state.type) << ", schema " << state.schema
+              << ", idempotency keys: " << state.receipts << ".\n";
+  if (state.alarm)
+    std::cout << "  Its alarm is set for " << show_alarm(state) << ".\n";
+}
+
 int run_why(const why_args& args, std::chrono::milliseconds patience) {
   const auto about = typed_key(args.key);
   const auto node = join_for_command(args.given, "why");
@@ -143,6 +154,11 @@ int run_why(const why_args& args, std::chrono::milliseconds patience) {
   print_waiting(answer);
   if (answer.singleton)
     print_singleton(*answer.singleton);
+  for (const auto& state : answer.saved) {
+    if (state.kind == state_kind::singleton && !answer.singleton)
+      std::cout << "As a singleton it is not running. The next message starts it.\n";
+    print_saved(state);
+  }
   flush_output();
   return exit_ok;
 }

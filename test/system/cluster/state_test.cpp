@@ -1,0 +1,272 @@
+// `paxtor lock --once` and `--state`, `paxtor state`, and erasing entries, with real processes.
+
+#include <csignal>
+#include <filesystem>
+#include <memory>
+#include <string>
+#include <vector>
+
+#include <doctest/doctest.h>
+
+#include "test/system/cluster/support.hpp"
+
+namespace state_test {
+
+using namespace paxtor::test;
+
+namespace {
+
+/// A cluster of one voter with a data directory.
+struct one_voter {
+  one_voter() { begin(); }
+
+  void begin() {
+    voter = mark.launch({PAXTOR_PROGRAM, "node", "a", voters, directory, {"--first-start"}});
+    (void)await_ready(*voter, "a", in_time);
+  }
+
+  [[nodiscard]] words variables() const {
+    return {"PAXTOR_VOTERS=" + voters, "TMPDIR=" + files.file("")};
+  }
+
+  [[nodiscard]] outcome run(const words& args) const { return mark.run(args, variables()); }
+
+  /// Returns what the command prints. It must succeed.
+  std::string must(const words& args) const {
+    const auto result = run(args);
+    REQUIRE_MESSAGE(result.status == 0, result.err);
+    return result.out;
+  }
+
+  /// `paxtor lock job FLAGS -- sh -c SCRIPT`.
+  [[nodiscard]] static words job(words flags, const std::string& script) {
+    flags.insert(flags.begin(), {"lock", "job"});
+    flags.insert(flags.end(), {"--", "sh", "-c", script});
+    return flags;
+  }
+
+  [[nodiscard]] outcome import(const std::string& text, words flags = {}) const {
+    flags.insert(flags.begin(), {"state", "import", files.write("import.jsonl", text), "--json"});
+    return run(flags);
+  }
+
+  /// The lines of an export, without its first and last line, versions and times.
+  [[nodiscard]] std::string exported(words flags = {}) const {
+    flags.insert(flags.begin(), {"state", "export"});
+    (void)files.write("export.jsonl", must(flags));
+    std::string result;
+    for (const auto& line : files.lines("export.jsonl"))
+      if (const auto at = line.rfind(R"(,"version":)"); at != std::string::npos)
+        result += line.substr(0, at) + line.substr(line.find("Z\"", at) + 2) + '\n';
+    return result;
+  }
+
+  const scratch files;
+  const marked mark;
+  const std::string directory = files.file("a");
+  const std::string voters = paxtor::tools::address_book{}.voters({"a"});
+  std::unique_ptr<process> voter;
+};
+
+void check_refused(const outcome& result, int status, const std::string& reason) {
+  CHECK_MESSAGE(result.status == status, result.err);
+  CHECK_MESSAGE(contains(result.err, reason), result.err);
+}
+
+/// In the form and order of an export. The spec is that of the type "bank", without arguments.
+constexpr const char* sample_states =
+  R"({"kind":"singleton","key":"alice","type":"bank","schema":2,"value":{"cents":500,"rate":1.0},)"
+  R"("alarm":"9999-01-31T03:12:11.042Z","tidy_at":"2999-01-01T00:00:00.000Z",)"
+  R"("parts":{"once:order-17":"0102"},"hex_parts":{"6f6e63653aff":"03"},)"
+  R"("spec":"95a462616e6bc400800000"})"
+  "\n"
+  R"({"kind":"singleton","key":["bob",7],"type":"bank","schema":1,)"
+  R"("value":[{"$bytes":"00ff"},{"$float":"nan"},{"$string":"e9"},18446744073709551615],)"
+  R"("alarm":"2001-01-01T00:00:00.000Z","stopped":true,"spec":"95a462616e6bc400800000"})"
+  "\n"
+  R"({"kind":"lock","key":"alice","value":"\u009b"})"
+  "\n"
+  // The value {"$bytes":"00"}, which must not come back as bytes.
+  R"({"kind":"lock","key":"raw","parts":{"value":"a166246279746573623030"}})"
+  "\n";
+
+} // namespace
+
+TEST_CASE("lock --once: of several hosts one runs the job, and only a success counts") {
+  one_voter cluster;
+  const auto log = "echo ran >> " + cluster.files.file("log");
+  CHECK(cluster.run(one_voter::job({"--once", "mon"}, "exit 3")).status == 3);
+  std::vector<std::unique_ptr<process>> hosts(3);
+  for (auto& host : hosts)
+    host = cluster.mark.start(one_voter::job({"--once", "mon"}, log), cluster.variables());
+  for (auto& host : hosts)
+    CHECK(host->wait(in_time) == 0);
+  CHECK(cluster.files.lines("log").size() == 1);
+  CHECK(cluster.must(one_voter::job({"--once", "tue"}, "echo ran")) == "ran\n");
+  const auto late = cluster.run(one_voter::job({"--once", "mon"}, "echo ran"));
+  CHECK(late.status == 0);
+  CHECK((late.out + late.err).empty());
+
+  CHECK(cluster.run(one_voter::job({"--once", "wed", "--at-most-once"}, "exit 3")).status == 3);
+  CHECK(cluster.must(one_voter::job({"--once", "wed"}, "echo ran")).empty());
+
+  // The oldest of 64 marks makes room, and the members of other programs stay.
+  auto marks = nlohmann::json::array();
+  for (int i = 0; i < 64; ++i)
+    marks.push_back(std::to_string(i));
+  const nlohmann::json line{
+    {"kind", "lock"}, {"key", "job"}, {"value", {{"marks", marks}, {"mine", 1}}}};
+  REQUIRE(cluster.import(line.dump(), {"--overwrite"}).status == 0);
+  cluster.must(one_voter::job({"--once", "64"}, "true"));
+  marks.erase(0);
+  marks.push_back("64");
+  CHECK(cluster.run({"state", "get", "job"}).json()
+        == nlohmann::json{{"marks", marks}, {"mine", 1}});
+
+  // The command does not run if its mark could not be saved.
+  cluster.must({"state", "quota", "0KiB"});
+  const auto full = cluster.run({"lock", "new", "--once", "mon", "--", "echo", "ran"});
+  check_refused(full, 1, "quota");
+  CHECK(full.out.empty());
+  check_refused(cluster.run(one_voter::job({"--once", ""}, "true")), 64, "the mark must be");
+  check_refused(cluster.run(one_voter::job({"--at-most-once"}, "true")), 64, "--once");
+}
+
+TEST_CASE("lock --state: the file is saved with the mark, and only after a success") {
+  one_voter cluster;
+  const auto run = [&](const std::string& script, words flags = {}) {
+    flags.emplace_back("--state");
+    return cluster.run(one_voter::job(flags, script));
+  };
+  CHECK(run(R"(test ! -s "$PAXTOR_STATE" && echo 17 >> "$PAXTOR_STATE")").status == 0);
+  CHECK(run(R"(echo 18 > "$PAXTOR_STATE"; exit 1)", {"--once", "mon"}).status == 1);
+  check_refused(run(R"(head -c 1024001 /dev/zero > "$PAXTOR_STATE")", {"--once", "mon"}), 1,
+                "larger than 1000 KiB");
+  check_refused(run(R"(rm "$PAXTOR_STATE"; mkfifo "$PAXTOR_STATE")"), 1, "regular file");
+  CHECK(cluster.must({"state", "get", "job"}) == "{\"file\":\"17\\n\"}\n");
+
+  CHECK(run(R"(printf '\377\0' > "$PAXTOR_STATE.new"; mv "$PAXTOR_STATE.new" "$PAXTOR_STATE")",
+            {"--once", "mon", "--strict"})
+          .status
+        == 0);
+  cluster.must(one_voter::job({"--once", "tue"}, "true"));
+  CHECK(run(R"(cat "$PAXTOR_STATE")").out == std::string{"\xff\0", 2});
+  const auto path = run(R"(printf %s "$PAXTOR_STATE"; rm "$PAXTOR_STATE")").out;
+  CHECK(path.starts_with(cluster.files.file("")));
+  CHECK_FALSE(std::filesystem::exists(std::filesystem::path{path}.parent_path()));
+  CHECK(cluster.must({"state", "get", "job"}) == "{\"marks\":[\"mon\",\"tue\"]}\n");
+
+  REQUIRE(cluster.import(R"({"kind":"lock","key":"job","value":5})", {"--overwrite"}).status == 0);
+  check_refused(run("true"), 1, "another program");
+}
+
+TEST_CASE("lock --once: a job that loses the cluster before its mark is saved ends with 76") {
+  one_voter cluster;
+  const auto cut = "kill -STOP " + std::to_string(cluster.voter->pid());
+  check_refused(cluster.run(one_voter::job({"--once", "mon"}, cut)), 76, "it may run again");
+  cluster.voter->signal(SIGCONT);
+}
+
+TEST_CASE("state: an export loses nothing, from a cluster, a backup, a directory or a restore") {
+  one_voter cluster;
+  CHECK(cluster.import(sample_states).json()["created"] == 4);
+  CHECK(cluster.exported() == sample_states);
+  CHECK(cluster.import(cluster.files.read("export.jsonl")).json()["unchanged"] == 4);
+  const auto backup = cluster.files.file("backup");
+  CHECK(cluster.run({"snapshot", "save", backup, "--json"}).json()["states"] == 4);
+  CHECK(cluster.exported({"--from", backup}) == sample_states);
+  CHECK(cluster.must({"state", "get", "alice", "--singleton", "--from", backup})
+        == "{\"cents\":500,\"rate\":1.0}\n");
+
+  check_refused(cluster.run({"state", "export", "--from", cluster.directory}), 69, "");
+  cluster.voter->kill_now();
+  CHECK(cluster.exported({"--from", cluster.directory}) == sample_states);
+
+  std::filesystem::remove_all(cluster.directory);
+  cluster.must({"snapshot", "restore", backup, "--data-dir", cluster.directory});
+  CHECK(cluster.exported({"--from", cluster.directory}) == sample_states);
+  cluster.begin();
+  CHECK(cluster.exported() == sample_states);
+}
+
+TEST_CASE("state import: nothing changes unless the whole file can be imported") {
+  one_voter cluster;
+  const std::string good = R"({"kind":"lock","key":"good","value":1})"
+                           "\n";
+  const std::string singleton = R"({"kind":"singleton","key":1,"type":"t","schema":1,"value":1,)";
+  const std::vector<std::pair<std::string, std::string>> mistakes{
+    {R"({"kind":"lock","key":1,"value")", "line 2: not valid JSON"},
+    {good, "is also in line 1"},
+    {R"({"kind":"lock","key":1,"valeu":1})", "unknown field"},
+    {R"({"kind":"lock","key":1})", "no value"},
+    {R"({"kind":"lock","key":1,"value":")" + std::string(1U << 20U, 'x') + "\"}", "1 MiB"},
+    {R"({"kind":"singleton","key":1,"value":1})", "needs its type"},
+    {singleton + R"("alarm":"2026-02-30T00:00:00Z"})", "must be a time"},
+    {singleton + R"("alarm":"2026-02-28T00:00:00Z"})", "needs the spec"},
+    {R"({"begin":"paxtor-state","format":1})", "truncated"}};
+  for (const auto& [line, reason] : mistakes)
+    check_refused(cluster.import(good + line), 64, reason);
+
+  REQUIRE(cluster.import(R"({"kind":"lock","key":"job","value":{}})").status == 0);
+  const auto other = good + R"({"kind":"lock","key":"job","value":2})";
+  check_refused(cluster.import(other), 1, R"(another state for: lock "job")");
+  const auto holder =
+    cluster.mark.start(one_voter::job({}, "echo held; exec sleep 600"), cluster.variables());
+  REQUIRE(holder->read_line(in_time) == "held");
+  check_refused(cluster.import(other, {"--overwrite"}), 77, R"(lock "job")");
+  check_refused(cluster.run({"state", "erase", "job"}), 77, "held");
+  holder->signal(SIGTERM);
+  REQUIRE(holder->wait(in_time));
+  CHECK(cluster.import(other, {"--overwrite", "--dry-run"}).json()["replaced"] == 1);
+  cluster.must({"state", "quota", "1KiB"});
+  check_refused(cluster.import(good + R"({"kind":"lock","key":2,"value":2})"), 1, "the quota is");
+  CHECK(cluster.exported() == "{\"kind\":\"lock\",\"key\":\"job\",\"value\":{}}\n");
+
+  CHECK(cluster.import(other, {"--skip-existing"}).json()["skipped"] == 1);
+  CHECK(cluster.import(other, {"--overwrite"}).json()["replaced"] == 1);
+  CHECK(cluster.must({"state", "get", "job"}) == "2\n");
+}
+
+TEST_CASE("state: operators find sizes and overdue alarms, and erase state") {
+  one_voter cluster;
+  std::string text = sample_states;
+  text += R"({"kind":"singleton","key":"late","type":"bank","schema":1,"value":1,)"
+          R"("alarm":"2001-01-01T00:00:00Z","spec":"95a462616e6bc400800000"})";
+  for (int i = 0; i < 1100; ++i)
+    text += "\n{\"kind\":\"lock\",\"key\":[\"cart\"," + std::to_string(i) + "],\"value\":1}";
+  REQUIRE(cluster.import(text).json()["created"] == 1105);
+  CHECK(cluster.run({"state", "list", "--overdue", "--json"}).json()["key"] == "late");
+  CHECK(cluster.run({"state", "list", "--largest", "1", "--json"}).json()["receipts"] == 2);
+  CHECK(contains(cluster.must({"why", "late"}), "overdue by"));
+  CHECK(contains(cluster.must({"why", "alice"}), "9999-0"));
+  cluster.must({"state", "quota", "500KiB"});
+  const auto status = cluster.must({"status"});
+  CHECK(contains(status, "an alarm is overdue"));
+  CHECK(contains(status, "near or at its quota: 1105 keys"));
+
+  check_refused(cluster.run({"state", "erase", "alice"}), 64, "--singleton or --lock");
+  check_refused(cluster.run({"state", "erase", "alice", "--lock", "--if-version", "1"}), 1,
+                "version");
+  check_refused(cluster.run({"state", "erase", "--prefix", ""}), 64, "not empty");
+  CHECK(cluster.run({"state", "erase", "--prefix", "cart", "--json"}).json()["erased"] == 1100);
+  cluster.must({"state", "erase", "late"});
+  check_refused(cluster.run({"state", "get", "late"}), 1, "no saved state");
+  CHECK(cluster.exported() == sample_states);
+}
+
+TEST_CASE("erase: one entry if it is unchanged, or many; buckets shows the rest") {
+  one_voter cluster;
+  for (const auto* key : {"a/1", "a/2", "b", "c"})
+    cluster.must({"put", "tickets", key, "open"});
+  check_refused(cluster.run({"erase", "tickets", "b", "--if-value", "shut"}), 1, "not erased");
+  check_refused(cluster.run({"erase", "tickets"}), 64, "--all");
+  cluster.must({"erase", "tickets", "b", "--if-value", "open"});
+  check_refused(cluster.run({"erase", "tickets", "b"}), 1, "no entry");
+  CHECK(cluster.run({"erase", "tickets", "--prefix", "a/", "--json"}).json()["erased"] == 2);
+  CHECK(cluster.must({"buckets", "--json"})
+        == "{\"bytes\":9,\"entries\":1,\"name\":\"tickets\"}\n");
+  cluster.must({"erase", "tickets", "--all"});
+  CHECK(cluster.must({"buckets"}).empty());
+}
+
+} // namespace state_test

@@ -1,0 +1,437 @@
+/// `paxtor state`: shows, erases, exports and imports the saved state of singletons and locks.
+
+#include <algorithm>
+#include <cerrno>
+#include <chrono>
+#include <cstring>
+#include <filesystem>
+#include <fstream>
+#include <iostream>
+#include <optional>
+#include <string>
+#include <thread>
+#include <vector>
+
+#include <CLI/CLI.hpp>
+
+#include <paxtor/admin.hpp>
+
+#include "libpaxtor/base/json.hpp"
+#include "libpaxtor/registry/cell.hpp"
+#include "tools/cli/batch.hpp"
+#include "tools/cli/exit_status.hpp"
+#include "tools/cli/owners.hpp"
+#include "tools/cli/query.hpp"
+#include "tools/cli/text.hpp"
+#include "tools/commands/commands.hpp"
+#include "tools/state/state_file.hpp"
+#include "tools/state/state_import.hpp"
+#include "tools/state/state_source.hpp"
+
+namespace paxtor::tools {
+
+namespace {
+
+struct state_args : query_args {
+  std::optional<std::string> key;
+  std::optional<std::string> prefix;
+  bool only_locks = false;
+  bool only_singletons = false;
+  std::optional<std::string> from;
+  // list
+  bool overdue = false;
+  std::size_t largest = 0;
+  // erase
+  std::optional<std::uint64_t> if_version;
+  // import
+  std::string file;
+  bool overwrite = false;
+  bool skip_existing = false;
+  bool dry_run = false;
+  // quota
+  std::optional<std::string> size;
+};
+
+std::vector<state_kind> chosen_kinds(const state_args& args) {
+  if (args.only_locks || args.only_singletons)
+    return {args.only_locks ? state_kind::lock : state_kind::singleton};
+  return {state_kind::singleton, state_kind::lock};
+}
+
+state_source open_source(const state_args& args, std::chrono::milliseconds patience) {
+  if (args.prefix && !is_utf8(*args.prefix))
+    throw failure{"the prefix is not UTF-8", exit_usage};
+  if (!args.from)
+    return {args.given, patience};
+  progress_reporter progress;
+  return {*args.from, progress};
+}
+
+/// THROWS: a `failure` unless exactly one of the chosen kinds has a state under this key.
+stored_state only_state(state_source& source, const state_args& args, const key& name) {
+  std::vector<stored_state> found;
+  for (const auto kind : chosen_kinds(args))
+    if (auto state = source.get(kind, name))
+      found.push_back(std::move(*state));
+  if (found.empty())
+    throw failure{name.text() + " has no saved state", exit_failure};
+  if (found.size() > 1)
+    throw failure{"both the singleton and the lock " + name.text()
+                    + " have a saved state: add --singleton or --lock",
+                  exit_usage};
+  return std::move(found.front());
+}
+
+// -- get and list ---------------------------------------------------------------------------------
+
+int run_state_get(const state_args& args, std::chrono::milliseconds patience) {
+  const auto name = typed_key(*args.key);
+  auto source = open_source(args, patience);
+  const auto state = only_state(source, args, name);
+  const nlohmann::json shown = state;
+  if (state.parts.contains(std::string{registry::value_part}) && !shown.contains("value"))
+    return complain("the value is not valid CBOR; 'paxtor state export' shows its bytes",
+                    exit_failure);
+  print_json(args.given.json ? shown : shown.value("value", nlohmann::json{}));
+  return exit_ok;
+}
+
+void print_states(const std::vector<stored_state>& states, bool as_json) {
+  table out{{"KIND", "KEY", "TYPE", ">SIZE", "SAVED", "ALARM"}};
+  for (const auto& state : states) {
+    if (as_json)
+      std::cout << json_line(state) << '\n';
+    else
+      out.add({to_string(state.kind), state.key, show(state.type), show_size(state.bytes),
+               state.at ? show_time(*state.at) : "-", state.alarm ? show_alarm(state) : "-"});
+  }
+  if (!out.empty())
+    out.print(std::cout);
+  flush_output();
+}
+
+int run_state_list(const state_args& args, std::chrono::milliseconds patience) {
+  auto source = open_source(args, patience);
+  // Rows go out a page at a time, so a million states need little memory.
+  std::vector<stored_state> rows;
+  bool found = false;
+  const auto take = [&](const std::vector<stored_state>& page) {
+    for (const auto& state : page)
+      if (!args.overdue || (!state.stopped && is_overdue(state.alarm)))
+        rows.push_back(state);
+    found = found || !rows.empty();
+    if (args.largest > 0) {
+      std::ranges::stable_sort(rows, std::greater{}, &stored_state::bytes);
+      rows.resize(std::min(rows.size(), args.largest));
+    } else if (rows.size() >= registry::max_listed) {
+      print_states(std::exchange(rows, {}), args.given.json);
+    }
+    return std::cout.good();
+  };
+  for (const auto kind : chosen_kinds(args))
+    source.for_each_page(kind, args.prefix.value_or(""), false, take);
+  print_states(rows, args.given.json);
+  if (!found && !args.given.json)
+    mention("no saved state found");
+  return exit_ok;
+}
+
+// -- erase ----------------------------------------------------------------------------------------
+
+/// Stops the singleton, and waits until its instance has ended: that erases the state.
+void stop_and_erase(client& node, const key& name, std::chrono::milliseconds patience) {
+  const auto deadline = std::chrono::steady_clock::now() + patience;
+  const auto ordered = ask_cluster<control_report>(node, patience, [&](auto* self) {
+    return admin{node.api()}.erase_singleton(self, name, {.deadline = patience});
+  });
+  progress_reporter progress;
+  progress.step("waiting for the instance to end");
+  for (auto current = ordered.singleton;
+       current && current->session != 0 && current->token == ordered.singleton->token;) {
+    if (std::chrono::steady_clock::now() >= deadline)
+      throw failure{"the singleton " + name.text()
+                      + " has not ended yet; its state is erased when it does: see paxtor why",
+                    exit_timed_out};
+    std::this_thread::sleep_for(std::chrono::milliseconds{20});
+    current = ask_cluster<lock_report>(node, patience, [&](auto* self) {
+                return node.api().why(self, name, {.deadline = patience});
+              }).singleton;
+  }
+}
+
+int erase_one_state(const state_args& args, std::chrono::milliseconds patience) {
+  const auto name = typed_key(*args.key);
+  state_source source{args.given, patience};
+  auto& node = source.node();
+  const auto state = only_state(source, args, name);
+  if (state.kind == state_kind::singleton && !args.if_version)
+    stop_and_erase(node, name, patience);
+  else
+    (void)ask_cluster<save_report>(node, patience, [&](auto* self) {
+      return admin{node.api()}.erase_state(self, state.kind, name,
+                                           {.if_version = args.if_version, .deadline = patience});
+    });
+  if (args.given.json)
+    print_json({{"erased", 1}, {"kept", 0}});
+  else
+    std::cout << "Erased the state of the " << to_string(state.kind) << ' '
+              << printable(name.text()) << ".\n";
+  return exit_ok;
+}
+
+int erase_states_by_prefix(const state_args& args, std::chrono::milliseconds patience) {
+  auto source = open_source(args, patience);
+  const auto erase = [&](caf::scoped_actor& self, const stored_state& state) {
+    return admin{source.node().api()}.erase_state(
+      self, state.kind, nlohmann::json::parse(state.key),
+      {.if_version = state.version, .deadline = patience});
+  };
+  std::uint64_t erased = 0;
+  std::uint64_t kept = 0;
+  progress_reporter progress;
+  progress.step("erasing");
+  const auto take = [&](const std::vector<stored_state>& page) {
+    for (const auto& answer : ask_all<save_report>(source.node(), page, erase)) {
+      if (answer)
+        ++erased;
+      else if (const auto code = code_of(answer.error());
+               code == errc::busy || code == errc::conflict)
+        ++kept;
+      else
+        throw failure{describe(answer.error()) + ". Some states may have been erased",
+                      status_of(answer.error())};
+    }
+    return true;
+  };
+  for (const auto kind : chosen_kinds(args))
+    source.for_each_page(kind, *args.prefix, false, take);
+  if (args.given.json)
+    print_json({{"erased", erased}, {"kept", kept}});
+  else
+    std::cout << "States erased: " << erased << ".\n";
+  flush_output();
+  if (kept > 0)
+    return complain("states that are in use, and were kept: " + std::to_string(kept)
+                      + "; erase each by its key",
+                    exit_busy);
+  return exit_ok;
+}
+
+int run_state_erase(const state_args& args, std::chrono::milliseconds patience) {
+  if (args.key)
+    return erase_one_state(args, patience);
+  if (args.prefix.value_or("").empty())
+    return complain("give a KEY, or a --prefix that is not empty", exit_usage);
+  return erase_states_by_prefix(args, patience);
+}
+
+// -- export and import ----------------------------------------------------------------------------
+
+int run_state_export(const state_args& args, std::chrono::milliseconds patience) {
+  auto source = open_source(args, patience);
+  // With a prefix or one kind, the share of the work is unknown.
+  const bool is_whole = !args.prefix && chosen_kinds(args).size() > 1;
+  const auto total = is_whole ? source.counts().state_bytes : 0;
+  std::uint64_t done = 0;
+  progress_reporter progress;
+  std::cout << first_export_line() << '\n';
+  const auto take = [&](const std::vector<stored_state>& page) {
+    for (const auto& state : page) {
+      std::cout << export_line(state) << '\n';
+      done += state.bytes;
+    }
+    progress.step("exporting", std::min(done, total), total);
+    return flush_output().empty();
+  };
+  for (const auto kind : chosen_kinds(args))
+    source.for_each_page(kind, args.prefix.value_or(""), true, take);
+  std::cout << last_export_line() << '\n';
+  flush_output();
+  return exit_ok;
+}
+
+std::vector<stored_state> read_import_file(const std::string& file, progress_reporter& progress) {
+  const auto report = [&progress](std::uint64_t total) {
+    return
+      [&progress, total](std::uint64_t done) { progress.step("checking the file", done, total); };
+  };
+  if (file == "-")
+    return read_export(std::cin, "stdin", report(0));
+  std::ifstream input{file, std::ios::binary};
+  if (!input)
+    throw failure{"cannot read " + file + ": " + std::strerror(errno), exit_unavailable};
+  std::error_code no_size;
+  const auto size = std::filesystem::file_size(file, no_size);
+  return read_export(input, file, report(no_size ? 0 : size));
+}
+
+int run_state_import(const state_args& args, std::chrono::milliseconds patience) {
+  progress_reporter progress;
+  auto states = read_import_file(args.file, progress);
+  progress.step("joining the cluster");
+  state_source target{args.given, patience};
+  auto choice = args.overwrite ? on_difference::overwrite : on_difference::refuse;
+  if (args.skip_existing)
+    choice = on_difference::skip;
+  const auto plan = plan_import(target, std::move(states), choice, patience, progress);
+  if (!args.dry_run)
+    carry_out_import(target.node(), plan, patience, progress);
+  const auto created = plan.steps.size() - plan.replaced;
+  if (args.given.json)
+    print_json({{"created", created},
+                {"replaced", plan.replaced},
+                {"unchanged", plan.unchanged},
+                {"skipped", plan.skipped},
+                {"dry_run", args.dry_run}});
+  else
+    std::cout << (args.dry_run ? "Would import: " : "Imported: ") << created << " created, "
+              << plan.replaced << " replaced, " << plan.unchanged << " unchanged, " << plan.skipped
+              << " skipped.\n";
+  return exit_ok;
+}
+
+// -- quota ----------------------------------------------------------------------------------------
+
+int run_state_quota(const state_args& args, std::chrono::milliseconds patience) {
+  std::optional<std::uint64_t> wanted;
+  if (args.size) {
+    const auto bytes = parse_bytes(*args.size);
+    if (!bytes)
+      return complain(bytes.why(), exit_usage);
+    wanted = *bytes;
+  }
+  state_source source{args.given, patience};
+  const auto set_quota = [&](caf::event_based_actor* self) {
+    return admin{source.node().api()}.set_state_quota(self, *wanted, {.deadline = patience});
+  };
+  const auto counts =
+    wanted ? ask_cluster<cluster_counts>(source.node(), patience, set_quota) : source.counts();
+  if (args.given.json)
+    print_json({{"states", counts.states},
+                {"state_bytes", counts.state_bytes},
+                {"state_quota", counts.state_quota}});
+  else
+    std::cout << "Saved state: " << show_state_usage(counts) << ".\n";
+  flush_output();
+  if (counts.state_bytes > counts.state_quota)
+    mention("the saved state is above the quota: no state can grow until enough is erased");
+  return exit_ok;
+}
+
+// -- the command line -----------------------------------------------------------------------------
+
+void add_kind_flags(CLI::App& sub, state_args& args) {
+  auto* singletons = sub.add_flag("--singleton", args.only_singletons, "only singletons' state");
+  sub.add_flag("--lock", args.only_locks, "only locks' state")->excludes(singletons);
+}
+
+void add_source_flags(CLI::App& sub, state_args& args) {
+  add_kind_flags(sub, args);
+  sub
+    .add_option("--from", args.from,
+                "read a snapshot file or a stopped voter's data directory, and not the cluster")
+    ->type_name("PATH");
+  add_query_flags(sub, args);
+}
+
+constexpr const char* state_prefix_help =
+  "only keys with this prefix: cart matches cart/7 and [\"cart\",7]";
+
+void add_state_readers(CLI::App& group, command_line& line) {
+  {
+    const auto [sub, args] = add_query(
+      group, line, "get", "Print the saved value of a key; status 1 if it has none", run_state_get);
+    sub->add_option("KEY", args->key, typed_help)->required();
+    add_source_flags(*sub, *args);
+    sub->footer("It does not start the singleton. --json adds the version, size and alarm.\n\n"
+                "Example:\n  paxtor state get alice");
+  }
+  {
+    const auto [sub, args] = add_query(
+      group, line, "list", "List the saved states, with their sizes and alarms", run_state_list);
+    sub->add_option("PREFIX", args->prefix, state_prefix_help);
+    sub->add_flag("--overdue", args->overdue, "only singletons whose alarm is overdue");
+    sub->add_option("--largest", args->largest, "only the N largest states")
+      ->type_name("N")
+      ->check(CLI::Range(1, 10'000));
+    add_source_flags(*sub, *args);
+    sub->footer("Example:\n  paxtor state list --largest 10");
+  }
+  {
+    const auto [sub, args] = add_query(
+      group, line, "export", "Write the saved states to stdout, as JSON lines", run_state_export);
+    sub->add_option("PREFIX", args->prefix, state_prefix_help);
+    add_source_flags(*sub, *args);
+    sub->remove_option(sub->get_option("--json"));
+    sub->footer(
+      R"(From a running cluster, each state is whole, but the states are of different moments. With
+--from, all are of one moment.
+
+Example:
+  paxtor state export --from nightly.snap > states.jsonl)");
+  }
+}
+
+void add_state_writers(CLI::App& group, command_line& line) {
+  {
+    const auto [sub, args] = add_query(
+      group, line, "import", "Save the states of a file that 'export' wrote", run_state_import);
+    sub->add_option("FILE", args->file, "JSON lines; - reads stdin")->required();
+    auto* overwrite =
+      sub->add_flag("--overwrite", args->overwrite, "replace states that differ from the file's");
+    sub->add_flag("--skip-existing", args->skip_existing, "keep states that differ from the file's")
+      ->excludes(overwrite);
+    sub->add_flag("--dry-run", args->dry_run, "check everything, and change nothing");
+    add_query_flags(*sub, *args);
+    sub->footer(
+      R"(It first checks the whole file, and changes nothing if a line is wrong, a key has another
+state or an owner, or the quota has no room. An import that was interrupted can be run again.
+
+Example:
+  paxtor state export alice --from nightly.snap | paxtor state import - --overwrite)");
+  }
+  {
+    const auto [sub, args] = add_query(
+      group, line, "erase", "Erase the saved state of a key, with its alarm", run_state_erase);
+    args->timeout = "60s";
+    auto* one_key = sub->add_option("KEY", args->key, typed_help);
+    sub->add_option("--prefix", args->prefix, "erase all keys with this prefix that have no owner")
+      ->type_name("TEXT")
+      ->excludes(one_key);
+    sub->add_option("--if-version", args->if_version, "only if it has this version, and no owner")
+      ->type_name("N")
+      ->check(CLI::Range(std::uint64_t{1}, std::uint64_t{1} << 62U))
+      ->needs(one_key);
+    add_kind_flags(*sub, *args);
+    add_query_flags(*sub, *args);
+    sub->footer(
+      R"(A singleton that runs is stopped first, and its next message starts it with an empty state.
+The state of a lock that is held is not erased (status 77).
+
+Example:
+  paxtor state erase alice)");
+  }
+  {
+    const auto [sub, args] = add_query(
+      group, line, "quota", "Show or set how much state the cluster may keep", run_state_quota);
+    sub->add_option("SIZE", args->size, "the new quota, such as 512MiB; at most 1GiB");
+    add_query_flags(*sub, *args);
+    sub->footer(R"(Every voter keeps all state in memory, and needs several times the quota.
+
+Example:
+  paxtor state quota 512MiB)");
+  }
+}
+
+} // namespace
+
+void add_state_command(CLI::App& app, command_line& line) {
+  auto* group =
+    app.add_subcommand("state", "Show, erase, export or import the state of singletons and locks");
+  group->require_subcommand(1);
+  group->footer("Example:\n  paxtor state list");
+  add_state_readers(*group, line);
+  add_state_writers(*group, line);
+}
+
+} // namespace paxtor::tools

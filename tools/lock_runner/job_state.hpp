@@ -1,0 +1,80 @@
+#pragma once
+
+/// \file
+/// `paxtor lock --once` and `--state`: what one run of a command leaves for the next. It is the
+/// saved state of the lock, an object with the members "marks" (an array of strings, the oldest
+/// first) and "file" (a string, or bytes). Other members are kept.
+
+#include <cstddef>
+#include <optional>
+#include <string>
+#include <vector>
+
+#include <nlohmann/json.hpp>
+
+#include "tools/cli/client.hpp"
+#include "tools/cli/signals.hpp"
+#include "tools/lock_runner/supervision.hpp"
+
+namespace paxtor::tools {
+
+inline constexpr std::size_t max_marks = 64;
+inline constexpr std::size_t max_mark_bytes = 256;
+/// Leaves room in the state for all marks.
+inline constexpr std::size_t max_state_file_bytes = std::size_t{1000} << 10;
+
+struct job_options {
+  std::optional<std::string> mark;
+  bool at_most_once = false;
+  bool with_file = false;
+
+  [[nodiscard]] bool uses_state() const { return mark || with_file; }
+  /// What is wrong with the options, as one line; empty: nothing.
+  [[nodiscard]] std::string problem() const;
+  /// PAXTOR_STATE=..., as long as it will be when the command runs.
+  [[nodiscard]] static std::string sample_variable();
+};
+
+/// Loads the state before the command runs, and saves it afterwards. While it waits for the
+/// cluster, a signal ends the process. The state file is removed with this object.
+class job_state {
+public:
+  /// The state belongs to `name`, which is one of the keys of `held`.
+  job_state(job_options options, client& node, signals& incoming, grant held, key name);
+  ~job_state();
+  job_state(const job_state&) = delete;
+  job_state& operator=(const job_state&) = delete;
+
+  /// Returns a verdict if the command must not run. Otherwise it puts the file's path in the
+  /// place of `sample_variable()`.
+  [[nodiscard]] std::optional<verdict> begin(std::vector<std::string>& variables);
+
+  /// Saves the mark and the file together, if `outcome` is a success. Returns the final verdict.
+  [[nodiscard]] verdict finish(verdict outcome);
+
+private:
+  /// These throw a `failure`.
+  template <class Answer, class Ask>
+  Answer request(const char* step, Ask ask);
+  void load();
+  void check_room(const nlohmann::json& next);
+  void save(const nlohmann::json& next);
+  void write_file();
+  void read_file(nlohmann::json& next) const;
+
+  [[nodiscard]] bool has_mark() const;
+  [[nodiscard]] nlohmann::json with_mark() const;
+  [[nodiscard]] std::string file() const;
+  void remove_file() const;
+
+  job_options options_;
+  client& node_;
+  signals& incoming_;
+  grant held_;
+  key name_;
+  /// As the cluster has it. An empty object stands for no state.
+  nlohmann::json saved_ = nlohmann::json::object();
+  std::string directory_;
+};
+
+} // namespace paxtor::tools

@@ -1,0 +1,264 @@
+#include "tools/state/state_file.hpp"
+
+#include <algorithm>
+#include <chrono>
+#include <istream>
+#include <map>
+#include <optional>
+#include <string_view>
+#include <utility>
+
+#include <nlohmann/json.hpp>
+
+#include "actors/api/state_calls.hpp"
+#include "libpaxtor/base/cbor.hpp"
+#include "libpaxtor/base/digest.hpp"
+#include "libpaxtor/base/exact_json.hpp"
+#include "libpaxtor/base/json.hpp"
+#include "libpaxtor/base/term.hpp"
+#include "libpaxtor/registry/cell.hpp"
+#include "tools/cli/exit_status.hpp"
+#include "tools/cli/owners.hpp"
+#include "tools/cli/query.hpp"
+#include "tools/cli/text.hpp"
+
+namespace paxtor::tools {
+
+namespace {
+
+using nlohmann::json;
+
+constexpr const char* export_format = "paxtor-state";
+constexpr int export_version = 1;
+/// One byte of CBOR takes up to 14 as text: an empty byte string, with its comma.
+constexpr std::size_t max_import_line_bytes = std::size_t{16} << 20;
+
+/// Returns the value as plain JSON, if that gives the same bytes back.
+std::optional<json> exact_plain_value(const std::string& bytes) {
+  const auto value = decode_cbor(bytes);
+  if (!value)
+    return std::nullopt;
+  auto plain = to_plain_json(*value);
+  const auto again = encode_cbor(from_plain_json(plain));
+  if (!again || *again != bytes)
+    return std::nullopt;
+  return std::optional<json>{std::in_place, std::move(plain)};
+}
+
+[[noreturn]] void refuse_line(const std::string& why) {
+  throw failure{why, exit_usage};
+}
+
+const std::string& string_field(const std::string& name, const json& field) {
+  if (!field.is_string())
+    refuse_line('"' + name + "\" must be a string");
+  return field.get_ref<const std::string&>();
+}
+
+std::string hex_field(const std::string& name, const json& field) {
+  auto bytes = from_hex(string_field(name, field));
+  if (!bytes)
+    refuse_line('"' + name + "\" must be lower-case hexadecimal digits, two for each byte");
+  return std::move(*bytes);
+}
+
+/// Reads what `to_string(wall_time)` writes, also without the milliseconds.
+std::optional<wall_time> time_field(const std::string& name, const json& field) {
+  if (field.is_null())
+    return std::nullopt;
+  auto text = string_field(name, field);
+  if (text.size() == 20)
+    text.insert(19, ".000");
+  constexpr std::string_view pattern = "0000-00-00T00:00:00.000Z";
+  const auto fits = [](char found, char wanted) {
+    return wanted == '0' ? found >= '0' && found <= '9' : found == wanted;
+  };
+  if (std::ranges::equal(text, pattern, fits)) {
+    namespace chrono = std::chrono;
+    const auto number = [&text](std::size_t at, std::size_t digits) {
+      return std::stoi(text.substr(at, digits));
+    };
+    const auto time = chrono::sys_days{chrono::year{number(0, 4)} / number(5, 2) / number(8, 2)}
+                      + chrono::hours{number(11, 2)} + chrono::minutes{number(14, 2)}
+                      + chrono::seconds{number(17, 2)} + chrono::milliseconds{number(20, 3)};
+    if (to_string(time) == text) // not so for February 30
+      return time;
+  }
+  refuse_line('"' + name + "\" must be a time in UTC, such as 2026-01-31T03:12:11Z");
+}
+
+void add_part(stored_state& state, const std::string& name, std::string bytes) {
+  if (bytes.empty())
+    refuse_line("the part '" + name + "' is empty");
+  if (!state.parts.emplace(name, std::move(bytes)).second)
+    refuse_line("the part '" + name + "' is given twice");
+}
+
+void read_parts(stored_state& state, const std::string& name, const json& field) {
+  if (!field.is_object())
+    refuse_line('"' + name + "\" must be an object");
+  for (auto part = field.begin(); part != field.end(); ++part)
+    add_part(state, name == "parts" ? part.key() : hex_field(name, part.key()),
+             hex_field(part.key(), *part));
+}
+
+void read_field(stored_state& state, const std::string& name, const json& field) {
+  if (name == "kind") {
+    if (field != "singleton" && field != "lock")
+      refuse_line(R"("kind" must be "singleton" or "lock")");
+    state.kind = field == "lock" ? state_kind::lock : state_kind::singleton;
+  } else if (name == "key") {
+    const auto canonical = term::from_json(field);
+    if (!canonical)
+      refuse_line(canonical.why());
+    state.key = canonical->text();
+  } else if (name == "value") {
+    const auto bytes = encode_cbor(from_plain_json(field));
+    if (!bytes)
+      refuse_line(bytes.why());
+    add_part(state, std::string{registry::value_part}, *bytes);
+  } else if (name == "schema") {
+    if (!field.is_number_unsigned())
+      refuse_line("\"schema\" must be a whole number");
+    state.schema = field.get<std::uint64_t>();
+  } else if (name == "stopped") {
+    if (!field.is_boolean())
+      refuse_line("\"stopped\" must be true or false");
+    state.stopped = field.get<bool>();
+  } else if (name == "type") {
+    state.type = string_field(name, field);
+  } else if (name == "alarm") {
+    state.alarm = time_field(name, field);
+  } else if (name == "tidy_at") {
+    state.tidy_at = time_field(name, field);
+  } else if (name == "spec") {
+    state.spec = hex_field(name, field);
+  } else if (name == "parts" || name == "hex_parts") {
+    read_parts(state, name, field);
+  } else if (name != "version" && name != "at") { // These two are for people.
+    refuse_line("unknown field \"" + name + '"');
+  }
+}
+
+stored_state state_of_line(const json& line) {
+  if (!line.contains("kind") || !line.contains("key"))
+    refuse_line(R"(a state needs "kind" and "key")");
+  stored_state state;
+  for (auto field = line.begin(); field != line.end(); ++field)
+    read_field(state, field.key(), *field);
+  if (!state.alarm && !state.tidy_at)
+    state.spec.clear(); // The cluster keeps it only for these two.
+  if (const auto command = actors::import_command(state); !command)
+    refuse_line(command.why());
+  return state;
+}
+
+json parse_export_line(std::string_view text) {
+  // The exact parser refuses what would be rounded or dropped, but it reads 1.0 as 1.
+  if (const auto checked = parse_exact_json(text, max_state_depth + 2); !checked)
+    refuse_line(checked.why());
+  auto line = json::parse(text);
+  if (!line.is_object())
+    refuse_line("each line must be one JSON object");
+  return line;
+}
+
+} // namespace
+
+std::string first_export_line() {
+  return json_line(
+    {{"begin", export_format}, {"format", export_version}, {"at", to_string(now())}});
+}
+
+std::string last_export_line() {
+  return json_line({{"end", export_format}});
+}
+
+std::string export_line(const stored_state& state) {
+  // By hand, so that the fields that people read come first.
+  std::string line = R"({"kind":")" + to_string(state.kind) + '"';
+  const auto add = [&line](const char* name, const json& value) {
+    line += std::string{",\""} + name + "\":" + json_line(value);
+  };
+  add("key", json::parse(state.key));
+  if (state.kind == state_kind::singleton) {
+    add("type", state.type);
+    add("schema", state.schema);
+  }
+  json parts;
+  json hex_parts;
+  for (const auto& [name, bytes] : state.parts) {
+    if (const auto value = name == registry::value_part ? exact_plain_value(bytes) : std::nullopt)
+      add("value", *value);
+    else if (is_utf8(name))
+      parts[name] = to_hex(bytes);
+    else
+      hex_parts[to_hex(name)] = to_hex(bytes);
+  }
+  if (state.alarm)
+    add("alarm", to_string(*state.alarm));
+  if (state.stopped)
+    add("stopped", true);
+  if (state.tidy_at)
+    add("tidy_at", to_string(*state.tidy_at));
+  add("version", state.version);
+  if (state.at)
+    add("at", to_string(*state.at));
+  if (!parts.is_null())
+    add("parts", parts);
+  if (!hex_parts.is_null())
+    add("hex_parts", hex_parts);
+  if (!state.spec.empty())
+    add("spec", to_hex(state.spec));
+  return line + '}';
+}
+
+std::vector<stored_state> read_export(std::istream& input, const std::string& name,
+                                      const std::function<void(std::uint64_t)>& on_progress) {
+  std::vector<stored_state> states;
+  std::map<std::pair<state_kind, std::string>, std::size_t> line_of_key;
+  std::string buffer(max_import_line_bytes + 1, '\0');
+  std::size_t number = 1;
+  std::uint64_t bytes = 0;
+  bool lacks_end = false;
+  const auto read_line = [&](const json& line) {
+    if (text_in(line, "begin") == export_format) {
+      if (lacks_end)
+        refuse_line("the export before this line is truncated");
+      if (line.value("format", json{}) != export_version)
+        refuse_line("a newer version of paxtor wrote this export: use that version");
+      lacks_end = true;
+    } else if (text_in(line, "end") == export_format) {
+      lacks_end = false;
+    } else {
+      const auto& state = states.emplace_back(state_of_line(line));
+      const auto [earlier, is_new] = line_of_key.emplace(std::pair{state.kind, state.key}, number);
+      if (!is_new)
+        refuse_line("the key " + state.key + " is also in line " + std::to_string(earlier->second));
+    }
+  };
+  try {
+    for (; input.getline(buffer.data(), static_cast<std::streamsize>(buffer.size())); ++number) {
+      const auto length = static_cast<std::size_t>(input.gcount());
+      const auto text = trimmed({buffer.data(), input.eof() ? length : length - 1});
+      if (!text.empty())
+        read_line(parse_export_line(text));
+      on_progress(bytes += length);
+    }
+    if (input.bad())
+      throw failure{"it cannot be read", exit_unavailable};
+    if (!input.eof())
+      refuse_line("the line is longer than " + show_size(max_import_line_bytes));
+    if (lacks_end)
+      refuse_line("the export is truncated: its last line, " + last_export_line() + ", is missing");
+    if (bytes == 0)
+      refuse_line("it is empty");
+  } catch (const failure& error) {
+    throw failure{name + ", line " + std::to_string(number) + ": " + error.what()
+                    + ". Nothing was imported",
+                  error.status};
+  }
+  return states;
+}
+
+} // namespace paxtor::tools

@@ -1,0 +1,30 @@
+#pragma once
+
+/// \file
+/// The JSON lines that `paxtor state export` writes and `import` reads. docs/operate/state.md
+/// describes the format.
+
+#include <cstdint>
+#include <functional>
+#include <iosfwd>
+#include <string>
+#include <vector>
+
+#include <paxtor/reports.hpp>
+
+namespace paxtor::tools {
+
+/// The first line of an export. A file that has it must also have the last line.
+[[nodiscard]] std::string first_export_line();
+[[nodiscard]] std::string last_export_line();
+
+/// One line, without its line break. REQUIRES: `state` has its parts.
+[[nodiscard]] std::string export_line(const stored_state& state);
+
+/// Reads and checks all lines. `on_progress` gets the bytes that were read so far.
+/// THROWS: a `failure` that names `name` and the first wrong line.
+[[nodiscard]] std::vector<stored_state>
+read_export(std::istream& input, const std::string& name,
+            const std::function<void(std::uint64_t)>& on_progress);
+
+} // namespace paxtor::tools

@@ -1,0 +1,110 @@
+#include "tools/state/state_source.hpp"
+
+#include <filesystem>
+#include <system_error>
+
+#include <paxtor/admin.hpp>
+
+#include "actors/config/data_dir.hpp"
+#include "libpaxtor/registry/image.hpp"
+#include "libpaxtor/session/voter/new_cluster.hpp"
+#include "libpaxtor/storage/snapshot_file.hpp"
+#include "libpaxtor/storage/sqlite_store.hpp"
+#include "tools/cli/exit_status.hpp"
+#include "tools/cli/query.hpp"
+
+namespace paxtor::tools {
+
+namespace {
+
+registry::machine registry_of_snapshot(const std::string& path, progress_reporter& progress) {
+  const auto file =
+    storage::read_snapshot_file(path, [&progress](std::uint64_t done, std::uint64_t total) {
+      progress.step("reading the snapshot", done, total);
+    });
+  if (!file)
+    throw failure{file.why(), exit_failure};
+  if (!registry::is_image(file->image.view()))
+    throw failure{path + " holds data of a newer version of paxtor: use that version",
+                  exit_failure};
+  progress.step("loading the snapshot");
+  registry::machine state;
+  if (!state.restore(file->image))
+    throw failure{path + " matches its checksum, but its data is inconsistent: use another backup",
+                  exit_failure};
+  return state;
+}
+
+registry::machine registry_of_directory(const std::string& path, progress_reporter& progress) {
+  const auto visit = actors::visit_data_dir(path);
+  if (!visit)
+    throw failure{visit.error()};
+  const auto file = path + "/" + storage::sqlite_store::file_name;
+  if (std::error_code ignored; !std::filesystem::exists(file, ignored))
+    throw failure{"there is no " + file + ": give the data directory of a voter or standby",
+                  exit_unavailable};
+  progress.step("reading the store");
+  storage::sqlite_store store{path, {}, storage::sqlite_store::access::salvage};
+  const auto stored = store.load();
+  if (!stored.outcome.ok())
+    throw failure{stored.outcome.why, exit_failure};
+  for (const auto& loss : store.losses())
+    complain("warning: the latest saves may be missing, because this is lost: " + loss, 0);
+  progress.step("replaying the log");
+  auto replayed = session::replay_store(stored.state);
+  if (!replayed.why.empty())
+    throw failure{path + ": " + replayed.why, exit_failure};
+  if (replayed.left_out > 0)
+    complain("warning: the latest saves are missing, because this voter's log has a gap; prefer "
+             "another voter's directory",
+             0);
+  return std::move(replayed.log).take_state();
+}
+
+} // namespace
+
+state_source::state_source(const settings& given, std::chrono::milliseconds patience)
+    : node_(join_for_command(given, "state")), patience_(patience) {}
+
+state_source::state_source(const std::string& path, progress_reporter& progress) {
+  std::error_code ignored;
+  stored_ = std::filesystem::is_directory(path, ignored) ? registry_of_directory(path, progress)
+                                                         : registry_of_snapshot(path, progress);
+}
+
+std::optional<stored_state> state_source::get(state_kind kind, const key& name) {
+  if (!node_)
+    return stored_.ask(registry::query_state{kind, term::from_canonical(name.text())});
+  return ask_cluster<std::optional<stored_state>>(*node_, patience_, [&](auto* self) {
+    return admin{node_->api()}.get_state(self, kind, name, {.deadline = patience_});
+  });
+}
+
+cluster_counts state_source::counts() {
+  if (!node_)
+    return stored_.ask(registry::query_counts{});
+  return ask_cluster<cluster_counts>(*node_, patience_, [&](caf::event_based_actor* self) {
+    return node_->api().counts(self, {.deadline = patience_});
+  });
+}
+
+void state_source::for_each_page(
+  state_kind kind, const std::string& prefix, bool with_parts,
+  const std::function<bool(const std::vector<stored_state>&)>& take) {
+  list_options which{.prefix = prefix, .limit = registry::max_listed, .deadline = patience_};
+  const auto ask = [&](caf::event_based_actor* self) {
+    return with_parts ? admin{node_->api()}.export_states(self, kind, which)
+                      : node_->api().list_states(self, kind, which);
+  };
+  do {
+    const auto page =
+      node_
+        ? ask_cluster<state_list>(*node_, patience_, ask)
+        : stored_.ask(registry::query_states{kind, with_parts, prefix, which.after, which.limit});
+    if (!take(page.states))
+      return;
+    which.after = page.next;
+  } while (!which.after.empty());
+}
+
+} // namespace paxtor::tools

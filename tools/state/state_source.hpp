@@ -1,0 +1,45 @@
+#pragma once
+
+/// \file
+/// Where `paxtor state` reads from: the running cluster, a snapshot file, or the data directory of
+/// a stopped voter. Every function throws a `failure`.
+
+#include <chrono>
+#include <functional>
+#include <memory>
+#include <optional>
+#include <string>
+#include <vector>
+
+#include "libpaxtor/registry/machine/machine.hpp"
+#include "tools/cli/client.hpp"
+#include "tools/cli/progress.hpp"
+
+namespace paxtor::tools {
+
+class state_source {
+public:
+  /// Joins the cluster. `patience` applies to each request.
+  state_source(const settings& given, std::chrono::milliseconds patience);
+  /// Loads a snapshot file or a data directory, and changes neither.
+  state_source(const std::string& path, progress_reporter& progress);
+
+  /// Returns the state with its parts.
+  [[nodiscard]] std::optional<stored_state> get(state_kind kind, const key& name);
+  [[nodiscard]] cluster_counts counts();
+
+  /// Calls `take` with each page, in the order of the keys, until it returns false.
+  void for_each_page(state_kind kind, const std::string& prefix, bool with_parts,
+                     const std::function<bool(const std::vector<stored_state>&)>& take);
+
+  /// REQUIRES: the source is the running cluster.
+  [[nodiscard]] client& node() { return *node_; }
+
+private:
+  std::unique_ptr<client> node_;
+  std::chrono::milliseconds patience_{};
+  /// Answers if there is no `node_`.
+  registry::machine stored_;
+};
+
+} // namespace paxtor::tools
