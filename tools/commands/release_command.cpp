@@ -52,8 +52,8 @@ int run_release(const release_args& args, std::chrono::milliseconds patience) {
   }
   const auto& holder = answer.holder;
   std::cout << "Released all locks that node " << printable(holder.node) << " (session "
-            << holder.session << ") still held, including " << printable(about.text())
-            << " (token " << holder.token << ").\n";
+            << holder.session << ") still held, including " << printable(about.text()) << " (token "
+            << holder.token << ").\n";
   flush_output();
   return exit_ok;
 }
