@@ -37,12 +37,7 @@ public:
     pk.pack_bin_body(view().data(), static_cast<std::uint32_t>(size()));
   }
 
-  template <class Object>
-  void msgpack_unpack(Object obj) {
-    // A bin object; converting anything else throws msgpack::type_error, which decode() catches.
-    std::string bytes = obj;
-    *this = blob{std::move(bytes)};
-  }
+  void read_from(auto& reader) { *this = blob{std::string{reader.read_bytes()}}; }
 
 private:
   std::shared_ptr<const std::string> bytes_;

@@ -1,24 +1,30 @@
 #pragma once
 
 /// \file
-/// Structs (fields.hpp), enums and variants to bytes and back, by msgpack: a struct is an array of
-/// its fields. Every decode is bounded and total: whatever the bytes, it returns false instead of
+/// Structs (fields.hpp), enums and variants to msgpack and back: a struct is an array of its
+/// fields. Every decode is bounded and total: whatever the bytes, it returns false instead of
 /// throwing, and allocates for at most `max_frame_elements` elements, and never for more than there
 /// are bytes of input.
 
 #include <algorithm>
+#include <array>
 #include <cstddef>
 #include <cstdint>
 #include <exception>
+#include <limits>
+#include <map>
+#include <optional>
 #include <string>
 #include <string_view>
 #include <type_traits>
 #include <utility>
 #include <variant>
+#include <vector>
 
 #include <msgpack.hpp>
 
 #include "libpaxtor/base/fields.hpp"
+#include "libpaxtor/base/value_reader.hpp"
 
 namespace paxtor::detail {
 
@@ -33,20 +39,78 @@ void pack_fields(msgpack::packer<Stream>& to, const auto&... all) {
   (void)((count-- > 0 && (to.pack(field(all)), true)) && ...);
 }
 
-/// Reads as many as there are.
-/// ERRORS: throws msgpack::type_error.
-void convert_fields(const msgpack::object& from, auto&... all) {
-  if (from.type != msgpack::type::ARRAY)
-    throw msgpack::type_error();
-  const auto& array = from.via.array;
-  std::uint32_t next = 0;
-  (void)((next < array.size && (array.ptr[next++].convert(field(all)), true)) && ...);
+/// Reads one value of the type of `out`. Other files may add overloads to this namespace.
+template <class T>
+void read_value(value_reader& in, T& out) {
+  if constexpr (has_fields<T>) {
+    auto unread = in.enter_array();
+    // Missing fields keep their defaults, and unknown ones are skipped.
+    auto archive = [&](auto&&... all) {
+      (void)((unread > 0 && (--unread, read_value(in, field(all)), true)) && ...);
+    };
+    out.fields(archive);
+    in.leave(unread);
+  } else if constexpr (requires { out.read_from(in); }) {
+    out.read_from(in);
+  } else if constexpr (std::is_same_v<T, std::string>) {
+    out = in.read_bytes();
+  } else if constexpr (std::is_same_v<T, bool>) {
+    out = in.read_bool();
+  } else if constexpr (std::is_enum_v<T>) {
+    std::underlying_type_t<T> number{};
+    read_value(in, number);
+    out = static_cast<T>(number);
+  } else if constexpr (std::is_unsigned_v<T>) {
+    out = static_cast<T>(in.read_unsigned(std::numeric_limits<T>::max()));
+  } else if constexpr (std::is_integral_v<T>) {
+    out =
+      static_cast<T>(in.read_signed(std::numeric_limits<T>::min(), std::numeric_limits<T>::max()));
+  } else if (const auto bytes = in.skip(); in.ok()) {
+    // Rare types go through msgpack's tree, after `skip` has checked the bounds. This may throw.
+    msgpack::unpack(bytes.data(), bytes.size())->convert(out);
+  }
+}
+
+template <class T>
+void read_value(value_reader& in, std::optional<T>& out) {
+  if (in.take_nil())
+    out.reset();
+  else
+    read_value(in, out.emplace(T{}));
+}
+
+/// msgpack writes a vector of bytes as a `bin`, so that is one of the rare types.
+template <class T, std::enable_if_t<!std::is_integral_v<T> || (sizeof(T) > 1), int> = 0>
+void read_value(value_reader& in, std::vector<T>& out) {
+  out.resize(in.enter_array());
+  for (auto element = out.begin(); element != out.end() && in.ok(); ++element)
+    read_value(in, *element);
+  in.leave();
+}
+
+template <class Key, class Value, class Compare>
+void read_value(value_reader& in, std::map<Key, Value, Compare>& out) {
+  out.clear();
+  for (auto left = in.enter_map(); left > 0 && in.ok(); --left) {
+    Key key{};
+    read_value(in, key);
+    read_value(in, out[std::move(key)]);
+  }
+  in.leave();
 }
 
 template <class Variant, std::size_t... Is>
-bool convert_alternative(std::size_t which, const msgpack::object& body, Variant& out,
-                         std::index_sequence<Is...>) {
-  return ((which == Is && (body.convert(out.template emplace<Is>()), true)) || ...);
+void read_alternative(value_reader& in, Variant& out, std::index_sequence<Is...>) {
+  const auto position = in.read_unsigned(sizeof...(Is) - 1);
+  (void)((position == Is && (read_value(in, out.template emplace<Is>()), true)) || ...);
+}
+
+template <class... Ts>
+void read_value(value_reader& in, std::variant<Ts...>& out) {
+  if (in.enter_array() != 2)
+    in.fail();
+  read_alternative(in, out, std::index_sequence_for<Ts...>{});
+  in.leave();
 }
 
 } // namespace paxtor::detail
@@ -69,30 +133,12 @@ MSGPACK_API_VERSION_NAMESPACE(MSGPACK_DEFAULT_API_NS) {
     }
   };
 
-  template <paxtor::has_fields T>
-  struct convert<T> {
-    const msgpack::object& operator()(const msgpack::object& from, T& out) const {
-      auto archive = [&from](auto&&... all) { paxtor::detail::convert_fields(from, all...); };
-      out.fields(archive);
-      return from;
-    }
-  };
-
   template <class T>
   requires std::is_enum_v<T>
   struct pack<T> {
     template <class Stream>
     msgpack::packer<Stream>& operator()(msgpack::packer<Stream>& to, T x) const {
       return to.pack(static_cast<std::underlying_type_t<T>>(x));
-    }
-  };
-
-  template <class T>
-  requires std::is_enum_v<T>
-  struct convert<T> {
-    const msgpack::object& operator()(const msgpack::object& from, T& out) const {
-      out = static_cast<T>(from.as<std::underlying_type_t<T>>());
-      return from;
     }
   };
 
@@ -108,19 +154,6 @@ MSGPACK_API_VERSION_NAMESPACE(MSGPACK_DEFAULT_API_NS) {
     }
   };
 
-  template <class... Ts>
-  struct convert<std::variant<Ts...>> {
-    const msgpack::object& operator()(const msgpack::object& obj, std::variant<Ts...>& out) const {
-      if (obj.type != msgpack::type::ARRAY || obj.via.array.size != 2)
-        throw msgpack::type_error();
-      auto which = obj.via.array.ptr[0].template as<std::uint64_t>();
-      if (!paxtor::detail::convert_alternative(which, obj.via.array.ptr[1], out,
-                                               std::index_sequence_for<Ts...>{}))
-        throw msgpack::type_error();
-      return obj;
-    }
-  };
-
   } // namespace adaptor
 }
 } // namespace msgpack
@@ -130,68 +163,38 @@ namespace paxtor {
 /// The largest encoded value that is ever decoded: one frame. Snapshots travel in chunks below it.
 inline constexpr std::size_t max_frame_bytes = std::size_t{8} << 20;
 
-/// The deepest nesting in a frame. Our messages need less than ten levels.
-inline constexpr std::size_t max_frame_depth = 24;
+namespace detail {
 
-/// The most elements (numbers, texts, arrays, .. at all levels together) in one frame; one with
-/// more is not decoded. An element takes some 24 bytes while it is read, and up to a few hundred
-/// where it becomes a struct. Our largest message, a part of a promise, has a third of it.
-inline constexpr std::size_t max_frame_elements = std::size_t{1} << 20;
+/// A stream for msgpack, which writes a few bytes at a time: a call of `string::append` for each
+/// would cost more than all the rest.
+class buffered_text {
+public:
+  void write(const char* data, std::size_t size) {
+    if (size > buffer_.size() - used_) {
+      bytes_.append(buffer_.data(), std::exchange(used_, 0)).append(data, size);
+      return;
+    }
+    std::copy_n(data, size, buffer_.data() + used_);
+    used_ += size;
+  }
+
+  [[nodiscard]] std::string take() { return std::move(bytes_.append(buffer_.data(), used_)); }
+
+private:
+  std::string bytes_;
+  std::array<char, 256> buffer_;
+  std::size_t used_ = 0;
+};
+
+} // namespace detail
 
 /// The bytes of one struct.
 template <class T>
 [[nodiscard]] std::string encode(const T& value) {
-  // msgpack calls write() on any stream; appending to a string avoids sbuffer's copy.
-  struct sink {
-    std::string bytes;
-    void write(const char* data, std::size_t size) { bytes.append(data, size); }
-  } out;
-  out.bytes.reserve(120); // A command, a vote or a grant: one allocation, not three.
-  msgpack::packer<sink> packer{out};
-  packer.pack(value);
-  return std::move(out.bytes);
+  detail::buffered_text out;
+  msgpack::pack(out, value);
+  return out.take();
 }
-
-namespace detail {
-
-/// Walks over a value without allocating for it, and stops where it claims more than it may. The
-/// bounds that msgpack takes are per array: arrays in arrays would multiply them.
-class frame_budget : public msgpack::null_visitor {
-public:
-  explicit frame_budget(std::size_t input_bytes)
-      // Each element takes a byte at least, so one that claims more than there are is a lie.
-      : left_(std::min(input_bytes, max_frame_elements)) {}
-
-  bool start_array(std::uint32_t count) { return enter(count); }
-  bool start_map(std::uint32_t count) { return enter(std::uint64_t{count} * 2); }
-  bool end_array() { return leave(); }
-  bool end_map() { return leave(); }
-
-private:
-  bool enter(std::uint64_t count) {
-    if (count > left_ || ++depth_ > max_frame_depth)
-      return false;
-    left_ -= count;
-    return true;
-  }
-
-  bool leave() {
-    --depth_;
-    return true;
-  }
-
-  std::uint64_t left_;
-  std::size_t depth_ = 0;
-};
-
-/// True if `bytes` begin with one whole value within the bounds.
-[[nodiscard]] inline bool within_budget(std::string_view bytes) {
-  frame_budget budget{bytes.size()};
-  std::size_t offset = 0;
-  return msgpack::parse(bytes.data(), bytes.size(), offset, budget);
-}
-
-} // namespace detail
 
 /// Reads one struct. Returns false, with `out` unspecified, unless `bytes` is exactly one value of
 /// that shape.
@@ -200,19 +203,9 @@ template <class T>
   if (bytes.empty() || bytes.size() > max_frame_bytes)
     return false;
   try {
-    if (!detail::within_budget(bytes))
-      return false;
-    std::size_t offset = 0;
-    // Strings and blobs are converted (copied) before the handle goes, so they may refer to the
-    // input.
-    auto by_reference = [](msgpack::type::object_type, std::size_t, void*) { return true; };
-    // Most frames are small, and so is what malloc keeps at hand for a thread: some 1,000 bytes.
-    msgpack::zone zone{bytes.size() <= 1024 ? std::size_t{1000} : MSGPACK_ZONE_CHUNK_SIZE};
-    const auto value = msgpack::unpack(zone, bytes.data(), bytes.size(), offset, by_reference);
-    if (offset != bytes.size())
-      return false;
-    value.convert(out);
-    return true;
+    detail::value_reader in{bytes};
+    read_value(in, out);
+    return in.done();
   } catch (const std::exception&) {
     return false;
   }

@@ -32,11 +32,7 @@ struct strong {
     pk.pack(value);
   }
 
-  template <class Object>
-  void msgpack_unpack(Object obj) {
-    const std::uint64_t number = obj;
-    value = number;
-  }
+  void read_from(auto& reader) { value = reader.read_unsigned(~std::uint64_t{0}); }
 };
 
 template <class Tag>

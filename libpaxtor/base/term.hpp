@@ -60,11 +60,7 @@ public:
     pk.pack(text_);
   }
 
-  template <class Object>
-  void msgpack_unpack(Object obj) {
-    std::string text = obj;
-    text_ = std::move(text);
-  }
+  void read_from(auto& reader) { text_ = reader.read_bytes(); }
 
 private:
   std::string text_;

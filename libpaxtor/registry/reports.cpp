@@ -16,15 +16,6 @@ MSGPACK_API_VERSION_NAMESPACE(MSGPACK_DEFAULT_API_NS) {
   };
 
   template <>
-  struct convert<std::chrono::milliseconds> {
-    const msgpack::object& operator()(const msgpack::object& obj,
-                                      std::chrono::milliseconds& out) const {
-      out = std::chrono::milliseconds{obj.as<std::int64_t>()};
-      return obj;
-    }
-  };
-
-  template <>
   struct pack<paxtor::wall_time> {
     template <class Stream>
     msgpack::packer<Stream>& operator()(msgpack::packer<Stream>& pk, paxtor::wall_time x) const {
@@ -32,17 +23,25 @@ MSGPACK_API_VERSION_NAMESPACE(MSGPACK_DEFAULT_API_NS) {
     }
   };
 
-  template <>
-  struct convert<paxtor::wall_time> {
-    const msgpack::object& operator()(const msgpack::object& obj, paxtor::wall_time& out) const {
-      out = paxtor::wall_time{obj.as<std::chrono::milliseconds>()};
-      return obj;
-    }
-  };
-
   } // namespace adaptor
 }
 } // namespace msgpack
+
+namespace paxtor::detail {
+
+inline void read_value(value_reader& in, std::chrono::milliseconds& out) {
+  std::int64_t count = 0;
+  read_value(in, count);
+  out = std::chrono::milliseconds{count};
+}
+
+inline void read_value(value_reader& in, wall_time& out) {
+  std::chrono::milliseconds since_epoch{};
+  read_value(in, since_epoch);
+  out = wall_time{since_epoch};
+}
+
+} // namespace paxtor::detail
 
 namespace paxtor::registry {
 
