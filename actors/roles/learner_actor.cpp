@@ -198,8 +198,12 @@ void learner_actor::carry_out(session::applier_output out) {
     caf::anon_send(others().proposer, *out.news);
     caf::anon_send(others().supervisor, std::move(*out.news));
   }
-  // L4: made beside this thread; at a million locks it takes seconds.
-  if (out.want_snapshot)
+  if (!out.want_snapshot)
+    return;
+  // L4: a large one is made beside this thread; at a million locks it takes seconds.
+  if (auto image = is_away() ? std::nullopt : applier_->small_image(*out.want_snapshot))
+    on_news(snapshot_image{out.want_snapshot->upto, std::move(*image)});
+  else
     send(others().snapshots, snapshot_order{std::make_shared<const paxos::snapshot_task>(
                                std::move(*out.want_snapshot))});
 }

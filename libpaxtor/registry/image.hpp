@@ -5,6 +5,7 @@
 /// image is not a frame: it may be larger than `max_frame_bytes`, so it has a codec of its own.
 
 #include <cstdint>
+#include <exception>
 #include <string>
 #include <string_view>
 #include <utility>
@@ -26,14 +27,22 @@ inline constexpr std::uint64_t oldest_image = 2;
 /// Whether this is an image of a version that this build reads.
 [[nodiscard]] bool is_image(std::string_view bytes);
 
-/// Appends to a string. Cannot fail.
+/// Appends to a string.
 class image_writer {
 public:
+  /// Thrown by a write to an image that has outgrown its limit.
+  struct too_large : std::exception {};
+
+  image_writer() = default;
+  explicit image_writer(std::size_t most_bytes) : most_bytes_(most_bytes) {}
+
   void version_is(std::uint64_t version) { version_ = version; }
   /// Whether the image gets the fields that `version` added.
   [[nodiscard]] bool has(std::uint64_t version) const { return version_ >= version; }
 
   void number(std::uint64_t value) {
+    if (bytes_.size() > most_bytes_)
+      throw too_large{};
     while (value >= 0x80) {
       bytes_.push_back(static_cast<char>(value | 0x80));
       value >>= 7;
@@ -58,6 +67,7 @@ public:
 
 private:
   std::string bytes_;
+  std::size_t most_bytes_ = std::string::npos;
   std::uint64_t version_ = image_version;
 };
 

@@ -59,7 +59,29 @@ TEST_CASE("applier: the first snapshot is the registry's own, also of a legacy l
     const auto task = log.take_output().want_snapshot.value_or(paxos::snapshot_task{});
     REQUIRE(task.upto == slot{2});
     CHECK(make_image(task) == log.machine().image());
+    CHECK(log.small_image(task) == make_image(task));
   }
+}
+
+TEST_CASE("applier: a snapshot is taken from the registry only at the task's entry, while small") {
+  paxos::limits bounds;
+  bounds.snapshot_entries = 1;
+  applier log{blank(a), three(), {}, bounds, start};
+  decide(log, open_of(1));
+  auto task = log.take_output(0).want_snapshot.value_or(paxos::snapshot_task{});
+  REQUIRE(task.last == index{1});
+  CHECK_FALSE(log.small_image(task)); // Not applied yet.
+  (void)log.take_output();
+  CHECK(log.small_image(task) == make_image(task));
+  auto large = open_of(2);
+  for (std::size_t i = 0; i * 1000 < 2 * applier::small_image_bytes; ++i)
+    large.types.push_back(std::to_string(i) + std::string(1000, 't'));
+  decide(log, large);
+  (void)log.take_output();
+  CHECK_FALSE(log.small_image(task)); // Already past it.
+  task.last = log.applied();
+  REQUIRE(log.machine().image().size() > applier::small_image_bytes);
+  CHECK_FALSE(log.small_image(task));
 }
 
 } // namespace paxtor::session::applier_test

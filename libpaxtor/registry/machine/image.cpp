@@ -30,8 +30,8 @@ bool is_image(std::string_view bytes) {
   return is_readable(version_of_image(bytes));
 }
 
-std::string machine::impl::save() const {
-  image_writer out;
+std::string machine::impl::save(std::size_t most_bytes) const {
+  image_writer out{most_bytes};
   out.text(magic);
   if (level == 0 && phase == cluster_phase::serving && !canary("IMAGE_ABOVE_LEVEL")) {
     out.number(level_0_image);

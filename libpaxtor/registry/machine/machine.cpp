@@ -6,6 +6,7 @@
 
 #include "libpaxtor/base/canary.hpp"
 #include "libpaxtor/base/check.hpp"
+#include "libpaxtor/registry/image.hpp"
 #include "libpaxtor/registry/machine/machine_impl.hpp"
 
 namespace paxtor::registry {
@@ -270,6 +271,14 @@ report machine::ask(const query& what, const silences& silent) const {
 
 blob machine::image() const {
   return blob{impl_->save()};
+}
+
+std::optional<blob> machine::image_within(std::size_t most_bytes) const {
+  try {
+    return blob{impl_->save(most_bytes)};
+  } catch (const image_writer::too_large&) {
+    return std::nullopt;
+  }
 }
 
 bool machine::restore(const blob& image) {

@@ -263,6 +263,8 @@ public:
   /// cannot be read.
   [[nodiscard]] blob image() const;
   [[nodiscard]] bool restore(const blob& image);
+  /// The same image, unless it has more than about `most_bytes`: then it gives up at that size.
+  [[nodiscard]] std::optional<blob> image_within(std::size_t most_bytes) const;
 
   /// Full check of I11-I15, I55 and I65, for tests and the simulator: O(state). The cheap parts are
   /// checked after every command.

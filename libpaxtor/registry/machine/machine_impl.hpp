@@ -150,7 +150,7 @@ struct machine::impl {
   /// The broken invariant, or null. O(state).
   [[nodiscard]] const char* audit() const;
 
-  [[nodiscard]] std::string save() const;
+  [[nodiscard]] std::string save(std::size_t most_bytes = std::string::npos) const;
   [[nodiscard]] bool load(std::string_view image);
 };
 

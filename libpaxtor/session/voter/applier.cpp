@@ -41,8 +41,11 @@ applier_output applier::take_output(std::uint64_t most_effort) {
     decided_.clear();
     registrar_.install(*learned.install);
   }
-  decided_.insert(decided_.end(), std::make_move_iterator(learned.decided.begin()),
-                  std::make_move_iterator(learned.decided.end()));
+  if (decided_.empty())
+    decided_ = std::move(learned.decided);
+  else
+    decided_.insert(decided_.end(), std::make_move_iterator(learned.decided.begin()),
+                    std::make_move_iterator(learned.decided.end()));
   apply(most_effort);
   if (learned.want_snapshot && !learned.want_snapshot->base)
     learned.want_snapshot->base = origin_;
@@ -63,8 +66,16 @@ applier_output applier::take_output(std::uint64_t most_effort) {
           !decided_.empty()};
 }
 
+std::optional<blob> applier::small_image(const paxos::snapshot_task& task) const {
+  if (applied() != task.last || (task.base && task.base->image.size() > small_image_bytes))
+    return std::nullopt;
+  return machine().image_within(small_image_bytes);
+}
+
 void applier::apply(std::uint64_t most_effort) {
-  if (decided_.empty() || (most_effort != no_limit && registrar_.effort(decided_) > most_effort))
+  // Each entry costs 1 at least, so there is no need to decode many.
+  if (decided_.empty() || decided_.size() > most_effort
+      || (most_effort != no_limit && registrar_.effort(decided_) > most_effort))
     return;
   registrar_.apply(std::exchange(decided_, {}));
 }

@@ -38,6 +38,7 @@ struct applier_output {
 class applier {
 public:
   static constexpr std::uint64_t no_limit = std::numeric_limits<std::uint64_t>::max();
+  static constexpr std::size_t small_image_bytes = std::size_t{256} << 10;
 
   /// `initial`: the voters that the cluster was formed with. `effect_bytes`: see registrar.
   applier(const paxos::recovered& state, paxos::configuration initial, const paxos::timing& times,
@@ -53,6 +54,10 @@ public:
   /// From the own leader side.
   void hear(const leader_news& news);
   void snapshot_made(slot upto, blob image) { learner_.snapshot_made(upto, std::move(image)); }
+  /// L4: the image for `task`, taken from the own registry. That spares applying the log a second
+  /// time (`make_image`), and gives the same bytes (I50). nullopt: the registry is not at the
+  /// task's last entry, or it is so large that requests would wait for more than a millisecond.
+  [[nodiscard]] std::optional<blob> small_image(const paxos::snapshot_task& task) const;
   /// For a standby, whose part of the log may not tell yet who votes now: these do.
   void ask_of(std::vector<voter_id> voters) { learner_.ask_of(std::move(voters)); }
   void tick(time_point now) {
