@@ -11,6 +11,8 @@ std::string json_text(const nlohmann::json& what) {
 }
 
 bool is_utf8(const std::string& text) {
+  if (std::ranges::all_of(text, [](unsigned char byte) { return byte < 0x80; }))
+    return true;
   try {
     (void)nlohmann::json(text).dump();
     return true;

@@ -1,5 +1,6 @@
 #include "libpaxtor/base/term.hpp"
 
+#include <algorithm>
 #include <cmath>
 
 #include <nlohmann/json.hpp>
@@ -44,9 +45,39 @@ void make_exact(nlohmann::json& value) {
   }
 }
 
+/// Appends an integer, or a string that needs no escapes. False for any other value.
+bool append_plain(const nlohmann::json& value, std::string& text) {
+  if (value.is_number_integer()) {
+    text += value.is_number_unsigned() ? std::to_string(value.get<std::uint64_t>())
+                                       : std::to_string(value.get<std::int64_t>());
+    return true;
+  }
+  const auto* letters = value.get_ptr<const std::string*>();
+  const auto is_plain = [](char c) { return c >= 0x20 && c < 0x7f && c != '"' && c != '\\'; };
+  if (letters == nullptr || !std::ranges::all_of(*letters, is_plain))
+    return false;
+  ((text += '"') += *letters) += '"';
+  return true;
+}
+
+/// Nearly all keys are such values or lists of them, and `dump` takes long to set up.
+bool append_plain_key(const nlohmann::json& value, std::string& text) {
+  if (!value.is_array() || value.empty())
+    return append_plain(value, text);
+  for (const auto& part : value) {
+    text += text.empty() ? '[' : ',';
+    if (!append_plain(part, text))
+      return false;
+  }
+  text += ']';
+  return true;
+}
+
 } // namespace
 
 result<term> term::from_json(const nlohmann::json& value) {
+  if (std::string plain; append_plain_key(value, plain) && plain.size() <= max_term_bytes)
+    return from_canonical(std::move(plain));
   if (value.is_discarded())
     return problem{"the key or value is not valid JSON"};
   const auto inexact = has_doubles(value);

@@ -34,6 +34,17 @@ bool refused(const std::string& said, const char* what) {
 
 } // namespace
 
+TEST_CASE("a term's text is the compact dump of its value, also for the simplest values") {
+  using nlohmann::json;
+  std::vector<json> values{0,       -1, INT64_MIN, UINT64_MAX,   true,
+                           nullptr, "", "\u00e9",  json::array()};
+  for (int letter = 0; letter < 0x80; ++letter)
+    values.emplace_back(std::string(1, static_cast<char>(letter)));
+  for (const auto& value : values)
+    for (const auto& whole : {value, json::array({value}), json::array({"a", value, 7})})
+      CHECK(term::from_json(whole)->text() == whole.dump());
+}
+
 TEST_CASE("equal values have one canonical form") {
   CHECK(parsed(R"({"b": 1, "a": [1, 2.5, "x"]})") == R"({"a":[1,2.5,"x"],"b":1})");
   CHECK(parsed(R"( {"a":[1,2.5,"x"],"b":1} )") == R"({"a":[1,2.5,"x"],"b":1})");
