@@ -63,7 +63,7 @@ caf::behavior agent_actor::make_behavior() {
     [](std::exception_ptr& problem) -> caf::error { net::die("session agent", problem); });
   set_down_handler([this](const caf::down_msg& what) {
     input turn{this};
-    owner_down(what);
+    owner_down(turn.now, what);
   });
   // Links may be told before this node's own address is known: they wait in the mailbox, in order.
   set_default_handler(caf::skip);
@@ -292,14 +292,14 @@ void agent_actor::flush(time_point now) {
   for (int round = 0; round < max_rounds; ++round) {
     if (is_orphaned())
       agent_->cancel_all(now, replaced_);
-    const auto out = agent_->take_output();
+    auto out = agent_->take_output();
     // I36: first the watchdog, then the owners.
     update_lease(now);
     for (auto& result : saves_->take_output())
       std::visit([this](auto& outcome) { take(outcome); }, result);
     if (out.send.empty() && out.notices.empty())
       break;
-    send_frames(out.send);
+    send_frames(std::move(out.send));
     for (const auto& one : out.notices)
       std::visit([this](const auto& notice) { take(notice); }, one);
   }
@@ -322,12 +322,13 @@ void agent_actor::update_lease(time_point now) {
     setup_.lease->fence();
 }
 
-void agent_actor::send_frames(const std::vector<session::to_voter>& all) {
+void agent_actor::send_frames(std::vector<session::to_voter> all) {
   // Before the cluster is known nobody would take them; the agent asks again by itself.
   if (!cluster_.valid())
     return;
-  for (const auto& one : all) {
-    session::frame wire = session::node_frame{cluster_, setup_.info.id, voter_id{}, one.what};
+  for (auto& one : all) {
+    session::frame wire =
+      session::node_frame{cluster_, setup_.info.id, voter_id{}, std::move(one.what)};
     setup_.peers->to_voter(
       one.voter, paxos::role::proposer,
       net::peer_table::wrap(encode_frame(wire, setup_.peers->version_for(one.voter))));
@@ -544,16 +545,16 @@ void agent_actor::frame(time_point now, const std::string& bytes) {
   agent_->step(now, one.from, one.what);
 }
 
-void agent_actor::owner_down(const caf::down_msg& what) {
+void agent_actor::owner_down(time_point now, const caf::down_msg& what) {
   const auto id = what.source.id();
   // Numbers are unique in one process only.
   const auto known = owners_.find(id);
   if (known == owners_.end() || known->second.who != what.source)
     return;
   if (known->second.granted)
-    setup_.peers->numbers().agent.hold.observe(boot_now() - *known->second.granted);
+    setup_.peers->numbers().agent.hold.observe(now - *known->second.granted);
   owners_.erase(known);
-  agent_->owner_exited(boot_now(), local_actor_id{id},
+  agent_->owner_exited(now, local_actor_id{id},
                        what.reason ? describe(what.reason) : std::string{});
 }
 

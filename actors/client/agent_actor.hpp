@@ -83,7 +83,7 @@ private:
   /// Every handler has one: it takes the time once, and lets the outputs go when the mailbox is
   /// drained. So a burst of requests becomes one frame.
   struct input {
-    explicit input(agent_actor* self) : self_(self), now(boot_now()) {}
+    explicit input(agent_actor* self) : self_(self), now(boot_now()) { self->input_at_ = now; }
     ~input() { self_->settle(now); }
     input(const input&) = delete;
     input& operator=(const input&) = delete;
@@ -124,7 +124,7 @@ private:
   void settle(time_point now);
   void flush(time_point now);
   void voters_are(time_point now, const session::voters_now& news);
-  void send_frames(const std::vector<session::to_voter>& all);
+  void send_frames(std::vector<session::to_voter> all);
   void update_lease(time_point now);
   void arm(time_point now);
   void take(const session::completion& what);
@@ -140,7 +140,7 @@ private:
   void take(session::load_result& outcome);
   void link_changed(time_point now, const session::hello_frame& hello, bool up);
   void frame(time_point now, const std::string& bytes);
-  void owner_down(const caf::down_msg& what);
+  void owner_down(time_point now, const caf::down_msg& what);
   /// L5: `why` is not empty while this node's voters belong to another cluster.
   void on_replaced(const std::string& why);
   /// Its cluster has been replaced and its session is lost: every request fails.
@@ -212,6 +212,8 @@ private:
   std::optional<time_point> armed_for_;
   std::uint64_t tick_number_ = 0;
   time_point now_{};
+  /// The time of the latest input.
+  time_point input_at_{};
   bool ended_ = false;
   bool leaving_ = false;
   bool left_ = false;

@@ -78,7 +78,7 @@ std::optional<local_actor_id> agent_actor::watch_sender() {
 
 caf::result<caf::message> agent_actor::wait_for(session::request_id id, caf::actor_id owner) {
   waiting_.emplace(
-    id, pending{net::guest{current_sender()}, make_response_promise(), nullptr, boot_now(), owner});
+    id, pending{net::guest{current_sender()}, make_response_promise(), nullptr, input_at_, owner});
   return caf::delegated<caf::message>{};
 }
 

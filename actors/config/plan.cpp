@@ -117,6 +117,7 @@ caf::error check_addresses(plan& out) {
 
 caf::error check_times(plan& out) {
   out.leases.ttl = out.options.ttl;
+  out.leases.gather_for = std::chrono::milliseconds{1};
   out.times = session::timing_for(out.options.ttl);
   std::string why;
   if (!session::validate(out.leases, out.times, why))

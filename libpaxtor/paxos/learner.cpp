@@ -211,6 +211,8 @@ void learner::hand_out(batch value) {
   }
   entries_since_ += entries.size();
   bytes_since_ += value.size();
+  if (out_.decided.empty())
+    out_.decided.reserve(entries.size());
   for (auto& what : entries) {
     if (auto voters = configuration_of(what)) {
       // L6: in force from the next slot on. Votes counted by the old numbering are void.

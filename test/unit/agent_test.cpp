@@ -422,6 +422,43 @@ TEST_CASE("R1: never more than a window of commands without an answer, the rest 
   REQUIRE(x.until([&] { return x.notices<granted>(0).size() == count; }));
 }
 
+TEST_CASE("a busy node gathers commands for a bounded time, and an idle one does not") {
+  world x{1, {.gather_for = 1ms}};
+  x.join_all();
+  x.members[0].lose_answers = true;
+  std::uint64_t asked = 0;
+  const auto ask = [&](std::uint64_t count) {
+    for (; count > 0; --count) {
+      ++asked;
+      x.lock(0, asked, "k" + std::to_string(asked));
+    }
+    x.settle();
+  };
+  const auto held_back = [&] { return asked - x.logged<registry::acquire>(); };
+  while (asked < command_queue::busy_from) {
+    ask(1);
+    REQUIRE(held_back() == 0);
+  }
+  ask(1);
+  REQUIRE(held_back() == 1);
+  SUBCASE("until the time is over, which later commands do not extend") {
+    CHECK(x.at(0).next_wake() == x.now + 1ms);
+    x.now += 900us;
+    ask(1);
+    CHECK(held_back() == 2);
+    x.now += 100us;
+    x.at(0).tick(x.now);
+  }
+  SUBCASE("until the batch is half of what is on its way") {
+    ask(command_queue::busy_from / 2 - 1);
+  }
+  SUBCASE("until a question would overtake them") {
+    (void)x.at(0).ask(x.now, registry::query_counts{}, std::nullopt);
+  }
+  x.settle();
+  CHECK(held_back() == 0);
+}
+
 TEST_CASE("too many requests are refused, not kept") {
   world x{1};
   x.members[0].cut = true;

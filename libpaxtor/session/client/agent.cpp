@@ -33,7 +33,8 @@ agent::agent(node_info info, lease_options options, std::vector<voter_id> voters
       names_(io_, session_, table_, options, info.idle_types),
       requests_(io_, session_, owners_, names_, table_, options.tick),
       cycle_(io_, session_, {owners_, hosted_, names_, requests_}, info, options),
-      inbox_(io_, session_, {owners_, hosted_, names_, requests_}, cycle_, info.id) {}
+      inbox_(io_, session_, {owners_, hosted_, names_, requests_}, cycle_, info.id),
+      gather_for_(options.gather_for) {}
 
 void agent::begin(time_point now) {
   io_.now = std::max(io_.now, now);
@@ -185,10 +186,19 @@ void agent::tick(time_point now) {
   names_.tick();
 }
 
+bool agent::gathers() {
+  const auto until = gather_until_.value_or(io_.now + gather_for_);
+  const bool holds = io_.now < until && session_.at == session_phase::open
+                     && io_.commands.has_small_batch() && !requests_.has_questions();
+  gather_until_ = holds ? std::optional{until} : std::nullopt;
+  return holds;
+}
+
 agent_output agent::take_output() {
+  const bool holds_commands = gathers();
   if (session_.at != session_phase::left && io_.finder.target().valid()) {
     const bool ready = session_.usable(io_.now) || session_.at == session_phase::leaving;
-    if (ready && io_.finder.known() && !io_.hold_until)
+    if (ready && io_.finder.known() && !io_.hold_until && !holds_commands)
       requests_.flush();
     requests_.flush_questions();
   }
@@ -206,6 +216,7 @@ time_point agent::next_wake() const {
   at_latest(cycle_.next_wake());
   at_latest(io_.finder.next_wake());
   at_latest(io_.hold_until);
+  at_latest(gather_until_);
   if (session_.connected())
     at_latest(io_.commands.next_wake(io_.finder.quick()));
   at_latest(table_.next_deadline());

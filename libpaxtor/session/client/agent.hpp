@@ -132,6 +132,10 @@ public:
 private:
   /// Every input comes through here first.
   void begin(time_point now);
+  /// Whether commands wait for more of their kind. Each frame costs every voter a message and a
+  /// write, so a busy node sends fewer and larger ones. It waits for `gather_for` at most, and
+  /// never while a question would overtake the commands.
+  [[nodiscard]] bool gathers();
 
   // Each refers to some of those above it.
   agent_io io_;
@@ -143,6 +147,10 @@ private:
   agent_requests requests_;
   session_cycle cycle_;
   agent_inbox inbox_;
+
+  duration gather_for_;
+  /// Set while commands are held back.
+  std::optional<time_point> gather_until_;
 };
 
 } // namespace paxtor::session

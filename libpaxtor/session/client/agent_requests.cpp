@@ -114,11 +114,11 @@ void agent_requests::heard_level(std::uint64_t renewal) {
 }
 
 void agent_requests::grant(request_id id, token with) {
-  const auto what = std::get<acquire_request>(*table_.find(id)).command;
+  auto& what = std::get<acquire_request>(*table_.find(id)).command;
   // I18: checked when each message is decoded, and here.
   PAXTOR_CHECK("I18", session_.usable(io_.now));
   owners_.granted(what.actor, with, what.kind);
-  table_.complete(id, session::granted{id, what.actor, with, what.keys, what.kind});
+  table_.complete(id, session::granted{id, what.actor, with, std::move(what.keys), what.kind});
 }
 
 void agent_requests::owner_ended(local_actor_id actor) {

@@ -63,6 +63,7 @@ public:
   /// Another voter may lead: all questions are sent again.
   void ask_again();
   void flush_questions();
+  [[nodiscard]] bool has_questions() const { return !to_ask_.empty(); }
 
   /// Deadlines; and questions that have waited for long are sent again.
   void tick();

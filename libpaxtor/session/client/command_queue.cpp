@@ -16,7 +16,7 @@ seq command_queue::done_below() const {
 void command_queue::push(registry::command what, request_id request) {
   backlog_.push_back({std::move(what), request, false, true, {}, 0});
   if (request.valid())
-    wanted_.insert(request);
+    wanted_.insert(wanted_.end(), request);
   else
     ++reports_;
 }
@@ -24,16 +24,18 @@ void command_queue::push(registry::command what, request_id request) {
 std::vector<command_queue::outgoing>
 command_queue::take(time_point now, session_id session,
                     const std::function<bool(const item&)>& first) {
+  std::vector<outgoing> result;
+  result.reserve(std::min(waiting(), registry::max_window - open_.size()));
   while (!backlog_.empty() && next_.value - done_below().value < registry::max_window) {
     if (!is_wanted(backlog_.front())) {
       backlog_.pop_front();
       continue;
     }
-    auto [i, fresh] = open_.emplace(next_, std::move(backlog_.front()));
-    PAXTOR_CHECK("I20", fresh);
+    PAXTOR_CHECK("I20", open_.empty() || open_.rbegin()->first < next_);
+    const auto i = open_.emplace_hint(open_.end(), next_, std::move(backlog_.front()));
     backlog_.pop_front();
     if (i->second.request.valid()) {
-      by_request_[i->second.request] = next_;
+      by_request_.insert_or_assign(by_request_.end(), i->second.request, next_);
       wanted_.erase(i->second.request);
     } else {
       --reports_;
@@ -41,7 +43,6 @@ command_queue::take(time_point now, session_id session,
     next_ = next_.next();
   }
   PAXTOR_CHECK("I160", !backlog_.empty() || waiting() == 0);
-  std::vector<outgoing> result;
   for (auto i = open_.lower_bound(look_from_); i != open_.end(); ++i) {
     auto& [number, x] = *i;
     if (!x.to_send)

@@ -63,7 +63,7 @@ const request& request_table::add(request_id id, request what, local_actor_id as
     of_actors_.insert({*actor, id});
   if (std::holds_alternative<ask_request>(what))
     asks_.insert(id);
-  return all_.emplace(id, entry{std::move(what), asker}).first->second.asked;
+  return all_.emplace_hint(all_.end(), id, entry{std::move(what), asker})->second.asked;
 }
 
 request* request_table::find(request_id id) {

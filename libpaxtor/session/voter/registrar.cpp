@@ -92,6 +92,8 @@ void registrar::apply(const std::vector<paxos::decided_entry>& entries) {
   if (entries.empty())
     return;
   registry::outcome result;
+  if (leading_)
+    result.answers.reserve(entries.size());
   for (auto& entry : entries) {
     if (!apply_entry(machine_, entry, result))
       cannot_read(entry);
@@ -100,6 +102,8 @@ void registrar::apply(const std::vector<paxos::decided_entry>& entries) {
         voters_ = std::move(*voters);
     if (!result.told.empty())
       gather(std::exchange(result.told, {}));
+    if (!leading_)
+      result.answers.clear();
   }
   note_progress(entries.back().where, entries.back().at);
   gather(std::move(result));
@@ -242,6 +246,7 @@ registrar_output registrar::take_output() {
   std::vector<to_node> send;
   for (auto& [key, items] : answers_) {
     answers batch{key.second, {}};
+    batch.items.reserve(items.size());
     std::size_t bytes = 0;
     for (auto& item : items) {
       bytes += weight(item);

@@ -77,6 +77,7 @@ void replay::apply(const paxos::batch& value) {
     last_ = paxos::index_after(last_, what);
     if (!apply_entry(state_, {last_, upto_, std::move(what)}, nobody_waits) && !unreadable_)
       unreadable_ = last_;
+    nobody_waits.answers.clear();
   }
 }
 

@@ -49,6 +49,8 @@ struct lease_options {
   std::uint32_t clock_speed = 1;
   /// S6: as the leader, this voter admits operators' calls only from operators.
   bool require_operator = false;
+  /// How long a busy node may hold commands back to send them together (agent::gathers).
+  duration gather_for{0};
 
   /// S: a node renews this often.
   [[nodiscard]] duration renew_every() const { return ttl / 6; }
