@@ -7,7 +7,6 @@
 #include <utility>
 
 #include <netdb.h>
-#include <openssl/rand.h>
 #include <poll.h>
 #include <pthread.h>
 #include <sys/eventfd.h>
@@ -30,6 +29,8 @@ constexpr std::size_t secret_bytes = 32;
 /// Between the starts of guardians that end too soon.
 constexpr std::chrono::milliseconds restart_min{100};
 constexpr std::chrono::milliseconds restart_max{10'000};
+/// The start of a program may hang with its file system.
+constexpr std::chrono::seconds first_start_patience{1};
 /// A guardian that has lived this long was no failure to start.
 constexpr std::chrono::seconds lived{30};
 /// Host names of voters that cannot be reached are looked up again, at most this often.
@@ -67,8 +68,8 @@ struct guardian_keeper::inbox {
 
 std::string make_secret() {
   std::string bytes(secret_bytes, '\0');
-  auto* data = reinterpret_cast<unsigned char*>(bytes.data());
-  return RAND_bytes(data, static_cast<int>(bytes.size())) == 1 ? bytes : std::string{};
+  // OpenSSL would seed itself from the same source, after milliseconds of setup.
+  return ::getentropy(bytes.data(), bytes.size()) == 0 ? bytes : std::string{};
 }
 
 std::unique_ptr<guardian_keeper> guardian_keeper::make(guardian_setup setup, std::string& why) {
@@ -105,6 +106,11 @@ std::string guardian_keeper::seal() const {
 void guardian_keeper::start(node_id self) {
   self_ = self;
   thread_ = net::quiet_thread([this] { run(); });
+}
+
+void guardian_keeper::await_first_start() const {
+  std::unique_lock guard{mutex_};
+  tried_signal_.wait_for(guard, first_start_patience, [this] { return tried_ || stopping_; });
 }
 
 void guardian_keeper::voters_are(std::vector<plan::voter> voters) {
@@ -171,6 +177,11 @@ void guardian_keeper::run() {
     const auto deaf = child_ && !tell();
     if (!child_ && !voters_.empty() && clock::now() >= next_try_)
       start_one();
+    {
+      std::lock_guard guard{mutex_};
+      tried_ = true;
+    }
+    tried_signal_.notify_all();
     auto patience = -1;
     // The guardian says which voters it misses, but it knows none whose name was not found.
     const auto unfound = child_ && told_.size() < voters_.size();

@@ -5,6 +5,7 @@
 /// that keeps one guardian running.
 
 #include <chrono>
+#include <condition_variable>
 #include <cstdint>
 #include <memory>
 #include <mutex>
@@ -58,6 +59,8 @@ public:
   [[nodiscard]] const std::string& secret() const { return secret_; }
 
   void start(node_id self);
+  /// Waits, for a second at most, until the first guardian has its orders or has failed to start.
+  void await_first_start() const;
 
   /// These are the voters from now on, all but this node: the guardian is told.
   void voters_are(std::vector<plan::voter> voters);
@@ -112,6 +115,8 @@ private:
   std::vector<plan::voter> voters_;
 
   mutable std::mutex mutex_;
+  mutable std::condition_variable tried_signal_;
+  bool tried_ = false;
   bool strict_ = false;
   /// What setup or `voters_are` said last.
   std::vector<plan::voter> given_;

@@ -124,6 +124,9 @@ caf::expected<std::shared_ptr<node>> node::join(caf::actor_system& sys, const pl
   if (how == outcome::joined) {
     if (result->data_)
       result->data_->joined();
+    // Joining can be quicker than that, and the first lock needs a guardian too.
+    if (result->guardian_)
+      result->guardian_->await_first_start();
     return result;
   }
   auto why = why_not(timeout);

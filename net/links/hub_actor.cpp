@@ -202,6 +202,10 @@ caf::behavior hub_actor::make_behavior() {
     add_target(one.name, one.address, true);
   next_ping_ = clock::now() + options_.ping_every;
   follow_joining();
+  // The first tick is a millisecond away, and a whole command takes few.
+  if (!join_.self().voter.valid())
+    for (auto& [id, goal] : targets_)
+      try_target(id, goal);
   arm();
   return {
     [this](frame_atom, const connection_ptr& from, const std::string& bytes) {

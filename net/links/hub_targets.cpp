@@ -10,9 +10,12 @@ namespace paxtor::net {
 
 namespace {
 
-/// Of two nodes that both connect, the one with the smaller name goes first: one connection is
-/// enough.
-constexpr std::chrono::milliseconds courtesy{40};
+/// How long `self` waits before it calls the voter `name`. Of two voters, the one with the smaller
+/// name goes first: one connection is enough. No voter calls a client node, so that never waits.
+std::chrono::milliseconds courtesy(const session::hello_frame& self, const std::string& name) {
+  const bool waits = self.voter.valid() && !name.empty() && self.node_name > name;
+  return std::chrono::milliseconds{waits ? 40 : 0};
+}
 
 } // namespace
 
@@ -20,9 +23,7 @@ void hub_actor::add_target(std::string name, endpoint address, bool lasting) {
   target made;
   made.name = std::move(name);
   made.address = std::move(address);
-  made.next_try = clock::now();
-  if (!made.name.empty() && join_.self().node_name > made.name)
-    made.next_try += courtesy;
+  made.next_try = clock::now() + courtesy(join_.self(), made.name);
   if (!lasting)
     made.forget_at = clock::now() + link_to_lasts;
   targets_.emplace(++last_target_, std::move(made));
@@ -181,9 +182,7 @@ void hub_actor::retry_soon(target& one) {
   one.link = nullptr;
   one.node = {};
   one.backoff = std::chrono::milliseconds{0};
-  one.next_try = clock::now() + jitter(options_.reconnect_min);
-  if (!one.name.empty() && join_.self().node_name > one.name)
-    one.next_try += courtesy;
+  one.next_try = clock::now() + jitter(options_.reconnect_min) + courtesy(join_.self(), one.name);
 }
 
 } // namespace paxtor::net
