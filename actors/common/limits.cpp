@@ -1,6 +1,7 @@
 #include "actors/common/limits.hpp"
 
 #include <algorithm>
+#include <atomic>
 #include <cstdlib>
 #include <exception>
 #include <future>
@@ -21,7 +22,7 @@ namespace {
 /// A voter of three has 26, a command 23; the others are for more voters and for handshakes.
 constexpr rlim_t descriptors_needed = 64;
 
-/// Of CAF's actor system, beside one for each core. CAF 0.17 needs one fewer than 1.x.
+/// Of CAF's actor system, beside the workers of its scheduler. CAF 0.17 needs one fewer than 1.x.
 constexpr std::size_t system_threads = 7;
 
 caf::error too_little(const std::string& what, std::size_t needed, const std::string& remedy) {
@@ -33,38 +34,21 @@ caf::error too_little(const std::string& what, std::size_t needed, const std::st
 /// enough for voters and for all handshakes at once.
 constexpr rlim_t descriptors_for_link = 5;
 
-} // namespace
+/// A probe takes a tenth of the time of a whole command, so a program makes only one.
+std::atomic<bool> next_node_is_checked{false};
 
-std::size_t max_links() {
-  const auto most = net::hub_options{}.max_links;
-  rlimit files{};
-  if (::getrlimit(RLIMIT_NOFILE, &files) != 0)
-    return most;
-  return std::min<rlim_t>(most, files.rlim_cur / descriptors_for_link);
+bool has_address_limit() {
+  rlimit addresses{};
+  return getrlimit(RLIMIT_AS, &addresses) == 0 && addresses.rlim_cur != RLIM_INFINITY;
 }
 
-void raise_descriptors() {
-  const rlim_t enough = net::hub_options{}.max_links * descriptors_for_link;
-  rlimit files{};
-  if (::getrlimit(RLIMIT_NOFILE, &files) != 0 || files.rlim_cur >= enough)
-    return;
-  files.rlim_cur = std::min(files.rlim_max, enough);
-  (void)::setrlimit(RLIMIT_NOFILE, &files);
-}
-
-std::size_t program_threads() {
-  return node_threads + system_threads + std::max(std::thread::hardware_concurrency(), 4U);
-}
-
-caf::error check_limits(std::size_t threads_needed) {
+caf::error probe_limits(std::size_t threads_needed) {
   rlimit files{};
   if (getrlimit(RLIMIT_NOFILE, &files) == 0 && files.rlim_cur < descriptors_needed)
     return too_little("open " + std::to_string(files.rlim_cur) + " files", descriptors_needed,
                       "raise it with 'ulimit -n " + std::to_string(descriptors_needed)
                         + "' or LimitNOFILE=");
-  rlimit addresses{};
-  const auto limits_addresses =
-    getrlimit(RLIMIT_AS, &addresses) == 0 && addresses.rlim_cur != RLIM_INFINITY;
+  const auto limits_addresses = has_address_limit();
   std::promise<void> looked;
   std::vector<std::thread> threads;
   caf::error problem;
@@ -93,6 +77,38 @@ caf::error check_limits(std::size_t threads_needed) {
   looked.set_value();
   for (auto& one : threads)
     one.join();
+  return problem;
+}
+
+} // namespace
+
+std::size_t max_links() {
+  const auto most = net::hub_options{}.max_links;
+  rlimit files{};
+  if (::getrlimit(RLIMIT_NOFILE, &files) != 0)
+    return most;
+  return std::min<rlim_t>(most, files.rlim_cur / descriptors_for_link);
+}
+
+void raise_descriptors() {
+  const rlim_t enough = net::hub_options{}.max_links * descriptors_for_link;
+  rlimit files{};
+  if (::getrlimit(RLIMIT_NOFILE, &files) != 0 || files.rlim_cur >= enough)
+    return;
+  files.rlim_cur = std::min(files.rlim_max, enough);
+  (void)::setrlimit(RLIMIT_NOFILE, &files);
+}
+
+caf::error check_limits() {
+  // CAF's threads may have taken more addresses than those of the probe.
+  if (next_node_is_checked.exchange(false) && !has_address_limit())
+    return {};
+  return probe_limits(node_threads);
+}
+
+caf::error check_program_limits(std::size_t workers) {
+  auto problem = probe_limits(node_threads + system_threads + workers);
+  next_node_is_checked = !problem;
   return problem;
 }
 

@@ -14,13 +14,14 @@ namespace paxtor::actors {
 /// others are for look-ups of names, and for the command of `paxtor lock`.
 inline constexpr std::size_t node_threads = 20;
 
-/// The same, and an actor system on this machine.
-[[nodiscard]] std::size_t program_threads();
-
 /// errc::cannot_open, with the number that is needed, if this process may open too few descriptors
-/// or start fewer than so many threads. Starts them for a moment, since no limit tells (a control
+/// or start fewer than `node_threads`. Starts them for a moment, since no limit tells (a control
 /// group's counts, too).
-[[nodiscard]] caf::error check_limits(std::size_t threads_needed = node_threads);
+[[nodiscard]] caf::error check_limits();
+
+/// The same for a program that will start an actor system with `workers` threads in its scheduler,
+/// and then one node. The `check_limits` of that node need not start threads again.
+[[nodiscard]] caf::error check_program_limits(std::size_t workers);
 
 /// How many nodes this process may be linked with, and as many guardians, by its limit of
 /// descriptors. The rest is for voters: clients must never keep them apart.

@@ -45,6 +45,10 @@ void set_scheduler(caf::actor_system_config& cfg, const std::string& policy) {
 #endif
 }
 
+void set_workers(caf::actor_system_config& cfg, std::size_t count) {
+  cfg.set(option_prefix + "scheduler.max-threads", count);
+}
+
 void load_middleman(caf::actor_system_config& cfg) {
   // CAF sends pointers to itself through a pipe. Made on a closed descriptor 1, that pipe would get
   // what the program prints, and CAF read it as pointers.

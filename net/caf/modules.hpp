@@ -64,6 +64,9 @@ protected:
 /// Who runs users' actors: "sharing" or "stealing". docs/guide/integration.md has the cost.
 void set_scheduler(caf::actor_system_config& cfg, const std::string& policy);
 
+/// How many threads the scheduler has.
+void set_workers(caf::actor_system_config& cfg, std::size_t count);
+
 /// Loads the middleman; `links_module`, or what is derived from it, belongs to it. F6: without
 /// workers of its own, since with CAF's default a few busy actors stop all remote delivery.
 void load_middleman(caf::actor_system_config& cfg);

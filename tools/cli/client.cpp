@@ -1,6 +1,11 @@
 #include "tools/cli/client.hpp"
 
+#include <algorithm>
 #include <string_view>
+#include <thread>
+
+#include <malloc.h>
+#include <pthread.h>
 
 #include "actors/common/limits.hpp"
 #include "actors/guardian/guardian_program.hpp"
@@ -12,6 +17,28 @@
 namespace paxtor::tools {
 
 namespace {
+
+/// A command runs a few short actors. CAF would start a thread for each core, and 4 at least.
+constexpr unsigned command_workers = 2;
+
+/// A command has about 30 threads for a few milliseconds. By default each gets a stack of 8 MiB,
+/// which is too large for libc to keep for the next thread, and a heap of its own.
+void make_threads_cheap() {
+  constexpr std::size_t stack_bytes = std::size_t{1} << 20;
+  pthread_attr_t attributes;
+  pthread_attr_init(&attributes);
+  pthread_attr_setstacksize(&attributes, stack_bytes);
+  pthread_setattr_default_np(&attributes);
+  pthread_attr_destroy(&attributes);
+  mallopt(M_ARENA_MAX, 1);
+}
+
+caf::error prepare_threads(stay kind) {
+  if (kind == stay::node)
+    return actors::check_program_limits(std::max(std::thread::hardware_concurrency(), 4U));
+  make_threads_cheap();
+  return actors::check_program_limits(command_workers);
+}
 
 struct tool_config : caf::actor_system_config {
   explicit tool_config(const node_options& options) {
@@ -45,8 +72,8 @@ std::string as_flags(std::string_view text) {
 
 } // namespace
 
-void check_may_start_enough() {
-  static const auto problem = actors::check_limits(actors::program_threads());
+void check_may_start_enough(stay kind) {
+  static const auto problem = prepare_threads(kind);
   if (problem)
     throw failure{problem};
 }
@@ -99,7 +126,8 @@ std::unique_ptr<client> join_for_command(const settings& given, const std::strin
             + ". If this process is killed, its lock is free only after the ttl, and a "
               "strict one after 'paxtor release --force'");
   caf::error problem;
-  auto result = client::join(options, problem);
+  auto result =
+    client::join(options, problem, [](auto& config) { net::set_workers(config, command_workers); });
   // Here a time that ran out says that this node cannot join: scripts should not take it for a
   // lock's timeout.
   if (!result)

@@ -24,7 +24,7 @@ namespace paxtor::tools {
 
 /// Throws a `failure` if this process may start too few threads or open too few files. To be known
 /// before anything is started: an actor system that cannot ends the process.
-void check_may_start_enough();
+void check_may_start_enough(stay kind = stay::command);
 
 /// An actor system that has joined. Leaves in good order at its end.
 class client {

@@ -107,6 +107,7 @@ int run(const program& what, int argc, char** argv) {
                                       + format_versions());
   app.require_subcommand(0, 1);
   command_line line;
+  line.first_word = argc > 1 ? argv[1] : "";
   app.footer(what.footer);
   what.fill(app, line);
   // What stands behind "--" is a command's own, whatever it looks like.
@@ -154,6 +155,11 @@ int said(int status) {
 }
 
 } // namespace
+
+bool has_command(const CLI::App& app, const std::string& name) {
+  return !app.get_subcommands([&name](const CLI::App* sub) { return sub->get_name() == name; })
+            .empty();
+}
 
 int run_program(const program& what, int argc, char** argv) {
   // Before any file or socket is opened, and before any signal is handled.

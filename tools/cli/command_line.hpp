@@ -18,6 +18,8 @@ namespace paxtor::tools {
 /// user picks one, it sets `chosen` to what it does, which returns the exit status or throws a
 /// `failure`.
 struct command_line {
+  /// The first argument, known before the commands are added.
+  std::string first_word;
   /// What stood behind "--".
   std::vector<std::string> tail;
   bool has_tail = false;
@@ -34,6 +36,8 @@ struct program {
   /// What stands under the help.
   std::string footer{};
 };
+
+[[nodiscard]] bool has_command(const CLI::App& app, const std::string& name);
 
 /// All of `main`: returns the exit status. Whatever is wrong is one line on stderr.
 [[nodiscard]] int run_program(const program& what, int argc, char** argv);

@@ -140,7 +140,7 @@ int run_node(const settings& given, type_adder add_types, bool tied_to_parent) {
   // This program reads its signals itself.
   const auto grace = std::exchange(options.drain_on_sigterm, {});
   actors::raise_descriptors();
-  check_may_start_enough();
+  check_may_start_enough(stay::node);
   // Process 1 starts no guardian, so it has no child of its own.
   reap_orphans_as_init();
   const service_notifier service;

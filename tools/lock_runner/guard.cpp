@@ -137,9 +137,9 @@ void guard::kill_all() {
   send('K', 0);
 }
 
-void guard::continue_guard() {
+void guard::continue_guard(bool wait) {
   int status = 0;
-  const auto seen = reaped_ ? 0 : waitpid(pid_, &status, WNOHANG | WUNTRACED);
+  const auto seen = reaped_ ? 0 : waitpid(pid_, &status, (wait ? 0 : WNOHANG) | WUNTRACED);
   if (seen == pid_ && WIFSTOPPED(status))
     kill(pid_, SIGCONT);
   else if (seen == pid_ || (seen < 0 && errno == ECHILD))
@@ -179,8 +179,8 @@ std::optional<guard_event> guard::next(std::chrono::milliseconds patience) {
   if (got != static_cast<ssize_t>(sizeof event))
     return guard_lost();
   if (event.what == guard_event::kind::all_gone) {
-    for (continue_guard(); !reaped_; continue_guard())
-      poll(nullptr, 0, 1);
+    while (!reaped_)
+      continue_guard(true);
     pid_ = -1;
   }
   return event;

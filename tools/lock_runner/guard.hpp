@@ -108,7 +108,8 @@ public:
 private:
   void send(char what, std::int64_t value, const std::string& text = {});
   void flush();
-  void continue_guard();
+  /// `wait`: blocks until the guard stops or ends.
+  void continue_guard(bool wait = false);
   guard_event guard_lost();
 
   descendants below_;

@@ -153,8 +153,8 @@ TEST_CASE("edge: too little memory is one line, and no lock waits for it") {
   three_nodes nodes{"20s"};
   words keys;
   bool served = false;
-  // From too little for a program of this size to enough; each core wants some more.
-  for (int mib = 200; !served && mib < 1 << 17; mib += mib < 1600 ? 50 : mib) {
+  // From too little for a program of this size to enough.
+  for (int mib = 48; !served && mib < 1 << 17; mib += mib < 200 ? 4 : mib) {
     CAPTURE(mib);
     keys.push_back("k-" + std::to_string(mib));
     const auto child = nodes.mark().start_under(
