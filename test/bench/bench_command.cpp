@@ -294,6 +294,7 @@ void add_measurements(CLI::App& app, command_line& line) {
 Example:
   paxtor bench --seconds 5
   paxtor bench --store sqlite --part cycles
+  paxtor bench shell --store sqlite
   paxtor bench keys --count 1000000
   paxtor bench failover --runs 50
   paxtor bench leader --store sqlite
@@ -338,6 +339,7 @@ Example:
   add_bench_leader(app, line);
   add_bench_distance(app, line);
   add_bench_keys(app, args, line);
+  add_bench_shell(app, line);
   add_bench_recovery(app, line);
   add_bench_scale(app, line);
 }

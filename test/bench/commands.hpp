@@ -11,6 +11,7 @@ namespace paxtor::tools {
 void add_measurements(CLI::App& app, command_line& line);
 void add_bench_distance(CLI::App& app, command_line& line);
 void add_bench_leader(CLI::App& app, command_line& line);
+void add_bench_shell(CLI::App& app, command_line& line);
 void add_bench_recovery(CLI::App& app, command_line& line);
 void add_bench_scale(CLI::App& app, command_line& line);
 

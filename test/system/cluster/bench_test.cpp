@@ -79,6 +79,20 @@ TEST_CASE("bench: each part of scale comes to its end, and says what one item co
                                  "waiters"});
 }
 
+TEST_CASE("bench: shell times whole commands in turn, and stops at one that fails") {
+  const marked mark;
+  const auto result =
+    mark.run({"bench", "shell", "--runs", "3", "--against", "true", "--json"}, {}, in_time);
+  REQUIRE_MESSAGE(result.status == 0, result.err);
+  const auto report = result.json();
+  for (const char* command : {"lock", "status", "against"})
+    CHECK(report["commands"][command]["count"] == 3);
+  CHECK(report["commands"]["lock"]["ratio"] > 0);
+  const auto failed = mark.run({"bench", "shell", "--against", "false"}, {}, in_time);
+  CHECK(failed.status == 1);
+  CHECK(contains(failed.err, "'false' ended with status 1"));
+}
+
 TEST_CASE("bench: Ctrl-C leaves neither processes nor directories") {
   const marked mark;
   const scratch files;
