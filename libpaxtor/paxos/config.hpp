@@ -82,6 +82,8 @@ struct limits {
   /// Decided slots that are kept below a snapshot, so that a replica slightly behind needs no
   /// snapshot.
   std::size_t slots_kept = 1024;
+  /// Fewer are kept if they have more than so many bytes, as slots with large saves do.
+  std::size_t bytes_kept = std::size_t{16} << 20;
   /// A snapshot is asked for after this many entries, or bytes, whichever comes first.
   std::size_t snapshot_entries = 100'000;
   std::size_t snapshot_bytes = std::size_t{64} << 20;

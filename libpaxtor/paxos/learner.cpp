@@ -244,7 +244,7 @@ void learner::on_learn(voter_id from, const learn& asked) {
     return;
   }
   // Who is less behind finds what it needs in any case.
-  if (decided_upto_.value - asked.from.value > bounds_.slots_kept)
+  if (decided_upto_.value - asked.from.value > slots_kept_)
     source_.serve_behind(slot{asked.from.value - 1});
   learned_values answer{asked.from, {}, decided_upto_};
   std::size_t bytes = 0;
@@ -393,15 +393,27 @@ void learner::persisted(write_id id) {
     source_.publish(std::move(image));
     // I10, L4: never before the snapshot is durable, and some slots are kept for those slightly
     // behind.
-    if (upto.value > bounds_.slots_kept)
-      send(self_, role::acceptor, truncate{slot{upto.value - bounds_.slots_kept}});
+    slots_kept_ = slots_to_keep(upto);
+    if (upto.value > slots_kept_)
+      send(self_, role::acceptor, truncate{slot{upto.value - slots_kept_}});
     cut_log();
   }
 }
 
+std::size_t learner::slots_to_keep(slot upto) const {
+  std::size_t bytes = 0;
+  for (std::size_t kept = 0; kept < bounds_.slots_kept && kept < upto.value; ++kept) {
+    const auto* value = value_of(slot{upto.value - kept});
+    bytes += value != nullptr ? value->size() : 0;
+    if (bytes > bounds_.bytes_kept)
+      return kept;
+  }
+  return bounds_.slots_kept;
+}
+
 void learner::cut_log() {
   // What the acceptor is told to drop, except what somebody needs who is catching up.
-  const auto kept = std::min<std::uint64_t>(source_.upto().value, bounds_.slots_kept);
+  const auto kept = std::min<std::uint64_t>(source_.upto().value, slots_kept_);
   const auto upto = std::min(slot{source_.upto().value - kept}, source_.unneeded_upto());
   PAXTOR_CHECK("I10", upto <= source_.upto());
   while (log_first_ <= upto && !log_.empty()) {

@@ -110,6 +110,8 @@ private:
   void advance(time_point now);
   void hand_out(batch value);
   void install(time_point now, write_snapshot image);
+  /// How many slots up to the end of a snapshot stay in the log.
+  [[nodiscard]] std::size_t slots_to_keep(slot upto) const;
   void cut_log();
   [[nodiscard]] snapshot_task begin_snapshot();
   /// `patience`: until the next question if this voter does not know that it is behind.
@@ -126,6 +128,7 @@ private:
   std::vector<voter_id> known_voters_;
   timing times_;
   limits bounds_;
+  std::size_t slots_kept_ = bounds_.slots_kept; ///< below the newest snapshot
 
   /// Voters that are remembered as asked: more than one configuration and the one before have.
   static constexpr std::size_t max_asked = 64;

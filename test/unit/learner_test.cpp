@@ -149,6 +149,19 @@ TEST_CASE("values are served in pieces, as far as they are decided") {
   CHECK(x.take_output().send.empty());
 }
 
+TEST_CASE("fewer slots are kept below a snapshot if they are large") {
+  limits bounds;
+  bounds.snapshot_entries = 10;
+  bounds.bytes_kept = 2 * value("v").size();
+  auto x = make(a, bounds);
+  teach(x, 10);
+  REQUIRE(x.take_output().want_snapshot);
+  x.snapshot_made(slot{10}, blob{"image"});
+  x.persisted(x.take_output().writes.at(0).id);
+  CHECK(sent<paxos::truncate>(x.take_output().send, a).at(0).upto == slot{8});
+  CHECK(x.log_first() == slot{9});
+}
+
 TEST_CASE("the log is cut only behind a durable snapshot") {
   limits bounds;
   bounds.snapshot_entries = 10;
