@@ -110,7 +110,7 @@ public:
   }
 
   void two_counters() {
-    screen_.part("b", "Two singleton counters",
+    screen_.part("b", "Two durable counters",
                  "Every node knows the counters \"apple\" and \"banana\" by name only. The first "
                  "increment starts each one on a node that the cluster agrees on.",
                  "one count per name, wherever the increment comes from");
@@ -122,7 +122,7 @@ public:
       std::set<std::string> hosts;
       for (int i = 0; i < 6; ++i) {
         auto& from = *cluster_.members()[static_cast<std::size_t>(i % 3)];
-        const auto answer = from.ask({{"op", "increment"}, {"name", fruit}});
+        const auto answer = from.ask({{"op", "increment"}, {"name", fruit}, {"durable", true}});
         same = same && answer.value("value", 0) == i + 1;
         line += " " + from.name + screen_.dim(">") + std::to_string(answer.value("value", 0));
         hosts.insert(answer.value("node", "?"));
@@ -148,7 +148,7 @@ public:
       "Node " + old_host
         + " is killed with SIGKILL. Its guardian, a small helper process, learns of the death from "
           "the kernel and reports it. So the other nodes need not wait for the lease to expire.",
-      "another node, a count that starts over, and the failover time");
+      "another node, a count that goes on, and the failover time");
     auto& victim = cluster_.member(old_host);
     victim.child().kill_now();
     dead_ = old_host;
@@ -156,7 +156,7 @@ public:
                  "node " + old_host + ", process " + std::to_string(victim.child().pid()));
     auto& from = survivor();
     const auto start = clock::now();
-    const auto id = from.order({{"op", "increment"}, {"name", "apple"}});
+    const auto id = from.order({{"op", "increment"}, {"name", "apple"}, {"durable", true}});
     const auto answer = wait_for(from, id, start, "increment from " + from.name);
     const auto took = clock::now() - start;
     const auto node = answer.value("node", "?");
@@ -167,12 +167,12 @@ public:
         + screen_.bold(show_duration(std::chrono::duration_cast<std::chrono::microseconds>(took))));
     screen_.gap();
     screen_.paragraph(
-      "This is a new instance: the old count (6) was lost with its process. State that must "
-      "outlive a singleton belongs in a store; the cluster ensures that only one instance runs.");
+      "This is a new instance, and it began with the old count (6). Each answer had waited until a "
+      "majority of the voters had that count, and the log lets only the present instance save.");
     screen_.gap();
     screen_.note("host_killed_to_answer_s", std::chrono::duration<double>(took).count());
-    screen_.check(answer.value("value", 0) == 1 && node != old_host && answer.contains("value"),
-                  "the new apple runs on another node");
+    screen_.check(answer.value("value", 0) == 7 && node != old_host && answer.contains("value"),
+                  "the new apple runs on another node, and counts on");
     screen_.check(std::chrono::duration<double>(took).count() < certified_limit,
                   "and answered before the old host's lease expired");
   }

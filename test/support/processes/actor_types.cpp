@@ -13,6 +13,8 @@
 #include <paxtor/config.hpp>
 #include <paxtor/singleton_context.hpp>
 
+#include "test/support/processes/durable_counter.hpp"
+
 namespace paxtor::tools {
 
 namespace {
@@ -63,6 +65,7 @@ void add_types(caf::actor_system_config& config, const std::string& node) {
   add_actor_type(config, "counter",
                  [node](caf::event_based_actor* self) { return counter(self, node); });
   add_actor_type(config, "echo", echo);
+  add_durable_counter(config, "durable-counter", node);
   if (!node.starts_with("risky"))
     return;
   add_actor_type(config, "poison", poison);

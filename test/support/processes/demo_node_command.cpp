@@ -5,7 +5,7 @@
 ///   {"op":"print","digit":"3","times":5,"pause_ms":20,"key":"printer"}   an actor; writes to
 ///   descriptor 3; no key: no lock
 ///   {"op":"increment","id":1,"name":"apple"}       -> {"id":1,"value":1,"node":"b","us":900} or
-///   {"id":1,"error":"..."}
+///   {"id":1,"error":"..."}. With "durable":true it is a durable counter
 ///   {"op":"hold","id":2,"key":"vault","note":"n"}  -> {"id":2,"token":17,"us":800};
 ///   {"id":2,"ended":"..."} at its end. The note may be left out
 ///   {"op":"release","id":2}
@@ -36,6 +36,7 @@
 
 #include "test/support/processes/actor_types.hpp"
 #include "test/support/processes/demo_node_command.hpp"
+#include "test/support/processes/durable_counter.hpp"
 #include "test/support/processes/held_locks.hpp"
 #include "test/support/processes/process.hpp"
 #include "test/support/processes/stamp.hpp"
@@ -55,9 +56,13 @@ constexpr int printer_fd = 3;
 /// Counters that run in this process now.
 std::atomic<std::int64_t> running_counters{0};
 
-caf::behavior watched_counter(caf::event_based_actor* self, const std::string& node) {
+void count_as_running(caf::event_based_actor* self) {
   ++running_counters;
   self->attach_functor([](const caf::error&) { --running_counters; });
+}
+
+caf::behavior watched_counter(caf::event_based_actor* self, const std::string& node) {
+  count_as_running(self);
   return counter(self, node);
 }
 
@@ -185,6 +190,20 @@ caf::behavior incrementer(caf::event_based_actor* self, const caf::actor& counte
   };
 }
 
+/// A durable counter needs no such care: the request counts once, however often it is sent.
+void durable_incrementer(caf::event_based_actor* self, const cluster& api, const json& order) {
+  const auto start = clock::now();
+  const auto counter = api.name(order["name"].get<std::string>(), "durable-counter");
+  api.request_once(self, counter, give_up, inc_atom::value)
+    .then(
+      [=](std::int64_t value, const std::string& node) {
+        say({{"id", order["id"]}, {"value", value}, {"node", node}, {"us", micros_since(start)}});
+      },
+      [=](const caf::error& err) {
+        say({{"id", order["id"]}, {"error", describe(err)}});
+      });
+}
+
 class demo_node {
 public:
   explicit demo_node(client& node) : node_(node) {}
@@ -207,6 +226,8 @@ private:
       if (order.contains("key"))
         job.key = order["key"].get<std::string>();
       sys.spawn(printer, node_.api(), job);
+    } else if (op == "increment" && order.value("durable", false)) {
+      sys.spawn(durable_incrementer, node_.api(), order);
     } else if (op == "increment") {
       const auto name = order["name"].get<std::string>();
       auto& counter = counters_[name];
@@ -291,6 +312,7 @@ int run_demo_node(const settings& given) {
       return watched_counter(self, name);
     });
     paxtor::add_actor_type(config, "echo", echo);
+    add_durable_counter(config, "durable-counter", options.name, count_as_running);
   });
   if (!node) {
     say({{"ready", false}, {"error", describe(problem)}});

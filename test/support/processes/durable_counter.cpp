@@ -1,0 +1,57 @@
+#include "test/support/processes/durable_counter.hpp"
+
+#include <cstdint>
+
+#include <caf/result.hpp>
+
+#include <paxtor/durable.hpp>
+
+#include "test/support/processes/actor_types.hpp"
+
+namespace paxtor::tools {
+
+namespace {
+
+struct saved_count {
+  std::int64_t count = 0;
+  std::string padding;
+};
+NLOHMANN_DEFINE_TYPE_NON_INTRUSIVE_WITH_DEFAULT(saved_count, count, padding)
+
+caf::behavior durable_counter(durable<saved_count>* self, const std::string& node) {
+  using reply = caf::result<std::int64_t, std::string>;
+  return {
+    [=](inc_atom) {
+      return reply{++self->edit().count, node};
+    },
+    [=](const once&, inc_atom) {
+      return reply{++self->edit().count, node};
+    },
+    [=](pad_atom, std::int64_t bytes) {
+      self->edit().padding.assign(static_cast<std::size_t>(bytes), 'x');
+      return reply{++self->edit().count, node};
+    },
+    [=](get_atom) {
+      return reply{self->state().count, node};
+    },
+    [=](passivate_atom) {
+      self->erase();
+      self->singleton().retire();
+      return true;
+    },
+  };
+}
+
+} // namespace
+
+void add_durable_counter(caf::actor_system_config& config, const std::string& type,
+                         const std::string& node,
+                         const std::function<void(caf::event_based_actor*)>& on_start) {
+  add_durable_type(config, type, [node, on_start](durable<saved_count>* self) {
+    if (on_start)
+      on_start(self);
+    return durable_counter(self, node);
+  });
+}
+
+} // namespace paxtor::tools
