@@ -61,6 +61,17 @@ private:
 [[nodiscard]] nlohmann::json bench_name(client& node, const std::string& type, int block,
                                         std::chrono::milliseconds time);
 
+/// Requests that change the state of durable counters: each caller asks again when it has its
+/// answer. "skipped" says why no counter could start, and "error" why the row is wrong.
+[[nodiscard]] nlohmann::json bench_saves(client& node, const std::string& type, int singletons,
+                                         int callers, std::chrono::milliseconds time);
+
+/// Requests that read a durable counter against those that read a plain one, in blocks that
+/// alternate.
+[[nodiscard]] nlohmann::json bench_reads(client& node, const std::string& durable_type,
+                                         const std::string& plain_type,
+                                         std::chrono::milliseconds time);
+
 /// Distinct keys, each locked and released once.
 struct keys_options {
   std::uint64_t keys = 1'000'000;
@@ -81,6 +92,8 @@ using keys_row = std::function<void(const nlohmann::json& row)>;
 
 /// Of a process; 0 if there is none.
 [[nodiscard]] std::uint64_t resident_bytes(pid_t pid);
+/// The most that it ever had.
+[[nodiscard]] std::uint64_t peak_resident_bytes(pid_t pid);
 
 /// How long voters need to come back, and a standby to catch up, when many locks are held.
 struct recovery_options {
@@ -124,6 +137,10 @@ using progress_line =
 /// The process that hosts a singleton is killed: time until a request is answered by the next one.
 [[nodiscard]] nlohmann::json bench_host_killed(const failover_options& how,
                                                const progress_line& say);
+
+/// The same for a durable singleton, which must answer with its last count.
+[[nodiscard]] nlohmann::json bench_durable_host_killed(const failover_options& how,
+                                                       const progress_line& say);
 
 /// The leader's process is killed, and it owns the lock.
 [[nodiscard]] nlohmann::json bench_owning_leader_killed(const failover_options& how,

@@ -77,6 +77,46 @@ void print_names(const json& rows) {
   out.print(std::cout);
 }
 
+/// Returns false if a row is wrong.
+bool run_saves(client& node, std::chrono::milliseconds time, json& result) {
+  bool good = true;
+  for (const std::string prefix : {"local-", ""}) {
+    const auto* where = prefix.empty() ? "on another node" : "in this process";
+    for (const auto& [singletons, callers] : {std::pair{1, 1}, {256, 256}, {1, 256}}) {
+      auto row = bench_saves(node, prefix + "durable-counter", singletons, callers, time);
+      row.update({{"where", where}, {"singletons", singletons}, {"callers", callers}});
+      good = good && !row.contains("error");
+      result["saves"].push_back(std::move(row));
+    }
+    result["reads"][where] =
+      bench_reads(node, prefix + "durable-counter", prefix + "counter", time);
+  }
+  return good;
+}
+
+void print_saves(const json& result) {
+  heading("durable singletons: requests that change the state");
+  table saves{{"ACTOR LIVES", ">SINGLETONS", ">CALLERS", ">REQUESTS/S", ">P50", ">P99"}};
+  for (const auto& row : result["saves"]) {
+    if (const auto problem = row.value("skipped", row.value("error", "")); !problem.empty())
+      saves.add({row["where"].get<std::string>(), problem});
+    else
+      saves.add({row["where"].get<std::string>(), row["singletons"].dump(), row["callers"].dump(),
+                 fixed(row["per_s"], 0), show_us(row, "p50_us"), show_us(row, "p99_us")});
+  }
+  saves.print(std::cout);
+  heading("a read: durable singleton compared with a plain one");
+  table reads{{"ACTOR LIVES", ">PLAIN", ">DURABLE", ">RATIO"}};
+  for (const auto& [where, row] : result["reads"].items()) {
+    if (row.contains("skipped"))
+      reads.add({where, row["skipped"].get<std::string>()});
+    else
+      reads.add({where, fixed(row["plain_us"], 2) + " us", fixed(row["durable_us"], 2) + " us",
+                 fixed(row["ratio"], 2)});
+  }
+  reads.print(std::cout);
+}
+
 /// Guardians on and off side by side, as far as they were measured.
 void print_failovers(const json& result) {
   heading("killed with SIGKILL, " + result["runs"].dump() + " runs each, ttl "
@@ -85,6 +125,7 @@ void print_failovers(const json& result) {
   const std::pair<const char*, std::pair<const char*, const char*>> rows[] = {
     {"owner", {"owner of a lock", "the next owner has it"}},
     {"host", {"host of a singleton", "the next one answers"}},
+    {"durable-host", {"host of a durable singleton", "the next one answers with the state"}},
     {"leader-owner", {"leader that owns a lock", "the next owner has it"}},
     {"leader", {"leader", "locks are granted again"}}};
   for (const auto& [kind, words] : rows) {
@@ -141,6 +182,11 @@ int run_bench(const bench_args& args) {
     if (text)
       print_names(result["names"]);
   }
+  if (wanted("saves")) {
+    good = run_saves(*here.node, time, result) && good;
+    if (text)
+      print_saves(result);
+  }
   if (!text)
     std::cout << result.dump() << std::endl;
   return good ? exit_ok : complain("requests failed, or were served out of order", exit_failure);
@@ -158,6 +204,7 @@ int run_failover(const bench_args& args) {
   using measure = json (*)(const failover_options&, const progress_line&);
   const std::pair<const char*, measure> kinds[] = {{"owner", bench_owner_killed},
                                                    {"host", bench_host_killed},
+                                                   {"durable-host", bench_durable_host_killed},
                                                    {"leader-owner", bench_owning_leader_killed},
                                                    {"leader", bench_leader_killed}};
   json result{{"where", "3 voter processes, client processes that are killed, and this one, all on "
@@ -271,8 +318,8 @@ void add_measurements(CLI::App& app, command_line& line) {
   app.add_option("--seconds", args->seconds, "duration of each row")
     ->check(CLI::Range(0.1, 600.0))
     ->capture_default_str();
-  app.add_option("--part", args->part, "cycles, handoffs, names or all")
-    ->check(CLI::IsMember({"cycles", "handoffs", "names", "all"}))
+  app.add_option("--part", args->part, "cycles, handoffs, names, saves or all")
+    ->check(CLI::IsMember({"cycles", "handoffs", "names", "saves", "all"}))
     ->capture_default_str();
   app
     .add_option("--in-flight", args->in_flight,
@@ -314,8 +361,9 @@ Example:
   failover->add_option("--runs", args->runs, "runs for each case")
     ->check(CLI::Range(1, 10'000))
     ->capture_default_str();
-  failover->add_option("--kill", args->kill, "owner, host, leader-owner, leader or all")
-    ->check(CLI::IsMember({"owner", "host", "leader-owner", "leader", "all"}))
+  failover
+    ->add_option("--kill", args->kill, "owner, host, durable-host, leader-owner, leader or all")
+    ->check(CLI::IsMember({"owner", "host", "durable-host", "leader-owner", "leader", "all"}))
     ->capture_default_str();
   failover
     ->add_option("--guardian", args->guardian,

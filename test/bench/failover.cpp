@@ -59,46 +59,58 @@ takeover kill_holder(client& here, test_member& holder, const json& what, int ru
   return {when.steady - killed, life.last() > when.boot};
 }
 
-/// Asks the counter until it answers; returns the node that did.
-std::string ask_counter(client& here, const caf::actor& counter, milliseconds each) {
+struct counted {
+  std::int64_t count = 0;
+  std::string node;
+};
+
+/// Asks the counter until it answers.
+template <class Atom = get_atom>
+counted ask_counter(client& here, const caf::actor& counter, milliseconds each) {
   const auto until = clock::now() + patience;
   while (clock::now() < until) {
-    std::promise<std::string> promise;
+    std::promise<counted> promise;
     auto future = promise.get_future();
     here.system().spawn([&promise, &counter, each](caf::event_based_actor* self) {
-      self->request(counter, each, get_atom::value)
-        .then([&promise](std::int64_t, const std::string& node) { promise.set_value(node); },
-              [&promise](const caf::error&) { promise.set_value({}); });
+      self->request(counter, each, Atom::value)
+        .then(
+          [&promise](std::int64_t count, const std::string& node) {
+            promise.set_value({count, node});
+          },
+          [&promise](const caf::error&) { promise.set_value({}); });
     });
-    if (auto node = future.get(); !node.empty())
-      return node;
+    if (auto answer = future.get(); !answer.node.empty())
+      return answer;
   }
   throw std::runtime_error("the counter does not answer");
 }
 
-/// A name whose singleton lives on that node.
-std::pair<json, caf::actor> name_on(client& here, const std::string& node, int run) {
+/// A singleton that lives on that node.
+caf::actor name_on(client& here, const std::string& node, const std::string& type, int run) {
   for (int i = 0; i < 400; ++i) {
-    const json name{"bench", "singleton", run, i};
-    auto handle = here.api().name(key{name}, "counter");
-    if (ask_counter(here, handle, std::chrono::seconds{2}) == node)
-      return {name, handle};
+    auto handle = here.api().name(json{"bench", "singleton", run, i}, type);
+    if (ask_counter(here, handle, std::chrono::seconds{2}).node == node)
+      return handle;
   }
   throw std::runtime_error("no name was placed on node " + node);
 }
 
-takeover kill_host(client& here, test_member& host, int run) {
+takeover kill_host(client& here, test_member& host, bool durable, int run) {
   const life_sign life;
-  const auto [name, counter] = name_on(here, host.name, run);
+  const auto counter = name_on(here, host.name, durable ? "durable-counter" : "counter", run);
+  const auto before = ask_counter<inc_atom>(here, counter, patience).count;
   if (!host.ask({{"op", "stamp"}, {"file", life.file()}}).value("ok", false))
     throw std::runtime_error("the host cannot write its timestamps");
   std::this_thread::sleep_for(milliseconds{200 + run * 37 % 500});
   const auto killed = clock::now();
   host.child().kill_now();
   // What was under way to the dead node is answered by an error, and asked again.
-  if (ask_counter(here, counter, milliseconds{50}) == host.name)
-    throw std::runtime_error("the killed host answered");
+  const auto after = ask_counter(here, counter, milliseconds{50});
   const instant answered;
+  if (after.node == host.name)
+    throw std::runtime_error("the killed host answered");
+  if (durable && after.count != before)
+    throw std::runtime_error("the durable counter has lost its count");
   return {answered.steady - killed, life.last() > answered.boot};
 }
 
@@ -128,7 +140,15 @@ json bench_host_killed(const failover_options& how, const progress_line& say) {
   test_cluster nodes{{"a", "b", "c"}, flags_of(how), -1, how.store_under};
   const auto here = join_test_cluster(nodes, how.ttl);
   return repeat(how.runs, "host", say, [&](int run) {
-    return kill_host(*here, nodes.add_host("host-" + std::to_string(run)), run);
+    return kill_host(*here, nodes.add_host("host-" + std::to_string(run)), false, run);
+  });
+}
+
+json bench_durable_host_killed(const failover_options& how, const progress_line& say) {
+  test_cluster nodes{{"a", "b", "c"}, flags_of(how), -1, how.store_under};
+  const auto here = join_test_cluster(nodes, how.ttl);
+  return repeat(how.runs, "durable host", say, [&](int run) {
+    return kill_host(*here, nodes.add_host("host-" + std::to_string(run)), true, run);
   });
 }
 

@@ -97,6 +97,15 @@ std::uint64_t resident_bytes(pid_t pid) {
   return resident * static_cast<std::uint64_t>(sysconf(_SC_PAGESIZE));
 }
 
+std::uint64_t peak_resident_bytes(pid_t pid) {
+  std::ifstream in{"/proc/" + std::to_string(pid) + "/status"};
+  std::uint64_t kibibytes = 0;
+  for (std::string word; in >> word;)
+    if (word == "VmHWM:" && in >> kibibytes)
+      break;
+  return kibibytes * 1024;
+}
+
 json bench_keys(client& node, test_cluster& voters, const keys_options& how, const keys_row& say) {
   auto shared = std::make_shared<key_load>(node, how.keys);
   const auto start = clock::now();

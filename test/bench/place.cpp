@@ -9,6 +9,7 @@
 
 #include "actors/config/option_table.hpp"
 #include "test/support/processes/actor_types.hpp"
+#include "test/support/processes/durable_counter.hpp"
 #include "tools/cli/exit_status.hpp"
 #include "tools/cli/signals.hpp"
 #include "tools/cli/text.hpp"
@@ -82,9 +83,13 @@ bool find_place(const settings& given, const bench_store& store, place& out, int
   }
   caf::error problem;
   out.node = client::join(options, problem, [&](auto& config) {
-    // An echo that the cluster can place nowhere else.
-    if (!options.listen.empty())
-      paxtor::add_actor_type(config, "local-echo", echo);
+    if (options.listen.empty())
+      return;
+    // Types that the cluster can place nowhere else.
+    paxtor::add_actor_type(config, "local-echo", echo);
+    paxtor::add_actor_type(config, "local-counter",
+                           [](caf::event_based_actor* self) { return counter(self, "bench"); });
+    add_durable_counter(config, "local-durable-counter", "bench");
   });
   if (!out.node)
     status = complain("cannot join: " + describe(problem), exit_unavailable);

@@ -21,6 +21,8 @@ struct scale_options {
   std::string ttl = "3s";
   /// Where voters have their data directories; empty: memory stores.
   std::string store_under;
+  /// Of each durable singleton's state.
+  std::int64_t state_bytes = 1000;
 };
 
 /// One size of a part: its cluster, the client that measures, and the rows that its steps give.
@@ -29,6 +31,7 @@ public:
   scale_run(const scale_options& how, const progress_text& say, nlohmann::json about,
             nlohmann::json& rows);
 
+  [[nodiscard]] const scale_options& options() const { return how_; }
   [[nodiscard]] test_cluster& nodes() { return nodes_; }
   [[nodiscard]] client& here() { return *here_; }
   /// One lock after the other on a key that nobody else wants: what others notice.
@@ -74,6 +77,10 @@ void scale_drain(scale_run& run);
 /// Singletons of one host that all retire at once; then others that are idle as soon as they have
 /// answered.
 void scale_passivate(scale_run& run);
+
+/// Durable singletons of one host save, and save again. Then their host is killed, and then all
+/// voters, if those have data directories.
+void scale_state(scale_run& run);
 
 /// A process dies that has locks, and others wait for each of them.
 void scale_heirs(scale_run& run);

@@ -34,6 +34,7 @@ const std::vector<part>& parts() {
     {"heirs", scale_heirs, {1000, 10'000}}, {"waiters", scale_waiters, {100, 1000}},
     {"held", scale_held, {1000, 10'000}},   {"keys", scale_keys, {1, 8, 64}},
     {"clients", scale_clients, {2, 8}},     {"passivate", scale_passivate, {200, 2000}},
+    {"state", scale_state, {200, 2000}},
   };
   return all;
 }
@@ -59,7 +60,7 @@ std::string number(const json& row, const char* field, const char* format) {
 
 void print(const char* part, const json& rows) {
   table out{{">N", "WHAT", ">TOOK", ">EACH", ">GROWTH", ">LAST 10TH", ">OTHERS P50", ">P99", ">MAX",
-             ">LEASE", ">ELECTIONS", ">LOG", ">VOTER", ">PROCESS"}};
+             ">LEASE", ">ELECTIONS", ">LOG", ">VOTER", ">PROCESS", ">PEAK"}};
   const auto time_of = [](const json& us) { return show_micros(us.get<double>()); };
   for (const auto& row : rows) {
     const auto seconds = row.value("seconds", 0.0);
@@ -72,7 +73,8 @@ void print(const char* part, const json& rows) {
              time_of(row["others"]["p99_us"]), time_of(row["others"]["max_us"]),
              number(row, "lease_left_least_ms", "%.0f ms"), number(row, "elections", "%.0f"),
              number(row, "entries_each", "%.1f"), number(row, "voter_bytes_each", "%.0f B"),
-             number(row, "process_bytes_each", "%.0f B")});
+             number(row, "process_bytes_each", "%.0f B"),
+             number(row, "voter_peak_mib", "%.0f MiB")});
   }
   std::cout << '\n' << style{STDOUT_FILENO}.bold(part) << '\n';
   out.print(std::cout);
@@ -159,6 +161,9 @@ void add_bench_scale(CLI::App& bench, command_line& line) {
       "timeout of a step; a timeout also ends its part (default: 60)")
     ->check(CLI::Range(1, 100'000))
     ->type_name("SECONDS");
+  sub->add_option("--state-bytes", args->how.state_bytes, "size of each state in the part state")
+    ->check(CLI::Range(0, 1'040'000))
+    ->capture_default_str();
   args->store.add_to(*sub);
   sub->add_flag("--json", args->as_json, "print JSON");
   sub->footer(
@@ -166,6 +171,7 @@ void add_bench_scale(CLI::App& bench, command_line& line) {
   names      N singletons start on one host, which is then killed; time until all answer again
   drain      the same, but the host is drained
   passivate  N singletons retire at once; N others start, answer, and reach their idle timeout
+  state      N durable singletons save twice; their host is killed; with --store sqlite, all voters
   heirs      a process with N locks is killed; time until the waiter of each lock has it
   waiters    N waiters get one key in turn
   held       cost of one more lock while N are held
@@ -180,6 +186,7 @@ Columns:
   LEASE           minimum lease time left on any node since the cluster started
   LOG             log entries per item
   VOTER, PROCESS  memory per item, in the largest voter and in the process that has the items
+  PEAK            the most memory that a voter has had since its start
 
 Status 1 if a step timed out.
 

@@ -10,6 +10,7 @@
 #include <paxtor/admin.hpp>
 
 #include "test/bench/scale.hpp"
+#include "test/support/processes/durable_counter.hpp"
 
 namespace paxtor::tools {
 
@@ -23,6 +24,10 @@ struct asking {
   std::size_t at_once;
   /// The node that shall not answer any more.
   std::string gone{};
+  /// For durable counters: adds one, and pads the state with so many bytes.
+  std::optional<std::int64_t> pad{};
+  /// The least count that a counter may answer.
+  std::int64_t least = 0;
 };
 
 /// A client that starts its singletons.
@@ -46,7 +51,13 @@ public:
   roll_call(const roll_call&) = delete;
   roll_call& operator=(const roll_call&) = delete;
 
-  [[nodiscard]] std::uint64_t answered() const { return shared_->answered; }
+  [[nodiscard]] std::uint64_t answered() const {
+    if (shared_->full)
+      throw std::runtime_error("the quota of saved state is reached");
+    if (shared_->lost)
+      throw std::runtime_error("a durable counter has lost its count");
+    return shared_->answered;
+  }
 
 private:
   /// Open requests of one actor. CAF searches them one by one for each answer: with all in one
@@ -60,6 +71,8 @@ private:
     const asking how;
     std::atomic<std::size_t> next{0};
     std::atomic<std::uint64_t> answered{0};
+    std::atomic<bool> full{false};
+    std::atomic<bool> lost{false};
   };
   using shared_ptr = std::shared_ptr<shared>;
 
@@ -68,17 +81,25 @@ private:
       self->delayed_send(self, milliseconds{10}, ping_atom::value,
                          static_cast<std::int64_t>(number));
     };
-    self->request(all->names[number], caf::infinite, get_atom::value)
-      .then(
-        [=](std::int64_t, const std::string& node) {
-          if (node == all->how.gone) {
-            again();
-            return;
-          }
-          ++all->answered;
-          ask_next(self, all);
-        },
-        [=](const caf::error&) { again(); });
+    const auto on_count = [=](std::int64_t count, const std::string& node) {
+      if (node == all->how.gone)
+        return again();
+      if (count < all->how.least)
+        all->lost = true;
+      ++all->answered;
+      ask_next(self, all);
+    };
+    const auto on_error = [=](const caf::error& error) {
+      if (code_of(error) == errc::full)
+        all->full = true;
+      again();
+    };
+    const auto& counter = all->names[number];
+    if (all->how.pad)
+      self->request(counter, caf::infinite, pad_atom::value, *all->how.pad)
+        .then(on_count, on_error);
+    else
+      self->request(counter, caf::infinite, get_atom::value).then(on_count, on_error);
   }
 
   static void ask_next(caf::event_based_actor* self, const shared_ptr& all) {
@@ -155,6 +176,40 @@ void scale_names(scale_run& run) {
       roll.emplace(run.here(), names, all_at_once);
     },
     [&] { return roll->answered(); });
+}
+
+void scale_state(scale_run& run) {
+  // A state of a MiB takes a while. Nobody shall be passivated meanwhile.
+  const name_options options{.labels = {{"scale", "host"}}, .idle_timeout = std::chrono::hours{1}};
+  std::vector<caf::actor> names;
+  for (std::uint64_t i = 0; i < run.size(); ++i)
+    names.push_back(run.here().api().name(json{"scale", i}, "durable-counter", {}, options));
+  std::optional<roll_call> roll;
+  const auto ask_all = [&](const std::string& what, pid_t host, const asking& how,
+                           const std::function<void()>& before) {
+    const auto begin = [&] {
+      before();
+      roll.emplace(run.here(), names, how);
+    };
+    run.step(what, host, begin, [&] { return roll->answered(); });
+  };
+  const auto bytes = run.options().state_bytes;
+  auto& first = add_host(run, "first").child();
+  ask_all("saved", first.pid(), {1000, {}, bytes, 1}, [] {});
+  ask_all("saved again", first.pid(), {1000, {}, bytes, 2}, [] {});
+  const auto second = add_host(run, "second").child().pid();
+  ask_all("host killed", second, {all_at_once.at_once, "first", {}, 2}, [&] { first.kill_now(); });
+  if (run.options().store_under.empty())
+    return;
+  const auto restart = [&] {
+    for (const auto* name : {"a", "b", "c"})
+      run.nodes().member(name).child().kill_now();
+    std::ignore = run.others().take();
+    for (const auto* name : {"a", "b", "c"})
+      run.nodes().start_again(name);
+  };
+  run.step("voters killed", second, restart, [&] { return run.others().heard() ? run.size() : 0; });
+  ask_all("read", second, {1000, {}, {}, 2}, [] {});
 }
 
 void scale_drain(scale_run& run) {

@@ -31,6 +31,7 @@ double each(double now, double before, std::uint64_t count) {
 /// What the nodes say of themselves, all together.
 struct scale_run::picture {
   double voter_bytes = 0; ///< the largest voter's
+  double voter_peak_bytes = 0;
   double process_bytes = 0;
   double entries = 0;   ///< commands in the log
   double elections = 0; ///< the highest round of a ballot
@@ -68,9 +69,12 @@ auto scale_run::look(pid_t whose) -> picture {
     if (!answer.contains("status"))
       continue;
     result.add(answer["status"]);
-    if (answer["status"].value("role", "") == "voter")
-      result.voter_bytes =
-        std::max(result.voter_bytes, static_cast<double>(resident_bytes(member->child().pid())));
+    if (answer["status"].value("role", "") != "voter")
+      continue;
+    const auto pid = member->child().pid();
+    result.voter_bytes = std::max(result.voter_bytes, static_cast<double>(resident_bytes(pid)));
+    result.voter_peak_bytes =
+      std::max(result.voter_peak_bytes, static_cast<double>(peak_resident_bytes(pid)));
   }
   result.add(here_->api().status());
   result.process_bytes = static_cast<double>(resident_bytes(whose));
@@ -122,6 +126,7 @@ void scale_run::step(const std::string& what, pid_t whose, const std::function<v
               {"others", waits.summary()},
               {"elections", after.elections - before.elections},
               {"lease_left_least_ms", after.least_lease_ms},
+              {"voter_peak_mib", after.voter_peak_bytes / (1 << 20)},
               {"sessions_lost", after.sessions_lost}});
   if (count > 0) {
     row["each_us"] = took * 1'000'000 / static_cast<double>(count);

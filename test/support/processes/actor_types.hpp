@@ -29,8 +29,9 @@ using self_atom = paxtor::detail::atom<"self">;
 [[nodiscard]] caf::behavior counter(caf::event_based_actor* self, const std::string& node);
 [[nodiscard]] caf::behavior echo(caf::event_based_actor* self);
 
-/// Both, under these names, and "durable-counter". A node whose name begins with "risky" also hosts "poison", which aborts
-/// the process 200 ms after its start, and "picky", which cannot start if the name ends in "-bad".
+/// Both, under these names, and "durable-counter". A node whose name begins with "risky" also hosts
+/// "poison", which aborts the process 200 ms after its start, and "picky", which cannot start if
+/// the name ends in "-bad".
 void add_types(caf::actor_system_config& config, const std::string& node);
 
 } // namespace paxtor::tools

@@ -1,0 +1,155 @@
+/// What a durable singleton costs: requests that change its state, and requests that read it.
+
+#include <algorithm>
+#include <atomic>
+#include <future>
+#include <memory>
+#include <mutex>
+#include <thread>
+#include <vector>
+
+#include "test/bench/bench.hpp"
+
+namespace paxtor::tools {
+
+namespace {
+
+constexpr std::chrono::seconds save_patience{20};
+
+/// What the callers of one row share.
+struct callers {
+  std::atomic<bool> measuring{false};
+  std::atomic<bool> stopping{false};
+  std::atomic<int> alive{0};
+
+  std::mutex mutex;
+  samples times;
+  std::int64_t answered = 0;
+  std::string error;
+};
+
+/// Asks again as soon as it has an answer.
+template <class Atom>
+void keep_asking(caf::event_based_actor* self, const caf::actor& counter,
+                 const std::shared_ptr<callers>& shared) {
+  if (shared->stopping) {
+    --shared->alive;
+    return;
+  }
+  const auto asked = clock::now();
+  self->request(counter, caf::infinite, Atom::value)
+    .then(
+      [=](std::int64_t, const std::string&) {
+        {
+          const std::lock_guard guard{shared->mutex};
+          ++shared->answered;
+          if (shared->measuring)
+            shared->times.add(micros(clock::now() - asked));
+        }
+        keep_asking<Atom>(self, counter, shared);
+      },
+      [=](const caf::error& error) {
+        const std::lock_guard guard{shared->mutex};
+        shared->error = describe(error);
+        --shared->alive;
+      });
+}
+
+/// `count` callers share the counters evenly. The first fifth of the time warms up.
+template <class Atom>
+nlohmann::json run_callers(client& node, const std::vector<caf::actor>& counters, int count,
+                           milliseconds time) {
+  const auto shared = std::make_shared<callers>();
+  shared->alive = count;
+  for (std::size_t i = 0; i < static_cast<std::size_t>(count); ++i)
+    node.system().spawn(keep_asking<Atom>, counters[i % counters.size()], shared);
+  std::this_thread::sleep_for(time / 5);
+  const auto start = clock::now();
+  shared->measuring = true;
+  std::this_thread::sleep_for(time);
+  shared->measuring = false;
+  const auto seconds = std::chrono::duration<double>(clock::now() - start).count();
+  shared->stopping = true;
+  const auto deadline = clock::now() + save_patience;
+  while (shared->alive > 0 && clock::now() < deadline)
+    std::this_thread::sleep_for(milliseconds{1});
+
+  const std::lock_guard guard{shared->mutex};
+  auto row = shared->times.summary();
+  row["per_s"] = static_cast<double>(shared->times.count()) / seconds;
+  row["answered"] = shared->answered;
+  if (!shared->error.empty() || shared->alive > 0)
+    row["error"] = shared->error.empty() ? "a request was not answered" : shared->error;
+  return row;
+}
+
+/// Starts the counter if need be.
+caf::expected<std::int64_t> count_of(client& node, const caf::actor& counter) {
+  std::promise<caf::expected<std::int64_t>> count;
+  auto result = count.get_future();
+  node.system().spawn([&](caf::event_based_actor* self) {
+    self->request(counter, save_patience, get_atom::value)
+      .then([&](std::int64_t value, const std::string&) { count.set_value(value); },
+            [&](const caf::error& error) { count.set_value(error); });
+  });
+  return result.get();
+}
+
+caf::actor counter_named(client& node, const std::string& type, int row, int number) {
+  return node.api().name(nlohmann::json{"bench", node.options().name, type, row, number}, type);
+}
+
+} // namespace
+
+nlohmann::json bench_saves(client& node, const std::string& type, int singletons, int callers,
+                           milliseconds time) {
+  std::vector<caf::actor> counters;
+  for (int i = 0; i < singletons; ++i) {
+    counters.push_back(counter_named(node, type, singletons + callers, i));
+    if (const auto started = count_of(node, counters.back()); !started)
+      return {{"skipped", describe(started.error())}};
+  }
+  auto row = run_callers<inc_atom>(node, counters, callers, time);
+  std::int64_t counted = 0;
+  for (const auto& counter : counters) {
+    const auto count = count_of(node, counter);
+    counted += count ? *count : 0;
+    // The cluster may be one that goes on.
+    std::ignore = await<bool>(node.system(), save_patience, [&](caf::event_based_actor* self) {
+      return self->request(counter, save_patience, passivate_atom::value);
+    });
+  }
+  if (counted != row["answered"] && !row.contains("error"))
+    row["error"] = "the counts are not the number of requests that were answered";
+  return row;
+}
+
+nlohmann::json bench_reads(client& node, const std::string& durable_type,
+                           const std::string& plain_type, milliseconds time) {
+  const auto durable = counter_named(node, durable_type, 0, 0);
+  const auto plain = counter_named(node, plain_type, 0, 0);
+  for (const auto& counter : {durable, plain})
+    if (const auto started = count_of(node, counter); !started)
+      return {{"skipped", describe(started.error())}};
+  constexpr int blocks = 10;
+  const auto median_us = [&](const caf::actor& counter) {
+    return run_callers<get_atom>(node, {counter}, 1, time / blocks / 2)["p50_us"].get<double>();
+  };
+  samples of_durable;
+  samples of_plain;
+  samples ratio;
+  for (int i = 0; i < blocks; ++i) {
+    const auto first = median_us(plain);
+    const auto second = median_us(durable);
+    if (std::min(first, second) <= 0)
+      continue; // The machine stood still.
+    of_plain.add(first);
+    of_durable.add(second);
+    ratio.add(second / first);
+  }
+  return {{"plain_us", of_plain.percentile(0.5)},
+          {"durable_us", of_durable.percentile(0.5)},
+          {"ratio", ratio.percentile(0.5)}};
+}
+
+} // namespace paxtor::tools
