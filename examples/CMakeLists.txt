@@ -36,19 +36,22 @@ foreach(name ${examples})
   endif()
 endforeach()
 
-# This example tests a service with doctest, which Paxtor's test kit does not need.
+# These examples test a service with doctest, which Paxtor's test kit does not need.
 find_package(doctest QUIET)
 if(doctest_FOUND)
-  paxtor_example(service_test doctest::doctest)
-  if(PAXTOR_BUILD_TESTS)
-    add_test(NAME "examples: service_test" COMMAND example-service_test)
-  endif()
+  foreach(name IN ITEMS service_test transfer)
+    paxtor_example(${name} doctest::doctest)
+    if(PAXTOR_BUILD_TESTS)
+      add_test(NAME "examples: ${name}" COMMAND example-${name})
+    endif()
+  endforeach()
 else()
-  message(STATUS "The example service_test is left out: it needs doctest (doctest-dev)")
+  message(STATUS "The examples service_test and transfer are left out: they need doctest (doctest-dev)")
 endif()
 
-# It needs a cluster: the test of docs/start.md runs it.
+# They need a cluster: the tests of docs/start.md and docs/guide/state.md run them.
 paxtor_example(tickets)
+paxtor_example(account)
 
 # This example serves HTTP with cpp-httplib, which Paxtor does not need.
 list(APPEND CMAKE_MODULE_PATH "${CMAKE_CURRENT_SOURCE_DIR}")

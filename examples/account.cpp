@@ -1,0 +1,105 @@
+/// \file
+/// The program of docs/guide/state.md: bank accounts whose balances survive any crash. It compiles
+/// with CAF 0.17.6 and 1.1.
+///
+/// Alone: account --paxtor.name=a --paxtor.voters=a=127.0.0.1:0 --paxtor.memory --deposit=500
+/// With PAXTOR_VOTERS set, some hosts and a caller:
+///   account --serve --paxtor.listen=127.0.0.1:0 &
+///   account --who=alice --deposit=500 --times=3
+
+#include <chrono>
+#include <cstdint>
+#include <iostream>
+#include <string>
+
+#include <unistd.h>
+
+#include <caf/all.hpp>
+#include <paxtor/durable.hpp>
+#include <paxtor/paxtor.hpp>
+
+namespace {
+
+using namespace std::chrono_literals;
+
+struct account {
+  std::int64_t cents = 0;
+};
+NLOHMANN_DEFINE_TYPE_NON_INTRUSIVE_WITH_DEFAULT(account, cents)
+
+caf::behavior bank(paxtor::durable<account>* self) {
+  // Pays interest once a day, also while the account is passivated.
+  self->on_alarm([=](paxtor::wall_time due) {
+    self->edit().cents += self->state().cents / 10'000;
+    self->set_alarm(due + 24h);
+  });
+  return {
+    [=](const paxtor::once&, caf::add_atom, std::int64_t cents) -> caf::result<std::int64_t> {
+      if (self->state().cents + cents < 0)
+        return caf::make_error(caf::sec::invalid_argument);
+      if (!self->alarm())
+        self->set_alarm(self->now() + 24h);
+      // The reply leaves when a majority of the voters has the new balance on disk.
+      return self->edit().cents += cents;
+    },
+    [=](caf::get_atom) { return self->state().cents; },
+  };
+}
+
+struct config : caf::actor_system_config {
+  bool serve = false;
+  std::string who = "alice";
+  std::int64_t deposit = 0;
+  int times = 1;
+
+  config() {
+    opt_group{custom_options_, "global"}
+      .add(serve, "serve", "host accounts until SIGTERM")
+      .add(who, "who", "the account")
+      .add(deposit, "deposit", "cents to pay in; negative: to withdraw")
+      .add(times, "times", "how often");
+    paxtor::load(*this, {.drain_on_sigterm = 30s});
+    paxtor::add_durable_type(*this, "account", bank);
+  }
+};
+
+bool pay_in(const paxtor::cluster& cluster, caf::scoped_actor& self, const config& cfg) {
+  auto paid = false;
+  const auto mine = cluster.name(cfg.who, "account");
+  cluster.request_once(self, mine, 30s, caf::add_atom_v, cfg.deposit)
+    .receive(
+      [&](std::int64_t cents) {
+        std::cout << cfg.who << " has " << cents << '\n' << std::flush;
+        paid = true;
+      },
+      [](const caf::error& error) { std::cerr << paxtor::describe(error) << '\n'; });
+  return paid;
+}
+
+int run(caf::actor_system& sys, const config& cfg) {
+  const auto cluster = paxtor::join(sys, cfg);
+  if (!cluster) {
+    std::cerr << paxtor::describe(cluster.error()) << '\n';
+    return 1;
+  }
+  if (cfg.serve) {
+    std::cout << "serving\n" << std::flush;
+    for (;;)
+      ::pause();
+  }
+  caf::scoped_actor self{sys};
+  for (int i = 0; i < cfg.times; ++i)
+    if (!pay_in(*cluster, self, cfg))
+      return 1;
+  return 0;
+}
+
+} // namespace
+
+int main(int argc, char** argv) {
+  // With CAF 0.17, exec_main ignores what its function returns.
+  static int result = 0;
+  const auto status = caf::exec_main(
+    [](caf::actor_system& sys, const config& cfg) { result = run(sys, cfg); }, argc, argv);
+  return status != 0 ? status : result;
+}

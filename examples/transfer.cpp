@@ -1,0 +1,125 @@
+/// \file
+/// A transfer between two durable accounts that survives a crash half-way, and its tests.
+/// docs/guide/state.md explains it. It compiles with CAF 0.17.6 and 1.1.
+
+#define DOCTEST_CONFIG_IMPLEMENT_WITH_MAIN
+#include <chrono>
+#include <cstdint>
+#include <map>
+#include <memory>
+#include <string>
+
+#include <caf/all.hpp>
+#include <doctest/doctest.h>
+#include <paxtor/durable.hpp>
+#include <paxtor/testing.hpp>
+
+namespace {
+
+using namespace std::chrono_literals;
+using paxtor::testing::test_cluster;
+using paxtor::testing::test_node;
+
+// -- The service ----------------------------------------------------------------------------------
+
+struct transfer {
+  std::string to;
+  std::int64_t cents = 0;
+};
+NLOHMANN_DEFINE_TYPE_NON_INTRUSIVE_WITH_DEFAULT(transfer, to, cents)
+
+struct account {
+  std::int64_t cents = 0;
+  std::int64_t transfers_made = 0;
+  /// Money that has left this account, and may not have arrived. By idempotency key.
+  std::map<std::string, transfer> outbox;
+};
+NLOHMANN_DEFINE_TYPE_NON_INTRUSIVE_WITH_DEFAULT(account, cents, transfers_made, outbox)
+
+void deliver(paxtor::durable<account>* self, const std::string& id, const transfer& order) {
+  const auto receiver = paxtor::cluster::of(self->system()).name(order.to, "account");
+  self->request(receiver, 30s, paxtor::once{id}, caf::add_atom_v, order.cents)
+    .then([=](std::int64_t) { self->edit().outbox.erase(id); },
+          [](const caf::error&) { /* The alarm sends it again. */ });
+}
+
+caf::behavior bank(paxtor::durable<account>* self) {
+  self->on_alarm([=](paxtor::wall_time) {
+    for (const auto& [id, order] : self->state().outbox)
+      self->after_save([self, id = id, order = order] { deliver(self, id, order); });
+    if (!self->state().outbox.empty())
+      self->set_alarm(self->now() + 1min);
+  });
+  return {
+    [=](caf::put_atom, const std::string& to, std::int64_t cents) -> caf::result<std::int64_t> {
+      if (cents <= 0 || cents > self->state().cents)
+        return caf::make_error(caf::sec::invalid_argument);
+      auto& mine = self->edit();
+      mine.outbox[self->singleton().key() + std::to_string(++mine.transfers_made)] = {to, cents};
+      self->set_alarm(self->now());
+      return mine.cents -= cents;
+    },
+    [=](const paxtor::once&, caf::add_atom, std::int64_t cents) {
+      return self->edit().cents += cents;
+    },
+    [=](caf::get_atom) { return self->state().cents; },
+  };
+}
+
+void add_accounts(caf::actor_system_config& config) {
+  // Schema 1 had whole euros.
+  const auto upgrade = [](nlohmann::json& state, std::uint64_t from) {
+    if (from < 2) {
+      state["cents"] = state.at("euros").get<std::int64_t>() * 100;
+      state.erase("euros");
+    }
+  };
+  paxtor::add_durable_type(config, "account", bank,
+                           {.remember = 7 * 24h, .schema = 2, .upgrade = upgrade});
+}
+
+// -- Its tests ------------------------------------------------------------------------------------
+
+/// Only n1, n2 and so on host accounts, and each has room for one.
+void configure(caf::actor_system_config& config, paxtor::node_options& options) {
+  options.capacity = 1;
+  if (options.name != "v1")
+    add_accounts(config);
+}
+
+template <class... Args>
+std::int64_t ask(const test_node& node, const std::string& who, Args... args) {
+  const auto cents = node.request<std::int64_t>(node.cluster().name(who, "account"), args...);
+  REQUIRE_MESSAGE(cents, paxtor::describe(cents.error()));
+  return *cents;
+}
+
+} // namespace
+
+TEST_CASE("a transfer survives a crash half-way") {
+  test_cluster cluster{{.voters = 1, .nodes = 1, .configure = configure}};
+  auto& caller = cluster.node("v1");
+  ask(caller, "alice", paxtor::once{"opening"}, caf::add_atom_v, std::int64_t{100});
+
+  // The money leaves alice. It cannot arrive, because no node has room for bob.
+  CHECK(ask(caller, "alice", caf::put_atom_v, std::string{"bob"}, std::int64_t{30}) == 70);
+  cluster.node("n1").crash();
+  cluster.add_node("n2");
+  cluster.add_node("n3");
+
+  // Nobody sends alice a message. Her alarm starts her.
+  cluster.advance_time(1min);
+  cluster.wait_until("bob is paid", [&] { return ask(caller, "bob", caf::get_atom_v) == 30; });
+  CHECK(ask(caller, "alice", caf::get_atom_v) == 70);
+}
+
+TEST_CASE("a deposit that is sent again after a crash counts once") {
+  test_cluster cluster{{.voters = 1, .nodes = 2, .configure = configure}};
+  const auto deposit = [&cluster] {
+    return ask(cluster.node("v1"), "bob", paxtor::once{"order-17"}, caf::add_atom_v,
+               std::int64_t{30});
+  };
+  CHECK(deposit() == 30);
+  cluster.host_of("bob").crash();
+  CHECK(deposit() == 30);
+}
