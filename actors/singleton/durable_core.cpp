@@ -217,14 +217,26 @@ void durable_core::on_message(net::handler_call& call, caf::behavior& handlers) 
   const auto key = call.message.get_as<once>(0);
   const auto now = now_ms();
   const bool had_sender = self_->current_sender() != nullptr;
-  if (!check_key(call, key, now) || !call.invoke(handlers))
+  if (!check_key(call, key, now))
     return;
+  if (!call.invoke(handlers))
+    return refuse_unmatched_key(call);
   // A handler that makes a promise takes the sender, whatever it returns.
   if (had_sender && !self_->current_sender())
     call.reply.reset();
   rules_.record(now, key.key, key.expires_ms, packed(call.reply));
   settle_soon();
   admit_reply(call);
+}
+
+void durable_core::refuse_unmatched_key(net::handler_call& call) {
+  if (call.outcome != net::handler_call::status::unmatched
+      || !self_->current_mailbox_element()->mid.is_request())
+    return;
+  call.outcome = net::handler_call::status::handled;
+  call.reply = error_reply(errc::invalid,
+                           "no handler of the singleton takes this message with its idempotency "
+                           "key: the handler's first parameter must be paxtor::once");
 }
 
 bool durable_core::check_key(net::handler_call& call, const once& key, std::uint64_t now) {

@@ -63,6 +63,8 @@ private:
 
   [[nodiscard]] caf::behavior own_handlers();
   void on_message(net::handler_call& call, caf::behavior& handlers);
+  /// CAF's own error would not say what is missing.
+  void refuse_unmatched_key(net::handler_call& call);
   /// False: no handler may run, and `call` has the reply.
   [[nodiscard]] bool check_key(net::handler_call& call, const once& key, std::uint64_t now);
   [[nodiscard]] std::optional<blob> packed(const std::optional<caf::message>& reply) const;

@@ -379,6 +379,8 @@ TEST_CASE("durable: request_once leaves no keys behind, and fails at once if it 
   const auto code_for = [&](const caf::actor& receiver) {
     return wait<int>(api.request_once(self, receiver, 10min, inc_atom::value, 1)).code;
   };
+  CHECK(wait<int>(api.request_once(self, world.alice, 10min, where_atom::value)).code
+        == errc::invalid); // Its handler takes no key.
   CHECK(code_for(api.name("x", "misspelt")) == errc::no_host);
   CHECK(code_for(api.name("x", "")) == errc::invalid);
   CHECK(code_for(caf::actor{}) == errc::invalid);
