@@ -7,7 +7,8 @@ set(reference "${CMAKE_CURRENT_SOURCE_DIR}/reference.py" "${PROJECT_SOURCE_DIR}"
 add_test(NAME "docs: the reference pages match the code" COMMAND ${reference})
 add_test(NAME "docs: wrong statements in the reference pages are found" COMMAND ${reference} --selftest)
 
-foreach(page IN ITEMS start.md guide/state.md operate/backup.md operate/recovery.md operate/security.md operate/state.md)
+foreach(page IN ITEMS start.md guide/state.md operate/backup.md operate/recovery.md operate/security.md
+                     operate/state.md)
   add_test(NAME "docs: the commands of ${page} work"
            COMMAND "${CMAKE_CURRENT_SOURCE_DIR}/run_page.py" "${PROJECT_SOURCE_DIR}/docs/${page}"
                    $<TARGET_FILE_DIR:paxtor_program> "${PROJECT_BINARY_DIR}/examples")
