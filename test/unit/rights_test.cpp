@@ -188,7 +188,7 @@ TEST_CASE("S6: the history lists the calls, however much has happened since") {
   for (std::uint64_t i = 6; i < 600; ++i)
     machine.begin_epoch(index{i}, {i, self}, out);
   storage::event_tables history{storage::connection::in_memory, std::uint64_t{1} << 20, self};
-  history.add(out.told);
+  history.add(out.told, {});
   const auto calls = history.find(registry::query_events{.limit = 10, .operators = true}).events;
   REQUIRE(calls.size() == 2);
   CHECK(calls[0].kind == event_kind::operator_call);
