@@ -36,7 +36,7 @@ export async function refreshStates() {
   const pages = await Promise.all(
     ['singleton', 'lock'].map(kind => get('states', {kind, limit: shownOfEachKind})),
   );
-  const heading = text => el('th', {scope: 'col'}, text);
+  const heading = text => el('th', {scope: 'col', class: text !== 'Key' && 'time'}, text);
   fill(
     find('#states-body'),
     el(
