@@ -16,19 +16,23 @@ class blob {
 public:
   blob() = default;
 
-  explicit blob(std::string bytes)
-      : bytes_(std::make_shared<const std::string>(std::move(bytes))) {}
-
-  [[nodiscard]] std::string_view view() const {
-    return bytes_ ? std::string_view{*bytes_} : std::string_view{};
+  explicit blob(std::string bytes) : size_(bytes.size()) {
+    auto owner = std::make_shared<const std::string>(std::move(bytes));
+    bytes_ = {owner, owner->data()};
   }
 
-  [[nodiscard]] std::size_t size() const { return bytes_ ? bytes_->size() : 0; }
+  /// A part of `whole`, which keeps all of it alive. REQUIRES: `part` lies in `whole.view()`.
+  blob(const blob& whole, std::string_view part)
+      : bytes_(whole.bytes_, part.data()), size_(part.size()) {}
+
+  [[nodiscard]] std::string_view view() const { return {bytes_.get(), size()}; }
+
+  [[nodiscard]] std::size_t size() const { return bytes_ ? size_ : 0; }
 
   [[nodiscard]] bool empty() const { return size() == 0; }
 
   friend bool operator==(const blob& x, const blob& y) {
-    return x.bytes_ == y.bytes_ || x.view() == y.view();
+    return x.size() == y.size() && (x.bytes_ == y.bytes_ || x.view() == y.view());
   }
 
   template <class Packer>
@@ -40,7 +44,8 @@ public:
   void read_from(auto& reader) { *this = blob{std::string{reader.read_bytes()}}; }
 
 private:
-  std::shared_ptr<const std::string> bytes_;
+  std::shared_ptr<const char> bytes_;
+  std::size_t size_ = 0;
 };
 
 } // namespace paxtor

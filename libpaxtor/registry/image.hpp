@@ -10,6 +10,8 @@
 #include <string_view>
 #include <utility>
 
+#include "libpaxtor/base/blob.hpp"
+
 namespace paxtor::registry {
 
 /// Raised whenever the bytes change their meaning. It is part of each image. This one is written
@@ -77,6 +79,9 @@ class image_reader {
 public:
   explicit image_reader(std::string_view bytes) : left_(bytes) {}
 
+  /// From now on `bytes` copies nothing. REQUIRES: `image` is what this reads.
+  void share(blob image) { shared_ = std::move(image); }
+
   [[nodiscard]] bool ok() const { return ok_; }
 
   void version_is(std::uint64_t version) { version_ = version; }
@@ -141,6 +146,14 @@ public:
     return result;
   }
 
+  /// A text that is kept as it is.
+  [[nodiscard]] blob bytes(std::size_t most) {
+    const auto part = text(most);
+    if (part.empty())
+      return {};
+    return shared_.empty() ? blob{std::string{part}} : blob{shared_, part};
+  }
+
   template <class Strong>
   [[nodiscard]] Strong id() {
     return Strong{number()};
@@ -148,6 +161,7 @@ public:
 
 private:
   std::string_view left_;
+  blob shared_;
   std::uint64_t version_ = image_version;
   bool ok_ = true;
 };

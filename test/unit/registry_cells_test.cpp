@@ -414,6 +414,14 @@ TEST_CASE("C7: the parts of one cell are bounded, also when they come one by one
   CHECK(w.stored("a").parts.size() == 1);
 }
 
+TEST_CASE("a registry that shares the bytes of its image has the same image") {
+  state_world w{1};
+  w.put_to_sleep("a", noon);
+  machine sharing;
+  REQUIRE(sharing.restore(w.reg.image(), true));
+  CHECK(sharing.image() == w.reg.image());
+}
+
 TEST_CASE("pages of states list each key once, and are bounded in bytes") {
   state_world w{0};
   for (const char* name : {"a", "b", "c", "d", "e"})

@@ -107,16 +107,15 @@ kept_cell load_cell(image_reader& in) {
   kept.awake = in.number_upto(1) == 1;
   kept.stopped = in.number_upto(1) == 1;
   kept.type = in.text(max_text_bytes);
-  if (const auto spec = in.text(max_cell_bytes); !spec.empty())
-    kept.spec = blob{std::string{spec}};
+  kept.spec = in.bytes(max_cell_bytes);
   auto& parts = kept.content.parts;
   for (auto left = in.count(); left > 0 && in.ok(); --left) {
     const auto name = in.text(max_text_bytes);
-    const auto bytes = in.text(max_cell_bytes);
+    const auto bytes = in.bytes(max_cell_bytes);
     // One state has one image, so the names must rise.
     if (bytes.empty() || (!parts.empty() && parts.rbegin()->first >= name))
       in.fail();
-    parts.emplace_hint(parts.end(), name, blob{std::string{bytes}});
+    parts.emplace_hint(parts.end(), name, bytes);
     count_part(kept, name, bytes.size());
   }
   return kept;

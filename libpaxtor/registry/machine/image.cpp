@@ -49,8 +49,10 @@ std::string machine::impl::save(std::size_t most_bytes) const {
   return out.take();
 }
 
-bool machine::impl::load(std::string_view image) {
-  image_reader in{image};
+bool machine::impl::load(const blob& image, bool share) {
+  image_reader in{image.view()};
+  if (share)
+    in.share(image);
   const auto version = read_version(in);
   if (!is_readable(version))
     return false;

@@ -281,9 +281,9 @@ std::optional<blob> machine::image_within(std::size_t most_bytes) const {
   }
 }
 
-bool machine::restore(const blob& image) {
+bool machine::restore(const blob& image, bool share) {
   auto fresh = std::make_unique<impl>();
-  if (!fresh->load(image.view()))
+  if (!fresh->load(image, share))
     return false;
   fresh->events.tell(impl_->events.tells());
   impl_ = std::move(fresh);

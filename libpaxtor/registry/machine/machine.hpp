@@ -262,7 +262,9 @@ public:
   /// The image: everything, versioned (L4). `restore` returns false, and changes nothing, if it
   /// cannot be read.
   [[nodiscard]] blob image() const;
-  [[nodiscard]] bool restore(const blob& image);
+  /// With `share`, cells refer to the image's bytes and keep all of them alive. That saves memory
+  /// in a machine that lives no longer than the image anyway.
+  [[nodiscard]] bool restore(const blob& image, bool share = false);
   /// The same image, unless it has more than about `most_bytes`: then it gives up at that size.
   [[nodiscard]] std::optional<blob> image_within(std::size_t most_bytes) const;
 

@@ -151,7 +151,7 @@ struct machine::impl {
   [[nodiscard]] const char* audit() const;
 
   [[nodiscard]] std::string save(std::size_t most_bytes = std::string::npos) const;
-  [[nodiscard]] bool load(std::string_view image);
+  [[nodiscard]] bool load(const blob& image, bool share);
 };
 
 } // namespace paxtor::registry

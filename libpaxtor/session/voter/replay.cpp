@@ -60,7 +60,7 @@ replay::replay(const std::optional<paxos::write_snapshot>& base) {
   state_.tell_events(false);
   if (!base)
     return;
-  const bool readable = state_.restore(base->image);
+  const bool readable = state_.restore(base->image, true);
   PAXTOR_CHECK("I22", readable);
   upto_ = base->upto;
   last_ = base->last;
