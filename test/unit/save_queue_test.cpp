@@ -170,6 +170,40 @@ TEST_CASE("C3: a save that the agent has no room for is sent later") {
   CHECK(cluster.results[0].code == errc::none);
 }
 
+TEST_CASE("C1: a strict holder sends only its latest save again in its next session") {
+  durable_world cluster;
+  auto& node = cluster.members[0];
+  const auto save = [&](const std::string& value) {
+    registry::save command{.kind = state_kind::lock, .key = key("job"), .replace = true};
+    command.own_by(local_actor_id{1});
+    command.parts.emplace(registry::value_part, blob{value});
+    const auto id = node.self.submit(cluster.now, command, std::nullopt);
+    cluster.settle();
+    return id;
+  };
+  acquire_options strict;
+  strict.kind = registry::ownership::strict;
+  cluster.lock(0, 1, "job", strict);
+  cluster.settle();
+  node.lose_answers = true;
+  const auto first = save("first");
+  SUBCASE("the later one is answered") {
+    node.lose_answers = false;
+  }
+  SUBCASE("the later one is sent again") {}
+  const auto second = save("second");
+  node.cut = true;
+  cluster.run(4s);
+  cluster.expire(cluster.machine.open_sessions().at(0).session);
+  node.cut = node.lose_answers = false;
+  cluster.join_all();
+  cluster.run(1s);
+  CHECK(cluster.ended<replied>(0, second));
+  CHECK(cluster.ended<failed>(0, first).value_or(failed{}).code == errc::outcome_unknown);
+  const auto stored = cluster.machine.ask(registry::query_state{state_kind::lock, key("job")});
+  CHECK(stored.value().parts.at("value") == "second");
+}
+
 TEST_CASE("C2: a host loads the cell that its start order lacks") {
   durable_world cluster;
   auto order = cluster.start("alice");

@@ -178,7 +178,9 @@ void agent_requests::session_lost() {
         continue;
       }
     } else if (const auto* other = std::get_if<command_request>(&what)) {
-      if (sent.count(id) != 0 && !registry::is_repeatable(other->command)) {
+      // C1: in the next session it would replace its holder's later save, which may be answered.
+      const bool outdated = table_.is_superseded(id) && !canary("OLD_SAVE_SENT_AGAIN");
+      if (sent.count(id) != 0 && (outdated || !registry::is_repeatable(other->command))) {
         table_.fail(id, errc::outcome_unknown, "the session ended before the answer");
         continue;
       }

@@ -19,6 +19,15 @@ std::optional<local_actor_id> actor_of(const request& what) {
   return std::nullopt;
 }
 
+/// The holder and the key, if it is a save of a lock's state.
+std::optional<std::pair<local_actor_id, term>> saver_of(const request& asked) {
+  const auto* other = std::get_if<command_request>(&asked);
+  const auto* save = other != nullptr ? std::get_if<registry::save>(&other->command) : nullptr;
+  if (save == nullptr || !save->actor.valid())
+    return std::nullopt;
+  return std::pair{save->actor, save->key};
+}
+
 /// The second of all pairs that begin with `first`.
 template <class T>
 std::set<request_id> all_with(const std::set<std::pair<T, request_id>>& pairs, const T& first) {
@@ -61,6 +70,8 @@ const request& request_table::add(request_id id, request what, local_actor_id as
     deadlines_.insert({*deadline, id});
   if (const auto actor = actor_of(what))
     of_actors_.insert({*actor, id});
+  if (const auto saver = saver_of(what))
+    latest_saves_[*saver] = id;
   if (std::holds_alternative<ask_request>(what))
     asks_.insert(id);
   return all_.emplace_hint(all_.end(), id, entry{std::move(what), asker})->second.asked;
@@ -86,6 +97,10 @@ void request_table::complete(request_id id, completion what) {
     deadlines_.erase({*deadline, id});
   if (const auto actor = actor_of(was))
     of_actors_.erase({*actor, id});
+  if (const auto saver = saver_of(was))
+    if (const auto latest = latest_saves_.find(*saver);
+        latest != latest_saves_.end() && latest->second == id)
+      latest_saves_.erase(latest);
   if (const auto* lock = std::get_if<acquire_request>(&was))
     queued_.erase(lock->queued_as);
   if (const auto* name = std::get_if<resolve_request>(&was))
@@ -109,6 +124,14 @@ void request_table::reply(request_id id, std::optional<registry::report> result)
 
 std::set<request_id> request_table::of_actor(local_actor_id actor) const {
   return all_with(of_actors_, actor);
+}
+
+bool request_table::is_superseded(request_id id) const {
+  const auto saver = saver_of(all_.at(id).asked);
+  if (!saver)
+    return false;
+  const auto latest = latest_saves_.find(*saver);
+  return latest == latest_saves_.end() || latest->second != id;
 }
 
 std::vector<request_id> request_table::asked_by(const std::set<local_actor_id>& askers) const {
