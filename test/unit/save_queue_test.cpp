@@ -204,6 +204,18 @@ TEST_CASE("C1: a strict holder sends only its latest save again in its next sess
   CHECK(stored.value().parts.at("value") == "second");
 }
 
+TEST_CASE("C3: the outcome of a save is not known if its node leaves before the answer") {
+  durable_world cluster;
+  const auto alice = cluster.start("alice");
+  cluster.members[0].lose_answers = true;
+  cluster.save(alice, "a");
+  cluster.settle();
+  REQUIRE(cluster.logged<registry::save>() == 1);
+  cluster.at(0).leave(cluster.now);
+  REQUIRE(cluster.drive_until([&] { return !cluster.results.empty(); }));
+  CHECK(cluster.results[0].code == errc::outcome_unknown);
+}
+
 TEST_CASE("C2: a host loads the cell that its start order lacks") {
   durable_world cluster;
   auto order = cluster.start("alice");

@@ -131,8 +131,13 @@ void agent_requests::owner_ended(local_actor_id actor) {
 
 void agent_requests::fail_all(errc code, const std::string& detail) {
   for (const auto id : table_.ids()) {
+    // The caller of a save takes any other error to mean that nothing has changed.
+    const auto number = io_.commands.number_of(id);
+    const auto* sent = number ? io_.commands.find(*number) : nullptr;
+    const bool may_be_saved =
+      sent != nullptr && sent->ever_sent && std::holds_alternative<registry::save>(sent->what);
     io_.commands.drop(id);
-    table_.fail(id, code, detail);
+    table_.fail(id, may_be_saved ? errc::outcome_unknown : code, detail);
   }
   to_ask_.clear();
 }
