@@ -17,7 +17,8 @@ actor_model::actor_model(sim_context& all, process& home, node_side& node, gener
       node_(node),
       random_(random),
       host_(all, home, node, random_.fork()),
-      names_(all, home, node, random_.fork()) {}
+      names_(all, home, node, random_.fork()),
+      keeper_(all, home, node) {}
 
 claimant actor_model::me(local_actor_id id) const {
   return {home_.number(), home_.life(), id};
@@ -73,6 +74,10 @@ void actor_model::run(local_actor_id id) {
       break;
     case step::kind::ask:
       do_ask(id, who, what);
+      break;
+    case step::kind::keep:
+      keeper_.keep(id, what.keys.front(), !who.owns.empty(), who.random.fork(),
+                   [this, id] { run(id); });
       break;
   }
 }
@@ -172,6 +177,7 @@ void actor_model::replied(const asked& about, const registry::report& what) {
 }
 
 void actor_model::completed(session::request_id id, const session::completion& how) {
+  keeper_.completed(id, how);
   auto i = asked_.find(id);
   if (i == asked_.end())
     return;
@@ -230,6 +236,7 @@ void actor_model::end(local_actor_id id, const char* why) {
   auto& random = i->second.random;
   auto told = draw(random, 0us, random.chance(5) ? duration{20ms} : duration{300us});
   actors_.erase(i);
+  keeper_.ended(id);
   if (known)
     home_.later(told, [this, id] {
       node_.use([id](session::agent& a, time_point t) { a.owner_exited(t, id, "ended"); });
@@ -255,6 +262,7 @@ void actor_model::process_ended() {
     for (const auto& key : who.owns)
       all_.judge.hear(all_.exclusion.ended(all_.events.now(), "key " + key, me(id)));
   actors_.clear();
+  keeper_.process_ended();
   host_.process_ended();
   names_.process_ended();
 }
@@ -264,6 +272,8 @@ void actor_model::use_name(generator own) {
   auto spec = spec_of(own.chance(3) ? number + 1 : number);
   if (all_.how.order_every != duration{} && own.chance(70))
     spec.activate = static_cast<registry::activation>((number + 2) % 3);
+  if (all_.how.state && number == 0)
+    spec.restart = registry::restart_policy::on_failure;
   names_.use(singleton_name(number), spec, own);
 }
 

@@ -12,6 +12,7 @@
 #include "test/sim/script.hpp"
 #include "test/sim/sim_context.hpp"
 #include "test/sim/singleton_host.hpp"
+#include "test/sim/state_keeper.hpp"
 
 namespace paxtor::sim {
 
@@ -28,8 +29,11 @@ public:
 
   // -- notices of the agent ---------------------------------------------------------------------
   void completed(session::request_id id, const session::completion& how);
-  /// True if it was the answer to a request of the node's name resolver.
-  [[nodiscard]] bool resolved(const session::completion& how) { return names_.completed(how); }
+  /// True if it was the answer to a request of the node's name resolver or save queue.
+  [[nodiscard]] bool resolved(const session::completion& how) {
+    return names_.completed(how) || host_.states().completed(how);
+  }
+  void session_down() { host_.states().session_down(); }
   void start_singleton(const registry::start_singleton& what) { host_.start(what); }
   void hand_over(const registry::hand_over& what) { host_.hand_over(what); }
   void moved(const session::name_moved& what) { names_.moved(what); }
@@ -92,6 +96,7 @@ private:
   generator random_;
   singleton_host host_;
   name_user names_;
+  state_keeper keeper_;
   local_actor_id last_actor_;
   std::map<local_actor_id, actor> actors_;
   std::map<session::request_id, asked> asked_;

@@ -6,6 +6,7 @@
 #include "test/sim/fields_text.hpp"
 #include "test/sim/lock_model.hpp"
 #include "test/sim/name_model.hpp"
+#include "test/sim/state_checker.hpp"
 
 namespace paxtor::sim {
 
@@ -226,6 +227,16 @@ std::string describe(const registry::command& what) {
       [](const put& x) {
         return "put " + describe(x.from) + " " + x.bucket + "/" + x.key.text() + " = " + x.value;
       },
+      [](const save& x) {
+        return "save " + describe(x.from) + " " + name_of_cell(cell_key{x.kind, x.key})
+               + (x.by_operator     ? " by an operator"
+                  : x.actor.valid() ? " a" + to_string(x.actor)
+                                    : " token " + to_string(x.grant))
+               + ", " + std::to_string(x.parts.size()) + " parts, turn "
+               + (x.parts.contains("value")
+                    ? std::to_string(turn_of_value(x.parts.at("value").view()))
+                    : "unchanged");
+      },
       [&](const auto&) { return fields_text(what); },
     },
     what);
@@ -259,6 +270,9 @@ std::string describe(const registry::report& what) {
         return std::to_string(x.sessions) + " sessions, " + std::to_string(x.locks) + " locks, "
                + std::to_string(x.owners) + " owners, " + std::to_string(x.waiters) + " waits, "
                + std::to_string(x.names) + " names, " + std::to_string(x.entries) + " entries";
+      },
+      [](const std::optional<stored_state>& x) {
+        return x ? "state of version " + std::to_string(x->version) : std::string{nothing_there};
       },
       [](const lock_list& x) { return std::to_string(x.locks.size()) + " locks"; },
       [](const name_list& x) { return std::to_string(x.names.size()) + " names"; },

@@ -71,7 +71,15 @@ verdict host_checker::judge(time_point now, const session::host_output::any& out
   namespace out = session::host_output;
   return std::visit(
     cases{
+      [&](const out::load_state& x) {
+        if (const auto known = all_.find({x.name, x.grant}); known != all_.end())
+          known->second.loads = true;
+        return judge_restart(now, {x.name, x.grant});
+      },
       [&](const out::spawn& x) {
+        const auto known = all_.find({x.order.name, x.order.grant});
+        if (known != all_.end() && std::exchange(known->second.loads, false))
+          return wrong_if(known->second.stopped, x.order.name, " is restarted after its stop");
         return judge_restart(now, {x.order.name, x.order.grant});
       },
       [&](const out::handing_over& x) {

@@ -48,6 +48,8 @@ private:
     std::optional<time_point> handing_over_since;
     bool peer_timed_out = false;
     bool stopped = false;
+    /// Its restart began with a load, so a hand-over since then does not prevent the spawn.
+    bool loads = false;
   };
   using singleton_key = std::pair<term, token>;
 

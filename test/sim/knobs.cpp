@@ -123,6 +123,20 @@ void draw_joining(generator& random, knobs& k) {
   k.restore_weight = weight(40, 4);
 }
 
+void draw_state(generator& random, knobs& k) {
+  auto some = [&random](unsigned off_percent, std::uint64_t most) {
+    return random.chance(off_percent) ? 0U : static_cast<unsigned>(random.between(1, most));
+  };
+  k.remember = draw(random, 1ms, k.ttl * 4);
+  k.keep_percent = some(20, 100);
+  k.large_percent = some(60, 30);
+  k.new_schema_percent = some(50, 70);
+  k.state_fault_every = draw(random, 100ms, 2s);
+  k.clock_jump_weight = some(40, 10);
+  k.erase_weight = some(40, 10);
+  k.quota_weight = some(60, 5);
+}
+
 constexpr const char* shape_names[] = {"uniform", "constant", "long_tail", "distances"};
 
 std::string write_knob(unsigned value) {
@@ -202,7 +216,22 @@ knobs knobs::draw(generator random) {
     k.order_every = sim::draw(random, 100ms, 2s);
     k.poison_percent = static_cast<unsigned>(random.chance(50) ? random.between(1, 100) : 0);
   }
+  draw_state(random, k);
   return k;
+}
+
+void knobs::add_state() {
+  state = true;
+  name_percent += 30;
+  // At level 0 a durable type never starts. Only an effect tells callers that, and no sync does.
+  effect_bytes = std::max(effect_bytes, 300U);
+  if (new_build_percent != 0)
+    return;
+  new_build_percent = 100;
+  if (change_every == duration{}) {
+    durable = true;
+    lost_disk_weight = 0;
+  }
 }
 
 std::string knobs::text() const {
@@ -240,6 +269,8 @@ std::string knobs::problem() const {
     return "fault_every_us, spawn_every_us and hold_us are above 0";
   if (joins && store_fault_every <= duration{0})
     return "store_fault_every_us is above 0";
+  if (state && state_fault_every <= duration{0})
+    return "state_fault_every_us is above 0";
   if (keys == 0 || names == 0 || snapshot_entries == 0 || slots_kept == 0 || effect_bytes == 0
       || reaped_at_once == 0)
     return "keys, names, snapshot_entries, slots_kept, effect_bytes and reaped_at_once are above 0";

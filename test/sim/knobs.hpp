@@ -129,6 +129,21 @@ struct knobs {
   unsigned refound_weight = 0;  ///< all stores are lost, and blank voters found a cluster
   unsigned restore_weight = 0;  ///< all stores are lost, and a backup is restored
 
+  // Saved state (C). The knobs after `state` count only with it.
+  /// True: the types t0 and t1 are durable, and lock holders save. It follows from the seed's
+  /// number: see knobs_of.
+  bool state = false;
+  /// How long an idempotency key is remembered.
+  duration remember{};
+  unsigned keep_percent = 0;       ///< of lock holders load and save
+  unsigned large_percent = 0;      ///< of values are too large for a start order
+  unsigned new_schema_percent = 0; ///< of the lives of processes run a build with schema 2
+  /// Mean time between two of the following faults, and their weights.
+  duration state_fault_every{};
+  unsigned clock_jump_weight = 0; ///< a wall clock jumps by seconds or years, or is set right
+  unsigned erase_weight = 0;      ///< an operator stops a singleton, or erases state
+  unsigned quota_weight = 0;      ///< an operator sets a tiny quota
+
   /// Never drawn. The same run with other delays, losses and repetitions, for the minimiser.
   unsigned salt = 0;
 
@@ -142,6 +157,9 @@ struct knobs {
 
   /// The knobs of a seed.
   [[nodiscard]] static knobs draw(generator random);
+
+  /// Makes this a run with saved state. That needs feature level 1, and callers of singletons.
+  void add_state();
 
   /// One line, `name=value` each. Durations are in microseconds.
   [[nodiscard]] std::string text() const;
@@ -230,6 +248,15 @@ void knobs::each(Self& self, F&& f) {
   f("restore_weight", self.restore_weight);
   f("order_every_us", self.order_every);
   f("poison_percent", self.poison_percent);
+  f("state", self.state);
+  f("remember_us", self.remember);
+  f("keep_percent", self.keep_percent);
+  f("large_percent", self.large_percent);
+  f("new_schema_percent", self.new_schema_percent);
+  f("state_fault_every_us", self.state_fault_every);
+  f("clock_jump_weight", self.clock_jump_weight);
+  f("erase_weight", self.erase_weight);
+  f("quota_weight", self.quota_weight);
   f("salt", self.salt);
 }
 

@@ -55,9 +55,12 @@ verdict log_witness::apply_next(const blob& value) {
   // As learners do: garbage is empty everywhere.
   if (!paxos::entries_of(value, entries))
     return {};
-  for (const auto& what : entries)
+  for (const auto& what : entries) {
     if (auto bad = apply(what))
       return bad;
+    if (auto bad = judged_.looks_at_cells(last_, state_))
+      return bad;
+  }
   return {};
 }
 

@@ -54,6 +54,10 @@ public:
   /// The last entry that is chosen.
   [[nodiscard]] index last() const { return last_; }
   [[nodiscard]] const registry_checker& judged() const { return judged_; }
+  /// The saves and erases since the last call, those that led to a backup too.
+  [[nodiscard]] std::vector<cell_change> take_cell_changes() {
+    return judged_.cells().take_changes();
+  }
   [[nodiscard]] versions& reads() { return judged_.reads(); }
 
 private:

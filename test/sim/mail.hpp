@@ -13,6 +13,7 @@
 #include "test/sim/event_queue.hpp"
 #include "test/sim/mail_checker.hpp"
 #include "test/sim/network.hpp"
+#include "test/sim/state_call.hpp"
 
 namespace paxtor::sim {
 
@@ -38,6 +39,8 @@ struct letter {
   local_actor_id instance{};
   /// The link that it came by, or that has ended. The mail sets it.
   std::uint64_t link = 0;
+  /// Of `message`, in runs with saved state.
+  state_call call{};
 };
 
 /// The links between nodes that users' messages take: in order, and lost only with the link, whose

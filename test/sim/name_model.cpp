@@ -17,12 +17,24 @@ bool votes(const registry::open_session& host) {
 
 } // namespace
 
-bool can_host(const registry::open_session& host, const registry::singleton_spec& what) {
+bool can_host(const registry::open_session& host, const registry::singleton_spec& what,
+              std::uint64_t schema) {
+  const auto reads_schema = [&](const std::string& tag) {
+    return tag.starts_with(what.type + "@")
+           && std::stoull(tag.substr(what.type.size() + 1)) >= schema;
+  };
+  if (schema != 0 && std::none_of(host.types.begin(), host.types.end(), reads_schema))
+    return false;
   return std::find(host.types.begin(), host.types.end(), what.type) != host.types.end()
          && std::all_of(what.labels.begin(), what.labels.end(), [&](const auto& label) {
               auto has = host.labels.find(label.first);
               return has != host.labels.end() && has->second == label.second;
             });
+}
+
+auto name_model::find(const term& name) const -> const life* {
+  const auto found = all_.find(name.text());
+  return found != all_.end() ? &found->second : nullptr;
 }
 
 verdict name_model::started_by_order(index at, session_id to, const registry::open_session& host,
@@ -43,7 +55,7 @@ verdict name_model::started_by_order(index at, session_id to, const registry::op
   if (host.capacity != 0 && static_cast<std::uint64_t>(load) >= host.capacity)
     return wrong("placement",
                  name + " is started at " + place_of(to, what.grant) + ", which has no room");
-  all_[name] = {to, what.grant, {}};
+  all_[name] = {to, what.grant, {}, what.spec};
   touched_.insert(name);
   if (moving_.erase(name) == 0 && !failed_.contains(name) && votes(host))
     with_voters_.push_back(what);
@@ -54,7 +66,7 @@ verdict name_model::placed(const std::vector<const registry::open_session*>& hos
   for (const auto& what : std::exchange(with_voters_, {}))
     for (const auto* host : hosts)
       // One with a bound may have been full before this entry ended something there.
-      if (!votes(*host) && host->capacity == 0 && can_host(*host, what.spec))
+      if (!votes(*host) && host->capacity == 0 && can_host(*host, what.spec, what.state.schema))
         return wrong("placement", what.name.text() + " is started beside a voter, and " + host->name
                                     + " could host it");
   return {};

@@ -17,15 +17,28 @@ namespace paxtor::sim {
 /// What a name or an entry that is not there is said to be.
 inline constexpr const char* nothing_there = "nothing";
 
-/// Whether the node has the type and the labels.
+/// Whether the node has the type and the labels, and reads state of this schema.
 [[nodiscard]] bool can_host(const registry::open_session& host,
-                            const registry::singleton_spec& what);
+                            const registry::singleton_spec& what, std::uint64_t schema = 0);
 
 /// Where the log says that singletons are: each name is started only after its end before is an
 /// entry, on a node that can host it (R5), and nobody is sent to another place. Naive, and written
 /// apart from the registry.
 class name_model {
 public:
+  struct life {
+    session_id host;
+    token grant;
+    local_actor_id actor; ///< not valid() while it starts
+    registry::singleton_spec spec{};
+  };
+
+  /// Null if no node has the singleton.
+  [[nodiscard]] const life* find(const term& name) const;
+  [[nodiscard]] bool runs_under(const term& name, token grant) const {
+    return find(name) != nullptr && find(name)->grant == grant;
+  }
+
   /// `host`: what the session said of its node when it opened.
   [[nodiscard]] verdict started_by_order(index at, session_id to,
                                          const registry::open_session& host,
@@ -58,12 +71,6 @@ public:
   [[nodiscard]] std::set<std::string> take_touched() { return std::exchange(touched_, {}); }
 
 private:
-  struct life {
-    session_id host;
-    token grant;
-    local_actor_id actor; ///< not valid() while it starts
-  };
-
   std::map<std::string, life> all_;
   std::set<std::string> touched_;
   std::set<std::string> moving_;

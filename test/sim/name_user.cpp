@@ -36,10 +36,12 @@ public:
     note("for type " + spec_.type);
   }
 
-  void send() {
+  void send(state_call call) {
     if (over_)
       return;
     const auto message = owner_.all_.letters.sent(handle_);
+    call.asked = owner_.all_.states.now();
+    owner_.calls_.emplace(message, open_call{std::move(call), weak_from_this()});
     if (to_)
       return pass_on(message);
     waiting_.push_back(message);
@@ -114,9 +116,11 @@ public:
         && (why.ends_with(session::ended_idle) || why.ends_with(session::ended_retired)))
       owner_.all_.judge.hear(wrong("messages to a name",
                                    "a passivation of " + name_.text() + " loses messages: " + why));
-    for (auto message : std::exchange(waiting_, {}))
+    for (auto message : std::exchange(waiting_, {})) {
       owner_.all_.judge.hear(
         owner_.all_.letters.refused(message, std::string{describe(code)} + ": " + why));
+      owner_.call_ended(message, false);
+    }
   }
   [[nodiscard]] bool retire() override {
     if (users_ == 0)
@@ -133,7 +137,8 @@ private:
   void pass_on(std::uint64_t message) {
     (void)owner_.open_.add(message, {message, to_->host});
     owner_.all_.post.send(owner_.home_.number(), to_->host,
-                          {letter::kind::message, name_, to_->grant, message, to_->instance},
+                          {letter::kind::message, name_, to_->grant, message, to_->instance, 0,
+                           owner_.calls_.at(message).call},
                           to_->link);
   }
 
@@ -201,17 +206,59 @@ void name_user::use(const term& name, const registry::singleton_spec& spec, gene
     one->send_exit();
   if (own.chance(15))
     node_.use([&](session::agent& a, time_point t) { a.suspect(t, name); });
-  const auto messages = static_cast<unsigned>(own.between(1, 4));
+  const auto messages = static_cast<unsigned>(own.between(1, all_.how.state ? 8 : 4));
   send_later(one, messages, own);
 }
 
 void name_user::send_later(const std::shared_ptr<proxy>& one, unsigned messages, generator own) {
   auto wait = messages == 0 ? draw_around(own, all_.how.hold) : draw(own, 0us, all_.how.hold / 2);
-  home_.later(wait, [this, one, messages, own] {
+  home_.later(wait, [this, one, messages, own]() mutable {
     if (messages == 0)
       return one->release();
-    one->send();
+    one->send(all_.how.state ? draw_call(one->name(), own) : state_call{});
     send_later(one, messages - 1, own);
+  });
+}
+
+state_call name_user::draw_call(const term& name, generator& own) {
+  using kind = state_call::kind;
+  const auto pick = own.below(100);
+  state_call call;
+  call.action = pick < 35   ? kind::read
+                : pick < 75 ? kind::change
+                : pick < 94 ? kind::set_alarm
+                : pick < 97 ? kind::cancel_alarm
+                            : kind::erase;
+  call.forget = std::exchange(to_forget_[name], {});
+  if (call.action == kind::read)
+    return call;
+  call.padding = draw_padding(own, all_.how);
+  call.one_way = own.chance(15);
+  if (call.one_way || own.chance(30))
+    return call;
+  call.own_key = own.chance(50);
+  if (call.own_key)
+    call.expires_ms = home_.wall_ms() + own.below(5'000);
+  // For a while, all nodes use the same few other keys.
+  const auto period = micros(all_.events.now()) / static_cast<std::uint64_t>(all_.how.ttl.count());
+  call.key = call.own_key ? "own-" + std::to_string(own.next())
+                          : "common-" + std::to_string(period + own.below(3));
+  return call;
+}
+
+void name_user::call_ended(std::uint64_t message, bool answered) {
+  auto ended = std::move(calls_.extract(message).mapped());
+  const auto handle = ended.handle.lock();
+  if (ended.call.key.empty() || !handle)
+    return;
+  if (answered && ended.call.own_key && ended.call.tries == 0)
+    to_forget_[handle->name()] = ended.call.key;
+  if (answered || ++ended.call.tries > 3 || !handle->in_use())
+    return;
+  handle->hold();
+  home_.later(draw(random_, 0us, all_.how.hold / 2), [handle, call = std::move(ended.call)] {
+    handle->send(call);
+    handle->release();
   });
 }
 
@@ -288,11 +335,12 @@ void name_user::receive(process_number from, const letter& what) {
       });
     case letter::kind::answer:
     case letter::kind::no_answer:
-      if (open_.answered(what.message))
-        all_.judge.hear(what.what == letter::kind::answer
-                          ? all_.letters.answered(what.message)
-                          : all_.letters.outcome_unknown(what.message));
-      return;
+      if (!open_.answered(what.message))
+        return;
+      all_.judge.hear(what.what == letter::kind::answer
+                        ? all_.letters.answered(what.message)
+                        : all_.letters.outcome_unknown(what.message));
+      return call_ended(what.message, what.what == letter::kind::answer);
     case letter::kind::fetch:
     case letter::kind::message:
     case letter::kind::let_gone:
@@ -304,8 +352,10 @@ void name_user::link_ended(process_number peer) {
   for (const auto& [which, one] : proxies_)
     one->target_ended(peer);
   if (!canary("OPEN_REQUESTS_STAY"))
-    for (const auto& one : open_.link_ended(peer))
+    for (const auto& one : open_.link_ended(peer)) {
       all_.judge.hear(all_.letters.outcome_unknown(one.message));
+      call_ended(one.message, false);
+    }
   const auto known = asked_.extract(peer);
   if (known.empty())
     return;

@@ -48,6 +48,11 @@ private:
     std::uint64_t message = 0;
     process_number link = 0;
   };
+  /// A message to a singleton that may be durable, until its sender has heard of it.
+  struct open_call {
+    state_call call;
+    std::weak_ptr<proxy> handle;
+  };
   using key = std::pair<term, std::string>;
 
   /// Calls the resolver, and lets the agent's outputs go.
@@ -56,6 +61,9 @@ private:
   void arm();
   void send_later(const std::shared_ptr<proxy>& one, unsigned messages, generator own);
   void link_ended(process_number peer);
+  [[nodiscard]] state_call draw_call(const term& name, generator& own);
+  /// A call with an idempotency key is often sent again if it was not answered.
+  void call_ended(std::uint64_t message, bool answered);
 
   // -- for the resolver ---------------------------------------------------------------------------
   [[nodiscard]] bool ask_host(std::uint64_t question, const registry::location& where) override;
@@ -72,6 +80,9 @@ private:
   session::name_resolver resolver_;
   session::open_requests<std::uint64_t, request> open_;
   std::map<key, std::shared_ptr<proxy>> proxies_;
+  std::map<std::uint64_t, open_call> calls_;
+  /// For each name, a key whose first try was answered. The next call says so.
+  std::map<term, std::string> to_forget_;
   /// Nodes whose hosts were asked, by where they are.
   std::map<process_number, std::set<node_id>> asked_;
   moment wake_at_ = moment::max();

@@ -24,9 +24,13 @@ session::node_info describe_node(generator& random, node_id id, const std::strin
   info.seal = sha256(secret);
   info.name = "n" + std::to_string(home.number());
   info.endpoint = home.name() + ":1";
-  for (const char* type : {"t0", "t1", "t2"})
-    if (random.chance(70))
-      info.types.emplace_back(type);
+  for (const char* type : {"t0", "t1", "t2"}) {
+    if (!random.chance(70))
+      continue;
+    info.types.emplace_back(type);
+    if (durable_types(home.schema()).contains(type))
+      info.types.push_back(registry::schema_tag(type, home.schema()));
+  }
   info.capacity = random.chance(70) ? 0 : random.between(1, 3);
   // Not by all: singletons live beside voters, too.
   if (home.has_store() && random.chance(50))
@@ -148,6 +152,7 @@ void node_side::handle(const session::notice& what) {
                [this](const session::session_down& x) {
                  all_.note(x.session.value, home_.name() + " lost session " + to_string(x.session)
                                               + ": " + x.reason);
+                 actors_->session_down();
                },
                [](const session::settings_ignored&) {},
                [this](const session::session_left&) {

@@ -56,6 +56,15 @@ void process::on_durable(const paxos::write& what) {
         cluster->agreement.accepted(store_id(), x->where, x->value.at, x->value.value));
   all_.judge.hear(cluster->durability.wrote(store_id(), what));
   all_.judge.hear(cluster->log.follow());
+  for (const auto& change : cluster->log.take_cell_changes())
+    all_.judge.hear(all_.states.saved(cluster->id, change));
+}
+
+std::uint64_t process::wall_ms(bool jumps) const {
+  constexpr std::uint64_t year_ms = std::uint64_t{365} * 24 * 3600 * 1000;
+  const auto right = 1'800'000'000'000 + micros(all_.events.now()) / 1000 + number_ * 37 % 100
+                     - (all_.site.clocks_behind ? year_ms : 0);
+  return right + static_cast<std::uint64_t>(jumps && !all_.calm ? wall_jump_ms : 0);
 }
 
 duration process::write_time(generator& random) const {
@@ -88,6 +97,8 @@ void process::start() {
   paused_ = false;
   ++life_;
   choose_build();
+  if (all_.how.state && level_ > 0)
+    schema_ = random_.chance(all_.how.new_schema_percent) ? 2 : 1;
   all_.note(life_, name() + " starts, life " + std::to_string(life_));
   known_voters_ = {slot{}, all_.voters};
   // L5: a voter's id is made with its store and dies with it. So a blank store is a new voter's,

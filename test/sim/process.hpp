@@ -83,6 +83,8 @@ public:
   void at(moment when, action what);
 
   [[nodiscard]] time_point read_clock() const { return clock_.read(all_.events.now()); }
+  /// The time of day in runs with saved state, in ms since 1970. `jumps`: as it is after faults.
+  [[nodiscard]] std::uint64_t wall_ms(bool jumps = true) const;
   [[nodiscard]] const skewed_clock& clock() const { return clock_; }
 
   [[nodiscard]] process_number number() const { return number_; }
@@ -136,6 +138,11 @@ public:
   /// The highest feature level that the build of this life applies.
   [[nodiscard]] std::uint64_t level() const { return level_; }
 
+  /// The highest schema of durable singletons that this build reads. 0: it has none.
+  [[nodiscard]] std::uint64_t schema() const { return schema_; }
+  /// How far its wall clock is off, until the calm.
+  std::int64_t wall_jump_ms = 0;
+
   /// How many times slower its disk is at the moment.
   unsigned disk_slowness = 1;
   disk_health disk = disk_health::fine;
@@ -166,6 +173,7 @@ private:
   session::voters_now known_voters_;
   std::uint64_t life_ = 0;
   std::uint64_t level_ = 0;
+  std::uint64_t schema_ = 0;
   std::optional<model_store> store_;
   backup_ptr restored_from_;
   bool old_copy_ = false;

@@ -59,8 +59,10 @@ verdict registry_checker::began(index at, const registry::outcome& out, bool all
   locks_.pause(false);
   reads_.skip("name ", at);
   names_.forget_unstarted();
+  begins_ = true;
   if (auto bad = effects(at, out))
     return bad;
+  begins_ = false;
   // These were placed earlier, among the hosts of that time.
   (void)names_.placed({});
   keep_versions(at);
@@ -136,8 +138,53 @@ verdict registry_checker::carried_out(index at, const registry::command& what,
   } else if (const auto* d = std::get_if<registry::drain>(&what)) {
     if (ok)
       sessions_.drained(d->node, d->on);
+  } else if (const auto* save = std::get_if<registry::save>(&what)) {
+    return saved(at, *save, reply);
+  } else if (const auto* quota = std::get_if<registry::set_quota>(&what)) {
+    if (ok)
+      cells_.set_quota(quota->bytes);
+  } else if (const auto* order = std::get_if<registry::control>(&what)) {
+    if (ok)
+      cells_.ordered(*order);
   }
   return {};
+}
+
+cell_model::ownership registry_checker::ownership_of(const cell_key& key) const {
+  if (key.first == state_kind::lock)
+    return {locks_.holder_of(key.second.text()).has_value()};
+  const auto* life = names_.find(key.second);
+  return {life != nullptr, false, all_reaped_ && !locks_.paused(),
+          life != nullptr ? life->spec : registry::singleton_spec{}};
+}
+
+verdict registry_checker::saved(index at, const registry::save& command,
+                                const registry::answer& reply) {
+  auto owner = ownership_of({command.kind, command.key});
+  if (owner.has_owner && command.kind == state_kind::lock) {
+    // F5: a strict holder may have got the lock in an earlier session of its node.
+    const auto holder = locks_.holder_of(command.key.text())->first;
+    owner.writer_owns =
+      holder.actor == command.actor
+      && sessions_.find(holder.session)->node == sessions_.find(command.from.session)->node;
+  } else if (owner.has_owner) {
+    const auto& life = *names_.find(command.key);
+    owner.writer_owns = life.host == command.from.session && life.grant == command.grant;
+  }
+  return cells_.saved(at, command, owner, reply);
+}
+
+verdict registry_checker::looks_at_cells(index at, const registry::machine& state) {
+  all_reaped_ = !state.has_to_reap();
+  const auto touched = cells_.take_touched();
+  for (const auto& key : touched) {
+    auto owner = ownership_of(key);
+    owner.certain = owner.certain || !state.ask(registry::query_name{key.second});
+    if (auto bad =
+          cells_.look_at(at, key, state.ask(registry::query_state{key.first, key.second}), owner))
+      return bad;
+  }
+  return touched.empty() ? verdict{} : cells_.look_at(state.ask(registry::query_counts{}));
 }
 
 void registry_checker::end_owner(const registry::owner_exited& what) {
@@ -172,8 +219,10 @@ verdict registry_checker::effect_of(index at, const registry::effects_for& to,
                       [&](const registry::start_singleton& x) {
                         if (locks_.paused())
                           return wrong("new cluster", x.name.text() + " is started before `begin`");
-                        return names_.started_by_order(at, to.session,
-                                                       sessions_.find(to.session)->what, x);
+                        const auto& host = sessions_.find(to.session)->what;
+                        if (auto bad = names_.started_by_order(at, to.session, host, x))
+                          return bad;
+                        return cells_.started(host, x, begins_);
                       },
                       [&](const registry::name_located& x) { return names_.located(x.where); },
                       [](const registry::name_gone&) { return verdict{}; },

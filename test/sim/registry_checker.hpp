@@ -6,6 +6,7 @@
 #include "libpaxtor/base/ids.hpp"
 #include "libpaxtor/registry/machine/machine.hpp"
 #include "libpaxtor/session/client/agent.hpp"
+#include "test/sim/cell_model.hpp"
 #include "test/sim/event_checker.hpp"
 #include "test/sim/finding.hpp"
 #include "test/sim/lock_model.hpp"
@@ -15,7 +16,7 @@
 
 namespace paxtor::sim {
 
-/// Judges what a registry makes of each entry of the log (R1-R7, S3, S5, F4, F5), against models
+/// Judges what a registry makes of each entry of the log (R1-R7, S3, S5, F4, F5, C), against models
 /// that know nothing of its code. It keeps what each key, name and entry was like after which entry
 /// (versions), for questions that nodes ask.
 class registry_checker {
@@ -34,6 +35,8 @@ public:
   /// R6, R7: do the registry's own answers agree with the models?
   [[nodiscard]] verdict looks(const registry::machine& state) const;
   [[nodiscard]] verdict looks_at(const registry::machine& state, const std::string& key) const;
+  /// Compares the cells that entry `at` may have changed. REQUIRES: after every entry.
+  [[nodiscard]] verdict looks_at_cells(index at, const registry::machine& state);
 
   /// A node tells an actor that it owns `what.keys` now: is it so, and is the session open?
   [[nodiscard]] verdict delivered(session_id session, const session::granted& what) const;
@@ -41,6 +44,9 @@ public:
   [[nodiscard]] versions& reads() { return reads_; }
   [[nodiscard]] const versions& reads() const { return reads_; }
   [[nodiscard]] const session_model& sessions() const { return sessions_; }
+  [[nodiscard]] const name_model& names() const { return names_; }
+  [[nodiscard]] cell_model& cells() { return cells_; }
+  [[nodiscard]] const cell_model& cells() const { return cells_; }
   [[nodiscard]] std::uint64_t applied_count() const { return applied_; }
   [[nodiscard]] std::uint64_t deadlocks() const { return deadlocks_; }
   /// A key that the last command changed; empty if there is none.
@@ -56,6 +62,9 @@ private:
   [[nodiscard]] verdict effects(index at, const registry::outcome& out);
   [[nodiscard]] verdict effect_of(index at, const registry::effects_for& to,
                                   const registry::effect& what);
+  [[nodiscard]] cell_model::ownership ownership_of(const cell_key& key) const;
+  [[nodiscard]] verdict saved(index at, const registry::save& command,
+                              const registry::answer& reply);
   void end_owner(const registry::owner_exited& what);
   void keep_versions(index at);
 
@@ -63,6 +72,11 @@ private:
   lock_model locks_;
   name_model names_;
   entry_model entries_;
+  cell_model cells_;
+  /// S5: the registry had nothing to go on with when `looks_at_cells` last looked.
+  bool all_reaped_ = true;
+  /// B1: the entry is the cluster's `begin`.
+  bool begins_ = false;
   versions reads_;
   std::uint64_t applied_ = 0;
   std::uint64_t deadlocks_ = 0;

@@ -89,6 +89,10 @@ std::string summary(const stats& all, std::size_t findings, double seconds) {
   out += "joining: " + n(all.clusters_founded) + " clusters founded, " + n(all.second_clusters)
          + " beside another, " + n(all.restores) + " restores, " + n(all.old_copies)
          + " old copies put back, " + n(all.stores_rejected) + " stores rejected\n";
+  out += "state: " + n(all.saves_checked) + " saves and erases, " + n(all.saves_refused)
+         + " refused for room, " + n(all.states_loaded) + " loads by hosts, " + n(all.state_answers)
+         + " answers (" + n(all.repeats) + " to repeats), " + n(all.alarms) + " alarms, "
+         + n(all.clock_jumps) + " jumps of wall clocks\n";
   out += "checked: " + n(all.grants) + " grants (" + n(all.overlaps_exempted)
          + " overlaps of a frozen owner), " + n(all.requests) + " requests, " + n(all.slots_chosen)
          + " slots, " + n(all.images_compared) + " registry images, " + n(all.durability_checked)

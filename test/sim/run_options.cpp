@@ -27,6 +27,12 @@ std::string knobs_of(const run_options& options, knobs& out) {
   out = knobs::draw(generator_of(options.seed).fork());
   // By the number and not by a draw, so that the seeds in seeds.txt stay the runs that they were.
   out.joins = options.seed % 6 == 2 || options.seed % 6 == 3;
+  // The first thousand stay as they were too, for the canaries.
+  bool with_state = options.seed > 1000 && options.seed % 5 == 4;
+  for (const auto& [name, value] : options.differs.set)
+    with_state = name == "state" ? value == "1" : with_state;
+  if (with_state)
+    out.add_state();
   for (const auto& [name, value] : options.differs.set)
     if (!out.set(name, value))
       return "no knob takes " + name + "=" + value + "; a trace begins with all of them";

@@ -42,6 +42,10 @@ term singleton_name(std::uint64_t number) {
   return term::from_canonical("\"s" + std::to_string(number) + "\"");
 }
 
+std::set<std::string> durable_types(std::uint64_t schema) {
+  return schema == 0 ? std::set<std::string>{} : std::set<std::string>{"t0", "t1"};
+}
+
 registry::singleton_spec spec_of(std::uint64_t number) {
   registry::singleton_spec out;
   out.type = "t" + std::to_string(number % 3);
@@ -93,6 +97,12 @@ script draw_script(generator& random, const knobs& how) {
   if (!out.empty() && random.chance(50))
     return out;
   out.push_back(draw_acquire(random, how, strict));
+  if (how.state && random.chance(how.keep_percent)) {
+    step keep;
+    keep.what = step::kind::keep;
+    keep.keys = {out.back().keys.front()};
+    out.push_back(std::move(keep));
+  }
   out.push_back(draw_work(random, how));
   // Nested: may close a cycle with another actor, which must then be refused (R3).
   for (unsigned depth = 0; depth < 3 && random.chance(how.nested_percent); ++depth) {

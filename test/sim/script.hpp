@@ -2,6 +2,7 @@
 
 #include <cstdint>
 #include <optional>
+#include <set>
 #include <string>
 #include <vector>
 
@@ -15,8 +16,8 @@ namespace paxtor::sim {
 
 /// One thing that an actor does.
 struct step {
-  enum class kind : std::uint8_t { acquire, work, put, ask } what = kind::work;
-  std::vector<term> keys; ///< acquire: sorted, distinct. put, ask: one
+  enum class kind : std::uint8_t { acquire, work, put, ask, keep } what = kind::work;
+  std::vector<term> keys; ///< acquire: sorted, distinct. put, ask, keep: one
   registry::acquire_mode mode = registry::acquire_mode::wait;
   registry::ownership ownership = registry::ownership::bounded;
   std::optional<duration> deadline;
@@ -37,6 +38,9 @@ inline constexpr const char* owned_bucket = "owned";
 
 [[nodiscard]] term lock_key(std::uint64_t number);
 [[nodiscard]] term singleton_name(std::uint64_t number);
+
+/// The actor types that keep their state, in a build of this schema.
+[[nodiscard]] std::set<std::string> durable_types(std::uint64_t schema);
 
 /// How the singleton of this name is made: the same wherever it is asked for.
 [[nodiscard]] registry::singleton_spec spec_of(std::uint64_t number);

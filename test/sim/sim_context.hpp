@@ -23,6 +23,7 @@
 #include "test/sim/network.hpp"
 #include "test/sim/outcome_checker.hpp"
 #include "test/sim/schedule.hpp"
+#include "test/sim/state_checker.hpp"
 #include "test/sim/stats.hpp"
 
 namespace paxtor::sim {
@@ -96,6 +97,7 @@ struct sim_context {
   stats counts;
   exclusion_checker exclusion;
   outcome_checker outcomes;
+  state_checker states;
   cluster_records clusters;
   network net;
   mail_checker letters;

@@ -38,8 +38,10 @@ singleton_host::singleton_host(sim_context& all, process& home, node_side& node,
       node_(node),
       random_(random),
       limits_(limits_of(all.how)),
-      host_(limits_),
-      checker_(limits_) {}
+      host_(limits_, durable_types(home.schema())),
+      checker_(limits_),
+      // From a copy, so that runs without saved state draw as if there were none.
+      states_(all, home, node, *this, generator{random_}.fork()) {}
 
 claimant singleton_host::me(local_actor_id id) const {
   return {home_.number(), home_.life(), id};
@@ -53,7 +55,18 @@ void singleton_host::start(const registry::start_singleton& what) {
   if (spawning_.contains(key) || times_.contains(key))
     all_.judge.hear(wrong("one start", home_.name() + " was told twice to start " + what.name.text()
                                          + " with token " + to_string(what.grant)));
+  host_.on_level(node_.get_agent().level());
   use([&](time_point) { host_.on_start(what); });
+}
+
+void singleton_host::loaded(const session::load_result& outcome) {
+  use([&](time_point now) {
+    if (outcome.problem.empty())
+      return host_.on_state_loaded(now, outcome.name, outcome.grant, outcome.state);
+    checker_.spawn_failed(now, outcome.name, outcome.grant);
+    // A short reason. One that exceeds `effect_bytes` would never reach those who wait.
+    host_.on_spawn_failed(now, outcome.name, outcome.grant, "no state");
+  });
 }
 
 void singleton_host::hand_over(const registry::hand_over& what) {
@@ -125,9 +138,9 @@ void singleton_host::carry_out(const session::host_output::any& output) {
         if (x.order.spec.activate == registry::activation::always)
           always_on_.insert(key);
         spawning_[key] = !all_.calm && random_.chance(10);
-        home_.later(draw_around(random_, 2ms), [this, key] { spawn(key); });
+        home_.later(draw_around(random_, 2ms), [this, order = x.order] { spawn(order); });
       },
-      [](const out::load_state&) {}, // No type is durable here.
+      [&](const out::load_state& x) { states_.load(x.name, x.grant, x.bytes); },
       [&](const out::check_idle& x) {
         auto& running = instances_.at(x.instance);
         const bool active = std::exchange(running.received, false) || running.open_requests > 0;
@@ -205,12 +218,15 @@ session::singleton_times singleton_host::draw_times() {
   times.max_backoff = times.min_backoff * static_cast<int>(random_.between(1, 6));
   if (random_.chance(40))
     times.idle_timeout = draw(random_, 1ms, all_.how.hold);
+  if (all_.how.state && random_.chance(20))
+    times.idle_timeout = draw(random_, 1ms, 5ms);
   return times;
 }
 
-void singleton_host::spawn(const singleton_key& key) {
+void singleton_host::spawn(const registry::start_singleton& order) {
   if (over_)
     return;
+  const singleton_key key{order.name, order.grant};
   const auto& name = key.first;
   const auto grant = key.second;
   if (spawning_.extract(key).mapped()) {
@@ -233,9 +249,12 @@ void singleton_host::spawn(const singleton_key& key) {
                            + " token " + to_string(grant));
   all_.judge.hear(
     all_.exclusion.granted(all_.events.now(), "name " + name.text(), me(id), grant, !is_first));
+  if (durable_types(home_.schema()).contains(order.spec.type))
+    states_.begin(id, order);
   if (!all_.calm && random_.chance(60))
-    home_.later(draw_around(random_, all_.how.hold * 3),
-                [this, id, failed = random_.chance(60)] { end(id, failed, "its own end"); });
+    home_.later(draw_around(random_, all_.how.hold * 3), [this, id, failed = random_.chance(60)] {
+      failed ? end(id, true, "its own end") : quit(id, "its own end");
+    });
   if (!all_.calm && random_.chance(25))
     home_.later(random_.chance(50) ? 0us : draw_around(random_, all_.how.hold),
                 [this, id] { use([&](time_point now) { host_.on_retire(now, id); }); });
@@ -258,19 +277,31 @@ void singleton_host::take_message(process_number from, const letter& what) {
   } else {
     all_.letters.lost(what.message);
   }
+  if (runs && states_.has(what.instance)) {
+    states_.handle(what.instance, what.call,
+                   [this, from, what](bool answers) { finish_request(from, what, answers); });
+    // A handler throws while the save of the turn before is under way.
+    if (!all_.calm && random_.chance(4))
+      home_.later(draw(random_, 0us, all_.how.delay_max * 4),
+                  [this, id = what.instance] { end(id, true, "an exception"); });
+    return;
+  }
   // Some take so long that the singleton ends first, or that the answer goes by the next link.
   const auto takes = runs && random_.chance(25) ? draw_around(random_, all_.how.hold) : 0us;
   home_.later(takes, [this, from, what, runs, keeps_promise = random_.chance(95)] {
-    const auto running = runs ? instances_.find(what.instance) : instances_.end();
-    if (running != instances_.end()) {
-      --running->second.open_requests;
-      checker_.answered(what.instance);
-    }
-    const bool answers = keeps_promise && running != instances_.end();
+    if (runs && instances_.contains(what.instance))
+      return finish_request(from, what, keeps_promise);
     all_.post.send(home_.number(), from,
-                   {answers ? letter::kind::answer : letter::kind::no_answer, what.name, what.grant,
-                    what.message});
+                   {letter::kind::no_answer, what.name, what.grant, what.message});
   });
+}
+
+void singleton_host::finish_request(process_number from, const letter& what, bool answers) {
+  --instances_.at(what.instance).open_requests;
+  checker_.answered(what.instance);
+  all_.post.send(home_.number(), from,
+                 {answers ? letter::kind::answer : letter::kind::no_answer, what.name, what.grant,
+                  what.message});
 }
 
 void singleton_host::exit(local_actor_id id) {
@@ -278,7 +309,14 @@ void singleton_host::exit(local_actor_id id) {
   if (!all_.calm && random_.chance(5))
     return; // It traps the exit message, and goes on.
   const auto saves = random_.chance(20) ? all_.how.hold : duration{2ms};
-  home_.later(draw_around(random_, saves), [this, id] { end(id, false, "handed over"); });
+  home_.later(draw_around(random_, saves), [this, id] { quit(id, "handed over"); });
+}
+
+void singleton_host::quit(local_actor_id id, const char* why) {
+  if (!states_.has(id))
+    return end(id, false, why);
+  instances_.at(id).asked_to_exit = true;
+  states_.quit(id, why);
 }
 
 void singleton_host::kill(local_actor_id id) {
@@ -287,6 +325,7 @@ void singleton_host::kill(local_actor_id id) {
 }
 
 void singleton_host::end(local_actor_id id, bool failed, const char* why) {
+  states_.ended(id);
   const auto found = instances_.extract(id);
   if (found.empty())
     return;
@@ -304,6 +343,7 @@ void singleton_host::end(local_actor_id id, bool failed, const char* why) {
 void singleton_host::process_ended() {
   for (const auto& [id, running] : std::exchange(instances_, {}))
     all_.judge.hear(all_.exclusion.ended(all_.events.now(), "name " + running.name.text(), me(id)));
+  states_.process_ended();
   over_ = true;
 }
 
@@ -316,6 +356,8 @@ std::string singleton_host::unsettled() const {
     if (times_.at({running.name, running.grant}).idle_timeout > 0us)
       return "singleton " + running.name.text() + " is not passivated";
   }
+  if (!states_.at_rest())
+    return "a save or a load has no result";
   if (host_.size() != instances_.size())
     return "a singleton is neither restarted nor reported as ended";
   return instances_.empty() && !host_.empty() ? "the host keeps something of no singleton" : "";

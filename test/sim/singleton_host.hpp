@@ -12,6 +12,7 @@
 #include "libpaxtor/base/random.hpp"
 #include "libpaxtor/session/client/agent.hpp"
 #include "libpaxtor/session/singleton/host.hpp"
+#include "test/sim/durable_model.hpp"
 #include "test/sim/exclusion_checker.hpp"
 #include "test/sim/host_checker.hpp"
 #include "test/sim/mail.hpp"
@@ -24,8 +25,8 @@ class node_side;
 
 /// Drives the product's session::host, as the host actor does, and plays the instances. They take
 /// time to start or fail to, answer requests late or never, fail, quit, retire, and now and then
-/// ignore an exit message.
-class singleton_host {
+/// ignore an exit message. What a durable instance does with its state is in durable_model.
+class singleton_host final : private durable_model::host_side {
 public:
   singleton_host(sim_context& all, process& home, node_side& node, generator random);
 
@@ -38,6 +39,8 @@ public:
   void receive(process_number from, const letter& what);
 
   void process_ended();
+
+  [[nodiscard]] durable_model& states() { return states_; }
 
   /// Once all faults have ended: what must still happen here. Empty: nothing.
   [[nodiscard]] std::string unsettled() const;
@@ -61,15 +64,19 @@ private:
   void use(const std::function<void(time_point)>& input);
   void arm();
   void carry_out(const session::host_output::any& output);
-  void tell_agent(std::function<void(session::agent&, time_point)> report);
+  void tell_agent(std::function<void(session::agent&, time_point)> report) override;
+  void loaded(const session::load_result& outcome) override;
   void send(session::peer_id peer, letter what);
 
-  void spawn(const singleton_key& key);
+  void spawn(const registry::start_singleton& order);
   [[nodiscard]] session::singleton_times draw_times();
   void take_message(process_number from, const letter& what);
+  void finish_request(process_number from, const letter& what, bool answers);
   void exit(local_actor_id id);
+  /// Ends the instance in good order.
+  void quit(local_actor_id id, const char* why);
   void kill(local_actor_id id);
-  void end(local_actor_id id, bool failed, const char* why);
+  void end(local_actor_id id, bool failed, const char* why) override;
   [[nodiscard]] claimant me(local_actor_id id) const;
 
   sim_context& all_;
@@ -79,6 +86,7 @@ private:
   session::host_limits limits_;
   session::host host_;
   host_checker checker_;
+  durable_model states_;
   /// Spawns that are under way, and whether each is to fail.
   std::map<singleton_key, bool> spawning_;
   std::set<singleton_key> always_on_;

@@ -44,6 +44,13 @@ struct stats {
   std::uint64_t refused_by_names = 0;
   std::uint64_t restarts = 0;
   std::uint64_t passivations = 0;
+  std::uint64_t clock_jumps = 0;
+  std::uint64_t saves_checked = 0;
+  std::uint64_t saves_refused = 0;
+  std::uint64_t states_loaded = 0;
+  std::uint64_t state_answers = 0;
+  std::uint64_t repeats = 0;
+  std::uint64_t alarms = 0;
 
   /// Calls `f(name, number)` for each.
   template <class Self, class F>
@@ -86,6 +93,13 @@ struct stats {
     f("refused_by_names", self.refused_by_names);
     f("restarts", self.restarts);
     f("passivations", self.passivations);
+    f("clock_jumps", self.clock_jumps);
+    f("saves_checked", self.saves_checked);
+    f("saves_refused", self.saves_refused);
+    f("states_loaded", self.states_loaded);
+    f("state_answers", self.state_answers);
+    f("repeats", self.repeats);
+    f("alarms", self.alarms);
   }
 };
 

@@ -16,14 +16,14 @@ constexpr std::uint64_t shortest_quarantine_ms = 30'000;
 
 /// A node that surely can take the singleton now, or null.
 const registry::open_session* free_host(const session_model& sessions,
-                                        const registry::singleton_spec& spec,
+                                        const registry::singleton_spec& spec, std::uint64_t schema,
                                         const std::set<session_id>& except) {
   for (const auto* host : sessions.hosts()) {
     const bool excepted = std::ranges::any_of(except, [&](session_id id) {
       const auto* known = sessions.find(id);
       return known != nullptr && &known->what == host;
     });
-    if (!excepted && host->capacity == 0 && can_host(*host, spec))
+    if (!excepted && host->capacity == 0 && can_host(*host, spec, schema))
       return host;
   }
   return nullptr;
@@ -92,10 +92,14 @@ void supervision_checker::on_command(const registry::command& command) {
     auto& known = records_[order->name];
     known.crashes = 0;
     known.leaves = {};
-    if (order->action == registry::control_action::stop) {
+    if (order->action == registry::control_action::stop
+        || order->action == registry::control_action::erase) {
       known.stopping = true;
       always_on_.erase(order->name);
     }
+  } else if (const auto* save = std::get_if<registry::save>(&command)) {
+    if (auto* known = find(save->from, save->key, save->grant))
+      known->schema = save->schema;
   } else if (const auto* drain = std::get_if<registry::drain>(&command)) {
     if (drain->retry || !drain->on)
       std::erase_if(halted_, [&](const auto& node) { return node.second == drain->node; });
@@ -123,6 +127,7 @@ verdict supervision_checker::on_start_order(session_id host, const registry::sta
   if (known.crashes >= 2)
     return wrong(supervision, order.name.text() + " has crashed two hosts, and is started again");
   known.spec = order.spec;
+  known.schema = order.state.schema;
   known.host = host;
   known.grant = order.grant;
   known.ordered_ms = clock_ms_;
@@ -145,7 +150,7 @@ verdict supervision_checker::on_hand_over(session_id host, const registry::hand_
 verdict supervision_checker::after_failed_start(const term& name, const record& failed,
                                                 const session_model& sessions) {
   if (!failed.host.valid()) {
-    const auto* host = free_host(sessions, failed.spec, failed.failed_on);
+    const auto* host = free_host(sessions, failed.spec, failed.schema, failed.failed_on);
     constexpr std::size_t most_tries = 16;
     if (host != nullptr && !failed.stopping && failed.failed_on.size() < most_tries)
       return wrong(supervision,
@@ -165,7 +170,7 @@ verdict supervision_checker::looks(const registry::machine& state,
     const auto found = state.ask(registry::query_name{name});
     if (!found)
       return wrong(supervision, name.text() + " is always on, and is forgotten");
-    const auto* host = free_host(sessions, spec, {});
+    const auto* host = free_host(sessions, spec, records_.at(name).schema, {});
     if (found->state == singleton_state::waiting && host != nullptr && !state.has_to_reap())
       return wrong(supervision,
                    name.text() + " is always on, and waits though " + host->name + " can host it");

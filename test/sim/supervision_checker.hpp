@@ -33,7 +33,8 @@ public:
 private:
   struct record {
     registry::singleton_spec spec;
-    session_id host; ///< not valid(): it has none
+    std::uint64_t schema = 0; ///< of its saved state
+    session_id host;          ///< not valid(): it has none
     token grant;
     /// By the model's clock, which is never behind the registry's: its last start order.
     std::uint64_t ordered_ms = 0;

@@ -71,6 +71,8 @@ void voter_side::tick() {
 /// Clocks of different machines differ, now and then by a year; one in sixteen tells none, as a
 /// build before there was a time. In runs that join they are right to within 100 ms, as B2 needs.
 std::uint64_t voter_side::time_of_day() const {
+  if (all_.how.state)
+    return home_.wall_ms(!all_.how.joins); // B2 needs clocks that are right.
   constexpr std::uint64_t begin = 1'800'000'000'000;
   constexpr std::uint64_t year = std::uint64_t{365} * 24 * 3600 * 1000;
   digest drawn;

@@ -49,7 +49,8 @@ world::world(const run_options& options, const knobs& how)
       operator_(all_, processes_, random_.fork()),
       // Not from random_, so that runs that start formed draw as if there were no joining.
       site_(all_, processes_, generator_of(~options.seed)),
-      store_faults_(all_, processes_, site_, generator_of(~options.seed).fork()) {
+      store_faults_(all_, processes_, site_, generator_of(~options.seed).fork()),
+      state_faults_(all_, processes_, generator_of(~options.seed).fork().fork()) {
   all_.story.keep(options.keep_lines);
   all_.story.follow(options.follow);
   build();
@@ -137,6 +138,8 @@ void world::unrest(std::uint64_t steps) {
     hearsay_.start();
   }
   operator_.start();
+  if (all_.how.state)
+    state_faults_.start();
   while (!all_.judge.closed() && all_.events.executed() < steps && !all_.events.empty())
     all_.events.run_next();
 }
@@ -228,6 +231,8 @@ std::string world::missing_progress() {
   auto sessions = missing_sessions(state);
   if (!sessions.empty())
     return sessions;
+  if (auto alarm = state_faults_.missing(state, first->wall_ms()); !alarm.empty())
+    return alarm;
   auto held = held_keys(state);
   if (!held.empty())
     return "keys are held by owners that are no more: " + held;
@@ -335,6 +340,8 @@ void world::count() {
     c.answers_checked += cluster.log.judged().reads().checked();
     c.deadlocks += cluster.log.judged().deadlocks();
   }
+  c.saves_checked = all_.states.saves_checked();
+  c.state_answers = all_.states.answers_checked();
   c.messages_to_names = all_.letters.handled_count();
   c.outcomes_unknown = all_.letters.unknown_count();
   c.refused_by_names = all_.letters.refused_count();

@@ -13,6 +13,7 @@
 #include "test/sim/run_options.hpp"
 #include "test/sim/sim_context.hpp"
 #include "test/sim/site_operator.hpp"
+#include "test/sim/state_faults.hpp"
 #include "test/sim/store_faults.hpp"
 
 namespace paxtor::sim {
@@ -86,6 +87,7 @@ private:
   operator_model operator_;
   site_operator site_;
   store_faults store_faults_;
+  state_faults state_faults_;
 };
 
 } // namespace paxtor::sim

@@ -96,6 +96,27 @@ TEST_CASE("world: runs do what they are for") {
   CHECK(all.messages_lost > 100);
 }
 
+TEST_CASE("world: runs with saved state do what they are for") {
+  install_check_handler();
+  run_options options;
+  options.steps = 10'000;
+  options.differs.set = {{"state", "1"}};
+  stats all;
+  for (options.seed = 1; options.seed <= 40; ++options.seed) {
+    const auto result = run(options);
+    INFO("seed ", options.seed, ": ", explain(result, "paxtor-sim"));
+    CHECK(!result.found);
+    add(all, result.counts);
+  }
+  CHECK(all.saves_checked > 500);
+  CHECK(all.saves_refused > 0);
+  CHECK(all.states_loaded > 20);
+  CHECK(all.state_answers > 500);
+  CHECK(all.repeats > 20);
+  CHECK(all.alarms > 20);
+  CHECK(all.clock_jumps > 10);
+}
+
 TEST_CASE("world: runs that join lose their stores in each way, and recover") {
   install_check_handler();
   run_options options;

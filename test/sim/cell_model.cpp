@@ -1,0 +1,205 @@
+#include "test/sim/cell_model.hpp"
+
+#include <algorithm>
+
+#include "test/sim/name_model.hpp"
+
+namespace paxtor::sim {
+
+namespace {
+
+constexpr const char* fenced_state = "fenced state";
+constexpr const char* handed_on = "state handed on";
+constexpr const char* bounded_state = "bounded state";
+
+bool has_wake_time(const registry::cell& content) {
+  return content.alarm_ms != 0 || content.tidy_ms != 0;
+}
+
+bool is_empty_cell(const registry::cell& content) {
+  return content.parts.empty() && !has_wake_time(content);
+}
+
+std::uint64_t size_of_parts(const registry::cell& content) {
+  std::uint64_t sum = 0;
+  for (const auto& [name, bytes] : content.parts)
+    sum += 128 + name.size() + bytes.size();
+  return sum;
+}
+
+std::uint64_t size_in_quota(const term& key, const cell_model::kept& cell) {
+  if (is_empty_cell(cell.content))
+    return 0;
+  return 256 + key.text().size() + cell.type.size() + cell.spec_bytes + size_of_parts(cell.content);
+}
+
+cell_model::kept after_save(cell_model::kept cell, index at, const registry::save& command,
+                            const registry::singleton_spec& spec) {
+  auto parts = command.replace ? registry::cell_parts{} : std::move(cell.content.parts);
+  for (const auto& [name, bytes] : command.parts)
+    parts[name] = bytes;
+  std::erase_if(parts, [](const auto& part) { return part.second.empty(); });
+  cell.content = {at, command.schema, command.alarm_ms, command.tidy_ms, std::move(parts)};
+  if (command.grant.valid()) {
+    cell.type = spec.type;
+    auto to_wake = spec;
+    if (to_wake.activate == registry::activation::always)
+      to_wake.activate = registry::activation::usual;
+    cell.spec_bytes = has_wake_time(cell.content) ? registry::encode(to_wake).size() : 0;
+  }
+  return is_empty_cell(cell.content) ? cell_model::kept{} : cell;
+}
+
+registry::cell content_of(const stored_state& report) {
+  const auto in_ms = [](const std::optional<wall_time>& time) {
+    return static_cast<std::uint64_t>(time.value_or(wall_time{}).time_since_epoch().count());
+  };
+  registry::cell content{index{report.version}, report.schema, in_ms(report.alarm),
+                         in_ms(report.tidy_at)};
+  for (const auto& [name, bytes] : report.parts)
+    content.parts[name] = blob{bytes};
+  return content;
+}
+
+std::string outline_of(const registry::cell& content) {
+  return "version " + to_string(content.version) + " with " + std::to_string(content.parts.size())
+         + " parts and the alarm " + std::to_string(content.alarm_ms);
+}
+
+verdict check_answer(const char* rule, index at, const cell_key& key, registry::status answered,
+                     registry::status expected) {
+  if (answered == expected)
+    return {};
+  return wrong(rule, "the save of " + name_of_cell(key) + " in entry " + to_string(at)
+                       + " is answered with status " + std::to_string(static_cast<int>(answered))
+                       + ", not " + std::to_string(static_cast<int>(expected)));
+}
+
+} // namespace
+
+std::string name_of_cell(const cell_key& key) {
+  return (key.first == state_kind::lock ? "lock " : "singleton ") + key.second.text();
+}
+
+auto cell_model::find(const cell_key& key) const -> kept {
+  const auto found = all_.find(key);
+  return found != all_.end() ? found->second : kept{};
+}
+
+std::uint64_t cell_model::bytes() const {
+  std::uint64_t sum = 0;
+  for (const auto& [key, cell] : all_)
+    sum += size_in_quota(key.second, cell);
+  return sum;
+}
+
+registry::status cell_model::expected(const registry::save& command, const kept& before,
+                                      const kept& after) const {
+  if (command.if_version && *command.if_version != before.content.version.value)
+    return registry::status::conflict;
+  if (size_of_parts(after.content) > std::uint64_t{1} << 20U)
+    return registry::status::invalid;
+  const auto old_size = size_in_quota(command.key, before);
+  const auto new_size = size_in_quota(command.key, after);
+  return new_size > old_size && bytes() - old_size + new_size > quota_ ? registry::status::full
+                                                                       : registry::status::ok;
+}
+
+verdict cell_model::saved(index at, const registry::save& command, const ownership& owner,
+                          const registry::answer& reply) {
+  using registry::status;
+  const cell_key key{command.kind, command.key};
+  touched_.insert(key);
+  if (command.by_operator && (owner.has_owner || (!owner.certain && reply.code == status::busy)))
+    return check_answer(fenced_state, at, key, reply.code, status::busy);
+  if (!command.by_operator && !owner.writer_owns)
+    return check_answer(fenced_state, at, key, reply.code, status::not_owner);
+
+  const bool replaces = command.actor.valid() && command.replace && !command.if_version;
+  auto& newest = replaced_[{command.from.session, command.key}];
+  if (replaces && command.from.number < newest)
+    return check_answer(fenced_state, at, key, reply.code, status::ok);
+
+  const auto before = find(key);
+  const auto after = after_save(before, at, command, owner.spec);
+  const auto code = expected(command, before, after);
+  if (code != status::ok || reply.code != status::ok)
+    return check_answer(bounded_state, at, key, reply.code, code);
+  if (reply.grant.value != after.content.version.value)
+    return wrong(fenced_state, "the save of " + name_of_cell(key) + " in entry " + to_string(at)
+                                 + " is answered with the version " + to_string(reply.grant));
+  if (replaces)
+    newest = command.from.number;
+  if (is_empty_cell(after.content))
+    all_.erase(key);
+  else
+    all_[key] = after;
+  const auto value = after.content.parts.find("value");
+  changes_.push_back({at, key, value != after.content.parts.end() ? value->second : blob{},
+                      after.content.alarm_ms, command.by_operator, command.grant});
+  return {};
+}
+
+void cell_model::ordered(const registry::control& order) {
+  if (order.action == registry::control_action::erase)
+    to_erase_.insert(order.name);
+  else if (order.action != registry::control_action::stop)
+    return;
+  stopped_.insert(order.name);
+}
+
+verdict cell_model::started(const registry::open_session& host,
+                            const registry::start_singleton& order, bool held_back) {
+  if (!held_back)
+    stopped_.erase(order.name);
+  const cell_key key{state_kind::singleton, order.name};
+  auto cell = find(key);
+  const auto about = name_of_cell(key) + " is started on " + host.name;
+  if (!held_back && to_erase_.contains(order.name) && all_.contains(key))
+    return wrong(handed_on, about + " with state that an operator has erased");
+  if (!held_back)
+    to_erase_.erase(order.name);
+  if (all_.contains(key) && cell.type != order.spec.type)
+    return wrong(handed_on, about + " as " + order.spec.type + ", with state of " + cell.type);
+  if (!can_host(host, order.spec, cell.content.schema))
+    return wrong(handed_on,
+                 about + ", which does not read the schema " + std::to_string(cell.content.schema));
+  if (order.bytes_to_fetch == size_of_parts(cell.content))
+    cell.content.parts.clear();
+  if (order.state != cell.content || (order.bytes_to_fetch != 0 && !cell.content.parts.empty()))
+    return wrong(handed_on,
+                 about + " with " + outline_of(order.state) + ", not " + outline_of(cell.content));
+  return {};
+}
+
+std::set<cell_key> cell_model::take_touched() {
+  for (const auto& name : to_erase_)
+    touched_.emplace(state_kind::singleton, name);
+  return std::exchange(touched_, {});
+}
+
+verdict cell_model::look_at(index at, const cell_key& key, const std::optional<stored_state>& says,
+                            const ownership& owner) {
+  // While it is not certain that the instance has ended, the registry may take its time.
+  const bool due = !owner.has_owner && (owner.certain || (!says && all_.contains(key)));
+  if (key.first == state_kind::singleton && due && to_erase_.erase(key.second) != 0) {
+    all_.erase(key);
+    changes_.push_back({at, key, {}, 0, true});
+  }
+  const auto cell = find(key);
+  const auto told = says ? content_of(*says) : registry::cell{};
+  if (told != cell.content || says.has_value() != all_.contains(key))
+    return wrong(fenced_state, "after entry " + to_string(at) + " " + name_of_cell(key) + " has "
+                                 + outline_of(told) + ", not " + outline_of(cell.content));
+  return {};
+}
+
+verdict cell_model::look_at(const cluster_counts& says) const {
+  if (says.states == all_.size() && says.state_bytes == bytes() && says.state_quota == quota_)
+    return {};
+  return wrong(bounded_state, "the registry counts " + std::to_string(says.states) + " cells with "
+                                + std::to_string(says.state_bytes) + " bytes, but there are "
+                                + std::to_string(all_.size()) + " with " + std::to_string(bytes()));
+}
+
+} // namespace paxtor::sim

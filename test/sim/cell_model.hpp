@@ -1,0 +1,102 @@
+#pragma once
+
+/// \file
+/// The saved state of locks and singletons, as the log says.
+
+#include <cstdint>
+#include <map>
+#include <optional>
+#include <set>
+#include <string>
+#include <utility>
+#include <vector>
+
+#include "libpaxtor/base/ids.hpp"
+#include "libpaxtor/registry/commands.hpp"
+#include "libpaxtor/registry/effects.hpp"
+#include "test/sim/finding.hpp"
+
+namespace paxtor::sim {
+
+/// A lock and a singleton with the same key have a cell each.
+using cell_key = std::pair<state_kind, term>;
+
+[[nodiscard]] std::string name_of_cell(const cell_key& key);
+
+/// A save or an erase has taken effect.
+struct cell_change {
+  index at;
+  cell_key key;
+  /// The cell afterwards. The value is empty if it has none.
+  blob value{};
+  std::uint64_t alarm_ms = 0;
+  bool by_operator = false;
+  /// Of the singleton that has saved.
+  token grant{};
+};
+
+/// Judges the registry's cells entry by entry. It is naive, and shares no code with the registry.
+/// - C1: only the owner saves, and an operator only while there is no owner. Of two saves of a
+///   lock's holder the later stays.
+/// - C2: a start order has the last save, and goes to a host that reads its schema. An erase takes
+///   effect with the end of the instance, and not before.
+/// - C7: a save is refused for room if and only if it grows beyond a limit. No cell is empty.
+class cell_model {
+public:
+  /// What the models of locks and singletons say of a save's key.
+  struct ownership {
+    bool has_owner = false;
+    bool writer_owns = false;
+    /// False: the registry may see an owner where they see none, because it has not finished the
+    /// end of a session (S5), or holds a start order back (B1).
+    bool certain = true;
+    /// Of the singleton that runs.
+    registry::singleton_spec spec{};
+  };
+
+  struct kept {
+    registry::cell content;
+    std::string type;
+    /// The size of the spec that wakes its singleton.
+    std::uint64_t spec_bytes = 0;
+  };
+
+  [[nodiscard]] verdict saved(index at, const registry::save& command, const ownership& owner,
+                              const registry::answer& reply);
+  void set_quota(std::uint64_t bytes) { quota_ = bytes; }
+  /// The registry has accepted an operator's order.
+  void ordered(const registry::control& order);
+  /// `held_back`: the order was decided before the cluster's `begin` entry.
+  [[nodiscard]] verdict started(const registry::open_session& host,
+                                const registry::start_singleton& order, bool held_back);
+
+  /// The keys that `look_at` should be shown after this entry.
+  [[nodiscard]] std::set<cell_key> take_touched();
+  /// Compares a cell with what the registry says of it. An erase that was ordered takes effect
+  /// here, if `owner` allows that.
+  [[nodiscard]] verdict look_at(index at, const cell_key& key,
+                                const std::optional<stored_state>& says, const ownership& owner);
+  [[nodiscard]] verdict look_at(const cluster_counts& says) const;
+
+  [[nodiscard]] std::vector<cell_change> take_changes() { return std::exchange(changes_, {}); }
+  [[nodiscard]] const std::map<cell_key, kept>& all() const { return all_; }
+  /// An operator has stopped the singleton since its last start, so its alarm may wait.
+  [[nodiscard]] bool is_stopped(const term& name) const { return stopped_.contains(name); }
+
+private:
+  [[nodiscard]] kept find(const cell_key& key) const;
+  [[nodiscard]] std::uint64_t bytes() const;
+  [[nodiscard]] registry::status expected(const registry::save& command, const kept& before,
+                                          const kept& after) const;
+
+  std::map<cell_key, kept> all_;
+  std::uint64_t quota_ = std::uint64_t{256} << 20U;
+  /// The newest command of each session that has replaced the state of a lock.
+  std::map<std::pair<session_id, term>, seq> replaced_;
+  std::set<term> to_erase_;
+  std::set<term> stopped_;
+  std::set<cell_key> touched_;
+  std::vector<cell_change> changes_;
+};
+
+} // namespace paxtor::sim

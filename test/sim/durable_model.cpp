@@ -1,0 +1,272 @@
+#include "test/sim/durable_model.hpp"
+
+#include <algorithm>
+#include <chrono>
+#include <utility>
+#include <variant>
+
+#include "test/sim/process.hpp"
+
+namespace paxtor::sim {
+
+using namespace std::chrono_literals;
+
+namespace {
+
+std::uint64_t whole_ms(duration time) {
+  return static_cast<std::uint64_t>(std::chrono::ceil<std::chrono::milliseconds>(time).count());
+}
+
+session::durable_settings durable_settings_of(const knobs& how, const process& home) {
+  return {home.schema(), whole_ms(how.remember), whole_ms(how.hold), whole_ms(how.hold * 4)};
+}
+
+} // namespace
+
+durable_model::durable_model(sim_context& all, process& home, node_side& node, host_side& host,
+                             generator random)
+    : all_(all),
+      home_(home),
+      node_(node),
+      host_(host),
+      random_(random),
+      // Few at once, so that saves and loads wait for each other.
+      queue_(node.get_agent(), {.bytes = 30'000, .requests = all.how.reaped_at_once}) {}
+
+// -- the agent's side -----------------------------------------------------------------------------
+
+void durable_model::load(const term& name, token grant, std::uint64_t bytes) {
+  ++all_.counts.states_loaded;
+  host_.tell_agent([this, name, grant, bytes](session::agent&, time_point now) {
+    queue_.load(now, name, grant, bytes);
+    drain();
+  });
+}
+
+bool durable_model::completed(const session::completion& outcome) {
+  bool ours = false;
+  if (const auto* bad = std::get_if<session::failed>(&outcome))
+    ours = queue_.on_failed(node_.now(), *bad);
+  else if (const auto* good = std::get_if<session::replied>(&outcome))
+    ours = queue_.on_replied(node_.now(), *good);
+  drain();
+  return ours;
+}
+
+void durable_model::session_down() {
+  queue_.on_session_down(node_.now());
+  drain();
+}
+
+void durable_model::drain() {
+  for (auto& output : queue_.take_output())
+    home_.later(draw(random_, 0us, 300us), [this, output = std::move(output)] {
+      if (const auto* result = std::get_if<session::save_result>(&output))
+        saved(*result);
+      else
+        host_.loaded(std::get<session::load_result>(output));
+    });
+  if (const auto due = queue_.next_wake(); due && !std::exchange(retry_armed_, true))
+    home_.at(std::max(home_.clock().when(*due), all_.events.now()), [this] {
+      retry_armed_ = false;
+      node_.use([this](session::agent&, time_point now) { queue_.tick(now); });
+      drain();
+    });
+}
+
+// -- an instance's life ---------------------------------------------------------------------------
+
+void durable_model::begin(local_actor_id id, const registry::start_singleton& order) {
+  session::durable_instance rules{order.name, order.grant, order.state,
+                                  durable_settings_of(all_.how, home_)};
+  const state_checker::place where{home_.cluster(), {state_kind::singleton, order.name}};
+  const auto value = rules.value();
+  const auto state = turn_of_value(value.view());
+  const auto padding = value.empty() ? 0 : value.size() - value_of_turn(state, 0).size();
+  instances_.emplace(id,
+                     instance{std::move(rules), where, order.grant, state, value.empty(), padding});
+  // An instance whose session is over in the log may begin with anything: it is fenced.
+  if (home_.record().log.judged().names().runs_under(order.name, order.grant)) {
+    all_.judge.hear(all_.states.begins(where, state));
+    if (order.state.schema > home_.schema())
+      all_.judge.hear(wrong("state handed on", home_.name() + " gets " + order.name.text()
+                                                 + " in a schema that it does not read"));
+  }
+  wake(id, 0us);
+}
+
+void durable_model::quit(local_actor_id id, const char* why) {
+  auto& self = instances_.at(id);
+  self.quits_because = why;
+  self.rules.close();
+  wake(id, 0us);
+}
+
+void durable_model::ended(local_actor_id id) {
+  if (const auto found = instances_.extract(id))
+    for (const auto& [number, held] : found.mapped().held)
+      held.answer(false);
+}
+
+void durable_model::wake(local_actor_id id, duration delay) {
+  home_.later(delay, [this, id] {
+    const auto found = instances_.find(id);
+    if (found == instances_.end())
+      return;
+    auto& self = found->second;
+    run_alarm(self);
+    if (self.rules.may_exit()) {
+      all_.judge.hear(all_.states.ends_in_order(self.where, self.state));
+      return host_.end(id, false, self.quits_because);
+    }
+    arm(id, self);
+    if (self.rules.wants_save())
+      save(id, self);
+  });
+}
+
+// -- turns ----------------------------------------------------------------------------------------
+
+std::uint64_t durable_model::read_clock(const instance& self) {
+  const auto now_ms = home_.wall_ms();
+  all_.states.read_clock(self.where.key, now_ms);
+  return now_ms;
+}
+
+std::uint64_t durable_model::draw_alarm(std::uint64_t now_ms) {
+  return now_ms - 2 + whole_ms(draw_around(random_, all_.how.hold));
+}
+
+void durable_model::change(instance& self, const state_call& call, std::uint64_t now_ms) {
+  self.erased = call.action == state_call::kind::erase;
+  self.padding = call.padding;
+  self.rules.on_edit();
+  if (call.action == state_call::kind::set_alarm)
+    self.rules.set_alarm(draw_alarm(now_ms));
+  else if (call.action != state_call::kind::change)
+    self.rules.set_alarm(0);
+  const auto before = self.state;
+  const auto keep_until_ms = std::max(now_ms + whole_ms(all_.how.remember), call.expires_ms);
+  self.state = all_.states.ran(
+    self.where.key, {before, self.rules.alarm_ms(), self.erased, call.key, keep_until_ms});
+  all_.note(self.state, home_.name() + " " + name_of_cell(self.where.key) + " turn "
+                          + std::to_string(self.state) + " after " + std::to_string(before)
+                          + ", alarm " + std::to_string(self.rules.alarm_ms()) + " " + call.key);
+}
+
+void durable_model::handle(local_actor_id id, const state_call& call, reply answer) {
+  using key_status = session::durable_instance::key_status;
+  auto& self = instances_.at(id);
+  const auto now_ms = read_clock(self);
+  if (!call.forget.empty())
+    self.rules.forget(call.forget);
+  const auto status =
+    call.key.empty() ? key_status::fresh : self.rules.check_key(now_ms, call.key, call.expires_ms);
+  if (status != key_status::fresh && status != key_status::repeated)
+    return answer(true);
+
+  const session::reply_id number{++last_reply_};
+  held_reply held{call, std::move(answer), 0, status == key_status::repeated};
+  if (held.is_repeat) {
+    held.state = turn_of_value(self.rules.reply_of(call.key).value_or(blob{}).view());
+  } else {
+    if (call.action != state_call::kind::read)
+      change(self, call, now_ms);
+    held.state = self.state;
+    if (!call.key.empty())
+      self.rules.record(now_ms, call.key, call.expires_ms, value_of_turn(self.state, 0));
+  }
+  if (call.one_way)
+    held.answer(false);
+  else if (held.is_repeat ? self.rules.admit_repeat(number, call.key)
+                          : self.rules.admit(number, node_.get_agent().valid(node_.now())))
+    release(self, held);
+  else
+    self.held.emplace(number, std::move(held));
+  // Other messages may come before it saves.
+  wake(id, draw(random_, 0us, 300us));
+}
+
+void durable_model::release(const instance& self, const held_reply& held) {
+  all_.counts.repeats += held.is_repeat ? 1 : 0;
+  all_.judge.hear(held.is_repeat ? all_.states.repeated(self.where, held.state, held.call.key)
+                                 : all_.states.answered(self.where, held.state, held.call.asked));
+  held.answer(true);
+}
+
+// -- alarms ---------------------------------------------------------------------------------------
+
+void durable_model::run_alarm(instance& self) {
+  const auto now_ms = read_clock(self);
+  self.rules.tick(now_ms);
+  const auto due_ms = self.rules.take_due_alarm(now_ms);
+  if (!due_ms)
+    return;
+  all_.judge.hear(all_.states.rings(self.where.key, self.state, *due_ms, now_ms));
+  if (!all_.calm && random_.chance(10))
+    return self.rules.on_alarm_failed(now_ms, *due_ms);
+  ++all_.counts.alarms;
+  // The value does not grow, so a full quota must not keep an alarm from running (C7).
+  const bool again = !all_.calm && random_.chance(40);
+  change(self, {again ? state_call::kind::set_alarm : state_call::kind::change, self.padding},
+         now_ms);
+  self.rules.on_alarm_done();
+}
+
+void durable_model::arm(local_actor_id id, instance& self) {
+  const auto due_ms = self.rules.next_wake_ms();
+  if (due_ms == 0)
+    return;
+  // It looks at least once in a ttl, because the clock may jump.
+  const auto left_ms = std::min(due_ms - std::min(due_ms, home_.wall_ms()), whole_ms(all_.how.ttl));
+  const duration left = std::chrono::milliseconds{static_cast<std::int64_t>(left_ms)};
+  const auto now = all_.events.now();
+  if (now < self.wake_at && self.wake_at <= now + left)
+    return;
+  self.wake_at = now + left;
+  wake(id, left);
+}
+
+// -- saves ----------------------------------------------------------------------------------------
+
+void durable_model::save(local_actor_id id, instance& self) {
+  const auto command = self.rules.take_save(
+    read_clock(self), self.erased ? blob{} : value_of_turn(self.state, self.padding));
+  if (!command)
+    return give_up(id, errc::invalid);
+  all_.states.saves(self.where.key, self.grant, self.state);
+  host_.tell_agent([this, id, taken = *command](session::agent&, time_point now) {
+    queue_.save(now, id, taken);
+    drain();
+  });
+}
+
+void durable_model::saved(const session::save_result& outcome) {
+  const auto found = instances_.find(outcome.instance);
+  if (found == instances_.end())
+    return;
+  if (outcome.code != errc::none)
+    return give_up(outcome.instance, outcome.code);
+  auto& self = found->second;
+  for (const auto number : self.rules.on_saved(outcome.version))
+    release(self, self.held.extract(number).mapped());
+  wake(outcome.instance, 0us);
+}
+
+void durable_model::give_up(local_actor_id id, errc code) {
+  auto& self = instances_.at(id);
+  const bool refuses = session::durable_instance::code_for_callers(code) != errc::outcome_unknown;
+  all_.counts.saves_refused += refuses ? 1 : 0;
+  if (code == errc::conflict)
+    all_.judge.hear(wrong("state is kept", name_of_cell(self.where.key)
+                                             + " was changed behind the back of its instance"));
+  for (const auto number : self.rules.abandon()) {
+    const auto held = std::move(self.held.extract(number).mapped());
+    if (refuses && (held.is_repeat || held.call.action != state_call::kind::read))
+      all_.judge.hear(all_.states.refused(self.where, held.state));
+    held.answer(refuses);
+  }
+  host_.end(id, true, "a save has failed");
+}
+
+} // namespace paxtor::sim

@@ -1,0 +1,107 @@
+#pragma once
+
+/// \file
+/// The durable singletons of one node.
+
+#include <cstddef>
+#include <cstdint>
+#include <functional>
+#include <map>
+#include <string>
+
+#include "libpaxtor/base/random.hpp"
+#include "libpaxtor/session/singleton/durable_instance.hpp"
+#include "libpaxtor/session/singleton/save_queue.hpp"
+#include "test/sim/sim_context.hpp"
+#include "test/sim/state_call.hpp"
+
+namespace paxtor::sim {
+
+class process;
+class node_side;
+
+/// Drives the product's session::durable_instance and session::save_queue, as `durable<T>` and the
+/// agent's actor do, and plays the user's handlers. It tells the state_checker all that they do.
+class durable_model {
+public:
+  /// What it needs of the node's singleton_host.
+  class host_side {
+  public:
+    virtual ~host_side() = default;
+    /// Goes through the agent's mailbox, in order with the host's own reports.
+    virtual void tell_agent(std::function<void(session::agent&, time_point)> report) = 0;
+    virtual void loaded(const session::load_result& outcome) = 0;
+    /// Ends the instance at once. This leads to `ended`.
+    virtual void end(local_actor_id id, bool failed, const char* why) = 0;
+  };
+
+  /// Answers a request. False: the caller hears that the outcome is not known.
+  using reply = std::function<void(bool answers)>;
+
+  durable_model(sim_context& all, process& home, node_side& node, host_side& host,
+                generator random);
+
+  void load(const term& name, token grant, std::uint64_t bytes);
+  void begin(local_actor_id id, const registry::start_singleton& order);
+  [[nodiscard]] bool has(local_actor_id id) const { return instances_.contains(id); }
+  void handle(local_actor_id id, const state_call& call, reply answer);
+  /// The instance ends when it has saved everything.
+  void quit(local_actor_id id, const char* why);
+  /// Does nothing if the instance is not durable.
+  void ended(local_actor_id id);
+  void process_ended() { instances_.clear(); }
+
+  // -- notices of the agent -----------------------------------------------------------------------
+  /// True if the request was a save or a load.
+  [[nodiscard]] bool completed(const session::completion& outcome);
+  void session_down();
+
+  /// No save or load is under way.
+  [[nodiscard]] bool at_rest() const { return queue_.empty(); }
+
+private:
+  struct held_reply {
+    state_call call;
+    reply answer;
+    turn_id state = 0;
+    bool is_repeat = false;
+  };
+
+  struct instance {
+    session::durable_instance rules;
+    state_checker::place where;
+    token grant;
+    turn_id state = 0;
+    bool erased = true;
+    std::size_t padding = 0;
+    std::map<session::reply_id, held_reply> held{};
+    const char* quits_because = "";
+    moment wake_at = moment::max();
+  };
+
+  [[nodiscard]] std::uint64_t read_clock(const instance& self);
+  [[nodiscard]] std::uint64_t draw_alarm(std::uint64_t now_ms);
+  void change(instance& self, const state_call& call, std::uint64_t now_ms);
+  void release(const instance& self, const held_reply& held);
+  /// The instance gets a message of its own after `delay`, unless it has ended by then.
+  void wake(local_actor_id id, duration delay);
+  void run_alarm(instance& self);
+  void arm(local_actor_id id, instance& self);
+  void save(local_actor_id id, instance& self);
+  void saved(const session::save_result& outcome);
+  void give_up(local_actor_id id, errc code);
+  /// Carries out the queue's outputs.
+  void drain();
+
+  sim_context& all_;
+  process& home_;
+  node_side& node_;
+  host_side& host_;
+  generator random_;
+  session::save_queue queue_;
+  std::map<local_actor_id, instance> instances_;
+  std::uint64_t last_reply_ = 0;
+  bool retry_armed_ = false;
+};
+
+} // namespace paxtor::sim

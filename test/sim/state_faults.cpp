@@ -1,0 +1,96 @@
+#include "test/sim/state_faults.hpp"
+
+#include <algorithm>
+#include <cstdint>
+
+#include "test/sim/describe.hpp"
+#include "test/sim/process.hpp"
+#include "test/sim/script.hpp"
+
+namespace paxtor::sim {
+
+void state_faults::start() {
+  all_.events.after(draw_around(random_, all_.how.state_fault_every), [this] {
+    if (all_.calm)
+      return;
+    const auto own = random_.fork();
+    if (all_.plan.next_fault())
+      strike(own);
+    start();
+  });
+}
+
+void state_faults::strike(generator own) {
+  const auto& how = all_.how;
+  const auto weights = how.clock_jump_weight + how.erase_weight + how.quota_weight;
+  if (weights == 0)
+    return;
+  auto& at = *processes_[own.below(processes_.size())];
+  const auto pick = own.below(weights);
+  if (pick < how.clock_jump_weight)
+    return jump(at, own);
+  registry::command order = draw_erase(own);
+  if (pick >= how.clock_jump_weight + how.erase_weight)
+    order = registry::set_quota{{}, own.below(own.chance(50) ? 4'000 : 60'000)};
+  if (!at.alive())
+    return;
+  all_.note(all_.plan.faults(), "fault " + std::to_string(all_.plan.faults()) + ": an operator at "
+                                  + at.name() + " orders " + describe(order));
+  at.later(duration{0}, [this, &at, order] { at.node().order(order, all_.how.ttl * 2); });
+}
+
+void state_faults::jump(process& victim, generator& own) {
+  constexpr std::uint64_t ten_years_ms = std::uint64_t{10} * 365 * 24 * 3600 * 1000;
+  const auto pick = own.below(3);
+  const auto far = pick == 0   ? 0
+                   : pick == 1 ? own.below(3'000)
+                               : own.between(ten_years_ms / 10, ten_years_ms);
+  victim.wall_jump_ms = static_cast<std::int64_t>(far) * (own.chance(50) ? 1 : -1);
+  ++all_.counts.clock_jumps;
+  all_.note(all_.plan.faults(), "fault " + std::to_string(all_.plan.faults())
+                                  + ": the wall clock of " + victim.name() + " is off by "
+                                  + std::to_string(victim.wall_jump_ms) + " ms");
+}
+
+registry::command state_faults::draw_erase(generator& own) const {
+  const auto name = singleton_name(own.below(all_.how.names));
+  if (own.chance(60))
+    return registry::control{{},
+                             name,
+                             own.chance(70) ? registry::control_action::erase
+                                            : registry::control_action::stop,
+                             {}};
+  registry::save command;
+  command.kind = own.chance(50) ? state_kind::lock : state_kind::singleton;
+  command.key = command.kind == state_kind::lock ? lock_key(own.below(all_.how.keys)) : name;
+  command.by_operator = true;
+  command.replace = true;
+  return command;
+}
+
+std::string state_faults::missing(const registry::machine& state, std::uint64_t now_ms) const {
+  // What is later than this was set by a clock that was years ahead.
+  const auto horizon_ms = now_ms + 3'600'000;
+  const auto& log = all_.clusters.current().log.judged();
+  for (const auto& [key, cell] : log.cells().all()) {
+    const auto& content = cell.content;
+    const auto is_near = [&](std::uint64_t time_ms) {
+      return time_ms != 0 && time_ms < horizon_ms;
+    };
+    if (!(is_near(content.alarm_ms) || is_near(content.tidy_ms))
+        || log.cells().is_stopped(key.second))
+      continue;
+    const registry::singleton_spec spec{cell.type, {}, {}};
+    const bool has_host = std::ranges::any_of(log.sessions().hosts(), [&](const auto* host) {
+      return host->capacity == 0 && can_host(*host, spec, content.schema);
+    });
+    const auto report = state.ask(registry::query_name{key.second});
+    if (has_host && (!report || report->state != singleton_state::quarantined))
+      return name_of_cell(key) + " is not woken for its alarm " + std::to_string(content.alarm_ms)
+             + " or its receipts " + std::to_string(content.tidy_ms) + ", at "
+             + std::to_string(now_ms);
+  }
+  return {};
+}
+
+} // namespace paxtor::sim

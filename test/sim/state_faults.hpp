@@ -1,0 +1,37 @@
+#pragma once
+
+/// \file
+/// The faults of runs with saved state, and what must have happened when they are over.
+
+#include <string>
+
+#include "libpaxtor/base/random.hpp"
+#include "libpaxtor/registry/machine/machine.hpp"
+#include "test/sim/links.hpp"
+#include "test/sim/sim_context.hpp"
+
+namespace paxtor::sim {
+
+/// Wall clocks jump, and an operator stops singletons, erases state and sets a tiny quota.
+class state_faults {
+public:
+  state_faults(sim_context& all, process_list& processes, generator random)
+      : all_(all), processes_(processes), random_(random) {}
+
+  void start();
+
+  /// C5: an alarm that must still run in the calm, or receipts that must still be cleared away.
+  /// Empty: there is none. `state` is the leader's registry, and `now_ms` its time of day.
+  [[nodiscard]] std::string missing(const registry::machine& state, std::uint64_t now_ms) const;
+
+private:
+  void strike(generator own);
+  void jump(process& victim, generator& own);
+  [[nodiscard]] registry::command draw_erase(generator& own) const;
+
+  sim_context& all_;
+  process_list& processes_;
+  generator random_;
+};
+
+} // namespace paxtor::sim
