@@ -30,10 +30,10 @@ Examples:
   paxtor-storm check /tmp/paxtor-storm-x   judge again what a run has kept
 
 Exit status: 0 clean; 1 wrong (a promise was broken: two owners of a key, a token that did not grow,
-an entry with two values); 2 stuck (the faults ended and something made no progress); 3 crashed (a
-process ended that nobody had killed); 64 wrong usage; 69 it may not make namespaces here, or
-something that it needs is missing; 128+n ended by signal n. What it finds stays in a folder that it
-names.)";
+an entry with two values, a transfer lost or doubled); 2 stuck (the faults ended and something made
+no progress); 3 crashed (a process ended that nobody had killed); 64 wrong usage; 69 it may not make
+namespaces here, or something that it needs is missing; 128+n ended by signal n. What it finds stays
+in a folder that it names.)";
 
 struct arguments {
   storm_options storm;

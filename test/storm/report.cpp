@@ -87,6 +87,8 @@ std::string text_of(const report& all) {
   line("entries        " + number(found.entries) + " acknowledged; " + number(all.calls)
        + " calls of singletons answered; " + number(all.failed_requests)
        + " requests refused or unknown");
+  line("bank           " + number(found.transfers) + " transfers booked out and in; "
+       + number(found.audits) + " audits");
   line("availability   seconds with a grant: " + share(windows.granted, windows.windows)
        + "; with a majority that had settled: " + share(windows.should_granted, windows.should));
   line("longest wait   " + fixed(ms(windows.longest_wait) / 1000, 1)
@@ -130,6 +132,7 @@ nlohmann::json json_of(const report& all) {
       {"overtaken_while_stalled", found.after_stall},
       {"longest_run_on_ms", ms(found.ran_on)}}},
     {"entries", found.entries},
+    {"bank", {{"transfers", found.transfers}, {"audits", found.audits}}},
     {"calls", all.calls},
     {"failed_requests", all.failed_requests},
     {"relayed_bytes", all.relayed_bytes},

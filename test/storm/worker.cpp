@@ -14,7 +14,9 @@
 
 #include "test/storm/probe.hpp"
 #include "test/storm/singleton.hpp"
+#include "test/storm/teller.hpp"
 #include "test/storm/trials.hpp"
+#include "test/support/processes/bank.hpp"
 #include "test/support/processes/stamp.hpp"
 #include "test/support/processes/steady_load.hpp"
 #include "tools/cli/client.hpp"
@@ -51,8 +53,8 @@ line_writer writer_to(const std::string& path) {
 
 class worker {
 public:
-  worker(tools::client& node, const worker_args& args, bool strict)
-      : node_(node), args_(args), strict_(strict) {}
+  worker(tools::client& node, const worker_args& args, bool strict, line_writer write)
+      : node_(node), args_(args), strict_(strict), write_(std::move(write)) {}
 
   void run() {
     std::string line;
@@ -78,11 +80,14 @@ private:
     if (op == "rest" && std::exchange(working_, false)) {
       load_->stop();
       callers_->stop();
+      teller_->stop();
     }
     if (op != "probe")
       return counts();
     lift_quarantines(node_, std::chrono::milliseconds{order["patience_ms"].get<int>()});
     auto result = probe(node_, order);
+    if (result["failed"].empty())
+      audit_bank(node_, write_, std::chrono::milliseconds{order["patience_ms"].get<int>()}, result);
     if (result["failed"].empty())
       run_trials(node_, args_.records + ".gate",
                  std::chrono::milliseconds{order["patience_ms"].get<int>()}, result);
@@ -107,13 +112,14 @@ private:
     how.strict_percent = strict_ ? 30 : 0;
     load_ = std::make_unique<tools::steady_load>(node_, how);
     callers_ = std::make_unique<callers>(node_, 2, args_.names, std::chrono::milliseconds{80});
+    teller_ = std::make_unique<teller>(node_, args_.author, write_);
   }
 
   [[nodiscard]] json counts() const {
     if (!load_)
       return {{"busy", 0}};
     auto result = load_->counts();
-    result["busy"] = result["busy"].get<int>() + callers_->busy();
+    result["busy"] = result["busy"].get<int>() + callers_->busy() + teller_->busy();
     result["failed"] = result["failed"].get<std::uint64_t>() + callers_->failed();
     result["calls"] = callers_->answered();
     return result;
@@ -123,9 +129,11 @@ private:
   const worker_args& args_;
   /// Strict owners want a data directory, which proves their end if no guardian can.
   const bool strict_;
+  const line_writer write_;
   bool working_ = false;
   std::unique_ptr<tools::steady_load> load_;
   std::unique_ptr<callers> callers_;
+  std::unique_ptr<teller> teller_;
 };
 
 int run_worker(const worker_args& args) {
@@ -145,12 +153,13 @@ int run_worker(const worker_args& args) {
   const auto node = tools::client::join(options, problem, [&](auto& config) {
     add_singleton_type(config, write);
     add_trial_type(config);
+    tools::add_bank(config);
   });
   if (!node)
     return tools::complain("cannot join: " + tools::why_not_joined(problem),
                            tools::exit_unavailable);
   say({{"ready", true}, {"pid", getpid()}});
-  worker{*node, args, !options.data_dir.empty()}.run();
+  worker{*node, args, !options.data_dir.empty(), write}.run();
   return tools::exit_ok;
 }
 

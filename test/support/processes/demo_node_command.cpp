@@ -18,6 +18,7 @@
 ///   {"op":"taken","id":11}                         -> {"id":11,"granted":9,"error":""}
 ///   {"op":"get","id":9,"bucket":"b","key":"k"}     -> {"id":9,"value":..}, null: no such entry
 ///   {"op":"why","id":12,"key":"vault"}             -> {"id":12,"why":{...}}, as `why --json`
+///   {"op":"bank","id":13,"account":"alice"}        -> {"id":13,"value":{...}}; see bank.hpp
 ///   {"op":"status","id":4}                         -> {"id":4,"status":{...}}
 
 #include <atomic>
@@ -35,6 +36,7 @@
 #include <paxtor/message_type.hpp>
 
 #include "test/support/processes/actor_types.hpp"
+#include "test/support/processes/bank.hpp"
 #include "test/support/processes/demo_node_command.hpp"
 #include "test/support/processes/durable_counter.hpp"
 #include "test/support/processes/held_locks.hpp"
@@ -246,6 +248,8 @@ private:
       say({{"id", order["id"]}, {"ok", stamp_until_death(order["file"].get<std::string>())}});
     } else if (op == "get") {
       sys.spawn(getter, node_.api(), order);
+    } else if (op == "bank") {
+      take_bank_order(node_, order, say);
     } else if (op == "why") {
       sys.spawn(asker, node_.api(), order);
     } else if (op == "load" || op == "counts" || op == "load_end") {
@@ -308,6 +312,7 @@ int run_demo_node(const settings& given) {
   const auto start = clock::now();
   caf::error problem;
   const auto node = client::join(options, problem, [&](auto& config) {
+    add_bank(config);
     paxtor::add_actor_type(config, "counter", [name = options.name](caf::event_based_actor* self) {
       return watched_counter(self, name);
     });

@@ -73,6 +73,9 @@ void history_reader::worker_line(const std::string& life, const std::string& lin
                                  + known->second + "'");
       return;
     }
+  } else if (what == "bank") {
+    made_.bank.push_back(line.substr(what.size()));
+    return;
   } else if (what == "stall") {
     freeze one;
     one.stall = true;

@@ -10,6 +10,7 @@
 ///   end KEY TOKEN NS [killed]               it does not any more; killed: it was stopped
 ///   put KEY VALUE                           the entry KEY is acknowledged to have this value
 ///   stall FROM_NS UNTIL_NS                  this process got no CPU in between
+///   bank ...                                see books.hpp
 /// The harness writes into `events`:
 ///   stop LIFE NS, cont LIFE NS     SIGSTOP and SIGCONT
 ///   dead LIFE NS STATUS            it ended; NS: the last sign of life that it gave
@@ -62,6 +63,8 @@ struct history {
   std::map<std::string, process_life> lives;
   /// What was acknowledged.
   std::map<std::string, std::string> entries;
+  /// The lines of the bank, without their first word.
+  std::vector<std::string> bank;
   std::vector<span> unrest;
   /// From each moment on: is there a majority that a worker reaches?
   std::map<boot_time, bool> majority;

@@ -3,6 +3,8 @@
 #include <algorithm>
 #include <set>
 
+#include "test/support/processes/books.hpp"
+
 namespace paxtor::storm {
 
 namespace {
@@ -153,7 +155,14 @@ private:
 } // namespace
 
 verdict judge(const history& all, const judge_options& options) {
-  return bench{all, options}.run();
+  auto result = bench{all, options}.run();
+  const auto books = judge_books(all.bank);
+  result.transfers = books.transfers;
+  result.audits = books.audits;
+  for (const auto& finding : books.wrong)
+    if (result.wrong.size() < 100)
+      result.wrong.push_back(finding);
+  return result;
 }
 
 } // namespace paxtor::storm

@@ -25,6 +25,8 @@ struct verdict {
   std::size_t keys = 0;
   std::size_t tokens = 0;
   std::size_t entries = 0;
+  std::size_t transfers = 0; ///< of the bank
+  std::size_t audits = 0;
   std::size_t killed = 0; ///< owners and singletons that were stopped
   std::size_t died = 0;   ///< those that ended with their process
   /// Owners that others overtook while they were frozen: stopped, or without a CPU.
@@ -36,7 +38,8 @@ struct verdict {
 
 /// No two ownerships of a key overlap, and tokens grow in true time. An owner whose process was
 /// frozen may overlap with a later one, until `thaw` after it runs again, and must have the lower
-/// token; a strict owner never, frozen or not. `wrong` holds the first 100.
+/// token; a strict owner never, frozen or not. The bank's books are right (books.hpp). `wrong`
+/// holds the first 100.
 [[nodiscard]] verdict judge(const history& all, const judge_options& options = {});
 
 } // namespace paxtor::storm

@@ -1,0 +1,141 @@
+#include "test/storm/teller.hpp"
+
+#include <cstdint>
+#include <map>
+#include <random>
+#include <stdexcept>
+#include <thread>
+
+#include <caf/scoped_actor.hpp>
+
+#include "libpaxtor/base/random.hpp"
+#include "test/support/processes/bank.hpp"
+#include "tools/lock_runner/guard.hpp"
+
+namespace paxtor::storm {
+
+namespace {
+
+using order_atom = paxtor::detail::atom<"order">;
+
+constexpr std::uint64_t bank_accounts = 6;
+constexpr std::chrono::milliseconds between_transfers{100};
+/// Some faults last longer, so some outcomes stay unknown.
+constexpr std::chrono::seconds transfer_timeout{6};
+constexpr std::chrono::seconds audit_timeout{5};
+
+std::string account_name(std::uint64_t number) {
+  return "account-" + std::to_string(number % bank_accounts);
+}
+
+std::string ns_now() {
+  return std::to_string(tools::boot_now().count());
+}
+
+void order_transfer(caf::event_based_actor* self, const cluster& api, const std::string& id,
+                    generator& random, const line_writer& write) {
+  const auto number = random.below(bank_accounts);
+  const auto from = account_name(number);
+  const auto to = account_name(number + random.between(1, bank_accounts - 1));
+  const auto cents = static_cast<std::int64_t>(random.between(1, 100));
+  write("bank order " + id + " " + from + " " + to + " " + std::to_string(cents));
+  const auto go_on = [self] { self->delayed_send(self, between_transfers, order_atom::value); };
+  api
+    .request_once(self, tools::account_of(api, from), transfer_timeout, tools::transfer_atom::value,
+                  id, to, cents, std::int64_t{0})
+    .then(
+      [=](std::uint64_t booking) {
+        write("bank answer " + id + " " + std::to_string(booking) + " " + ns_now());
+        go_on();
+      },
+      [=](const caf::error&) { go_on(); });
+}
+
+/// Each of its steps throws std::runtime_error if the bank does not answer, or is not at rest.
+class auditor {
+public:
+  auditor(tools::client& node, const line_writer& write) : node_(node), write_(write) {}
+
+  void audit() {
+    // A message would start an account that sleeps, and hide that its alarm has not done so.
+    const auto counts = ask<cluster_counts>(node_.api().counts(self_, {audit_timeout}));
+    if (counts.alarms != 0)
+      throw std::runtime_error{std::to_string(counts.alarms) + " alarms are still set"};
+    std::string line = "bank audit " + ns_now();
+    const auto first = statements();
+    for (const auto& [name, again] : statements()) {
+      if (again["booked"] != first.at(name)["booked"] || !again["outbox"].empty())
+        throw std::runtime_error{name + " is not at rest: " + again["outbox"].dump()};
+      line += " " + name + " " + again["booked"].dump() + " " + again["cents"].dump();
+    }
+    for (const auto& [name, statement] : first)
+      archive(name, statement);
+    write_(line);
+  }
+
+private:
+  template <class Answer, class Request>
+  static Answer ask(Request request) {
+    Answer result{};
+    std::string problem;
+    std::move(request).receive([&](Answer& answer) { result = std::move(answer); },
+                               [&](const caf::error& why) { problem = paxtor::describe(why); });
+    if (!problem.empty())
+      throw std::runtime_error{problem};
+    return result;
+  }
+
+  std::map<std::string, nlohmann::json> statements() {
+    std::map<std::string, nlohmann::json> all;
+    for (std::uint64_t number = 0; number < bank_accounts; ++number) {
+      const auto name = account_name(number);
+      all[name] = nlohmann::json::parse(ask<std::string>(self_->request(
+        tools::account_of(node_.api(), name), audit_timeout, tools::statement_atom::value)));
+    }
+    return all;
+  }
+
+  /// Moves the journal into the records, so that the state stays small however long a storm is.
+  void archive(const std::string& name, const nlohmann::json& statement) {
+    for (const auto& booking : statement["journal"])
+      write_("bank booked " + name + " " + booking["number"].dump() + " "
+             + booking["id"].get<std::string>() + " " + booking["cents"].dump());
+    (void)ask<bool>(self_->request(tools::account_of(node_.api(), name), audit_timeout,
+                                   tools::archive_atom::value,
+                                   statement["booked"].get<std::uint64_t>()));
+  }
+
+  tools::client& node_;
+  const line_writer& write_;
+  caf::scoped_actor self_{node_.system()};
+};
+
+} // namespace
+
+teller::teller(tools::client& node, const std::string& author, const line_writer& write) {
+  node.system().spawn([api = node.api(), author, write,
+                       shared = flags_](caf::event_based_actor* self) -> caf::behavior {
+    self->send(self, order_atom::value);
+    return {[=, random = generator{std::random_device{}()}](order_atom) mutable {
+      if (!shared->stopping)
+        return order_transfer(self, api, author + "-" + ns_now(), random, write);
+      shared->ended = true;
+      self->quit();
+    }};
+  });
+}
+
+void audit_bank(tools::client& node, const line_writer& write, std::chrono::milliseconds patience,
+                nlohmann::json& report) {
+  const auto deadline = tools::boot_now() + patience;
+  for (;; std::this_thread::sleep_for(between_transfers)) {
+    try {
+      return auditor{node, write}.audit();
+    } catch (const std::runtime_error& problem) {
+      if (tools::boot_now() >= deadline)
+        return report["failed"].push_back(std::string{"the bank: "} + problem.what());
+    }
+  }
+}
+
+} // namespace paxtor::storm

@@ -1,0 +1,48 @@
+#pragma once
+
+/// \file
+/// A worker's part in the storm's bank: it orders transfers, and audits the accounts in the calm.
+/// test/support/processes has the accounts (bank.hpp) and the records (books.hpp).
+
+#include <atomic>
+#include <chrono>
+#include <memory>
+#include <string>
+
+#include <nlohmann/json.hpp>
+
+#include "test/storm/singleton.hpp"
+#include "tools/cli/client.hpp"
+
+namespace paxtor::storm {
+
+/// An actor that orders one transfer after the other, until it is told to stop.
+class teller {
+public:
+  /// `author` differs between all processes of a storm.
+  teller(tools::client& node, const std::string& author, const line_writer& write);
+  ~teller() { stop(); }
+  teller(const teller&) = delete;
+  teller& operator=(const teller&) = delete;
+  teller(teller&&) = delete;
+  teller& operator=(teller&&) = delete;
+
+  void stop() { flags_->stopping = true; }
+  /// 1 while it still waits for an answer.
+  [[nodiscard]] int busy() const { return flags_->ended ? 0 : 1; }
+
+  struct flags {
+    std::atomic<bool> stopping{false};
+    std::atomic<bool> ended{false};
+  };
+
+private:
+  std::shared_ptr<flags> flags_ = std::make_shared<flags>();
+};
+
+/// Waits until the alarms have sent all payments, and records the statements of all accounts.
+/// Adds to `report["failed"]` if that takes longer than `patience`.
+void audit_bank(tools::client& node, const line_writer& write, std::chrono::milliseconds patience,
+                nlohmann::json& report);
+
+} // namespace paxtor::storm
