@@ -178,13 +178,22 @@ void durable_model::handle(local_actor_id id, const state_call& call, reply answ
   }
   if (call.one_way)
     held.answer(false);
-  else if (held.is_repeat ? self.rules.admit_repeat(number, call.key)
-                          : self.rules.admit(number, node_.get_agent().valid(node_.now())))
+  else if (held.is_repeat ? self.rules.admit_repeat(number, call.key) : admit(self, number))
     release(self, held);
   else
     self.held.emplace(number, std::move(held));
   // Other messages may come before it saves.
   wake(id, draw(random_, 0us, 300us));
+}
+
+bool durable_model::admit(instance& self, session::reply_id number) {
+  const bool leaves = self.rules.admit(number, node_.get_agent().valid(node_.now()));
+  // The answer is out of date only if the next instance has saved before the request was sent. That
+  // is too rare to wait for.
+  if (leaves && !home_.record().log.judged().names().runs_under(self.where.key.second, self.grant))
+    all_.judge.hear(wrong("linearizable state", name_of_cell(self.where.key) + " answers on "
+                                                  + home_.name() + ", which has lost it"));
+  return leaves;
 }
 
 void durable_model::release(const instance& self, const held_reply& held) {

@@ -82,6 +82,8 @@ private:
   [[nodiscard]] std::uint64_t read_clock(const instance& self);
   [[nodiscard]] std::uint64_t draw_alarm(std::uint64_t now_ms);
   void change(instance& self, const state_call& call, std::uint64_t now_ms);
+  /// True if the reply leaves at once.
+  [[nodiscard]] bool admit(instance& self, session::reply_id number);
   void release(const instance& self, const held_reply& held);
   /// The instance gets a message of its own after `delay`, unless it has ended by then.
   void wake(local_actor_id id, duration delay);
