@@ -14,7 +14,7 @@
 namespace paxtor::tools {
 
 /// (pad_atom, bytes) adds one as inc_atom does, and makes the state so much larger than a count.
-using pad_atom = paxtor::detail::atom<"pad">;
+using pad_atom = paxtor::detail::atom<"padState">;
 
 /// Registers a counter that answers inc_atom and get_atom as `counter` does, and keeps its count.
 /// inc_atom may follow an idempotency key.
