@@ -4,7 +4,7 @@
 ///
 /// Alone: account --paxtor.name=a --paxtor.voters=a=127.0.0.1:0 --paxtor.memory --deposit=500
 /// With PAXTOR_VOTERS set, some hosts and a caller:
-///   account --serve --paxtor.listen=127.0.0.1:0 &
+///   account --role=host --paxtor.listen=127.0.0.1:0 &
 ///   account --who=alice --deposit=500 --times=3
 
 #include <chrono>
@@ -47,14 +47,14 @@ caf::behavior bank(paxtor::durable<account>* self) {
 }
 
 struct config : caf::actor_system_config {
-  bool serve = false;
+  std::string role = "caller";
   std::string who = "alice";
   std::int64_t deposit = 0;
   int times = 1;
 
   config() {
     opt_group{custom_options_, "global"}
-      .add(serve, "serve", "host accounts until SIGTERM")
+      .add(role, "role", "caller, or host: serve accounts until SIGTERM")
       .add(who, "who", "the account")
       .add(deposit, "deposit", "cents to pay in; negative: to withdraw")
       .add(times, "times", "how often");
@@ -82,7 +82,7 @@ int run(caf::actor_system& sys, const config& cfg) {
     std::cerr << paxtor::describe(cluster.error()) << '\n';
     return 1;
   }
-  if (cfg.serve) {
+  if (cfg.role == "host") {
     std::cout << "serving\n" << std::flush;
     for (;;)
       ::pause();

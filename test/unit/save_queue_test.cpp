@@ -174,7 +174,8 @@ TEST_CASE("C1: a strict holder sends only its latest save again in its next sess
   durable_world cluster;
   auto& node = cluster.members[0];
   const auto save = [&](const std::string& value) {
-    registry::save command{.kind = state_kind::lock, .key = key("job"), .replace = true};
+    registry::save command{
+      .from = {}, .kind = state_kind::lock, .key = key("job"), .replace = true};
     command.own_by(local_actor_id{1});
     command.parts.emplace(registry::value_part, blob{value});
     const auto id = node.self.submit(cluster.now, command, std::nullopt);

@@ -116,8 +116,12 @@ int change_voters(client& node, const voter_wish& wish, std::chrono::millisecond
       } else {
         // A name that never voted may be a slip.
         const bool nothing = said.empty() && wish.kind == voter_change::remove;
-        std::cout << (nothing ? "Nothing to do: " : "Done: ") << printable(why) << ".\n\n";
-        print_voters(answer);
+        std::cout << (nothing ? "Nothing to do: " : "Done: ") << printable(why) << ".\n";
+        // A leader that has just begun has not heard of all voters, so they would look dead.
+        if (wish.kind != voter_change::move_leader) {
+          std::cout << '\n';
+          print_voters(answer);
+        }
       }
       return exit_ok;
     }

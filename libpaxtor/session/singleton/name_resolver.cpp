@@ -276,7 +276,8 @@ void name_resolver::wait_for_link(time_point now, use& one) {
     + (!incompatible.empty()
          ? incompatible
          : (there.problem.empty() ? "another node answers at " + there.endpoint : there.problem)
-             + ". Is the address that it advertises (" + there.endpoint + ") right?");
+             + ". Is the address that it advertises (" + there.endpoint
+             + ") right, or has it just been restarted?");
   if (!std::exchange(there.told, true))
     links_.warn(why);
   one.proxy->refuse(incompatible.empty() ? errc::not_delivered : errc::invalid,
