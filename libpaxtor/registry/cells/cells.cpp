@@ -11,8 +11,6 @@ namespace paxtor::registry {
 
 namespace {
 
-constexpr std::array all_kinds{state_kind::singleton, state_kind::lock};
-
 /// What a cell counts towards the quota.
 std::size_t quota_size(const term& key, const kept_cell& kept) {
   return cell_overhead + key.text().size() + kept.type.size() + kept.spec.size() + kept.part_bytes;
@@ -156,7 +154,7 @@ void cells::put_in(const cell_map::value_type& entry) {
 
 refusal cells::write(index at, std::uint64_t now_ms, const registry::save& cmd,
                      const cell_source& source) {
-  static const kept_cell none;
+  const kept_cell none;
   auto& of_kind = map_of(cmd.kind);
   auto pos = of_kind.lower_bound(cmd.key);
   const bool exists = pos != of_kind.end() && pos->first == cmd.key;
@@ -288,7 +286,7 @@ const char* cells::audit() const {
   std::uint64_t bytes = 0;
   std::size_t sleeping = 0;
   std::size_t alarms = 0;
-  for (const auto kind : all_kinds) {
+  for (const auto kind : {state_kind::singleton, state_kind::lock}) {
     for (const auto& [key, kept] : all(kind)) {
       kept_cell counted;
       for (const auto& [name, part] : kept.content.parts)

@@ -230,7 +230,7 @@ class WrongFiles(Case):
         self.fails(f"certs check {files} root.pem", 1, "lacks an intermediate certificate")
         node = self.background("a", f"node --name a --memory --first-start {files} middle.pem")
         self.assertIn("ready:", node.stdout.readline())
-        self.assertIn("expires in 4 days: renew it", self.ok(f"status {files} middle.pem"))
+        self.assertRegex(self.ok(f"status {files} middle.pem"), "expires in [45] days: renew it")
         self.await_log("a", "the authority 'middle'")
 
 

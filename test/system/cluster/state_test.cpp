@@ -254,7 +254,7 @@ TEST_CASE("state: operators find sizes and overdue alarms, and erase state") {
   CHECK(cluster.exported() == sample_states);
 }
 
-TEST_CASE("erase: one entry if it is unchanged, or many; buckets shows the rest") {
+TEST_CASE("erase: one entry if it is unchanged, or many, and buckets shows the rest") {
   one_voter cluster;
   for (const auto* key : {"a/1", "a/2", "b", "c"})
     cluster.must({"put", "tickets", key, "open"});
