@@ -19,6 +19,9 @@ namespace {
 constexpr int patience_ticks = 4;
 constexpr int answer_timeouts = 8;
 
+/// The log may grow by so much between two snapshots, however small they are.
+constexpr std::size_t least_snapshot_bytes = std::size_t{16} << 20;
+
 /// Bytes of a snapshot that answer `learn`, which is asked again and again until they are there.
 constexpr std::size_t first_chunk_bytes = 4096;
 
@@ -484,8 +487,12 @@ void learner::send(voter_id to, role to_role, message what) {
 }
 
 bool learner::log_has_grown(std::uint64_t percent) const {
+  // Beside a small image, a log of large saves would be most of a voter's memory and restart time.
+  const auto image_bytes = source_.newest() ? source_.newest()->image.size() : 0;
+  const auto most_bytes =
+    std::min(bounds_.snapshot_bytes, std::max(least_snapshot_bytes, image_bytes / 4));
   return entries_since_ >= bounds_.snapshot_entries * percent / 100
-         || bytes_since_ >= bounds_.snapshot_bytes * percent / 100;
+         || bytes_since_ >= most_bytes * percent / 100;
 }
 
 bool learner::snapshot_due() const {
