@@ -30,7 +30,7 @@ inline constexpr std::size_t part_overhead = 128;
 inline constexpr std::size_t max_cell_bytes = std::size_t{1} << 20U;
 /// The quota of all cells until an operator sets another. Never change it: a build that began with
 /// another number would make another state of the same log.
-inline constexpr std::uint64_t first_quota = std::uint64_t{256} << 20U;
+inline constexpr std::uint64_t first_quota = std::uint64_t{64} << 20U;
 inline constexpr std::uint64_t max_quota = std::uint64_t{1} << 30U;
 /// The end of the year 9999, in ms since 1970.
 inline constexpr std::uint64_t latest_alarm_ms = 253'402'300'799'999;

@@ -133,7 +133,7 @@ class PageTest(Page):
         self.addCleanup(self.cluster.run, "state", "erase", "late")
         self.open()
         self.browser.wait_text("#warnings", "An alarm is overdue by")
-        self.browser.wait_text("#states-body", "1 key takes", "of 256 MiB", "late", "overdue")
+        self.browser.wait_text("#states-body", "1 key takes", "of 64 MiB", "late", "overdue")
         self.browser.save("state")
         self.assertEqual(self.browser.violations(), [])
         self.open("#/lock/late")
