@@ -90,7 +90,7 @@ private:
                                           const kept& after) const;
 
   std::map<cell_key, kept> all_;
-  std::uint64_t quota_ = std::uint64_t{256} << 20U;
+  std::uint64_t quota_ = std::uint64_t{64} << 20U;
   /// The newest command of each session that has replaced the state of a lock.
   std::map<std::pair<session_id, term>, seq> replaced_;
   std::set<term> to_erase_;
