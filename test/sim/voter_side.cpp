@@ -58,6 +58,9 @@ void voter_side::watch_ended_leader() {
 
 void voter_side::start() {
   voter_->set_seal({home_.node().id(), sha256(home_.node().secret())});
+  // A simulated voter may start after its node has left and has given its secret away.
+  if (!sealed_ || home_.node().ended())
+    unseal();
   home_.later(draw(random_, duration{0}, all_.times.tick), [this] { tick(); });
   drain();
 }
