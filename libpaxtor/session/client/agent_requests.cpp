@@ -40,6 +40,13 @@ bool well_formed(const Request& x, std::string& why) {
   return is_valid_in_a_session(x.command, why);
 }
 
+/// The command that serves this request, if it has been sent and is not answered. Otherwise null.
+const registry::command* sent_for(const command_queue& commands, request_id id) {
+  const auto number = commands.number_of(id);
+  const auto* item = number ? commands.find(*number) : nullptr;
+  return item != nullptr && item->ever_sent ? &item->what : nullptr;
+}
+
 /// The report in `encoded`, if it is what the question wants: a peer may say anything.
 std::optional<registry::report> reply_to(const ask_request& asked, const std::string& encoded) {
   registry::report result;
@@ -132,10 +139,8 @@ void agent_requests::owner_ended(local_actor_id actor) {
 void agent_requests::fail_all(errc code, const std::string& detail) {
   for (const auto id : table_.ids()) {
     // The caller of a save takes any other error to mean that nothing has changed.
-    const auto number = io_.commands.number_of(id);
-    const auto* sent = number ? io_.commands.find(*number) : nullptr;
-    const bool may_be_saved =
-      sent != nullptr && sent->ever_sent && std::holds_alternative<registry::save>(sent->what);
+    const auto* sent = sent_for(io_.commands, id);
+    const bool may_be_saved = sent != nullptr && std::holds_alternative<registry::save>(*sent);
     io_.commands.drop(id);
     table_.fail(id, may_be_saved ? errc::outcome_unknown : code, detail);
   }
@@ -148,10 +153,9 @@ void agent_requests::stop(const fence& order) {
   stopped_.insert(order.owners.begin(), order.owners.end());
   stopped_.insert(order.singletons.begin(), order.singletons.end());
   for (const auto id : table_.asked_by(stopped_)) {
-    const auto number = io_.commands.number_of(id);
     // The end of the session undoes an acquire, but no other command.
-    const bool may_be_done = std::holds_alternative<command_request>(*table_.find(id)) && number
-                             && io_.commands.find(*number)->ever_sent;
+    const bool may_be_done = std::holds_alternative<command_request>(*table_.find(id))
+                             && sent_for(io_.commands, id) != nullptr;
     io_.commands.drop(id);
     to_ask_.erase(id);
     table_.fail(id, may_be_done ? errc::outcome_unknown : errc::ownership_lost, asker_is_stopped);
@@ -219,8 +223,7 @@ void agent_requests::give_up(request_id id, std::string why) {
     table_.fail(id, errc::timed_out, std::move(why));
     return;
   }
-  const auto number = io_.commands.number_of(id);
-  const bool sent = number && io_.commands.find(*number)->ever_sent;
+  const bool sent = sent_for(io_.commands, id) != nullptr;
   auto* lock = std::get_if<acquire_request>(what);
   if (lock == nullptr) {
     if (!sent)
