@@ -17,6 +17,7 @@
 #include <paxtor/reports.hpp>
 
 #include "actors/common/boot_clock.hpp"
+#include "libpaxtor/base/errc_texts.hpp"
 #include "net/telemetry/metrics.hpp"
 
 namespace paxtor::http {
@@ -98,9 +99,9 @@ void add_locks(page& to, const net::metrics& from) {
   to.show("paxtor_lock_hold_seconds", "Time from an owner's first grant until the owner exits",
           agent.hold, ns_per_second);
   to.count("paxtor_requests_refused_total", "Failed requests of this node, by error", 0);
-  for (auto code = 1; code <= static_cast<int>(errc::forbidden); ++code)
+  for (std::size_t code = 1; code < errc_texts.size(); ++code)
     to.label("code", to_string(static_cast<errc>(code))).counter.value =
-      static_cast<double>(agent.refused[static_cast<std::size_t>(code)].value());
+      static_cast<double>(agent.refused[code].value());
   to.show("paxtor_oldest_request_seconds",
           "Age of this node's oldest pending request; 0 if there is none",
           seconds_since(agent.oldest_request));
