@@ -414,12 +414,12 @@ Example:
   {
     const auto [sub, args] = add_query(
       group, line, "quota", "Show or set how much state the cluster may keep", run_state_quota);
-    sub->add_option("SIZE", args->size, "the new quota, such as 512MiB; at most 1GiB");
+    sub->add_option("SIZE", args->size, "the new quota, such as 128MiB; at most 1GiB");
     add_query_flags(*sub, *args);
-    sub->footer(R"(Every voter keeps all state in memory, and needs several times the quota.
+    sub->footer(R"(Every voter keeps all state in memory, and needs up to ten times the quota.
 
 Example:
-  paxtor state quota 512MiB)");
+  paxtor state quota 128MiB)");
   }
 }
 
