@@ -1,6 +1,7 @@
 #include "net/transport/handshake.hpp"
 
 #include <cerrno>
+#include <tuple>
 #include <utility>
 
 #include <netinet/in.h>
@@ -161,6 +162,10 @@ auto handshake::move_words(bool out) -> outcome {
   std::string why;
   const auto io = out ? socket_.transmit(at, left, moved) : socket_.receive(at, left, moved, &why);
   moved_ += moved;
+  // In TLS 1.3 a caller is done before its certificate is judged. If the refusal has closed the
+  // connection before this write, its reason still waits to be read.
+  if (char unused{}; out && io == tls_io::closed && socket_.tls)
+    std::ignore = socket_.receive(&unused, 1, moved, &why);
   if (io == tls_io::closed)
     return end("no link with " + where_ + ": "
                + (!why.empty() ? why
