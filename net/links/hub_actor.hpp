@@ -104,6 +104,9 @@ private:
   /// It has said hello, or has gone. False: it was no stranger.
   bool forget_stranger(const connection_ptr& whom);
   void greet_all();
+  /// Whether `greet_all` reaches this connection. It does not reach a caller before its hello, nor
+  /// a call of our own that the peer's call has overtaken.
+  [[nodiscard]] bool is_kept_greeted(const connection_ptr& whom) const;
   void on_listening(const std::string& where);
   void publish_self();
   /// Whether the other side's certificate has the name that it says; else it is told, and cut.

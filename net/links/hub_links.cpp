@@ -59,6 +59,14 @@ void hub_actor::greet_all() {
       greet(one.link);
 }
 
+bool hub_actor::is_kept_greeted(const connection_ptr& whom) const {
+  return std::any_of(links_.begin(), links_.end(),
+                     [&](const auto& entry) { return entry.second.by == whom; })
+         || std::any_of(targets_.begin(), targets_.end(), [&](const auto& entry) {
+              return entry.second.link == whom && entry.second.state == phase::greeting;
+            });
+}
+
 void hub_actor::on_hello(const connection_ptr& from, session::hello_frame hello) {
   if (stopped_ || !is_certified(from, hello))
     return;
@@ -122,8 +130,9 @@ void hub_actor::on_hello(const connection_ptr& from, session::hello_frame hello)
     from->cut("too many nodes are linked");
     return;
   }
+  (void)forget_stranger(from);
   // Before anybody can send it a frame.
-  if (forget_stranger(from))
+  if (!is_kept_greeted(from))
     greet(from);
   adopt(from, hello);
   from->admit(hello.node, hello.voter);

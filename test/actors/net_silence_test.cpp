@@ -1,6 +1,7 @@
 // Cuts: the network swallows everything for a while, and nobody gets a FIN or a reset.
 
 #include <atomic>
+#include <set>
 #include <string>
 #include <thread>
 #include <vector>
@@ -55,6 +56,9 @@ public:
 
   [[nodiscard]] std::uint16_t port() const { return port_; }
   void cut(bool on) { cut_ = on; }
+  /// Keeps back what `to` says after it has taken a call.
+  void hold(bool on) { hold_ = on; }
+  [[nodiscard]] bool holds_something() const { return holds_something_; }
 
 private:
   void run() {
@@ -75,7 +79,8 @@ private:
       for (std::size_t i = 0; i < pairs_.size(); ++i) {
         auto [x, y] = pairs_[i];
         auto known = at + 2 * i + 1 < waits.size();
-        auto alive = !known || (pass(x, y, waits[at + 2 * i]) && pass(y, x, waits[at + 2 * i + 1]));
+        auto alive =
+          !known || (pass(x, y, waits[at + 2 * i]) && pass_back(y, x, waits[at + 2 * i + 1]));
         if (alive) {
           still.push_back(pairs_[i]);
         } else {
@@ -97,6 +102,15 @@ private:
       return;
     }
     pairs_.emplace_back(x, y);
+    taken_.erase(y);
+  }
+
+  bool pass_back(int from, int to, const pollfd& seen) {
+    if (seen.revents == 0 || taken_.insert(from).second || !hold_)
+      return pass(from, to, seen);
+    holds_something_ = true;
+    std::this_thread::sleep_for(2ms);
+    return true;
   }
 
   /// False: one side has closed, and the other may know (not during a cut).
@@ -119,7 +133,11 @@ private:
   int listener_ = -1;
   std::uint16_t port_ = 0;
   std::atomic<bool> cut_ = false;
+  std::atomic<bool> hold_ = false;
+  std::atomic<bool> holds_something_ = false;
   std::atomic<bool> stop_ = false;
+  /// The sockets to `to` on which it has taken the call.
+  std::set<int> taken_;
   std::vector<std::pair<int, int>> pairs_;
   std::thread thread_;
 };
@@ -162,6 +180,36 @@ TEST_CASE("silence: a link that is quiet but alive stays up") {
   REQUIRE(eventually([&] { return b.linked_with(1); }));
   // Three times as long as silence is suffered.
   CHECK_FALSE(eventually([&] { return b.notes->count("down") > 0; }, 3 * silence));
+}
+
+TEST_CASE("silence: a hello that changes while two calls cross reaches the peer") {
+  const auto of_a = hello_of("a", 3);
+  auto of_b = hello_of("b", 2);
+  of_b.voter = voter_id{22};
+  linked_node a{of_a};
+  relay between{a.listen()};
+  between.hold(true);
+  linked_node b{of_b, {{"a", at(between.port())}}, {}, [](net::hub_options& options) {
+                  options.dial_timeout = 60s;
+                }};
+  REQUIRE(eventually([&] { return between.holds_something(); }));
+  // It stands for the call of a, which a gives up because b has the smaller id.
+  linked_node crossing{of_a, {{"b", at(b.listen())}}};
+  REQUIRE(eventually([&] { return b.linked_with(3); }));
+  const auto knows_voters = [](const linked_node& node) {
+    const auto peer = node.peers->find(node_id{2});
+    return peer && peer->hello.voters.known();
+  };
+  const paxos::configuration voters{{{voter_id{11}, "a"}, {of_b.voter, "b"}}};
+  caf::anon_send(b.hub, net::voters_atom::value, session::voters_now{paxtor::slot{5}, voters});
+  REQUIRE(eventually([&] { return knows_voters(crossing); }));
+  SUBCASE("the answer arrives first") {}
+  SUBCASE("the end of the other call arrives first") {
+    crossing.stop();
+    REQUIRE(eventually([&] { return b.notes->has("down", "a"); }));
+  }
+  between.hold(false);
+  CHECK(eventually([&] { return knows_voters(a); }));
 }
 
 } // namespace net_silence_test

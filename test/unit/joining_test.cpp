@@ -219,4 +219,26 @@ TEST_CASE("joining: a restarted voter votes when the others remember this openin
   }
 }
 
+TEST_CASE("joining: a restarted voter links anew with a voter of 0.1.0 that does not confirm") {
+  driven_node node{"abc", used_store()};
+  auto hello = remembering('b', {1, 11});
+  bool relinks = false;
+  SUBCASE("which has lost its hello") {
+    relinks = true;
+  }
+  SUBCASE("but not with a later release") {
+    hello.caf_version = 1706;
+  }
+  SUBCASE("nor with one that has confirmed") {
+    (void)node.greeted_by(hello);
+    hello = remembering('b', {2, 12});
+  }
+  (void)node.greeted_by(hello);
+  for (int report = 1; report < admission::relink_after_reports; ++report)
+    node.wait(admission::report_every);
+  CHECK_FALSE(node.effect<refuse_link>());
+  node.wait(admission::report_every);
+  CHECK((node.effect<refuse_link>().value_or(refuse_link{}).node == hello.node) == relinks);
+}
+
 } // namespace joining_test

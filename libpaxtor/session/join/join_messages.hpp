@@ -107,7 +107,8 @@ struct hello_changed {
   bool greet = true;
 };
 
-/// A link that was right when it was made is wrong now that this node knows its cluster.
+/// End a link that was right when it was made: this node now knows its cluster, or needs a fresh
+/// hello from the peer.
 struct refuse_link {
   node_id node;
   link_refusal refusal;
