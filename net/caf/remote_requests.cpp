@@ -106,7 +106,7 @@ void remote_requests::answered(const caf::actor_control_block*, caf::message_id)
 
 void remote_requests::take(caf::mailbox_element_ptr answer, executor* context) {
   if (answer->mid.is_response())
-    return host_answered();
+    return host_answered(*answer);
   std::optional<request> found;
   {
     std::lock_guard guard{open_->mutex};
@@ -153,7 +153,7 @@ void remote_requests::answered(const caf::actor_control_block* caller, caf::mess
 
 void remote_requests::take(caf::mailbox_element_ptr answer, executor*) {
   if (answer->mid.is_response())
-    host_answered();
+    host_answered(*answer);
 }
 
 void remote_requests::answer_unknown(request one, const char* cause, executor* context) {
@@ -193,10 +193,12 @@ void remote_requests::give_up_requests_of(const actor_set& callers) {
   give_up(std::move(theirs), "the node stopped its owners");
 }
 
-void remote_requests::host_answered() {
-  // To ask_host: what it says does not matter.
+void remote_requests::host_answered(const caf::mailbox_element& answer) {
+  // To ask_host. An error is CAF's answer for a host that it cannot reach.
+  const bool reached = !answer.content().match_elements<caf::error>();
   std::lock_guard guard{mutex_};
-  arrived_ = asked_for_;
+  if (reached)
+    arrived_ = asked_for_;
   asking_ = !ended_ && sent_ > arrived_;
   if (asking_)
     ask_host();

@@ -89,7 +89,7 @@ private:
   /// Answers them: nobody knows what became of them.
   void give_up(requests which, const char* cause);
   static void answer_unknown(request one, const char* cause, executor* context);
-  void host_answered();
+  void host_answered(const caf::mailbox_element& answer);
   void ask_host();
 
   const caf::strong_actor_ptr host_;

@@ -346,9 +346,14 @@ TEST_CASE("messages that are no requests are lost until their host says that it 
   };
   auto asked = std::make_shared<std::atomic<int>>(0);
   const auto host = f.sys.spawn([asked](caf::event_based_actor*) -> caf::behavior {
-    return {[asked](caf::get_atom) -> caf::result<int> {
-      ++*asked;
-      return caf::sec::invalid_argument;
+    return {[asked](caf::get_atom) { ++*asked; }};
+  });
+  // As CAF answers for a node that has died.
+  auto bounced = std::make_shared<std::atomic<int>>(0);
+  const auto dead = f.sys.spawn([bounced](caf::event_based_actor*) -> caf::behavior {
+    return {[bounced](caf::get_atom) -> caf::result<int> {
+      ++*bounced;
+      return caf::sec::request_receiver_down;
     }};
   });
   const auto mute = f.sys.spawn([](caf::event_based_actor* self) -> caf::behavior {
@@ -366,6 +371,11 @@ TEST_CASE("messages that are no requests are lost until their host says that it 
   CHECK(known->end() == 0);
   CHECK(static_cast<net::remote_requests*>(to_mute->get())->end() == 5);
   CHECK(!send(to_host, 1));
+  const auto to_dead = requests(dead);
+  CHECK(send(to_dead, 5));
+  CHECK(until([&] { return *bounced > 1; }));
+  CHECK(static_cast<net::remote_requests*>(to_dead->get())->end() == 5);
+  caf::anon_send_exit(dead, caf::exit_reason::kill);
   caf::anon_send_exit(host, caf::exit_reason::kill);
   caf::anon_send_exit(mute, caf::exit_reason::kill);
 }
