@@ -54,10 +54,12 @@ durable_core::durable_core(durable_actor& self, durable_setup setup,
       context_(singleton_context::of(self_)),
       agent_(caf::actor_cast<caf::actor>(start.agent)),
       clock_(start.clock),
+      pauses_(start.pauses),
       log_(start.node),
       rules_(term::from_canonical(instance_->key()), token{instance_->token()}, start.state,
              {.schema = setup_.options->schema,
-              .remember_ms = static_cast<std::uint64_t>(setup_.options->remember.count())}) {
+              .remember_ms = static_cast<std::uint64_t>(setup_.options->remember.count())},
+             pauses_->find(term::from_canonical(instance_->key()))) {
   instance_->set_alarm_ms(rules_.alarm_ms());
 }
 
@@ -456,6 +458,8 @@ void durable_core::on_refused(errc code, const std::string& why) {
   if (told != errc::outcome_unknown)
     log_.warn("a durable singleton ends because its state cannot be saved",
               {{"name", instance_->key()}, {"why", why}});
+  pauses_->remember(term::from_canonical(instance_->key()),
+                    rules_.pause_after_refusal(now_ms(), code));
   break_promises(error);
   self_->scheduled_actor::quit(error);
 }

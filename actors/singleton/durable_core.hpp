@@ -94,6 +94,7 @@ private:
   singleton_context context_;
   caf::actor agent_;
   std::shared_ptr<const actors::time_of_day> clock_;
+  std::shared_ptr<actors::shared_alarm_pauses> pauses_;
   net::logger log_;
   session::durable_instance rules_;
 

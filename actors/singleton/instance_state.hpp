@@ -7,6 +7,7 @@
 #include <chrono>
 #include <cstdint>
 #include <memory>
+#include <mutex>
 #include <stdexcept>
 #include <string>
 #include <utility>
@@ -21,14 +22,33 @@
 #include "actors/common/lease_view.hpp"
 #include "actors/common/time_of_day.hpp"
 #include "libpaxtor/registry/cell.hpp"
+#include "libpaxtor/session/singleton/alarm_pauses.hpp"
 
 namespace paxtor::actors {
+
+/// A node's alarm_pauses, for instances on any thread.
+class shared_alarm_pauses {
+public:
+  void remember(const term& name, const session::alarm_pause& pause) {
+    const std::lock_guard guard{mutex_};
+    pauses_.remember(name, pause);
+  }
+  [[nodiscard]] session::alarm_pause find(const term& name) const {
+    const std::lock_guard guard{mutex_};
+    return pauses_.find(name);
+  }
+
+private:
+  mutable std::mutex mutex_;
+  session::alarm_pauses pauses_;
+};
 
 /// What the constructor of a durable instance gets from its host.
 struct durable_start {
   std::string node;
   caf::actor_addr agent;
   std::shared_ptr<const time_of_day> clock;
+  std::shared_ptr<shared_alarm_pauses> pauses = std::make_shared<shared_alarm_pauses>();
   registry::cell state{};
 };
 

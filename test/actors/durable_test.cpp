@@ -45,6 +45,7 @@ struct observations {
   std::atomic<int> saved_actions = 0;
   std::atomic<int> alarm_runs = 0;
   std::atomic<bool> alarm_throws = false;
+  std::atomic<bool> alarm_grows = false;
   std::atomic<bool> stalls_after_save = false;
   std::atomic<bool> stalled = false;
 };
@@ -114,6 +115,8 @@ caf::behavior bank(account_actor* self) {
   self->on_alarm([self](paxtor::wall_time due) {
     ++self->edit().rings;
     self->set_alarm(due + 24h);
+    if (seen->alarm_grows)
+      self->edit().extra = std::string(100, 'x');
     ++seen->alarm_runs;
     if (seen->alarm_throws)
       throw std::runtime_error{"as ordered"};
@@ -481,6 +484,26 @@ TEST_CASE("durable: an alarm that throws is undone, and runs again while request
   world.cluster.advance_time(5min);
   CHECK(world.read("rings") == 1);
   CHECK(seen->starts == 1);
+}
+
+TEST_CASE("durable: an alarm that finds the quota full pauses while requests are served") {
+  paxtor::name_options name;
+  SUBCASE("the cluster starts the next instance") {}
+  SUBCASE("the host starts the next instance") {
+    name = {.restart_on_failure = true, .max_backoff = 100ms};
+  }
+  bank_world world{with_banks(), name};
+  seen->alarm_grows = true;
+  REQUIRE(world.ask(inc_atom::value, 5) == 5);
+  REQUIRE(world.order("alarm", 3'600'000));
+  world.call<paxtor::cluster_counts>(paxtor::registry::set_quota{{}, 1});
+  world.cluster.advance_time(1h, false);
+  world.cluster.wait_until("it has run", [] { return seen->alarm_runs > 0; });
+  // A request that meets one of the alarm's tries fails with it.
+  world.cluster.wait_until("alice answers a read", [&] { return world.read("rings") == 0; });
+  world.call<paxtor::cluster_counts>(paxtor::registry::set_quota{{}, 1 << 20});
+  world.cluster.advance_time(5min);
+  CHECK(world.read("rings") == 1);
 }
 
 TEST_CASE("durable: a failure or a refused save changes nothing") {

@@ -78,7 +78,7 @@ void durable_model::drain() {
 
 void durable_model::begin(local_actor_id id, const registry::start_singleton& order) {
   session::durable_instance rules{order.name, order.grant, order.state,
-                                  durable_settings_of(all_.how, home_)};
+                                  durable_settings_of(all_.how, home_), pauses_.find(order.name)};
   const state_checker::place where{home_.cluster(), {state_kind::singleton, order.name}};
   const auto value = rules.value();
   const auto state = turn_of_value(value.view());
@@ -215,10 +215,10 @@ void durable_model::run_alarm(instance& self) {
   if (!all_.calm && random_.chance(10))
     return self.rules.on_alarm_failed(now_ms, *due_ms);
   ++all_.counts.alarms;
-  // The value does not grow, so a full quota must not keep an alarm from running (C7).
+  // When it is calm the value does not grow, so a full quota must not keep an alarm from running.
   const bool again = !all_.calm && random_.chance(40);
-  change(self, {again ? state_call::kind::set_alarm : state_call::kind::change, self.padding},
-         now_ms);
+  const auto padding = self.padding + (again ? 16 : 0);
+  change(self, {again ? state_call::kind::set_alarm : state_call::kind::change, padding}, now_ms);
   self.rules.on_alarm_done();
 }
 
@@ -265,6 +265,7 @@ void durable_model::saved(const session::save_result& outcome) {
 void durable_model::give_up(local_actor_id id, errc code) {
   auto& self = instances_.at(id);
   const bool refuses = session::durable_instance::code_for_callers(code) != errc::outcome_unknown;
+  pauses_.remember(self.where.key.second, self.rules.pause_after_refusal(home_.wall_ms(), code));
   all_.counts.saves_refused += refuses ? 1 : 0;
   if (code == errc::conflict)
     all_.judge.hear(wrong("state is kept", name_of_cell(self.where.key)

@@ -101,6 +101,7 @@ private:
   host_side& host_;
   generator random_;
   session::save_queue queue_;
+  session::alarm_pauses pauses_;
   std::map<local_actor_id, instance> instances_;
   std::uint64_t last_reply_ = 0;
   bool retry_armed_ = false;

@@ -24,11 +24,13 @@ constexpr std::uint64_t hour = 3'600'000;
 
 struct fixture {
   std::uint64_t now = 1000 * hour;
+  term name = term::from_canonical("1");
   registry::cell stored;
+  session::alarm_pauses pauses;
   session::durable_instance instance = next_life();
 
   [[nodiscard]] session::durable_instance next_life(std::uint64_t schema = 1) const {
-    return {term::from_canonical("1"), token{7}, stored, {.schema = schema}};
+    return {name, token{7}, stored, {.schema = schema}, pauses.find(name)};
   }
 
   registry::save send(const std::string& value = {}) {
@@ -40,14 +42,27 @@ struct fixture {
 
   replies commit(const registry::save& command) {
     REQUIRE(command.if_version == stored.version.value);
-    for (const auto& [name, bytes] : command.parts) {
-      stored.parts.erase(name);
+    for (const auto& [part, bytes] : command.parts) {
+      stored.parts.erase(part);
       if (!bytes.empty())
-        stored.parts.emplace(name, bytes);
+        stored.parts.emplace(part, bytes);
     }
     stored = {stored.version.next(), command.schema, command.alarm_ms, command.tidy_ms,
               stored.parts};
     return instance.on_saved(stored.version);
+  }
+
+  /// The instance ends because a save has failed, and the next one begins.
+  void fail(errc code) {
+    pauses.remember(name, instance.pause_after_refusal(now, code));
+    instance = next_life();
+  }
+
+  /// The alarm is due, and its handler edits the value.
+  void ring() {
+    REQUIRE(instance.take_due_alarm(now));
+    instance.on_edit();
+    instance.on_alarm_done();
   }
 
   /// A request with this key edits the value, and replies "ok".
@@ -247,6 +262,56 @@ TEST_CASE_FIXTURE(fixture, "C5: an alarm that fails stays set and is tried after
   instance.close();
   CHECK_FALSE(instance.take_due_alarm(now));
   CHECK(send().alarm_ms == due);
+}
+
+TEST_CASE_FIXTURE(fixture, "C5: an alarm whose save is refused pauses in the next instance") {
+  instance.set_alarm(now);
+  (void)commit(send());
+  for (const std::uint64_t pause : {1000U, 2000U, 4000U}) {
+    ring();
+    (void)send("larger");
+    run("a request behind the save");
+    fail(errc::full);
+    CHECK(instance.next_wake_ms() == now + pause);
+    // The refusal of a request neither ends the pause nor makes it longer.
+    run("another");
+    (void)send("larger");
+    fail(errc::full);
+    CHECK(instance.next_wake_ms() == now + pause);
+    now += pause;
+  }
+  ring();
+  instance.set_alarm(now);
+  (void)commit(send("larger"));
+  ring();
+  fail(errc::invalid);
+  CHECK(instance.next_wake_ms() == now + 1000);
+}
+
+TEST_CASE_FIXTURE(fixture, "C5: an alarm does not pause for the failures of others") {
+  instance.set_alarm(now);
+  (void)commit(send());
+  auto code = errc::full;
+  SUBCASE("a request before it") {
+    run("key");
+    ring();
+  }
+  SUBCASE("a request behind it") {
+    ring();
+    run("key");
+  }
+  SUBCASE("a lost session") {
+    ring();
+    code = errc::ownership_lost;
+  }
+  SUBCASE("an alarm that was set for another time") {
+    pauses.remember(name, {now - 1, hour, now + hour});
+    instance = next_life();
+    run("key");
+  }
+  (void)send("larger");
+  fail(code);
+  CHECK(instance.next_wake_ms() == now);
 }
 
 } // namespace durable_instance_test

@@ -8,7 +8,7 @@
 namespace paxtor::session {
 
 durable_instance::durable_instance(term name, token grant, const registry::cell& stored,
-                                   durable_settings settings)
+                                   durable_settings settings, const alarm_pause& pause)
     : name_(std::move(name)),
       grant_(grant),
       settings_(settings),
@@ -17,7 +17,9 @@ durable_instance::durable_instance(term name, token grant, const registry::cell&
       schema_(settings.schema),
       alarm_ms_(stored.alarm_ms),
       saved_alarm_ms_(stored.alarm_ms),
-      tidy_ms_(stored.tidy_ms) {
+      tidy_ms_(stored.tidy_ms),
+      pause_(pause.due_ms == stored.alarm_ms ? pause : alarm_pause{}),
+      committed_alarm_ms_(stored.alarm_ms) {
   for (const auto& [part, bytes] : stored.parts) {
     if (part == registry::value_part) {
       value_ = bytes;
@@ -30,6 +32,7 @@ durable_instance::durable_instance(term name, token grant, const registry::cell&
 
 void durable_instance::on_edit() {
   edited_ = true;
+  only_alarm_changed_ = false;
   gate_.on_change();
 }
 
@@ -37,7 +40,6 @@ void durable_instance::set_alarm(std::uint64_t due_ms) {
   due_ms = std::min(due_ms, registry::latest_alarm_ms);
   if (std::exchange(alarm_ms_, due_ms) == due_ms)
     return;
-  alarm_paused_until_ms_ = 0;
   gate_.on_change();
 }
 
@@ -67,6 +69,7 @@ void durable_instance::record(std::uint64_t now_ms, const std::string& key,
                               std::uint64_t expires_ms, std::optional<blob> reply) {
   receipts_.add(key, {std::max(now_ms + settings_.remember_ms, expires_ms), std::move(reply)},
                 gate_.next_save());
+  only_alarm_changed_ = false;
   gate_.on_change();
 }
 
@@ -87,7 +90,15 @@ bool durable_instance::admit_repeat(reply_id reply, std::string_view key) {
 // -- time -----------------------------------------------------------------------------------------
 
 std::uint64_t durable_instance::alarm_runs_at() const {
-  return alarm_ms_ == 0 || closing_ ? 0 : std::max(alarm_ms_, alarm_paused_until_ms_);
+  if (alarm_ms_ == 0 || closing_)
+    return 0;
+  return alarm_ms_ == pause_.due_ms ? std::max(alarm_ms_, pause_.until_ms) : alarm_ms_;
+}
+
+alarm_pause durable_instance::longer_pause(std::uint64_t now_ms, std::uint64_t due_ms) const {
+  const auto length_ms = std::min(std::max(pause_.length_ms * 2, settings_.first_alarm_pause_ms),
+                                  settings_.longest_alarm_pause_ms);
+  return {due_ms, length_ms, now_ms + length_ms};
 }
 
 std::uint64_t durable_instance::next_wake_ms() const {
@@ -105,19 +116,18 @@ std::optional<std::uint64_t> durable_instance::take_due_alarm(std::uint64_t now_
   const auto at = alarm_runs_at();
   if (at == 0 || now_ms < at)
     return std::nullopt;
+  alarm_is_alone_ = !edited_ || only_alarm_changed_;
   return std::exchange(alarm_ms_, 0);
 }
 
 void durable_instance::on_alarm_done() {
-  alarm_pause_ms_ = alarm_paused_until_ms_ = 0;
+  only_alarm_changed_ = alarm_is_alone_;
   gate_.on_change();
 }
 
 void durable_instance::on_alarm_failed(std::uint64_t now_ms, std::uint64_t due_ms) {
   alarm_ms_ = due_ms;
-  alarm_pause_ms_ = std::min(std::max(alarm_pause_ms_ * 2, settings_.first_alarm_pause_ms),
-                             settings_.longest_alarm_pause_ms);
-  alarm_paused_until_ms_ = now_ms + alarm_pause_ms_;
+  pause_ = longer_pause(now_ms, due_ms);
 }
 
 // -- saves ----------------------------------------------------------------------------------------
@@ -150,6 +160,7 @@ result<registry::save> durable_instance::take_save(std::uint64_t now_ms, const b
   command.alarm_ms = saved_alarm_ms_;
   command.tidy_ms = tidy_ms_;
   edited_ = false;
+  only_alarm_sent_ = std::exchange(only_alarm_changed_, false);
   gate_.on_save_sent();
   // Only the canaries leave something behind.
   if (receipts_.has_changes() || saved_alarm_ms_ != alarm_ms_)
@@ -159,7 +170,18 @@ result<registry::save> durable_instance::take_save(std::uint64_t now_ms, const b
 
 std::vector<reply_id> durable_instance::on_saved(index version) {
   version_ = version;
+  only_alarm_sent_ = false;
+  committed_alarm_ms_ = saved_alarm_ms_;
+  if (pause_.due_ms != committed_alarm_ms_ && pause_.due_ms != alarm_ms_)
+    pause_ = {};
   return gate_.on_saved();
+}
+
+alarm_pause durable_instance::pause_after_refusal(std::uint64_t now_ms, errc code) const {
+  // Otherwise the next instance runs the alarm before any request, and so finds out.
+  const bool by_alarm = (only_alarm_sent_ || only_alarm_changed_) && committed_alarm_ms_ != 0
+                        && code_for_callers(code) != errc::outcome_unknown;
+  return by_alarm ? longer_pause(now_ms, committed_alarm_ms_) : pause_;
 }
 
 errc durable_instance::code_for_callers(errc code) {

@@ -18,6 +18,7 @@
 #include "libpaxtor/base/term.hpp"
 #include "libpaxtor/registry/cell.hpp"
 #include "libpaxtor/registry/commands.hpp"
+#include "libpaxtor/session/singleton/alarm_pauses.hpp"
 #include "libpaxtor/session/singleton/receipts.hpp"
 #include "libpaxtor/session/singleton/reply_gate.hpp"
 
@@ -42,7 +43,8 @@ struct durable_settings {
 /// - At `next_wake_ms`: `tick`, and `take_due_alarm`. If that returns a time: the handler, and then
 ///   `on_alarm_done` or `on_alarm_failed`.
 /// - After any of these, or later: if `wants_save`, pass `take_save` to the node's save_queue. Its
-///   result leads to `on_saved`, or else to `abandon` and the end of the instance.
+///   result leads to `on_saved`, or else to `pause_after_refusal`, `abandon` and the end of the
+///   instance.
 /// - To end in good order: `close`, and go on saving until `may_exit`.
 class durable_instance {
 public:
@@ -55,7 +57,9 @@ public:
     invalid,  ///< the key is empty or too long
   };
 
-  durable_instance(term name, token grant, const registry::cell& stored, durable_settings settings);
+  /// `pause` is from the node's alarm_pauses. It counts only if the alarm has not moved since.
+  durable_instance(term name, token grant, const registry::cell& stored, durable_settings settings,
+                   const alarm_pause& pause = {});
 
   /// The value of the last save that was taken, and its schema. Empty: there is none.
   [[nodiscard]] const blob& value() const { return value_; }
@@ -105,6 +109,9 @@ public:
   [[nodiscard]] result<registry::save> take_save(std::uint64_t now_ms, const blob& encoded);
   /// Returns the replies that leave now.
   [[nodiscard]] std::vector<reply_id> on_saved(index version);
+  /// A save has failed with `code`. Returns the pause with which the next instance begins. It is a
+  /// new and longer one if the save was refused for nothing but the changes of an alarm.
+  [[nodiscard]] alarm_pause pause_after_refusal(std::uint64_t now_ms, errc code) const;
   /// Returns the replies that wait. Their callers get an error.
   [[nodiscard]] std::vector<reply_id> abandon() { return gate_.abandon(); }
   /// That error's code, if a save has failed with `code`.
@@ -119,6 +126,7 @@ public:
 private:
   [[nodiscard]] std::size_t bytes_beside_receipts(const blob& encoded) const;
   [[nodiscard]] std::uint64_t alarm_runs_at() const;
+  [[nodiscard]] alarm_pause longer_pause(std::uint64_t now_ms, std::uint64_t due_ms) const;
 
   term name_;
   token grant_;
@@ -136,9 +144,15 @@ private:
   /// As in the last save that was taken.
   std::uint64_t saved_alarm_ms_;
   std::uint64_t tidy_ms_;
-  /// After a failure of the alarm's handler.
-  std::uint64_t alarm_pause_ms_ = 0;
-  std::uint64_t alarm_paused_until_ms_ = 0;
+  /// It stays until the changes of the alarm are committed.
+  alarm_pause pause_;
+  /// As in the last save that was committed.
+  std::uint64_t committed_alarm_ms_;
+  /// Whether only alarms have made the changes since the last save, and those of the open save.
+  bool only_alarm_changed_ = false;
+  bool only_alarm_sent_ = false;
+  /// Of the alarm whose handler runs: no request had changed anything before.
+  bool alarm_is_alone_ = false;
 };
 
 } // namespace paxtor::session

@@ -33,6 +33,7 @@ BEGIN {
   drives["host_links"] = drives["proxy_state"] = " session/singleton/name_resolver "
   drives["host_actor"] = " session/singleton/host "
   drives["durable_core"] = " session/singleton/durable_instance "
+  drives["instance_state"] = " session/singleton/alarm_pauses "
   drives["save_messages"] = " session/singleton/host_output session/singleton/save_queue "
 
   may["values"] = " values "
