@@ -217,6 +217,8 @@ knobs knobs::draw(generator random) {
     k.poison_percent = static_cast<unsigned>(random.chance(50) ? random.between(1, 100) : 0);
   }
   draw_state(random, k);
+  if (auto own = generator{random}.fork(); own.chance(30))
+    k.gather_for = sim::draw(own, 100us, 5ms);
   return k;
 }
 

@@ -110,6 +110,8 @@ struct knobs {
   unsigned effect_bytes = 0;
   /// Locks and waits that one entry frees at most (S5); with few an end takes many entries.
   unsigned reaped_at_once = 0;
+  /// How long a node with a few unanswered commands holds back further ones. 0: never.
+  duration gather_for{};
   /// Processes that start with a build of feature level 1. The others start at level 0, and may be
   /// upgraded when they restart (V1). 0: there are no upgrades.
   unsigned new_build_percent = 0;
@@ -237,6 +239,7 @@ void knobs::each(Self& self, F&& f) {
   f("hold_us", self.hold);
   f("effect_bytes", self.effect_bytes);
   f("reaped_at_once", self.reaped_at_once);
+  f("gather_for_us", self.gather_for);
   f("new_build_percent", self.new_build_percent);
   f("joins", self.joins);
   f("first_start", self.first_start);

@@ -89,6 +89,7 @@ const calmer all_calmer[] = {
   {"names", "1"},
   {"effect_bytes", "1048576"},
   {"reaped_at_once", "500"},
+  {"gather_for_us", "0"},
 };
 
 std::string value_of(const std::string& knobs, const std::string& name) {

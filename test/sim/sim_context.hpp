@@ -71,6 +71,8 @@ struct sim_context {
         net(events, story, judge, counts, chosen, network_random) {
     leases.ttl = how.ttl;
     leases.reaped_at_once = how.reaped_at_once;
+    leases.gather_for = how.gather_for;
+    leases.busy_from = 4;
     leases.clock_speed = 5; // So that probations and quarantines end within a run.
     // As few, so that other inputs come between those that are of one kind.
     leases.names_at_once = how.reaped_at_once;

@@ -435,7 +435,7 @@ TEST_CASE("a busy node gathers commands for a bounded time, and an idle one does
     x.settle();
   };
   const auto held_back = [&] { return asked - x.logged<registry::acquire>(); };
-  while (asked < command_queue::busy_from) {
+  while (asked < lease_options{}.busy_from) {
     ask(1);
     REQUIRE(held_back() == 0);
   }
@@ -450,7 +450,7 @@ TEST_CASE("a busy node gathers commands for a bounded time, and an idle one does
     x.at(0).tick(x.now);
   }
   SUBCASE("until the batch is half of what is on its way") {
-    ask(command_queue::busy_from / 2 - 1);
+    ask(lease_options{}.busy_from / 2 - 1);
   }
   SUBCASE("until a question would overtake them") {
     (void)x.at(0).ask(x.now, registry::query_counts{}, std::nullopt);

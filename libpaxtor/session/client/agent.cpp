@@ -34,7 +34,8 @@ agent::agent(node_info info, lease_options options, std::vector<voter_id> voters
       requests_(io_, session_, owners_, names_, table_, options.tick),
       cycle_(io_, session_, {owners_, hosted_, names_, requests_}, info, options),
       inbox_(io_, session_, {owners_, hosted_, names_, requests_}, cycle_, info.id),
-      gather_for_(options.gather_for) {}
+      gather_for_(options.gather_for),
+      busy_from_(options.busy_from) {}
 
 void agent::begin(time_point now) {
   io_.now = std::max(io_.now, now);
@@ -189,7 +190,7 @@ void agent::tick(time_point now) {
 bool agent::gathers() {
   const auto until = gather_until_.value_or(io_.now + gather_for_);
   const bool holds = io_.now < until && session_.at == session_phase::open
-                     && io_.commands.has_small_batch() && !requests_.has_questions();
+                     && io_.commands.has_small_batch(busy_from_) && !requests_.has_questions();
   gather_until_ = holds ? std::optional{until} : std::nullopt;
   return holds;
 }

@@ -149,6 +149,7 @@ private:
   agent_inbox inbox_;
 
   duration gather_for_;
+  std::size_t busy_from_;
   /// Set while commands are held back.
   std::optional<time_point> gather_until_;
 };

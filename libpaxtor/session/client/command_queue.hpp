@@ -29,8 +29,6 @@ public:
   /// Commands that wait for a number. Requests beyond it are refused; what the node must report (an
   /// exit) is taken all the same: there is at most one per actor.
   static constexpr std::size_t max_backlog = 65536;
-  /// With so many unanswered commands, larger batches gain more time than the wait for them costs.
-  static constexpr std::size_t busy_from = 64;
 
   struct item {
     registry::command what;
@@ -45,7 +43,7 @@ public:
   [[nodiscard]] bool full() const { return waiting() >= max_backlog; }
   [[nodiscard]] bool idle() const { return waiting() == 0 && open_.empty(); }
   /// Some commands wait, but few beside the many that are on their way.
-  [[nodiscard]] bool has_small_batch() const {
+  [[nodiscard]] bool has_small_batch(std::size_t busy_from) const {
     return open_.size() >= busy_from && waiting() > 0 && waiting() < open_.size() / 2;
   }
 

@@ -51,6 +51,8 @@ struct lease_options {
   bool require_operator = false;
   /// How long a busy node may hold commands back to send them together (agent::gathers).
   duration gather_for{0};
+  /// With so many unanswered commands, larger batches gain more time than the wait for them costs.
+  std::size_t busy_from = 64;
 
   /// S: a node renews this often.
   [[nodiscard]] duration renew_every() const { return ttl / 6; }
