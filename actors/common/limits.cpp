@@ -4,7 +4,10 @@
 #include <atomic>
 #include <cstdlib>
 #include <exception>
+#include <filesystem>
+#include <fstream>
 #include <future>
+#include <limits>
 #include <string>
 #include <thread>
 #include <vector>
@@ -42,12 +45,64 @@ bool has_address_limit() {
   return getrlimit(RLIMIT_AS, &addresses) == 0 && addresses.rlim_cur != RLIM_INFINITY;
 }
 
-caf::error probe_limits(std::size_t threads_needed) {
+rlim_t soft_limit(int resource) {
+  rlimit limit{};
+  return getrlimit(resource, &limit) == 0 ? limit.rlim_cur : 0;
+}
+
+/// False if the control group at `path`, or one above it, is near its pids.max.
+bool group_has_room(const std::string& mount, std::filesystem::path path, std::size_t threads) {
+  for (;; path = path.parent_path()) {
+    std::size_t most = 0;
+    std::size_t used = 0;
+    // "max" is no number, and no limit.
+    if (std::ifstream{mount + path.string() + "/pids.max"} >> most)
+      if (!(std::ifstream{mount + path.string() + "/pids.current"} >> used)
+          || used + threads > most)
+        return false;
+    if (!path.has_relative_path())
+      return true;
+  }
+}
+
+/// True if no limit that this process can read is near. False says nothing.
+bool has_ample_room(std::size_t threads) {
+  // The number behind the slash counts all threads of the machine, so also those of this user.
+  std::ifstream load{"/proc/loadavg"};
+  std::size_t running = 0;
+  if (!(load.ignore(std::numeric_limits<std::streamsize>::max(), '/') >> running)
+      || running + threads > soft_limit(RLIMIT_NPROC) || soft_limit(RLIMIT_AS) != RLIM_INFINITY
+      || soft_limit(RLIMIT_DATA) != RLIM_INFINITY)
+    return false;
+  std::ifstream groups{"/proc/self/cgroup"};
+  const std::string version_1 = ":pids:";
+  std::string mount = "/sys/fs/cgroup";
+  std::string path;
+  for (std::string line; std::getline(groups, line);) {
+    if (const auto at = line.find(version_1); at != std::string::npos) {
+      mount += "/pids";
+      path = line.substr(at + version_1.size());
+      break;
+    }
+    if (line.starts_with("0::"))
+      path = line.substr(3);
+  }
+  return !path.empty() && std::ifstream{mount + "/cgroup.procs"}.is_open()
+         && group_has_room(mount, path, threads);
+}
+
+caf::error check_descriptors() {
   rlimit files{};
   if (getrlimit(RLIMIT_NOFILE, &files) == 0 && files.rlim_cur < descriptors_needed)
     return too_little("open " + std::to_string(files.rlim_cur) + " files", descriptors_needed,
                       "raise it with 'ulimit -n " + std::to_string(descriptors_needed)
                         + "' or LimitNOFILE=");
+  return {};
+}
+
+caf::error probe_limits(std::size_t threads_needed) {
+  if (auto problem = check_descriptors())
+    return problem;
   const auto limits_addresses = has_address_limit();
   std::promise<void> looked;
   std::vector<std::thread> threads;
@@ -108,6 +163,15 @@ caf::error check_limits() {
 
 caf::error check_program_limits(std::size_t workers) {
   auto problem = probe_limits(node_threads + system_threads + workers);
+  next_node_is_checked = !problem;
+  return problem;
+}
+
+caf::error check_command_limits(std::size_t workers) {
+  // Others may start threads meanwhile.
+  if (!has_ample_room(4 * (node_threads + system_threads + workers)))
+    return check_program_limits(workers);
+  auto problem = check_descriptors();
   next_node_is_checked = !problem;
   return problem;
 }

@@ -23,6 +23,10 @@ inline constexpr std::size_t node_threads = 20;
 /// and then one node. The `check_limits` of that node need not start threads again.
 [[nodiscard]] caf::error check_program_limits(std::size_t workers);
 
+/// The same for a command, whose threads have small stacks. It starts threads only if a limit is
+/// near, or cannot be read.
+[[nodiscard]] caf::error check_command_limits(std::size_t workers);
+
 /// How many nodes this process may be linked with, and as many guardians, by its limit of
 /// descriptors. The rest is for voters: clients must never keep them apart.
 [[nodiscard]] std::size_t max_links();

@@ -37,7 +37,7 @@ caf::error prepare_threads(stay kind) {
   if (kind == stay::node)
     return actors::check_program_limits(std::max(std::thread::hardware_concurrency(), 4U));
   make_threads_cheap();
-  return actors::check_program_limits(command_workers);
+  return actors::check_command_limits(command_workers);
 }
 
 struct tool_config : caf::actor_system_config {
