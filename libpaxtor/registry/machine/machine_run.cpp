@@ -331,7 +331,7 @@ void machine::impl::run(index at, session& from, const put& what, answer& reply,
   reply.value = chosen->value;
   // R1: an operator may erase the entry before a repeat, which must not bring it back. So the
   // window remembers that this put has won. Below level 1 nothing is erased, and images stay equal.
-  if (chosen->since == at && level >= erase_entry::level())
+  if (chosen->since == at && level >= erase_entry::level() && !canary("PUT_FORGETS_IT_WON"))
     reply.grant = token{at.value};
 }
 
