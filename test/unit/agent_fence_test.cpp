@@ -102,4 +102,33 @@ TEST_CASE("F1: the requests of actors that are not stopped go over into the next
   CHECK_FALSE(node.holder("dropped"));
 }
 
+TEST_CASE("R1: a command that an earlier session has sent may have happened") {
+  cut_off_node node;
+  node.members[0].cut = false;
+  node.apply(registry::set_level{1, node.machine.epoch()});
+  REQUIRE(node.until([&] { return node.at(0).level() == 1; }));
+  node.members[0].cut = true;
+  registry::save save;
+  save.kind = state_kind::lock;
+  save.key = key("strict");
+  save.own_by(strict_owner);
+  save.replace = true;
+  save.parts.emplace("value", blob{"1"});
+  const auto saved = node.at(0).submit(node.now, save, {}, strict_owner);
+  const auto put = node.put(bystander);
+  node.run_until_fenced();
+  REQUIRE(node.error_of(put) == errc::none);
+  SUBCASE("its caller gives up") {
+    node.at(0).cancel(node.now, put);
+    node.at(0).cancel(node.now, saved);
+    node.settle();
+    CHECK(node.error_of(put) == errc::outcome_unknown);
+  }
+  SUBCASE("its node leaves") {
+    node.at(0).leave(node.now);
+    node.settle();
+  }
+  CHECK(node.error_of(saved) == errc::outcome_unknown);
+}
+
 } // namespace paxtor::session::agent_test::fence_test

@@ -40,11 +40,11 @@ bool well_formed(const Request& x, std::string& why) {
   return is_valid_in_a_session(x.command, why);
 }
 
-/// The command that serves this request, if it has been sent and is not answered. Otherwise null.
-const registry::command* sent_for(const command_queue& commands, request_id id) {
+/// Whether the command that serves this request has been sent in this session, and is not answered.
+bool is_sent(const command_queue& commands, request_id id) {
   const auto number = commands.number_of(id);
   const auto* item = number ? commands.find(*number) : nullptr;
-  return item != nullptr && item->ever_sent ? &item->what : nullptr;
+  return item != nullptr && item->ever_sent;
 }
 
 /// The report in `encoded`, if it is what the question wants: a peer may say anything.
@@ -136,10 +136,18 @@ void agent_requests::owner_ended(local_actor_id actor) {
   }
 }
 
+const registry::command* agent_requests::perhaps_done(request_id id) const {
+  const auto* request = std::get_if<command_request>(table_.find(id));
+  if (request == nullptr)
+    return nullptr;
+  const bool earlier = request->sent_before && !canary("NEW_SESSION_FORGETS_SENT");
+  return earlier || is_sent(io_.commands, id) ? &request->command : nullptr;
+}
+
 void agent_requests::fail_all(errc code, const std::string& detail) {
   for (const auto id : table_.ids()) {
     // The caller of a save takes any other error to mean that nothing has changed.
-    const auto* sent = sent_for(io_.commands, id);
+    const auto* sent = perhaps_done(id);
     const bool may_be_saved = sent != nullptr && std::holds_alternative<registry::save>(*sent);
     io_.commands.drop(id);
     table_.fail(id, may_be_saved ? errc::outcome_unknown : code, detail);
@@ -154,8 +162,7 @@ void agent_requests::stop(const fence& order) {
   stopped_.insert(order.singletons.begin(), order.singletons.end());
   for (const auto id : table_.asked_by(stopped_)) {
     // The end of the session undoes an acquire, but no other command.
-    const bool may_be_done = std::holds_alternative<command_request>(*table_.find(id))
-                             && sent_for(io_.commands, id) != nullptr;
+    const bool may_be_done = perhaps_done(id) != nullptr;
     io_.commands.drop(id);
     to_ask_.erase(id);
     table_.fail(id, may_be_done ? errc::outcome_unknown : errc::ownership_lost, asker_is_stopped);
@@ -175,7 +182,7 @@ void agent_requests::session_lost() {
   for (const auto id : table_.ids()) {
     if (table_.is_held(id))
       continue;
-    const auto& what = *table_.find(id);
+    auto& what = *table_.find(id);
     if (const auto* lock = std::get_if<acquire_request>(&what)) {
       // First: a grant that nobody heard of stays with a strict owner (F5).
       if (auto why = owners_.why_not(lock->command.actor)) {
@@ -186,10 +193,11 @@ void agent_requests::session_lost() {
         table_.fail(id, errc::timed_out, lock->why); // The session's end has withdrawn it.
         continue;
       }
-    } else if (const auto* other = std::get_if<command_request>(&what)) {
+    } else if (auto* other = std::get_if<command_request>(&what)) {
+      other->sent_before = other->sent_before || sent.count(id) != 0;
       // C1: in the next session it would replace its holder's later save, which may be answered.
       const bool outdated = table_.is_superseded(id) && !canary("OLD_SAVE_SENT_AGAIN");
-      if (sent.count(id) != 0 && (outdated || !registry::is_repeatable(other->command))) {
+      if (other->sent_before && (outdated || !registry::is_repeatable(other->command))) {
         table_.fail(id, errc::outcome_unknown, "the session ended before the answer");
         continue;
       }
@@ -223,13 +231,14 @@ void agent_requests::give_up(request_id id, std::string why) {
     table_.fail(id, errc::timed_out, std::move(why));
     return;
   }
-  const bool sent = sent_for(io_.commands, id) != nullptr;
+  const bool sent = is_sent(io_.commands, id);
   auto* lock = std::get_if<acquire_request>(what);
   if (lock == nullptr) {
+    const auto code = perhaps_done(id) != nullptr ? errc::outcome_unknown : errc::timed_out;
     if (!sent)
       io_.commands.drop(id);
     // A command that was sent stays on its way; nobody hears how it ends.
-    table_.fail(id, sent ? errc::outcome_unknown : errc::timed_out, std::move(why));
+    table_.fail(id, code, std::move(why));
     return;
   }
   if (lock->withdrawing) {
@@ -302,6 +311,12 @@ void agent_requests::answered(request_id id, const registry::command& was,
     table_.reply(id, registry::reply_of(was, what));
   else if (registry::must_send_again(was, what))
     queue(id, *asked); // Its owner lives: else owner_ended had failed the request.
+  else if (const auto* request = std::get_if<command_request>(asked);
+           request != nullptr && request->sent_before
+           && std::holds_alternative<registry::save>(was))
+    table_.fail(id, errc::outcome_unknown,
+                "the session ended before the answer, and a second try was refused: "
+                  + what.detail);
   else
     table_.fail(id, registry::errc_of(what.code), what.detail);
 }

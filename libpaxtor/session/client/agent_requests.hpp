@@ -72,6 +72,8 @@ public:
 
 private:
   void queue(request_id id, const request& what);
+  /// The request's command if it is no acquire and the log may have carried it out. Otherwise null.
+  [[nodiscard]] const registry::command* perhaps_done(request_id id) const;
   void grant(request_id id, token with);
   void withdraw_if_queued(request_id id, acquire_request& what);
   /// Notes whose command is sent, and returns whether the leader may let it rest for a tick

@@ -40,6 +40,8 @@ struct resolve_request {
 struct command_request {
   registry::command command;
   std::optional<time_point> deadline;
+  /// An earlier session has sent it, and ended before the answer.
+  bool sent_before = false;
 };
 
 /// A question, a proof of another's end (F4), or a wish for other voters (L6): sent again until it
