@@ -160,6 +160,8 @@ void learner::on_observed(time_point now, const observed& told) {
   heard_at_ = now;
   if (told.decided_upto > behind_upto_)
     behind_upto_ = told.decided_upto;
+  if (told.source.valid() && !canary("ASKS_ONLY_KNOWN_VOTERS"))
+    ahead_ = told.source;
   // The leader of `told.at` says so only of slots that it counted, or had learned before it could
   // propose there (`advanced::told_upto`). So what it proposed in such a slot in this very ballot
   // is the decided value. What was accepted in another ballot may be something else: that is asked
@@ -458,6 +460,8 @@ voter_id learner::next_peer() {
   for (const auto& member : voters_.members)
     if (std::find(all.begin(), all.end(), member.id) == all.end())
       all.push_back(member.id);
+  if (behind() && ahead_.valid() && std::find(all.begin(), all.end(), ahead_) == all.end())
+    all.push_back(ahead_);
   for (std::size_t i = 0; i < all.size(); ++i) {
     const auto id = all[(turn / 2 + i) % all.size()];
     if (id != self_)

@@ -126,6 +126,8 @@ private:
   configuration voters_;
   slot changed_at_; // of the `configure` that made them so
   std::vector<voter_id> known_voters_;
+  /// The last one that promised with a log cut beyond ours. It may vote only in slots that we lack.
+  voter_id ahead_;
   timing times_;
   limits bounds_;
   std::size_t slots_kept_ = bounds_.slots_kept; ///< below the newest snapshot

@@ -221,8 +221,11 @@ struct observed {
   /// For the proposer: that leader has offered its role to this voter, and all that was
   /// accepted by then is durable. This may come late, so it is no sign of life.
   bool offered = false;
+  /// For the learner, from its own proposer: this voter's promise has said so, and it has the log.
+  voter_id source{};
   void fields(auto& archive) {
-    archive(at, decided_upto, unless_default{seal}, unless_default{offered});
+    archive(at, decided_upto, unless_default{seal}, unless_default{offered},
+            unless_default{source});
   }
 };
 

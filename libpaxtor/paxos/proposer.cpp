@@ -337,8 +337,11 @@ void proposer::on_promise(voter_id from, const promise& told) {
   if (phase_one_->parts() > parts && !phase_one_->promised(from))
     ask_on(from);
   // What was truncated elsewhere is learned first: our learner asks for it.
-  if (phase_one_->truncated_upto() > decided_upto_)
-    send({self_}, role::learner, observed{ballot_, phase_one_->truncated_upto()});
+  if (phase_one_->truncated_upto() > decided_upto_) {
+    const auto source = told.truncated_upto > decided_upto_ ? from : voter_id{};
+    send({self_}, role::learner,
+         observed{ballot_, phase_one_->truncated_upto(), {}, false, source});
+  }
   // L6: the recovered log may pass through voters that were not asked yet.
   const auto after = phase_one_->missing(decided_upto_, voters_);
   const bool more = std::any_of(after.begin(), after.end(), [&before](voter_id id) {

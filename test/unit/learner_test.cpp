@@ -133,6 +133,13 @@ TEST_CASE("a learner that is behind asks the leader, then the others") {
   CHECK(std::count(asked.begin(), asked.end(), c) > 0);
 }
 
+TEST_CASE("L6: a candidate learns from a voter that only its recovered log names") {
+  learner x{a, blank(a), {{{a, "a"}}}, {}, {}, start};
+  x.step(start, a, observed{at(2, a), slot{9}, {}, false, d});
+  x.tick(start + milliseconds{25});
+  CHECK(sent<learn>(x.take_output().send, d).size() == 1);
+}
+
 TEST_CASE("values are served in pieces, as far as they are decided") {
   limits bounds;
   bounds.chunk_bytes = 8;

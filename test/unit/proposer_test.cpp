@@ -177,6 +177,7 @@ TEST_CASE("a promise in parts counts when it is whole, and parts of two answers 
   // What b has truncated is learned before it leads.
   f.take();
   CHECK(sent<observed>(f.last, a).at(0).decided_upto == slot{1});
+  CHECK(sent<observed>(f.last, a).at(0).source == b);
   f.advance(1);
   CHECK(f.x.state().leading);
   f.take();
