@@ -264,6 +264,14 @@ TEST_CASE_FIXTURE(fixture, "C5: an alarm that fails stays set and is tried after
   CHECK(send().alarm_ms == due);
 }
 
+TEST_CASE_FIXTURE(fixture, "C5: a clock that was ahead makes no pause longer") {
+  instance.set_alarm(now);
+  REQUIRE(instance.take_due_alarm(now + 100 * hour) == now);
+  instance.on_alarm_failed(now + 100 * hour, now);
+  instance.tick(now);
+  CHECK(instance.next_wake_ms() == now + 1000);
+}
+
 TEST_CASE_FIXTURE(fixture, "C5: an alarm whose save is refused pauses in the next instance") {
   instance.set_alarm(now);
   (void)commit(send());

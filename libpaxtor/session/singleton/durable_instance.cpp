@@ -106,6 +106,8 @@ std::uint64_t durable_instance::next_wake_ms() const {
 }
 
 void durable_instance::tick(std::uint64_t now_ms) {
+  // The clock may have been set back since the pause began.
+  pause_.until_ms = std::min(pause_.until_ms, now_ms + pause_.length_ms);
   if (tidy_ms_ == 0 || now_ms < tidy_ms_)
     return;
   tidy_ms_ = 0;
