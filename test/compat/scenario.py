@@ -20,13 +20,17 @@ from processes import PATIENCE, free_port, request, start, wait_until
 USAGE = 64
 # Fields whose values are the same in every run.
 STABLE = {"as", "bucket", "drained", "found", "key", "ownership", "ready", "role", "same", "state", "type", "value"}
-# Fields that are null or a number, depending on timing.
-TIMED = re.compile(r"(_ms|\.behind|\.stored_upto)$")
+# Fields that are null or not, depending on timing.
+TIMED = re.compile(r"(_ms|\.behind|\.stored_upto|\.owners\[\]\.detail)$")
 TYPES = {dict: "object", list: "array", str: "string", int: "number", float: "number", bool: "boolean"}
 ROUTES = ["/", "/livez", "/readyz", "/readyz?lease", "/no-such-page", "/api/v1/cluster", "/api/v1/members",
           "/api/v1/locks?prefix=held&node=holder&waited=1&after=&limit=5", "/api/v1/locks?limit=0",
           "/api/v1/names?prefix=a&node=h&after=&limit=5", "/api/v1/entries/b?prefix=k&after=&limit=5",
           "/api/v1/why/held", "/api/v1/history/once?since=90min", "/api/v1/graph"]
+ROUTES_0_2 = ["/api/v1/buckets?prefix=b&after=&limit=5", "/api/v1/states?prefix=b&after=&limit=5",
+              "/api/v1/states?kind=lock", "/api/v1/why?key=box", "/api/v1/entries?bucket=b",
+              "/api/v1/history?key=once&since=2026-01-31T03:12:00Z"]
+SAVED_STATE = {"kind": "singleton", "key": "box", "type": "durable-counter", "schema": 1, "value": {"count": 5}}
 
 
 def fields(value: object, path: str = "") -> Iterator[str]:
@@ -39,7 +43,8 @@ def fields(value: object, path: str = "") -> Iterator[str]:
             yield f"{path} = {json.dumps(value)}"
     if isinstance(value, dict):
         for name, member in value.items():
-            yield from fields(member, f"{path}.{name}")
+            # The keys of "versions" are nodes, and commands have random names.
+            yield from fields(member, f"{path}.{'NODE' if path == '.versions' else name}")
     elif isinstance(value, list):
         for item in value:
             yield from fields(item, f"{path}[]")
@@ -60,6 +65,7 @@ class Scenario:
         self.env = {name: value for name, value in os.environ.items() if not name.startswith("PAXTOR_")}
         self.env |= {"PAXTOR_VOTERS": f"a=127.0.0.1:{free_port(cleanup)}", "PAXTOR_JOIN_TIMEOUT": f"{PATIENCE}s"}
         self.http_port = free_port(cleanup)
+        self.health_port = free_port(cleanup)
         self.facts: set[str] = set()
 
     def note(self, subject: str, *properties: str) -> None:
@@ -147,6 +153,83 @@ class Scenario:
         self.step("drain, no other host", "drain", "h", "--json")
         self.step("drain --undo", "drain", "h", "--undo", "--json")
 
+    def erased_entries(self) -> None:
+        for key in ("k1", "k2", "k3", "other"):
+            self.run("put", "e", key, "1")
+        self.step("buckets", "buckets", "--json")
+        self.step("erase with another value", "erase", "e", "k1", "--if-value", "2", "--json")
+        self.step("erase", "erase", "e", "k1", "--if-value", "1", "--json")
+        self.step("erase a missing entry", "erase", "e", "k1", "--json")
+        self.step("erase --prefix", "erase", "e", "--prefix", "k", "--json")
+        self.step("erase --all", "erase", "e", "--all", "--json")
+
+    def saved_state(self) -> None:
+        self.step("lock --once", "lock", "job", "--once", "monday", "--", "echo", "ran")
+        self.step("lock --once again", "lock", "job", "--once", "monday", "--", "echo", "ran")
+        self.step("lock --at-most-once", "lock", "job", "--once", "tue", "--at-most-once", "--", "false")
+        self.step("lock --at-most-once again", "lock", "job", "--once", "tue", "--at-most-once", "--", "false")
+        self.step("lock --state", "lock", "sync", "--state", "--", "sh", "-c", 'echo 17 > "$PAXTOR_STATE"')
+        self.step("lock --state again", "lock", "sync", "--state", "--", "sh", "-c", 'cat "$PAXTOR_STATE"')
+        (self.folder / "box.jsonl").write_text(json.dumps(SAVED_STATE) + "\n")
+        (self.folder / "other.jsonl").write_text(json.dumps(SAVED_STATE | {"value": {"count": 6}}) + "\n")
+        self.step("state import --dry-run", "state", "import", "other.jsonl", "--dry-run", "--json")
+        self.step("state import", "state", "import", "other.jsonl", "--json")
+        self.step("state import, another state", "state", "import", "box.jsonl", "--json")
+        self.step("state import --skip-existing", "state", "import", "box.jsonl", "--skip-existing", "--json")
+        self.step("state import --overwrite", "state", "import", "box.jsonl", "--overwrite", "--json")
+        self.step("usage, state import of another file", "state", "import", "h.json")
+        self.step("state get", "state", "get", "box", "--singleton", "--json")
+        self.step("state get as text", "state", "get", "sync", "--lock")
+        self.step("state get, no such state", "state", "get", "missing")
+        self.step("state list", "state", "list", "--json")
+        self.step("state list --largest", "state", "list", "b", "--largest", "1", "--json")
+        for line in self.run("state", "export").stdout.splitlines():
+            self.note("state export", *fields(json.loads(line)))
+        for line in self.run("state", "export", "sy").stdout.splitlines():
+            self.note("state export with a prefix", *fields(json.loads(line)))
+        self.step("state quota", "state", "quota", "128MiB", "--json")
+        self.step("why with a saved state", "why", "box", "--json")
+        self.step("state erase, another version", "state", "erase", "sync", "--if-version", "1")
+        self.step("state erase", "state", "erase", "sync", "--json")
+
+    def controlled_singletons(self) -> None:
+        second = self.node("node with a listening port", self.host, "--name", "g", "--listen", "127.0.0.1:0")
+        self.step("singleton move", "singleton", "move", "pear", "g", "--json")
+        self.step("singleton restart", "singleton", "restart", "pear", "--json")
+        self.step("usage, singleton lift without a quarantine", "singleton", "lift", "pear")
+        self.step("rebalance", "rebalance", "--json")
+        self.step("singleton stop", "singleton", "stop", "pear", "--json")
+        self.stop("node with a listening port", second)
+
+    def operations(self) -> None:
+        self.step("members raise-level", "members", "raise-level", "--json")
+        self.step("members move-leader", "members", "move-leader", "a", "--json")
+        self.step("history --operators", "history", "--operators", "--json")
+        for subject, port, *flags in (("health", self.health_port), ("health --live", self.health_port, "--live"),
+                                      ("health without a node", free_port(self.cleanup))):
+            self.note(subject, f"exits with {self.run('health', f'127.0.0.1:{port}', *flags).returncode}")
+        for route in ("/livez", "/readyz", "/metrics"):
+            with request(self.health_port, route) as response:
+                self.note(f"GET {route} of --health", f"answers {response.status}")
+
+    def backup(self) -> None:
+        self.step("snapshot save", "snapshot", "save", "backup", "--json")
+        self.step("snapshot inspect", "snapshot", "inspect", "backup", "--json")
+        self.step("snapshot inspect of another file", "snapshot", "inspect", "h.json")
+        self.step("snapshot restore", "snapshot", "restore", "backup", "--data-dir", "restored", "--json")
+        self.step("state get --from", "state", "get", "box", "--from", "backup", "--json")
+
+    def certificates(self) -> None:
+        self.step("certs authority", "certs", "authority", "--json")
+        self.step("certs issue", "certs", "issue", "operator", "olga", "--json")
+        self.step("certs issue, the name is taken", "certs", "issue", "client", "olga")
+        self.note("certs issue", *(f"writes {file.name}" for file in (self.folder / "certs/olga").iterdir()))
+        self.step("certs check", "certs", "check", "certs/olga", "--json")
+        self.step("certs renew", "certs", "renew", "olga", "--json")
+        self.step("certs revoke", "certs", "revoke", "olga", "--json")
+        self.step("certs check, revoked", "certs", "check", "certs/olga", "--json")
+        self.step("certs list", "certs", "list", "--json")
+
     def locks(self) -> tuple[subprocess.Popen[str], subprocess.Popen[str]]:
         """Returns the holder of the key "held" and a process that waits for it."""
         self.step("lock", "lock", "once", "--", "sh", "-c", 'echo "$PAXTOR_KEY"; [ "$PAXTOR_TOKEN" -gt 0 ]')
@@ -200,8 +283,8 @@ class Scenario:
             self.note("GET /api/v1/events", f"answers {stream.status} {stream.headers.get_content_type()}",
                       *fields(json.loads(data.removeprefix(b"data:"))))
 
-    def http(self) -> None:
-        for route in ROUTES:
+    def http(self, routes: list[str]) -> None:
+        for route in routes:
             with request(self.http_port, route) as response:
                 kind = response.headers.get_content_type()
                 self.note(f"GET {route}", f"answers {response.status} {kind}")
@@ -239,17 +322,26 @@ class Scenario:
         self.usage()
         has_http = "paxtor node: takes --http" in self.facts
         http = ["--http", f"127.0.0.1:{self.http_port}"] if has_http else []
-        voter = self.node("node", self.paxtor, "--name", "a", "--data-dir", "a", *http)
+        since_0_2 = "paxtor node: takes --health" in self.facts
+        health = ["--health", f"127.0.0.1:{self.health_port}"] if since_0_2 else []
+        voter = self.node("node", self.paxtor, "--name", "a", "--data-dir", "a", *http, *health)
         self.entries()
         # In 19d7842 every node hosts "counter". The singletons must run on the node h alone.
         self.run("drain", "a")
         self.singletons()
         self.run("drain", "a", "--undo")
+        if since_0_2:
+            self.erased_entries()
+            self.saved_state()
+            self.controlled_singletons()
+            self.operations()
+            self.backup()
+            self.certificates()
         self.forced_release()
         holder, waiter = self.locks()
         self.voters()
         if has_http:
-            self.http()
+            self.http(ROUTES + ROUTES_0_2 if since_0_2 else ROUTES)
             self.event_stream()
         self.stop("lock, while it waits", waiter)
         self.stop("node", voter)
