@@ -48,7 +48,7 @@ std::string name_fault(const std::string& text) {
     return "the name is empty: choose one";
   if (text.size() > 200)
     return "the name is longer than 200 bytes: shorten it";
-  if (printable(text) != text)
+  if (has_control_character(text))
     return "the name has control characters: use printable ones";
   if (trimmed(text) != text)
     return "the name '" + text + "' begins or ends with a space: remove it";

@@ -107,7 +107,7 @@ std::string path_fault(const std::string& path) {
   const auto about = "the path '" + printable(path) + "' ";
   if (path.ends_with('\r'))
     return about + "ends with a carriage return: save its file with Unix line ends";
-  if (printable(path) != path)
+  if (has_control_character(path))
     return about + "has control characters: remove them";
   if (trimmed(path) != path)
     return about + "begins or ends with a space: remove it";

@@ -27,7 +27,7 @@ constexpr std::size_t max_edges = 1000;
 constexpr int max_pages = 20;
 
 reply shown(const json& what) {
-  return {200, "application/json", json_text(what) + "\n"};
+  return {200, "application/json", printable_json(json_text(what)) + "\n"};
 }
 
 int status_of(errc code) {

@@ -12,6 +12,7 @@
 
 #include "actors/http/api.hpp"
 #include "libpaxtor/base/json.hpp"
+#include "libpaxtor/base/text.hpp"
 
 namespace paxtor::http {
 
@@ -28,7 +29,7 @@ std::string id_line(std::uint64_t index, std::uint64_t part, std::uint64_t numbe
 }
 
 void append_event(std::string& out, const std::string& kind, const nlohmann::json& what) {
-  out += "event: " + kind + "\ndata: " + json_text(what) + "\n\n";
+  out += "event: " + kind + "\ndata: " + printable_json(json_text(what)) + "\n\n";
 }
 
 } // namespace

@@ -6,6 +6,7 @@
 #include <nlohmann/json.hpp>
 
 #include "libpaxtor/base/json.hpp"
+#include "libpaxtor/base/text.hpp"
 
 namespace paxtor::http {
 
@@ -101,7 +102,8 @@ std::string response_bytes(const request& asked, const reply& answer) {
 }
 
 reply refusal(int status, const std::string& problem) {
-  return {status, "application/json", json_text({{"error", problem}, {"status", status}}) + "\n"};
+  return {status, "application/json",
+          printable_json(json_text({{"error", problem}, {"status", status}})) + "\n"};
 }
 
 } // namespace paxtor::http

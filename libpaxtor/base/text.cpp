@@ -97,6 +97,54 @@ std::size_t character_size(std::string_view text) {
   return rest.size() == size - 1 && std::ranges::all_of(rest, is_continuation) ? size : 1;
 }
 
+/// The code point of what `character_size` has measured. A lone byte stands for itself: 0x9b
+/// begins what ESC [ does on an 8-bit terminal, as U+009B does in UTF-8.
+char32_t code_of_character(std::string_view character) {
+  char32_t code = static_cast<unsigned char>(character.front());
+  if (character.size() > 1)
+    code &= 0x7fU >> character.size();
+  for (const char byte : character.substr(1))
+    code = code << 6 | (static_cast<unsigned char>(byte) & 0x3fU);
+  return code;
+}
+
+bool is_control_code(char32_t code) {
+  return code < 0x20 || (code >= 0x7f && code < 0xa0);
+}
+
+/// Characters that reorder the text around them, break its line, or have no width. The joiners
+/// U+200C and U+200D are not among them, because Persian and emoji need them. The dashboard has the
+/// same list.
+bool is_invisible_code(char32_t code) {
+  return code == 0x61c || code == 0x200b || code == 0x200e || code == 0x200f
+         || (code >= 0x2028 && code <= 0x202e) || (code >= 0x2060 && code <= 0x2069)
+         || code == 0xfeff;
+}
+
+void append_escape(std::string& text, char letter, char32_t code, int digits) {
+  text += {'\\', letter};
+  while (digits-- > 0)
+    text += "0123456789abcdef"[code >> 4 * digits & 15];
+}
+
+std::string escape_unprintable(std::string_view text, bool is_json) {
+  std::string result;
+  result.reserve(text.size());
+  while (!text.empty()) {
+    const auto character = text.substr(0, character_size(text));
+    text.remove_prefix(character.size());
+    const auto code = code_of_character(character);
+    if (is_invisible_code(code) || (is_json && is_control_code(code)))
+      append_escape(result, 'u', code, 4);
+    else if (!is_control_code(code))
+      result += character;
+    else
+      for (const char byte : character)
+        append_escape(result, 'x', static_cast<unsigned char>(byte), 2);
+  }
+  return result;
+}
+
 } // namespace
 
 std::string nearest(std::string_view typed, const std::vector<std::string>& known,
@@ -119,24 +167,21 @@ std::string_view trimmed(std::string_view text) {
   return text.substr(0, text.find_last_not_of(blanks) + 1);
 }
 
-std::string printable(std::string_view text) {
-  const auto byte = [text](std::size_t i) { return static_cast<unsigned char>(text[i]); };
-  std::string result;
-  for (std::size_t at = 0; at < text.size();) {
-    const auto size = character_size(text.substr(at));
-    // U+009B, for one, begins what ESC [ does, and so does that byte alone on an 8-bit terminal.
-    const auto code = size == 2 && byte(at) == 0xc2 ? byte(at + 1) : byte(at);
-    if (code >= 0x20 && (code < 0x7f || code >= 0xa0)) {
-      result += text.substr(at, size);
-      at += size;
-      continue;
-    }
-    for (const auto end = at + size; at < end; ++at) {
-      constexpr std::string_view digits = "0123456789abcdef";
-      result += {'\\', 'x', digits[byte(at) >> 4], digits[byte(at) & 15]};
-    }
+bool has_control_character(std::string_view text) {
+  for (std::size_t size = 0; !text.empty(); text.remove_prefix(size)) {
+    size = character_size(text);
+    if (is_control_code(code_of_character(text.substr(0, size))))
+      return true;
   }
-  return result;
+  return false;
+}
+
+std::string printable(std::string_view text) {
+  return escape_unprintable(text, false);
+}
+
+std::string printable_json(std::string_view json) {
+  return escape_unprintable(json, true);
 }
 
 std::string shortened(std::string_view text) {

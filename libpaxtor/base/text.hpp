@@ -32,9 +32,16 @@ result<std::uint64_t> parse_bytes(std::string_view text);
 /// `text` without the blanks around it.
 [[nodiscard]] std::string_view trimmed(std::string_view text);
 
-/// `text` with its control characters as \xHH, in UTF-8 also U+0080 to U+009F: what others have
-/// written must not steer a terminal, nor begin a line of its own.
+/// Whether it has one of U+0000 to U+001F and U+007F to U+009F, in UTF-8 or as a single byte.
+[[nodiscard]] bool has_control_character(std::string_view text);
+
+/// `text` with its control characters as \xHH, and with invisible ones, such as a right-to-left
+/// override, as \uHHHH. What others have written must not steer a terminal, reorder a line, or
+/// begin a line of its own.
 [[nodiscard]] std::string printable(std::string_view text);
+
+/// The same for one line of JSON, which keeps its value: all these characters become \uHHHH.
+[[nodiscard]] std::string printable_json(std::string_view json);
 
 /// `text` without its middle if it is very long. For an error that quotes its input.
 [[nodiscard]] std::string shortened(std::string_view text);

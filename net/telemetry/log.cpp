@@ -336,6 +336,14 @@ namespace {
 
 [[noreturn]] void end_for(std::string_view who, std::string_view why, bool fault) noexcept {
   log(level::error, why);
+  std::string shown_who;
+  std::string shown_why;
+  try {
+    who = shown_who = printable(who);
+    why = shown_why = printable(why);
+  } catch (...) {
+    // Without memory, the words are written as they are.
+  }
   std::array<char, 1024> words{};
   const auto size =
     std::snprintf(words.data(), words.size(), "paxtor: %.*s: %.*s; stopping this process\n",

@@ -1,8 +1,8 @@
 #include "tools/cli/query.hpp"
 
-#include <cstdio>
 #include <iostream>
 
+#include "libpaxtor/base/json.hpp"
 #include "tools/cli/text.hpp"
 
 namespace paxtor::tools {
@@ -29,19 +29,7 @@ key typed_key(const std::string& text) {
 }
 
 std::string json_line(const nlohmann::json& value) {
-  // A path may have any bytes.
-  auto text = value.dump(-1, ' ', false, nlohmann::json::error_handler_t::replace);
-  for (std::size_t at = 0; (at = text.find_first_of("\x7f\xc2", at)) != std::string::npos; ++at) {
-    const std::size_t bytes = text[at] == '\xc2' ? 2 : 1;
-    const auto code = static_cast<unsigned char>(text[at + bytes - 1]);
-    // U+00A0 and up are letters and signs.
-    if (code >= 0xa0)
-      continue;
-    char escaped[8];
-    std::snprintf(escaped, sizeof escaped, "\\u%04x", code);
-    text.replace(at, bytes, escaped);
-  }
-  return text;
+  return printable_json(json_text(value));
 }
 
 void print_json(const nlohmann::json& value) {

@@ -59,8 +59,7 @@ template <class Answer, class Ask>
   return std::move(*answer);
 }
 
-/// One line. The control characters that JSON lets stand in a text (DEL, U+0080 to U+009F) are
-/// escaped: the value is the same, and what others have put cannot steer a terminal.
+/// One line, which cannot steer a terminal: see `printable_json`.
 [[nodiscard]] std::string json_line(const nlohmann::json& value);
 
 /// --json: one line.

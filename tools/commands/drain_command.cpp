@@ -109,11 +109,11 @@ int finish(const drain_args& args, const drain_report& found) {
   if (args.given.json)
     print_json(found);
   else if (args.undo)
-    std::cout << "Node " << args.node << " accepts singletons again.\n";
+    std::cout << "Node " << printable(args.node) << " accepts singletons again.\n";
   else
-    std::cout << "Node " << args.node
+    std::cout << "Node " << printable(args.node)
               << " hosts no singletons and accepts no new ones; stop it, or run "
-              << "paxtor drain " << args.node << " --undo.\n";
+              << "paxtor drain " << printable(args.node) << " --undo.\n";
   flush_output();
   return exit_ok;
 }

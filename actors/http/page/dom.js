@@ -1,5 +1,5 @@
 // Elements from values. Everything that is no element becomes a text node: no string of a user is
-// ever read as HTML.
+// ever read as HTML, and none can reorder or hide the text around it.
 
 import {
   duration,
@@ -14,9 +14,11 @@ import {
 } from './words.js';
 
 const svgTags = new Set(['svg', 'g', 'path', 'line', 'rect', 'text', 'title', 'use']);
+const textAttributes = new Set(['title', 'aria-label']);
 
 function add(parent, child) {
   if (Array.isArray(child)) child.forEach(one => add(parent, one));
+  else if (typeof child === 'string') parent.append(visible(child));
   else if (child !== null && child !== undefined && child !== false) parent.append(child);
 }
 
@@ -30,6 +32,7 @@ export function el(tag, attributes, ...children) {
   for (const [name, value] of Object.entries(attributes ?? {})) {
     if (value === null || value === undefined || value === false) continue;
     if (name.startsWith('on')) made.addEventListener(name.slice(2), value);
+    else if (textAttributes.has(name)) made.setAttribute(name, visible(String(value)));
     else made.setAttribute(name, value === true ? '' : value);
   }
   add(made, children);
@@ -58,7 +61,8 @@ export function fill(parent, ...children) {
 
 /// Sets a text only if it changes.
 export function say(target, text) {
-  if (target.textContent !== text) target.textContent = text;
+  const shown = visible(String(text));
+  if (target.textContent !== shown) target.textContent = shown;
 }
 
 // The clock of the voter that stamped an event and that of this browser may differ; see setClock.

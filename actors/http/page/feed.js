@@ -193,7 +193,7 @@ const states = {
 export function feedState(state, detail) {
   const target = find('#events-state');
   target.textContent = states[state];
-  target.title = state === 'broken' ? detail : '';
+  target.title = state === 'broken' ? visible(String(detail)) : '';
   target.dataset.state = state;
   if (state === 'resting') addEvents([{event: 'missed', missed: 0}]);
   if (state === 'open' && lists.all.length === 0) draw();

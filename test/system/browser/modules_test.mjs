@@ -120,6 +120,23 @@ test('what is not seen in a text is shown, and no emoji is cut', () => {
     assert.ok(shorten('😀'.repeat(100), most).isWellFormed?.() ?? true);
 });
 
+test('every text that goes into the page is made visible', async context => {
+  const {el} = await load('dom.js');
+  globalThis.document = {
+    createElement: () => ({
+      written: [],
+      append(text) {
+        this.written.push(text);
+      },
+      setAttribute(name, text) {
+        this.written.push(text);
+      },
+    }),
+  };
+  context.after(() => delete globalThis.document);
+  assert.deepEqual(el('td', {title: 'a\u202e'}, ['b\u202e']).written, ['a‹U+202E›', 'b‹U+202E›']);
+});
+
 const voter = (node, more = {}) => ({
   node,
   address: `${node}:1`,

@@ -113,18 +113,26 @@ TEST_CASE("input: times with a zone") {
 TEST_CASE("input: commands print no control character of a key, and take local times") {
   CHECK(paxtor::printable("\x9b|\xc2\x9b|\xe2\x80\x9b|\xe9")
         == "\\x9b|\\xc2\\x9b|\xe2\x80\x9b|\xe9");
+  const std::string right_to_left{'\xe2', '\x80', '\xae'};
+  CHECK(paxtor::printable(right_to_left + "\u061c\u2028\ufeff") == R"(\u202e\u061c\u2028\ufeff)");
+  const std::string letters = "\u00e9\u0645\u200c\u0641 \U0001f469\u200d\U0001f467";
+  CHECK(paxtor::printable(letters) == letters);
+  CHECK(paxtor::printable_json("\x7f\xc2\x9b" + right_to_left) == R"(\u007f\u009b\u202e)");
+  // Earlier releases accept such names and paths.
+  CHECK_FALSE(paxtor::has_control_character(right_to_left));
   const marked mark;
   const auto node = mark.start(
     {"node", "--name", "a", "--voters", "a=127.0.0.1:0", "--memory", "--json"}, {}, PAXTOR_BENCH);
   const auto ready = node->read_json(in_time).value_or(nlohmann::json::object());
   // Five hours east of UTC.
   const words variables{"PAXTOR_VOTERS=a=" + ready.value("address", ""), "TZ=EAST-5"};
-  const std::string key = "k\x1b\x7f\xc2\x9b";
+  const std::string key = "k\x1b\x7f\xc2\x9b" + right_to_left;
   const auto check_plain = [&](const words& command) {
     const auto result = mark.run(command, variables);
     INFO(command.front(), ": ", result.out, result.err);
     CHECK(contains(result.out, "k\\u001b"));
     CHECK((result.out + result.err).find_first_of("\x1b\x7f\x9b") == std::string::npos);
+    CHECK_FALSE(contains(result.out + result.err, right_to_left));
   };
   check_plain({"why", key});
   const auto holder =
