@@ -113,6 +113,23 @@ TEST_CASE("V1: an agent asks no question above the level") {
     CHECK_FALSE(std::holds_alternative<read>(message));
 }
 
+TEST_CASE("V1: a refusal does not wait for the next regular renewal") {
+  gate_world cluster;
+  cluster.join_all();
+  const auto& sent = cluster.members[0].sent;
+  const auto before = sent.size();
+  REQUIRE(cluster.until([&] { return sent.size() > before; }));
+  request_id id;
+  SUBCASE("of a command") {
+    id = cluster.resolve(1);
+  }
+  SUBCASE("of a question") {
+    id = cluster.at(0).ask(cluster.now, registry::query_state{state_kind::lock, key("k")}, {});
+  }
+  CHECK(cluster.until([&] { return cluster.ended<failed>(0, id).has_value(); },
+                      lease_options{}.renew_every() / 2));
+}
+
 TEST_CASE("V1: the machine applies no command above the level") {
   gate_world cluster;
   cluster.join_all();

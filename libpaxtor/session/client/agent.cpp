@@ -46,8 +46,12 @@ void agent::begin(time_point now) {
 
 request_id agent::submit(time_point now, registry::command command,
                          std::optional<time_point> deadline, local_actor_id asker) {
+  return admit(now, request_for(std::move(command), deadline), asker);
+}
+
+request_id agent::admit(time_point now, request asked, local_actor_id asker) {
   begin(now);
-  const auto id = requests_.admit(request_for(std::move(command), deadline), asker);
+  const auto id = requests_.admit(std::move(asked), asker);
   // V1: a renewal tells whether the level has been raised.
   if (table_.is_held(id) && session_.connected())
     cycle_.ask_for_sync();
@@ -111,20 +115,17 @@ void agent::singleton_exited(time_point now, const term& name, token grant, bool
 
 request_id agent::ask(time_point now, registry::query what, std::optional<time_point> deadline,
                       local_actor_id asker) {
-  begin(now);
-  return requests_.admit(ask_request{std::move(what), deadline}, asker);
+  return admit(now, ask_request{std::move(what), deadline}, asker);
 }
 
 request_id agent::prove_end(time_point now, registry::certify_end proof,
                             std::optional<time_point> deadline, local_actor_id asker) {
-  begin(now);
-  return requests_.admit(ask_request{std::move(proof), deadline}, asker);
+  return admit(now, ask_request{std::move(proof), deadline}, asker);
 }
 
 request_id agent::change(time_point now, change_voters what, std::optional<time_point> deadline,
                          local_actor_id asker) {
-  begin(now);
-  return requests_.admit(ask_request{std::move(what), deadline}, asker);
+  return admit(now, ask_request{std::move(what), deadline}, asker);
 }
 
 void agent::cancel(time_point now, request_id id) {

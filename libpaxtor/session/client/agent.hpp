@@ -132,6 +132,8 @@ public:
 private:
   /// Every input comes through here first.
   void begin(time_point now);
+  /// Every request enters here.
+  request_id admit(time_point now, request asked, local_actor_id asker);
   /// Whether commands wait for more of their kind. Each frame costs every voter a message and a
   /// write, so a busy node sends fewer and larger ones. It waits for `gather_for` at most, and
   /// never while a question would overtake the commands.

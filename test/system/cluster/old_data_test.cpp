@@ -90,6 +90,10 @@ void open_a24e44a(const std::string& kind) {
   // The level stays, so that a24e44a can still open the directories.
   CHECK(nodes.run("status", {"--json"}).json()["level"] == 0);
   CHECK(contains(nodes.run("history", {"finished"}).out, "true"));
+  // This lock is never free, so the refusal must come before the wait.
+  const auto job = nodes.run("lock", {"plain", "--once", "mon", "--", "true"});
+  CHECK(job.status == 1);
+  CHECK_MESSAGE(contains(job.err, "needs feature level 1"), job.err);
 }
 
 } // namespace
