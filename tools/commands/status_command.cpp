@@ -146,8 +146,8 @@ int run_status(const query_args& args, std::chrono::milliseconds patience) {
                       : ""));
   if (!counts.granting)
     row("grants", "none yet: this new cluster waits until an earlier one's leases have ended");
-  row("locks", std::to_string(counts.locks) + " held by " + std::to_string(counts.owners)
-                 + " owners, " + std::to_string(counts.waiters) + " waiting");
+  row("locks",
+      std::to_string(counts.locks) + " held, " + std::to_string(counts.waiters) + " waiting");
   row("names", std::to_string(counts.names) + " singletons");
   row("entries", std::to_string(counts.entries));
   if (counts.level > 0)

@@ -90,6 +90,7 @@ TEST_CASE("lock: signals go to the command, while it waits they end the wait") {
   REQUIRE(eventually(in_time, [&] {
     return nodes.run("why", {"k", "--json"}).json()["waiting_count"] == 1;
   }));
+  CHECK(contains(nodes.run("status", {}).out, " 1 held, 1 waiting\n"));
   waiter->signal(SIGINT);
   CHECK(waiter->wait(in_time) == 128 + SIGINT);
   CHECK(nodes.run("why", {"k", "--json"}).json()["waiting_count"] == 0);
