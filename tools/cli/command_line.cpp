@@ -13,6 +13,7 @@
 #include "net/caf/types.hpp"
 #include "tools/cli/exit_status.hpp"
 #include "tools/cli/inherited.hpp"
+#include "tools/cli/literal_words.hpp"
 #include "tools/cli/text.hpp"
 
 namespace paxtor::tools {
@@ -46,7 +47,7 @@ int complain_usage(const CLI::App& app, const CLI::ParseError& err) {
   const auto& where = picked(app);
   std::string what = err.what();
   if (dynamic_cast<const CLI::ExtrasError*>(&err) != nullptr) {
-    auto extra = app.remaining(true);
+    auto extra = remaining_words(app);
     const auto flag = std::find_if(extra.begin(), extra.end(),
                                    [](const auto& one) { return one.starts_with('-'); });
     // A flag that is not known takes its value along: the flag is the typo.
@@ -126,7 +127,7 @@ int run(const program& what, int argc, char** argv) {
   for (int i = count + 1; i < argc; ++i)
     line.tail.emplace_back(argv[i]);
   try {
-    app.parse(count, argv);
+    parse_literally(app, {argv + std::min(argc, 1), argv + std::min(argc, count)});
   } catch (const CLI::ParseError& err) {
     if (err.get_exit_code() == 0)
       return app.exit(err);

@@ -75,12 +75,11 @@ void settings::add_to(CLI::App& app, stay kind) {
         ->group("Node");
       continue;
     }
-    const CLI::callback_t take = [into, key](const CLI::results_t& values) {
-      (*into)[key] = values;
-      return true;
-    };
+    // Not from the option's callback, where CLI11 adds a word of its own to "{}".
+    const auto take = [into, key](const std::string& word) { (*into)[key].push_back(word); };
     const bool is_list = one.write({}).is_array();
-    app.add_option("--" + one.dashed(), take, help)
+    app.add_option("--" + one.dashed(), CLI::callback_t{}, help)
+      ->each(take)
       ->type_name(std::string{one.form})
       ->type_size(1)
       ->expected(1, is_list ? CLI::detail::expected_max_vector_size : 1)

@@ -12,6 +12,7 @@
 #include "libpaxtor/base/term.hpp"
 #include "tools/cli/batch.hpp"
 #include "tools/cli/exit_status.hpp"
+#include "tools/cli/literal_words.hpp"
 #include "tools/cli/progress.hpp"
 #include "tools/cli/query.hpp"
 #include "tools/commands/commands.hpp"
@@ -141,8 +142,8 @@ void add_erase_command(CLI::App& app, command_line& line) {
   const auto [sub, args] =
     add_query(app, line, "erase", "Erase an entry; status 1 if there is none", run_erase);
   sub->add_option("BUCKET", args->bucket, "the bucket's name")->required();
-  auto* one_key = sub->add_option("KEY", args->key, typed_help);
-  sub->add_option("--if-value", args->if_value, "only if it has this value")
+  auto* one_key = add_optional_word(*sub, "KEY", args->key, typed_help);
+  add_optional_word(*sub, "--if-value", args->if_value, "only if it has this value")
     ->type_name("VALUE")
     ->needs(one_key);
   sub->add_option("--if-since", args->if_since, "only if it has this \"since\" in entries --json")

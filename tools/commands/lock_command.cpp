@@ -19,6 +19,7 @@
 #include "libpaxtor/registry/commands.hpp"
 #include "tools/cli/client.hpp"
 #include "tools/cli/exit_status.hpp"
+#include "tools/cli/literal_words.hpp"
 #include "tools/cli/owners.hpp"
 #include "tools/cli/query.hpp"
 #include "tools/cli/signals.hpp"
@@ -285,7 +286,7 @@ int run_lock(const lock_args& args, const command_line& line) {
 /// The words that are no option and no option's value, as they were typed. A word with a dash in
 /// front is a flag that nobody knows, but for a number.
 std::vector<std::string> other_words(const CLI::App& sub) {
-  auto words = sub.remaining();
+  auto words = remaining_words(sub);
   if (std::any_of(words.begin(), words.end(), [](const std::string& word) {
         return word.starts_with('-') && (word.size() < 2 || std::isdigit(word[1]) == 0);
       }))
@@ -320,8 +321,9 @@ void add_lock_command(CLI::App& app, command_line& line) {
       "--note", args->note,
       "description of this owner in `why`, `locks` and `history` (default: COMMAND's name)")
     ->type_name("TEXT");
-  auto* once = sub->add_option("--once", args->job.mark,
-                               "do not run COMMAND (status 0) if it has succeeded with this mark");
+  auto* once =
+    add_optional_word(*sub, "--once", args->job.mark,
+                      "do not run COMMAND (status 0) if it has succeeded with this mark");
   once->type_name("MARK");
   sub
     ->add_flag("--at-most-once", args->job.at_most_once,

@@ -26,6 +26,7 @@ TEST_CASE("key: one word is one key, whatever its characters") {
     {R"( ["invoice",8])", {"invoice", "8", R"(" [\"invoice\",8]")"}},
     {R"(["a",{"x":1,"y":2}])", {"a", R"({"x":1,"y":2})"}},
     {"[]", {}},
+    {"[[11]]", {"[1]"}},
     {"-7", {R"("-7")"}},
     {"12e4", {"120000"}},
     {"a,b", {"a", "b"}},
@@ -57,6 +58,23 @@ TEST_CASE("key: one word is one key, whatever its characters") {
     CHECK(state(nodes, key) == "held");
   several->close_stdin();
   CHECK(several->wait(in_time) == 0);
+}
+
+TEST_CASE("key: CLI11 takes no word for a list, and no empty word for none") {
+  const marked mark;
+  const scratch files;
+  const auto certs = [&](words args) {
+    args.insert(args.begin(), "certs");
+    args.insert(args.end(), {"--dir", files.file("certs")});
+    return mark.run(args);
+  };
+  REQUIRE(certs({"authority", "--voters", "a=127.0.0.1:1,b=127.0.0.1:2"}).status == 0);
+  const auto renewed = certs({"renew", "[a]"});
+  CHECK(renewed.status != 0);
+  CHECK_MESSAGE(contains(renewed.err, "'[a]'"), renewed.err);
+  CHECK(contains(mark.run({"status", "[[11]]"}).err, "unexpected '[[11]]'"));
+  CHECK(contains(mark.run({"status", "--ttl={}"}).err, R"(have "{}")"));
+  CHECK(contains(mark.run({"erase", "bucket", ""}).err, "the key is empty"));
 }
 
 TEST_CASE("key: equal numbers are one key, and nothing is rounded") {

@@ -1,0 +1,57 @@
+#include "tools/cli/literal_words.hpp"
+
+#include <algorithm>
+#include <cctype>
+#include <functional>
+
+#include <CLI/CLI.hpp>
+
+namespace paxtor::tools {
+
+namespace {
+
+void mask_word(std::string& word) {
+  // Of --name=value, only the value is the user's.
+  const auto equals = word.starts_with("--") ? word.find('=') : std::string::npos;
+  const auto start = equals == std::string::npos ? 0 : equals + 1;
+  if (start < word.size() && word[start] != '-'
+      && std::isalnum(static_cast<unsigned char>(word[start])) == 0)
+    word.insert(start, 1, '\0');
+}
+
+std::string unmasked_word(std::string word) {
+  std::erase(word, '\0');
+  return word;
+}
+
+void unmask_in_options(CLI::App& app) {
+  // A transform runs before the option's checks.
+  for (auto* option : app.get_options())
+    option->transform(unmasked_word);
+  for (auto* command : app.get_subcommands(std::function<bool(CLI::App*)>{}))
+    unmask_in_options(*command);
+}
+
+} // namespace
+
+void parse_literally(CLI::App& app, std::vector<std::string> words) {
+  unmask_in_options(app);
+  std::ranges::for_each(words, mask_word);
+  // CLI11 takes them from the end.
+  std::ranges::reverse(words);
+  app.parse(words);
+}
+
+std::vector<std::string> remaining_words(const CLI::App& app) {
+  auto words = app.remaining(true);
+  std::ranges::transform(words, words.begin(), unmasked_word);
+  return words;
+}
+
+CLI::Option* add_optional_word(CLI::App& app, const std::string& name,
+                               std::optional<std::string>& word, const std::string& help) {
+  return app.add_option_function<std::string>(
+    name, [&word](const std::string& typed) { word = typed; }, help);
+}
+
+} // namespace paxtor::tools
