@@ -79,10 +79,7 @@ bool whole_number(const decimal& x, nlohmann::json& out) {
 /// A double is written with the fewest digits that give it back, and that is what people mean. The
 /// JSON library writes one of a thousand with more digits (0.0887142 as 0.08871419999999999), and
 /// what it wrote is that double, too.
-bool number_of(std::string_view text, double rounded, nlohmann::json& out) {
-  const auto meant = decimal_of(text);
-  if (whole_number(meant, out))
-    return true;
+bool double_of(const decimal& meant, double rounded, nlohmann::json& out) {
   // The plain form has more digits than are needed, where the double is a large whole number.
   char shortest[32];
   const auto [end, err] =
@@ -120,8 +117,13 @@ problem zero_byte(std::size_t at) {
 
 class reader : public nlohmann::json_sax<nlohmann::json> {
 public:
-  reader(std::size_t max_depth, nlohmann::json& out, std::string& why)
-      : max_depth_(max_depth), root_(out), why_(why) {}
+  reader(std::size_t max_depth, std::string_view keeps_doubles, nlohmann::json& out,
+         std::string& why, std::size_t& error_byte)
+      : max_depth_(max_depth),
+        keeps_doubles_(keeps_doubles),
+        root_(out),
+        why_(why),
+        error_byte_(error_byte) {}
 
   bool null() override { return put(nullptr); }
   bool boolean(bool value) override { return put(value); }
@@ -129,7 +131,9 @@ public:
   bool number_unsigned(number_unsigned_t value) override { return put(value); }
   bool number_float(number_float_t value, const string_t& text) override {
     nlohmann::json exact;
-    if (!number_of(text, value, exact))
+    const auto meant = decimal_of(text);
+    if (!(in_kept_member_ && double_of(meant, value, exact)) && !whole_number(meant, exact)
+        && !double_of(meant, value, exact))
       return refuse("the number " + shown(text) + " cannot be represented exactly; quote it: \""
                     + shown(text) + "\"");
     return put(std::move(exact));
@@ -146,6 +150,8 @@ public:
       return refuse("an object has the key "
                     + nlohmann::json(shown(name)).dump(-1, ' ', true, replace)
                     + " twice; keep one");
+    if (open_.size() == 1)
+      in_kept_member_ = !keeps_doubles_.empty() && name == keeps_doubles_;
     name_ = std::move(name);
     return true;
   }
@@ -155,6 +161,7 @@ public:
     // A number beyond every double is no syntax error, but comes as one, without its place.
     if (dynamic_cast<const nlohmann::json::out_of_range*>(&err) != nullptr)
       return refuse("a number is too large to be represented; quote it, as in \"1e999\"");
+    error_byte_ = byte;
     return refuse("not valid JSON: error at byte " + std::to_string(byte)
                   + "; fix it, or quote it if it is text, as in \"apple\"");
   }
@@ -201,8 +208,11 @@ private:
   }
 
   std::size_t max_depth_;
+  std::string_view keeps_doubles_;
+  bool in_kept_member_ = false;
   nlohmann::json& root_;
   std::string& why_;
+  std::size_t& error_byte_;
   std::vector<nlohmann::json*> open_;
   std::string name_;
 };
@@ -210,11 +220,20 @@ private:
 } // namespace
 
 result<nlohmann::json> parse_exact_json(std::string_view text, std::size_t max_depth) {
-  if (const auto zero = text.find('\0'); zero != std::string_view::npos)
+  std::size_t error_byte = 0;
+  return parse_exact_record(text, max_depth, {}, error_byte);
+}
+
+result<nlohmann::json> parse_exact_record(std::string_view text, std::size_t max_depth,
+                                          std::string_view keeps_doubles, std::size_t& error_byte) {
+  error_byte = 0;
+  if (const auto zero = text.find('\0'); zero != std::string_view::npos) {
+    error_byte = zero + 1;
     return zero_byte(zero);
+  }
   nlohmann::json value;
   std::string why;
-  reader into{max_depth, value, why};
+  reader into{max_depth, keeps_doubles, value, why, error_byte};
   if (!nlohmann::json::sax_parse(text, &into))
     return problem{std::move(why)};
   return value;

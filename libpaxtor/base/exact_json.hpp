@@ -21,6 +21,13 @@ namespace paxtor {
 /// neither 64 bits nor a double give back digit for digit; deeper than `max_depth`.
 [[nodiscard]] result<nlohmann::json> parse_exact_json(std::string_view text, std::size_t max_depth);
 
+/// As `parse_exact_json`, for an object in a file. Within its member `keeps_doubles`, `1.0` stays a
+/// double. `error_byte` becomes the place of a syntax error, counted from 1, or else 0.
+[[nodiscard]] result<nlohmann::json> parse_exact_record(std::string_view text,
+                                                        std::size_t max_depth,
+                                                        std::string_view keeps_doubles,
+                                                        std::size_t& error_byte);
+
 /// What people type: JSON if it begins with `{`, `[` or `"`, is a plain decimal (`42`, `-7`,
 /// `1.50`) or `true`, `false`, `null`, blanks around it aside; else the text itself as a JSON
 /// string: `12e4` and `007` are text. Errors as parse_exact_json's.

@@ -2,7 +2,6 @@
 
 #include <algorithm>
 #include <chrono>
-#include <istream>
 #include <map>
 #include <optional>
 #include <string_view>
@@ -21,6 +20,7 @@
 #include "tools/cli/owners.hpp"
 #include "tools/cli/query.hpp"
 #include "tools/cli/text.hpp"
+#include "tools/state/json_records.hpp"
 
 namespace paxtor::tools {
 
@@ -32,6 +32,8 @@ constexpr const char* export_format = "paxtor-state";
 constexpr int export_version = 1;
 /// One byte of CBOR takes up to 14 as text: an empty byte string, with its comma.
 constexpr std::size_t max_import_line_bytes = std::size_t{16} << 20;
+/// More than the value, the key and the fields of any state that a cluster can store.
+constexpr std::size_t max_import_items = registry::max_cell_bytes + max_term_bytes;
 
 /// Returns the value as plain JSON, if that gives the same bytes back.
 std::optional<json> exact_plain_value(const std::string& bytes) {
@@ -143,6 +145,8 @@ void read_field(stored_state& state, const std::string& name, const json& field)
 stored_state state_of_line(const json& line) {
   if (!line.contains("kind") || !line.contains("key"))
     refuse_line(R"(a state needs "kind" and "key")");
+  if (line.contains("bytes") && line.contains("receipts"))
+    refuse_line("'paxtor state list' or 'get' wrote this: use 'paxtor state export'");
   stored_state state;
   for (auto field = line.begin(); field != line.end(); ++field)
     read_field(state, field.key(), *field);
@@ -153,14 +157,45 @@ stored_state state_of_line(const json& line) {
   return state;
 }
 
-json parse_export_line(std::string_view text) {
-  // The exact parser refuses what would be rounded or dropped, but it reads 1.0 as 1.
-  if (const auto checked = parse_exact_json(text, max_state_depth + 2); !checked)
-    refuse_line(checked.why());
-  auto line = json::parse(text);
-  if (!line.is_object())
-    refuse_line("each line must be one JSON object");
-  return line;
+/// Quotes the text around a syntax error, and names its line if the record begins in another.
+std::string describe_syntax_error(const std::string& text, std::size_t at, std::size_t first_line) {
+  constexpr std::size_t context_bytes = 24;
+  const auto before = std::string_view{text}.substr(0, at);
+  const auto line_start = before.rfind('\n') + 1;
+  const auto line_end = std::min(text.find('\n', at), text.size());
+  const auto breaks = static_cast<std::size_t>(std::ranges::count(before, '\n'));
+  const auto place = breaks == 0 ? "" : " in line " + std::to_string(first_line + breaks);
+  if (!is_utf8(text.substr(line_start, line_end - line_start)))
+    return "the text" + place + " is not UTF-8: save the file with that encoding";
+  const auto from = std::max(line_start, at - std::min(at, context_bytes));
+  return "not valid JSON" + place + ", near '"
+         + text.substr(from, std::min(line_end, at + context_bytes) - from) + "'";
+}
+
+/// Never returns a problem: it throws.
+result<json> parse_record(const json_record& record, std::size_t first_line) {
+  std::size_t error_byte = 0;
+  auto parsed = parse_exact_record(record.text, max_state_depth + 2, "value", error_byte);
+  // After a missing bracket, a record runs on to a limit. Then the syntax error is the cause.
+  const bool is_within = error_byte > 0 && error_byte < record.text.size();
+  if (record.is_too_large && !is_within)
+    refuse_line("the state is too large: a cluster stores at most "
+                + show_size(registry::max_cell_bytes) + " under one key");
+  if (error_byte > record.text.size())
+    refuse_line("not valid JSON: the object is truncated, or lacks a closing quote or bracket");
+  if (error_byte > 0)
+    refuse_line(describe_syntax_error(record.text, error_byte - 1, first_line));
+  if (!parsed)
+    refuse_line(parsed.why());
+  return parsed;
+}
+
+void check_export_version(const json& first_line) {
+  const auto format = first_line.find("format");
+  if (format == first_line.end() || !format->is_number_unsigned() || *format == 0)
+    refuse_line(R"("format" must be the number )" + std::to_string(export_version));
+  if (*format != export_version)
+    refuse_line("a newer version of paxtor wrote this export: use that version");
 }
 
 } // namespace
@@ -217,44 +252,40 @@ std::vector<stored_state> read_export(std::istream& input, const std::string& na
                                       const std::function<void(std::uint64_t)>& on_progress) {
   std::vector<stored_state> states;
   std::map<std::pair<state_kind, std::string>, std::size_t> line_of_key;
-  std::string buffer(max_import_line_bytes + 1, '\0');
-  std::size_t number = 1;
-  std::uint64_t bytes = 0;
+  json_record_reader records{input, {max_import_line_bytes, max_import_items}};
+  std::uint64_t state_bytes = 0;
   bool lacks_end = false;
   const auto read_line = [&](const json& line) {
     if (text_in(line, "begin") == export_format) {
       if (lacks_end)
         refuse_line("the export before this line is truncated");
-      if (line.value("format", json{}) != export_version)
-        refuse_line("a newer version of paxtor wrote this export: use that version");
+      check_export_version(line);
       lacks_end = true;
     } else if (text_in(line, "end") == export_format) {
       lacks_end = false;
     } else {
       const auto& state = states.emplace_back(state_of_line(line));
-      const auto [earlier, is_new] = line_of_key.emplace(std::pair{state.kind, state.key}, number);
+      const auto [earlier, is_new] =
+        line_of_key.emplace(std::pair{state.kind, state.key}, records.line());
       if (!is_new)
         refuse_line("the key " + state.key + " is also in line " + std::to_string(earlier->second));
+      state_bytes += registry::counted_size(state);
+      if (state_bytes > registry::max_quota)
+        refuse_line("the states up to here exceed the largest quota, "
+                    + show_size(registry::max_quota) + ": import only a part of them");
     }
   };
   try {
-    for (; input.getline(buffer.data(), static_cast<std::streamsize>(buffer.size())); ++number) {
-      const auto length = static_cast<std::size_t>(input.gcount());
-      const auto text = trimmed({buffer.data(), input.eof() ? length : length - 1});
-      if (!text.empty())
-        read_line(parse_export_line(text));
-      on_progress(bytes += length);
+    while (const auto record = records.next()) {
+      read_line(*parse_record(*record, records.line()));
+      on_progress(records.bytes_read());
     }
-    if (input.bad())
-      throw failure{"it cannot be read", exit_unavailable};
-    if (!input.eof())
-      refuse_line("the line is longer than " + show_size(max_import_line_bytes));
     if (lacks_end)
       refuse_line("the export is truncated: its last line, " + last_export_line() + ", is missing");
-    if (bytes == 0)
+    if (records.bytes_read() == 0)
       refuse_line("it is empty");
   } catch (const failure& error) {
-    throw failure{name + ", line " + std::to_string(number) + ": " + error.what()
+    throw failure{name + ", line " + std::to_string(records.line()) + ": " + shortened(error.what())
                     + ". Nothing was imported",
                   error.status};
   }

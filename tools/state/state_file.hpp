@@ -21,7 +21,8 @@ namespace paxtor::tools {
 /// One line, without its line break. REQUIRES: `state` has its parts.
 [[nodiscard]] std::string export_line(const stored_state& state);
 
-/// Reads and checks all lines. `on_progress` gets the bytes that were read so far.
+/// Reads and checks all states, in any layout that `json_record_reader` reads.
+/// `on_progress` gets the bytes that were read so far.
 /// THROWS: a `failure` that names `name` and the first wrong line.
 [[nodiscard]] std::vector<stored_state>
 read_export(std::istream& input, const std::string& name,
