@@ -20,6 +20,7 @@
 #include "libpaxtor/registry/cell.hpp"
 #include "tools/cli/batch.hpp"
 #include "tools/cli/exit_status.hpp"
+#include "tools/cli/literal_words.hpp"
 #include "tools/cli/owners.hpp"
 #include "tools/cli/query.hpp"
 #include "tools/cli/text.hpp"
@@ -67,14 +68,21 @@ state_source open_source(const state_args& args, std::chrono::milliseconds patie
   return {*args.from, progress};
 }
 
-/// THROWS: a `failure` unless exactly one of the chosen kinds has a state under this key.
-stored_state only_state(state_source& source, const state_args& args, const key& name) {
+/// The states of the chosen kinds under this key. THROWS: a `failure` if there is none.
+std::vector<stored_state> states_of_key(state_source& source, const state_args& args,
+                                        const key& name) {
   std::vector<stored_state> found;
   for (const auto kind : chosen_kinds(args))
     if (auto state = source.get(kind, name))
       found.push_back(std::move(*state));
   if (found.empty())
     throw failure{name.text() + " has no saved state", exit_failure};
+  return found;
+}
+
+/// THROWS: a `failure` unless exactly one of the chosen kinds has a state under this key.
+stored_state only_state(state_source& source, const state_args& args, const key& name) {
+  auto found = states_of_key(source, args, name);
   if (found.size() > 1)
     throw failure{"both the singleton and the lock " + name.text()
                     + " have a saved state: add --singleton or --lock",
@@ -227,7 +235,22 @@ int run_state_erase(const state_args& args, std::chrono::milliseconds patience) 
 
 // -- export and import ----------------------------------------------------------------------------
 
+int export_one_key(const state_args& args, std::chrono::milliseconds patience) {
+  const auto name = typed_key(*args.key);
+  auto source = open_source(args, patience);
+  // Before any output: an import behind a pipe must fail, too, if the key has no state.
+  const auto states = states_of_key(source, args, name);
+  std::cout << first_export_line() << '\n';
+  for (const auto& state : states)
+    std::cout << export_line(state) << '\n';
+  std::cout << last_export_line() << '\n';
+  flush_output();
+  return exit_ok;
+}
+
 int run_state_export(const state_args& args, std::chrono::milliseconds patience) {
+  if (args.key)
+    return export_one_key(args, patience);
   auto source = open_source(args, patience);
   // With a prefix or one kind, the share of the work is unknown.
   const bool is_whole = !args.prefix && chosen_kinds(args).size() > 1;
@@ -247,6 +270,10 @@ int run_state_export(const state_args& args, std::chrono::milliseconds patience)
     source.for_each_page(kind, args.prefix.value_or(""), true, take);
   std::cout << last_export_line() << '\n';
   flush_output();
+  if (done == 0 && args.prefix)
+    mention("no saved state has the prefix '" + *args.prefix + "'; to export one key, use --key");
+  else if (done == 0)
+    mention("no saved state found");
   return exit_ok;
 }
 
@@ -257,6 +284,9 @@ std::vector<stored_state> read_import_file(const std::string& file, progress_rep
   };
   if (file == "-")
     return read_export(std::cin, "stdin", report(0));
+  if (std::error_code ignored; std::filesystem::is_directory(file, ignored))
+    throw failure{file + " is a directory: give a file that 'paxtor state export' wrote",
+                  exit_unavailable};
   std::ifstream input{file, std::ios::binary};
   if (!input)
     throw failure{"cannot read " + file + ": " + std::strerror(errno), exit_unavailable};
@@ -327,9 +357,8 @@ void add_kind_flags(CLI::App& sub, state_args& args) {
 
 void add_source_flags(CLI::App& sub, state_args& args) {
   add_kind_flags(sub, args);
-  sub
-    .add_option("--from", args.from,
-                "read a snapshot file or a stopped voter's data directory, and not the cluster")
+  add_optional_word(sub, "--from", args.from,
+                    "read a snapshot file or a stopped voter's data directory, and not the cluster")
     ->type_name("PATH");
   add_query_flags(sub, args);
 }
@@ -341,7 +370,7 @@ void add_state_readers(CLI::App& group, command_line& line) {
   {
     const auto [sub, args] = add_query(
       group, line, "get", "Print the saved value of a key; status 1 if it has none", run_state_get);
-    sub->add_option("KEY", args->key, typed_help)->required();
+    add_optional_word(*sub, "KEY", args->key, typed_help)->required();
     add_source_flags(*sub, *args);
     sub->footer("It does not start the singleton. --json adds the version, size and alarm.\n\n"
                 "Example:\n  paxtor state get alice");
@@ -349,7 +378,7 @@ void add_state_readers(CLI::App& group, command_line& line) {
   {
     const auto [sub, args] = add_query(
       group, line, "list", "List the saved states, with their sizes and alarms", run_state_list);
-    sub->add_option("PREFIX", args->prefix, state_prefix_help);
+    add_optional_word(*sub, "PREFIX", args->prefix, state_prefix_help);
     sub->add_flag("--overdue", args->overdue, "only singletons whose alarm is overdue");
     sub->add_option("--largest", args->largest, "only the N largest states")
       ->type_name("N")
@@ -360,7 +389,10 @@ void add_state_readers(CLI::App& group, command_line& line) {
   {
     const auto [sub, args] = add_query(
       group, line, "export", "Write the saved states to stdout, as JSON lines", run_state_export);
-    sub->add_option("PREFIX", args->prefix, state_prefix_help);
+    auto* prefix = add_optional_word(*sub, "PREFIX", args->prefix, state_prefix_help);
+    add_optional_word(*sub, "--key", args->key, "only this key; status 1 if it has no state")
+      ->type_name("KEY")
+      ->excludes(prefix);
     add_source_flags(*sub, *args);
     sub->remove_option(sub->get_option("--json"));
     sub->footer(
@@ -376,7 +408,8 @@ void add_state_writers(CLI::App& group, command_line& line) {
   {
     const auto [sub, args] = add_query(
       group, line, "import", "Save the states of a file that 'export' wrote", run_state_import);
-    sub->add_option("FILE", args->file, "JSON lines; - reads stdin")->required();
+    sub->add_option("FILE", args->file, "JSON lines, indented or as one array; - reads stdin")
+      ->required();
     auto* overwrite =
       sub->add_flag("--overwrite", args->overwrite, "replace states that differ from the file's");
     sub->add_flag("--skip-existing", args->skip_existing, "keep states that differ from the file's")
@@ -388,14 +421,15 @@ void add_state_writers(CLI::App& group, command_line& line) {
 state or an owner, or the quota has no room. An import that was interrupted can be run again.
 
 Example:
-  paxtor state export alice --from nightly.snap | paxtor state import - --overwrite)");
+  paxtor state export --key alice --from nightly.snap | paxtor state import - --overwrite)");
   }
   {
     const auto [sub, args] = add_query(
       group, line, "erase", "Erase the saved state of a key, with its alarm", run_state_erase);
     args->timeout = "60s";
-    auto* one_key = sub->add_option("KEY", args->key, typed_help);
-    sub->add_option("--prefix", args->prefix, "erase all keys with this prefix that have no owner")
+    auto* one_key = add_optional_word(*sub, "KEY", args->key, typed_help);
+    add_optional_word(*sub, "--prefix", args->prefix,
+                      "erase all keys with this prefix that have no owner")
       ->type_name("TEXT")
       ->excludes(one_key);
     sub->add_option("--if-version", args->if_version, "only if it has this version, and no owner")
@@ -414,7 +448,7 @@ Example:
   {
     const auto [sub, args] = add_query(
       group, line, "quota", "Show or set how much state the cluster may keep", run_state_quota);
-    sub->add_option("SIZE", args->size, "the new quota, such as 128MiB; at most 1GiB");
+    add_optional_word(*sub, "SIZE", args->size, "the new quota, such as 128MiB; at most 1GiB");
     add_query_flags(*sub, *args);
     sub->footer(R"(Every voter keeps all state in memory, and needs up to ten times the quota.
 

@@ -227,6 +227,93 @@ TEST_CASE("state import: nothing changes unless the whole file can be imported")
   CHECK(cluster.must({"state", "get", "job"}) == "2\n");
 }
 
+TEST_CASE("state import: it reads an export in any layout, and rounds no number") {
+  one_voter cluster;
+  REQUIRE(cluster.import(sample_states).status == 0);
+  (void)cluster.exported();
+  auto all = nlohmann::json::array();
+  std::string indented;
+  std::string with_returns;
+  for (const auto& line : cluster.files.lines("export.jsonl")) {
+    all.push_back(nlohmann::json::parse(line));
+    indented += all.back().dump(2) + "\r\n";
+    with_returns += line + '\r';
+  }
+  for (const auto& text : {indented, all.dump(1, '\t'), "\xef\xbb\xbf\r\n" + with_returns}) {
+    const auto result = cluster.import(text);
+    CHECK_MESSAGE(result.json()["unchanged"] == 4, result.err);
+  }
+
+  // The surrogate pair lies across the end of the first 64 KiB.
+  const std::u16string start = u"\ufeff{\"kind\":\"lock\",\"key\":\"wide\",\"value\":";
+  const auto wide =
+    start + std::u16string(32766 - start.size(), u' ') + u"\"\U0001f512\u00e9\u20ac{\\\"\"}\r\n";
+  for (const unsigned first_shift : {0U, 8U}) {
+    std::string bytes;
+    for (const unsigned unit : wide)
+      bytes +=
+        {static_cast<char>(unit >> first_shift), static_cast<char>(unit >> (8 - first_shift))};
+    CHECK(cluster.import(bytes).status == 0);
+    CHECK(cluster.must({"state", "get", "wide"}) == "\"\U0001f512\u00e9\u20ac{\\\"\"\n");
+  }
+
+  // A key is read as on the command line. A value keeps its doubles, if they are exact.
+  REQUIRE(cluster
+            .import(R"({"kind":"lock","key":[9007199254740993.0,1.2345678901234567e19],)"
+                    R"("value":[9007199254740993.0,1.0,-0.0,1.2345678901234567e19]})")
+            .status
+          == 0);
+  CHECK(cluster.must({"state", "get", "[9007199254740993,12345678901234567000]"})
+        == "[9007199254740993,1.0,-0.0,1.2345678901234567e+19]\n");
+}
+
+TEST_CASE("state import: a file that it cannot read gets a short error with the cause") {
+  const scratch files;
+  const marked mark;
+  const std::string start = R"({"kind":"lock","key":1,)";
+  std::string many = start + R"("value":[)";
+  for (int i = 0; i < 1'100'000; ++i)
+    many += "0,";
+  const std::vector<std::pair<std::string, std::string>> mistakes{
+    {"\x1f\x8b\x08", "compressed with gzip"},
+    {"paxtor snapshot\n", "export --from"},
+    {std::string{"\xff\xfe\0\0", 4}, "UTF-32"},
+    {"\r\nKIND  KEY", "line 2: expected a JSON object"},
+    {R"({"begin":"paxtor-state","format":"1"})", R"("format" must be the number 1)"},
+    {R"({"begin":"paxtor-state","format":2})", "a newer version"},
+    {"[" + start + R"("value":1},)", "no closing ]"},
+    {start + "\"value\":\"caf\xe9\"}", "not UTF-8"},
+    {"\n" + start + "\n  \"value\": True\n}",
+     "line 2: not valid JSON in line 3, near '\"value\": T"},
+    {start + "\"value\":1\n" + many, "line 1: not valid JSON in line 2"},
+    {start + R"("value":0.1234567890123456789012})", "cannot be represented exactly"},
+    {start + R"("bytes":300,"receipts":0})", "use 'paxtor state export'"},
+    {start + '"' + std::string(100'000, 'a') + "\":1}", "unknown field"},
+    {many + "0]}", "line 1: the state is too large"}};
+  for (const auto& [text, reason] : mistakes) {
+    const auto result = mark.run({"state", "import", files.write("import.jsonl", text)});
+    check_refused(result, 64, reason);
+    CHECK(result.err.size() < 1000);
+  }
+}
+
+TEST_CASE("state export: --key takes one key, a prefix many, and it says if nothing matches") {
+  one_voter cluster;
+  const auto line = [](const std::string& key) {
+    return R"({"kind":"lock","key":)" + key + ",\"value\":1}\n";
+  };
+  const auto users = line(R"("user/1")") + line(R"("user/12")");
+  REQUIRE(cluster.import(users + line("42")).status == 0);
+  CHECK(cluster.exported({"user/1"}) == users);
+  CHECK(cluster.exported({"--key", "user/1"}) == line(R"("user/1")"));
+  CHECK(cluster.exported({"--key", "42"}) == line("42"));
+  check_refused(cluster.run({"state", "export", "42"}), 0, "use --key");
+  check_refused(cluster.run({"state", "export", "--singleton"}), 0, "no saved state");
+  const auto missing = cluster.run({"state", "export", "--key", "user"});
+  check_refused(missing, 1, "no saved state");
+  CHECK(missing.out.empty());
+}
+
 TEST_CASE("state: operators find sizes and overdue alarms, and erase state") {
   one_voter cluster;
   std::string text = sample_states;
