@@ -14,7 +14,7 @@ function(paxtor_compat_program name)
   target_compile_options(${name} PRIVATE -O0 -g0 -Wno-deprecated-declarations)
 endfunction()
 
-paxtor_compat_program(paxtor-compat-tests api_19d7842_test.cpp api_a24e44a_test.cpp
+paxtor_compat_program(paxtor-compat-tests api_19d7842_test.cpp api_a24e44a_test.cpp api_020fd0a6_test.cpp
                       $<TARGET_OBJECTS:paxtor-test-main>)
 target_link_libraries(paxtor-compat-tests PRIVATE doctest::doctest)
 target_compile_definitions(paxtor-compat-tests PRIVATE DOCTEST_CONFIG_SUPER_FAST_ASSERTS)
@@ -69,7 +69,7 @@ foreach(file IN LISTS examples)
                        $<TARGET_FILE:paxtor-released-examples> ${name})
   elseif(name MATCHES "account|tickets")
     paxtor_compat_test("example ${name}" ${command_${hash}} --paxtor.name=a --paxtor.voters=a=127.0.0.1:0
-                       --paxtor.memory)
+                       --paxtor.listen=127.0.0.1:0 --paxtor.memory)
   else()
     paxtor_compat_test("example ${name}" ${command_${hash}})
   endif()

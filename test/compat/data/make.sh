@@ -3,8 +3,8 @@
 # Usage: make.sh RELEASE KIND FOLDER
 #   FOLDER  has that release's programs
 #   KIND    log: no snapshot. snapshot: a snapshot, and a log after it. drained: likewise, with a drained node.
-# The result is RELEASE-KIND.tar.xz, beside this script. From 0.2.0 on, `snapshot` also writes the backup RELEASE.snap and
-# the export RELEASE.jsonl, and the script needs faketime and unshare.
+# The result is RELEASE-KIND.tar.xz, beside this script. From 0.2.0 on, `snapshot` also writes the backup
+# RELEASE.snap and the export RELEASE.jsonl, and the script needs faketime and unshare.
 set -euo pipefail
 release=$1 kind=$2
 PATH=$(realpath "$3"):$PATH

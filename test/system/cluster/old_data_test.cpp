@@ -1,4 +1,5 @@
-// Data directories that the releases wrote open whole. test/compat/data/make.sh made them.
+// Data directories, backups and exports that the releases wrote open whole.
+// test/compat/data/make.sh made them.
 
 #include <csignal>
 #include <filesystem>
@@ -96,6 +97,60 @@ void open_a24e44a(const std::string& kind) {
   CHECK_MESSAGE(contains(job.err, "needs feature level 1"), job.err);
 }
 
+/// Runs `paxtor state COMMAND`.
+outcome state(const kept_nodes& nodes, const std::string& command, const words& args) {
+  auto all = nodes.args(command, args);
+  all.insert(all.begin(), "state");
+  return nodes.mark.run(all);
+}
+
+/// alice and carol have each paid 30 cents into their outbox, under the idempotency key "order-17".
+/// alice's alarm is due. carol's alarm and the end of her key are a hundred years away.
+void check_saved_states(const kept_nodes& nodes) {
+  CHECK(nodes.run("lock", {"sync", "--state", "--", "sh", "-c", R"(cat "$PAXTOR_STATE")"}).out
+        == "17\n");
+  CHECK(nodes.run("lock", {"job", "--once", "monday", "--", "false"}).status == 0);
+  CHECK(nodes.run("lock", {"job", "--once", "tuesday", "--", "false"}).status == 1);
+
+  // Nobody sends alice a message, so only her alarm can pay bob.
+  const auto host = nodes.client("host", {"--listen", "127.0.0.1:0"});
+  CHECK(eventually(in_time, [&] { return contains(state(nodes, "get", {"bob"}).out, "1030"); }));
+  CHECK(state(nodes, "get", {"alice"}).json()["cents"] == 970);
+
+  host->write_json({{"op", "bank"},
+                    {"id", 1},
+                    {"account", "carol"},
+                    {"to", "dave"},
+                    {"cents", 30},
+                    {"key", "order-17"}});
+  const auto repeated = answer(*host, 1, in_time);
+  REQUIRE(repeated.is_object());
+  // Only the CAF that wrote the first reply can read it.
+  if (contains(nodes.mark.run({"--version"}).out, "CAF 0.17"))
+    CHECK_MESSAGE(repeated.value("value", 0) == 1, repeated.dump());
+  const auto carol = state(nodes, "get", {"carol", "--json"}).json();
+  CHECK(carol["value"]["cents"] == 970);
+  CHECK(carol["value"]["outbox"].size() == 1);
+  CHECK(carol["receipts"] == 1);
+  CHECK(carol["alarm"] > "2100");
+}
+
+void check_020fd0a6(const kept_nodes& nodes) {
+  check_contents(nodes, "1e2");
+  CHECK(nodes.run("get", {"kinds", "erased"}).status == 1);
+  CHECK(state(nodes, "quota", {"--json"}).json()["state_quota"] == 100 << 20);
+  check_saved_states(nodes);
+}
+
+void open_020fd0a6(const std::string& kind) {
+  const stored_cluster stored{"020fd0a6-" + kind};
+  const kept_nodes nodes{{}, "node", stored.directories()};
+  check_020fd0a6(nodes);
+  // The level stays, so that 020fd0a6 can still open the directories.
+  CHECK(nodes.run("status", {"--json"}).json()["level"] == 1);
+  CHECK(contains(nodes.run("history", {"finished"}).out, "true"));
+}
+
 } // namespace
 
 TEST_CASE("old data: 19d7842 without a snapshot") {
@@ -116,6 +171,34 @@ TEST_CASE("old data: a24e44a without a snapshot") {
 
 TEST_CASE("old data: a24e44a with a snapshot") {
   open_a24e44a("drained");
+}
+
+TEST_CASE("old data: 020fd0a6 without a snapshot") {
+  open_020fd0a6("log");
+}
+
+TEST_CASE("old data: 020fd0a6 with a snapshot") {
+  open_020fd0a6("snapshot");
+}
+
+TEST_CASE("old data: a backup of 020fd0a6") {
+  const scratch files;
+  std::map<std::string, std::string> directories;
+  for (const auto* name : {"a", "b", "c"}) {
+    directories[name] = files.file(name);
+    const auto restored =
+      marked{}.run({"snapshot", "restore", PAXTOR_ROOT "/test/compat/data/020fd0a6.snap",
+                    "--data-dir", directories[name]});
+    REQUIRE_MESSAGE(restored.status == 0, restored.err);
+  }
+  check_020fd0a6(kept_nodes{{}, "node", directories});
+}
+
+TEST_CASE("old data: an export of 020fd0a6") {
+  const kept_nodes nodes;
+  const auto imported = state(nodes, "import", {PAXTOR_ROOT "/test/compat/data/020fd0a6.jsonl"});
+  REQUIRE_MESSAGE(imported.status == 0, imported.err);
+  check_saved_states(nodes);
 }
 
 TEST_CASE("old data: a backup of a migrated log restores the migrated state") {
