@@ -1,24 +1,36 @@
 #!/usr/bin/env bash
-# Builds the release a24e44a from this repository's history, and upgrades a cluster of it under load.
+# Builds earlier releases from this repository's history, and upgrades a cluster of each under load.
 # Usage: upgrade.sh BUILD   where BUILD has paxtor-cluster-tests. `./tools/check --deep upgrade` calls it.
 set -euo pipefail
-release=a24e44a
 root=$(cd "$(dirname "${BASH_SOURCE[0]}")/../.." && pwd)
 build=$(realpath "${1:?usage: upgrade.sh BUILD}")
-old=$root/build/release-$release
 
-if [ ! -d "$old" ]; then
-  if ! git -C "$root" cat-file -e "$release^{commit}" 2>/dev/null; then
-    echo "error: this checkout lacks the commit $release: run 'git fetch --unshallow', or use a full clone" >&2
-    exit 1
+# build_release COMMIT FOLDER
+build_release() {
+  local release=$1 old=$2
+  if [ ! -d "$old" ]; then
+    if ! git -C "$root" cat-file -e "$release^{commit}" 2>/dev/null; then
+      echo "error: this checkout lacks the commit $release: run 'git fetch --unshallow', or use a full clone" >&2
+      exit 1
+    fi
+    rm -rf "$old.part"
+    mkdir -p "$old.part"
+    git -C "$root" archive "$release" | tar -x -C "$old.part"
+    mv "$old.part" "$old"
   fi
-  rm -rf "$old.part"
-  mkdir -p "$old.part"
-  git -C "$root" archive "$release" | tar -x -C "$old.part"
-  mv "$old.part" "$old"
-fi
-# Without optimisation it compiles in a third of the time.
-cmake -S "$old" --preset release -DCMAKE_CXX_FLAGS_RELEASE='-O0 -DNDEBUG' -DPAXTOR_BUILD_EXAMPLES=OFF
-cmake --build "$old/build/release" -j "$(nproc)" --target paxtor_program paxtor-bench
-PAXTOR_RELEASE_PROGRAMS=$old/build/release/tools \
-  exec "$build/test/paxtor-cluster-tests" --no-skip --test-case='release upgrade:*'
+  # Without optimisation it compiles in a third of the time.
+  cmake -S "$old" --preset release -DCMAKE_CXX_FLAGS_RELEASE='-O0 -DNDEBUG' -DPAXTOR_BUILD_EXAMPLES=OFF
+  cmake --build "$old/build/release" -j "$(nproc)" --target paxtor_program paxtor-bench
+}
+
+# A test mostly waits, so the next release compiles meanwhile.
+tests=()
+trap wait EXIT
+for release in 020fd0a6 a24e44a; do
+  old=$root/build/release-$release
+  build_release "$release" "$old"
+  PAXTOR_RELEASE_PROGRAMS=$old/build/release/tools \
+    "$build/test/paxtor-cluster-tests" --no-skip --test-case="release upgrade: from $release*" &
+  tests+=($!)
+done
+for test in "${tests[@]}"; do wait "$test"; done

@@ -1,14 +1,17 @@
-// A rolling upgrade from the real release a24e44a. test/compat/upgrade.sh builds it, and runs this.
+// Rolling upgrades from real releases. test/compat/upgrade.sh builds each, and runs its test.
 
 #include <cstdlib>
 
 #include <doctest/doctest.h>
 
+#include "libpaxtor/registry/level.hpp"
+#include "test/system/cluster/durable_load.hpp"
 #include "test/system/cluster/watched_load.hpp"
 
 namespace release_upgrade_test {
 
 using namespace paxtor::test;
+using paxtor::registry::newest_level;
 
 namespace {
 
@@ -51,6 +54,9 @@ public:
   [[nodiscard]] outcome run(const std::string& command, const words& args) const {
     return nodes_.run(command, args);
   }
+
+  [[nodiscard]] nlohmann::json status() const { return run("status", {"--json"}).json(); }
+  [[nodiscard]] const kept_nodes& nodes() const { return nodes_; }
 
   [[nodiscard]] outcome save_snapshot(const std::string& file) const {
     return nodes_.mark.run({"snapshot", "save", file, "--voters", nodes_.voters, "--ttl", ttl});
@@ -104,41 +110,164 @@ private:
   watched_load load_{nodes_, ttl};
 };
 
+/// Durable singletons with a host and a caller of each build.
+class mixed_hosts {
+public:
+  explicit mixed_hosts(const kept_nodes& nodes) : nodes_(nodes) {
+    for (const auto& [name, program] : programs_)
+      start_host(name);
+    for (const auto& [name, program] : programs_)
+      load_.begin("caller-of-" + name, program);
+    load_.await_progress();
+  }
+
+  /// Each host takes the state, the alarm and the idempotency keys that the other has saved.
+  void check_moves() {
+    check_move("old-host", "new-host");
+    check_move("new-host", "old-host");
+  }
+
+  /// Kills each host while it serves the load, and starts it again.
+  void check_crashes() {
+    for (const auto& [name, program] : programs_) {
+      move(durable_load::counter, name);
+      load_.await_progress(name);
+      hosts_[name]->kill_now();
+      load_.await_progress();
+      start_host(name);
+    }
+  }
+
+  void check_load() { load_.check(); }
+
+private:
+  void start_host(const std::string& name) {
+    hosts_[name] = nodes_.client(name, {"--listen", "127.0.0.1:0"}, programs_.at(name));
+  }
+
+  void move(const std::string& singleton, const std::string& host) const {
+    if (nodes_.why(singleton)["singleton"]["node"] == host)
+      return;
+    auto args = nodes_.args("move", {singleton, host});
+    args.insert(args.begin(), "singleton");
+    const auto moved = nodes_.mark.run(args);
+    REQUIRE_MESSAGE(moved.status == 0, moved.err);
+  }
+
+  nlohmann::json ask_bank(const std::string& caller, nlohmann::json order) {
+    order.update({{"op", "bank"}, {"id", ++id_}});
+    hosts_[caller]->write_json(order);
+    const auto reply = answer(*hosts_[caller], id_, in_time);
+    REQUIRE_MESSAGE(reply.contains("value"), reply.dump());
+    return reply["value"];
+  }
+
+  void check_move(const std::string& from, const std::string& to) {
+    move(durable_load::counter, to);
+    load_.await_progress(to);
+
+    // The account "awake" is never passivated. Its alarm pays bob once it has left `from`.
+    REQUIRE(ask_bank(from, {{"account", "awake"}})["booked"] == transfers_);
+    move("awake", from);
+    const nlohmann::json transfer{{"account", "awake"},
+                                  {"to", "bob"},
+                                  {"cents", 1},
+                                  {"key", std::to_string(++transfers_)},
+                                  {"held_in", hosts_[from]->pid()}};
+    CHECK(ask_bank(from, transfer) == transfers_);
+    move("awake", to);
+    CHECK(ask_bank(to, transfer) == transfers_);
+    CHECK(eventually(in_time, [&] {
+      return ask_bank(to, {{"account", "awake"}})["outbox"].empty();
+    }));
+    CHECK(ask_bank(to, {{"account", "bob"}})["booked"] == transfers_);
+  }
+
+  const kept_nodes& nodes_;
+  std::map<std::string, std::string> programs_{{"old-host", released("paxtor-bench")},
+                                               {"new-host", PAXTOR_BENCH}};
+  std::map<std::string, std::unique_ptr<process>> hosts_;
+  int id_ = 0;
+  int transfers_ = 0;
+  durable_load load_{nodes_};
+};
+
+/// Raises the level from `level`, which the release has. The release's clients go on working.
+void check_raise(mixed_cluster& cluster, std::uint64_t level) {
+  CHECK(cluster.status()["level"] == level);
+  CHECK(cluster.run("members", {"raise-level"}).status == 0);
+  CHECK(cluster.status()["level"] == newest_level);
+  cluster.check_progress();
+  CHECK(cluster.run_released("lock", {"by-the-release", "--", "true"}) == 0);
+  CHECK(cluster.run_released("status", {}) == 0);
+  if (newest_level == level)
+    return;
+  const auto said = cluster.try_to_go_back("c");
+  CHECK_MESSAGE(contains(said, "version of paxtor"), said);
+  cluster.check_progress();
+}
+
+/// Returns to the release, and upgrades again.
+void go_back_and_forth(
+  mixed_cluster& cluster, const std::function<void()>& while_back = [] {}) {
+  // Each change of the voters makes a snapshot, which the release must read as well.
+  REQUIRE(cluster.run("members", {"remove", "c"}).status == 0);
+  REQUIRE(cluster.run("members", {"add", "c"}).status == 0);
+  for (const auto& name : cluster.nodes().names)
+    cluster.downgrade(name);
+  while_back();
+  for (const auto& name : cluster.nodes().names)
+    cluster.upgrade(name);
+}
+
 } // namespace
 
-TEST_CASE("release upgrade: one voter at a time, back, forth, and to the next level"
-          * doctest::skip()) {
+TEST_CASE("release upgrade: from a24e44a" * doctest::skip()) {
   mixed_cluster cluster;
-  const words voters{"a", "b", "c"};
   const scratch files;
   const auto saved = cluster.save_snapshot(files.file("backup"));
   CHECK(saved.status == 1);
   CHECK(contains(saved.err, "upgrade all voters"));
-  for (const auto& name : voters) {
+  for (const auto& name : cluster.nodes().names) {
     CHECK(cluster.run("members", {"raise-level"}).status == 1);
     cluster.upgrade(name);
     CHECK(cluster.run_released("lock", {"by-the-release", "--", "true"}) == 0);
-    const auto versions = cluster.run("status", {"--json"}).json()["versions"];
+    const auto versions = cluster.status()["versions"];
     CHECK(versions[name] != "0.1.0");
     CHECK(versions["host"] == "0.1.0");
   }
-  // Each change of the voters makes a snapshot, which the release must read as well.
-  REQUIRE(cluster.run("members", {"remove", "c"}).status == 0);
-  REQUIRE(cluster.run("members", {"add", "c"}).status == 0);
-  for (const auto& name : voters)
-    cluster.downgrade(name);
-  for (const auto& name : voters)
-    cluster.upgrade(name);
+  go_back_and_forth(cluster);
+  check_raise(cluster, 0);
+  cluster.check_load();
+}
 
-  CHECK(cluster.run("status", {"--json"}).json()["level"] == 0);
-  CHECK(cluster.run("members", {"raise-level"}).status == 0);
-  CHECK(cluster.run("status", {"--json"}).json()["level"] == 1);
-  cluster.check_progress();
-  CHECK(cluster.run_released("lock", {"by-the-release", "--", "true"}) == 0);
-  CHECK(cluster.run_released("status", {}) == 0);
-  const auto said = cluster.try_to_go_back("c");
-  CHECK_MESSAGE(contains(said, "version of paxtor"), said);
-  cluster.check_progress();
+TEST_CASE("release upgrade: from 020fd0a6" * doctest::skip()) {
+  constexpr std::uint64_t level = 1;
+  mixed_cluster cluster;
+  mixed_hosts hosts{cluster.nodes()};
+  hosts.check_moves();
+
+  cluster.upgrade("a");
+  const auto versions = cluster.status()["versions"];
+  CHECK(versions["a"] != "0.2.0");
+  CHECK(versions["b"] == "0.2.0");
+  // Each build leads voters of the other.
+  for (const auto* leader : {"b", "a"}) {
+    REQUIRE(cluster.run("members", {"move-leader", leader}).status == 0);
+    cluster.check_progress();
+    hosts.check_moves();
+  }
+  for (const auto* name : {"b", "c"}) {
+    CHECK(cluster.run("members", {"raise-level"}).status == (newest_level > level ? 1 : 0));
+    cluster.upgrade(name);
+    CHECK(cluster.run_released("lock", {"by-the-release", "--", "true"}) == 0);
+  }
+  hosts.check_crashes();
+  go_back_and_forth(cluster, [&] { hosts.check_moves(); });
+  check_raise(cluster, level);
+  hosts.check_crashes();
+  hosts.check_moves();
+  hosts.check_load();
   cluster.check_load();
 }
 
