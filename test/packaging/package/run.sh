@@ -21,7 +21,7 @@ dpkg_in_root() {
   PATH=$PATH:/usr/sbin:/sbin dpkg --root "$root" --log /dev/null --path-include '*' \
     --force-depends,not-root,script-chrootless "$@" &>"$work/dpkg.log" || fail "dpkg $1: $(cat "$work/dpkg.log")"
 }
-mkdir -p "$root/var/lib/dpkg"
+mkdir -p "$root/var/lib/dpkg" "$root/etc"
 dpkg_in_root --install "$work"/*.deb
 PATH=$root/usr/bin:$PATH
 [[ $(command -v paxtor) == "$root/usr/bin/paxtor" ]] || fail "the package has no program"
@@ -39,20 +39,42 @@ read -ra command < <(sed -n 's|^ExecStart=||p' "$unit")
 command=("${command[@]//%i/a}")
 command=("${command[@]/#%S/$work/state}")
 command=("${command[@]/#\/etc/$root/etc}")
-mkdir -p "$work/state/paxtor"
-coproc node { exec "${command[@]}" --voters a=127.0.0.1:0 --json 2>"$work/node.log"; }
-# shellcheck disable=SC2154 # set by coproc
-pid=$node_PID
-trap 'kill "$pid" 2>/dev/null || true' EXIT
-read -rt 20 ready <&"${node[0]}" || fail "no node: ${command[*]}: $(cat "$work/node.log")"
-address=$(sed -E 's/.*"address":"([^"]*)".*/\1/' <<<"$ready")
+start_node() {
+  coproc node { exec "${command[@]}" --voters a=127.0.0.1:0 --json 2>"$work/node.log"; }
+  # shellcheck disable=SC2154 # set by coproc
+  pid=$node_PID
+  read -rt 20 ready <&"${node[0]}" || fail "no node: ${command[*]}: $(cat "$work/node.log")"
+  address=$(sed -E 's/.*"address":"([^"]*)".*/\1/' <<<"$ready")
+}
+stop_node() {
+  kill "$pid"
+  wait "$pid" || fail "the node ended with $?: $(cat "$work/node.log")"
+}
+trap 'kill "${pid:-}" 2>/dev/null || true' EXIT
+
+# With a dynamic user, the data directory is a link, which the manual's `mv` and `cp` would take for the data.
+! grep -q ^DynamicUser "$unit" || fail "the unit has a dynamic user"
+if command -v systemd-sysusers >/dev/null; then
+  grep -q "^$(sed -n 's/^User=//p' "$unit"):" "$root/etc/passwd" || fail "the package does not create the unit's user"
+fi
+# Up to 0.2.0 the unit had one. systemd moves such a directory to the link's place, and changes its owner.
+mkdir -p "$work"/state/{paxtor,private/paxtor/a}
+ln -s ../private/paxtor/a "$work/state/paxtor/a"
+start_node
+paxtor put kept key 7 --voters "a=$address" >/dev/null
+stop_node
+rm "$work/state/paxtor/a"
+mv "$work"/state/{private/paxtor/a,paxtor/a}
+chown -R "$(id -u)" "$work/state/paxtor/a"
+start_node
+[[ $(paxtor get kept key --voters "a=$address") == 7 ]] || fail "the moved directory has lost its entry"
+
 # The command ends once it sees the guardian of `paxtor lock`, which must be the installed one.
 export GUARDIAN=$root/usr/bin/paxtor-guardian
 # shellcheck disable=SC2016 # for that shell
 paxtor lock door --voters "a=$address" -- timeout 20 sh -c \
   'until readlink /proc/[0-9]*/exe | grep -qxF "$GUARDIAN"; do sleep 0.05; done' || fail "paxtor lock ended with $?"
-kill "$pid"
-wait "$pid" || fail "the node ended with $?: $(cat "$work/node.log")"
+stop_node
 
 # completes WORD LINE..: bash offers WORD for the end of the line.
 # shellcheck disable=SC1091 # made by the build
@@ -87,9 +109,10 @@ if command -v systemd-analyze >/dev/null; then
   [[ -z $said ]] || fail "$said"
 fi
 
-# The settings outlive the program, and nothing outlives a purge.
+# The settings outlive the program, and only the user outlives a purge.
 dpkg_in_root --remove libpaxtor-dev paxtor
 [[ -f $root/etc/paxtor/paxtor.json && ! -e $root/usr/bin/paxtor ]] || fail "the removal took the wrong files"
 dpkg_in_root --purge paxtor
-left=$(find "$root" -type f -not -path '*/var/lib/dpkg/*')
+left=$(find "$root" -type f -not -path '*/var/lib/dpkg/*' -regextype egrep \
+  -not -regex '.*/etc/(passwd|group|g?shadow|\.pwd\.lock)-?')
 [[ -z $left ]] || fail "left after the purge: $left"
