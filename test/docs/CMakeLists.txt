@@ -14,5 +14,9 @@ foreach(page IN ITEMS start.md guide/state.md operate/backup.md operate/recovery
                    $<TARGET_FILE_DIR:paxtor_program> "${PROJECT_BINARY_DIR}/examples")
 endforeach()
 
+# Debian's Python, which has the package python3-yaml.
+add_test(NAME "docs: the voters' manifest does what the manual asks"
+         COMMAND /usr/bin/python3 -B "${PROJECT_SOURCE_DIR}/test/system/deploy/manifest_test.py")
+
 get_property(tests DIRECTORY PROPERTY TESTS)
 set_tests_properties(${tests} PROPERTIES LABELS docs TIMEOUT 300)

@@ -38,8 +38,11 @@ metadata: {name: paxtor, namespace: paxtor}
 spec:
   replicas: 3 # Scaling does not change the voters: use `paxtor members`.
   serviceName: paxtor
-  # No voter is ready alone, so all must start at once. Updates still replace one pod at a time.
+  # No voter is ready alone, so all must start at once.
   podManagementPolicy: Parallel
+  # Update with restart.sh. A rolling update ignores the disruption budget: it would stop a second voter while one is
+  # down. The null clears the default of a StatefulSet that had rolling updates.
+  updateStrategy: {type: OnDelete, rollingUpdate: null}
   selector:
     matchLabels: {app.kubernetes.io/name: paxtor}
   template:
@@ -93,7 +96,7 @@ spec:
             timeoutSeconds: 5
             failureThreshold: 6
           resources: # No CPU limit: throttling delays the renewal of leases.
-            requests: {cpu: 250m, memory: 256Mi}
+            requests: {cpu: 250m, memory: 640Mi} # ten times the quota of saved state
           securityContext:
             allowPrivilegeEscalation: false
             readOnlyRootFilesystem: true

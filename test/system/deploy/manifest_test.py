@@ -1,0 +1,25 @@
+"""Checks the settings of voters.yaml that keep a majority of the voters alive. It runs no program."""
+
+import re
+import unittest
+
+from kubelet import OBJECTS, ROOT
+
+VOTERS = OBJECTS["StatefulSet", "paxtor"]["spec"]
+
+
+class ManifestTest(unittest.TestCase):
+    def test_only_evictions_within_the_budget_stop_a_voter(self) -> None:
+        self.assertEqual(VOTERS["updateStrategy"]["type"], "OnDelete")
+        budget = OBJECTS["PodDisruptionBudget", "paxtor"]["spec"]
+        self.assertEqual((budget["maxUnavailable"], budget["selector"]), (1, VOTERS["selector"]))
+
+    def test_a_voter_requests_the_memory_that_the_default_quota_needs(self) -> None:
+        self.assertIn("ten times the quota in memory", (ROOT / "docs/operate/state.md").read_text())
+        quota = re.search(r"(\d+) MiB \| `first_quota`", (ROOT / "docs/reference/limits.md").read_text())[1]
+        (container,) = VOTERS["template"]["spec"]["containers"]
+        self.assertGreaterEqual(int(container["resources"]["requests"]["memory"].removesuffix("Mi")), 10 * int(quota))
+
+
+if __name__ == "__main__":
+    unittest.main()
