@@ -8,8 +8,13 @@ die() {
   exit 1
 }
 
+is_installed() { [ "$(dpkg-query -W -f '${Status}' "$1" 2>/dev/null)" = 'install ok installed' ]; }
+
+# is_offered PACKAGE: by the lists that apt has fetched.
+is_offered() { [[ $(LC_ALL=C apt-cache policy "$1" 2>/dev/null) =~ Candidate:\ [0-9] ]]; }
+
 # missing_packages LIST...: those of packages/LIST.txt that dpkg does not know as installed. NAME=COMMAND: nor is there
-# such a command from elsewhere, beside which the package may be refused.
+# such a command from elsewhere, beside which the package may be refused. NAME|OTHER: OTHER where apt has no NAME.
 missing_packages() {
   local list name command
   for list in "$@"; do sed 's/#.*//' "$root/tools/lib/packages/$list.txt"; done | while read -r name _; do
@@ -17,7 +22,9 @@ missing_packages() {
     command=${name#*=}
     if [ "$command" != "$name" ] && command -v "$command" >/dev/null; then continue; fi
     name=${name%%=*}
-    [ "$(dpkg-query -W -f '${Status}' "$name" 2>/dev/null)" = 'install ok installed' ] || echo "$name"
+    if is_installed "${name%|*}"; then continue; fi
+    if [[ $name == *'|'* ]] && is_offered "${name%|*}"; then name=${name%|*}; fi
+    is_installed "${name#*|}" || echo "${name#*|}"
   done
 }
 
@@ -37,6 +44,8 @@ install_packages() {
   log=$(mktemp)
   # noninteractive, and no stdin: nothing may ask.
   if ! { "${as_root[@]}" env DEBIAN_FRONTEND=noninteractive apt-get -qq -o Acquire::Retries=3 update &&
+         # Only the new lists tell which of two names this release of Debian has.
+         mapfile -t missing < <(missing_packages "$@") &&
          "${as_root[@]}" env DEBIAN_FRONTEND=noninteractive \
            apt-get -qq -y --no-install-recommends -o Acquire::Retries=3 install "${missing[@]}"
        } </dev/null >"$log" 2>&1; then

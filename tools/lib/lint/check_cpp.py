@@ -95,7 +95,7 @@ def check(unit: Unit, main_file: Path) -> str:
         if any(Path(name).resolve() in sources for name in DIAGNOSTIC.findall(result.stdout)):
             findings += result.stdout
     header_filter = "|".join(re.escape(f"/{path.relative_to(ROOT)}") for path in unit.files)
-    tidy = ["clang-tidy-16", "--quiet", f"--config-file={ROOT / '.clang-tidy'}", "--warnings-as-errors=*"]
+    tidy = [os.environ["CLANG_TIDY"], "--quiet", f"--config-file={ROOT / '.clang-tidy'}", "--warnings-as-errors=*"]
     result = run([*tidy, f"--header-filter=({header_filter})$", str(main_file), "--", *unit.command[1:]], unit.folder)
     if result.returncode != 0:
         findings += result.stdout or f"clang-tidy ended with status {result.returncode}\n"
