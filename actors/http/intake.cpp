@@ -163,7 +163,7 @@ bool intake::judge(client& one) {
 
 bool intake::is_ours(const client& one, const std::string& host) const {
   const auto is_named = [&host](const std::string& name) {
-    return ::strcasecmp(name.c_str(), host.c_str()) == 0;
+    return ::strcasecmp(name.c_str(), (name.ends_with('.') ? host + "." : host).c_str()) == 0;
   };
   // A browser always names a host, so a request without one is no case of DNS rebinding.
   return host.empty() || std::ranges::any_of(options_.other_hosts, is_named)

@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <cctype>
 #include <charconv>
+#include <optional>
 #include <utility>
 
 #include "libpaxtor/base/text.hpp"
@@ -22,11 +23,23 @@ request_head refused(int status, std::string problem) {
   return {{}, {}, status, std::move(problem)};
 }
 
-/// "[::1]:80", "localhost:80", "localhost".
+/// "[::1]:80", "localhost:80", "localhost", "localhost.".
 std::string host_of(std::string_view value) {
   if (value.starts_with('['))
     return in_small_letters(value.substr(1, value.find(']') - 1));
-  return in_small_letters(value.substr(0, value.find(':')));
+  value = value.substr(0, value.find(':'));
+  return in_small_letters(value.substr(0, value.size() - (value.ends_with('.') ? 1 : 0)));
+}
+
+/// Cuts "http://HOST:PORT" off a target in absolute form (RFC 9112, 3.2.2), and returns HOST:PORT.
+std::optional<std::string_view> take_authority(std::string_view& target) {
+  const auto scheme = in_small_letters(target.substr(0, target.find('/')));
+  if ((scheme != "http:" && scheme != "https:") || !target.substr(scheme.size()).starts_with("//"))
+    return std::nullopt;
+  target.remove_prefix(scheme.size() + 2);
+  const auto authority = target.substr(0, target.find_first_of("/?#"));
+  target.remove_prefix(authority.size());
+  return authority;
 }
 
 /// Cuts the text before the first `separator` off `rest`, and the separator too. Without a
@@ -77,26 +90,32 @@ void read_target(std::string_view target, request& out) {
   }
 }
 
-request_head read_lines(std::string_view rest) {
-  if (!rest.ends_with(head_end))
+request_head read_lines(std::string_view rest, bool is_complete) {
+  const auto first = take_until(rest, "\r\n");
+  const auto words = split(first, ' ');
+  if (words.size() > 1 && words[1].size() > max_target_bytes)
+    return refused(414, "the path is longer than " + std::to_string(max_target_bytes)
+                          + " bytes: use the paxtor program");
+  if (!is_complete)
     return refused(431, "the request line and headers are longer than "
                           + std::to_string(max_head_bytes)
                           + " bytes: send fewer headers, or a shorter key");
-  const auto first = take_until(rest, "\r\n");
   if (has_control(first))
     return refused(400, "the request has control characters: write them as %XX");
   if (!first.starts_with("GET ") && !first.starts_with("HEAD "))
     return refused(405, "only GET and HEAD are allowed: the HTTP API is read-only; use the paxtor "
                         "program or the C++ API");
-  const auto words = split(first, ' ');
   if (words.size() != 3 || (words[2] != "HTTP/1.1" && words[2] != "HTTP/1.0"))
     return refused(400, "the request line is not of the form 'GET /PATH HTTP/1.1': write a space "
                         "in the path as %20");
-  if (words[1].size() > max_target_bytes)
-    return refused(414, "the path is longer than " + std::to_string(max_target_bytes)
-                          + " bytes: use the paxtor program");
+  std::string_view target = words[1];
+  const auto authority = take_authority(target);
+  if (authority && (host_of(*authority).empty() || authority->find('@') != std::string_view::npos))
+    return refused(400, "the URL is not of the form 'http://HOST/PATH': send only the path");
   request_head result;
-  read_target(words[1], result.parsed);
+  read_target(target, result.parsed);
+  if (authority && result.parsed.path.empty())
+    result.parsed.path = "/";
   bool has_host = false;
   while (rest.size() > 2) {
     const auto line = take_until(rest, "\r\n");
@@ -121,6 +140,8 @@ request_head read_lines(std::string_view rest) {
   // Load balancers check health with HTTP/1.0, where the header is optional.
   if (result.host.empty() && (has_host || words[2] != "HTTP/1.0"))
     return refused(400, "the request names no host: send a 'Host' header");
+  if (authority)
+    result.host = host_of(*authority);
   return result;
 }
 
@@ -136,7 +157,11 @@ bool collect_head(std::string& head, std::string_view received) {
 }
 
 request_head read_head(std::string_view bytes) {
-  auto result = read_lines(bytes);
+  const bool is_complete = bytes.ends_with(head_end);
+  // RFC 9112, 2.2: some clients send an empty line first.
+  if (bytes.starts_with("\r\n"))
+    bytes.remove_prefix(2);
+  auto result = read_lines(bytes, is_complete);
   result.parsed.head_only = bytes.starts_with("HEAD ");
   return result;
 }

@@ -22,8 +22,8 @@ inline constexpr std::string_view head_end = "\r\n\r\n";
 struct request_head {
   /// Of a refused request, only `head_only` is set.
   request parsed;
-  /// The host that the client believes to talk to, without port and brackets, in small letters.
-  /// Empty: an HTTP/1.0 request names none.
+  /// The host that the client believes to talk to, without port, brackets and final dot, in small
+  /// letters. Empty: an HTTP/1.0 request names none.
   std::string host;
   /// Refused with this HTTP status: `problem` says why, and what to do. 0: it is well.
   int status = 0;

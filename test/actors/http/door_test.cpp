@@ -181,7 +181,7 @@ TEST_CASE("http: what is wrong gets a status, and a word on what to do") {
     {"/assets/", 404},
     {"/assets/index.html%00", 404},
     {"//etc/passwd", 404},
-    {"http://localhost/livez", 404},
+    {"http://localhost/nothing", 404},
   };
   for (const auto& [path, status] : wrong) {
     INFO(path.substr(0, 80));
@@ -210,12 +210,14 @@ TEST_CASE("http: only names of this node are answered") {
 
 TEST_CASE("http: a proxy's names can be allowed, and HTTP/1.0 needs no name") {
   auto options = alone_with_http();
-  options.http_hosts = {"Paxtor.example", "2001:db8::1"};
+  options.http_hosts = {"Paxtor.example", "2001:db8::1", "dotted.example."};
   web_node a{options};
   const auto status_with = [&](const std::string& headers) {
     return send_raw(a.port, "GET /readyz HTTP/1.0\r\n" + headers + "\r\n").status;
   };
   CHECK(status_with("Host: paxtor.EXAMPLE:443\r\n") == 200);
+  for (const std::string host : {"paxtor.example.:443", "dotted.example", "dotted.example."})
+    CHECK_MESSAGE(status_with("Host: " + host + "\r\n") == 200, host);
   CHECK(status_with("Host: [2001:db8::1]\r\n") == 200);
   CHECK(status_with("Host: www.paxtor.example\r\n") == 421);
   CHECK(status_with("") == 200);

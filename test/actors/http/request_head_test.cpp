@@ -69,12 +69,37 @@ TEST_CASE("request head: the request line has a method, a bounded target and a v
   CHECK(status_of("GET HTTP/1.1" + rest) == 400);
   CHECK(status_of("GET " + std::string(max_target_bytes, '/') + " HTTP/1.1" + rest) == 0);
   CHECK(status_of("GET " + std::string(max_target_bytes + 1, '/') + " HTTP/1.1" + rest) == 414);
+  CHECK(status_of(("GET " + std::string(max_head_bytes, '/')).substr(0, max_head_bytes)) == 414);
 }
 
 TEST_CASE("request head: hosts without port and brackets") {
   CHECK(read_head(get("Host: [::1]:80\r\n")).host == "::1");
   CHECK(read_head(get("Host: 10.0.0.1\r\n")).host == "10.0.0.1");
   CHECK(read_head(get("host:evil.example\r\n")).host == "evil.example");
+  CHECK(read_head(get("Host: a.example.:80\r\n")).host == "a.example");
+  CHECK(status_of(get("Host: .\r\n")) == 400);
+}
+
+TEST_CASE("request head: a URL as the target names the host, whatever the header says") {
+  const std::string host = "Host: localhost\r\n";
+  const auto head = read_head(get(host, "HTTPS://Other.example.:80/a%20b?x=1"));
+  CHECK(head.host == "other.example");
+  CHECK(head.parsed == request{"/a b", {{"x", "1"}}, {}});
+  CHECK(parsed("http://[::1]:80?x=1") == request{"/", {{"x", "1"}}, {}});
+  CHECK(parsed("/http://a/b").path == "/http://a/b");
+  CHECK(status_of(get(host, "http:///a")) == 400);
+  CHECK(status_of(get(host, "http://localhost:80@other.example/")) == 400);
+  CHECK(status_of(get("", "http://localhost/")) == 400);
+}
+
+TEST_CASE("request head: an empty line before the request is ignored") {
+  std::string bytes;
+  CHECK_FALSE(paxtor::http::collect_head(bytes, "\r\n"));
+  REQUIRE(paxtor::http::collect_head(bytes, "HEAD /a HTTP/1.0\r\n\r\n"));
+  const auto head = read_head(bytes);
+  CHECK(head.status == 0);
+  CHECK(head.parsed.path == "/a");
+  CHECK(head.parsed.head_only);
 }
 
 TEST_CASE("request head: what nobody can answer is refused, and says what to do") {

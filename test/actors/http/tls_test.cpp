@@ -68,6 +68,7 @@ TEST_CASE("http, tls: only clients with a certificate of the same authority") {
   const auto ours = ca.files();
   CHECK(asked(a.port, ours) == 200);
   CHECK(asked(a.port, ours, "www.paxtor.example") == 200);
+  CHECK(asked(a.port, ours, "www.paxtor.example.") == 200);
   CHECK(asked(a.port, ours, "evil.example") == 421);
   CHECK(asked(a.port, {}) == 0);
   CHECK(asked(a.port, other.files()) == 0);
