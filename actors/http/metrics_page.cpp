@@ -211,7 +211,7 @@ void add_log(page& to, const net::metrics& from) {
   to.count("paxtor_log_slots_total", "Committed log slots known to this voter",
            static_cast<double>(learner.decided_upto.value()));
   to.count("paxtor_log_entries_total", "Entries in committed log slots",
-           static_cast<double>(learner.last_index.value()));
+           static_cast<double>(learner.new_entries.value()));
   to.show("paxtor_log_length_slots", "Log slots stored since the last snapshot",
           learner.log_length);
   to.show("paxtor_snapshot_age_seconds",

@@ -212,7 +212,7 @@ void learner_actor::count() const {
   auto& to = setup().peers->numbers().learner;
   const auto& log = applier_->get_learner();
   to.decided_upto.set(static_cast<std::int64_t>(log.decided_upto().value));
-  to.last_index.set(static_cast<std::int64_t>(log.last_index().value));
+  to.new_entries.set(static_cast<std::int64_t>(log.new_entries()));
   to.log_length.set(
     static_cast<std::int64_t>(log.decided_upto().value + 1 - log.log_first().value));
   const auto all = applier_->machine().ask(registry::query_counts{});

@@ -49,6 +49,7 @@ learner::learner(voter_id self, const recovered& state, configuration voters, ti
     source_.publish(*state.snapshot);
   }
   for (const auto& [where, value] : state.accepted) {
+    recovered_upto_ = std::max(recovered_upto_, where);
     if (where > decided_upto_ && where.value - decided_upto_.value <= max_slots_ahead)
       on_value(now, value.at, where, value.value);
   }
@@ -216,6 +217,8 @@ void learner::hand_out(batch value) {
   }
   entries_since_ += entries.size();
   bytes_since_ += value.size();
+  if (decided_upto_ > recovered_upto_)
+    new_entries_ += entries.size();
   if (out_.decided.empty())
     out_.decided.reserve(entries.size());
   for (auto& what : entries) {

@@ -54,6 +54,9 @@ public:
   /// The last slot whose entries were handed out.
   [[nodiscard]] slot decided_upto() const { return decided_upto_; }
   [[nodiscard]] index last_index() const { return last_index_; }
+  /// Entries handed out since the start, without those that were in the store by then. Unlike the
+  /// index, it jumps neither with a snapshot nor with `begin`.
+  [[nodiscard]] std::uint64_t new_entries() const { return new_entries_; }
   /// The voters from the next slot on.
   [[nodiscard]] const configuration& voters() const { return voters_; }
   /// The slot of the `configure` that made them so; 0: they are the initial ones.
@@ -138,6 +141,8 @@ private:
 
   slot decided_upto_;
   index last_index_;
+  slot recovered_upto_; // the last slot that the store had at the start
+  std::uint64_t new_entries_ = 0;
   std::deque<pending> window_; // slots from decided_upto_ + 1 on
   std::deque<batch> log_;      // slots from log_first_ to decided_upto_
   slot log_first_{1};

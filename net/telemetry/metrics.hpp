@@ -141,7 +141,7 @@ struct metrics {
   struct alignas(64) {
     gauge log_length;
     gauge decided_upto; ///< slots
-    gauge last_index;   ///< entries
+    gauge new_entries;  ///< as paxos::learner::new_entries
     gauge snapshot_at;  ///< nanoseconds of the boot clock; 0: this process has made none
     gauge snapshot_bytes;
     gauge locks;

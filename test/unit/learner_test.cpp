@@ -140,6 +140,16 @@ TEST_CASE("L6: a candidate learns from a voter that only its recovered log names
   CHECK(sent<learn>(x.take_output().send, d).size() == 1);
 }
 
+TEST_CASE("entries that a restart decides again are not new") {
+  auto state = blank(a);
+  state.accepted[slot{1}] = {at(1, a), value("v")};
+  state.accepted[slot{2}] = {at(1, a), value("v")};
+  learner x{a, state, three(), {}, {}, start};
+  teach(x, 5);
+  CHECK(x.last_index().value == 5);
+  CHECK(x.new_entries() == 3);
+}
+
 TEST_CASE("values are served in pieces, as far as they are decided") {
   limits bounds;
   bounds.chunk_bytes = 8;

@@ -80,6 +80,9 @@ TEST_CASE("http, metrics: locks, refusals, waits and commits are counted") {
     CHECK(value_of(last, "paxtor_lock_wait_seconds_count") == 2);
     CHECK(value_of(last, "paxtor_requests_refused_total{code=\"busy\"}") == 1);
     CHECK(value_of(last, "paxtor_commit_seconds_count") >= 4);
+    // The index of a new cluster begins near 10^15.
+    CHECK(value_of(last, "paxtor_log_entries_total") >= 4);
+    CHECK(value_of(last, "paxtor_log_entries_total") < 10'000);
     CHECK(value_of(last, "paxtor_sync_seconds_count") > 0);
     CHECK(value_of(last, "paxtor_lease_renewals_total") > 0);
     CHECK(value_of(last, "paxtor_voter_linked{voter=\"a\"}") == 1);
