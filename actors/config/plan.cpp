@@ -1,8 +1,6 @@
 #include "actors/config/plan.hpp"
 
 #include <algorithm>
-#include <cerrno>
-#include <cstring>
 #include <filesystem>
 #include <system_error>
 #include <utility>
@@ -136,24 +134,6 @@ caf::error check_founding(plan& out) {
   return {};
 }
 
-caf::error check_file(const char* option, const std::string& path) {
-  const auto fd = ::open(path.c_str(), O_RDONLY | O_CLOEXEC | O_NONBLOCK);
-  if (fd < 0)
-    return make_error(errc::cannot_open, "paxtor." + std::string{option} + ": '" + path
-                                           + "' cannot be read: " + std::strerror(errno));
-  char byte = 0;
-  const auto size = ::read(fd, &byte, 1);
-  const auto code = errno;
-  ::close(fd);
-  if (size < 0)
-    return make_error(errc::cannot_open, "paxtor." + std::string{option} + ": '" + path
-                                           + "' cannot be read: " + std::strerror(code));
-  if (size == 0)
-    return make_error(errc::cannot_open, "paxtor." + std::string{option} + ": '" + path
-                                           + "' is empty: it should be a PEM file");
-  return {};
-}
-
 /// Whether the others would refuse this node's certificate.
 caf::error check_credentials(plan& out) {
   const auto own = net::load_credentials(out.tls);
@@ -186,14 +166,10 @@ caf::error check_tls(plan& out) {
     {"tls-ca", options.tls_ca}};
   const auto given = std::count_if(std::begin(files), std::end(files),
                                    [](const auto& file) { return !file.second.empty(); });
-  for (const auto& [option, path] : files) {
+  for (const auto& [option, path] : files)
     if (given != 0 && path.empty())
       return wrong(std::string{"paxtor."} + option
                    + " is missing: TLS needs tls-certificate, tls-key and tls-ca, or none of them");
-    if (given != 0)
-      if (auto problem = check_file(option, path))
-        return problem;
-  }
   out.tls = {options.tls_certificate, options.tls_key, options.tls_ca, options.tls_crl};
   if (out.tls.empty() && !options.tls_crl.empty())
     return wrong("paxtor.tls-crl needs tls-certificate, tls-key and tls-ca");

@@ -205,9 +205,10 @@ TEST_CASE("every option that cannot work is refused, with what to do") {
   }
   SUBCASE("half of TLS") {
     o.tls_certificate = "/nowhere/cert.pem";
+    has(refusal(o, errc::invalid), "tls-key is missing");
+    o.tls_key = o.tls_ca = "/nowhere/key.pem";
     has(refusal(o, errc::cannot_open), "/nowhere/cert.pem");
     o.tls_certificate.clear();
-    o.tls_key = "/nowhere/key.pem";
     has(refusal(o, errc::invalid), "tls-certificate is missing");
   }
   SUBCASE("a certificate that is none") {

@@ -205,6 +205,8 @@ class WrongFiles(Case):
         ):
             with self.subTest(flags):
                 self.fails(f"certs check certs/a {flags}", 1, text)
+        for option in ("certificate", "key", "ca", "crl"):
+            self.fails(f"node --config certs/a/paxtor.json --tls-{option} pipe", 69, "pipe is not a regular file")
         self.fails("status --config certs/a/paxtor.json --tls-key k1", 69, "is encrypted")
         self.fails("node --config certs/a/paxtor.json --tls-certificate old.pem", 69, "has expired on")
         self.fails("status --config certs/a/paxtor.json --tls-certificate foreign.pem --join-timeout 100ms", 69,
