@@ -23,6 +23,7 @@
 
 #include "libpaxtor/base/digest.hpp"
 #include "libpaxtor/base/json.hpp"
+#include "libpaxtor/storage/directory_sync.hpp"
 #include "libpaxtor/storage/side_note.hpp"
 #include "net/transport/quiet_thread.hpp"
 
@@ -43,25 +44,6 @@ caf::error cannot(const std::string& what) {
 
 std::string system_says() {
   return std::strerror(errno);
-}
-
-/// The last part of the path is nobody else's, if it is made here.
-bool make_directory(const std::string& path, std::error_code& problem) {
-  namespace fs = std::filesystem;
-  fs::path whole{path};
-  while (!whole.has_filename() && whole.has_relative_path())
-    whole = whole.parent_path();
-  if (fs::is_directory(whole, problem))
-    return true;
-  problem.clear();
-  if (whole.has_parent_path())
-    fs::create_directories(whole.parent_path(), problem);
-  if (problem || ::mkdir(whole.c_str(), 0700) == 0)
-    return !problem;
-  problem.assign(errno, std::generic_category());
-  // Another process was quicker, or it ends with a dot.
-  std::error_code none;
-  return fs::is_directory(whole, none);
 }
 
 /// File systems whose locks are another machine's word, or nobody's.
@@ -192,9 +174,8 @@ bool write_all(int fd, const std::string& text) {
 
 caf::expected<std::unique_ptr<data_dir>> data_dir::open(const std::string& path,
                                                         const std::string& node_name) {
-  std::error_code problem;
-  if (!make_directory(path, problem))
-    return cannot("the data directory " + path + " cannot be created: " + problem.message());
+  if (!storage::create_synced_directory(path, 0700))
+    return cannot("the data directory " + path + " cannot be created: " + system_says());
   const auto file = path + lock_name;
   const int fd = ::open(file.c_str(), O_RDWR | O_CREAT | O_CLOEXEC, 0600);
   if (fd < 0)

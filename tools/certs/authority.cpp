@@ -15,6 +15,7 @@
 
 #include "actors/config/option_table.hpp"
 #include "libpaxtor/base/text.hpp"
+#include "libpaxtor/storage/directory_sync.hpp"
 #include "net/links/hello.hpp"
 #include "tools/cli/config_file.hpp"
 #include "tools/cli/exit_status.hpp"
@@ -41,7 +42,8 @@ bool is_taken(const fs::path& path) {
 }
 
 void make_directory(const fs::path& path, mode_t mode) {
-  if (::mkdir(path.c_str(), mode) == 0 ? ::chmod(path.c_str(), mode) != 0 : errno != EEXIST)
+  if (!is_taken(path)
+      && (!storage::create_synced_directory(path, mode) || ::chmod(path.c_str(), mode) != 0))
     throw cannot_use("create", path);
 }
 
@@ -64,6 +66,9 @@ void replace_file(const fs::path& path, const std::string& content, mode_t mode)
     errno = cause;
     throw cannot_use("write", path);
   }
+  // Else a power cut could undo a revocation that was reported. Not all file systems can do it.
+  if (!storage::sync_directory(path.parent_path()) && errno != EINVAL)
+    throw cannot_use("sync", path.parent_path());
 }
 
 net::pem_content read_own(const std::string& label, const fs::path& path, net::pem_kind wanted) {
@@ -160,8 +165,6 @@ certificate_authority certificate_authority::create(const fs::path& dir,
                                                     std::chrono::days lifetime) {
   for (const auto& voter : voters)
     check_holder_name(voter.name);
-  std::error_code ignored; // The next call fails too.
-  fs::create_directories((dir / "").parent_path().parent_path(), ignored);
   make_directory(dir, 0700);
   certificate_authority made{dir};
   for (const auto* file : {"ca.key", "ca.pem", "crl.pem", "issued.pem", "paxtor.json"})

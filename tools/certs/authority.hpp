@@ -8,7 +8,7 @@
 ///     paxtor.json               the settings that each new folder gets
 ///     NAME/                     node.key, node.pem, ca.pem, crl.pem, paxtor.json
 ///
-/// Each file is replaced atomically. All functions throw a `failure`.
+/// Each file is replaced atomically and durably. All functions throw a `failure`.
 
 #include <chrono>
 #include <cstddef>

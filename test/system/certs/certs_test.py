@@ -156,6 +156,18 @@ class Authority(Case):
         self.ok("certs check certs/jobs")
         self.fails("certs check first --tls-crl certs/crl.pem", 1, "is revoked")
 
+    def test_new_names_are_synced(self) -> None:
+        def calls(arguments: str) -> str:
+            subprocess.run(["strace", "-fy", "-o", "trace", "-e", "trace=/^(fsync|rename|mkdir)", self.program,
+                            *shlex.split(arguments)], capture_output=True, timeout=PATIENCE, check=False)
+            return read("trace").replace(str(Path.cwd()), ".")
+
+        self.assertRegex(calls("certs revoke jobs"), r'"certs/crl.pem".*\n.*fsync\(\d+<./certs>')
+        self.assertRegex(calls("certs issue client new"), r'"certs/new", 0755.*\n.*fsync\(\d+<./certs>')
+        trace = calls(f"node --name n --voters {self.voters} --data-dir data/n/ --guardian off --join-timeout 100ms")
+        self.assertRegex(trace, r'"data", 0777.*\n.*fsync\(\d+<.>')
+        self.assertRegex(trace, r'"data/n", 0700.*\n.*fsync\(\d+<./data>')
+
 
 class WrongFiles(Case):
     def test_each_is_named(self) -> None:
