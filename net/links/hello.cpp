@@ -27,31 +27,48 @@ std::uint64_t name_bits(const std::string& node_name) {
   return result != 0 ? result : random_bits + 1;
 }
 
-/// The NAME in SCHEME CLUSTER/NAME or SCHEME */NAME; empty: `uri` is neither.
+/// "paxtor:" for "paxtor://".
+std::string without_slashes(std::string_view scheme) {
+  return std::string{scheme.substr(0, scheme.find('/'))};
+}
+
+/// RFC 3986: a character that a host and a path may hold as it is.
+bool is_plain_in_uri(char c) {
+  return (c >= 'a' && c <= 'z') || (c >= 'A' && c <= 'Z') || (c >= '0' && c <= '9')
+         || std::string_view{"-._~!$&'()*+,;="}.find(c) != std::string_view::npos;
+}
+
+bool fits_as_host(std::string_view cluster) {
+  const auto labels = "." + std::string{cluster.substr(0, cluster.find('/'))} + ".";
+  return labels.find("..") == std::string::npos
+         && std::ranges::all_of(cluster, [](char c) { return c == '/' || is_plain_in_uri(c); });
+}
+
+/// The NAME in SCHEME CLUSTER/NAME, SCHEME */NAME or a `certificate_uri`; empty: `uri` is none.
 std::string_view name_in_uri(std::string_view uri, std::string_view scheme,
                              std::string_view cluster) {
-  if (!uri.starts_with(scheme))
+  if (!uri.starts_with(without_slashes(scheme)))
     return {};
-  uri.remove_prefix(scheme.size());
-  for (const auto prefix : {cluster, std::string_view{"*"}})
-    if (uri.starts_with(prefix) && uri.substr(prefix.size()).starts_with('/'))
-      return uri.substr(prefix.size() + 1);
+  const std::string start{scheme};
+  for (const auto& prefix :
+       {start + std::string{cluster} + "/", start + "*/", certificate_uri(scheme, cluster, {})})
+    if (uri.starts_with(prefix))
+      return uri.substr(prefix.size());
   return {};
 }
 
 allowed allows_name(const std::vector<std::string>& names, const std::string& cluster,
                     const std::string& node) {
-  const bool hosts_count = std::ranges::none_of(
-    names, [](const std::string& name) { return name.starts_with(client_scheme); });
+  const bool hosts_count = std::ranges::none_of(names, [](const std::string& name) {
+    return name.starts_with(without_slashes(client_scheme));
+  });
   auto result = allowed::no;
   for (const std::string_view one : names) {
     auto found = allowed::no;
-    if (one.starts_with(node_scheme)) {
-      const auto path = one.substr(node_scheme.size());
+    if (one.starts_with(without_slashes(node_scheme))) {
       // Clusters and nodes may have slashes in their names; then both must be written out.
-      const auto whole = path == cluster + "/" + node || path == "*/" + node;
-      const auto any = path == cluster + "/*" || path == "*/*";
-      found = whole ? allowed::yes : any ? allowed::as_client : allowed::no;
+      if (const auto name = name_in_uri(one, node_scheme, cluster); !name.empty())
+        found = name == node ? allowed::yes : name == "*" ? allowed::as_client : allowed::no;
     } else if (hosts_count && (one == node || one.substr(0, one.find('.')) == node)) {
       found = allowed::as_listed;
     }
@@ -73,6 +90,20 @@ std::string caf_mismatch(const session::hello_frame& mine, const session::hello_
   return "node " + quoted(theirs.node_name) + " was built with CAF " + text(theirs.caf_version)
          + ", this one (" + quoted(mine.node_name) + ") with CAF " + text(mine.caf_version)
          + ": build a singleton's callers and hosts with one version";
+}
+
+std::string certificate_uri(std::string_view scheme, std::string_view cluster,
+                            std::string_view name) {
+  if (fits_as_host(cluster))
+    return std::string{scheme}.append(cluster).append("/").append(name);
+  constexpr std::string_view digits = "0123456789ABCDEF";
+  auto uri = without_slashes(scheme);
+  for (const char c : cluster)
+    if (const auto byte = static_cast<unsigned char>(c); is_plain_in_uri(c))
+      uri += c;
+    else
+      uri += {'%', digits[byte >> 4U], digits[byte & 0xfU]};
+  return uri.append("/").append(name);
 }
 
 allowed may_speak_as(const std::vector<std::string>& names, const std::string& cluster,
@@ -98,7 +129,7 @@ std::string certified_name(const std::vector<std::string>& names, const std::str
   if (may_speak_as(names, cluster, generated) != allowed::no)
     return generated;
   for (const std::string_view name : names) {
-    const auto node = name.find("://") != std::string_view::npos
+    const auto node = name.find(':') != std::string_view::npos
                         ? name_in_uri(name, node_scheme, cluster)
                         : name.substr(0, name.find('.'));
     if (auto longer = generated + "@" + std::string{node};
@@ -117,7 +148,8 @@ bool is_id_of(node_id node, const std::string& node_name) {
 }
 
 std::string remedy(const std::string& cluster, const std::string& node, bool votes) {
-  return "give it one with the subjectAltName URI:paxtor://" + cluster + "/" + (votes ? node : "*")
+  return "give it one with the subjectAltName URI:"
+         + certificate_uri(node_scheme, cluster, votes ? node : "*")
          + ", or turn tls-names off on all nodes if you trust every holder of a certificate";
 }
 

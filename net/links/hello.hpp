@@ -34,6 +34,12 @@ inline constexpr std::string_view operator_scheme = "paxtor-operator://";
 /// Its DNS names are only for HTTPS, so a program on a voter's machine cannot pose as that voter.
 inline constexpr std::string_view client_scheme = "paxtor-client://";
 
+/// SCHEME CLUSTER/NAME. If the cluster's name cannot be the host of a URI (RFC 3986), the URI has
+/// no "//", and the name is percent-encoded: "paxtor:eu%20west/a". Other TLS libraries, such as
+/// Go's, refuse a certificate with a malformed URI. Paxtor 0.2.0 reads only the first form.
+[[nodiscard]] std::string certificate_uri(std::string_view scheme, std::string_view cluster,
+                                          std::string_view name);
+
 /// Whether a certificate with these subjectAltNames may speak as this node of this cluster. Each is
 /// a URI, "paxtor://CLUSTER/NODE" ("*" for any cluster; "*" for any node that does not vote), or a
 /// DNS name, whose first part or whole is the node's name. A DNS name makes no standby: a

@@ -154,6 +154,25 @@ TEST_CASE("certificates: an operator belongs to one cluster") {
     CHECK_MESSAGE(operator_in({name}, "shop").empty(), name);
 }
 
+TEST_CASE("certificates: a cluster's name is encoded if it cannot be the host of a URI") {
+  const std::pair<std::string, std::string> forms[] = {
+    {"shop-1.eu", "paxtor://shop-1.eu/a"}, {"shop/eu", "paxtor://shop/eu/a"},
+    {"eu west", "paxtor:eu%20west/a"},     {"eu%20west", "paxtor:eu%2520west/a"},
+    {"a:b/c", "paxtor:a%3Ab%2Fc/a"},       {"z\xc3\xbcrich", "paxtor:z%C3%BCrich/a"},
+    {"shop.", "paxtor:shop./a"},           {"/shop", "paxtor:%2Fshop/a"}};
+  for (const auto& [cluster, uri] : forms) {
+    CHECK(certificate_uri(node_scheme, cluster, "a") == uri);
+    for (const auto& other : forms)
+      CHECK((may_speak_as({uri}, other.first, "a") == allowed::yes) == (other.first == cluster));
+    // As Paxtor 0.2.0 has issued it.
+    CHECK(may_speak_as({"paxtor://" + cluster + "/a"}, cluster, "a") == allowed::yes);
+    CHECK(certified_name({uri}, cluster, "lock-1") == "lock-1@a");
+    CHECK(operator_in({certificate_uri(operator_scheme, cluster, "al")}, cluster) == "al");
+    CHECK(may_speak_as({certificate_uri(client_scheme, cluster, "x"), "a"}, cluster, "a")
+          == allowed::no);
+  }
+}
+
 TEST_CASE("endpoint: what people write") {
   auto plain = parse_endpoint("host.example:7000");
   REQUIRE(plain);

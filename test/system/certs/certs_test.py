@@ -121,6 +121,18 @@ class Authority(Case):
         # A host on the machine of voter a is not that voter.
         self.fails("certs check certs/shop --name a", 1, "does not have this node's name, 'a'")
 
+    def test_a_cluster_name_that_is_no_host_name(self) -> None:
+        def names_of_new(client: str) -> list[str]:
+            self.ok(f"certs issue client {client} --dir eu")
+            return json.loads(self.ok(f"certs check eu/{client} --json"))["names"]
+
+        self.ok(f"certs authority --dir eu --cluster 'eu west' --voters {self.voters}")
+        self.ok("certs check eu/a")
+        self.assertEqual(names_of_new("x"), ["paxtor-client:eu%20west/x", "paxtor:eu%20west/*"])
+        # The authority of a cluster that may still have nodes of 0.2.0.
+        write("eu/issued.pem", read(sign("old", "subjectAltName=URI:paxtor://eu west/*", by="eu/ca")))
+        self.assertEqual(names_of_new("y"), ["paxtor-client://eu west/y", "paxtor://eu west/*"])
+
     def test_no_key_is_overwritten(self) -> None:
         keys = {path: path.read_text() for path in Path("certs").rglob("*.key")}
         self.fails(f"certs authority --voters {self.voters}", 1, "ca.key exists")
