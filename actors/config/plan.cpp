@@ -145,6 +145,8 @@ caf::error check_credentials(plan& out) {
       return make_error(
         fault.kind == net::tls_fault::cause::name ? errc::invalid : errc::cannot_open, fault.text);
     out.tls_warning = fault.text;
+    if (fault.kind == net::tls_fault::cause::usage)
+      out.has_client_certificate = true;
   }
   return {};
 }

@@ -40,6 +40,8 @@ struct plan {
   net::tls_needs tls_needs;
   /// A fault of the certificate with which some clusters work; empty: none.
   std::string tls_warning;
+  /// The certificate lacks the usage serverAuth, so nobody can connect to this node.
+  bool has_client_certificate = false;
   std::optional<net::endpoint> listen;
   std::optional<net::endpoint> advertise;
   /// Of the HTTP door, if there is one.

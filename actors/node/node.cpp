@@ -313,8 +313,11 @@ caf::error node::start(net::parking_unit* unit, const std::function<void()>& sta
   setup.info = {id_, plan_.options.name, {}, {}, plan_.labels, plan_.options.capacity, {}, {}};
   setup.info.types = net::actor_types(*sys_);
   // Nobody could reach what it hosts.
-  if (!plan_.listen)
+  if (!plan_.listen || plan_.has_client_certificate)
     setup.info.idle_types.swap(setup.info.types);
+  if (plan_.listen && !setup.info.idle_types.empty())
+    log_.warn("this node hosts no singletons, because it has a client's certificate: restart it "
+              "with one from 'paxtor certs issue host'");
   hosts_singletons_ = !setup.info.types.empty();
   if (hosts_singletons_)
     for (const auto& [type, settings] : durable_types(*sys_))

@@ -51,7 +51,14 @@ public:
         + std::to_string(days) + " && mv new.pem node.pem");
   }
 
-  /// The same, good from tomorrow on.
+  /// Files whose certificate lacks the usage serverAuth.
+  [[nodiscard]] tls_files client_files() const {
+    run("(cat names; echo; echo extendedKeyUsage=clientAuth) >usages && openssl x509 -req -in "
+        "node.csr -CA ca.pem -CAkey ca.key -CAcreateserial -extfile usages -out client.pem");
+    return {folder_ + "/client.pem", folder_ + "/node.key", folder_ + "/ca.pem"};
+  }
+
+  /// As `renew`, good from tomorrow on.
   void renew_for_tomorrow() const {
     std::ofstream{folder_ + "/ca.cnf"} << "[ca]\ndefault_ca=it\n[it]\ndatabase=index\n"
                                           "serial=serial\nnew_certs_dir=.\ncertificate=ca.pem\n"

@@ -201,7 +201,8 @@ void used_names::answered(const registry::resolve& was, const registry::answer& 
       refused(was, errc::no_host,
               what.detail
                 + (here ? " (this node has the type, but cannot host singletons without an "
-                          "address: set its listen option)"
+                          "address: set its listen option, and with TLS give it a host's "
+                          "certificate)"
                         : ""));
       return;
     }

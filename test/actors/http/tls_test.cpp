@@ -76,6 +76,27 @@ TEST_CASE("http, tls: only clients with a certificate of the same authority") {
   CHECK(asked(a.port, ours) == 200);
 }
 
+TEST_CASE("tls: a node with a client's certificate hosts no singletons, although it listens") {
+  const authority ca;
+  web_node a{with(ca)};
+  auto options = with(ca);
+  options.name = "mere";
+  options.voters = {"a=127.0.0.1:" + std::to_string(a.api.port())};
+  options.labels = {"zone=east"};
+  options.http.clear();
+  options.tls_certificate = ca.client_files().certificate;
+  node mere;
+  auto joined = paxtor::join(*mere.sys, options);
+  REQUIRE(joined);
+  mere.api = *joined;
+  caf::scoped_actor self{*mere.sys};
+  const auto here = wait<paxtor::whereabouts>(
+    mere.api.whereis(self, "one", "counter", {}, {.labels = {{"zone", "east"}}}));
+  CHECK(here.code == paxtor::errc::no_host);
+  CHECK(paxtor::describe(here.error).find("a host's certificate") != std::string::npos);
+  CHECK(wait<paxtor::whereabouts>(mere.api.whereis(self, "two", "counter")).value.node == "a");
+}
+
 TEST_CASE("http, tls: long answers and event streams") {
   const authority ca;
   web_node a{with(ca)};
