@@ -75,17 +75,15 @@ void proposer_actor::persisted(write_id) {
   drop("a write that is not the proposer's");
 }
 
-void proposer_actor::on_node(const session::node_frame& from) {
+void proposer_actor::on_node(session::node_frame& from) {
   setup().peers->note_route(from.from, from.relayed_by);
   if (from.relayed_by.valid())
     return side_->step(boot_now(), from);
   // S6: the node's certificate counts, and not what the node says.
-  auto name = setup().peers->operator_of(from.from);
-  if (name.empty() && !from.operator_name)
-    return side_->step(boot_now(), from);
-  auto stamped = from;
-  stamped.operator_name = std::move(name);
-  side_->step(boot_now(), stamped);
+  auto identity = setup().peers->identity_of(from.from);
+  from.operator_name = std::move(identity.operator_name);
+  from.certificate_name = std::move(identity.subject);
+  side_->step(boot_now(), from);
 }
 
 void proposer_actor::on_news(const session::log_news& news) {

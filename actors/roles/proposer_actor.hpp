@@ -48,7 +48,7 @@ protected:
   void start(const role_start& begin) override;
   void step(voter_id from, const paxos::message& what) override;
   void persisted(write_id upto) override;
-  void on_node(const session::node_frame& from) override;
+  void on_node(session::node_frame& from) override;
   using role_actor::on_news;
   void on_news(const applied_news& news) override;
   void on_news(const session::log_news& news) override;

@@ -84,7 +84,7 @@ protected:
   /// nobody.
   [[nodiscard]] virtual std::shared_ptr<written_hook> when_written() { return nullptr; }
   /// A node_frame; only the proposer's.
-  virtual void on_node(const session::node_frame&) { drop("a node's frame"); }
+  virtual void on_node(session::node_frame&) { drop("a node's frame"); }
   virtual void on_news(const applied_news&) { drop("news"); }
   virtual void on_news(const session::leader_news&) { drop("news"); }
   virtual void on_news(const session::log_news&) { drop("news"); }

@@ -418,9 +418,13 @@ struct record_call {
   /// The operator that the node's certificate names. Empty: none, so the call was refused.
   std::string operator_name;
   std::string summary;
+  /// Of a refused call: the subject of the node's certificate, if it is known. No rule reads it.
+  std::string certificate_name{};
 
   [[nodiscard]] static std::uint64_t level() { return 1; }
-  void fields(auto& archive) { archive(node, operator_name, summary); }
+  void fields(auto& archive) {
+    archive(node, operator_name, summary, unless_default{certificate_name});
+  }
 };
 
 /// An operator erases a put-once entry. It is refused as `conflict` if the entry exists, but

@@ -143,15 +143,15 @@ void peer_table::note_route(node_id node, voter_id relay) {
   routes_[node] = relay;
 }
 
-std::string peer_table::operator_of(node_id node) const {
+peer_table::identity peer_table::identity_of(node_id node) const {
   std::lock_guard guard{mutex_};
   const auto* who = lookup(node);
   if (who == &self_)
-    return operator_in(certificate_.names, self_.hello.cluster_name);
+    return {operator_in(certificate_.names, self_.hello.cluster_name), certificate_.subject};
   if (who == nullptr || !who->link)
     return {};
   const auto& names = who->link->names();
-  return names ? operator_in(*names, self_.hello.cluster_name) : std::string{};
+  return {names ? operator_in(*names, self_.hello.cluster_name) : "", who->link->subject()};
 }
 
 std::string peer_table::refused_renewal() const {

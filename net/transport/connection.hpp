@@ -56,6 +56,8 @@ public:
   [[nodiscard]] std::uint64_t peer() const { return peer_; }
   /// The names in the other side's certificate; none: this is plain TCP.
   [[nodiscard]] const std::optional<std::vector<std::string>>& names() const { return names_; }
+  /// As peer_certificate::subject; empty: this is plain TCP.
+  [[nodiscard]] const std::string& subject() const { return subject_; }
   /// As peer_certificate::recheck. Always call it from the same thread.
   [[nodiscard]] std::string recheck(const tls_context& current) {
     return certificate_ ? certificate_->recheck(current) : std::string{};
@@ -99,6 +101,7 @@ private:
   const std::uint64_t peer_;
   std::optional<peer_certificate> certificate_;
   const std::optional<std::vector<std::string>> names_;
+  const std::string subject_;
   const std::size_t most_unsent_;
   std::atomic<clock::duration> heard_at_;
   std::atomic<bool> paused_ = false;

@@ -98,6 +98,10 @@ std::vector<std::string> peer_certificate::names() const {
   return names_in(chain_.empty() ? nullptr : chain_.front().get());
 }
 
+std::string peer_certificate::subject() const {
+  return chain_.empty() ? "" : name_text(X509_get_subject_name(chain_.front().get()));
+}
+
 std::string peer_certificate::recheck(const tls_context& current) {
   if (current == trusted_by_)
     return {};
@@ -237,7 +241,8 @@ tls_context certificates::context(std::string& news) {
 
 certificate_state certificates::state() const {
   const std::lock_guard guard{mutex_};
-  return {expiry_.at, names_in(used_.chain.front().get()), refused_};
+  const auto* const own = used_.chain.front().get();
+  return {expiry_.at, names_in(own), refused_, name_text(X509_get_subject_name(own))};
 }
 
 std::string certificates::warning() {

@@ -37,6 +37,8 @@ public:
 
   /// As names_in.
   [[nodiscard]] std::vector<std::string> names() const;
+  /// As name_text: the name under which `paxtor certs` has issued it.
+  [[nodiscard]] std::string subject() const;
 
   /// Why the authorities or revocation lists of `current` refuse it; empty: they do not. It costs
   /// nothing unless the context is new. Its expiry does not count: the peer has usually renewed it
@@ -75,6 +77,8 @@ struct certificate_state {
   std::vector<std::string> names;
   /// Why the files on disk are not in use; empty: they are.
   std::string refused;
+  /// As peer_certificate::subject.
+  std::string subject{};
 };
 
 /// The TLS context for new connections, of files that are renewed while the process runs.

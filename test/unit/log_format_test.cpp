@@ -199,6 +199,7 @@ std::vector<sample> samples() {
      "92149e93cd012cce000111700701a75b2261222c315d0b08c302c381a576616c7565c40176030405a174c40173"},
     {set_quota{from, 3}, "92159293cd012cce000111700703"},
     {record_call{node_id{1}, "o", "s"}, "92169301a16fa173"},
+    {record_call{node_id{1}, "", "s", "c"}, "92169401a0a173a163"},
     {erase_entry{from, "b", name, "1", 2}, "92179593cd012cce0001117007a162a75b2261222c315da13102"},
   };
 }

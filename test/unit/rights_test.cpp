@@ -88,6 +88,15 @@ TEST_CASE("S6: only an operator's command is proposed, and both are recorded") {
   }
 }
 
+TEST_CASE("S6: the record of a refusal names the certificate") {
+  const auto out =
+    guarded_lessor{}.send_command({node, "", "jobs"}, registry::drain{{}, "other", true});
+  CHECK(out.notices
+        == texts{"node n with the certificate jobs is no operator, and may not drain node other"});
+  CHECK(out.proposals.at(0).command
+        == encode(registry::command{registry::record_call{node, {}, "drain node other", "jobs"}}));
+}
+
 TEST_CASE("S6: any node may lock, read, drain itself and prove an end") {
   guarded_lessor leader;
   CHECK(proposed(leader.send(client, submit{{acquire_bytes(session, 9)}})) == texts{"call"});
@@ -164,9 +173,10 @@ TEST_CASE("S6: a relay passes on the operator, and only a voter may be a relay")
   cluster.run(1s);
   const voter_id follower{cluster.leader() == voter_id{1} ? 2U : 1U};
   for (const auto& name : {std::optional<std::string>{}, std::optional<std::string>{"alice"}}) {
-    cluster.at(follower).step(cluster.now, node_frame{{}, node, {}, change_voters{}, name});
+    cluster.at(follower).step(cluster.now, node_frame{{}, node, {}, change_voters{}, name, "x"});
     const auto relayed = cluster.at(follower).take_output().relays.at(0).frame;
     CHECK(relayed.operator_name == name.value_or(""));
+    CHECK(relayed.certificate_name == "x");
     CHECK(may_come_from(encode_frame(relayed), node_id{77}, follower));
     CHECK_FALSE(may_come_from(encode_frame(relayed), node, {}));
   }
@@ -184,7 +194,7 @@ TEST_CASE("S6: the history lists the calls, however much has happened since") {
   joined.name = "n";
   machine.apply(index{3}, joined, out);
   machine.apply(index{4}, registry::record_call{node, "alice", "drain node x"}, out);
-  machine.apply(index{5}, registry::record_call{node, {}, "drain node y"}, out);
+  machine.apply(index{5}, registry::record_call{node, {}, "drain node y", "jobs"}, out);
   for (std::uint64_t i = 6; i < 600; ++i)
     machine.begin_epoch(index{i}, {i, self}, out);
   storage::event_tables history{storage::connection::in_memory, std::uint64_t{1} << 20, self};
@@ -195,6 +205,7 @@ TEST_CASE("S6: the history lists the calls, however much has happened since") {
   CHECK(calls[0].who == owner_info{"n", node.value, 3, 0, "alice"});
   CHECK(calls[0].detail == "drain node x");
   CHECK(calls[1].kind == event_kind::operator_call_refused);
+  CHECK(calls[1].who.note == "jobs");
 }
 
 } // namespace paxtor::session::lessor_fixture::rights_test

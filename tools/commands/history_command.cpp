@@ -62,7 +62,7 @@ int list_operator_calls(const history_args& args, std::optional<wall_time> since
             && call.kind != event_kind::operator_call_refused)
            || call.at < since;
   });
-  table out{{"AT", "OPERATOR", "NODE", "CALL"}};
+  table out{{"AT", "CERTIFICATE", "NODE", "CALL"}};
   for (const auto& call : answer.events) {
     if (args.given.json)
       print_json(call);

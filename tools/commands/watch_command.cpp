@@ -56,7 +56,9 @@ std::string sentence(const event& what) {
       return "operator " + printable(what.who.note) + " on node " + node + " asks to "
              + printable(what.detail);
     case event_kind::operator_call_refused:
-      return "node " + node + " is no operator, and may not " + printable(what.detail);
+      return "node " + node
+             + (what.who.note.empty() ? "" : " with the certificate " + printable(what.who.note))
+             + " is no operator, and may not " + printable(what.detail);
   }
   return to_string(what.kind) + " " + key;
 }

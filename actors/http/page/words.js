@@ -190,7 +190,8 @@ const sentences = {
   leader_elected: e => [{node: e.node}, ' is the new leader'],
   voters_changed: e => [`The voters are now ${visible(e.detail ?? 'others')}`],
   operator_call: e => [`Operator ${visible(e.note ?? '')} asked to ${visible(e.detail ?? '')}`],
-  operator_call_refused: e => [{node: e.node}, ` is no operator, and may not ${visible(e.detail ?? '')}`],
+  operator_call_refused: e => [{node: e.node},
+    `${e.note ? ` with the certificate ${visible(e.note)}` : ''} is no operator, and may not ${visible(e.detail ?? '')}`],
 };
 
 export const sentence = event =>

@@ -547,7 +547,7 @@ enum class event_kind : std::uint8_t {
   singleton_start_failed, ///< `who` could not start `key`: `detail`
   singleton_quarantined,  ///< `key` is not started for now: `detail`
   operator_call,          ///< the operator `who.note` has asked on `who.node` for `detail`
-  operator_call_refused,  ///< `who.node` has asked for `detail` without an operator's certificate
+  operator_call_refused,  ///< `who.node` was refused `detail`; `who.note` names its certificate
 };
 
 /// Something that the log decided. Every voter tells the same of it.

@@ -139,7 +139,7 @@ void event_recorder::called(const record_call& call, session_id caller) {
   if (refused && !take_lasting())
     return;
   if (auto* made = make(refused ? event_kind::operator_call_refused : event_kind::operator_call)) {
-    made->who = describe({caller, {}}, call.operator_name);
+    made->who = describe({caller, {}}, refused ? call.certificate_name : call.operator_name);
     made->who.node_id = call.node.value;
     made->detail = call.summary;
   }

@@ -76,7 +76,7 @@ void leader_side::route(const node_frame& frame) {
   // Sessions: "through any voter, if it cannot reach the leader"; at most once. The node is told of
   // the leader all the same (by the lessor), so that it goes direct from now on if it can.
   const auto& known = state();
-  caller from{frame.from};
+  caller from{.node = frame.from, .certificate_name = frame.certificate_name};
   if (frame.operator_name || frame.relayed_by.valid())
     from.operator_name = frame.operator_name;
   if (!known.leading && known.leader.valid() && known.leader != self_

@@ -238,10 +238,7 @@ rights::verdict lessor::judge_call(time_point now, const caller& from, const std
     const auto known = std::find_if(sessions_.begin(), sessions_.end(),
                                     [&](const auto& x) { return x.second.node == call.node; });
     const auto node = known != sessions_.end() ? known->second.name : to_string(call.node);
-    out_.notices.push_back(call.operator_name.empty()
-                             ? "node " + node + " is no operator, and may not " + call.summary
-                             : "operator " + call.operator_name + " on node " + node + " asks to "
-                                 + call.summary);
+    out_.notices.push_back(describe_call(call, node));
     if (registry::level_of(call) <= level_)
       propose(node_id{}, encode(registry::command{call}));
   }

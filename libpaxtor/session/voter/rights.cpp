@@ -21,6 +21,14 @@ std::string describe_forbidden(const std::string& summary) {
          + ": use an operator's certificate ('paxtor certs issue operator NAME' makes one)";
 }
 
+std::string describe_call(const registry::record_call& call, const std::string& node) {
+  if (!call.operator_name.empty())
+    return "operator " + call.operator_name + " on node " + node + " asks to " + call.summary;
+  const auto& name = call.certificate_name;
+  return "node " + node + (name.empty() ? "" : " with the certificate " + name)
+         + " is no operator, and may not " + call.summary;
+}
+
 voter_message refusal_of(const node_message& message) {
   const auto why = describe_forbidden(operator_call_in(message));
   if (const auto* request = std::get_if<certify>(&message))
@@ -43,7 +51,9 @@ rights::verdict rights::judge(time_point now, const caller& from, const std::str
     recent_.clear();
   const auto [last, first] = recent_.try_emplace({from.node, name, summary, number}, now);
   if (first || now - last->second > repeat_within)
-    records_.push_back({from.node, name, summary.substr(0, registry::max_text_bytes)});
+    records_.push_back(
+      {from.node, name, summary.substr(0, registry::max_text_bytes),
+       std::string{name.empty() ? from.certificate_name.substr(0, registry::max_note_bytes) : ""}});
   last->second = now;
   return name.empty() && !canary("ANYBODY_OPERATES") ? verdict::forbidden : verdict::allowed;
 }

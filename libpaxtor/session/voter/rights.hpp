@@ -26,6 +26,8 @@ struct caller {
   /// The operator that its certificate names; empty: none. No value: a voter of Paxtor 0.1.0 has
   /// relayed the request, so nothing is known of the certificate.
   std::optional<std::string_view> operator_name = std::string_view{};
+  /// The subject of its certificate, for the record of a refusal. May be empty.
+  std::string_view certificate_name{};
 };
 
 /// The summary of `message` if it is an operator's call, else empty. A `submit` is never one: each
@@ -34,6 +36,9 @@ struct caller {
 
 /// The error text for a caller that is no operator.
 [[nodiscard]] std::string describe_forbidden(const std::string& summary);
+
+/// The leader's log line for a call from the node of this name.
+[[nodiscard]] std::string describe_call(const registry::record_call& call, const std::string& node);
 
 /// The answer to a forbidden `message`. REQUIRES: `operator_call_in(message)` is not empty.
 [[nodiscard]] voter_message refusal_of(const node_message& message);

@@ -87,8 +87,11 @@ struct node_frame {
   /// S6: the operator that the certificate of `from` names; empty: none. The voter that gets the
   /// frame from the node sets it, whatever the node wrote. A relay of Paxtor 0.1.0 leaves it out.
   std::optional<std::string> operator_name{};
+  /// That certificate's subject, set in the same way. A relay of Paxtor 0.2.0 leaves it out.
+  std::string certificate_name{};
   void fields(auto& archive) {
-    archive(cluster, from, relayed_by, what, unless_default{operator_name});
+    archive(cluster, from, relayed_by, what, unless_default{operator_name},
+            unless_default{certificate_name});
   }
 };
 

@@ -352,7 +352,8 @@ class Rights(Case):
         recorded = [(event["event"], event["note"] or "", event["detail"]) for event in map(json.loads, lines)]
         if recorded[-1] == recorded[-2]:  # Voter c was the leader, and the next one has seen the call too.
             recorded.pop()
-        self.assertEqual(recorded, [("operator_call_refused", "", text) for text in [*calls.values(), "drain node b"]]
+        self.assertEqual(recorded, [("operator_call_refused", "jobs", text) for text in calls.values()]
+                         + [("operator_call_refused", "a", "drain node b")]
                          + [("operator_call", "alice", text) for text in calls.values()])
 
     def test_a_forced_release_and_a_voter_without_the_option(self) -> None:
