@@ -8,6 +8,7 @@
 
 #include "libpaxtor/base/text.hpp"
 #include "libpaxtor/session/join/hellos.hpp"
+#include "net/transport/tls.hpp"
 
 namespace paxtor::actors {
 
@@ -52,7 +53,7 @@ bool join_progress::no_link(const std::string& voter, std::string why) {
   std::lock_guard guard{mutex_};
   const auto& problem = problems_[voter] = std::move(why);
   if (!session::is_ttl_refusal(problem))
-    return false;
+    return joined_ && net::is_certificate_refusal(problem);
   if (joined_ || ttl_voters_.empty())
     return true;
   const auto refusing = std::ranges::count_if(ttl_voters_, [this](const auto& name) {
@@ -196,9 +197,15 @@ std::string join_progress::cause(const std::vector<std::string>& voters,
   }
   auto text = "no link to " + reasons_for(silent);
   const auto enough = silent.size() * 2 < voters.size();
+  // A voter that refuses this node is not lost, and a forced cluster would split the real one.
+  const auto lost = std::ranges::count_if(silent, [this](const std::string& name) {
+    const auto known = problems_.find(name);
+    return known == problems_.end()
+           || !(refusals_.contains(known->second) || net::is_certificate_refusal(known->second));
+  });
   if (!hindrance_.empty())
     text += "; " + hindrance_;
-  else if (!enough && !voters_.empty())
+  else if (static_cast<std::size_t>(lost) * 2 >= voters.size() && !voters_.empty())
     text += "; more than half of its voters must answer: " + join_text(voters_, ", ")
             + ". Start them, or if they are lost for good see `paxtor store force-new-cluster "
               "--help`";

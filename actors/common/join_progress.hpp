@@ -27,7 +27,7 @@ public:
   /// call this: it waits, because the others may be about to restart with its ttl.
   void require_ttl_of(std::vector<std::string> voters);
   /// The last attempt to link with this voter failed. True if the log should say so now: the ttls
-  /// differ, and this node goes on waiting.
+  /// differ, and this node goes on waiting; or it has joined, and a certificate is refused since.
   bool no_link(const std::string& voter, std::string why);
   /// A peer refused this node, or the other way round.
   void turned_away(const std::string& why);

@@ -15,6 +15,9 @@ namespace paxtor::net {
 
 namespace {
 
+constexpr const char* peer_is_refused = "its certificate ";
+constexpr const char* self_is_refused = "it refuses this node's certificate";
+
 int days_until(std::chrono::sys_seconds end) {
   const auto now = std::chrono::floor<std::chrono::seconds>(std::chrono::system_clock::now());
   return static_cast<int>(std::chrono::floor<std::chrono::days>(end - now).count());
@@ -28,15 +31,17 @@ std::string fault_of(SSL* session) {
     case X509_V_OK:
       break;
     case X509_V_ERR_INVALID_PURPOSE:
-      return std::string{"its certificate lacks the usage "}
+      return std::string{peer_is_refused} + "lacks the usage "
              + (SSL_is_server(session) == 1 ? "clientAuth" : "serverAuth");
     default:
-      return "its certificate " + describe_verdict(verdict);
+      return peer_is_refused + describe_verdict(verdict);
   }
   // What the other side said before it closed.
+  if (reason == SSL_AD_REASON_OFFSET + SSL_AD_CERTIFICATE_REVOKED)
+    return std::string{self_is_refused} + ": certificate revoked, so get one with a new key";
   if (reason > SSL_AD_REASON_OFFSET)
-    return "it refuses this node's certificate, or TLS settings: "
-           + std::string{SSL_alert_desc_string_long(reason - SSL_AD_REASON_OFFSET)};
+    return std::string{self_is_refused}
+           + ", or TLS settings: " + SSL_alert_desc_string_long(reason - SSL_AD_REASON_OFFSET);
   switch (reason) {
     case 0:
     case SSL_R_UNEXPECTED_EOF_WHILE_READING:
@@ -106,7 +111,7 @@ std::string peer_certificate::recheck(const tls_context& current) {
   if (current == trusted_by_)
     return {};
   if (const auto verdict = verify_chain(current.get(), chain_); verdict != X509_V_OK)
-    return "its certificate " + describe_verdict(verdict);
+    return peer_is_refused + describe_verdict(verdict);
   trusted_by_ = current;
   return {};
 }
@@ -126,6 +131,11 @@ tls_step tls_handshake(SSL* session, std::string& why) {
       ERR_clear_error();
       return tls_step::failed;
   }
+}
+
+bool is_certificate_refusal(std::string_view why) {
+  return why.find(peer_is_refused) != std::string_view::npos
+         || why.find(self_is_refused) != std::string_view::npos;
 }
 
 tls_io tls_read(SSL* session, void* buffer, std::size_t size, std::size_t& moved,

@@ -9,6 +9,7 @@
 #include <memory>
 #include <mutex>
 #include <string>
+#include <string_view>
 #include <vector>
 
 #include <openssl/ssl.h>
@@ -54,6 +55,10 @@ enum class tls_step : std::uint8_t { done, want_read, want_write, failed };
 
 /// Goes on with the handshake. On failure `why` says which side refuses what.
 [[nodiscard]] tls_step tls_handshake(SSL* session, std::string& why);
+
+/// Whether `why` quotes a failure in which one side has refused the other's certificate. The other
+/// side runs, then.
+[[nodiscard]] bool is_certificate_refusal(std::string_view why);
 
 enum class tls_io : std::uint8_t { moved, again, closed };
 

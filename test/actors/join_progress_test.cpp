@@ -84,6 +84,20 @@ TEST_CASE("join progress: the voters are those of now, not those that were given
            "Start them, or if they are lost for good see `paxtor store force-new-cluster --help`");
 }
 
+TEST_CASE("join progress: voters that refuse this node are not called lost") {
+  join_progress now;
+  now.voters_are(abc);
+  now.joined();
+  const auto advises_force = [&now] { return now.problem("n").find("force") != std::string::npos; };
+  CHECK(now.no_link("a", "no link with h:1: it refuses this node's certificate"));
+  CHECK(advises_force());
+  now.no_link("b", "no TLS with h:2: its certificate has expired");
+  CHECK_FALSE(advises_force());
+  now.turned_away(refused_by("b"));
+  now.no_link("b", refused_by("b"));
+  CHECK_FALSE(advises_force());
+}
+
 TEST_CASE("join progress: that the name is taken is news once, and the reason") {
   join_progress now;
   now.no_link("a", "refused");

@@ -17,6 +17,7 @@
 #include <CLI/CLI.hpp>
 
 #include "libpaxtor/registry/commands.hpp"
+#include "net/transport/tls.hpp"
 #include "tools/cli/client.hpp"
 #include "tools/cli/exit_status.hpp"
 #include "tools/cli/literal_words.hpp"
@@ -271,6 +272,9 @@ int run_lock(const lock_args& args, const command_line& line) {
   {
     impatience quit{incoming};
     actor.end();
+    if (end.status == exit_lock_lost && !end.line.empty())
+      if (const auto cause = node->api().status().problem; net::is_certificate_refusal(cause))
+        end.line += "; " + cause;
     if (held && args.strict)
       see_it_freed(*node, wanted.front(), *held);
     node.reset();

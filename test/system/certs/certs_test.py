@@ -305,6 +305,8 @@ class Renewal(Case):
         stream = self.https("jobs", "/api/v1/events")
         self.ok("certs revoke jobs")
         self.assertEqual(revoked.wait(PATIENCE), 76)
+        self.assertRegex(read("jobs.log"), "lost the lock .* certificate revoked")
+        self.assertNotIn("force-new-cluster", read("jobs.log"))
         with contextlib.suppress(http.client.IncompleteRead):
             stream.read()
         self.fails("status --config jobs/paxtor.json --join-timeout 2s", 69, "certificate revoked")
