@@ -221,6 +221,9 @@ result<pem_content> read_pem(const std::string& label, const std::string& path, 
   ERR_clear_error();
   if (!why.empty())
     return problem{label + " " + path + " " + why};
+  // Else OpenSSL sorts at the first look-up, while another thread may read the entries.
+  for (const auto& list : content.revocation_lists)
+    sk_X509_REVOKED_sort(X509_CRL_get_REVOKED(list.get()));
   return content;
 }
 
@@ -242,6 +245,13 @@ std::vector<std::string> names_in(const X509* certificate) {
                         static_cast<std::size_t>(ASN1_STRING_length(text)));
   }
   return result;
+}
+
+std::shared_ptr<BIGNUM> number_of_list(const crl_ptr& list) {
+  const std::unique_ptr<ASN1_INTEGER, decltype(&ASN1_INTEGER_free)> number{
+    static_cast<ASN1_INTEGER*>(X509_CRL_get_ext_d2i(list.get(), NID_crl_number, nullptr, nullptr)),
+    ASN1_INTEGER_free};
+  return {number ? ASN1_INTEGER_to_BN(number.get(), nullptr) : nullptr, BN_free};
 }
 
 std::string name_text(const X509_NAME* name) {

@@ -40,6 +40,9 @@ struct pem_content {
 /// The URIs and DNS names among a certificate's subjectAltNames. `certificate` may be null.
 [[nodiscard]] std::vector<std::string> names_in(const X509* certificate);
 
+/// The list's CRL number; null: it has none.
+[[nodiscard]] std::shared_ptr<BIGNUM> number_of_list(const crl_ptr& list);
+
 /// The common name, or the whole distinguished name if it has none.
 [[nodiscard]] std::string name_text(const X509_NAME* name);
 

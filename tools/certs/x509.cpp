@@ -90,6 +90,22 @@ void add_alternative_names(const x509_ptr& certificate, const certificate_profil
                  == 1);
 }
 
+/// RFC 5280, 5.2.1 and 5.2.3. `previous` may be null, or have no number.
+void add_list_extensions(const crl_ptr& list, const crl_ptr& previous, const x509_ptr& authority) {
+  X509V3_CTX context{};
+  X509V3_set_ctx(&context, authority.get(), nullptr, nullptr, list.get(), 0);
+  const auto key_id =
+    owned(X509V3_EXT_nconf_nid(nullptr, &context, NID_authority_key_identifier, "keyid"),
+          X509_EXTENSION_free);
+  auto number = previous ? net::number_of_list(previous) : nullptr;
+  if (!number)
+    number = owned(BN_new(), BN_free);
+  expect_openssl(BN_add_word(number.get(), 1) == 1);
+  const auto encoded = owned(BN_to_ASN1_INTEGER(number.get(), nullptr), ASN1_INTEGER_free);
+  expect_openssl(X509_CRL_add_ext(list.get(), key_id.get(), -1) == 1
+                 && X509_CRL_add1_ext_i2d(list.get(), NID_crl_number, encoded.get(), 0, 0) == 1);
+}
+
 template <class Write>
 std::string written_by(Write write) {
   const auto sink = owned(BIO_new(BIO_s_mem()), BIO_vfree);
@@ -189,6 +205,7 @@ crl_ptr make_revocation_list(const crl_ptr& previous, const std::vector<x509_ptr
                      == 1
                    && X509_REVOKED_set_revocationDate(entry, now.get()) == 1);
   }
+  add_list_extensions(list, previous, authority);
   expect_openssl(X509_CRL_sort(raw) == 1
                  && X509_CRL_sign(raw, authority_key.get(), EVP_sha256()) > 0);
   return list;

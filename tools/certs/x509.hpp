@@ -44,8 +44,8 @@ struct certificate_profile {
 /// The reverse of make_certificate.
 [[nodiscard]] certificate_profile profile_of(const x509_ptr& certificate);
 
-/// A list with the entries of `previous`, which may be null, and with `revoked`. It is valid as
-/// long as the authority.
+/// A list with the entries of `previous`, which may be null, and with `revoked`. It has the next
+/// CRL number, and is valid as long as the authority.
 [[nodiscard]] crl_ptr make_revocation_list(const crl_ptr& previous,
                                            const std::vector<x509_ptr>& revoked,
                                            const x509_ptr& authority, const key_ptr& authority_key);

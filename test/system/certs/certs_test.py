@@ -53,6 +53,16 @@ def make_root(name: str, days: int = 30) -> str:
     return f"{name}.pem"
 
 
+def make_list(*folders: str, day: int = 1, number: int | None = None) -> str:
+    """A list of certs/ca that revokes these folders. Without a number, it is like one of Paxtor 0.2.0."""
+    serials = [openssl(f"x509 -noout -serial -in {folder}/node.pem").strip().split("=")[1] for folder in folders]
+    write("index", "".join(f"R\t490101000000Z\t200101000000Z\t{serial}\tunknown\t/CN=x\n" for serial in serials))
+    numbering = "" if number is None else f"crlnumber={write('number', f'{number:02x}')}"
+    write("ca.cnf", f"[ca]\ndefault_ca=it\n[it]\ndatabase=index\ndefault_md=sha256\n{numbering}\n")
+    return openssl("ca -gencrl -config ca.cnf -cert certs/ca.pem -keyfile certs/ca.key -crldays 9 "
+                   f"-crl_lastupdate 202001{day:02}000000Z")
+
+
 class Case(unittest.TestCase):
     """Runs in an empty directory, with an authority for the voters in `voter_names`."""
 
@@ -166,6 +176,12 @@ class Authority(Case):
         self.fails("certs renew jobs", 1, "add --new-key")
         self.ok("certs renew jobs --new-key")
         self.ok("certs check certs/jobs")
+        self.fails("certs check first --tls-crl certs/crl.pem", 1, "is revoked")
+        self.assertRegex(openssl("crl -in certs/crl.pem -noout -text"),
+                         r"Authority Key Identifier: *\n.*\n.*CRL Number: *\n *3\n")
+        write("certs/crl.pem", make_list("first"))
+        self.ok("certs revoke alice")
+        self.assertEqual(openssl("crl -in certs/crl.pem -noout -crlnumber"), "crlNumber=0x01\n")
         self.fails("certs check first --tls-crl certs/crl.pem", 1, "is revoked")
 
     def test_new_names_are_synced(self) -> None:
