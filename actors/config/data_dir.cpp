@@ -25,6 +25,7 @@
 #include "libpaxtor/base/json.hpp"
 #include "libpaxtor/storage/directory_sync.hpp"
 #include "libpaxtor/storage/side_note.hpp"
+#include "net/telemetry/log.hpp"
 #include "net/transport/quiet_thread.hpp"
 
 namespace paxtor::actors {
@@ -275,12 +276,15 @@ caf::error data_dir::save() {
                                 {"name", one.name},
                                 {"joined", one.joined}});
   }
-  const auto file = path_ + lives_name;
+  return replace(path_ + lives_name, json_text(all) + "\n");
+}
+
+caf::error data_dir::replace(const std::string& file, const std::string& text) const {
   const auto fresh = file + ".new";
   const int fd = ::open(fresh.c_str(), O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC, 0600);
   if (fd < 0)
     return cannot(fresh + " cannot be written: " + system_says());
-  const bool written = write_all(fd, json_text(all) + "\n") && ::fsync(fd) == 0;
+  const bool written = write_all(fd, text) && ::fsync(fd) == 0;
   const auto why = system_says();
   ::close(fd);
   if (!written || ::rename(fresh.c_str(), file.c_str()) != 0)
@@ -329,6 +333,12 @@ void data_dir::forget(node_id node) {
     save_soon();
 }
 
+void data_dir::save_revocations(std::string pem) {
+  std::lock_guard guard{mutex_};
+  unsaved_revocations_ = std::move(pem);
+  save_soon();
+}
+
 void data_dir::save_soon() {
   unsaved_ = true;
   // The agent calls this, on the transport's thread perhaps: a disk that hangs must not cut the
@@ -349,7 +359,13 @@ void data_dir::run() {
     changed_.wait(guard, [this] { return unsaved_ || closing_; });
     if (!std::exchange(unsaved_, false))
       return;
+    const auto revocations = std::exchange(unsaved_revocations_, std::nullopt);
     guard.unlock();
+    if (const auto file = revocations_file(path_); revocations && revocations->empty())
+      ::unlink(file.c_str());
+    else if (const auto error = revocations ? replace(file, *revocations) : caf::error{})
+      net::log(net::level::warn, "a restart will not detect an older revocation list",
+               {{"why", describe(error)}});
     // If it cannot be written it is certified again next time, which does no harm.
     (void)save();
     guard.lock();

@@ -17,6 +17,7 @@
 #include <cstdint>
 #include <memory>
 #include <mutex>
+#include <optional>
 #include <string>
 #include <thread>
 #include <vector>
@@ -76,11 +77,21 @@ public:
   /// more, which does no harm.
   void forget(node_id node);
 
+  /// The file with the revocation lists that the node has used.
+  [[nodiscard]] static std::string revocations_file(const std::string& path) {
+    return path + "/revoked.pem";
+  }
+
+  /// Replaces that file; an empty `pem` removes it. Written by a thread of its own.
+  void save_revocations(std::string pem);
+
 private:
   data_dir(std::string path, int lock) : path_(std::move(path)), lock_(lock) {}
 
   [[nodiscard]] caf::error load();
   [[nodiscard]] caf::error save();
+  /// Atomically and durably.
+  [[nodiscard]] caf::error replace(const std::string& file, const std::string& text) const;
   /// The mutex is held.
   void save_soon();
   void run();
@@ -95,6 +106,7 @@ private:
   std::condition_variable changed_;
   std::thread writer_;
   bool unsaved_ = false;
+  std::optional<std::string> unsaved_revocations_;
   bool closing_ = false;
   std::vector<node_life> ended_;
   std::vector<node_life> own_;

@@ -136,11 +136,15 @@ caf::error check_founding(plan& out) {
 
 /// Whether the others would refuse this node's certificate.
 caf::error check_credentials(plan& out) {
-  const auto own = net::load_credentials(out.tls);
-  if (!own)
-    return make_error(errc::cannot_open, own.why());
+  const auto loaded = net::load_credentials(out.tls);
+  const auto revocations = load_revocations(out.options);
+  if (!loaded || !revocations)
+    return make_error(errc::cannot_open, !loaded ? loaded.why() : revocations.why());
   out.tls_needs = tls_needs_of(out.options, out.keeps_log(), out.is_voter);
-  for (const auto& fault : net::find_faults(*own, out.tls_needs)) {
+  out.tls_needs.revocations = *revocations;
+  auto own = *loaded;
+  (void)out.tls_needs.revocations->enforce(own); // The hub logs its warning.
+  for (const auto& fault : net::find_faults(own, out.tls_needs)) {
     if (fault.fatal)
       return make_error(
         fault.kind == net::tls_fault::cause::name ? errc::invalid : errc::cannot_open, fault.text);
@@ -263,6 +267,16 @@ net::tls_needs tls_needs_of(const node_options& options, bool keeps_log, bool li
              + "): " + net::remedy(cluster, name, keeps_log);
     };
   return needs;
+}
+
+result<std::shared_ptr<net::revocation_memory>> load_revocations(const node_options& options) {
+  const auto file = options.data_dir.empty() ? "" : data_dir::revocations_file(options.data_dir);
+  if (std::error_code unknown; !std::filesystem::exists(file, unknown))
+    return std::make_shared<net::revocation_memory>(std::vector<net::crl_ptr>{}, file);
+  const auto saved = net::read_pem("the file", file, net::pem_kind::revocation_list);
+  if (!saved)
+    return problem{saved.why() + "; remove it if this node has the newest revocation list"};
+  return std::make_shared<net::revocation_memory>(saved->revocation_lists, file);
 }
 
 std::string loopback_warning(const plan& node) {

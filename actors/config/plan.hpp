@@ -82,6 +82,10 @@ inline constexpr const char* require_operator_label = "paxtor.require-operator";
 /// What a node with these options needs of its certificate. `listed`: it is in `options.voters`.
 [[nodiscard]] net::tls_needs tls_needs_of(const node_options& options, bool keeps_log, bool listed);
 
+/// The revocation lists that a node with these options has used, from its data directory.
+[[nodiscard]] result<std::shared_ptr<net::revocation_memory>>
+load_revocations(const node_options& options);
+
 /// Warns of a node that listens on a host name which this machine maps to loopback, as Debian does
 /// with its own name. Empty: all is well. Blocks for the look-up.
 [[nodiscard]] std::string loopback_warning(const plan& node);

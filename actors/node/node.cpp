@@ -189,6 +189,11 @@ caf::error node::open_data(agent_setup& setup) {
   if (!opened)
     return std::move(opened.error());
   data_ = std::move(*opened);
+  if (const auto& revocations = plan_.tls_needs.revocations)
+    revocations->save_with([data = std::weak_ptr{data_}](std::string pem) {
+      if (const auto open = data.lock())
+        open->save_revocations(std::move(pem));
+    });
   if (!data_->forgotten().empty())
     log_.warn("the data directory does not prove that the previous process has ended",
               {{"path", path}, {"why", data_->forgotten()}});

@@ -132,20 +132,15 @@ std::string use_certificate(const credentials& own, const key_ptr& key) {
 }
 
 /// A list that counts for nothing would leave its user in the belief that it does.
-std::string add_lists(const credentials& own, const std::vector<crl_ptr>& lists,
+std::string add_lists(credentials& own, const std::vector<crl_ptr>& lists,
                       const std::string& path) {
   for (const auto& list : lists) {
-    const auto signed_it = [&list](const x509_ptr& authority) {
-      return X509_NAME_cmp(X509_get_subject_name(authority.get()), X509_CRL_get_issuer(list.get()))
-               == 0
-             && X509_CRL_verify(list.get(), X509_get0_pubkey(authority.get())) == 1;
-    };
-    if (!std::ranges::any_of(own.authorities, signed_it)
-        && !std::ranges::any_of(own.chain, signed_it))
+    if (signer_of(own, list) == nullptr)
       return "the revocation list " + path + " is signed by '"
              + name_text(X509_CRL_get_issuer(list.get())) + "', which is no authority in "
              + own.files.ca;
     X509_STORE_add_crl(SSL_CTX_get_cert_store(own.context.get()), list.get());
+    own.lists.push_back(list);
   }
   return {};
 }
@@ -213,12 +208,22 @@ std::string load_into(credentials& own) {
 } // namespace
 
 result<credentials> load_credentials(const tls_files& files) {
-  credentials own{files, {}, {}, nullptr};
+  credentials own{files, {}, {}, {}, nullptr};
   auto why = load_into(own);
   ERR_clear_error();
   if (!why.empty())
     return problem{std::move(why)};
   return own;
+}
+
+const X509* signer_of(const credentials& own, const crl_ptr& list) {
+  for (const auto* candidates : {&own.authorities, &own.chain})
+    for (const auto& candidate : *candidates)
+      if (X509_NAME_cmp(X509_get_subject_name(candidate.get()), X509_CRL_get_issuer(list.get()))
+            == 0
+          && X509_CRL_verify(list.get(), X509_get0_pubkey(candidate.get())) == 1)
+        return candidate.get();
+  return nullptr;
 }
 
 std::vector<tls_fault> find_faults(const credentials& own, const tls_needs& needs) {

@@ -38,12 +38,19 @@ struct credentials {
   /// The node's own certificate, then the intermediate ones from the same file.
   std::vector<x509_ptr> chain;
   std::vector<x509_ptr> authorities;
+  /// The revocation lists in force.
+  std::vector<crl_ptr> lists;
   /// For both ends of a connection: TLS 1.3, and the peer needs a certificate that is not revoked.
   tls_context context;
 };
 
 /// ERRORS: a file cannot be read, holds something else, or does not fit the others.
 [[nodiscard]] result<credentials> load_credentials(const tls_files& files);
+
+/// The certificate of `own` that has signed `list`; null: none has.
+[[nodiscard]] const X509* signer_of(const credentials& own, const crl_ptr& list);
+
+class revocation_memory;
 
 /// What a node does with its certificate.
 struct tls_needs {
@@ -55,6 +62,8 @@ struct tls_needs {
   bool must_accept = false;
   /// Returns what is wrong with the certificate's names, or nothing. May be null.
   std::function<std::string(const std::vector<std::string>& names)> check_names{};
+  /// The revocation lists that it has used before. May be null.
+  std::shared_ptr<revocation_memory> revocations{};
 };
 
 struct tls_fault {

@@ -182,6 +182,9 @@ std::unique_ptr<certificates> certificates::open(tls_files files, std::string& w
         *path = whole.string();
   std::unique_ptr<certificates> result{new certificates};
   result->needs_ = std::move(needs);
+  auto& memory = result->needs_.revocations;
+  if (!memory)
+    memory = std::make_shared<revocation_memory>();
   result->used_.files = std::move(files);
   // Before they are read: a file that is renewed in between is read again.
   result->seen_ = result->stamps();
@@ -190,9 +193,19 @@ std::unique_ptr<certificates> certificates::open(tls_files files, std::string& w
     why = loaded.why();
     return nullptr;
   }
-  result->used_ = *loaded;
-  result->expiry_ = first_expiry(*loaded);
+  auto own = *loaded;
+  auto stale_list = memory->enforce(own);
+  result->use(std::move(own), std::move(stale_list));
   return result;
+}
+
+void certificates::use(credentials fresh, std::string stale_list) {
+  used_ = std::move(fresh);
+  needs_.revocations->remember(used_);
+  expiry_ = first_expiry(used_);
+  revoked_ = revoked_by(used_);
+  stale_list_ = std::move(stale_list);
+  stale_list_reported_ = false;
 }
 
 std::string certificates::stamps() const {
@@ -209,15 +222,16 @@ std::string certificates::stamps() const {
 }
 
 std::string certificates::reload() {
-  const auto fresh = load_credentials(used_.files);
-  if (!fresh)
-    return fresh.why();
+  const auto loaded = load_credentials(used_.files);
+  if (!loaded)
+    return loaded.why();
+  auto fresh = *loaded;
+  auto stale_list = needs_.revocations->enforce(fresh);
   const auto known = find_faults(used_, needs_);
-  for (const auto& fault : find_faults(*fresh, needs_))
+  for (const auto& fault : find_faults(fresh, needs_))
     if (fault.fatal || std::ranges::find(known, fault.kind, &tls_fault::kind) == known.end())
       return fault.text;
-  used_ = *fresh;
-  expiry_ = first_expiry(used_);
+  use(std::move(fresh), std::move(stale_list));
   return {};
 }
 
@@ -252,10 +266,13 @@ tls_context certificates::context(std::string& news) {
 certificate_state certificates::state() const {
   const std::lock_guard guard{mutex_};
   const auto* const own = used_.chain.front().get();
-  return {expiry_.at, names_in(own), refused_, name_text(X509_get_subject_name(own))};
+  return {expiry_.at, names_in(own), refused_.empty() ? stale_list_ : refused_,
+          name_text(X509_get_subject_name(own)), revoked_};
 }
 
 std::string certificates::warning() {
+  if (!stale_list_.empty() && !std::exchange(stale_list_reported_, true))
+    return stale_list_;
   const auto now = clock::now();
   const auto left = days_until(expiry_.at);
   if (left >= warn_days || now < warn_at_)

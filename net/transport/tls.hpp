@@ -15,6 +15,7 @@
 #include <openssl/ssl.h>
 
 #include "net/transport/credentials.hpp"
+#include "net/transport/revocations.hpp"
 
 namespace paxtor::net {
 
@@ -80,10 +81,11 @@ struct certificate_state {
   /// Of the certificate in use, or of an authority above it.
   std::chrono::sys_seconds ends;
   std::vector<std::string> names;
-  /// Why the files on disk are not in use; empty: they are.
+  /// Why the files on disk, or their revocation lists, are not in use; empty: they are.
   std::string refused;
   /// As peer_certificate::subject.
   std::string subject{};
+  revoked_set revoked{};
 };
 
 /// The TLS context for new connections, of files that are renewed while the process runs.
@@ -111,12 +113,17 @@ private:
   [[nodiscard]] std::string stamps() const;
   /// Returns why it has not taken the files.
   [[nodiscard]] std::string reload();
+  void use(credentials fresh, std::string stale_list);
   [[nodiscard]] std::string warning();
 
   mutable std::mutex mutex_;
   tls_needs needs_;
   credentials used_;
   expiry expiry_;
+  revoked_set revoked_;
+  /// The warning of revocation_memory::enforce for the files in use.
+  std::string stale_list_;
+  bool stale_list_reported_ = false;
   /// The stamps of the files in use, and of those that were refused last.
   std::string seen_;
   std::string tried_;

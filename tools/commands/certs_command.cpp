@@ -231,7 +231,7 @@ net::tls_needs needs_to_check(const node_options& options) {
 
 int run_certs_check(const certs_check_args& args) {
   const auto options = options_to_check(args);
-  const auto own = net::load_credentials(
+  const auto loaded = net::load_credentials(
     {options.tls_certificate, options.tls_key, options.tls_ca, options.tls_crl});
   std::vector<std::string> problems;
   std::vector<std::string> warnings;
@@ -241,16 +241,21 @@ int run_certs_check(const certs_check_args& args) {
                         {"names", nullptr},
                         {"expires", nullptr},
                         {"operator", nullptr}};
-  if (own) {
-    for (const auto& fault : net::find_faults(*own, needs_to_check(options)))
+  if (loaded) {
+    auto own = *loaded;
+    if (const auto revocations = actors::load_revocations(options); !revocations)
+      problems.push_back(revocations.why());
+    else if (auto warning = (*revocations)->enforce(own); !warning.empty())
+      warnings.push_back(std::move(warning));
+    for (const auto& fault : net::find_faults(own, needs_to_check(options)))
       problems.push_back(fault.text);
-    const auto& certificate = own->chain.front();
+    const auto& certificate = own.chain.front();
     const auto profile = profile_of(certificate);
     auto names = profile.uris;
     names.insert(names.end(), profile.hosts.begin(), profile.hosts.end());
     const auto issuer = net::name_text(X509_get_issuer_name(certificate.get()));
     const auto operator_name = net::operator_in(profile.uris, options.cluster);
-    const auto end = net::first_expiry(*own);
+    const auto end = net::first_expiry(own);
     report.update({{"subject", profile.common_name},
                    {"issuer", issuer},
                    {"names", names},
@@ -271,7 +276,7 @@ int run_certs_check(const certs_check_args& args) {
       warnings.push_back("the key " + options.tls_key
                          + " is open to all users: run chmod 600 on it");
   } else {
-    problems.push_back(own.why());
+    problems.push_back(loaded.why());
   }
   if (args.given.json) {
     report.update({{"ok", problems.empty()}, {"problems", problems}, {"warnings", warnings}});

@@ -109,8 +109,8 @@ groups:
         annotations:
           summary: Node {{ $labels.instance }} has refused its new TLS files. It keeps the previous ones until it restarts.
           action: >-
-            Do not restart it. Its log and 'paxtor certs check' say what is wrong. Until you correct that, it also ignores
-            new revocations.
+            Do not restart it. Its log and 'paxtor certs check' say what is wrong. Until you correct that, it may also
+            ignore new revocations.
       - alert: PaxtorSingletonQuarantined
         expr: max by (job) (paxtor_cluster_singletons_quarantined) > 0
         labels: {severity: critical}

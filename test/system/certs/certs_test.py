@@ -67,6 +67,7 @@ class Case(unittest.TestCase):
     """Runs in an empty directory, with an authority for the voters in `voter_names`."""
 
     program: str
+    http: int  # The HTTPS port of voter a, if it has one.
     voter_names = "a"
 
     def setUp(self) -> None:
@@ -112,6 +113,18 @@ class Case(unittest.TestCase):
 
     def await_log(self, name: str, text: str, count: int = 1) -> None:
         wait_until(f"{name} logs '{text}'", lambda: read(f"{name}.log").count(text) >= count)
+
+    def https(self, name: str, path: str) -> http.client.HTTPResponse:
+        context = ssl.create_default_context(cafile=f"{name}/ca.pem")
+        context.load_cert_chain(f"{name}/node.pem", f"{name}/node.key")
+        connection = http.client.HTTPSConnection("127.0.0.1", self.http, timeout=PATIENCE, context=context)
+        self.cleanup.callback(connection.close)
+        connection.request("GET", path)
+        return self.cleanup.enter_context(connection.getresponse())
+
+    def await_refused_metric(self, value: int, folder: str = "alice") -> None:
+        line = f"\npaxtor_certificate_renewal_refused {value}\n".encode()
+        wait_until(f"the metric is {value}", lambda: line in self.https(folder, "/metrics").read())
 
 
 class Authority(Case):
@@ -284,18 +297,6 @@ class Renewal(Case):
         for name in ("jobs", "alice"):
             shutil.copytree(f"certs/{name}", name)
 
-    def https(self, name: str, path: str) -> http.client.HTTPResponse:
-        context = ssl.create_default_context(cafile=f"{name}/ca.pem")
-        context.load_cert_chain(f"{name}/node.pem", f"{name}/node.key")
-        connection = http.client.HTTPSConnection("127.0.0.1", self.http, timeout=PATIENCE, context=context)
-        self.cleanup.callback(connection.close)
-        connection.request("GET", path)
-        return self.cleanup.enter_context(connection.getresponse())
-
-    def await_refused_metric(self, value: int) -> None:
-        line = f"\npaxtor_certificate_renewal_refused {value}\n".encode()
-        wait_until(f"the metric is {value}", lambda: line in self.https("alice", "/metrics").read())
-
     def test_a_bad_renewal_replaces_nothing(self) -> None:
         pem, key = "certs/a/node.pem", "certs/a/node.key"
         voter = "subjectAltName=URI:paxtor://paxtor/a"
@@ -348,6 +349,70 @@ class Renewal(Case):
         self.assertIn('"state":"held"', self.ok("why alice --json --config alice/paxtor.json"))
         follower.stdin.close()
         self.assertEqual(follower.wait(PATIENCE), 0)
+
+
+class Lists(Case):
+    def setUp(self) -> None:
+        super().setUp()
+        self.http = free_port(self.cleanup)
+        shutil.copytree("certs/jobs", "jobs")
+        shutil.copytree("certs/a", "a")
+        self.start()
+
+    def start(self) -> None:
+        self.node = self.background("a", "node --config a/paxtor.json --data-dir data --first-start --guardian off "
+                                         f"--http 127.0.0.1:{self.http}")
+        self.assertIn("ready:", self.node.stdout.readline(), read("a.log"))
+
+    def restart(self) -> None:
+        self.node.terminate()
+        self.node.wait(PATIENCE)
+        self.start()
+
+    def deploy(self, crl: str) -> None:
+        reloads = read("a.log").count("was reloaded")
+        write("a/crl.pem", crl)
+        self.await_log("a", "was reloaded", reloads + 1)
+
+    def assert_refused(self) -> None:
+        self.fails("status --config jobs/paxtor.json --join-timeout 2s", 69, "certificate revoked")
+        with self.assertRaises((ssl.SSLError, ConnectionError)):
+            self.https("jobs", "/metrics")
+
+    def test_an_older_list_admits_nobody_also_after_a_restart(self) -> None:
+        older = read("a/crl.pem")
+        self.ok("certs revoke jobs")
+        self.deploy(read("certs/crl.pem"))
+        self.deploy(older)
+        for _ in range(2):
+            self.await_log("a", "older than one that this node has used")
+            self.assert_refused()
+            self.await_refused_metric(1, "certs/alice")
+            self.restart()
+        self.assertIn("older than", self.ok("certs check a --data-dir data"))
+        self.deploy(read("certs/crl.pem"))
+        self.await_refused_metric(0, "certs/alice")
+
+    def test_only_a_newer_list_takes_a_revocation_back(self) -> None:
+        for revoking, older, newer in (
+            (make_list("jobs", day=2), make_list(day=2), make_list(day=3)),
+            (make_list("jobs", day=3, number=5), make_list(day=4, number=4), make_list(day=3, number=6)),
+        ):
+            self.deploy(revoking)
+            self.deploy(older)
+            self.assert_refused()
+            self.deploy(newer)
+            self.ok("status --config jobs/paxtor.json")
+        self.restart()
+        self.ok("status --config jobs/paxtor.json")
+
+    def test_the_list_of_another_authority_replaces_nothing(self) -> None:
+        self.deploy(make_list("jobs"))
+        self.ok(f"certs authority --dir second --voters {self.voters}")
+        write("a/ca.pem", read("a/ca.pem") + read("second/ca.pem"))
+        self.deploy(read("second/crl.pem"))
+        self.await_log("a", "is missing, or older")
+        self.assert_refused()
 
 
 class Rights(Case):
