@@ -2,10 +2,13 @@
 
 #include <algorithm>
 #include <cstdint>
+#include <map>
 #include <string_view>
+#include <utility>
 #include <vector>
 
 #include "libpaxtor/base/digest.hpp"
+#include "libpaxtor/base/text.hpp"
 #include "net/transport/link.hpp"
 
 namespace paxtor::net {
@@ -90,6 +93,32 @@ std::string caf_mismatch(const session::hello_frame& mine, const session::hello_
   return "node " + quoted(theirs.node_name) + " was built with CAF " + text(theirs.caf_version)
          + ", this one (" + quoted(mine.node_name) + ") with CAF " + text(mine.caf_version)
          + ": build a singleton's callers and hosts with one version";
+}
+
+std::string revocations_mismatch(const session::hello_frame& mine,
+                                 const std::vector<const session::hello_frame*>& linked) {
+  // Names by count and digest.
+  std::map<std::pair<std::uint64_t, std::uint64_t>, std::vector<std::string>> groups;
+  const auto add = [&groups](const session::hello_frame& hello, const std::string& name) {
+    if (hello.revoked_digest != 0)
+      groups[{hello.revoked_count, hello.revoked_digest}].push_back(name);
+  };
+  for (const auto* hello : linked)
+    if (hello->voter.valid())
+      add(*hello, hello->node_name);
+  if (mine.voter.valid())
+    add(mine, mine.node_name);
+  else if (!groups.empty() && mine.revoked_count > groups.rbegin()->first.first)
+    add(mine, "this process");
+  if (groups.size() < 2)
+    return {};
+  std::vector<std::string> parts;
+  for (auto& [lists, names] : groups) {
+    std::ranges::sort(names);
+    parts.push_back(std::to_string(lists.first) + " on " + join_text(names, ", "));
+  }
+  return "the revocation lists differ (revoked certificates: " + join_text(parts, "; ")
+         + "): copy the newest list to every voter and host";
 }
 
 std::string certificate_uri(std::string_view scheme, std::string_view cluster,

@@ -17,6 +17,12 @@ namespace paxtor::net {
 [[nodiscard]] std::string caf_mismatch(const session::hello_frame& mine,
                                        const session::hello_frame& theirs);
 
+/// A warning that names the voters and standbys if their revocation lists differ; else empty. A
+/// client's own list counts only if it revokes more than all of theirs: then nobody has copied it.
+[[nodiscard]] std::string
+revocations_mismatch(const session::hello_frame& mine,
+                     const std::vector<const session::hello_frame*>& linked);
+
 /// Each allows more than the one before. `as_client`: not as a voter or standby. `as_listed`: also
 /// as a voter, if the voters' list has this name. `yes`: also as a standby.
 enum class allowed : std::uint8_t { no, as_client, as_listed, yes };

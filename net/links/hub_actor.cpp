@@ -196,6 +196,7 @@ caf::behavior hub_actor::make_behavior() {
   refuse_others(
     [this] { bad_frames_.log(level::warn, "a message that is none of ours was dropped"); });
   set_error_handler([](caf::error&) {});
+  report_revocations();
   publish_self();
   tell(caf::make_message(link_up_atom::value, join_.self()));
   for (auto& one : options_.targets)
@@ -291,6 +292,7 @@ void hub_actor::tick() {
     awake_since_ = now;
   look_at_links(now);
   report_calls();
+  report_revocations();
   join_.tick(join_now());
   follow_joining();
   if (now >= next_ping_) {

@@ -131,6 +131,7 @@ private:
   /// Reports the state of the calls, and returns when `joining` needs the next tick.
   [[nodiscard]] clock::time_point join_due();
   void report_calls();
+  void report_revocations();
   /// Carries out what `joining` wants done, until it wants nothing more.
   void follow_joining();
   void carry_out(session::join_effect effect);

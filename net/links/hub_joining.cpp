@@ -35,6 +35,11 @@ void hub_actor::report_calls() {
   join_.calls_are(std::move(calls));
 }
 
+void hub_actor::report_revocations() {
+  const auto revoked = peers_->revoked();
+  join_.revocations_are(revoked.count, revoked.digest);
+}
+
 hub_actor::clock::time_point hub_actor::join_due() {
   report_calls();
   const auto due = join_.next_wake(join_now());

@@ -362,7 +362,13 @@ std::string hub_actor::status() const {
                                  {"linked", one.state == phase::linked},
                                  {"problem", one.last_problem}});
   result["hindered"] = join_.obstacle();
-  const auto warnings = join_.warnings();
+  auto warnings = join_.warnings();
+  std::vector<const session::hello_frame*> hellos;
+  hellos.reserve(links_.size());
+  for (const auto& [node, one] : links_)
+    hellos.push_back(&one.hello);
+  if (auto line = revocations_mismatch(join_.self(), hellos); !line.empty())
+    warnings.lines.push_back(std::move(line));
   result["warnings"] = warnings.lines;
   result["outdated_lists"] = warnings.outdated_lists;
   result["wires"] = wires_->size();

@@ -159,6 +159,11 @@ std::string peer_table::refused_renewal() const {
   return certificate_.refused;
 }
 
+revoked_set peer_table::revoked() const {
+  std::lock_guard guard{mutex_};
+  return certificate_.revoked;
+}
+
 void peer_table::set_certificate(certificate_state own) {
   numbers_.net.certificate_ends.set(own.ends.time_since_epoch().count());
   std::lock_guard guard{mutex_};

@@ -101,6 +101,9 @@ public:
   /// Why this node does not use the certificate files on its disk; empty: it does.
   [[nodiscard]] std::string refused_renewal() const;
 
+  /// By this node's revocation lists.
+  [[nodiscard]] revoked_set revoked() const;
+
   /// All linked nodes but this one.
   [[nodiscard]] std::vector<peer> all() const;
 

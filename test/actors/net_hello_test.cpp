@@ -173,6 +173,23 @@ TEST_CASE("certificates: a cluster's name is encoded if it cannot be the host of
   }
 }
 
+TEST_CASE("certificates: voters whose revocation lists differ are named") {
+  auto a = node_a();
+  auto b = node_b();
+  session::hello_frame client;
+  a.revoked_count = b.revoked_count = 2;
+  a.revoked_digest = client.revoked_digest = 7;
+  // Voter b is of a release that does not tell.
+  CHECK(revocations_mismatch(client, {&a, &b}).empty());
+  b.revoked_digest = 8;
+  CHECK(says(revocations_mismatch(client, {&a, &b}), ": 2 on a; 2 on b)"));
+  CHECK(says(revocations_mismatch(a, {&b, &client}), ": 2 on a; 2 on b)"));
+  b.revoked_digest = 7;
+  CHECK(revocations_mismatch(client, {&a, &b}).empty());
+  client.revoked_count = 3;
+  CHECK(says(revocations_mismatch(client, {&b, &a}), ": 2 on a, b; 3 on this process)"));
+}
+
 TEST_CASE("endpoint: what people write") {
   auto plain = parse_endpoint("host.example:7000");
   REQUIRE(plain);

@@ -44,6 +44,12 @@ void joining::listening(time_point now, const std::string& endpoint) {
     out_.emplace_back(hello_changed{});
 }
 
+void joining::revocations_are(std::uint64_t count, std::uint64_t digest) {
+  self_.revoked_count = count;
+  if (std::exchange(self_.revoked_digest, digest) != digest)
+    out_.emplace_back(hello_changed{.greet = self_.voter.valid()});
+}
+
 bool joining::is_impostor(const hello_frame& hello) const {
   if (!hello.voter.valid())
     return false;

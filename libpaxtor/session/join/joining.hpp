@@ -86,6 +86,9 @@ public:
   /// The node's port is open, and peers reach it at `endpoint`.
   void listening(time_point now, const std::string& endpoint);
 
+  /// What the node's revocation lists hold now, as in its hello.
+  void revocations_are(std::uint64_t count, std::uint64_t digest);
+
   /// Returns whether the hello names this node's store, or one that another node is linked with.
   [[nodiscard]] bool is_impostor(const hello_frame& hello) const;
 

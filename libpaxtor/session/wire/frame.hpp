@@ -46,6 +46,10 @@ struct hello_frame {
   /// and its warnings about other clusters.
   std::vector<std::string> outdated{};
   std::vector<std::string> warnings{};
+  /// For `paxtor status`: how many certificates the sender's revocation lists have, and a digest of
+  /// them. The digest is 0 without TLS, and if its release sends none.
+  std::uint64_t revoked_count = 0;
+  std::uint64_t revoked_digest = 0;
   [[nodiscard]] const voters_now& latest_voters() const {
     return stored.newer_than(voters) ? stored : voters;
   }
@@ -53,7 +57,8 @@ struct hello_frame {
   [[nodiscard]] bool awaits_vote() const;
   void fields(auto& archive) {
     archive(cluster_name, cluster, node, node_name, voter, endpoint, ttl_us, initial_voters,
-            versions, voters, openings, caf_version, stored, listed, outdated, warnings);
+            versions, voters, openings, caf_version, stored, listed, outdated, warnings,
+            revoked_count, revoked_digest);
   }
 };
 

@@ -439,6 +439,17 @@ class Rights(Case):
                          + [("operator_call_refused", "a", "drain node b")]
                          + [("operator_call", "alice", text) for text in calls.values()])
 
+    def test_status_names_voters_whose_lists_differ(self) -> None:
+        def warnings() -> str:
+            return "".join(json.loads(self.ok("status --json --config certs/alice/paxtor.json"))["warnings"])
+
+        self.start_voters({"a": "", "b": "", "c": f"--tls-crl {write('c.crl', read('certs/crl.pem'))}"})
+        self.ok("certs revoke jobs")
+        wait_until("status names c", lambda: "revoked certificates: 0 on c; 1 on a, b)" in warnings())
+        write("c.crl", read("certs/crl.pem"))
+        self.await_log("c", "was reloaded")
+        wait_until("status does not warn", lambda: "revocation" not in warnings())
+
     def test_a_forced_release_and_a_voter_without_the_option(self) -> None:
         self.start_voters(dict.fromkeys("abc", ""))
         holder = self.background("holder", "lock --config certs/jobs/paxtor.json --guardian off --strict k -- "
