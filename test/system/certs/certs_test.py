@@ -9,6 +9,7 @@ import contextlib
 import http.client
 import json
 import os
+import re
 import shlex
 import shutil
 import ssl
@@ -314,7 +315,8 @@ class Renewal(Case):
             self.ok("status --config jobs/paxtor.json")
             write(path, good)
         self.ok("certs renew a --days 30")
-        self.await_log("a", "was reloaded: it is valid for 29 days")
+        # 30 if the node reads it within the second in which it was signed.
+        wait_until("a reloads it", lambda: re.search("was reloaded: it is valid for (29|30) days", read("a.log")))
         self.await_refused_metric(0)
 
     def test_a_revocation_ends_links_and_streams(self) -> None:
