@@ -1,7 +1,8 @@
 # Checks the CAF that was found. Paxtor's own build uses it, and so does the installed package.
 
 # paxtor_check_caf(PROBLEM [BUILT_WITH]): sets the variable PROBLEM to a message if Paxtor cannot use CAF::core, else to
-# nothing. BUILT_WITH is the version of CAF that an installed Paxtor was compiled with.
+# nothing. BUILT_WITH is the version of CAF that an installed Paxtor was compiled with. Without it, this warns of a
+# CAF that Paxtor is not tested with.
 function(paxtor_check_caf problem)
   get_target_property(folders CAF::core INTERFACE_INCLUDE_DIRECTORIES)
   list(TRANSFORM folders REPLACE "^\\$<BUILD_INTERFACE:(.*)>$" "\\1")
@@ -22,14 +23,17 @@ function(paxtor_check_caf problem)
   set(advice "CMAKE_PREFIX_PATH selects the CAF; configure with --fresh after you change it.")
 
   set(text "")
-  if(NOT series MATCHES "^(0[.]17|1[.]1)$")
-    set(text "Paxtor needs CAF 0.17.6 or 1.1, but found ${found}. Install one of these two. ${advice}")
+  if(NOT series MATCHES "^(0[.]17|1[.][1-9][0-9]*)$")
+    set(text "Paxtor needs CAF 0.17.6, 1.1 or a later 1.x, but found ${found}. Install one of these. ${advice}")
   elseif(unreleased)
     set(text "The ${found} is a build of CAF's main branch, not a release, and Paxtor does not compile with it. \
 Install the release 1.1.0 (git tag 1.1.0). ${advice}")
   elseif(built_series AND NOT series STREQUAL built_series)
     set(text "This Paxtor was built with CAF ${ARGN}, but this project found ${found}. \
 Use CAF ${built_series}, or build Paxtor with CAF ${series}. ${advice}")
+  elseif(NOT built_series AND series VERSION_GREATER 1.1)
+    message(WARNING "Paxtor is tested with CAF 0.17.6 and 1.1, but not with the ${found}. Run its tests before you \
+rely on it: see docs/guide/integration.md.")
   endif()
   set(${problem} "${text}" PARENT_SCOPE)
 endfunction()

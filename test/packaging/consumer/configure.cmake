@@ -50,6 +50,29 @@ fake_caf(main_caf 1.1.0 all)
 configure_project(main_installed "CAF's main branch" "${find}" "-DCAF_DIR=${WORK}/main_caf")
 configure_project(main_fetched "CAF's main branch" "${fetch}" "-DCAF_DIR=${WORK}/main_caf")
 
+# check_version(VERSION PATTERN): what Paxtor's own build says about this release of CAF must match PATTERN.
+function(check_version version pattern)
+  set(folder "${WORK}/caf_${version}")
+  fake_caf(caf_${version} ${version} all response_handle default_attachable)
+  file(WRITE "${folder}/CMakeLists.txt" "cmake_minimum_required(VERSION 3.25)\nproject(user NONE)
+    find_package(CAF CONFIG REQUIRED)
+    include(\"${paxtor}/cmake/PaxtorCafCheck.cmake\")
+    paxtor_check_caf(problem)
+    message(\"problem: <\${problem}>\")\n")
+  step("${version}" "${CMAKE_COMMAND}" -S "${folder}" -B "${folder}/build" -G Ninja "-DCAF_DIR=${folder}"
+       --log-level=NOTICE)
+  string(REGEX REPLACE "[ \n]+" " " one_line "${output}")
+  if(NOT one_line MATCHES "${pattern}")
+    message(FATAL_ERROR "CAF ${version}: configuring should say '${pattern}':\n${output}")
+  endif()
+endfunction()
+
+check_version(1.1.0 "^problem: <>")
+check_version(1.2.0 "Warning.* not with the CAF 1.2.0 .*problem: <>")
+check_version(1.10.1 "Warning.* not with the CAF 1.10.1 .*problem: <>")
+check_version(1.0.2 "^problem: <Paxtor needs")
+check_version(2.0.0 "^problem: <Paxtor needs")
+
 # As a part of a project, Paxtor is a unity build and passes on only its public headers.
 file(WRITE "${WORK}/part/user.cpp" "")
 configure_project(part "" "${fetch}add_executable(user user.cpp)\ntarget_link_libraries(user PRIVATE paxtor::paxtor)"
