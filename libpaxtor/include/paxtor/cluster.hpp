@@ -130,7 +130,7 @@ public:
 
   /// An ordinary actor handle for the singleton `k`. Nothing starts until the first message; then
   /// the cluster agrees on a node that has the actor type `type`
-  /// (caf::actor_system_config::add_actor_type) and starts it there with `args`, once.
+  /// (paxtor::add_actor_type or add_durable_type) and starts it there with `args`, once.
   /// Each request gets exactly one answer or error, also without a time-out: not_delivered (it may
   /// be sent again), outcome_unknown (the singleton, its node or the link to it ended before the
   /// answer came), or why no singleton can be started. One that timed out may still be carried out.
