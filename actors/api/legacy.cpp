@@ -124,6 +124,10 @@ caf::actor spawn_query(caf::actor_system& sys, caf::actor agent, question query)
   });
 }
 
+nlohmann::json& status_access::checked_json() const {
+  return legacy_json();
+}
+
 } // namespace paxtor::legacy
 
 namespace paxtor::actors {

@@ -286,6 +286,7 @@ public:
 
   /// All counters of this node's parts, as JSON, for whoever looks for a fault or reports one. What
   /// is in it may change with every version. No round trip.
+  PAXTOR_JSON_ABI
   [[nodiscard]] nlohmann::json counters() const;
 
   /// Leaves in good order: stops what this node owns, then closes its session. Blocks until done,

@@ -22,6 +22,7 @@
 #include <caf/typed_behavior.hpp>
 #include <nlohmann/json.hpp>
 
+#include <paxtor/detail/json_abi.hpp>
 #include <paxtor/once.hpp>
 #include <paxtor/reports.hpp>
 #include <paxtor/singleton_context.hpp>
@@ -188,6 +189,7 @@ namespace detail {
 using durable_spawner = std::function<caf::strong_actor_ptr(
   caf::actor_system& sys, caf::actor_config& cfg, caf::message& args, durable_setup setup)>;
 
+PAXTOR_JSON_ABI
 void register_durable_type(caf::actor_system_config& cfg, const std::string& name,
                            durable_options options, durable_spawner spawner);
 

@@ -18,6 +18,8 @@
 #include <nlohmann/json.hpp>
 #endif
 
+#include <paxtor/detail/json_abi.hpp>
+
 namespace paxtor {
 
 class key;
@@ -84,7 +86,7 @@ private:
   static key of(std::int64_t value);
   static key of(std::uint64_t value);
   static key of(double value);
-  static key of(const nlohmann::json& value);
+  PAXTOR_JSON_ABI static key of(const nlohmann::json& value);
 
   std::string text_;
   std::string problem_;

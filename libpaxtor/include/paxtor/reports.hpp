@@ -26,6 +26,7 @@
 
 #include <nlohmann/json_fwd.hpp>
 
+#include <paxtor/detail/json_abi.hpp>
 #include <paxtor/detail/legacy_status.hpp>
 #include <paxtor/options.hpp>
 
@@ -622,27 +623,27 @@ struct key_history {
 /// As in RFC 3339, in UTC: "2026-01-31T03:12:11.042Z".
 [[nodiscard]] std::string to_string(wall_time when);
 
-void to_json(nlohmann::json& out, const lock_report& what);
-void to_json(nlohmann::json& out, const singleton_report& what);
-void to_json(nlohmann::json& out, const lock_list& what);
-void to_json(nlohmann::json& out, const name_list& what);
-void to_json(nlohmann::json& out, const member_list& what);
-void to_json(nlohmann::json& out, const entry_list& what);
-void to_json(nlohmann::json& out, const bucket_list& page);
-void to_json(nlohmann::json& out, const erase_report& report);
+PAXTOR_JSON_ABI void to_json(nlohmann::json& out, const lock_report& what);
+PAXTOR_JSON_ABI void to_json(nlohmann::json& out, const singleton_report& what);
+PAXTOR_JSON_ABI void to_json(nlohmann::json& out, const lock_list& what);
+PAXTOR_JSON_ABI void to_json(nlohmann::json& out, const name_list& what);
+PAXTOR_JSON_ABI void to_json(nlohmann::json& out, const member_list& what);
+PAXTOR_JSON_ABI void to_json(nlohmann::json& out, const entry_list& what);
+PAXTOR_JSON_ABI void to_json(nlohmann::json& out, const bucket_list& page);
+PAXTOR_JSON_ABI void to_json(nlohmann::json& out, const erase_report& report);
 /// Has the member "value" if `state` has that part, and it is valid CBOR.
-void to_json(nlohmann::json& out, const stored_state& state);
-void to_json(nlohmann::json& out, const state_list& page);
-void to_json(nlohmann::json& out, const save_report& report);
-void to_json(nlohmann::json& out, const cluster_counts& what);
-void to_json(nlohmann::json& out, const node_status& what);
-void to_json(nlohmann::json& out, const voter_set& what);
-void to_json(nlohmann::json& out, const drain_report& what);
-void to_json(nlohmann::json& out, const control_report& what);
-void to_json(nlohmann::json& out, const rebalance_report& what);
-void to_json(nlohmann::json& out, const release_report& what);
-void to_json(nlohmann::json& out, const event& what);
-void to_json(nlohmann::json& out, const event_list& what);
-void to_json(nlohmann::json& out, const key_history& what);
+PAXTOR_JSON_ABI void to_json(nlohmann::json& out, const stored_state& state);
+PAXTOR_JSON_ABI void to_json(nlohmann::json& out, const state_list& page);
+PAXTOR_JSON_ABI void to_json(nlohmann::json& out, const save_report& report);
+PAXTOR_JSON_ABI void to_json(nlohmann::json& out, const cluster_counts& what);
+PAXTOR_JSON_ABI void to_json(nlohmann::json& out, const node_status& what);
+PAXTOR_JSON_ABI void to_json(nlohmann::json& out, const voter_set& what);
+PAXTOR_JSON_ABI void to_json(nlohmann::json& out, const drain_report& what);
+PAXTOR_JSON_ABI void to_json(nlohmann::json& out, const control_report& what);
+PAXTOR_JSON_ABI void to_json(nlohmann::json& out, const rebalance_report& what);
+PAXTOR_JSON_ABI void to_json(nlohmann::json& out, const release_report& what);
+PAXTOR_JSON_ABI void to_json(nlohmann::json& out, const event& what);
+PAXTOR_JSON_ABI void to_json(nlohmann::json& out, const event_list& what);
+PAXTOR_JSON_ABI void to_json(nlohmann::json& out, const key_history& what);
 
 } // namespace paxtor

@@ -96,7 +96,7 @@ floor in pure {
 
 # Public headers of plain values are a floor below all: what the registry answers is what users read.
 function floor_of(path) {
-  if (path ~ /(^|\/)paxtor\/(errc|options|reports|detail\/legacy_status)\.hpp$/) return "values"
+  if (path ~ /(^|\/)paxtor\/(errc|options|reports|detail\/(json_abi|legacy_status))\.hpp$/) return "values"
   if (path ~ /^net\/transport\//) return "transport"
   if (path ~ /^net\/guardian\//) return "guardian"
   if (path ~ /^net\/caf\//) return "netcaf"

@@ -39,7 +39,7 @@ step("install" "${CMAKE_COMMAND}" --install "${BUILD}" ${prefix} --component lib
 
 # The public API and nothing behind it.
 file(GLOB_RECURSE headers RELATIVE "${WORK}/prefix/include" "${WORK}/prefix/include/*")
-list(FILTER headers EXCLUDE REGEX "^paxtor/(detail/(requests|legacy|legacy_status)|[a-z_]+)\\.hpp$")
+list(FILTER headers EXCLUDE REGEX "^paxtor/(detail/(json_abi|requests|legacy|legacy_status)|[a-z_]+)\\.hpp$")
 if(headers)
   message(FATAL_ERROR "installed, but not public: ${headers}")
 endif()
@@ -65,4 +65,5 @@ step("configure a project of an earlier release" "${CMAKE_COMMAND}" -S "${SOURCE
 
 if(NOT SHARED)
   include("${CMAKE_CURRENT_LIST_DIR}/configure.cmake")
+  include("${CMAKE_CURRENT_LIST_DIR}/json_abi.cmake")
 endif()

@@ -42,6 +42,7 @@ struct voter_request {
 };
 
 /// Spawns an actor that answers one `detail::run_atom` with the `document` for `query`.
+PAXTOR_JSON_ABI
 [[nodiscard]] caf::actor spawn_query(caf::actor_system& sys, caf::actor agent, question query);
 
 /// Turns a handler of a `document` into a handler of a `Report`.

@@ -10,6 +10,8 @@
 
 #include <nlohmann/json_fwd.hpp>
 
+#include <paxtor/detail/json_abi.hpp>
+
 #define PAXTOR_STATUS_AS_JSON                                                                      \
   [[deprecated("read the members of node_status, or cluster::counters()")]]
 
@@ -81,8 +83,11 @@ struct status_access {
   /// `legacy_json()` as an expression that depends on the caller's template parameters.
   template <class... Dependent>
   [[nodiscard]] nlohmann::json& as_json() const {
-    return legacy_json();
+    return checked_json();
   }
+
+  /// `legacy_json()`, through a symbol that the linker can check.
+  PAXTOR_JSON_ABI [[nodiscard]] nlohmann::json& checked_json() const;
 };
 
 template <class Traits>

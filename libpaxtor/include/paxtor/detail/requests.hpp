@@ -24,6 +24,7 @@
 #include <caf/typed_actor_pointer.hpp>
 #include <caf/unit.hpp>
 
+#include <paxtor/detail/json_abi.hpp>
 #include <paxtor/grant.hpp>
 #include <paxtor/key.hpp>
 #include <paxtor/message_type.hpp>
@@ -46,8 +47,10 @@ struct call {
 [[nodiscard]] call whereis_call(caf::actor_system& sys, const key& name, const std::string& type,
                                 const caf::message& args, const name_options& options,
                                 const ask_options& wait);
+PAXTOR_JSON_ABI
 [[nodiscard]] call put_call(std::string bucket, const key& k, const nlohmann::json& value,
                             const put_options& options);
+PAXTOR_JSON_ABI
 [[nodiscard]] call get_call(const std::string& bucket, const key& k, const ask_options& options);
 [[nodiscard]] call list_locks_call(const list_options& page);
 [[nodiscard]] call list_names_call(const list_options& page);
@@ -70,7 +73,9 @@ struct call {
 [[nodiscard]] call rebalance_call(const rebalance_options& options);
 [[nodiscard]] call erase_singleton_call(const key& name, const ask_options& options);
 // `held` is null if the caller itself is the holder.
+PAXTOR_JSON_ABI
 [[nodiscard]] call load_call(const grant* held, const key& k, const ask_options& options);
+PAXTOR_JSON_ABI
 [[nodiscard]] call save_call(const grant* held, const key& k, const nlohmann::json& value,
                              const ask_options& options);
 [[nodiscard]] call get_state_call(state_kind kind, const key& k, const ask_options& options);
