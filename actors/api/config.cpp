@@ -16,6 +16,7 @@
 #include "actors/config/typed_input.hpp"
 #include "libpaxtor/base/text.hpp"
 #include "net/caf/modules.hpp"
+#include "net/caf/mailbox.hpp"
 #include "net/caf/options.hpp"
 #include "net/telemetry/log.hpp"
 
@@ -93,6 +94,7 @@ void load(caf::actor_system_config& cfg) {
 #if CAF_VERSION_MAJOR < 1
   cfg.add_message_type<once>("paxtor::once");
 #endif
+  net::let_urgent_messages_overtake(cfg);
   net::load_middleman(cfg);
   net::load_module<actors::module>(cfg);
 }
