@@ -5,28 +5,25 @@
 #include <string_view>
 
 #include <caf/binary_deserializer.hpp>
-#include <caf/binary_serializer.hpp>
 #include <caf/sec.hpp>
 
 #include <paxtor/error.hpp>
 
 #include "libpaxtor/base/codec.hpp"
+#include "net/caf/message_bytes.hpp"
 #include "net/caf/types.hpp"
 
 namespace paxtor::net {
 
 namespace {
 
-/// What CAF 0.17 returns, and 1.x keeps.
-template <class Archive>
-caf::error problem_of(caf::error told, const Archive&) {
-  return told;
-}
-
-template <class Archive>
-caf::error problem_of(bool done, const Archive& by) {
-  return done ? caf::error{} : by.get_error();
-}
+/// What follows the message. It is read as `packed_times`, which skips the last field. That field
+/// ends the bytes, as `write_message` demands.
+struct arguments_tail {
+  packed_times times;
+  std::string trailer;
+  void fields(auto& archive) { archive(times.min_ms, times.max_ms, times.idle_ms, trailer); }
+};
 
 } // namespace
 
@@ -45,10 +42,12 @@ caf::error pack_arguments(caf::actor_system& sys, const caf::message& args, blob
                                          + " is an actor handle, which other nodes cannot use: "
                                            "send it to the singleton in a message");
   byte_buffer bytes;
-  caf::binary_serializer sink{sys, bytes};
+  std::string trailer;
   try {
-    // Not sink(args), as below.
-    if (auto problem = problem_of(args.save(sink), sink))
+    auto problem = write_message(sys, args, bytes, trailer);
+    if (code_of(problem) == errc::invalid)
+      return problem;
+    if (problem)
       return make_error(errc::invalid,
                         "the arguments cannot be sent to another node (" + describe(problem)
                           + "): register their types with add_message_type on all nodes");
@@ -59,8 +58,8 @@ caf::error pack_arguments(caf::actor_system& sys, const caf::message& args, blob
   } catch (...) {
     return make_error(errc::invalid, "the arguments cannot be sent to another node");
   }
-  if (times != packed_times{}) {
-    const auto behind = encode(times);
+  if (times != packed_times{} || !trailer.empty()) {
+    const auto behind = trailer.empty() ? encode(times) : encode(arguments_tail{times, trailer});
     const auto* const first = reinterpret_cast<const byte_buffer::value_type*>(behind.data());
     bytes.insert(bytes.end(), first, first + behind.size());
   }
@@ -87,8 +86,7 @@ caf::error unpack_arguments(caf::actor_system& sys, const blob& bytes, caf::mess
                         + ": build a singleton's callers and hosts with one version");
   caf::binary_deserializer source{sys, view.data(), view.size()};
   try {
-    // Not source(out): that does not tell of a type that is not known.
-    auto problem = problem_of(out.load(source), source);
+    auto problem = read_message(source, out);
     if (problem == caf::sec::unknown_type && problem.context().match_elements<std::string>())
       return make_error(errc::invalid, "this node has no message type '"
                                          + problem.context().get_as<std::string>(0)

@@ -29,7 +29,8 @@ struct packed_times {
   void fields(auto& archive) { archive(min_ms, max_ms, unless_default{idle_ms}); }
 };
 
-/// ERRORS: invalid: too large, or a type that was not given to add_message_type.
+/// ERRORS: invalid: too large, a type that was not given to add_message_type, or a
+/// floating-point value that CAF 1.x cannot send.
 [[nodiscard]] caf::error pack_arguments(caf::actor_system& sys, const caf::message& args, blob& out,
                                         const packed_times& times = {});
 

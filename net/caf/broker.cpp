@@ -18,11 +18,16 @@
 #include <caf/send.hpp>
 
 #if CAF_VERSION_MAJOR < 1
+#include <caf/callback.hpp>
 #include <caf/downstream_msg.hpp>
 #include <caf/upstream_msg.hpp>
 #endif
 
+#include <paxtor/error.hpp>
+#include <paxtor/message_type.hpp>
+
 #include "libpaxtor/base/canary.hpp"
+#include "net/caf/message_bytes.hpp"
 #include "net/caf/own_actor.hpp"
 #include "net/caf/remote_requests.hpp"
 #include "net/caf/user_content.hpp"
@@ -66,13 +71,20 @@ public:
   caf::behavior make_behavior() override {
     theirs_ = caf::io::basp_broker::make_behavior();
 #if CAF_VERSION_MAJOR < 1
-    const auto forward = [this](caf::forward_atom, const handle& from, const stages&,
+    const auto forward = [this](caf::forward_atom, const handle& from, const stages& behind,
                                 const handle& to, caf::message_id id,
-                                const caf::message& what) { send(from, to, id, what); };
+                                const caf::message& what) { send(from, behind, to, id, what); };
+    set_down_handler([this](caf::down_msg& down) {
+      // CAF writes the reason for monitors on other nodes, and must not hang or throw at that.
+      if (down.reason && !is_safe_for_caf(system(), down.reason.context()))
+        down.reason.context() = caf::make_message(
+          "its details (" + names_of(system(), down.reason.context()) + ") cannot be sent");
+      handle_down_msg(down);
+    });
 #else
     const auto forward = [this](caf::forward_atom, const handle& from, const handle& to,
                                 caf::message_id id,
-                                const caf::message& what) { send(from, to, id, what); };
+                                const caf::message& what) { send(from, {}, to, id, what); };
 #endif
     const caf::message_handler ours{[this](const caf::io::new_data_msg& data) { receive(data); },
                                     [this](const caf::io::connection_closed_msg&) {
@@ -100,7 +112,8 @@ private:
     (void)theirs_(current_mailbox_element()->content());
   }
 
-  void send(const handle& from, const handle& to, caf::message_id id, const caf::message& what) {
+  void send(const handle& from, const stages& behind, const handle& to, caf::message_id id,
+            const caf::message& what) {
     lost_message one{"sent", unknown_type(system(), what), {}, from, to, id};
     if (!one.types.empty()) {
       one.why = "CAF does not know this type: register it with add_message_type on all nodes";
@@ -112,9 +125,8 @@ private:
       return not_delivered(one);
     const auto unsent = get_buffer(route->hdl).size();
     try {
-      write();
+      one.why = write(one, behind, what, *route);
       const auto& buffer = get_buffer(route->hdl);
-      one.why = unwritten(system(), what, buffer, unsent);
       if (one.why.empty() && buffer.size() - unsent > max_user_message)
         one.why = too_long(buffer.size() - unsent);
       if (one.why.empty())
@@ -128,12 +140,48 @@ private:
     one.refuse(refused_, context());
   }
 
-  /// Nothing is sent yet: it can be taken back.
-  void write() {
+#if CAF_VERSION_MAJOR < 1
+  /// Returns why it cannot be written. Nothing is sent yet: it can be taken back. As CAF's own
+  /// writer (basp::instance::dispatch), but with `write_message`.
+  std::string write(const lost_message& one, const stages& behind, const caf::message& what,
+                    const basp::routing_table::route& route) {
+    const auto& origin = one.from ? one.from->node() : this_node();
+    if (one.from && origin == this_node())
+      system().registry().put(one.from->id(), one.from);
+    const auto direct = origin == this_node() && one.to->node() == route.next_hop;
+    basp::header header{direct ? basp::message_type::direct_message
+                               : basp::message_type::routed_message,
+                        0,
+                        0,
+                        one.id.integer_value(),
+                        one.from ? one.from->id() : caf::invalid_actor_id,
+                        one.to->id()};
+    auto& buffer = get_buffer(route.hdl);
+    caf::error problem;
+    auto payload = caf::make_callback([&](caf::serializer& sink) {
+      std::string trailer;
+      problem = direct ? sink(behind) : sink(origin, one.to->node(), behind);
+      if (!problem)
+        problem = write_message(system(), what, buffer, trailer);
+      buffer.insert(buffer.end(), trailer.begin(), trailer.end());
+      return caf::error{};
+    });
+    basp::instance::write(context(), buffer, header, &payload);
+    return problem ? "its inspect() returned an error: " + describe(problem) : std::string{};
+  }
+#else
+  /// Returns why it cannot be written. Nothing is sent yet: it can be taken back.
+  std::string write(const lost_message&, const stages&, const caf::message& what,
+                    const basp::routing_table::route& route) {
+    if (auto fault = float_fault(system(), what); !fault.empty())
+      return fault;
+    const auto unsent = get_buffer(route.hdl).size();
     holds_ = true;
     const caf::detail::scope_guard let_go{[this]() noexcept { holds_ = false; }};
     leave_to_caf();
+    return unwritten(system(), what, get_buffer(route.hdl), unsent);
   }
+#endif
 
   void receive(const caf::io::new_data_msg& data) {
     const auto from = data.handle;

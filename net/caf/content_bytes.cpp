@@ -1,17 +1,14 @@
 #include "net/caf/content_bytes.hpp"
 
 #include <caf/config.hpp>
-#include <caf/serializer.hpp>
-#if CAF_VERSION_MAJOR < 1
-#include <caf/binary_serializer.hpp>
-#else
-#include <cstdint>
-#include <string>
+#if CAF_VERSION_MAJOR >= 1
 #include <string_view>
 
 #include <caf/detail/meta_object.hpp>
 #endif
 
+#include "net/caf/counting_serializer.hpp"
+#include "net/caf/message_bytes.hpp"
 #include "net/caf/types.hpp"
 
 namespace paxtor::net {
@@ -20,13 +17,9 @@ namespace {
 
 #if CAF_VERSION_MAJOR < 1
 
-/// Without an actor system, CAF refuses to write an actor handle.
 class byte_counter {
 public:
-  void count(const content& message, std::size_t index) {
-    caf::binary_serializer sink{nullptr, written_};
-    (void)message.save(index, sink);
-  }
+  void count(const content& message, std::size_t index) { write_element(message, index, written_); }
 
   [[nodiscard]] std::size_t bytes() const { return written_.size(); }
 
@@ -36,54 +29,15 @@ private:
 
 #else
 
-class byte_counter final : public caf::serializer {
+class byte_counter final : public counting_serializer {
 public:
   void count(const content& message, std::size_t index) {
     (void)caf::detail::global_meta_object(message.type_at(index))
       .save(*this, message.cdata().at(index));
   }
 
-  [[nodiscard]] std::size_t bytes() const { return bytes_; }
-
-  using caf::serializer::value;
-  using type_ids = caf::span<const caf::type_id_t>;
-
+  /// Stops at an actor handle.
   bool begin_object(caf::type_id_t, std::string_view name) override { return name != "actor"; }
-  bool end_object() override { return true; }
-  bool begin_field(std::string_view) override { return true; }
-  bool begin_field(std::string_view, bool) override { return add(1); }
-  bool begin_field(std::string_view, type_ids, std::size_t) override { return add(1); }
-  bool begin_field(std::string_view, bool, type_ids, std::size_t) override { return add(1); }
-  bool end_field() override { return true; }
-  bool begin_tuple(std::size_t) override { return true; }
-  bool end_tuple() override { return true; }
-  bool begin_sequence(std::size_t) override { return add(1); }
-  bool end_sequence() override { return true; }
-  bool value(std::byte) override { return add(1); }
-  bool value(bool) override { return add(1); }
-  bool value(std::int8_t) override { return add(1); }
-  bool value(std::uint8_t) override { return add(1); }
-  bool value(std::int16_t) override { return add(2); }
-  bool value(std::uint16_t) override { return add(2); }
-  bool value(std::int32_t) override { return add(4); }
-  bool value(std::uint32_t) override { return add(4); }
-  bool value(std::int64_t) override { return add(8); }
-  bool value(std::uint64_t) override { return add(8); }
-  bool value(float) override { return add(4); }
-  bool value(double) override { return add(8); }
-  bool value(long double) override { return add(16); }
-  bool value(std::string_view text) override { return add(text.size()); }
-  bool value(const std::u16string& text) override { return add(2 * text.size()); }
-  bool value(const std::u32string& text) override { return add(4 * text.size()); }
-  bool value(caf::span<const std::byte> raw) override { return add(raw.size()); }
-
-private:
-  bool add(std::size_t more) {
-    bytes_ += more;
-    return true;
-  }
-
-  std::size_t bytes_ = 0;
 };
 
 #endif

@@ -8,6 +8,7 @@
 
 #include <paxtor/error.hpp>
 
+#include "net/caf/message_bytes.hpp"
 #include "net/caf/own_actor.hpp"
 #include "net/caf/wire.hpp"
 
@@ -80,23 +81,19 @@ std::string unknown_type(caf::actor_system& sys, const caf::message& what) {
   return {};
 }
 
-std::string unwritten(caf::actor_system&, const caf::message&, const byte_buffer&, std::size_t) {
-  // An error that an inspect returns is not told here: what was written of the message is sent, and
-  // the other end cannot read it.
-  return {};
-}
-
 namespace {
 
 std::string problem_in(caf::binary_deserializer& source, caf::message& content) {
-  const auto problem = source(content);
-  return problem ? source.context()->system().render(problem) : std::string{};
+  // CAF's error says less than `read_content` does about a message that stays empty.
+  (void)read_message(source, content);
+  return {};
 }
 
 /// Of the types of a message that cannot be read: it begins with them.
 std::string names_in(caf::binary_deserializer& source) {
   std::uint16_t number = 0;
   std::string types;
+  skip_float_prefix(source);
   const auto are_there = !source.begin_object(number, types) && types.starts_with("@<>+");
   return are_there ? types.substr(4) : "?";
 }
@@ -164,7 +161,7 @@ caf::message read_content(caf::binary_deserializer& source, [[maybe_unused]] sta
   source.reset(all);
   one.types = names_in(source);
 #if CAF_VERSION_MAJOR < 1
-  // CAF loses an error on its way: then there is nothing of what was announced.
+  // There is nothing of what was announced.
   if (one.why.empty() && one.types != "?")
     one.why = "its inspect() returned an error, here or where it was sent, or this node does not "
               "know the type (add_message_type)";

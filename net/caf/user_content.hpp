@@ -44,9 +44,11 @@ struct lost_message {
 /// As the log names them.
 [[nodiscard]] std::string names_of(caf::actor_system& sys, const caf::message& what);
 
+#if CAF_VERSION_MAJOR >= 1
 /// Why `what` is not as it should be behind the first `before` bytes, where CAF has written it.
 [[nodiscard]] std::string unwritten(caf::actor_system& sys, const caf::message& what,
                                     const byte_buffer& buffer, std::size_t before);
+#endif
 
 /// What `source` has behind the names of nodes. If it cannot be read, `one` says so, and its types.
 [[nodiscard]] caf::message read_content(caf::binary_deserializer& source, stages& behind,
