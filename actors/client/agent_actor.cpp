@@ -18,6 +18,7 @@
 #include "libpaxtor/base/json.hpp"
 #include "libpaxtor/base/text.hpp"
 #include "libpaxtor/session/wire/frame.hpp"
+#include "net/caf/io_watch.hpp"
 #include "net/caf/version.hpp"
 #include "net/links/hub.hpp"
 #include "net/telemetry/log.hpp"
@@ -243,6 +244,7 @@ caf::message_handler agent_actor::local() {
       input turn{this};
       proving_.emplace(agent_->prove_end(turn.now, proof, std::nullopt), proof.node);
     },
+    [this](io_stalled_atom, bool stalled) { on_io_stalled(stalled); },
     [this](const slow_starts& what) { slow_starts_ = what.names; },
     [this](own_status_atom) { return status(); },
     [this](net::status_atom) { return counters(); },
@@ -324,7 +326,7 @@ void agent_actor::update_lease(time_point now) {
 
 void agent_actor::send_frames(std::vector<session::to_voter> all) {
   // Before the cluster is known nobody would take them; the agent asks again by itself.
-  if (!cluster_.valid())
+  if (!cluster_.valid() || (silent_ && !leaving_))
     return;
   for (auto& one : all) {
     session::frame wire =
@@ -504,6 +506,24 @@ void agent_actor::on_replaced(const std::string& why) {
   setup_.progress->replaced(why);
   if (!why.empty())
     log_.error(why);
+}
+
+void agent_actor::on_io_stalled(bool stalled) {
+  silent_ = stalled && !setup_.info.types.empty();
+  if (!stalled) {
+    setup_.progress->io_stalled({});
+    log_.info("CAF's I/O thread works again");
+    return;
+  }
+  const auto why = "this node cannot pass on messages: CAF's I/O thread has been blocked for "
+                   + duration_text(net::io_stalls_after)
+                   + ", perhaps in the inspect() of a message type; "
+                   + (silent_ ? "the node gives up its lease and its singletons; " : "")
+                   + "take a stack trace, and restart the process";
+  setup_.progress->io_stalled(why);
+  log_.error(why);
+  // R8: callers on other nodes hear that their open requests will get no answer.
+  send(hub_, net::cut_wires_atom::value);
 }
 
 void agent_actor::report_lost_lease(time_point now) {

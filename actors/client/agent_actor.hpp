@@ -143,6 +143,9 @@ private:
   void owner_down(time_point now, const caf::down_msg& what);
   /// L5: `why` is not empty while this node's voters belong to another cluster.
   void on_replaced(const std::string& why);
+  /// While users' messages cannot pass, a node that hosts singletons says nothing to the voters. So
+  /// it loses its lease as a node that is cut off does, with the same guarantees (F1 to F3).
+  void on_io_stalled(bool stalled);
   /// Its cluster has been replaced and its session is lost: every request fails.
   [[nodiscard]] bool is_orphaned() const { return !replaced_.empty() && next_lease_report_; }
   /// Logs the cause from time to time while a node that has joined has no lease.
@@ -217,6 +220,8 @@ private:
   bool ended_ = false;
   bool leaving_ = false;
   bool left_ = false;
+  /// See on_io_stalled.
+  bool silent_ = false;
   std::uint64_t bad_frames_ = 0;
   std::uint64_t fences_ = 0;
   /// Owners must end before the lease does.

@@ -98,6 +98,16 @@ std::string join_progress::why_replaced() const {
   return replaced_;
 }
 
+void join_progress::io_stalled(std::string why) {
+  std::lock_guard guard{mutex_};
+  io_stalled_ = std::move(why);
+}
+
+std::string join_progress::why_io_stalled() const {
+  std::lock_guard guard{mutex_};
+  return io_stalled_;
+}
+
 void join_progress::joined() {
   std::lock_guard guard{mutex_};
   joined_ = true;
@@ -216,6 +226,8 @@ std::string join_progress::cause(const std::vector<std::string>& voters,
 
 std::string join_progress::problem(const std::string& self) const {
   std::lock_guard guard{mutex_};
+  if (!io_stalled_.empty())
+    return io_stalled_;
   return replaced_.empty() ? cause(voters_, self) : replaced_;
 }
 

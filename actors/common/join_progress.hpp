@@ -38,6 +38,8 @@ public:
   void hindered(std::string why);
   /// This node's voters now belong to another cluster; empty: they no longer do.
   void replaced(std::string why);
+  /// CAF's I/O thread is blocked; empty: it works again.
+  void io_stalled(std::string why);
   void joined();
   /// For good: no use to wait on. False if it has joined already.
   bool refused(caf::error why);
@@ -63,6 +65,8 @@ public:
   [[nodiscard]] std::string problem(const std::string& self) const;
   /// As last set by `replaced`.
   [[nodiscard]] std::string why_replaced() const;
+  /// As last set by `io_stalled`.
+  [[nodiscard]] std::string why_io_stalled() const;
   /// All of the given voters are linked, and nothing but time keeps them from founding a cluster.
   [[nodiscard]] bool about_to_found(const std::vector<std::string>& given,
                                     const std::string& self) const;
@@ -87,6 +91,7 @@ private:
   std::string taken_;
   std::string hindrance_;
   std::string replaced_;
+  std::string io_stalled_;
   bool formed_ = false;
   bool joined_ = false;
   bool left_ = false;

@@ -68,6 +68,10 @@ using tick_atom = detail::atom<"pxTick">;
 using overdue_atom = detail::atom<"pxOverdue">;
 /// The host to itself: do the starters get on?
 using look_atom = detail::atom<"pxLook">;
+/// The host to itself: check CAF's I/O thread.
+using check_io_atom = detail::atom<"pxCheckIo">;
+/// Host -> agent: (io_stalled_atom, bool) CAF's I/O thread has stalled, or works again.
+using io_stalled_atom = detail::atom<"pxIoStall">;
 /// To itself: let the outputs go.
 using flush_atom = detail::atom<"pxFlush">;
 using leave_atom = detail::atom<"pxLeave">;

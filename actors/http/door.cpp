@@ -143,6 +143,8 @@ reply door::metrics() const {
 
 reply door::live() const {
   std::lock_guard guard{mutex_};
+  if (const auto why = node_ ? node_->why_io_stalled() : std::string{}; !why.empty())
+    return refusal(503, why);
   // Only a restart helps such a node. One that keeps a log may have the last copy, so it stays.
   if (node_ && !node_->numbers().peers.self().voter.valid())
     if (const auto why = node_->why_replaced(); !why.empty())
@@ -155,6 +157,8 @@ reply door::ready(bool lease_only) const {
   if (node_ && node_->leaving())
     return refusal(503, "this node has left the cluster: restart it");
   if (const auto why = node_ ? node_->why_replaced() : std::string{}; !why.empty())
+    return refusal(503, why);
+  if (const auto why = node_ ? node_->why_io_stalled() : std::string{}; !why.empty())
     return refusal(503, why);
   const auto left = node_ ? node_->lease().left_ns() : 0;
   if (left <= 0)

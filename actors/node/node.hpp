@@ -107,6 +107,8 @@ public:
 
   /// Not empty: see node_status::cluster_replaced. Never waits for an actor.
   [[nodiscard]] std::string why_replaced() const { return progress_->why_replaced(); }
+  /// Not empty: this node cannot pass on messages. Never waits for an actor.
+  [[nodiscard]] std::string why_io_stalled() const { return progress_->why_io_stalled(); }
 
 private:
   /// `started`: called before anything can come from the cluster.

@@ -20,6 +20,7 @@
 #include "actors/common/boot_clock.hpp"
 #include "libpaxtor/base/json.hpp"
 #include "libpaxtor/registry/reports.hpp"
+#include "net/caf/broker.hpp"
 #include "net/caf/open_request.hpp"
 #include "net/caf/types.hpp"
 #include "net/caf/version.hpp"
@@ -70,7 +71,12 @@ caf::behavior host_actor::make_behavior() {
     [this](const begin& what) {
       agent_ = what.agent;
       durable_start_.agent = caf::actor_cast<caf::actor_addr>(agent_);
+      if (what.hub) {
+        io_watch_.emplace(net::broker_of(home_system()));
+        delayed_send(this, net::io_watch::interval, check_io_atom::value);
+      }
     },
+    [this](check_io_atom) { check_io(); },
     [this](level_atom, std::uint64_t level) { host_.on_level(level); },
     [this](session::load_result& loaded) {
       if (loaded.problem.empty())
@@ -160,6 +166,7 @@ void host_actor::on_exit() {
   for (const auto& one : starters_)
     caf::anon_send(one.who, quit_atom::value);
   starters_.clear();
+  io_watch_.reset();
   agent_ = nullptr;
 }
 
@@ -208,6 +215,12 @@ void host_actor::on_stop(const stop_singletons& order) {
   const auto now = boot_now();
   for (const auto id : order.actors)
     host_.on_stop(now, id, order.cause, order.reason);
+}
+
+void host_actor::check_io() {
+  if (io_watch_->check())
+    send(agent_, io_stalled_atom::value, io_watch_->stalled());
+  delayed_send(this, net::io_watch::interval, check_io_atom::value);
 }
 
 caf::result<std::string> host_actor::failures_of(const term& name, token grant) {

@@ -31,6 +31,7 @@
 #include "libpaxtor/session/singleton/host.hpp"
 #include "net/caf/arguments.hpp"
 #include "net/caf/instance_traffic.hpp"
+#include "net/caf/io_watch.hpp"
 #include "net/caf/own_actor.hpp"
 #include "net/caf/parking_unit.hpp"
 #include "net/telemetry/log.hpp"
@@ -112,6 +113,8 @@ private:
   void on_down(const caf::down_msg& down);
   void on_handle_request(std::uint64_t question, const term& name, token grant);
   void on_stop(const stop_singletons& order);
+  /// Tells the agent when CAF's I/O thread stalls or recovers, and sets the next check.
+  void check_io();
   caf::result<std::string> failures_of(const term& name, token grant);
   [[nodiscard]] std::string status() const;
 
@@ -163,6 +166,7 @@ private:
   session::host host_;
   std::shared_ptr<const detail::lease_view> lease_;
   caf::actor agent_;
+  std::optional<net::io_watch> io_watch_;
   std::map<local_actor_id, instance> instances_;
   /// The agents that have asked for a handle. CAF makes a new proxy of an agent for each link, so
   /// each proxy is a peer of its own. The addresses keep the keys of `peer_ids_` from being reused.

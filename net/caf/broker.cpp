@@ -1,5 +1,6 @@
 #include "net/caf/broker.hpp"
 
+#include <atomic>
 #include <cstddef>
 #include <exception>
 #include <stdexcept>
@@ -40,6 +41,8 @@ namespace paxtor::net {
 namespace {
 
 namespace basp = caf::io::basp;
+
+using io_ping_atom = detail::atom<"pxIoPing">;
 
 /// Of those that connections lead to, by way of others too.
 constexpr std::size_t max_known_nodes = 16384;
@@ -91,13 +94,14 @@ public:
                                       leave_to_caf();
                                       forget_nodes();
                                     },
-                                    forward};
+                                    forward, [](io_ping_atom) {}};
     return caf::behavior{ours.or_else(theirs_)};
   }
 
   /// The sockets have their turn between a few messages, however many wait.
   resume_result resume(executor* by, std::size_t) override {
     constexpr std::size_t at_once = 64;
+    note_progress();
     return caf::io::basp_broker::resume(by, at_once);
   }
 
@@ -106,7 +110,16 @@ public:
       caf::io::basp_broker::flush(by);
   }
 
+  /// Any thread.
+  [[nodiscard]] std::uint64_t progress() const {
+    return progress_.load(std::memory_order_relaxed);
+  }
+
 private:
+  void note_progress() {
+    progress_.fetch_add(1, std::memory_order_relaxed);
+  }
+
   /// What this actor has just got, as it is: nothing is copied.
   void leave_to_caf() {
     (void)theirs_(current_mailbox_element()->content());
@@ -114,6 +127,7 @@ private:
 
   void send(const handle& from, const stages& behind, const handle& to, caf::message_id id,
             const caf::message& what) {
+    note_progress();
     lost_message one{"sent", unknown_type(system(), what), {}, from, to, id};
     if (!one.types.empty()) {
       one.why = "CAF does not know this type: register it with add_message_type on all nodes";
@@ -184,6 +198,7 @@ private:
 #endif
 
   void receive(const caf::io::new_data_msg& data) {
+    note_progress();
     const auto from = data.handle;
     std::string why = "an invalid CAF message header";
     set_context(from);
@@ -401,6 +416,7 @@ private:
   caf::actor_id spawn_server_ = 0;
   bool holds_ = false;
   log_limiter refused_;
+  std::atomic<std::uint64_t> progress_ = 0;
 };
 
 } // namespace
@@ -411,6 +427,14 @@ void make_broker(caf::io::middleman& home) {
 
 caf::actor broker_of(caf::actor_system& sys) {
   return sys.has_middleman() ? sys.middleman().named_broker<broker>(name_of_broker) : caf::actor{};
+}
+
+std::uint64_t progress_of(const caf::actor& io_broker) {
+  return static_cast<broker*>(caf::actor_cast<caf::abstract_actor*>(io_broker))->progress();
+}
+
+void ping(const caf::actor& io_broker) {
+  caf::anon_send(io_broker, io_ping_atom::value);
 }
 
 void send_request(const caf::actor& broker, caf::strong_actor_ptr to,

@@ -6,6 +6,8 @@
 /// One whose `inspect` returns an error, or that CAF was not told of, would cost a message without
 /// a word: a request, or its answer, for which somebody waits.
 
+#include <cstdint>
+
 #include <caf/actor.hpp>
 #include <caf/actor_control_block.hpp>
 #include <caf/actor_system.hpp>
@@ -23,6 +25,12 @@ void make_broker(caf::io::middleman& home);
 
 /// The broker of this system; null if it has no links.
 [[nodiscard]] caf::actor broker_of(caf::actor_system& sys);
+
+/// A number that grows whenever the broker turns to another message. Any thread.
+[[nodiscard]] std::uint64_t progress_of(const caf::actor& io_broker);
+
+/// Sends the broker a message that does nothing but count as progress.
+void ping(const caf::actor& io_broker);
 
 /// Sends a request to `to`, an actor of another node, as its proxy would. But a proxy whose actor
 /// has just ended drops what it gets without a word; the broker sends it, and the other node

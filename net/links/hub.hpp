@@ -92,6 +92,7 @@ struct hub_options {
 ///                               is one, or another node answers there
 ///   (session::formation_stored), (session::openings_stored)  answers to a voter_order
 ///   (voters_atom, voters_now)   the voters by this node's own log
+///   (cut_wires_atom)            cut all connections for users' messages that are open now
 ///   (status_atom)               answers JSON text: links, targets, counters
 ///   (stop_atom)                 close the port and all links, and end
 using link_up_atom = detail::atom<"pxLinkUp">;
@@ -104,6 +105,7 @@ using hindered_atom = detail::atom<"pxHinder">;
 using two_clusters_atom = detail::atom<"pxTwo">;
 using replaced_atom = detail::atom<"pxReplaced">;
 using voters_atom = detail::atom<"pxVoters">;
+using cut_wires_atom = detail::atom<"pxCutWires">;
 using status_atom = detail::atom<"pxStatus">;
 
 /// Between hubs, by CAF: (host_atom, uint64 ticket, host), answered with the other node's host, or

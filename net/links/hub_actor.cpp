@@ -281,6 +281,10 @@ caf::behavior hub_actor::make_behavior() {
       join_.step(done);
       follow_joining();
     },
+    [this](cut_wires_atom) {
+      for (const auto& [node, link] : links_)
+        wires_->cut(node);
+    },
     [this](status_atom) { return status(); },
     [this](stop_atom) { stop(); },
   };
