@@ -18,7 +18,8 @@ namespace floats_test {
 struct sample {
   float single = 0;
   std::vector<double> series;
-  long double extended = 0;
+  /// On the heap, because CAF 1.1 aligns the elements of a message to 8 bytes only.
+  std::vector<long double> extended{0};
 };
 
 template <class Inspector>
@@ -71,7 +72,7 @@ std::string exact_text(long double value) {
 }
 
 std::string exact_text(const sample& value) {
-  auto text = exact_text(value.single) + " " + exact_text(value.extended);
+  auto text = exact_text(value.single) + " " + exact_text(value.extended.at(0));
   for (const auto number : value.series)
     text += " " + exact_text(number);
   return text;
@@ -89,15 +90,15 @@ std::vector<trial> all_trials() {
   };
   std::vector<trial> all;
   for (const auto number : edge_values<float>())
-    all.push_back({{number, {}, 0}, if_subnormal(number)});
+    all.push_back({{number, {}, {0}}, if_subnormal(number)});
   for (const auto number : edge_values<double>()) {
     std::vector<double> series(20);
     series[0] = series[9] = number;
     series[18] = -0.0;
-    all.push_back({{0, series, 0}, if_subnormal(number)});
+    all.push_back({{0, series, {0}}, if_subnormal(number)});
   }
   for (const auto number : edge_values<long double>())
-    all.push_back({{0, {}, number}, std::isfinite(number) ? "" : "long double"});
+    all.push_back({{0, {}, {number}}, std::isfinite(number) ? "" : "long double"});
   return all;
 }
 
@@ -208,7 +209,7 @@ TEST_CASE("floats: a node of 0.2.0, which uses CAF's reader, gets what it got, o
   for (const auto number : {infinity, std::nan(""), 1e-310})
     CHECK(read_by_caf(caf::make_message(number), got) == caf::sec::unknown_type);
 
-  const auto usual = caf::make_message(sample{0.1F, {0, -1e300, 3e-308, 1.0 / 3}, 0.1L}, "text");
+  const auto usual = caf::make_message(sample{0.1F, {0, -1e300, 3e-308, 1.0 / 3}, {0.1L}}, "text");
   paxtor::net::byte_buffer ours;
   paxtor::net::byte_buffer theirs;
   std::string trailer;
