@@ -57,7 +57,7 @@ void add_factory(
     return factory(config.host->system(), config, args);
   });
 #else
-  cfg.add_actor_factory(type, std::move(factory));
+  detail::add_actor_factory(cfg, type, std::move(factory));
 #endif
   detail::note_type(cfg, type);
 }

@@ -5,11 +5,16 @@
 #if CAF_VERSION_MAJOR >= 1
 #include <atomic>
 #include <memory>
+#include <string>
 #include <utility>
 
+#include <caf/actor_config.hpp>
+#include <caf/detail/actor_system_access.hpp>
 #include <caf/detail/actor_system_config_access.hpp>
 #include <caf/detail/default_mailbox.hpp>
 #include <caf/detail/mailbox_factory.hpp>
+
+#include <paxtor/config.hpp>
 #endif
 
 namespace paxtor::net {
@@ -64,3 +69,18 @@ void let_urgent_messages_overtake(caf::actor_system_config& cfg) {
 #endif
 
 } // namespace paxtor::net
+
+#if CAF_VERSION_MAJOR >= 1
+
+// CAF forgets the config's mailbox factory when it spawns an actor by the name of its type.
+void paxtor::detail::add_actor_factory(caf::actor_system_config& cfg, const std::string& name,
+                                       caf::actor_factory factory) {
+  cfg.add_actor_factory(name, [factory = std::move(factory)](caf::actor_system& sys,
+                                                             caf::actor_config& config,
+                                                             caf::message& args) {
+    config.mbox_factory = caf::detail::actor_system_access{sys}.mailbox_factory();
+    return factory(sys, config, args);
+  });
+}
+
+#endif

@@ -41,6 +41,12 @@ inline void note_type([[maybe_unused]] caf::actor_system_config& cfg,
 #endif
 }
 
+#ifdef CAF_VERSION_MAJOR
+/// As `cfg.add_actor_factory`. Its actors get the kind of mailbox that `load` has chosen.
+void add_actor_factory(caf::actor_system_config& cfg, const std::string& name,
+                       caf::actor_factory factory);
+#endif
+
 } // namespace detail
 
 /// As `cfg.add_actor_type`. Needed with CAF 1.x, which tells nobody what types there are.
@@ -48,12 +54,13 @@ template <class... Ts>
 void add_actor_type(caf::actor_system_config& cfg, const std::string& name, Ts&&... xs) {
 #ifdef CAF_VERSION_MAJOR
   // For a function, CAF asks for a type ID of the typed handle, which a singleton does not need.
-  if constexpr (sizeof...(Ts) == 1
-                && (... && !requires { typename std::decay_t<Ts>::handle_type; }))
-    cfg.add_actor_factory(name, caf::make_actor_factory(std::forward<Ts>(xs)...));
+  if constexpr (sizeof...(Ts) == 1 && (... && requires { typename std::decay_t<Ts>::handle_type; }))
+    detail::add_actor_factory(cfg, name, caf::make_actor_factory(xs..., caf::type_list<>{}));
   else
+    detail::add_actor_factory(cfg, name, caf::make_actor_factory(std::forward<Ts>(xs)...));
+#else
+  cfg.add_actor_type(name, std::forward<Ts>(xs)...);
 #endif
-    cfg.add_actor_type(name, std::forward<Ts>(xs)...);
   detail::note_type(cfg, name);
 }
 
@@ -62,8 +69,8 @@ template <class Actor, class... Args>
 void add_actor_type(caf::actor_system_config& cfg, const std::string& name) {
 #ifdef CAF_VERSION_MAJOR
   // As above: a typed class needs no type ID for its handle.
-  cfg.add_actor_factory(name,
-                        caf::make_actor_factory<Actor, const std::remove_cvref_t<Args>&...>());
+  detail::add_actor_factory(cfg, name,
+                            caf::make_actor_factory<Actor, const std::remove_cvref_t<Args>&...>());
 #else
   cfg.add_actor_type<Actor, const std::remove_cvref_t<Args>&...>(name);
 #endif
