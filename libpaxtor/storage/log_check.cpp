@@ -52,7 +52,8 @@ private:
 };
 
 /// Passes each frame before the first torn one to `on_frame`.
-log_state read_log(const std::string& file, const std::function<void(std::string_view)>& on_frame) {
+log_state read_log(const std::string& file, const std::optional<sync_mark>& mark,
+                   const std::function<void(std::string_view)>& on_frame) {
   std::ifstream in{file, std::ios::binary};
   std::string header(header_bytes, '\0');
   if (!in.read(header.data(), header_bytes) || (number_at(header, 0) | 1U) != (magic | 1U))
@@ -68,6 +69,9 @@ log_state read_log(const std::string& file, const std::function<void(std::string
   const std::string_view bytes{frame};
   bool torn = false;
   int commits_behind = 0;
+  std::uint32_t frames = 0;
+  std::uint32_t committed = 0;
+  bool uncommitted = false;
   while (in.read(frame.data(), static_cast<std::streamsize>(frame.size()))) {
     // What the log held before it began anew has other salts.
     const bool ours = bytes.substr(8, 8) == salts;
@@ -76,19 +80,28 @@ log_state read_log(const std::string& file, const std::function<void(std::string
       sum.add(bytes.substr(frame_header_bytes));
       torn = !ours || !sum.stands_at(bytes, 16);
     }
-    if (!torn)
-      on_frame(bytes);
     // The last frame of a commit has the number of pages that the database has after it.
-    if (torn && ours && number_at(bytes, 4) != 0 && ++commits_behind > 1)
+    const bool commits = number_at(bytes, 4) != 0;
+    if (!torn) {
+      on_frame(bytes);
+      ++frames;
+      committed = commits ? frames : committed;
+    }
+    // One damaged salt leaves the other.
+    if (bytes.substr(8, 4) == salts.substr(0, 4) || bytes.substr(12, 4) == salts.substr(4))
+      uncommitted = torn || !commits;
+    if (torn && ours && commits && ++commits_behind > 1)
       return log_state::damaged;
   }
-  return log_state::whole;
+  if (mark && mark->salts == salts && committed < mark->frames)
+    return log_state::damaged;
+  return uncommitted ? log_state::torn : log_state::whole;
 }
 
 } // namespace
 
-log_state check_log(const std::string& file) {
-  return read_log(file, [](std::string_view) {});
+log_state check_log(const std::string& file, const std::optional<sync_mark>& mark) {
+  return read_log(file, mark, [](std::string_view) {});
 }
 
 bool is_checkpointed(const std::string& file, const std::string& database) {
@@ -97,7 +110,7 @@ bool is_checkpointed(const std::string& file, const std::string& database) {
   std::map<std::uint32_t, bool> committed;
   std::map<std::uint32_t, bool> pending;
   std::string stored;
-  const auto state = read_log(file, [&](std::string_view frame) {
+  const auto state = read_log(file, read_sync_mark(database), [&](std::string_view frame) {
     const auto number = number_at(frame, 0);
     const auto page = frame.substr(frame_header_bytes);
     const auto size = static_cast<std::streamsize>(page.size());
@@ -111,7 +124,7 @@ bool is_checkpointed(const std::string& file, const std::string& database) {
       committed[written] = same;
     pending.clear();
   });
-  return state == log_state::whole
+  return (state == log_state::whole || state == log_state::torn)
          && std::ranges::all_of(committed, [](const auto& page) { return page.second; });
 }
 

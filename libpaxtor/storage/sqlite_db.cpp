@@ -197,6 +197,8 @@ void connection::execute(const std::string& text) {
 
 void connection::move_log() {
   constexpr int most = 1000;
+  if (mark_ && log_pages_ > 0)
+    mark_->synced(static_cast<std::uint32_t>(log_pages_));
   if (log_pages_ < most)
     return;
   log_pages_ = 0;

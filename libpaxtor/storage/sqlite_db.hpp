@@ -6,9 +6,12 @@
 
 #include <cstdint>
 #include <map>
+#include <optional>
 #include <stdexcept>
 #include <string>
 #include <string_view>
+
+#include "libpaxtor/storage/sync_mark.hpp"
 
 struct sqlite3;
 struct sqlite3_stmt;
@@ -79,7 +82,12 @@ public:
   /// Several statements, or a pragma, that are not worth keeping.
   void execute(const std::string& text);
 
-  /// Moves the log beside the file over into it once it has grown to 1000 pages. Throws db_error.
+  /// From now on each commit is noted in the sync mark. REQUIRES: the log exists, and each commit
+  /// is synced.
+  void mark_syncs() { mark_.emplace(file_); }
+
+  /// Call it after each commit. Writes the sync mark, and moves the log beside the file over into
+  /// it once it has grown to 1000 pages. Throws db_error.
   void move_log();
 
   /// Whether the log beside the file stays when this is closed, or is moved over and removed.
@@ -98,6 +106,7 @@ private:
   sqlite3* db_ = nullptr;
   /// In the log beside the file, after the last commit.
   int log_pages_ = 0;
+  std::optional<sync_mark_writer> mark_;
   std::map<const char*, sqlite3_stmt*> prepared_;
 };
 

@@ -76,6 +76,8 @@ private:
     out_.closed = fact<std::uint64_t>(open_fact).value_or(0) == 0;
     part("fact home", [this] { out_.copied = tables_.misplaced(); });
     out_.condemned = fact<std::string>(condemned_fact).value_or("");
+    out_.dropped_commit = tables_.dropped_commit();
+    out_.leases = fact<lease_memory>(leases_fact).value_or(lease_memory{});
     out_.openings = fact<paxos::opening_chain>(openings_fact).value_or(paxos::opening_chain{});
     out_.known = fact<std::vector<paxos::known_opening>>(known_fact)
                    .value_or(std::vector<paxos::known_opening>{});

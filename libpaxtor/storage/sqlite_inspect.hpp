@@ -6,6 +6,7 @@
 #include <vector>
 
 #include "libpaxtor/base/ids.hpp"
+#include "libpaxtor/base/lease_memory.hpp"
 #include "libpaxtor/paxos/openings.hpp"
 #include "libpaxtor/paxos/output.hpp"
 
@@ -45,6 +46,9 @@ struct inspection {
   /// Why another voter turned it away as restored or rolled back; empty if none did. A node refuses
   /// one that was.
   std::string condemned;
+  /// Says that the log beside the file ends with a torn commit; empty if it does not.
+  std::string dropped_commit;
+  lease_memory leases;
   paxos::opening_chain openings;
   std::vector<paxos::known_opening> known;
 

@@ -47,6 +47,8 @@ struct sqlite_store::database {
   bool salvaging = false;
   std::vector<std::string> losses;
   paxos::openings_note openings;
+  lease_memory leases;
+  std::string warning;
 
   /// A snapshot of which some parts are written.
   struct staging {
@@ -101,6 +103,7 @@ void sqlite_store::database::open(const std::string& file, voter_id fresh, acces
                      + ". If you cannot put it back intact, move the directory away: the node then "
                        "comes back as a new voter. If a majority of the voters is lost, keep the "
                        "directory and see 'paxtor store force-new-cluster --help'");
+    warning = tables->dropped_commit();
     if (reading)
       return;
     if (!adopting && !tables->blank())
@@ -178,6 +181,9 @@ void sqlite_store::database::mark_open(bool open) {
     // The next write begins the log anew: from here on it does not hold `place`.
     tables->put_fact(open_fact, encode(std::uint64_t{1}));
     tables->db().grow_log(log_bytes_ready);
+    tables->db().mark_syncs();
+  } else {
+    remove_sync_mark(tables->db().file());
   }
   if (open && !adopting)
     link_wal(tables->db().file(), next.number);
@@ -350,6 +356,7 @@ paxos::recovered sqlite_store::database::load() {
   paxos::write_truncate truncated;
   if (tables->read_fact(truncated_fact, truncated))
     out.truncated_upto = truncated.upto;
+  (void)tables->read_fact(leases_fact, leases);
   load_accepted(out);
   load_snapshot(out);
   return out;
@@ -461,6 +468,19 @@ paxos::openings_note sqlite_store::openings() const {
 
 result sqlite_store::remember(const std::vector<paxos::known_opening>& known) {
   return as_a_whole([&] { db_->tables->put_fact(known_fact, encode(known)); });
+}
+
+lease_memory sqlite_store::leases() const {
+  return db_->leases;
+}
+
+result sqlite_store::remember_leases(const lease_memory& memory) {
+  db_->leases = memory;
+  return as_a_whole([&] { db_->tables->put_fact(leases_fact, encode(memory)); });
+}
+
+std::string sqlite_store::warning() const {
+  return db_->warning;
 }
 
 result sqlite_store::mark_seeded() {

@@ -71,6 +71,9 @@ public:
 
   [[nodiscard]] paxos::openings_note openings() const override;
   [[nodiscard]] result remember(const std::vector<paxos::known_opening>& known) override;
+  [[nodiscard]] lease_memory leases() const override;
+  [[nodiscard]] result remember_leases(const lease_memory& memory) override;
+  [[nodiscard]] std::string warning() const override;
   void condemn(const std::string& why) override;
 
   /// What is missing in what `load` gave, a line each. Only with access::salvage.

@@ -41,7 +41,7 @@ std::string key_of_part(slot upto, std::uint64_t nth) {
 }
 
 sqlite_tables::sqlite_tables(const std::string& file, access how)
-    : log_(check_log(log_of(file))), db_(file, how == access::write) {
+    : log_(check_log(log_of(file), read_sync_mark(file))), db_(file, how == access::write) {
   // Also if the file is refused: a store that was killed is not whole without its log.
   db_.keep_log(true);
   check_kind();
@@ -176,10 +176,20 @@ std::string sqlite_tables::lost_log() {
     return text("missing")
            + " (it was deleted, or was not copied, or the sqlite3 shell opened the database after "
              "a crash; use 'paxtor store inspect' to look into a store)";
-  if (check_log(link) != log_state::whole)
+  if (const auto linked = check_log(link, read_sync_mark(db_.file()));
+      linked == log_state::damaged || linked == log_state::missing)
     return text("missing") + " (its second name, " + link + ", is damaged or empty)";
   return text("missing") + " (a second name of it is left; put it back with `ln -f " + link + " "
          + log_of(db_.file()) + "` and nothing is lost)";
+}
+
+std::string sqlite_tables::dropped_commit() const {
+  if (log_ != log_state::torn)
+    return {};
+  return log_of(db_.file())
+         + " ends with an incomplete commit, which is dropped. That is normal after a crash during "
+           "a write. If you suspect the disk, stop this voter and move its directory away: it then "
+           "rejoins as a new voter";
 }
 
 void sqlite_tables::put_home() {

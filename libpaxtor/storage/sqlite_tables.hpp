@@ -34,6 +34,7 @@ inline constexpr std::string_view openings_fact = "openings";
 inline constexpr std::string_view known_fact = "known";
 inline constexpr std::string_view condemned_fact = "condemned";
 inline constexpr std::string_view seeded_fact = "seeded";
+inline constexpr std::string_view leases_fact = "leases";
 
 /// The snapshot in force, without its image: that lies in the parts from `first` on. Parts with
 /// other numbers are of a snapshot before, or of one that was never finished.
@@ -106,6 +107,9 @@ public:
   /// it, or copies the database alone, would have a voter that forgot. Returns what became of the
   /// log; empty: nothing is lost.
   [[nodiscard]] std::string lost_log();
+
+  /// Returns a line for the operator if SQLite drops a torn commit from the log; else nothing.
+  [[nodiscard]] std::string dropped_commit() const;
 
   /// Writes down that this file is the store.
   void put_home();

@@ -6,6 +6,7 @@
 #include <vector>
 
 #include "libpaxtor/base/ids.hpp"
+#include "libpaxtor/base/lease_memory.hpp"
 #include "libpaxtor/paxos/openings.hpp"
 #include "libpaxtor/paxos/output.hpp"
 
@@ -74,6 +75,16 @@ public:
   /// Keeps this in place of what was kept of other voters' stores. Durable when it returns. ERRORS:
   /// as append.
   [[nodiscard]] virtual result remember(const std::vector<paxos::known_opening>&) { return {}; }
+
+  /// S8: what `remember_leases` was last told. A store that dies with the process needs nothing.
+  /// REQUIRES: `load` has succeeded.
+  [[nodiscard]] virtual lease_memory leases() const { return {}; }
+
+  /// Durable when it returns. ERRORS: as append.
+  [[nodiscard]] virtual result remember_leases(const lease_memory&) { return {}; }
+
+  /// What the operator should know of this opening, in one line; empty if there is nothing.
+  [[nodiscard]] virtual std::string warning() const { return {}; }
 
   /// L5: another voter has shown that this store was restored or rolled back: writes down `why`, so
   /// that no later opening votes either. If that fails, the others will say it again.

@@ -312,7 +312,8 @@ TEST_CASE("a damaged spot in the file that holds what was written last is notice
     flip(at);
     const auto looked = paxtor::storage::inspect(crashed.path);
     if (looked.damages.empty()) {
-      // Only the last two commits look like one that was under way.
+      // Without the sync mark, the last two commits look like one that was under way.
+      CHECK_FALSE(looked.dropped_commit.empty());
       CHECK(looked.promised.round >= 18);
       ++as_torn;
     } else {

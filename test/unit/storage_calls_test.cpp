@@ -98,8 +98,9 @@ TEST_CASE("failing calls: a store does not open, and is whole afterwards") {
       store.reset();
       CHECK(reopen(dir).promised.round == (removed ? 0 : 3));
     }
-    // The call that sets the database's mode, and the sync of the WAL's second name.
-    CHECK(tolerated == calls{"open", "open", "fsync"});
+    // The call that sets the database's mode, the two of the sync mark, and the sync of the WAL's
+    // second name.
+    CHECK(tolerated == calls{"open", "open", "open", "open", "fsync"});
   }
 }
 

@@ -11,6 +11,7 @@
 #include <unistd.h>
 
 #include "libpaxtor/storage/sqlite_inspect.hpp"
+#include "libpaxtor/storage/sync_mark.hpp"
 #include "test/unit/store_help.hpp"
 
 namespace paxtor::paxos::test::wal_link_test {
@@ -76,6 +77,7 @@ TEST_CASE("wal link: a query with SQLite after a crash does the store no harm") 
 TEST_CASE("wal link: nor does a query after a crash in the middle of a commit") {
   const folder dir;
   write_and_crash(dir, 1, 3, 100'000);
+  storage::remove_sync_mark(dir.file());
   // Erases the last frame, so that the frames before it belong to no commit.
   constexpr std::size_t header_bytes = 32;
   constexpr std::size_t frame_bytes = 24 + 4096;
@@ -119,6 +121,46 @@ TEST_CASE("wal link: without the link of the last run, the refusal names the sql
   const auto why = problem(dir.path);
   CHECK(why.find("sqlite3") != std::string::npos);
   CHECK(why.find("force-new-cluster") != std::string::npos);
+}
+
+TEST_CASE("sync mark: one that a loss of power has left behind does no harm") {
+  const folder dir;
+  const auto mark = dir.path + "/voter.synced";
+  write_and_crash(dir, 1, 50);
+  fs::copy_file(mark, mark + ".old");
+  // The next run begins the WAL anew, and writes less.
+  write_and_crash(dir, 2, 3);
+  fs::rename(mark + ".old", mark);
+  CHECK(storage::inspect(dir.path).damages.empty());
+}
+
+TEST_CASE("sync mark: damage in the last commit is told from a torn write") {
+  // The WAL has been checkpointed and reused.
+  constexpr std::uint64_t slots = 1100;
+  const folder dir;
+  write_and_crash(dir, 1, slots);
+  CHECK(storage::inspect(dir.path).dropped_commit.empty());
+  const auto mark = storage::read_sync_mark(dir.file()).value_or(storage::sync_mark{});
+  REQUIRE(mark.frames > 0);
+  std::fstream{dir.file() + "-wal", std::ios::in | std::ios::out | std::ios::binary}
+    .seekp(32 + std::streamoff{mark.frames} * (24 + 4096) - 100)
+    .write("damage", 6);
+  SUBCASE("a killed voter has left its mark") {
+    CHECK(storage::inspect(dir.path).damages.size() == 1);
+    CHECK_FALSE(sqlite_store{dir.path, voter_id{999}}.load().outcome.ok());
+  }
+  SUBCASE("also after a query with SQLite") {
+    query_with_sqlite(dir);
+    CHECK_FALSE(sqlite_store{dir.path, voter_id{999}}.load().outcome.ok());
+  }
+  SUBCASE("a loss of power has spoilt the mark") {
+    std::fstream{dir.path + "/voter.synced", std::ios::in | std::ios::out}.seekp(9).put('x');
+    CHECK(storage::inspect(dir.path).damages.empty());
+    CHECK_FALSE(storage::inspect(dir.path).dropped_commit.empty());
+    CHECK_FALSE(sqlite_store{dir.path, voter_id{999}}.warning().empty());
+    check_whole(dir, 1, slots - 1);
+    CHECK_FALSE(fs::exists(dir.path + "/voter.synced"));
+  }
 }
 
 } // namespace paxtor::paxos::test::wal_link_test
