@@ -117,6 +117,8 @@ json value_of(const node_report& x) {
           {"waits", x.waits},
           {"singletons", x.singletons},
           {"drained", x.drained},
+          {"ttl_ms", value_of(x.ttl)},
+          {"clock_offset_ms", value_of(x.clock_offset)},
           {"silent_ms", value_of(x.silent)},
           {"release_due_in_ms", value_of(x.release_due_in)}};
 }
@@ -383,6 +385,9 @@ void to_json(json& out, const voter_set& what) {
          {"voters", list_of(what.voters)},    {"standbys", list_of(what.standbys)},
          {"decided_upto", what.decided_upto}, {"since", what.since},
          {"stored_by", what.stored_by},       {"changing_to", shown_or_null(what.changing_to)}};
+  out["min_ttl_ms"] = value_of(what.min_ttl);
+  out["max_ttl_ms"] = value_of(what.max_ttl);
+  out["needs_token_floor_above"] = value_of(what.needs_token_floor_above);
 }
 
 void to_json(json& out, const drain_report& what) {

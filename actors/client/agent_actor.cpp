@@ -99,6 +99,7 @@ void agent_actor::begin_with(const begin& what) {
   setup_.info.endpoint = what.endpoint;
   const auto now = boot_now();
   agent_.emplace(setup_.info, setup_.leases, std::vector<voter_id>{}, generator{setup_.seed}, now);
+  agent_->time_of_day_is(now, setup_.clock->now_ms());
   // A host that died has been expired by then, and its singletons live elsewhere.
   host_links_.emplace(this, hub_, setup_.peers, setup_.names, [this](const auto& answer) {
     input turn{this};
@@ -181,6 +182,7 @@ caf::message_handler agent_actor::local() {
         return;
       armed_for_.reset();
       input turn{this};
+      agent_->time_of_day_is(turn.now, setup_.clock->now_ms());
       agent_->tick(turn.now);
       resolver_->tick(turn.now);
       saves_->tick(turn.now);
@@ -444,16 +446,19 @@ void agent_actor::take(const session::session_down& what) {
     return;
   }
   if (what.code == errc::name_taken) {
-    const auto longest = std::chrono::ceil<std::chrono::milliseconds>(setup_.leases.expire_after());
-    const auto why = what.reason + " (within " + duration_text(longest) + ", if it has died)";
+    // Below level 2 the log does not know the other node's ttl, which then equals this node's.
+    const auto ttl = std::chrono::ceil<std::chrono::milliseconds>(setup_.leases.ttl);
+    const auto why =
+      what.reason + (what.reason.ends_with(')') ? "" : registry::describe_expiry(ttl));
     // It is asked for again and again.
     if (setup_.progress->name_taken(why))
       log_.warn("another node has this node's name", {{"where", why}});
     return;
   }
   log_.error("the cluster rejects this node", {{"why", what.reason}});
-  setup_.progress->refused(
-    make_error(errc::invalid, "the cluster rejects this node: " + what.reason));
+  // A ttl that the leader refuses gives the same error as one that a voter's hello refuses.
+  const auto code = what.code == errc::conflict ? errc::wrong_cluster : errc::invalid;
+  setup_.progress->refused(make_error(code, "the cluster rejects this node: " + what.reason));
 }
 
 void agent_actor::take(const session::settings_ignored& notice) {

@@ -24,6 +24,7 @@
 #include "actors/common/join_progress.hpp"
 #include "actors/common/lease_view.hpp"
 #include "actors/common/local_messages.hpp"
+#include "actors/common/time_of_day.hpp"
 #include "actors/singleton/host_links.hpp"
 #include "actors/singleton/name_table.hpp"
 #include "actors/singleton/save_messages.hpp"
@@ -54,6 +55,7 @@ struct agent_setup {
   std::function<void()> strict_wanted;
   /// The cluster knows of that end, or will never take the proof.
   std::function<void(node_id)> proof_settled;
+  std::shared_ptr<const time_of_day> clock = std::make_shared<time_of_day>();
 };
 
 /// One per node, detached. Holds session::agent, which has all the rules: this turns messages into

@@ -60,6 +60,7 @@ void agent_actor::count_lease() {
   counted_lease_ = lease.lease_end;
   to.guarded.set(static_cast<std::int64_t>(lease.guarded));
   to.least_left.set(std::chrono::nanoseconds{agent_->least_left()}.count());
+  to.clock_offset.set(agent_->clock_offset().value_or(std::chrono::milliseconds{0}).count());
   // Requests are numbered as they come.
   to.oldest_request.set(waiting_.empty() ? 0 : to_ns(waiting_.begin()->second.since));
 }

@@ -183,8 +183,14 @@ constexpr option table[] = {
    "kill a singleton that takes longer to end for a move or a passivation", nullptr, 100,
    in_ms(std::chrono::hours{24})},
   {"ttl", &o::ttl, stay::command, "TIME", defaults{"3s"},
-   "lease duration: how long an unreachable node keeps its locks; the same on all nodes", nullptr,
-   in_ms(session::min_ttl), in_ms(session::max_ttl)},
+   "lease duration: how long an unreachable node keeps its locks", nullptr, in_ms(session::min_ttl),
+   in_ms(session::max_ttl)},
+  {"min_ttl", &o::min_ttl, stay::node, "TIME", defaults{"0s"},
+   "for voters: the shortest ttl that a client node may choose (0s: --ttl, but at most 2s)",
+   nullptr, 0, in_ms(session::max_ttl)},
+  {"max_ttl", &o::max_ttl, stay::node, "TIME", defaults{"0s"},
+   "for voters: the longest ttl that a client node may choose (0s: --ttl)", nullptr, 0,
+   in_ms(session::max_ttl)},
   // A node is patient: a person starts the nodes of a new cluster one after the other.
   // A year is for ever, and can be added to a time.
   {"join_timeout", &o::join_timeout, stay::command, "TIME",
@@ -197,7 +203,7 @@ constexpr option table[] = {
   {"first_start", &o::first_start, stay::node, "on|off", defaults{"off"},
    "no earlier cluster can exist at these addresses, so a new one grants without waiting"},
   {"token_floor", &o::token_floor, stay::node, "N", defaults{"0"},
-   "the lowest fencing token to grant, for voters whose clock is behind"},
+   "the lowest fencing token to grant, if the time of day is no safe start for tokens"},
   {"history", &o::history, stay::node, "SIZE", defaults{"64MiB"},
    "size limit of a voter's lock history, or 'off'", nullptr, mib, 64 * gib},
   {"tls_certificate", &o::tls_certificate, stay::command, "FILE", none,
@@ -229,12 +235,12 @@ auto members_of(node_options& x) {
          join_timeout, data_dir, memory, history, tls_certificate, tls_key, tls_ca, tls_names,
          insecure, guardian, guardian_program, guardian_awaits, log_level, first_start, token_floor,
          drain_on_sigterm, http_hosts, handle_buffer, move_timeout, tls_crl, require_operator,
-         health] = x;
+         health, min_ttl, max_ttl] = x;
   return std::tie(cluster, name, listen, advertise, http, voters, standby, labels, capacity, ttl,
                   join_timeout, data_dir, memory, history, tls_certificate, tls_key, tls_ca,
                   tls_names, insecure, guardian, guardian_program, guardian_awaits, log_level,
                   first_start, token_floor, drain_on_sigterm, http_hosts, handle_buffer,
-                  move_timeout, tls_crl, require_operator, health);
+                  move_timeout, tls_crl, require_operator, health, min_ttl, max_ttl);
 }
 static_assert(
   std::tuple_size_v<decltype(members_of(std::declval<node_options&>()))> == std::size(table) + 1,

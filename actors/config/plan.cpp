@@ -116,7 +116,18 @@ caf::error check_addresses(plan& out) {
 caf::error check_times(plan& out) {
   out.leases.ttl = out.options.ttl;
   out.leases.gather_for = std::chrono::milliseconds{1};
-  out.times = session::timing_for(out.options.ttl);
+  out.leases.min_session_ttl = out.options.min_ttl;
+  out.leases.max_session_ttl = out.options.max_ttl;
+  const auto ttl = duration_text(out.options.ttl);
+  if (const auto least = out.options.min_ttl;
+      least.count() != 0 && (least < session::min_ttl || least > out.options.ttl))
+    return wrong("paxtor.min-ttl is " + duration_text(least)
+                 + ": it must lie between 300ms and paxtor.ttl, which is " + ttl);
+  if (const auto most = out.options.max_ttl; most.count() != 0 && most < out.options.ttl)
+    return wrong("paxtor.max-ttl is " + duration_text(most)
+                 + ": it must be at least paxtor.ttl, which is " + ttl);
+  // A leader's death must fence nobody, also not the node with the shortest ttl.
+  out.times = session::timing_for(out.leases.shortest_ttl());
   std::string why;
   if (!session::validate(out.leases, out.times, why))
     return wrong("paxtor.ttl: " + why);

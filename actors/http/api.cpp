@@ -321,6 +321,7 @@ reply api::members(const std::string&, const request&) {
                    [&](const voter_set& all) {
                      const json set = all;
                      result = {{"voters", set.at("voters")}, {"standbys", set.at("standbys")}};
+                     result["needs_token_floor_above"] = set.at("needs_token_floor_above");
                      return reply{};
                    });
   if (voters.status != 200)

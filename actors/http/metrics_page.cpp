@@ -117,6 +117,9 @@ void add_lease(page& to, const metrics_sources& from) {
           static_cast<double>(agent.least_left.value()) / ns_per_second);
   to.show("paxtor_lease_ttl_seconds", "Lease duration (ttl)",
           std::chrono::duration<double>{from.ttl}.count());
+  to.show("paxtor_clock_offset_seconds",
+          "How far this node's time of day is ahead of the leader's; 0 if that is not known",
+          static_cast<double>(agent.clock_offset.value()) / 1000);
   to.count("paxtor_lease_renewals_total", "Lease renewals", agent.renewals);
   to.count("paxtor_fences_total",
            "Times that owners were stopped because the lease was about to expire", agent.fences);
@@ -198,6 +201,9 @@ void add_links(page& to, net::peer_table& peers) {
 void add_log(page& to, const net::metrics& from) {
   const auto& proposer = from.proposer;
   to.show("paxtor_is_leader", "1 if this voter is the leader", proposer.leads);
+  to.show("paxtor_token_floor_needed",
+          "1 while this voter leads a restored cluster that grants nothing without a token floor",
+          proposer.needs_token_floor);
   to.count("paxtor_elections_won_total", "Elections that this voter won", proposer.elected);
   to.count("paxtor_leader_changes_total", "Leader changes that this voter has seen",
            proposer.leader_changes);

@@ -240,6 +240,8 @@ caf::error node::start_voter(std::string seal) {
   if (plan_.lacks_data_dir())
     log_.warn("the log is not durable", {{"why", data_dir_warning(plan_.options.name)}});
   log_.info("opened the voter's store", {{"store", setup.store->describe()}});
+  if (const auto why = setup.store->warning(); !why.empty())
+    log_.warn("the store has dropped its last commit", {{"why", why}});
   setup.times = plan_.times;
   setup.leases = plan_.leases;
   setup.seed = random.next();
@@ -350,6 +352,7 @@ caf::error node::start(net::parking_unit* unit, const std::function<void()>& sta
   setup.lease = lease_;
   setup.dog = dog_;
   setup.progress = progress_;
+  setup.clock = clock_;
   auto seal = setup.info.seal;
   if (canary("ROLES_SHARE_THREADS"))
     agent_ = sys_->spawn<agent_actor, caf::hidden>(std::move(setup));
@@ -369,6 +372,7 @@ caf::error node::start(net::parking_unit* unit, const std::function<void()>& sta
   hello.versions = session::own_versions();
   hello.caf_version = net::caf_version;
   hello.ttl_us = static_cast<std::uint64_t>(plan_.leases.ttl.count());
+  hello.newest_level = registry::newest_level;
   if (const auto where = plan_.reached_at())
     hello.endpoint = to_string(*where);
   for (const auto& one : plan_.voters)

@@ -120,6 +120,8 @@ void proposer_actor::finish_retiring() {
 void proposer_actor::tick() {
   side_->introduce(setup().node_name, setup().peers->self().endpoint);
   side_->tick(boot_now(), setup().clock->now_ms());
+  setup().peers->numbers().proposer.needs_token_floor.set(
+    side_->terms().needs_token_floor_above ? 1 : 0);
 }
 
 void proposer_actor::flush() {

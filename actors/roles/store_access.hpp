@@ -39,12 +39,18 @@ public:
     return store_->remember(known);
   }
 
+  [[nodiscard]] storage::result remember_leases(const lease_memory& memory) {
+    const operation one{*this};
+    return store_->remember_leases(memory);
+  }
+
   void condemn(const std::string& why) {
     const operation one{*this};
     store_->condemn(why);
   }
 
   [[nodiscard]] paxos::openings_note openings() const { return store_->openings(); }
+  [[nodiscard]] lease_memory leases() const { return store_->leases(); }
   [[nodiscard]] bool in_place() const { return store_->volatile_store(); }
   [[nodiscard]] const std::string& describe() const { return store_->describe(); }
   /// The number of the operation that is under way; 0: none. Never waits.

@@ -91,6 +91,11 @@ void supervisor_actor::carry_out(const session::store_openings& order) {
   tell_hub(caf::make_message(session::openings_stored{order.known}));
 }
 
+void supervisor_actor::carry_out(const session::store_leases& order) {
+  if (const auto outcome = setup_.store->remember_leases(order.memory); !outcome.ok())
+    net::die("the store of node " + setup_.name, outcome.why);
+}
+
 void supervisor_actor::carry_out(const session::start_roles& order) {
   started_ = true;
   const role_start begin{order.cluster, order.state, order.founders, known_voters_.ids,
@@ -129,6 +134,8 @@ void supervisor_actor::carry_out(const session::admission_status& status) {
 }
 
 void supervisor_actor::on_log(const session::log_news& news) {
+  if (news.level)
+    tell_hub(caf::make_message(session::level_applied{*news.level}));
   if (!news.voters.newer_than(voters_))
     return;
   const auto self = setup_.self;

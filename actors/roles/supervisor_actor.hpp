@@ -43,6 +43,7 @@ public:
 private:
   void carry_out(const session::store_formation& order);
   void carry_out(const session::store_openings& order);
+  void carry_out(const session::store_leases& order);
   void carry_out(const session::start_roles& order);
   void carry_out(const session::retire_roles& order);
   void carry_out(const session::reject_store& order);

@@ -12,6 +12,7 @@
 #include "actors/roles/snapshot_actor.hpp"
 #include "actors/roles/storage_actor.hpp"
 #include "actors/roles/supervisor_actor.hpp"
+#include "libpaxtor/session/join/ttl_guard.hpp"
 #include "libpaxtor/session/voter/new_cluster.hpp"
 #include "net/caf/version.hpp"
 
@@ -34,6 +35,8 @@ caf::expected<voter_handles> spawn_voter(caf::actor_system& sys, voter_setup set
                                            + "', and this node is named '" + setup.name
                                            + "': give each node its own directory, or start it as "
                                            + known);
+  if (const auto why = session::check_start_ttl(store->leases(), setup.leases.ttl); !why.empty())
+    return make_error(errc::cannot_open, why);
   role_setup role{setup.name, state->self, setup.peers, store, setup.clock, setup.seal};
   voter_handles result;
   result.id = state->self;
@@ -42,7 +45,7 @@ caf::expected<voter_handles> spawn_voter(caf::actor_system& sys, voter_setup set
   if (result.stored.known())
     result.cluster = state->formation->cluster;
   result.start = {std::move(state), store->openings(), std::move(setup.initial_names),
-                  std::move(setup.addresses)};
+                  std::move(setup.addresses), store->leases()};
   if (!store->in_place())
     result.storage = net::spawn_own_thread<storage_actor>(sys, setup.name, store, setup.peers);
   result.snapshots = net::spawn_own_thread<snapshot_actor>(sys);

@@ -77,7 +77,7 @@ struct voter_handles : colleagues {
 
 /// Spawned before the hub, so that hub_options.boxes can name the roles. Before formation the roles
 /// drop what they get.
-/// ERRORS: errc::cannot_open: the store cannot be read, or is another node's.
+/// ERRORS: errc::cannot_open: the store cannot be read, is another node's, or needs a longer ttl.
 [[nodiscard]] caf::expected<voter_handles> spawn_voter(caf::actor_system& sys, voter_setup setup);
 
 /// L7: prepares the voter to stop. If it leads, this blocks until a follower has taken over, or the

@@ -8,6 +8,7 @@
 
 #include <algorithm>
 #include <array>
+#include <chrono>
 #include <cstddef>
 #include <cstdint>
 #include <exception>
@@ -71,6 +72,12 @@ void read_value(value_reader& in, T& out) {
   }
 }
 
+inline void read_value(value_reader& in, std::chrono::milliseconds& out) {
+  std::int64_t count = 0;
+  read_value(in, count);
+  out = std::chrono::milliseconds{count};
+}
+
 template <class T>
 void read_value(value_reader& in, std::optional<T>& out) {
   if (in.take_nil())
@@ -121,6 +128,15 @@ void read_value(value_reader& in, std::variant<Ts...>& out) {
 namespace msgpack {
 MSGPACK_API_VERSION_NAMESPACE(MSGPACK_DEFAULT_API_NS) {
   namespace adaptor {
+
+  template <>
+  struct pack<std::chrono::milliseconds> {
+    template <class Stream>
+    msgpack::packer<Stream>& operator()(msgpack::packer<Stream>& pk,
+                                        std::chrono::milliseconds x) const {
+      return pk.pack(std::int64_t{x.count()});
+    }
+  };
 
   template <paxtor::has_fields T>
   struct pack<T> {

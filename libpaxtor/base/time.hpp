@@ -7,6 +7,7 @@
 /// nodes never compare.
 
 #include <chrono>
+#include <cstdint>
 
 namespace paxtor {
 
@@ -22,5 +23,17 @@ struct node_clock {
 using duration = node_clock::duration;
 
 using time_point = node_clock::time_point;
+
+/// The time of day as it was last read, from which a pure class tells it at a later moment.
+struct wall_reading {
+  time_point at{};
+  /// In ms since 1970. 0: it is not known.
+  std::uint64_t unix_ms = 0;
+
+  [[nodiscard]] std::uint64_t ms_at(time_point now) const {
+    const auto since = std::chrono::duration_cast<std::chrono::milliseconds>(now - at);
+    return unix_ms == 0 ? 0 : unix_ms + static_cast<std::uint64_t>(since.count());
+  }
+};
 
 } // namespace paxtor

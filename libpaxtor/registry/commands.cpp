@@ -8,6 +8,7 @@
 #include "libpaxtor/base/codec.hpp"
 #include "libpaxtor/base/digest.hpp"
 #include "libpaxtor/base/json.hpp"
+#include "libpaxtor/base/text.hpp"
 #include "libpaxtor/registry/level.hpp"
 #include "libpaxtor/registry/reports.hpp"
 
@@ -367,6 +368,10 @@ bool validate(const command& what, std::string& why) {
 
 std::uint64_t level_needed(const command& cmd) {
   return std::visit([](const auto& x) { return level_of(x); }, cmd);
+}
+
+std::string describe_expiry(std::chrono::milliseconds ttl) {
+  return " (within about " + duration_text(ttl) + ", if it has died)";
 }
 
 std::string describe_low_level(std::uint64_t needed, std::uint64_t in_force) {

@@ -16,6 +16,7 @@
 ///   may depend on its fields, and on the name of the node that sends it. `summary()` then says
 ///   what it does, for errors and the history.
 
+#include <chrono>
 #include <cstdint>
 #include <map>
 #include <optional>
@@ -57,6 +58,8 @@ inline constexpr std::size_t min_secret_bytes = 16;
 inline constexpr std::size_t max_secret_bytes = 64;
 /// No node counts this far: a larger seq is a fault of its sender.
 inline constexpr std::uint64_t max_seq = std::uint64_t{1} << 62;
+/// The registry records no longer ttl. A leader admits only far shorter ones.
+inline constexpr std::uint64_t max_logged_ttl_ms = 3'600'000;
 /// Commands of one session that may be undone at once: the window of R1.
 inline constexpr std::size_t max_window = 4096;
 
@@ -121,7 +124,15 @@ struct open_session {
   /// F4: the SHA-256 of the secret that a certificate of this process's end must show; empty:
   /// nobody can certify it. The log carries the seal alone, so who reads it can forge nothing.
   std::string seal;
-  void fields(auto& archive) { archive(node, nth, name, endpoint, types, labels, capacity, seal); }
+  /// S8: the node's ttl. A node before 0.3.0 sends none, and the leader fills it in. Below level 2
+  /// the registry ignores this field and the next.
+  std::uint64_t ttl_ms = 0;
+  /// S8: the longest ttl that the leader allows. Only the leader sets it.
+  std::uint64_t max_ttl_ms = 0;
+  void fields(auto& archive) {
+    archive(node, nth, name, endpoint, types, labels, capacity, seal, unless_default{ttl_ms},
+            unless_default{max_ttl_ms});
+  }
 };
 
 /// All owners of `session` have ended, and its own node says so: frees bounded and strict ones.
@@ -286,7 +297,9 @@ struct set_level {
   ballot at;
   /// V2: the log before it was written by the build 19d7842, all of whose nodes have stopped.
   bool migrate = false;
-  void fields(auto& archive) { archive(level, at, migrate); }
+  /// S8: the ttl that all nodes have shared so far. Only level 2 and above read it.
+  std::uint64_t ttl_ms = 0;
+  void fields(auto& archive) { archive(level, at, migrate, unless_default{ttl_ms}); }
 };
 
 /// R9: time has passed by the leader's monotonic clock. Only a leader proposes it, and only while a
@@ -294,7 +307,7 @@ struct set_level {
 struct advance_clock {
   ballot at;
   std::uint64_t elapsed_ms = 0;
-  /// How long a node is silent before its session expires.
+  /// The longest time that a node is silent before its session expires.
   std::uint64_t ttl_ms = 0;
 
   [[nodiscard]] static std::uint64_t level() { return 1; }
@@ -509,6 +522,9 @@ template <class... Requests>
 
 /// The error text for a command that needs a higher level than the one in force.
 [[nodiscard]] std::string describe_low_level(std::uint64_t needed, std::uint64_t in_force);
+
+/// The end of the error for a name that is taken by a session with this ttl.
+[[nodiscard]] std::string describe_expiry(std::chrono::milliseconds ttl);
 
 /// The command's `repeatable()`, or false.
 [[nodiscard]] bool is_repeatable(const command& cmd);

@@ -55,9 +55,11 @@ struct location {
   std::string endpoint;
   local_actor_id actor;
   std::string type;
+  /// S8: the ttl of the host's session. 0 below level 2.
+  std::uint64_t ttl_ms = 0;
   bool operator==(const location&) const = default;
   void fields(auto& archive) {
-    archive(name, grant, session, node, node_name, endpoint, actor, type);
+    archive(name, grant, session, node, node_name, endpoint, actor, type, unless_default{ttl_ms});
   }
 };
 
@@ -188,6 +190,8 @@ struct session_opened {
   session_id session;
   node_id node;
   std::string name;
+  /// S8. 0: the one that all nodes shared below level 2.
+  std::uint64_t ttl_ms = 0;
 };
 /// Also the news of what its end freed, and by which proof (F4). Told again when a session that had
 /// expired with strict owners is ended for good.

@@ -15,8 +15,11 @@
 namespace paxtor::registry {
 
 /// Raised whenever the bytes change their meaning. It is part of each image. This one is written
-/// from feature level 1 on.
-inline constexpr std::uint64_t image_version = 9;
+/// at feature level 2.
+inline constexpr std::uint64_t level_2_image = 10;
+inline constexpr std::uint64_t image_version = level_2_image;
+/// Written at feature level 1, so that Paxtor 0.2.0 can still read it (V1).
+inline constexpr std::uint64_t level_1_image = 9;
 /// Written at feature level 0, so that Paxtor 0.1.0 can still read it (V1).
 inline constexpr std::uint64_t level_0_image = 8;
 /// The build 19d7842 wrote version 3, or 2 as long as no node was drained. Both are only read.

@@ -13,7 +13,10 @@ namespace paxtor::registry {
 /// - Level 0 is Paxtor 0.1.0: image 8.
 /// - Level 1 adds the command `set_level`, the entry `begin`, image 9, the supervision of
 ///   singletons (singletons/names.hpp), and saved state (cell.hpp).
-inline constexpr std::uint64_t newest_level = 1;
+/// - Level 2 adds image 10, and a ttl of its own for each session (S8).
+inline constexpr std::uint64_t newest_level = 2;
+/// S8: from this level on, the log knows the ttl of each session.
+inline constexpr std::uint64_t own_ttl_level = 2;
 
 /// The number of each phase is stored in images.
 enum class cluster_phase : std::uint8_t {
@@ -32,12 +35,25 @@ enum class cluster_phase : std::uint8_t {
   return phase == cluster_phase::founded || phase == cluster_phase::restored;
 }
 
+/// S8: what the registry knows of ttls, apart from those of its open sessions. All 0 below level 2.
+struct ttl_record {
+  /// The ttl that all nodes shared below level 2. A session that names none has this one.
+  std::uint64_t shared_ms = 0;
+  /// The longest ttl that the leader allowed when the last session was opened. Until a new cluster
+  /// begins, it only rises, and covers the sessions of its predecessor (B1).
+  std::uint64_t longest_ms = 0;
+};
+
 /// What the leader needs to know of the registry to found, migrate or upgrade the cluster.
 struct standing {
   std::uint64_t level = 0;
   cluster_phase phase = cluster_phase::blank;
   /// The last entry that is applied.
   index last;
+  ttl_record ttls{};
+  /// B2: the last time of day in the data that this cluster was restored from, in ms since 1970.
+  /// 0: it is not known.
+  std::uint64_t restored_time_ms = 0;
 };
 
 } // namespace paxtor::registry

@@ -7,15 +7,6 @@ MSGPACK_API_VERSION_NAMESPACE(MSGPACK_DEFAULT_API_NS) {
   namespace adaptor {
 
   template <>
-  struct pack<std::chrono::milliseconds> {
-    template <class Stream>
-    msgpack::packer<Stream>& operator()(msgpack::packer<Stream>& pk,
-                                        std::chrono::milliseconds x) const {
-      return pk.pack(std::int64_t{x.count()});
-    }
-  };
-
-  template <>
   struct pack<paxtor::wall_time> {
     template <class Stream>
     msgpack::packer<Stream>& operator()(msgpack::packer<Stream>& pk, paxtor::wall_time x) const {
@@ -28,12 +19,6 @@ MSGPACK_API_VERSION_NAMESPACE(MSGPACK_DEFAULT_API_NS) {
 } // namespace msgpack
 
 namespace paxtor::detail {
-
-inline void read_value(value_reader& in, std::chrono::milliseconds& out) {
-  std::int64_t count = 0;
-  read_value(in, count);
-  out = std::chrono::milliseconds{count};
-}
 
 inline void read_value(value_reader& in, wall_time& out) {
   std::chrono::milliseconds since_epoch{};

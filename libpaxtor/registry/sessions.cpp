@@ -82,6 +82,8 @@ session* sessions::open(index at, const open_session& what, answer& reply, bool&
                    + (known.endpoint.empty() ? std::string{} : ", at " + known.endpoint)
                    + "; choose another name, or, if that is this node's previous process, wait "
                      "until its session has expired";
+    if (known.ttl_ms != 0)
+      reply.detail += describe_expiry(std::chrono::milliseconds{known.ttl_ms});
     return nullptr;
   }
   if (all_.size() >= max_sessions) {
@@ -187,6 +189,7 @@ void sessions::shut(session& who) {
   PAXTOR_CHECK("I13", who.open && names == 1 && nodes == 1);
   drain(who, false);
   who.open = false;
+  who.ttl_ms = 0;
   who.applied.clear();
   who.ended_owners.clear();
   who.forgotten.clear();
@@ -314,8 +317,10 @@ void save_one(image_writer& out, const session& x) {
     out.id(actor);
   }
   save_terms(out, x.forgotten);
-  if (out.has(image_version))
+  if (out.has(level_1_image))
     save_terms(out, x.saved);
+  if (out.has(level_2_image))
+    out.number(x.ttl_ms);
 }
 
 bool load_one(image_reader& in, session& x) {
@@ -364,8 +369,10 @@ bool load_one(image_reader& in, session& x) {
     x.ended_owners.add(in.id<local_actor_id>(), at);
   }
   load_terms(in, x.forgotten);
-  if (in.has(image_version))
+  if (in.has(level_1_image))
     load_terms(in, x.saved);
+  if (in.has(level_2_image))
+    x.ttl_ms = in.number_upto(max_logged_ttl_ms);
   return in.ok();
 }
 

@@ -57,6 +57,8 @@ struct session {
   std::uint64_t capacity = 0;
   /// F4: what a certificate of its process's end must match; empty: nothing does.
   std::string seal;
+  /// S8: how long its lease lasts. 0 below level 2, and once it has ended.
+  std::uint64_t ttl_ms = 0;
   /// False: it has ended, and is kept for its strict owners, or for what is still to be reaped.
   bool open = true;
   std::uint64_t at = 0; ///< when it was opened; as event_recorder::now

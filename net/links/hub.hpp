@@ -93,6 +93,7 @@ struct hub_options {
 ///   (session::formation_stored), (session::openings_stored)  answers to a voter_order
 ///   (voters_atom, voters_now)   the voters by this node's own log
 ///   (cut_wires_atom)            cut all connections for users' messages that are open now
+///   (session::level_applied)    the feature level by this node's own log
 ///   (status_atom)               answers JSON text: links, targets, counters
 ///   (stop_atom)                 close the port and all links, and end
 using link_up_atom = detail::atom<"pxLinkUp">;
@@ -150,3 +151,4 @@ PAXTOR_MESSAGE_TYPE(paxtor::session::voters_now)
 PAXTOR_MESSAGE_TYPE(paxtor::session::voter_order)
 PAXTOR_MESSAGE_TYPE(paxtor::session::formation_stored)
 PAXTOR_MESSAGE_TYPE(paxtor::session::openings_stored)
+PAXTOR_MESSAGE_TYPE(paxtor::session::level_applied)

@@ -273,6 +273,10 @@ caf::behavior hub_actor::make_behavior() {
       join_.log_names(join_now(), voters);
       follow_joining();
     },
+    [this](const session::level_applied& news) {
+      join_.step(news);
+      follow_joining();
+    },
     [this](const session::formation_stored& done) {
       join_.step(done);
       follow_joining();

@@ -121,6 +121,7 @@ struct metrics {
     counter fences;
     gauge guarded;    ///< bounded owners and singletons that the watchdog looks after
     gauge least_left; ///< nanoseconds
+    gauge clock_offset; ///< milliseconds
     counter singletons_started;
     counter singletons_ended;
     counter singletons_failed; ///< at their start, or later
@@ -133,6 +134,7 @@ struct metrics {
     sizes batch;  ///< bytes of a slot
     gauge in_flight;
     gauge leads;
+    gauge needs_token_floor;
     counter elected;
     counter leader_changes;
   } proposer;

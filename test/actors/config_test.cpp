@@ -297,7 +297,7 @@ TEST_CASE("a node with another ttl hears why long before its join timeout") {
   CHECK(std::chrono::steady_clock::now() - start < patience);
   REQUIRE(!got);
   CHECK(paxtor::code_of(got.error()) == errc::wrong_cluster);
-  has(paxtor::describe(got.error()), "500 ms");
+  has(paxtor::describe(got.error()), "--min-ttl 500ms");
 }
 
 TEST_CASE("join twice in one system: the first is kept") {

@@ -33,6 +33,8 @@ session::join_setup setup_of(const sim_context& all, process& home, const model_
   setup.self.node = home.node().id();
   setup.self.node_name = node_name(home.number());
   setup.self.versions = session::own_versions();
+  setup.self.ttl_us = static_cast<std::uint64_t>(home.leases().ttl.count());
+  setup.self.newest_level = registry::newest_level;
   session::voter_start start;
   for (process_number i = 0; i < all.how.listed(); ++i) {
     const paxos::member entry{{}, node_name(i), address_of(i)};
@@ -51,6 +53,7 @@ session::join_setup setup_of(const sim_context& all, process& home, const model_
   }
   start.state = std::make_shared<const paxos::recovered>(store->read());
   start.openings = store->openings();
+  start.leases = store->leases();
   setup.voter = std::move(start);
   return setup;
 }
@@ -83,6 +86,13 @@ void join_side::process_ended() {
 void join_side::log_names(const session::voters_now& voters) {
   home_.later(0us, [this, voters] {
     join_.log_names(home_.read_clock(), voters);
+    follow();
+  });
+}
+
+void join_side::level_applied(std::uint64_t level) {
+  home_.later(0us, [this, level] {
+    join_.step(session::level_applied{level});
     follow();
   });
 }
@@ -394,6 +404,7 @@ void join_side::carry_out(const session::voter_order& order) {
                  write();
                },
                [&](const session::store_openings&) { write(); },
+               [this](const session::store_leases& next) { home_.remember_leases(next.memory); },
                [this](const session::start_roles& start) {
                  if (home_.has_old_copy())
                    all_.judge.hear(

@@ -32,6 +32,7 @@ public:
   void process_ended();
   /// The own log names these voters.
   void log_names(const session::voters_now& voters);
+  void level_applied(std::uint64_t level);
 
   [[nodiscard]] bool is_linked(process_number peer) const { return links_.contains(peer); }
   /// Returns whether it is linked with every voter that it calls.

@@ -112,7 +112,7 @@ struct knobs {
   unsigned reaped_at_once = 0;
   /// How long a node with a few unanswered commands holds back further ones. 0: never.
   duration gather_for{};
-  /// Processes that start with a build of feature level 1. The others start at level 0, and may be
+  /// Processes that start with a build of the newest level. The others start at level 0, and may be
   /// upgraded when they restart (V1). 0: there are no upgrades.
   unsigned new_build_percent = 0;
 
@@ -146,6 +146,14 @@ struct knobs {
   unsigned erase_weight = 0;      ///< an operator stops a singleton, or erases state
   unsigned quota_weight = 0;      ///< an operator sets a tiny quota
 
+  // Options that change across restarts (S8, B1, B2).
+  /// Of the lives of processes draw their options anew: a ttl from `ttl` to `longest_ttl()`, and
+  /// whatever else an operator may change. It follows from the seed's number: see knobs_of.
+  unsigned new_options_percent = 0;
+  /// In runs that join: the cluster stays at feature level 1, where all nodes need the same ttl. An
+  /// operator changes it now and then, and no cluster is founded again or restored.
+  bool level_1 = false;
+
   /// Never drawn. The same run with other delays, losses and repetitions, for the minimiser.
   unsigned salt = 0;
 
@@ -153,6 +161,8 @@ struct knobs {
   [[nodiscard]] bool loses_stores() const {
     return !durable || lost_disk_weight != 0 || (joins && wipe_weight + old_copy_weight != 0);
   }
+
+  [[nodiscard]] duration longest_ttl() const { return new_options_percent != 0 ? 4 * ttl : ttl; }
 
   /// In runs that join: so many processes, from the first on, are in every node's --voters list.
   [[nodiscard]] unsigned listed() const { return grows ? 1 : voters; }
@@ -260,6 +270,8 @@ void knobs::each(Self& self, F&& f) {
   f("clock_jump_weight", self.clock_jump_weight);
   f("erase_weight", self.erase_weight);
   f("quota_weight", self.quota_weight);
+  f("new_options_percent", self.new_options_percent);
+  f("level_1", self.level_1);
   f("salt", self.salt);
 }
 

@@ -127,6 +127,8 @@ verdict log_witness::look() {
   const auto image = state_.image();
   if (level() == 0 && registry::version_of_image(image.view()) != registry::level_0_image)
     return wrong("level", "at level 0 an image is written that Paxtor 0.1.0 cannot read");
+  if (level() == 1 && registry::version_of_image(image.view()) != registry::level_1_image)
+    return wrong("level", "at level 1 an image is written that Paxtor 0.2.0 cannot read");
   if (draw % 32 == 0) {
     state_.check_all();
     registry::machine copy;

@@ -8,6 +8,7 @@
 #include <vector>
 
 #include "libpaxtor/base/ids.hpp"
+#include "libpaxtor/base/lease_memory.hpp"
 #include "libpaxtor/base/random.hpp"
 #include "libpaxtor/paxos/openings.hpp"
 #include "libpaxtor/paxos/output.hpp"
@@ -56,6 +57,9 @@ public:
   void remember(std::vector<paxos::known_opening> known) { openings_.known = std::move(known); }
   [[nodiscard]] const paxos::openings_note& openings() const { return openings_; }
 
+  void remember(const lease_memory& leases) { leases_ = leases; }
+  [[nodiscard]] const lease_memory& leases() const { return leases_; }
+
   /// Replaces the content, as an operator's copy or a restore does. REQUIRES: idle().
   void replace(paxos::recovered state, paxos::openings_note openings) {
     durable_ = std::move(state);
@@ -67,6 +71,7 @@ private:
 
   paxos::recovered durable_;
   paxos::openings_note openings_{true, {}, {}};
+  lease_memory leases_;
   std::deque<paxos::write> waiting_;
   /// Of those that wait, the oldest that the sync under way covers.
   std::size_t syncing_ = 0;

@@ -170,7 +170,7 @@ name_user::name_user(sim_context& all, process& home, node_side& node, generator
       home_(home),
       node_(node),
       random_(random),
-      resolver_(node.get_agent(), *this, node.id(), 2 * all.leases.expire_after(),
+      resolver_(node.get_agent(), *this, node.id(), 2 * home.leases().expire_after(),
                 draw(random_, 0us, all.how.hold * 4), all.leases.names_at_once) {}
 
 name_user::~name_user() = default;

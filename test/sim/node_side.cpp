@@ -48,7 +48,7 @@ node_side::node_side(sim_context& all, process& home, generator random)
       secret_(make_secret(random_)) {
   all_.where.nodes[id_] = home_.number();
   agent_ =
-    std::make_unique<session::agent>(describe_node(random_, id_, secret_, home_), all_.leases,
+    std::make_unique<session::agent>(describe_node(random_, id_, secret_, home_), home_.leases(),
                                      home_.known_voter_ids(), random_.fork(), now());
   actors_ = std::make_unique<actor_model>(all_, home_, *this, random_.fork());
 }

@@ -97,7 +97,8 @@ void operator_model::next_drain() {
 
 void operator_model::next_raise() {
   all_.events.after(draw_around(raises_, all_.how.ttl * 2), [this] {
-    if (all_.calm || all_.clusters.current().log.level() == registry::newest_level)
+    if (all_.calm || all_.how.level_1
+        || all_.clusters.current().log.level() == registry::newest_level)
       return;
     ask({0, session::voter_change::raise_level, {}, {}, {}}, 12, raises_.fork());
     next_raise();

@@ -1,6 +1,7 @@
 #include "test/sim/process.hpp"
 
 #include "libpaxtor/base/canary.hpp"
+#include "libpaxtor/session/join/ttl_guard.hpp"
 #include "test/sim/describe.hpp"
 #include "test/sim/supervision_checker.hpp"
 
@@ -82,8 +83,8 @@ bool process::crash_if_disk_fails() {
 void process::choose_build() {
   // At level 0 there is no B1 and no B2.
   if (all_.how.joins)
-    level_ = registry::newest_level;
-  if (all_.how.new_build_percent == 0 || level_ == registry::newest_level)
+    level_ = all_.how.level_1 ? 1 : registry::newest_level;
+  if (all_.how.joins || all_.how.new_build_percent == 0 || level_ == registry::newest_level)
     return;
   // From a copy, so that runs with and without upgrades draw the same otherwise.
   auto own = generator{random_}.fork();
@@ -92,14 +93,55 @@ void process::choose_build() {
     level_ = registry::newest_level;
 }
 
+duration process::choose_ttl(generator& random, bool anew) {
+  auto& site = all_.site;
+  if (all_.how.level_1) {
+    // The operator does what the error says.
+    if (has_store() && !session::check_start_ttl(store_->leases(), site.ttl).empty())
+      site.ttl = session::logged_ttl(store_->leases().ttl_ms);
+    return site.ttl;
+  }
+  // Runs that start formed have no hellos, which would keep a node with another ttl out.
+  const auto& cluster = all_.clusters.current();
+  if (std::exchange(keeps_usual_ttl, false) || !anew || cluster.lost
+      || cluster.log.level() < registry::own_ttl_level)
+    return all_.how.ttl;
+  return draw(random, all_.how.ttl, site.max_ttl);
+}
+
+void process::choose_options() {
+  const auto& site = all_.site;
+  // From a copy, so that runs with and without such changes draw the same otherwise.
+  auto own = generator{random_}.fork().fork();
+  const bool anew = own.chance(all_.how.new_options_percent);
+  leases_ = all_.leases;
+  leases_.ttl = choose_ttl(own, anew);
+  leases_.max_session_ttl = site.max_ttl;
+  leases_.founding = {level_, site.first_start, site.token_floor};
+  if (!anew)
+    return;
+  leases_.gather_for = own.chance(50) ? duration{0} : draw(own, duration{100}, duration{5000});
+  // A restored cluster must wait whatever this option says, and a running one ignores it.
+  if (const auto* cluster = cluster_of_store(); cluster != nullptr && cluster->origin)
+    leases_.founding.first_start = own.chance(50);
+  // An operator removes a floor that the cluster has passed.
+  if (const auto* cluster = cluster_of_store();
+      cluster != nullptr && cluster->log.grants() && own.chance(50))
+    leases_.founding.token_floor = 0;
+}
+
 void process::start() {
   alive_ = true;
   paused_ = false;
   ++life_;
   choose_build();
+  choose_options();
   if (all_.how.state && level_ > 0)
     schema_ = random_.chance(all_.how.new_schema_percent) ? 2 : 1;
-  all_.note(life_, name() + " starts, life " + std::to_string(life_));
+  all_.note(life_, name() + " starts, life " + std::to_string(life_)
+                     + (leases_.ttl == all_.how.ttl
+                          ? ""
+                          : ", ttl " + std::to_string(leases_.ttl.count()) + " us"));
   known_voters_ = {slot{}, all_.voters};
   // L5: a voter's id is made with its store and dies with it. So a blank store is a new voter's,
   // which no configuration counts before it is brought in (L6).

@@ -138,6 +138,13 @@ public:
   /// The highest feature level that the build of this life applies.
   [[nodiscard]] std::uint64_t level() const { return level_; }
 
+  /// The options of this life.
+  [[nodiscard]] const session::lease_options& leases() const { return leases_; }
+  /// Its next life starts with the ttl of the knobs.
+  bool keeps_usual_ttl = false;
+  /// Makes this durable in its store at once. REQUIRES: has_store().
+  void remember_leases(const lease_memory& memory) { store_->remember(memory); }
+
   /// The highest schema of durable singletons that this build reads. 0: it has none.
   [[nodiscard]] std::uint64_t schema() const { return schema_; }
   /// How far its wall clock is off, until the calm.
@@ -157,6 +164,8 @@ private:
   void end_life();
   void forget_store();
   void choose_build();
+  void choose_options();
+  [[nodiscard]] duration choose_ttl(generator& random, bool anew);
   void make_voter(const paxos::recovered& state, const paxos::configuration& founders);
   void on_durable(const paxos::write& what);
   /// In runs that join, a frame counts only on a link, and within one cluster.
@@ -174,6 +183,7 @@ private:
   std::uint64_t life_ = 0;
   std::uint64_t level_ = 0;
   std::uint64_t schema_ = 0;
+  session::lease_options leases_;
   std::optional<model_store> store_;
   backup_ptr restored_from_;
   bool old_copy_ = false;

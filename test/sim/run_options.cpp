@@ -27,6 +27,10 @@ std::string knobs_of(const run_options& options, knobs& out) {
   out = knobs::draw(generator_of(options.seed).fork());
   // By the number and not by a draw, so that the seeds in seeds.txt stay the runs that they were.
   out.joins = options.seed % 6 == 2 || options.seed % 6 == 3;
+  if (options.seed % 7 == 5) {
+    out.new_options_percent = 60;
+    out.level_1 = options.seed % 4 == 0;
+  }
   // The first thousand stay as they were too, for the canaries.
   bool with_state = options.seed > 1000 && options.seed % 5 == 4;
   for (const auto& [name, value] : options.differs.set)
@@ -39,6 +43,9 @@ std::string knobs_of(const run_options& options, knobs& out) {
   // The founder must stay a voter, or the older cluster would not call it.
   if (out.joins && out.grows)
     out.change_every = {};
+  out.level_1 = out.level_1 && out.joins && out.durable;
+  if (out.level_1)
+    out.refound_weight = out.restore_weight = 0;
   return out.problem();
 }
 

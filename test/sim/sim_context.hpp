@@ -54,6 +54,12 @@ struct site_settings {
   bool clocks_behind = false;
   /// The backup that the next cluster is to start from; null: it starts blank.
   backup_ptr restoring;
+  /// The voters' option max_ttl. No process starts with a longer ttl.
+  duration max_ttl{};
+  /// With the knob level_1: the ttl that every node is started with.
+  duration ttl{};
+  /// The highest token of any cluster that was lost.
+  std::uint64_t last_lost_token = 0;
 };
 
 /// Where each id lives.
@@ -70,6 +76,8 @@ struct sim_context {
         exclusion(thaw_grace),
         net(events, story, judge, counts, chosen, network_random) {
     leases.ttl = how.ttl;
+    leases.min_session_ttl = site.ttl = how.ttl;
+    site.max_ttl = how.longest_ttl();
     leases.reaped_at_once = how.reaped_at_once;
     leases.gather_for = how.gather_for;
     leases.busy_from = 4;

@@ -129,7 +129,8 @@ void store_faults::lose_all_stores() {
     processes_.front()->may_lose_store = false;
   // B2: where the new machines' clocks are behind, the operator gives a floor.
   all_.site.clocks_behind = all_.site.clocks_behind || random_.chance(20);
-  if (all_.site.clocks_behind)
+  all_.site.last_lost_token = last.value;
+  if (all_.site.clocks_behind || all_.site.token_floor != 0)
     all_.site.token_floor = last.value + 1;
 }
 
@@ -139,6 +140,21 @@ void store_faults::found_again() {
   lose_all_stores();
   all_.site.restoring = nullptr;
   all_.site.first_start = false;
+}
+
+void store_faults::forget_settings(const backup& file) {
+  registry::machine state;
+  if (!state.restore(file.seed.image))
+    return;
+  const auto known = state.standing();
+  auto& site = all_.site;
+  if (known.ttls.longest_ms >= session::logged_ms(site.max_ttl))
+    site.max_ttl = all_.how.ttl;
+  // The backup is of the last cluster, and of the time after its last floor.
+  const auto granted_since =
+    site.last_lost_token - std::min(site.last_lost_token, known.last.value);
+  if (granted_since < 100'000 && all_.clusters.all().size() == 1)
+    site.token_floor = 0;
 }
 
 void store_faults::restore() {
@@ -154,6 +170,8 @@ void store_faults::restore() {
   const auto wanted = all_.site.restoring = save();
   all_.note(wanted->seed.upto.value,
             "an operator restores the backup of slot " + to_string(wanted->seed.upto));
+  if (all_.how.new_options_percent != 0)
+    forget_settings(*wanted);
   // Now and then one voter gets another file, or none.
   const auto mistaken = all_.how.listed() > 1 && random_.chance(30)
                           ? random_.below(all_.how.listed())

@@ -38,6 +38,8 @@ private:
   [[nodiscard]] bool is_known_to_be_old(const store_copy& copy) const;
   void lose_all_stores();
   void found_again();
+  /// The new voters lack those options of the old ones that this backup has to make up for.
+  void forget_settings(const backup& file);
   void restore();
 
   sim_context& all_;

@@ -21,10 +21,12 @@ voter_side::voter_side(sim_context& all, process& home, model_store& store,
       store_(store),
       random_(random),
       id_(state.self) {
-  auto leases = all_.leases;
-  leases.founding = {.level = home_.level(),
-                     .first_start = all_.site.first_start,
-                     .token_floor = all_.site.token_floor};
+  auto leases = home_.leases();
+  // The operator may have corrected these options while the node was joining.
+  leases.founding.first_start =
+    leases.founding.first_start && (all_.site.first_start || cluster_.origin);
+  if (!cluster_.log.grants() || leases.founding.token_floor != 0)
+    leases.founding.token_floor = all_.site.token_floor;
   voter_ = std::make_unique<ground::voter>(
     state, founders, all_.times, all_.bounds, leases, random_.fork(), home_.read_clock(),
     all_.how.effect_bytes, ground::turns{random_.fork(), all_.how.late_turn_percent});
@@ -121,6 +123,10 @@ void voter_side::watch_log() {
     if (const auto* value = learner.value_of(where))
       all_.judge.hear(cluster_.agreement.decided(id_, where, *value));
   }
+  if (const auto standing = voter_->machine().standing();
+      all_.how.joins && standing.phase != registry::cluster_phase::blank
+      && std::exchange(told_level_, standing.level) != standing.level)
+    home_.joining().level_applied(standing.level);
   if (told_.known() && learner.voters_since() == told_.since)
     return;
   told_ = {learner.voters_since(), learner.voters()};

@@ -72,6 +72,7 @@ private:
   index watched_;
   slot judged_upto_;
   /// The voters that the process was last told of.
+  std::optional<std::uint64_t> told_level_;
   session::voters_now told_;
 };
 

@@ -17,7 +17,7 @@ namespace {
 
 /// How long a calm cluster may take to come to rest.
 duration patience(const knobs& how) {
-  return 60s + how.ttl * 20;
+  return 60s + how.longest_ttl() * 20;
 }
 
 struct broken_invariant : std::runtime_error {

@@ -91,6 +91,21 @@ public:
     follow();
   }
 
+  void applies_level(std::uint64_t level) {
+    join_.step(level_applied{level});
+    follow();
+  }
+
+  /// What the store was told to remember of leases, in order.
+  [[nodiscard]] std::vector<lease_memory> stored_leases() const {
+    std::vector<lease_memory> result;
+    for (const auto& effect : effects_)
+      if (const auto* order = std::get_if<voter_order>(&effect))
+        if (const auto* leases = std::get_if<store_leases>(&order->action))
+          result.push_back(leases->memory);
+    return result;
+  }
+
   void wait(duration time) {
     now_ += time;
     join_.tick(now_);
@@ -161,6 +176,17 @@ TEST_CASE("joining: a lone voter founds its cluster when it has listened long en
   node.wait(1us);
   CHECK(node.has_ordered<start_roles>());
   CHECK(node.hello().cluster == paxos::cluster_of({{{blank_id, "a"}}}));
+}
+
+TEST_CASE("joining: a voter stores and tells the feature level, which a replay does not lower") {
+  auto store = used_store();
+  store.leases = {3000, 1};
+  driven_node node{"abc", store};
+  CHECK(node.hello().level == 1);
+  for (const std::uint64_t level : {0U, 1U, 2U, 0U, 2U})
+    node.applies_level(level);
+  CHECK(node.hello().level == 2);
+  CHECK(node.stored_leases() == std::vector{lease_memory{3000, 2}});
 }
 
 TEST_CASE("joining: a blank voter takes over a cluster only when a majority of its list is in it") {

@@ -78,20 +78,21 @@ TEST_CASE("V1: the level is raised only when every voter applies it") {
 
   restart(cluster, c, new_build);
   CHECK(cluster.change(raise()).state == change_state::done);
-  CHECK(standing_of(cluster).level == 1);
+  CHECK(standing_of(cluster).level == registry::newest_level);
+  CHECK(standing_of(cluster).ttls.shared_ms == 3000);
   // An upgraded cluster neither pauses nor changes its tokens.
   CHECK(standing_of(cluster).phase == cluster_phase::serving);
   CHECK(standing_of(cluster).last.value < 1000);
-  CHECK(registry::version_of_image(cluster.at(a).machine().image().view()) == 9);
+  CHECK(registry::version_of_image(cluster.at(a).machine().image().view()) == 10);
 }
 
 TEST_CASE("V1: a standby below the level does not become a voter") {
   membership_world cluster{{{a, new_build}, {b, new_build}, {c, new_build}}};
-  REQUIRE(cluster.until([&] { return standing_of(cluster).level == 1; }));
+  REQUIRE(cluster.until([&] { return standing_of(cluster).level == registry::newest_level; }));
   cluster.start(voter_id{4}, "d");
   const auto answer = cluster.change({0, voter_change::add, "d", {}, {}});
   CHECK(answer.state == change_state::refused);
-  CHECK(answer.why.find("too old for feature level 1") != std::string::npos);
+  CHECK(answer.why.find("too old for feature level 2") != std::string::npos);
 }
 
 TEST_CASE("V1: a new cluster starts at the lowest level of its founders") {
@@ -131,6 +132,36 @@ TEST_CASE("B2: tokens start at the time of day, or at the floor") {
   CHECK(base_at(1min, cluster_phase::serving, floored) == 5000);
   CHECK_FALSE(base_at(1min, cluster_phase::serving, {.level = 1, .token_floor = 70}));
   CHECK(base_at(1min, cluster_phase::founded, new_build, ~std::uint64_t{0}) <= max_token_base);
+}
+
+TEST_CASE("B2: tokens that were ahead of the clock grow after a restore, or nothing is granted") {
+  constexpr std::uint64_t hour_ms = 3'600'000;
+  constexpr auto last = (noon_ms + 100 * hour_ms) * 1000;
+  const auto first_token = [&](std::uint64_t saved_ms, std::uint64_t now_ms, std::uint64_t floor) {
+    founding rule{lease_options{.founding = {.level = 2, .token_floor = floor}}, time_point{1h}};
+    rule.applied({2, cluster_phase::restored, index{last}, {}, saved_ms});
+    const auto entry = rule.next(time_point{1h} + 1min, now_ms, first_epoch, {2, {}});
+    index base;
+    CHECK(rule.needs_floor_above() == (entry ? std::nullopt : std::optional{last}));
+    CHECK((!entry || decode(entry->data, base)));
+    rule.leadership_changed();
+    CHECK_FALSE(rule.needs_floor_above());
+    return base.value;
+  };
+  // The old cluster may have granted a million tokens a second since the backup.
+  CHECK(first_token(noon_ms, noon_ms + hour_ms, 0) == last + hour_ms * 1000);
+  CHECK(first_token(noon_ms, noon_ms + hour_ms, last + 1) == last + hour_ms * 1000);
+  // The backup was saved while the clock was ahead, or tells no time.
+  for (const auto saved_ms : {last / 1000, std::uint64_t{0}}) {
+    CHECK(first_token(saved_ms, noon_ms, 0) == 0);
+    CHECK(first_token(saved_ms, noon_ms, last) == 0);
+    CHECK(first_token(saved_ms, noon_ms, last + 500) == last + 500);
+    // The clock has passed the backup's last token only since the voter started.
+    CHECK(first_token(saved_ms, last / 1000 + 59'000, 0) == 0);
+    CHECK(first_token(saved_ms, last / 1000 + 61'000, 0) == last + 61'000'000);
+  }
+  // Tokens must stay below 2^53.
+  CHECK(first_token(1, max_token_base / 1000 - 1, 0) == 0);
 }
 
 TEST_CASE("B1: no lock is granted and no singleton starts before the cluster begins") {

@@ -105,8 +105,8 @@ std::vector<answer_sample> answers() {
      "920097a132019ca26e310203040801c2cd012ccd025896a26e30050605a762792068616e6407a26d65ce0001117"
      "09198a26e31020304010ba26d65ce000111700cc090"},
     {member_list{{some_node(ms)}, true, {end}},
-     "920193919ea26e310203a3683a31c291a5636c6f636b81a47a6f6e65a16204050607c3cd012ccd0258c39196a26"
-     "e30050605a762792068616e6407"},
+     "92019391dc0010a26e310203a3683a31c291a5636c6f636b81a47a6f6e65a16204050607c3cd012ccd0258c0c0c3"
+     "9196a26e30050605a762792068616e6407"},
     {std::optional{entry}, "920294a131a27b7d0d95a26e31020304a26d65"},
     {entry_list{"bucket", {}, "2"}, "920393a66275636b657490a132"},
     {std::optional{some_singleton(end, at)},
@@ -115,7 +115,7 @@ std::vector<answer_sample> answers() {
     {cluster_counts{1, 2, 3, 4, 5, 6, 7, 8, 9, 10, 11, false, 12, 13, 14, 15, 16, 17, at},
      "9205dc00130102030405060708090a0bc20c0d0e0f1011ce00011170"},
     {voter_set{change_state::refused, "why", {voter}, {}, 1, 2, 3, "a, b"},
-     "92069802a37768799198a26e31a3683a3102c3c3cd012c030490010203a4612c2062"},
+     "92069b02a37768799198a26e31a3683a3102c3c3cd012c030490010203a4612c2062c0c0c0"},
     {drain_report{"n1", 2, 3, true, 4, 5, 6, {moving}, true, 7, {{"1", "n2", "e"}}},
      "92079ba26e310203c30405069195a131a5636c6f636b01a26e32c3c3079193a131a26e32a165"},
     {release_report{1, {}}, "920892019ca00000000000c3c0c0c0a0c0"},
@@ -188,6 +188,9 @@ std::vector<sample> samples() {
     {drain{from, "n1", false}, "920d9393cd012cce0001117007a26e31c2"},
     {reap{40}, "920e9128"},
     {set_level{1, ballot{4, voter_id{5}}, true}, "920f9301920405c3"},
+    {set_level{2, ballot{4, voter_id{5}}, false, 3000}, "920f9402920405c2cd0bb8"},
+    {open_session{node_id{1}, 2, "n", {}, {}, {}, 0, {}, 3000, 5000},
+     "92009a0102a16ea0908000a0cd0bb8cd1388"},
     {advance_clock{ballot{4, voter_id{5}}, 6, 7}, "9210939204050607"},
     {backing_off{from, name, token{11}, false, 2, "boom"},
      "92119693cd012cce0001117007a75b2261222c315d0bc202a4626f6f6d"},
@@ -264,10 +267,13 @@ TEST_CASE("an answer, and an event that is kept, have the bytes that they always
   }
   CHECK_MESSAGE(kinds.size() == std::variant_size_v<report>, "record the new answer here");
 
-  // Paxtor 0.1.0 sends these without their last fields.
+  // Paxtor 0.1.0 and 0.2.0 send these without their last fields.
   for (const char* released :
        {"92049ea13102a5636c6f636ba26e3102a3683a3103040891a26e320a96a26e30050605a762792068616e6407a"
         "26d65ce00011170",
+        ("920193919ea26e310203a3683a31c291a5636c6f636b81a47a6f6e65a16204050607c3cd012ccd0258c39196a"
+         "26e30050605a762792068616e6407"),
+        "92069802a37768799198a26e31a3683a3102c3c3cd012c030490010203a4612c2062",
         "920799a26e310203c30405069195a131a5636c6f636b01a26e32c3c3"}) {
     report read;
     CHECK(decode(unhex(released), read));

@@ -94,11 +94,10 @@ public:
   }
 
   /// Tells the resolver that a later instance of the handle's singleton runs on this node.
-  void move(const proxy& handle, node_id node) {
-    names->moved(x.now,
-                 {handle.what,
-                  registry::location{
-                    handle.what, token{++last_grant_}, {}, node, "host", "host:1", {}, "counter"}});
+  void move(const proxy& handle, node_id node, std::uint64_t ttl_ms = 0) {
+    const registry::location where{
+      handle.what, token{++last_grant_}, {}, node, "host", "host:1", {}, "counter", ttl_ms};
+    names->moved(x.now, {handle.what, where});
   }
 
   /// Lets time pass for the resolver alone, until its next timer. Returns how long that took.
@@ -394,6 +393,18 @@ TEST_CASE("a link is asked for once per host, and again and again while a handle
   f.wake();
   CHECK(links().empty());
   CHECK_FALSE(f.names->next_wake());
+}
+
+TEST_CASE("messages wait for a link until a dead host with a longer ttl has expired") {
+  fixture f;
+  f.linked = false;
+  f.send();
+  f.move(*f.one, node_of(2), 40'000);
+  f.names->looked_for(node_of(2), "connection refused");
+  duration waited{};
+  for (int i = 0; i < 100 && f.one->refused.empty(); ++i)
+    waited += f.wake();
+  CHECK(waited == 80s);
 }
 
 TEST_CASE("messages wait for a link for a bounded time, and each outage is warned of once") {

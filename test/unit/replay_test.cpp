@@ -244,7 +244,12 @@ TEST_CASE("I53, I54: a voter that is left alone takes what it accepted without a
 }
 
 TEST_CASE("a voter that is left alone leads, and the sessions that it inherits expire by silence") {
-  const auto state = force_new_cluster(lost_store(), voter_id{77}).state;
+  // A store that remembers no ttl could have had the longest.
+  registry::machine unknown;
+  REQUIRE(unknown.restore(force_new_cluster(lost_store(), voter_id{77}).state.snapshot->image));
+  CHECK(unknown.standing().ttls.longest_ms == 60'000);
+
+  const auto state = force_new_cluster(lost_store(), voter_id{77}, {}, {3000}).state;
   time_point now{1s};
   const auto leases = lease_options{};
   ground::voter alone{state, state.formation->voters, {}, {}, leases, generator{5}, now};

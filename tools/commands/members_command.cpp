@@ -44,10 +44,11 @@ void print_voters(const voter_set& all) {
 }
 
 void print_nodes(const member_list& all) {
-  table out{{"NODE", "ADDRESS", ">LOCKS", ">WAITS", ">SINGLETONS", ">SILENT", "TYPES"}};
+  table out{{"NODE", "ADDRESS", ">LOCKS", ">WAITS", ">SINGLETONS", ">SILENT", ">TTL", "TYPES"}};
   for (const auto& one : all.members)
     out.add({one.node, show(one.endpoint), std::to_string(one.locks), std::to_string(one.waits),
              std::to_string(one.singletons), one.open ? show(one.silent) : "gone",
+             one.ttl ? duration_text(*one.ttl) : "-",
              join_text(one.types, ",") + (one.drained ? " (drained)" : "")});
   out.print(std::cout);
   if (all.more)

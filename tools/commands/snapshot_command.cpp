@@ -277,7 +277,7 @@ int run_snapshot_restore(const snapshot_file_args& args) {
   const auto file = load_snapshot_file(args.file, progress);
   const auto counts = verify_image(args.file, file, progress);
   progress.step("preparing the data");
-  const auto image = session::first_image(file.image);
+  const auto image = session::first_image(file.image, file.header.ttl_ms);
   if (!image)
     return complain(args.file + " cannot be made the state of a new cluster", exit_failure);
   const paxos::write_snapshot seed{file.header.upto, file.header.last, {}, *image};

@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <iostream>
+#include <iterator>
 #include <map>
 
 #include <CLI/CLI.hpp>
@@ -70,6 +71,38 @@ split_by_rights(const member_list& list, const std::vector<std::string>& voters)
   return {with, without};
 }
 
+/// Clocks that differ by more than this are reported.
+constexpr std::chrono::seconds far_clock{5};
+
+/// One line for each of the first few nodes whose time of day is far from the leader's.
+std::vector<std::string> clock_warnings(const member_list& list) {
+  constexpr std::size_t most_named = 8;
+  std::vector<std::string> result;
+  std::size_t far = 0;
+  for (const auto& member : list.members) {
+    const auto offset = member.clock_offset.value_or(std::chrono::milliseconds{0});
+    if (abs(offset) > far_clock && ++far <= most_named)
+      result.push_back("the clock of node " + member.node + " is " + show_duration(abs(offset))
+                       + (offset.count() > 0 ? " ahead of" : " behind")
+                       + " the leader's: correct the one that is wrong");
+  }
+  if (far > most_named)
+    result.push_back("the clocks of " + std::to_string(far - most_named)
+                     + " more nodes are far from the leader's: see paxtor members --json");
+  return result;
+}
+
+/// B2: what to do about a restored cluster that cannot tell how high the old tokens are.
+std::string token_floor_warning(std::uint64_t last_known) {
+  // As many tokens as 100,000 entries a second use in about four months.
+  constexpr std::uint64_t generous = 1'000'000'000'000;
+  return "the leader's clock is behind the restored data, so fencing tokens could repeat: correct "
+         "the clock if it is wrong, or else restart the voters with a floor above the old "
+         "cluster's "
+         "last token, such as --token-floor "
+         + std::to_string(std::min(last_known + generous, session::max_token_base));
+}
+
 int run_status(const query_args& args, std::chrono::milliseconds patience) {
   const auto node = join_for_command(args.given, "status");
   const auto& api = node->api();
@@ -97,6 +130,9 @@ int run_status(const query_args& args, std::chrono::milliseconds patience) {
   for (const auto& voter : log.voters)
     if (!voter.alive)
       warnings.push_back("voter " + voter.node + " does not answer: see paxtor members");
+  if (log.needs_token_floor_above)
+    warnings.push_back(token_floor_warning(*log.needs_token_floor_above));
+  std::ranges::move(clock_warnings(members), std::back_inserter(warnings));
   const auto [guarded, unguarded] = split_by_rights(members, voter_names);
   const bool require_operator = !guarded.empty() && unguarded.empty();
   if (!guarded.empty() && !unguarded.empty())
@@ -123,6 +159,9 @@ int run_status(const query_args& args, std::chrono::milliseconds patience) {
                 {"voters", voters},
                 {"members", nodes},
                 {"level", counts.level},
+                {"min_ttl_ms", json(log)["min_ttl_ms"]},
+                {"max_ttl_ms", json(log)["max_ttl_ms"]},
+                {"needs_token_floor_above", json(log)["needs_token_floor_above"]},
                 {"versions", versions},
                 {"certificate_left_ms", json(local)["certificate_left_ms"]},
                 {"require_operator", require_operator},
@@ -144,7 +183,12 @@ int run_status(const query_args& args, std::chrono::milliseconds patience) {
                  + (counts.level < registry::newest_level
                       ? " (when all voters are upgraded: paxtor members raise-level)"
                       : ""));
-  if (!counts.granting)
+  if (log.min_ttl && log.max_ttl)
+    row("ttl", "nodes may choose " + duration_text(*log.min_ttl)
+                 + (log.min_ttl == log.max_ttl ? "" : " to " + duration_text(*log.max_ttl)));
+  if (log.needs_token_floor_above)
+    row("grants", "none: this restored cluster needs a token floor");
+  else if (!counts.granting)
     row("grants", "none yet: this new cluster waits until an earlier one's leases have ended");
   row("locks",
       std::to_string(counts.locks) + " held, " + std::to_string(counts.waiters) + " waiting");

@@ -97,6 +97,7 @@ json to_json(const store_args& args, const inspection& found) {
            {"copied", !found.copied.empty()},
            {"condemned", !found.condemned.empty()},
            {"openings", found.openings.number},
+           {"dropped_commit", !found.dropped_commit.empty()},
            {"damages", found.damages}};
   if (found.self)
     out["voter"] = to_string(*found.self);
@@ -179,6 +180,10 @@ void print_table(const store_args& args, const inspection& found) {
   out.add(
     {"last process", found.closed ? "stopped cleanly" : "was killed, or the machine stopped"});
   out.add({"openings", std::to_string(found.openings.number)});
+  if (found.leases.level)
+    out.add({"feature level", std::to_string(*found.leases.level)});
+  if (!found.dropped_commit.empty())
+    out.add({"last commit", found.dropped_commit});
   if (!found.copied.empty())
     out.add({"copy", "yes, so a node refuses to start with it: " + found.copied});
   if (!found.condemned.empty())
@@ -232,12 +237,12 @@ bool confirmed(const store_args& args, const std::string& id) {
 }
 
 /// All that the store still has; what it lacks is a line each.
-storage::loaded read_rest(const store_args& args) {
+std::pair<storage::loaded, lease_memory> read_rest(const store_args& args) {
   storage::sqlite_store store{args.directory, {}, storage::sqlite_store::access::salvage};
   auto result = store.load();
   for (const auto& what : store.losses())
     complain("lost: " + what, exit_failure);
-  return result;
+  return {std::move(result), store.leases()};
 }
 
 int run_force(const store_args& args) {
@@ -256,10 +261,10 @@ int run_force(const store_args& args) {
     return complain(directory.error());
   std::random_device source;
   const auto voter = generator{(std::uint64_t{source()} << 32) | source()}.make_id<voter_id>();
-  const auto had = read_rest(args);
+  const auto [had, leases] = read_rest(args);
   if (!had.outcome.ok())
     return fail(had.outcome.why);
-  const auto now = session::force_new_cluster(had.state, voter, args.name);
+  const auto now = session::force_new_cluster(had.state, voter, args.name, leases);
   if (!now.why.empty())
     return fail(args.directory + ": " + now.why);
   const auto old = to_string(now.old_cluster);

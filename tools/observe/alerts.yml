@@ -59,7 +59,24 @@ groups:
           summary: The lease of node {{ $labels.instance }} nearly expires before it is renewed. If it expires, its owners are stopped.
           action: >-
             Find what delays the renewals: an overloaded CPU, a slow disk on the leader (paxtor_sync_seconds), or packet loss.
-            If you cannot fix that, give all nodes a longer --ttl.
+            If you cannot fix that, give the node a longer --ttl.
+      - alert: PaxtorClockWrong
+        expr: abs(paxtor_clock_offset_seconds) > 5
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: The time of day on node {{ $labels.instance }} is more than 5 s from the leader's.
+          action: >-
+            Correct the wrong clock: the leader's, if this alert fires for all other nodes. Locks do not depend on it, but
+            alarms, idempotency keys and the fencing tokens of a restored cluster do.
+      - alert: PaxtorTokenFloorNeeded
+        expr: paxtor_token_floor_needed == 1
+        labels: {severity: critical}
+        annotations:
+          summary: The restored cluster of voter {{ $labels.instance }} grants nothing, because its fencing tokens could repeat.
+          action: >-
+            Correct the voters' clocks if they are behind. Otherwise restart the voters with the --token-floor that
+            'paxtor status' suggests.
       - alert: PaxtorOwnersStopped
         expr: increase(paxtor_fences_total[10m]) > 0
         labels: {severity: warning}

@@ -30,6 +30,22 @@ export function dataDirWarning(members) {
   );
 }
 
+const farClock = 5000; // ms, as in `paxtor status`
+
+/// The warning about nodes whose time of day is far from the leader's; null if there are none.
+export function clockWarning(members) {
+  const far = members.filter(member => Math.abs(member.clock_offset_ms ?? 0) > farClock);
+  if (far.length === 0) return null;
+  const named = far.slice(0, 5).map(({node, clock_offset_ms: offset}) => {
+    return `${visible(node)} is ${duration(Math.abs(offset))} ${offset > 0 ? 'ahead' : 'behind'}`;
+  });
+  const more = far.length > named.length ? `, and ${count(far.length - named.length)} more` : '';
+  return `Clocks differ from the leader's: ${named.join(', ')}${more}. Correct the wrong ones, because alarms and fencing tokens depend on them.`;
+}
+
+const floorWarning =
+  'This restored cluster grants nothing, because its fencing tokens could repeat: see paxtor status.';
+
 /// `told`, `members`: the answers of /api/v1/cluster and members.
 export function showSummary(told, members) {
   lastGood = Date.now();
@@ -43,7 +59,12 @@ export function showSummary(told, members) {
   );
   const href = locksAddress({order: told.counts.waiters > 0 ? 'waits' : ''});
   fill(find('#amounts'), el('a', {href}, amounts(told.counts)));
-  const warnings = [dataDirWarning(members.members), ...stateWarnings(told.counts, now())];
+  const warnings = [
+    members.needs_token_floor_above && floorWarning,
+    dataDirWarning(members.members),
+    clockWarning(members.members),
+    ...stateWarnings(told.counts, now()),
+  ];
   fill(find('#warnings'), warnings.filter(Boolean).join(' ') || null);
   fill(
     find('#cluster-name'),

@@ -40,8 +40,8 @@ struct node_options {
   std::vector<std::string> labels{};
   /// The most singletons this node hosts. 0: no bound.
   std::uint64_t capacity = 0;
-  /// The session ttl: 300 ms to 60 s, the same on all nodes. How long a silent node keeps what it
-  /// owns.
+  /// How long this node keeps what it owns when it is silent: 300 ms to 60 s. Below feature level 2
+  /// all nodes need the same. From level 2 on, the voters' `min_ttl` and `max_ttl` bound it.
   std::chrono::milliseconds ttl{3000};
   /// How long `join` waits for the cluster before it gives up.
   std::chrono::milliseconds join_timeout{15000};
@@ -87,7 +87,8 @@ struct node_options {
   /// implied when the system picks the port.
   bool first_start = false;
   /// No fencing token will be lower than this. A new cluster starts its tokens at the time of day
-  /// in microseconds, so only voters with a wrong clock need it. Give it to all voters.
+  /// in microseconds, so it needs a floor only if a clock is or was wrong, or its predecessor had
+  /// one. Give it to all voters.
   std::uint64_t token_floor = 0;
   /// Above zero: the grace period after SIGTERM. The node then calls `cluster::drain_and_leave`
   /// with it, and the signal takes its usual course: it ends the process, or runs the handler that
@@ -114,6 +115,12 @@ struct node_options {
   /// host:port of a second HTTP server that answers only /livez and /readyz. It uses no TLS and may
   /// listen on any address, so probes need no certificate. Empty: none.
   std::string health{};
+  /// For voters: the shortest ttl that a client node may choose. Elections are made quick enough
+  /// for it. Zero: `ttl` or 2 s, whichever is shorter.
+  std::chrono::milliseconds min_ttl{0};
+  /// For voters: the longest ttl that a client node may choose. A new or restored cluster waits
+  /// this long before its first grant. Zero: `ttl`.
+  std::chrono::milliseconds max_ttl{0};
 
   bool operator==(const node_options&) const = default;
 };

@@ -275,10 +275,15 @@ struct node_report {
   bool drained = false; ///< it gets no new singletons
   std::optional<std::chrono::milliseconds> silent{};
   std::optional<std::chrono::milliseconds> release_due_in{};
+  /// The ttl of its session. None: it has ended, or the leader is older than 0.3.0.
+  std::optional<std::chrono::milliseconds> ttl{};
+  /// How far its time of day is ahead of the leader's; negative: behind. The delay of a renewal
+  /// counts as behind. None: the node or the leader is older than 0.3.0, or the leader is new.
+  std::optional<std::chrono::milliseconds> clock_offset{};
   bool operator==(const node_report&) const = default;
   void fields(auto& archive) {
     archive(node, node_id, session, endpoint, open, types, labels, capacity, locks, waits,
-            singletons, drained, silent, release_due_in);
+            singletons, drained, silent, release_due_in, ttl, clock_offset);
   }
 };
 
@@ -448,11 +453,19 @@ struct voter_set {
   std::uint64_t since = 0;        ///< the log slot that made these the voters
   std::uint64_t stored_by = 0;    ///< voters whose snapshot covers that slot
   std::string changing_to;        ///< the voters that are being decided, as "a, b, c"
+  /// The ttls that the leader lets a node choose from. None: all nodes must have the same ttl,
+  /// because the feature level is below 2.
+  std::optional<std::chrono::milliseconds> min_ttl{};
+  std::optional<std::chrono::milliseconds> max_ttl{};
+  /// Set while a restored cluster grants nothing because it cannot tell how high the old cluster's
+  /// fencing tokens are. The voters need a `token_floor` above all of those, and so above this.
+  std::optional<std::uint64_t> needs_token_floor_above{};
   /// More than half of the voters have stored that they are the voters: one may be restarted.
   [[nodiscard]] bool is_stored() const { return stored_by > voters.size() / 2; }
   bool operator==(const voter_set&) const = default;
   void fields(auto& archive) {
-    archive(state, why, voters, standbys, decided_upto, since, stored_by, changing_to);
+    archive(state, why, voters, standbys, decided_upto, since, stored_by, changing_to, min_ttl,
+            max_ttl, needs_token_floor_above);
   }
 };
 

@@ -307,7 +307,7 @@ const char* cells::audit() const {
 }
 
 void cells::save(image_writer& out) const {
-  if (!out.has(image_version))
+  if (!out.has(level_1_image))
     return;
   // The quota counts more than is written. Pages that stay unused cost no memory, and the image is
   // not copied while it grows.
@@ -323,7 +323,7 @@ void cells::save(image_writer& out) const {
 }
 
 bool cells::load(image_reader& in) {
-  if (!in.has(image_version))
+  if (!in.has(level_1_image))
     return true;
   quota_ = in.number_upto(max_quota);
   for (auto& of_kind : all_) {

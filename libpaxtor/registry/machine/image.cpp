@@ -37,9 +37,16 @@ std::string machine::impl::save(std::size_t most_bytes) const {
     out.number(level_0_image);
     out.version_is(level_0_image);
   } else {
-    out.number(image_version);
+    const auto version = level >= own_ttl_level ? level_2_image : level_1_image;
+    out.number(version);
+    out.version_is(version);
     out.number(level);
     out.number(static_cast<std::uint64_t>(phase));
+  }
+  if (out.has(level_2_image)) {
+    out.number(ttls.shared_ms);
+    out.number(ttls.longest_ms);
+    out.number(restored_time_ms);
   }
   out.id(last);
   out.number(epoch.round);
@@ -57,8 +64,10 @@ bool machine::impl::load(const blob& image, bool share) {
   if (!is_readable(version))
     return false;
   in.version_is(version);
-  if (in.has(image_version)) {
+  if (in.has(level_1_image)) {
     level = in.number_upto(newest_level);
+    if ((level >= own_ttl_level) != in.has(level_2_image))
+      return false;
     if (level > 0)
       singletons.supervise();
     enter(static_cast<cluster_phase>(
@@ -67,6 +76,11 @@ bool machine::impl::load(const blob& image, bool share) {
       return false;
   } else if (!in.has(level_0_image)) {
     enter(cluster_phase::legacy);
+  }
+  if (in.has(level_2_image)) {
+    ttls.shared_ms = in.number_upto(max_logged_ttl_ms);
+    ttls.longest_ms = in.number_upto(max_logged_ttl_ms);
+    restored_time_ms = in.number();
   }
   last = in.id<index>();
   epoch.round = in.number();

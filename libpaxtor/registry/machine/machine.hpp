@@ -4,6 +4,7 @@
 /// The registry: the state machine that the log drives. Deterministic: the same entries give the
 /// same state, answers and effects on every replica.
 
+#include <chrono>
 #include <cstdint>
 #include <map>
 #include <memory>
@@ -181,6 +182,10 @@ struct silence {
   duration silent{0};
   /// Until it may be expired, if it stays silent.
   duration release_due_in{0};
+  /// The ttl that the leader waits for.
+  duration ttl{0};
+  /// As in node_report.
+  std::optional<std::chrono::milliseconds> clock_offset{};
 };
 
 using silences = std::map<session_id, silence>;
@@ -219,7 +224,8 @@ public:
   void expect_legacy_log();
 
   /// Makes this the state of a new cluster, at the newest level, which waits for its `begin` (B1).
-  void refound();
+  /// `shared_ttl_ms`: the old cluster's ttl. It counts only if that cluster was below level 2.
+  void refound(std::uint64_t shared_ttl_ms = 0);
 
   [[nodiscard]] registry::standing standing() const;
 

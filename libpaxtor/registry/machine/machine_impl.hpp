@@ -30,6 +30,9 @@ struct machine::impl {
   std::uint64_t level = 0;
   /// Never `blank`. Only `enter` changes it.
   cluster_phase phase = cluster_phase::serving;
+  ttl_record ttls;
+  /// As in `standing`.
+  std::uint64_t restored_time_ms = 0;
   /// Of this epoch, as far as it was applied here: see `lock_wanted`. Not in the image.
   std::uint64_t ends = 0;
 
@@ -95,7 +98,10 @@ struct machine::impl {
   // machine_levels.cpp
   void run(index at, const set_level& command, outcome& out);
   [[nodiscard]] bool takes_effect(const set_level& command) const;
-  void raise_level(std::uint64_t next, outcome& out);
+  /// `shared_ttl_ms`: the ttl that all nodes have below level 2.
+  void raise_level(std::uint64_t next, std::uint64_t shared_ttl_ms, outcome& out);
+  /// S8: gives a new session its ttl, and notes how long a ttl may be.
+  void record_ttl(session& opened, const open_session& command);
   void enter(cluster_phase next);
   [[nodiscard]] cluster_phase current_phase() const;
   /// V2: returns a registry with only the strict locks and the entries without an owner. All

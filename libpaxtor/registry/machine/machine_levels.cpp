@@ -36,10 +36,10 @@ void machine::impl::run(index, const set_level& command, outcome& out) {
     enter(cluster_phase::founded);
   else if (now == cluster_phase::legacy)
     enter(cluster_phase::serving);
-  raise_level(command.level, out);
+  raise_level(command.level, command.ttl_ms, out);
 }
 
-void machine::impl::raise_level(std::uint64_t next, outcome& out) {
+void machine::impl::raise_level(std::uint64_t next, std::uint64_t shared_ttl_ms, outcome& out) {
   if (level == 0) {
     std::vector<key_collision> collisions;
     entries.migrate_keys(collisions);
@@ -47,7 +47,23 @@ void machine::impl::raise_level(std::uint64_t next, outcome& out) {
     out.events.insert(out.events.end(), collisions.begin(), collisions.end());
     singletons.supervise();
   }
+  if (level < own_ttl_level && next >= own_ttl_level) {
+    ttls.shared_ms = ttls.longest_ms = std::min(shared_ttl_ms, max_logged_ttl_ms);
+    for (auto& [id, known] : who.all())
+      if (known.open)
+        known.ttl_ms = ttls.shared_ms;
+  }
   level = next;
+}
+
+void machine::impl::record_ttl(session& opened, const open_session& command) {
+  // Voters of earlier releases skip these fields, and all voters must reach the same state.
+  if (level < own_ttl_level)
+    return;
+  opened.ttl_ms =
+    command.ttl_ms != 0 ? std::min(command.ttl_ms, max_logged_ttl_ms) : ttls.shared_ms;
+  const auto allowed = std::max(opened.ttl_ms, std::min(command.max_ttl_ms, max_logged_ttl_ms));
+  ttls.longest_ms = awaits_begin(phase) ? std::max(ttls.longest_ms, allowed) : allowed;
 }
 
 // Voters hold snapshots of different moments, and today's rules for singletons are not those of
@@ -108,17 +124,23 @@ void machine::expect_legacy_log() {
   impl_->enter(cluster_phase::legacy);
 }
 
-void machine::refound() {
+void machine::refound(std::uint64_t shared_ttl_ms) {
   // A legacy registry stays as it is: the first leader migrates it, with the same result.
   if (impl_->phase == cluster_phase::legacy)
     return;
+  auto& self = *impl_;
   outcome nobody_listens;
-  impl_->raise_level(newest_level, nobody_listens);
-  impl_->enter(cluster_phase::restored);
+  self.raise_level(newest_level, shared_ttl_ms, nobody_listens);
+  for (const auto& [id, known] : self.who.all())
+    self.ttls.longest_ms = std::max(self.ttls.longest_ms, known.ttl_ms);
+  // A restored cluster that never began has granted nothing, so its predecessor's time counts.
+  if (self.phase != cluster_phase::restored)
+    self.restored_time_ms = self.events.now();
+  self.enter(cluster_phase::restored);
 }
 
 registry::standing machine::standing() const {
-  return {impl_->level, impl_->current_phase(), impl_->last};
+  return {impl_->level, impl_->current_phase(), impl_->last, impl_->ttls, impl_->restored_time_ms};
 }
 
 } // namespace paxtor::registry

@@ -27,8 +27,10 @@ void machine::impl::run(index at, const open_session& what, outcome& out) {
     reply.opened = opened->id;
     if (fresh) {
       opened->at = events.now();
+      record_ttl(*opened, what);
       events.add(event_kind::node_joined, *opened);
-      out.events.emplace_back(session_opened{opened->id, opened->node, opened->name});
+      out.events.emplace_back(
+        session_opened{opened->id, opened->node, opened->name, opened->ttl_ms});
       singletons.acquit(opened->node);
       singletons.offer(*opened);
       singletons.sweep(at, held.reaped_at_once(), effects);

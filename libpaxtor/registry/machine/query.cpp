@@ -185,6 +185,10 @@ member_list machine::impl::ask(const query_members& what, const silences& silent
     member.singletons = x.open ? x.hosted.size() : 0;
     member.drained = x.drained;
     add_silence(member, id, silent, !x.open);
+    if (const auto heard = silent.find(id); heard != silent.end()) {
+      member.ttl = milliseconds(heard->second.ttl);
+      member.clock_offset = heard->second.clock_offset;
+    }
   }
   const auto& ended = who.ended();
   for (auto x = ended.rbegin(); x != ended.rend() && result.ended.size() < max_ended_shown; ++x) {

@@ -89,7 +89,8 @@ bool names::can_be_told(const singleton& x) const {
 location names::where(const term& name, const singleton& x) const {
   const auto* host = host_of(x);
   PAXTOR_CHECK("I13", host != nullptr);
-  return {name, x.grant, host->id, host->node, host->name, host->endpoint, x.actor, x.spec.type};
+  return {name,           x.grant, host->id,    host->node,  host->name,
+          host->endpoint, x.actor, x.spec.type, host->ttl_ms};
 }
 
 void names::watch(session& who, name_it what, seq since) {
@@ -460,7 +461,7 @@ void names::save(image_writer& out) const {
       out.id(sessions_.find(id)->watching.at(me));
     }
   }
-  if (out.has(image_version))
+  if (out.has(level_1_image))
     save_supervision(out);
 }
 
@@ -521,7 +522,7 @@ bool names::load(image_reader& in) {
       watcher->watching.emplace(pos, since);
     }
   }
-  return in.ok() && (!in.has(image_version) || load_supervision(in));
+  return in.ok() && (!in.has(level_1_image) || load_supervision(in));
 }
 
 } // namespace paxtor::registry

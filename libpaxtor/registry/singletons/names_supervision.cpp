@@ -99,12 +99,13 @@ void names::judge_end(session& whose, end_reason reason, const std::string& deta
     return;
   const auto kind = classify_end(reason, detail);
   const bool silent = kind == host_end::silence;
+  const auto ttl_ms = whose.ttl_ms != 0 ? whose.ttl_ms : ttl_ms_;
   const auto is_suspect = [&](singleton& x) {
     if (x.actor.valid())
-      return on_probation(x, silent ? ttl_ms_ : 0) && !canary("STARTED_MEANS_HEALTHY");
+      return on_probation(x, silent ? ttl_ms : 0) && !canary("STARTED_MEANS_HEALTHY");
     // Hosts that die together end one after the other in the log. So this one may have been dead
     // before it got the singleton.
-    if (silent && (ttl_ms_ == 0 || clock_ms_ < x.care.since + ttl_ms_ / 2))
+    if (silent && (ttl_ms == 0 || clock_ms_ < x.care.since + ttl_ms / 2))
       return false;
     return kind == host_end::crash || !std::exchange(x.care.proven, false);
   };

@@ -104,6 +104,12 @@ public:
   /// The voters changed (or became known).
   void voters_are(time_point now, std::vector<voter_id> voters);
   void tick(time_point now);
+  /// Tells the time of day, in ms since 1970. Only people read it: see `clock_offset`.
+  void time_of_day_is(time_point now, std::uint64_t unix_ms) { io_.wall = {now, unix_ms}; }
+  /// How far this node's time of day is ahead of the leader's, if the leader has told it.
+  [[nodiscard]] std::optional<std::chrono::milliseconds> clock_offset() const {
+    return session_.clock_offset;
+  }
 
   [[nodiscard]] agent_output take_output();
 

@@ -29,6 +29,7 @@ void agent_inbox::take(voter_id from, const voter_message& what) {
                  // First the lease: what is answered need not be sent again to a leader just found.
                  cycle_.renewed(x.n);
                  session_.level = std::max(session_.level, x.level);
+                 session_.clock_offset = x.clock_offset;
                  all_.requests.heard_level(x.n);
                  heard_leader(from, x.by);
                },

@@ -59,6 +59,7 @@ void session_cycle::drive() {
         PAXTOR_CHECK("I21", guarded() == 0);
       registry::open_session open{info_.id,    session_.nth, info_.name,     info_.endpoint,
                                   info_.types, info_.labels, info_.capacity, info_.seal};
+      open.ttl_ms = logged_ms(options_.ttl);
       io_.send(submit{{encode(registry::command{std::move(open)})}});
       io_.finder.sent(io_.now);
       session_.open_sent = true;
@@ -95,7 +96,7 @@ void session_cycle::drive() {
 void session_cycle::send_renewal() {
   // S4: noted before it leaves, never after.
   const auto number = session_.lease.renew(io_.now);
-  io_.send(renew{session_.id, number, session_.seen.watermark()});
+  io_.send(renew{session_.id, number, session_.seen.watermark(), io_.wall.ms_at(io_.now)});
   io_.finder.sent(io_.now);
 }
 

@@ -125,6 +125,8 @@ struct session_state {
   bool open_sent = false;
   /// V1: the highest feature level that a leader has told. It never falls.
   std::uint64_t level = 0;
+  /// As in node_report, by the last renewal that was answered.
+  std::optional<std::chrono::milliseconds> clock_offset{};
   /// The log says that the session is not open any more.
   bool over = false;
   /// The node leaves the cluster, by then at the latest.

@@ -1,6 +1,7 @@
 #include "libpaxtor/session/join/hellos.hpp"
 
 #include <algorithm>
+#include <utility>
 #include <vector>
 
 #include "libpaxtor/base/text.hpp"
@@ -55,10 +56,8 @@ hello_verdict judge_hello(const hello_frame& mine, const hello_frame& theirs, st
           + "; give each node a name of its own with --name";
     return hello_verdict::refuse;
   }
-  if (mine.ttl_us != theirs.ttl_us) {
-    why = "node " + them + " has a ttl of " + std::to_string(theirs.ttl_us / 1000)
-          + " ms, this one (" + in_quotes(mine.node_name) + ") of "
-          + std::to_string(mine.ttl_us / 1000) + " ms: start all nodes with the same --ttl";
+  if (auto conflict = ttl_conflict(mine, theirs, them); !conflict.empty()) {
+    why = std::move(conflict);
     return hello_verdict::refuse;
   }
   if (mine.cluster.valid() && theirs.cluster.valid() && mine.cluster != theirs.cluster) {
@@ -97,11 +96,6 @@ hello_verdict judge_hello(const hello_frame& mine, const hello_frame& theirs, st
     return hello_verdict::refuse;
   }
   return hello_verdict::link;
-}
-
-bool is_ttl_refusal(const std::string& why) {
-  // Released voters send these words too.
-  return why.find(" has a ttl of ") != std::string::npos;
 }
 
 void drop_voter_claims(hello_frame& hello) {

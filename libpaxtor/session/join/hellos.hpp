@@ -6,6 +6,7 @@
 #include <cstdint>
 #include <string>
 
+#include "libpaxtor/session/join/ttl_guard.hpp"
 #include "libpaxtor/session/wire/frame.hpp"
 
 namespace paxtor::session {
@@ -16,9 +17,6 @@ enum class hello_verdict : std::uint8_t { link, refuse, ourselves };
 /// the same verdict. On `refuse`, `why` is one line that tells this node's operator what to do.
 [[nodiscard]] hello_verdict judge_hello(const hello_frame& mine, const hello_frame& theirs,
                                         std::string& why);
-
-/// Returns whether `why`, a reason that `judge_hello` gave on either side, is that the ttls differ.
-[[nodiscard]] bool is_ttl_refusal(const std::string& why);
 
 /// Removes from a client node's hello what only voters and standbys may say: who votes, the
 /// openings of stores, and warnings.

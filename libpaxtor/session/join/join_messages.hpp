@@ -12,6 +12,7 @@
 #include <vector>
 
 #include "libpaxtor/base/ids.hpp"
+#include "libpaxtor/base/lease_memory.hpp"
 #include "libpaxtor/base/time.hpp"
 #include "libpaxtor/paxos/output.hpp"
 #include "libpaxtor/session/wire/frame.hpp"
@@ -27,6 +28,8 @@ struct voter_start {
   std::vector<std::string> initial_names;
   /// Where they are, by name, as far as known.
   std::map<std::string, std::string> addresses;
+  /// REQUIRES: check_start_ttl has found nothing.
+  lease_memory leases{};
 };
 
 /// The voters by a store's content. Not known() before its cluster has formed.
@@ -53,6 +56,16 @@ struct store_openings {
 };
 struct openings_stored {
   std::vector<paxos::known_opening> known;
+};
+
+/// Make this durable before the next order is carried out. It has no answer.
+struct store_leases {
+  lease_memory memory;
+};
+
+/// From the roles: the node's own log has reached this feature level.
+struct level_applied {
+  std::uint64_t level = 0;
 };
 
 /// Start acceptor, proposer and learner. It comes at most once.
@@ -89,8 +102,8 @@ struct admission_status {
 };
 
 struct voter_order {
-  std::variant<store_formation, store_openings, start_roles, retire_roles, reject_store,
-               admission_status>
+  std::variant<store_formation, store_openings, store_leases, start_roles, retire_roles,
+               reject_store, admission_status>
     action;
 };
 

@@ -23,6 +23,8 @@ joining::joining(join_setup setup, time_point now)
   self_.voter = state.self;
   self_.openings = setup.voter->openings;
   self_.stored = stored_voters(state);
+  leases_ = setup.voter->leases;
+  self_.level = leases_.level;
   // The store decides from the first hello on, so no caller can lead the node to another cluster.
   if (state.formation && state.formation->formed)
     self_.cluster = state.formation->cluster;
@@ -160,6 +162,20 @@ void joining::step(const openings_stored& done) {
     out_.emplace_back(hello_changed{});
 }
 
+void joining::step(const level_applied& news) {
+  // After a restart the log is applied anew from its snapshot.
+  if (news.level <= self_.level)
+    return;
+  self_.level = news.level;
+  remember_leases({leases_.ttl_ms, news.level});
+  out_.emplace_back(hello_changed{});
+}
+
+void joining::remember_leases(const lease_memory& memory) {
+  if (std::exchange(leases_, memory) != memory)
+    out_.emplace_back(voter_order{store_leases{memory}});
+}
+
 void joining::log_names(time_point now, const voters_now& voters) {
   if (admission_)
     admission_->log_names(voters.voters);
@@ -185,8 +201,13 @@ void joining::follow_admission(time_point now) {
       choose(now, chosen_);
     undecided_ = true;
   }
-  for (auto& effect : admission_->take_output(now))
+  for (auto& effect : admission_->take_output(now)) {
+    // S8: not earlier, so that a ttl with which no other voter links can be taken back.
+    if (const auto* order = std::get_if<voter_order>(&effect);
+        order != nullptr && std::holds_alternative<start_roles>(order->action))
+      remember_leases(memory_for_voting(leases_, duration{self_.ttl_us}));
     out_.push_back(std::move(effect));
+  }
 }
 
 // -- which cluster --------------------------------------------------------------------------------

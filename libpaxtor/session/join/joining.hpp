@@ -118,6 +118,7 @@ public:
 
   void step(const formation_stored& done);
   void step(const openings_stored& done);
+  void step(const level_applied& news);
   /// The node's own log names these voters.
   void log_names(time_point now, const voters_now& voters);
 
@@ -162,6 +163,8 @@ private:
   void report_conflict(std::string conflict);
   void set_obstacle(time_point now, std::string why);
   void follow_admission(time_point now);
+  /// S8: has the store remember this, if it does not already.
+  void remember_leases(const lease_memory& memory);
 
   void choose(time_point now, cluster_id cluster);
   void set_cluster(time_point now, cluster_id cluster);
@@ -184,6 +187,7 @@ private:
   std::optional<time_point> log_obstacle_at_;
 
   std::optional<admission> admission_;
+  lease_memory leases_;
   /// The hello names the founders of the store's cluster.
   bool formed_ = false;
   /// Only while the store names no cluster.

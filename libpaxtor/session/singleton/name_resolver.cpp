@@ -264,7 +264,9 @@ void name_resolver::wait_for_link(time_point now, use& one) {
     there.far_since = now;
   if (!std::exchange(there.asking, true))
     links_.look_for(one.where.node, there.endpoint);
-  const auto refuse_at = *there.far_since + link_within_;
+  // A host that has died is expired only after its own ttl (S8).
+  const auto refuse_at =
+    *there.far_since + std::max(link_within_, 2 * logged_ttl(one.where.ttl_ms));
   const auto look_at = std::max(refuse_at, now + search_every);
   look_at_ = look_at_ ? std::min(*look_at_, look_at) : look_at;
   const auto incompatible = links_.incompatibility(one.where.node);

@@ -82,10 +82,13 @@ void applier::apply(std::uint64_t most_effort) {
 
 std::optional<log_news> applier::changes() {
   const auto stored = learner_.stored_upto();
+  const auto standing = machine().standing();
+  const auto level =
+    standing.phase != registry::cluster_phase::blank ? std::optional{standing.level} : std::nullopt;
   if (told_.stored_upto == stored && told_.voters.since == learner_.voters_since()
-      && told_.voters.known())
+      && told_.voters.known() && told_.level == level)
     return std::nullopt;
-  told_ = {{learner_.voters_since(), learner_.voters()}, stored};
+  told_ = {{learner_.voters_since(), learner_.voters()}, stored, level};
   return told_;
 }
 

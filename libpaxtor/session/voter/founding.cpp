@@ -14,7 +14,7 @@ namespace paxtor::session {
 using registry::cluster_phase;
 
 founding::founding(const lease_options& leases, time_point now)
-    : options_(leases.founding), lease_(leases.expire_after()), started_(now) {}
+    : leases_(leases), options_(leases.founding), started_(now) {}
 
 void founding::applied(const registry::standing& standing) {
   standing_ = standing;
@@ -68,7 +68,7 @@ std::optional<paxos::entry> founding::set_level(time_point now, ballot epoch,
   // All founders were up a moment ago. A voter of a legacy cluster may have been down for long,
   // and its build cannot link with this one.
   if (!legacy && !voters.unheard.empty()) {
-    if (now - started_ > lease_)
+    if (now - started_ > leases_.expire_after())
       notice("this new cluster has to hear from each of its voters once more: start "
              + join_text(voters.unheard, ", "));
     return std::nullopt;
@@ -76,29 +76,59 @@ std::optional<paxos::entry> founding::set_level(time_point now, ballot epoch,
   if (legacy)
     notice("migrating the data of an earlier Paxtor: entries and strict locks are kept, and the "
            "feature level is raised");
-  const registry::command command = registry::set_level{level, epoch, legacy};
+  const registry::command command =
+    registry::set_level{level, epoch, legacy, logged_ms(leases_.ttl)};
   return paxos::entry{paxos::entry_kind::command, encode(command)};
 }
 
+std::optional<std::uint64_t> founding::base_by_clock(time_point now, std::uint64_t unix_ms) const {
+  const auto as_token = [](std::uint64_t time_ms) {
+    return std::min(time_ms, max_token_base / 1000) * 1000;
+  };
+  if (standing_.phase == cluster_phase::serving || canary("TOKENS_START_AT_ONE"))
+    return 0;
+  // No cluster decides a million entries a second, so its indexes never gain on the clock.
+  if (standing_.phase != cluster_phase::restored || canary("TOKENS_FOLLOW_THE_CLOCK"))
+    return as_token(unix_ms);
+  // Tokens that were ahead of the clock at the backup are at most as far ahead now.
+  const auto last = standing_.last.value;
+  const auto then = standing_.restored_time_ms != 0 ? as_token(standing_.restored_time_ms) : last;
+  const auto lead = last - std::min(last, then);
+  // The time at this voter's start counts. A clock that passes the backup's last token while the
+  // voter waits has not passed the tokens that were granted after the backup.
+  const auto at_start = unix_ms - std::min(unix_ms, logged_ms(now - started_));
+  if (as_token(at_start) + lead <= last || as_token(unix_ms) + lead > max_token_base)
+    return std::nullopt;
+  return as_token(unix_ms) + lead;
+}
+
+std::optional<std::uint64_t> founding::needs_floor_above() const {
+  return needs_floor_ ? std::optional{standing_.last.value} : std::nullopt;
+}
+
 std::optional<paxos::entry> founding::begin(time_point now, std::uint64_t unix_ms) {
-  if (must_wait() && now - started_ <= lease_) {
+  const auto base = base_by_clock(now, unix_ms);
+  needs_floor_ = !base && options_.token_floor <= standing_.last.value;
+  if (needs_floor_) {
+    notice("this restored cluster grants nothing, because this machine's clock is behind the "
+           "restored data, and fencing tokens could repeat: correct the clock if it is wrong, or "
+           "else restart the voters with --token-floor above the old cluster's last token ('paxtor "
+           "status' suggests one)");
+    return std::nullopt;
+  }
+  const auto old_ttl = logged_ttl(canary("RESTORE_FORGETS_TTL") ? 0 : standing_.ttls.longest_ms);
+  const auto lease = leases_.expire_after(std::max(leases_.longest_ttl(), old_ttl));
+  if (must_wait() && now - started_ <= lease) {
     notice("this cluster is new: it grants nothing for up to "
-           + duration_text(std::chrono::duration_cast<std::chrono::milliseconds>(lease_))
+           + duration_text(std::chrono::duration_cast<std::chrono::milliseconds>(lease))
            + ", until the leases of an earlier cluster have ended"
            + (standing_.phase == cluster_phase::founded
                 ? " (--first-start says that there was none)"
                 : ""));
     return std::nullopt;
   }
-  // B2: no cluster decides a million entries a second, so its indexes stay behind the clock.
-  auto base = std::min(unix_ms, max_token_base / 1000) * 1000;
-  if (standing_.phase == cluster_phase::serving || canary("TOKENS_START_AT_ONE"))
-    base = 0;
-  base = std::max(base, options_.token_floor);
-  if (standing_.phase == cluster_phase::restored && base <= standing_.last.value)
-    notice("this machine's clock is behind the fencing tokens of the restored data, so new tokens "
-           "may repeat old ones: restart the voters with --token-floor above the last old token");
-  return paxos::entry{paxos::entry_kind::begin, encode(index{base})};
+  const index first{std::max(base.value_or(0), options_.token_floor)};
+  return paxos::entry{paxos::entry_kind::begin, encode(first)};
 }
 
 void founding::notice(std::string text) {

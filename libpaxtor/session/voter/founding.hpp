@@ -27,15 +27,19 @@ struct voter_levels {
 /// Decides which entries found a cluster, and when nodes may join it. It keeps nothing that a new
 /// leader would miss. Each voter has one, beside its lessor.
 ///
-/// I121 `begin` is proposed only after this voter has been up for longer than a lease, unless the
-///      cluster is new and the operator has said that it has no predecessor.
+/// I121 `begin` is proposed only after this voter has been up for longer than the longest lease
+///      that it or the restored data allows, unless the cluster is new and the operator has said
+///      that it has no predecessor.
 class founding {
 public:
   /// `now`: when this voter started. No earlier cluster at its address renews a lease after that.
   founding(const lease_options& leases, time_point now);
 
   /// Forgets what was proposed: it is decided in its epoch, or never.
-  void leadership_changed() { proposed_.reset(); }
+  void leadership_changed() {
+    proposed_.reset();
+    needs_floor_ = false;
+  }
 
   void applied(const registry::standing& standing);
 
@@ -53,6 +57,9 @@ public:
   /// Returns whether an entry that raises the level is on its way.
   [[nodiscard]] bool raises_level() const { return proposed_ && standing_.level == 0; }
 
+  /// B2: set while this leader grants nothing until it is given a floor above this token.
+  [[nodiscard]] std::optional<std::uint64_t> needs_floor_above() const;
+
   /// The proposer did not take the entry.
   void refused() { proposed_.reset(); }
 
@@ -67,16 +74,20 @@ private:
                                                       const voter_levels& voters);
   [[nodiscard]] std::optional<paxos::entry> begin(time_point now, std::uint64_t unix_ms);
   [[nodiscard]] bool must_wait() const;
+  /// B2: returns a token above those of the predecessor, if the time of day tells one.
+  [[nodiscard]] std::optional<std::uint64_t> base_by_clock(time_point now,
+                                                           std::uint64_t unix_ms) const;
   void notice(std::string text);
 
+  lease_options leases_;
   founding_options options_;
-  duration lease_;
   time_point started_;
   registry::standing standing_;
   /// The phase in which the entry in flight was proposed.
   std::optional<registry::cluster_phase> proposed_;
   /// A founder runs a build of level 0, so the cluster starts as that build starts one.
   bool stays_at_level_0_ = false;
+  bool needs_floor_ = false;
   std::string last_notice_;
   std::vector<std::string> notices_;
 };

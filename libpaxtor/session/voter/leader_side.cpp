@@ -48,6 +48,7 @@ leader_side::leader_side(const paxos::recovered& state, const paxos::configurati
     : self_(state.self),
       now_(now),
       knows_succession_(leases.founding.level > 0),
+      leases_(leases),
       proposer_(make_proposer(state, initial, times, bounds, random, now)),
       lessor_(state.self, leases),
       membership_(state.self, times, leases.founding.level),
@@ -79,21 +80,33 @@ void leader_side::route(const node_frame& frame) {
   caller from{.node = frame.from, .certificate_name = frame.certificate_name};
   if (frame.operator_name || frame.relayed_by.valid())
     from.operator_name = frame.operator_name;
+  if (frame.relayed_by.valid())
+    from.link_ttl_ms = frame.relay_ttl_ms;
   if (!known.leading && known.leader.valid() && known.leader != self_
       && !frame.relayed_by.valid()) {
     auto& passed_on = out_.relays.emplace_back(leader_output::relay{known.leader, frame});
     passed_on.frame.relayed_by = self_;
     passed_on.frame.operator_name = frame.operator_name.value_or("");
+    passed_on.frame.relay_ttl_ms = logged_ms(leases_.ttl);
     ++relayed_;
   }
   if (const auto* change = std::get_if<change_voters>(&frame.what)) {
     if (lessor_.permits(now_, from, frame.what))
-      membership_.step(now_, frame.from, *change);
+      membership_.step(now_, frame.from, *change, terms());
   } else if (const auto* report = std::get_if<voter_report>(&frame.what)) {
     membership_.step(now_, *report);
   } else {
     lessor_.step(now_, from, frame.what);
   }
+}
+
+grant_terms leader_side::terms() const {
+  grant_terms result{.needs_token_floor_above = founding_.needs_floor_above()};
+  if (founding_.level() >= registry::own_ttl_level) {
+    result.min_ttl = std::chrono::milliseconds{logged_ms(leases_.shortest_ttl())};
+    result.max_ttl = std::chrono::milliseconds{logged_ms(leases_.longest_ttl())};
+  }
+  return result;
 }
 
 void leader_side::applied(time_point now, const std::vector<applied_note>& notes) {
@@ -128,8 +141,7 @@ void leader_side::retire(time_point now) {
 
 void leader_side::tick(time_point now, std::uint64_t unix_ms) {
   now_ = std::max(now_, now);
-  unix_ms_ = unix_ms;
-  told_at_ = now_;
+  wall_ = {now_, unix_ms};
   proposer_.time_of_day(unix_ms);
   proposer_.tick(now_);
   // What the log did in this tick (a leader that steps down) comes before what silence tells.
@@ -183,11 +195,9 @@ bool leader_side::pump_proposer() {
 }
 
 bool leader_side::propose(paxos::entry what) {
-  const bool due = unix_ms_ != 0 && (!stamped_at_ || now_ - *stamped_at_ >= stamp_every);
-  if (due) {
-    const auto since = std::chrono::duration_cast<std::chrono::milliseconds>(now_ - told_at_);
-    what.unix_ms = unix_ms_ + static_cast<std::uint64_t>(since.count());
-  }
+  const bool due = wall_.unix_ms != 0 && (!stamped_at_ || now_ - *stamped_at_ >= stamp_every);
+  if (due)
+    what.unix_ms = wall_.ms_at(now_);
   const bool taken = proposer_.propose(std::move(what));
   if (due && taken)
     stamped_at_ = now_;
@@ -197,7 +207,7 @@ bool leader_side::propose(paxos::entry what) {
 bool leader_side::pump_founding() {
   std::optional<paxos::entry> entry;
   if (founding_.has_work() && lessor_.barrier_passed() && voters_are_settled()) {
-    entry = founding_.next(now_, unix_ms_, state().at, membership_.levels());
+    entry = founding_.next(now_, wall_.ms_at(now_), state().at, membership_.levels());
     move_behind(out_.notices, founding_.take_notices());
   }
   const bool proposed = entry && propose(std::move(*entry));
@@ -239,7 +249,8 @@ bool leader_side::pump_membership() {
     membership_.refused();
   }
   if (wanted.level) {
-    const registry::command raise = registry::set_level{*wanted.level, state().at};
+    const registry::command raise =
+      registry::set_level{*wanted.level, state().at, false, logged_ms(leases_.ttl)};
     if (!propose({paxos::entry_kind::command, encode(raise)}))
       membership_.refused();
   }

@@ -81,6 +81,8 @@ public:
 
   [[nodiscard]] const paxos::leadership& state() const { return proposer_.state(); }
   [[nodiscard]] const paxos::proposer& get_proposer() const { return proposer_; }
+  /// What this voter grants on, as the leader.
+  [[nodiscard]] grant_terms terms() const;
   /// Requests that were passed on, and proposals that the proposer did not take.
   [[nodiscard]] std::uint64_t relayed() const { return relayed_; }
   [[nodiscard]] std::uint64_t refused() const { return refused_; }
@@ -108,6 +110,7 @@ private:
   time_point now_;
   /// False for a voter that behaves as Paxtor 0.1.0, which has no L7, L8 and S7.
   bool knows_succession_;
+  lease_options leases_;
   paxos::proposer proposer_;
   lessor lessor_;
   membership membership_;
@@ -115,9 +118,7 @@ private:
   kept_requests kept_;
   slot stored_upto_;
   paxos::configuration log_voters_;
-  /// The time of day, and when it was that.
-  std::uint64_t unix_ms_ = 0;
-  time_point told_at_;
+  wall_reading wall_;
   std::optional<time_point> stamped_at_;
   std::uint64_t relayed_ = 0;
   std::uint64_t refused_ = 0;

@@ -9,6 +9,7 @@
 #include "libpaxtor/base/check.hpp"
 #include "libpaxtor/base/codec.hpp"
 #include "libpaxtor/paxos/visit.hpp"
+#include "libpaxtor/session/voter/session_ttls.hpp"
 
 namespace paxtor::session {
 
@@ -109,6 +110,7 @@ void lessor::applied(time_point now, const applied_note& note) {
     std::visit([&](const auto& x) { handle(now, x); }, event);
   applied_ = std::max(applied_, note.upto);
   level_ = note.standing.level;
+  shared_ttl_ms_ = note.standing.ttls.shared_ms;
   lock_waits_ = note.waiting;
   if (lock_waits_ > 0 && resting_kind_ == admission::release)
     wake();
@@ -146,26 +148,32 @@ void lessor::advance_clock(time_point now) {
     clock_told_.reset();
     return;
   }
+  auto shortest = options_.ttl;
+  auto longest = options_.ttl;
+  for (const auto& [id, session] : sessions_) {
+    shortest = std::min(shortest, ttl_of(session));
+    longest = std::max(longest, ttl_of(session));
+  }
   // The registry must tell half a ttl from a sixth: see names::judge_end.
-  const auto step = std::min(options_.ttl / 6, duration{std::chrono::seconds{1}});
+  const auto step = std::min(shortest / 6, duration{std::chrono::seconds{1}});
   if (!clock_told_)
     clock_told_ = now;
   if (now - *clock_told_ < step)
     return;
   const auto in_ms = [this](duration time) {
-    const auto scaled = std::min(time, options_.ttl) * options_.clock_speed;
+    const auto scaled = time * options_.clock_speed;
     return static_cast<std::uint64_t>(
       std::chrono::duration_cast<std::chrono::milliseconds>(scaled).count());
   };
-  const auto elapsed = now - *std::exchange(clock_told_, now);
+  const auto elapsed = std::min(now - *std::exchange(clock_told_, now), options_.ttl);
   propose(node_id{}, encode(registry::command{
-                       registry::advance_clock{state_.at, in_ms(elapsed), in_ms(options_.ttl)}}));
+                       registry::advance_clock{state_.at, in_ms(elapsed), in_ms(longest)}}));
 }
 
 void lessor::handle(time_point now, const registry::session_opened& what) {
   // S1: opened in this epoch, or learned late: it is heard of now, which is not before phase 1
   // ended.
-  sessions_.try_emplace(what.session, open{what.node, now, false, what.name});
+  sessions_.try_emplace(what.session, open{what.node, now, false, what.name, what.ttl_ms});
 }
 
 void lessor::handle(time_point, const registry::session_closed& what) {
@@ -245,7 +253,40 @@ rights::verdict lessor::judge_call(time_point now, const caller& from, const std
   return verdict;
 }
 
-lessor::admission lessor::admit(time_point now, const caller& sender, const std::string& bytes,
+bool lessor::admit_ttl(const caller& sender, registry::open_session request, std::string& bytes) {
+  if (auto why = check_session_ttl(request, options_); !why.empty()) {
+    registry::answer refusal;
+    refusal.number = seq{request.nth};
+    refusal.code = registry::status::conflict;
+    refusal.detail = std::move(why);
+    out_.send.push_back({sender.node, answers{{}, {std::move(refusal)}}});
+    return false;
+  }
+  // Also below level 2, because the entry that raises the level may stand before this one.
+  if (options_.founding.level >= registry::own_ttl_level) {
+    complete_session_ttl(request, options_, sender.link_ttl_ms);
+    bytes = encode(registry::command{std::move(request)});
+  }
+  return true;
+}
+
+duration lessor::ttl_of(const open& session) const {
+  const auto ttl_ms = session.ttl_ms != 0 ? session.ttl_ms : shared_ttl_ms_;
+  return ttl_ms != 0 && !canary("LEADER_WAITS_ITS_OWN_TTL") ? logged_ttl(ttl_ms) : options_.ttl;
+}
+
+std::optional<std::chrono::milliseconds> lessor::clock_offset(time_point now,
+                                                              std::uint64_t node_ms) const {
+  const auto own_ms = wall_.ms_at(now);
+  if (node_ms == 0 || own_ms == 0)
+    return std::nullopt;
+  // Whatever a node says, reports can convert it to microseconds.
+  constexpr std::int64_t most = std::int64_t{1} << 50;
+  return std::chrono::milliseconds{
+    std::clamp(static_cast<std::int64_t>(node_ms - own_ms), -most, most)};
+}
+
+lessor::admission lessor::admit(time_point now, const caller& sender, std::string& bytes,
                                 bool patient) {
   const auto from = sender.node;
   registry::command what;
@@ -296,6 +337,8 @@ lessor::admission lessor::admit(time_point now, const caller& sender, const std:
     return admission::refused;
   }
   if (!permits_command(now, sender, what))
+    return admission::refused;
+  if (opened != nullptr && !admit_ttl(sender, *opened, bytes))
     return admission::refused;
   if (opened != nullptr && !admits_sessions_) {
     // A node that finds no room here asks again.
@@ -378,6 +421,7 @@ void lessor::handle(time_point now, node_id from, renew&& what) {
       return;
     // S1: arrival. Before any confirmation: a later `heard` only ever delays an expire.
     session.heard = std::max(session.heard, now);
+    session.clock_offset = clock_offset(now, what.unix_ms);
   }
   if (waiting_ >= max_waiting) {
     say_overloaded(from);
@@ -481,7 +525,7 @@ void lessor::settle(confirmed_renew&& what) {
     return; // S2: none while an expire of it is in flight.
   if (!canary("RENEWED_BEFORE_EPOCH"))
     PAXTOR_CHECK("I16", state_.leading && epoch_ == state_.at && !expiring);
-  out_.send.push_back({x.node, renewed{x.session, x.n, state_.at, level_}});
+  out_.send.push_back({x.node, renewed{x.session, x.n, state_.at, level_, i->second.clock_offset}});
 }
 
 void lessor::settle_held() {
@@ -515,6 +559,7 @@ void lessor::refused(const lease_output::proposal& what) {
 }
 
 void lessor::tick(time_point now, std::uint64_t unix_ms) {
+  wall_ = {now, unix_ms};
   wake();
   if (!barrier_passed())
     return;
@@ -525,7 +570,8 @@ void lessor::tick(time_point now, std::uint64_t unix_ms) {
     auto silent = now - session.heard;
     if (canary("EXPIRES_TOO_EARLY"))
       silent += options_.ttl / 2;
-    if (silent <= options_.expire_after())
+    const auto allowed = options_.expire_after(ttl_of(session));
+    if (silent <= allowed)
       continue;
     // Once an epoch: what the proposer has taken leaves it only decided, or with the epoch. Were it
     // proposed again, a refusal of the second would say that none is in flight.
@@ -533,7 +579,7 @@ void lessor::tick(time_point now, std::uint64_t unix_ms) {
       continue;
     if (++count > max_expires_per_tick)
       return;
-    PAXTOR_CHECK("I17", silent > options_.expire_after());
+    PAXTOR_CHECK("I17", silent > allowed);
     session.expiring = true;
     registry::command expire = registry::expire_session{id, state_.at};
     ends_ += registry::most_ended(expire);
@@ -545,8 +591,9 @@ registry::silences lessor::silences(time_point now) const {
   registry::silences result;
   for (auto& [id, session] : sessions_) {
     auto silent = now - session.heard;
-    auto due = std::max(duration{0}, options_.expire_after() - silent);
-    result.emplace(id, registry::silence{silent, due});
+    const auto ttl = ttl_of(session);
+    auto due = std::max(duration{0}, options_.expire_after(ttl) - silent);
+    result.emplace(id, registry::silence{silent, due, ttl, session.clock_offset});
   }
   return result;
 }

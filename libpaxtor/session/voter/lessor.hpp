@@ -1,8 +1,10 @@
 #pragma once
 
+#include <chrono>
 #include <cstdint>
 #include <map>
 #include <memory>
+#include <optional>
 #include <set>
 #include <string>
 #include <utility>
@@ -72,7 +74,8 @@ struct lease_output {
 ///
 /// I16 `renewed` leaves only in the epoch that confirmed it, after the own epoch entry is applied,
 ///     for a session that is open and that no expire is in flight for.
-/// I17 expire is proposed only after ttl * (1 + rho) + tick of silence within this epoch.
+/// I17 expire is proposed only after ttl * (1 + rho) + tick of silence within this epoch, with the
+///     session's own ttl (S8).
 /// I62 a release rests only while this voter leads and nobody is known to wait for a lock, an
 ///     acquire only while one of its keys has another owner for sure; nothing that came later
 ///     leaves before them.
@@ -117,7 +120,7 @@ public:
   /// The proposer refused this proposal: its queue is full or it does not lead.
   void refused(const lease_output::proposal& what);
 
-  /// `unix_ms`: the time of day, which only alarms read (C5). 0: it is not known.
+  /// `unix_ms`: the time of day, for alarms (C5) and for people. 0: it is not known.
   void tick(time_point now, std::uint64_t unix_ms = 0);
 
   /// While `admitted` is false, requests to open a session wait here.
@@ -148,6 +151,10 @@ private:
     /// epoch unless the proposer refused it.
     bool expiring = false;
     std::string name{};
+    /// As in registry::session_opened.
+    std::uint64_t ttl_ms = 0;
+    /// As in node_report, by the last renewal.
+    std::optional<std::chrono::milliseconds> clock_offset{};
   };
   struct waiting_renew {
     node_id node;
@@ -196,8 +203,17 @@ private:
     release, ///< a lock's owner has ended: `proposed`, but it may rest
     waiter   ///< an acquire that can only be queued: likewise
   };
-  /// Whether `from` may have this command proposed; answers or counts it if not.
-  admission admit(time_point now, const caller& sender, const std::string& bytes, bool patient);
+  /// Whether `from` may have this command proposed; answers or counts it if not. It completes the
+  /// ttl in the bytes of an `open_session`.
+  admission admit(time_point now, const caller& sender, std::string& bytes, bool patient);
+  /// S8: the part of `admit` for the ttl of a new session.
+  [[nodiscard]] bool admit_ttl(const caller& sender, registry::open_session request,
+                               std::string& bytes);
+  /// S8: how long the lease of this session lasts.
+  [[nodiscard]] duration ttl_of(const open& session) const;
+  /// How far the time of day `node_ms` is ahead of this voter's, if both are known.
+  [[nodiscard]] std::optional<std::chrono::milliseconds> clock_offset(time_point now,
+                                                                      std::uint64_t node_ms) const;
   /// S6: as `permits`. REQUIRES: the command is valid, and of an open session of `from`.
   [[nodiscard]] bool permits_command(time_point now, const caller& from,
                                      const registry::command& command);
@@ -236,6 +252,9 @@ private:
   slot applied_;
   /// V1: the feature level, as far as the log is applied here.
   std::uint64_t level_ = 0;
+  /// As in registry::ttl_record.
+  std::uint64_t shared_ttl_ms_ = 0;
+  wall_reading wall_;
   std::map<session_id, open> sessions_;
   std::uint64_t last_round_ = 0;
   round gathering_;

@@ -495,7 +495,8 @@ void membership::put_forward(paxos::configuration next) {
   out_.proposal = std::move(next);
 }
 
-void membership::step(time_point now, node_id from, const change_voters& what) {
+void membership::step(time_point now, node_id from, const change_voters& what,
+                      const grant_terms& terms) {
   now_ = now;
   if (!state_.leading) {
     const auto leader = state_.leader == self_ ? voter_id{} : state_.leader;
@@ -522,7 +523,11 @@ void membership::step(time_point now, node_id from, const change_voters& what) {
     raising_ = true;
     out_.level = own_level_;
   }
-  out_.send.push_back({from, read_answer{what.id, registry::encode(describe(std::move(verdict)))}});
+  auto answer = describe(std::move(verdict));
+  answer.min_ttl = terms.min_ttl;
+  answer.max_ttl = terms.max_ttl;
+  answer.needs_token_floor_above = terms.needs_token_floor_above;
+  out_.send.push_back({from, read_answer{what.id, registry::encode(std::move(answer))}});
 }
 
 // L5, L6: a store that was lost comes back as a new voter under its old node's name, by itself once

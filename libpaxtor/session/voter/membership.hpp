@@ -1,5 +1,6 @@
 #pragma once
 
+#include <chrono>
 #include <cstddef>
 #include <cstdint>
 #include <map>
@@ -15,6 +16,13 @@
 #include "libpaxtor/session/wire/messages.hpp"
 
 namespace paxtor::session {
+
+/// What a leader adds to its answers about the voters. The members are those of voter_set.
+struct grant_terms {
+  std::optional<std::chrono::milliseconds> min_ttl{};
+  std::optional<std::chrono::milliseconds> max_ttl{};
+  std::optional<std::uint64_t> needs_token_floor_above{};
+};
 
 struct membership_output {
   /// For proposer::propose, as a `configure` entry; if it is refused, call `refused`.
@@ -77,7 +85,7 @@ public:
   /// How far this voter is: handed out, covered by a durable snapshot; and proposer::settled().
   void progress(slot decided_upto, slot stored_upto, bool settled);
 
-  void step(time_point now, node_id from, const change_voters& what);
+  void step(time_point now, node_id from, const change_voters& what, const grant_terms& terms = {});
   /// Who it is of, it says itself.
   void step(time_point now, const voter_report& what);
 

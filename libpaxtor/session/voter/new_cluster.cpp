@@ -8,6 +8,7 @@
 #include "libpaxtor/paxos/formation.hpp"
 #include "libpaxtor/registry/image.hpp"
 #include "libpaxtor/session/voter/replay.hpp"
+#include "libpaxtor/session/wire/lease_options.hpp"
 
 namespace paxtor::session {
 
@@ -41,11 +42,11 @@ std::string name_of(const paxos::recovered& state) {
   return result;
 }
 
-std::optional<blob> first_image(const blob& old) {
+std::optional<blob> first_image(const blob& old, std::uint64_t old_ttl_ms) {
   registry::machine state;
   if (!state.restore(old))
     return std::nullopt;
-  state.refound();
+  state.refound(old_ttl_ms);
   return state.image();
 }
 
@@ -72,7 +73,8 @@ replayed_store replay_store(const paxos::recovered& stored) {
   return result;
 }
 
-new_cluster force_new_cluster(const paxos::recovered& old, voter_id fresh, std::string name) {
+new_cluster force_new_cluster(const paxos::recovered& old, voter_id fresh, std::string name,
+                              const lease_memory& leases) {
   new_cluster result;
   if (!old.formation || !old.formation->formed) {
     result.why = "this voter's cluster has not formed yet: it has decided nothing that could be "
@@ -111,8 +113,9 @@ new_cluster force_new_cluster(const paxos::recovered& old, voter_id fresh, std::
   // S3: an image that came from another voter may hold a later epoch than this one ever promised.
   made.promised = std::max(made.promised, log.state().epoch());
   if (log.upto().valid()) {
+    const auto ttl_ms = leases.ttl_ms != 0 ? leases.ttl_ms : logged_ms(max_ttl);
     made.snapshot = paxos::write_snapshot{log.upto(), log.last(), alone,
-                                          *first_image(log.state().image()), log.upto()};
+                                          *first_image(log.state().image(), ttl_ms), log.upto()};
     made.truncated_upto = log.upto();
   }
   PAXTOR_CHECK("I53", made.formation->cluster != result.old_cluster && made.self != old.self

@@ -5,6 +5,7 @@
 #include <string>
 
 #include "libpaxtor/base/ids.hpp"
+#include "libpaxtor/base/lease_memory.hpp"
 #include "libpaxtor/paxos/output.hpp"
 #include "libpaxtor/session/voter/replay.hpp"
 
@@ -47,18 +48,20 @@ struct new_cluster {
 /// a log of its own (L5). Sessions of the old cluster are still open in its registry and expire by
 /// silence, as after any change of leader (S1).
 ///
-/// `name`: the voter's node; may be empty if the store knows it.
+/// `name`: the voter's node; may be empty if the store knows it. `leases`: what it remembers.
+/// If a cluster below level 2 has left no ttl there, the new one waits out the longest possible.
 ///
 /// I53 the new cluster's id and the voter's are none of the old cluster's.
 /// I54 the voter's promise is not below any epoch of the registry, so its own epochs are not ghosts
 ///     (S3).
 [[nodiscard]] new_cluster force_new_cluster(const paxos::recovered& old, voter_id fresh,
-                                            std::string name = {});
+                                            std::string name = {}, const lease_memory& leases = {});
 
 /// Turns an image of an old cluster into the first image of a new one, at the same index. The new
 /// cluster waits out a lease before its first grant, and raises its tokens (B1, B2). Returns
-/// nullopt if the image cannot be read.
-[[nodiscard]] std::optional<blob> first_image(const blob& old);
+/// nullopt if the image cannot be read. `old_ttl_ms`: the ttl of an old cluster below level 2,
+/// whose image does not have it.
+[[nodiscard]] std::optional<blob> first_image(const blob& old, std::uint64_t old_ttl_ms = 0);
 
 /// Whether this build reads the snapshot of a store, if there is one.
 [[nodiscard]] bool can_go_on(const paxos::recovered& state);

@@ -28,6 +28,8 @@ struct caller {
   std::optional<std::string_view> operator_name = std::string_view{};
   /// The subject of its certificate, for the record of a refusal. May be empty.
   std::string_view certificate_name{};
+  /// S8: the ttl of the voter that passed the message on. 0: none did, or it did not tell.
+  std::uint64_t link_ttl_ms = 0;
 };
 
 /// The summary of `message` if it is an operator's call, else empty. A `submit` is never one: each

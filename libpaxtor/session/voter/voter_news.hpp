@@ -29,6 +29,8 @@ struct log_news {
   voters_now voters;
   /// The last slot that a durable snapshot covers.
   slot stored_upto;
+  /// V1: the feature level as far as the log is applied. None: a new cluster has not chosen one.
+  std::optional<std::uint64_t> level{};
 };
 
 /// A question about the past, with what the registry can say to it: the present.

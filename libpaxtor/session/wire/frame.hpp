@@ -24,8 +24,8 @@
 namespace paxtor::session {
 
 /// First on every link, both ways, and the same in all versions but for new fields at the end: who
-/// meets a build that is too old or too new can still say so. `ttl_us` and `cluster_name` must be
-/// equal, or the link is refused with an error that says so.
+/// meets a build that is too old or too new can still say so. judge_hello says which
+/// fields must agree.
 struct hello_frame {
   std::string cluster_name;
   cluster_id cluster; ///< not valid() until formed, or on a client node that never joined
@@ -50,6 +50,10 @@ struct hello_frame {
   /// them. The digest is 0 without TLS, and if its release sends none.
   std::uint64_t revoked_count = 0;
   std::uint64_t revoked_digest = 0;
+  /// V1: the highest feature level of the sender's build. 0: it is older than 0.3.0.
+  std::uint64_t newest_level = 0;
+  /// From a voter: the cluster's feature level, if it has learned one. The level never falls.
+  std::optional<std::uint64_t> level{};
   [[nodiscard]] const voters_now& latest_voters() const {
     return stored.newer_than(voters) ? stored : voters;
   }
@@ -58,7 +62,7 @@ struct hello_frame {
   void fields(auto& archive) {
     archive(cluster_name, cluster, node, node_name, voter, endpoint, ttl_us, initial_voters,
             versions, voters, openings, caf_version, stored, listed, outdated, warnings,
-            revoked_count, revoked_digest);
+            revoked_count, revoked_digest, newest_level, level);
   }
 };
 
@@ -94,9 +98,12 @@ struct node_frame {
   std::optional<std::string> operator_name{};
   /// That certificate's subject, set in the same way. A relay of Paxtor 0.2.0 leaves it out.
   std::string certificate_name{};
+  /// S8: the ttl of the voter in `relayed_by`. A node before 0.3.0 has the same, or they would not
+  /// be linked. A relay before 0.3.0 leaves it out.
+  std::uint64_t relay_ttl_ms = 0;
   void fields(auto& archive) {
     archive(cluster, from, relayed_by, what, unless_default{operator_name},
-            unless_default{certificate_name});
+            unless_default{certificate_name}, unless_default{relay_ttl_ms});
   }
 };
 

@@ -19,6 +19,18 @@ namespace paxtor::session {
 inline constexpr duration min_ttl = std::chrono::milliseconds{300};
 inline constexpr duration max_ttl = std::chrono::seconds{60};
 
+/// The shortest ttl that the default times of the log allow, rounded up.
+inline constexpr duration usual_min_ttl = std::chrono::seconds{2};
+
+/// A ttl as the log has it. It is rounded up, so that a leader never waits too briefly.
+[[nodiscard]] constexpr std::uint64_t logged_ms(duration ttl) {
+  return static_cast<std::uint64_t>(std::chrono::ceil<std::chrono::milliseconds>(ttl).count());
+}
+
+[[nodiscard]] constexpr duration logged_ttl(std::uint64_t ttl_ms) {
+  return std::chrono::milliseconds{std::min(ttl_ms, registry::max_logged_ttl_ms)};
+}
+
 /// No cluster starts its tokens above this. It leaves room for 2^48 entries below 2^53, up to which
 /// JavaScript and other readers of JSON hold integers exactly.
 inline constexpr std::uint64_t max_token_base = (std::uint64_t{1} << 53) - (std::uint64_t{1} << 48);
@@ -53,6 +65,15 @@ struct lease_options {
   duration gather_for{0};
   /// With so many unanswered commands, larger batches gain more time than the wait for them costs.
   std::size_t busy_from = 64;
+  /// S8: the options min_ttl and max_ttl of a voter. Zero: they follow from `ttl`.
+  duration min_session_ttl{0};
+  duration max_session_ttl{0};
+
+  /// S8: as the leader, this voter admits client nodes with a ttl in this range.
+  [[nodiscard]] duration shortest_ttl() const {
+    return min_session_ttl != duration{0} ? min_session_ttl : std::min(ttl, usual_min_ttl);
+  }
+  [[nodiscard]] duration longest_ttl() const { return std::max(ttl, max_session_ttl); }
 
   /// S: a node renews this often.
   [[nodiscard]] duration renew_every() const { return ttl / 6; }
@@ -64,7 +85,10 @@ struct lease_options {
   }
 
   /// S1: the leader expires a session that was silent for longer than this.
-  [[nodiscard]] duration expire_after() const { return ttl + ttl * rho_permille / 1000 + tick; }
+  [[nodiscard]] duration expire_after(duration session_ttl) const {
+    return session_ttl + session_ttl * rho_permille / 1000 + tick;
+  }
+  [[nodiscard]] duration expire_after() const { return expire_after(ttl); }
 };
 
 /// A leader's death must fence nobody: ttl - ttl/6 - margin >= 2 x longest election timeout + 4 x

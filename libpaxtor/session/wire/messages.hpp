@@ -3,6 +3,7 @@
 /// \file
 /// What nodes and voters say to each other, above the log.
 
+#include <chrono>
 #include <cstdint>
 #include <optional>
 #include <string>
@@ -33,7 +34,9 @@ struct renew {
   session_id session;
   std::uint64_t n = 0;
   index watermark;
-  void fields(auto& archive) { archive(session, n, watermark); }
+  /// The node's time of day, for people. 0: it is not known.
+  std::uint64_t unix_ms = 0;
+  void fields(auto& archive) { archive(session, n, watermark, unless_default{unix_ms}); }
 };
 
 /// A linearizable question.
@@ -101,7 +104,11 @@ struct renewed {
   ballot by;
   /// V1: the feature level in force. Paxtor 0.1.0 says nothing, which is 0.
   std::uint64_t level = 0;
-  void fields(auto& archive) { archive(session, n, by, unless_default{level}); }
+  /// As in node_report.
+  std::optional<std::chrono::milliseconds> clock_offset{};
+  void fields(auto& archive) {
+    archive(session, n, by, unless_default{level}, unless_default{clock_offset});
+  }
 };
 
 /// The session is not open in the registry (any more), as of the confirmed ballot.

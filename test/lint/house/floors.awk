@@ -28,7 +28,7 @@ BEGIN {
   drives["snapshot_actor"] = " session/voter/replay "
   drives["hub"] = drives["hub_actor"] = " session/join/joining "
   drives["join_progress"] = " session/join/hellos "
-  drives["voter_actor"] = " session/voter/new_cluster "
+  drives["voter_actor"] = " session/voter/new_cluster session/join/ttl_guard "
   drives["agent_actor"] = drives["answers"] = drives["call"] = " session/client/agent "
   drives["host_links"] = drives["proxy_state"] = " session/singleton/name_resolver "
   drives["host_actor"] = " session/singleton/host "

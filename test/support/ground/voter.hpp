@@ -69,6 +69,7 @@ public:
   /// Somebody's turn is still to come: call take_output() again a little later.
   [[nodiscard]] bool busy() const;
 
+  [[nodiscard]] session::grant_terms terms() const { return leader_.terms(); }
   [[nodiscard]] const paxos::leadership& state() const { return leader_.state(); }
   [[nodiscard]] const paxos::acceptor& get_acceptor() const { return acceptor_; }
   [[nodiscard]] const paxos::proposer& get_proposer() const { return leader_.get_proposer(); }

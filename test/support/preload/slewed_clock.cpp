@@ -67,6 +67,11 @@ extern "C" void paxtor_test_suspend(std::int64_t ns) {
 }
 
 extern "C" int clock_gettime(clockid_t clock, timespec* time) noexcept {
+  static const char* const ahead = std::getenv("PAXTOR_TEST_WALL_AHEAD_SECONDS");
+  if (clock == CLOCK_REALTIME && ahead != nullptr) {
+    *time = to_timespec(real_ns(clock) + std::strtoll(ahead, nullptr, 10) * ns_per_second);
+    return 0;
+  }
   if (clock != CLOCK_MONOTONIC && clock != CLOCK_MONOTONIC_COARSE && clock != CLOCK_BOOTTIME)
     return real_gettime(clock, time);
   *time = to_timespec(slewed_ns(clock));

@@ -35,7 +35,7 @@ const {repeat} = await load('api.js');
 const {layout} = await load('graph.js');
 const {parseMetrics, quantile, rate, total} = await load('metrics.js');
 const {ordered} = await load('locks.js');
-const {dataDirWarning, rows} = await load('nodes.js');
+const {clockWarning, dataDirWarning, rows} = await load('nodes.js');
 const {Moves, byNode} = await load('singletons.js');
 const {EventParser} = await load('stream.js');
 const {isPassing, mark, sentence, spoken, summary} = await load('words.js');
@@ -406,6 +406,15 @@ test('nodes that keep the log in memory without --memory are named in a warning'
   assert.match(
     dataDirWarning([member('c', missing), member('b', {}), member('a', missing)]),
     /^No data directory on a, c: /,
+  );
+});
+
+test('a clock that is far from that of the leader is a warning', () => {
+  const clock = (node, offset) => ({node, clock_offset_ms: offset});
+  assert.equal(clockWarning([clock('a', 5000), clock('b', -5000), clock('c', null)]), null);
+  assert.match(
+    clockWarning([clock('a', 5001), clock('b', 0), clock('c', -9000)]),
+    /: a is 5\.0 s ahead, c is 9\.0 s behind\. /,
   );
 });
 

@@ -20,7 +20,7 @@ kept_nodes::kept_nodes(words more, std::string what, std::map<std::string, std::
 }
 
 words kept_nodes::with_ttl(words rest) const {
-  // All nodes of a cluster have the same ttl.
+  // The voters allow no longer ttl than their own.
   if (const auto ttl = std::ranges::find(flags, "--ttl");
       ttl != flags.end() && std::ranges::count(rest, "--ttl") == 0)
     rest.insert(rest.begin(), ttl, ttl + 2);

@@ -15,9 +15,10 @@ namespace {
 /// One voter, always at the same address.
 class lone_voter {
 public:
-  void start(words flags, const std::string& first_start) {
+  void start(words flags, const std::string& first_start, words variables = {}) {
     flags.insert(flags.end(), {"--name", "a", "--json"});
-    node_ = mark_.start(args("node", flags), {"PAXTOR_FIRST_START=" + first_start});
+    variables.push_back("PAXTOR_FIRST_START=" + first_start);
+    node_ = mark_.start(args("node", flags), variables);
     REQUIRE(node_->read_json(in_time));
   }
 
@@ -105,6 +106,49 @@ TEST_CASE("new cluster: tokens grow through force-new-cluster on an old copy, an
           .run(voter.args("node", {"--name", "a", "--memory", "--token-floor", "9007199254740992"}))
           .status
         == 64);
+}
+
+TEST_CASE("new cluster: tokens that were ahead of the clock do not go back after a restore") {
+  const scratch files;
+  const words first{"--data-dir", files.file("first")};
+  const words second{"--data-dir", files.file("second")};
+  const auto backup = files.file("backup");
+  lone_voter voter;
+  const auto status = [&voter] {
+    return voter.mark().run(voter.args("status", {"--json"})).json();
+  };
+  voter.start(first, "on",
+              {"LD_PRELOAD=" PAXTOR_SLEWED_CLOCK, "PAXTOR_TEST_WALL_AHEAD_SECONDS=900000000"});
+  // The leader may get a command's only renewal before it knows the session.
+  CHECK(eventually(in_time, [&] { return contains(status()["warnings"].dump(), " behind the "); }));
+  bool corrected = false;
+  SUBCASE("the clock is still wrong at the backup") {}
+  SUBCASE("the clock is corrected before the backup") {
+    corrected = true;
+    voter.stop();
+    voter.start(first, "on");
+    CHECK(status()["warnings"].empty());
+  }
+  auto save = voter.args("save", {backup});
+  save.insert(save.begin(), "snapshot");
+  REQUIRE(voter.mark().run(save).status == 0);
+  std::uint64_t last = 0;
+  for (int i = 0; i < 10; ++i)
+    last = voter.next_token();
+  voter.stop();
+
+  REQUIRE(voter.mark().run({"snapshot", "restore", backup, second[0], second[1]}).status == 0);
+  voter.start(second, "on");
+  if (!corrected) {
+    const auto blocked = status();
+    CHECK(blocked["counts"]["granting"] == false);
+    REQUIRE(blocked["needs_token_floor_above"].is_number());
+    const std::string advice = blocked["warnings"][0];
+    CHECK(contains(voter.stop(), "this restored cluster grants nothing"));
+    voter.start({second[0], second[1], "--token-floor", advice.substr(advice.rfind(' ') + 1)},
+                "on");
+  }
+  CHECK(voter.next_token() > last);
 }
 
 } // namespace new_cluster_test

@@ -70,7 +70,7 @@ void check_migrated(const kept_nodes& nodes) {
   const auto spare = nodes.run("entries", {"kinds", "paxtor.migrated"});
   CHECK(contains(spare.out, R"(["paxtor.migrated",1,)"));
   CHECK(contains(spare.out, R"("float")"));
-  CHECK(nodes.run("status", {"--json"}).json()["level"] == 1);
+  CHECK(nodes.run("status", {"--json"}).json()["level"] == 2);
 }
 
 void open_19d7842(const std::string& kind) {
@@ -186,9 +186,9 @@ TEST_CASE("old data: a backup of 020fd0a6") {
   std::map<std::string, std::string> directories;
   for (const auto* name : {"a", "b", "c"}) {
     directories[name] = files.file(name);
+    const std::string backup = PAXTOR_ROOT "/test/compat/data/020fd0a6.snap";
     const auto restored =
-      marked{}.run({"snapshot", "restore", PAXTOR_ROOT "/test/compat/data/020fd0a6.snap",
-                    "--data-dir", directories[name]});
+      marked{}.run({"snapshot", "restore", backup, "--data-dir", directories[name]});
     REQUIRE_MESSAGE(restored.status == 0, restored.err);
   }
   check_020fd0a6(kept_nodes{{}, "node", directories});

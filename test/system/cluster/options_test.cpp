@@ -68,6 +68,8 @@ node_options unusual() {
   x.drain_on_sigterm = 25s;
   x.handle_buffer = "3MiB";
   x.move_timeout = 2min;
+  x.min_ttl = 1s;
+  x.max_ttl = 45s;
   return x;
 }
 
@@ -89,6 +91,8 @@ const std::map<std::string_view, std::vector<std::string>> wrong{
   {"handle_buffer", {"much", "off", "1KiB", "5GiB"}},
   {"move_timeout", {"99ms", "25h", "soon"}},
   {"ttl", {"299ms", "61s", "soon"}},
+  {"min_ttl", {"-1s", "61s", "soon"}},
+  {"max_ttl", {"-1s", "61s", "soon"}},
   {"join_timeout", {"8761h", "-1s", "soon"}},
   {"memory", {"perhaps"}},
   {"history", {"much", "1KiB", "65GiB"}},

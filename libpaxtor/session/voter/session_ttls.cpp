@@ -1,0 +1,34 @@
+#include "libpaxtor/session/voter/session_ttls.hpp"
+
+#include <chrono>
+
+#include "libpaxtor/base/canary.hpp"
+#include "libpaxtor/base/text.hpp"
+
+namespace paxtor::session {
+
+std::string check_session_ttl(const registry::open_session& request, const lease_options& leader) {
+  // Voters change their ttl one after the other, and a node that has joined keeps the one it has.
+  const bool exempt = request.labels.contains(registry::votes_label) || request.nth > 1;
+  const auto shortest = logged_ms(exempt ? min_ttl : leader.shortest_ttl());
+  const auto longest = logged_ms(exempt ? max_ttl : leader.longest_ttl());
+  if (request.ttl_ms == 0 || (shortest <= request.ttl_ms && request.ttl_ms <= longest))
+    return {};
+  const auto text = [](std::uint64_t ttl_ms) {
+    return duration_text(std::chrono::milliseconds{logged_ms(logged_ttl(ttl_ms))});
+  };
+  return "this node has a ttl of " + text(request.ttl_ms) + ", but the voters allow "
+         + (shortest == longest ? "only " : text(shortest) + " to ") + text(longest)
+         + ": change this node's --ttl, or restart the voters one by one with --"
+         + (request.ttl_ms < shortest ? "min-ttl " : "max-ttl ") + text(request.ttl_ms);
+}
+
+void complete_session_ttl(registry::open_session& request, const lease_options& leader,
+                          std::uint64_t link_ttl_ms) {
+  if (request.ttl_ms == 0)
+    request.ttl_ms =
+      link_ttl_ms != 0 && !canary("RELAYS_TTL_IGNORED") ? link_ttl_ms : logged_ms(leader.ttl);
+  request.max_ttl_ms = logged_ms(leader.longest_ttl());
+}
+
+} // namespace paxtor::session
