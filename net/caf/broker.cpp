@@ -133,7 +133,9 @@ private:
       one.why = "CAF does not know this type: register it with add_message_type on all nodes";
       return one.refuse(refused_, context());
     }
-    const auto route = instance.tbl().lookup(to ? to->node() : caf::node_id{});
+    // A direct route refers to the id that it was looked up by, which must outlive it.
+    const auto goal = to ? to->node() : caf::node_id{};
+    const auto route = instance.tbl().lookup(goal);
     // CAF keeps the way to a node for a while after its connection.
     if (!route || !valid(route->hdl))
       return not_delivered(one);
