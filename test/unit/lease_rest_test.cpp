@@ -73,10 +73,10 @@ TEST_CASE("I62: no release rests if anybody waits, the log works, or many rest")
   CHECK(x.submitted({x.release_bytes(5)}) == 1);
   x.keeper.log_is_idle(true);
   std::vector<std::string> many;
-  for (std::uint64_t i = 0; i < lessor::max_resting; ++i)
+  for (std::uint64_t i = 0; i < proposal_queue::max_delayed; ++i)
     many.push_back(x.release_bytes(6 + i));
   CHECK(x.submitted(many) == 0);
-  CHECK(x.submitted({x.release_bytes(1000)}) == lessor::max_resting + 1);
+  CHECK(x.submitted({x.release_bytes(1000)}) == proposal_queue::max_delayed + 1);
 }
 
 TEST_CASE("I62: who asks, asks after the release that came before") {

@@ -1,7 +1,7 @@
 #pragma once
 
 /// \file
-/// A lessor as tests need it: a leader's, with what it says in each turn.
+/// A leader's service as tests need it, with what it says in each turn.
 
 #include <doctest/doctest.h>
 
@@ -12,7 +12,7 @@
 #include <vector>
 
 #include "libpaxtor/base/codec.hpp"
-#include "libpaxtor/session/voter/lessor.hpp"
+#include "libpaxtor/session/voter/leader_service.hpp"
 
 namespace paxtor::session::lessor_fixture {
 
@@ -22,9 +22,9 @@ inline constexpr voter_id self{1};
 inline constexpr node_id node{10};
 inline constexpr session_id session{100};
 
-/// One lessor, and what it said in each turn.
+/// One service with its lessor, and what it said in each turn.
 struct leading_lessor {
-  lessor keeper{self, lease_options{}};
+  leader_service keeper{self, lease_options{}};
   time_point now{};
   ballot at{1, self};
   std::uint64_t slots = 1;
@@ -45,17 +45,17 @@ struct leading_lessor {
     apply({registry::session_opened{id, from, "n"}});
   }
 
-  lease_output renew_once(std::uint64_t n, session_id id = session, node_id from = node) {
+  service_output renew_once(std::uint64_t n, session_id id = session, node_id from = node) {
     keeper.step(now, from, renew{id, n, index{}});
     return keeper.take_output();
   }
 
-  lease_output confirm(std::uint64_t id, slot upto = slot{}) {
+  service_output confirm(std::uint64_t id, slot upto = slot{}) {
     keeper.confirmed(now, {id, upto});
     return keeper.take_output();
   }
 
-  lease_output tick_after(duration by) {
+  service_output tick_after(duration by) {
     now += by;
     keeper.tick(now);
     return keeper.take_output();
@@ -63,7 +63,7 @@ struct leading_lessor {
 };
 
 template <class T>
-std::vector<T> all(const lease_output& out) {
+std::vector<T> all(const service_output& out) {
   std::vector<T> result;
   for (auto& x : out.send)
     if (auto* y = std::get_if<T>(&x.what))

@@ -15,7 +15,7 @@ using namespace std::chrono_literals;
 
 namespace {
 
-std::vector<registry::expire_session> expires(const lease_output& out) {
+std::vector<registry::expire_session> expires(const service_output& out) {
   std::vector<registry::expire_session> result;
   for (auto& x : out.proposals) {
     registry::command what;
@@ -306,7 +306,7 @@ TEST_CASE("a full proposer makes one `overloaded` of many refusals") {
 namespace {
 
 /// How many of the proposals are a reap, and whether it says `most`.
-std::size_t reaps(const lease_output& out, std::uint64_t most = registry::reaped_at_first) {
+std::size_t reaps(const service_output& out, std::uint64_t most = registry::reaped_at_first) {
   std::size_t result = 0;
   for (const auto& x : out.proposals) {
     registry::command what;

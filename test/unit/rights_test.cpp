@@ -15,8 +15,8 @@ const caller unknown{node, std::nullopt};
 
 /// A leader at level 1 with a session of the node "n".
 struct guarded_lessor : leading_lessor {
-  explicit guarded_lessor(bool require_operator = true, std::uint64_t level = 1) {
-    keeper = lessor{self, {.require_operator = require_operator}};
+  explicit guarded_lessor(bool require_operator = true, std::uint64_t level = 1)
+      : leading_lessor{.keeper = {self, {.require_operator = require_operator}}} {
     lead();
     open();
     applied_note note{slot{++slots}, {}};
@@ -24,12 +24,12 @@ struct guarded_lessor : leading_lessor {
     keeper.applied(now, note);
   }
 
-  lease_output send(const caller& from, node_message message) {
+  service_output send(const caller& from, node_message message) {
     keeper.step(now, from, std::move(message));
     return keeper.take_output();
   }
 
-  lease_output send_command(const caller& from, registry::command command) {
+  service_output send_command(const caller& from, registry::command command) {
     *registry::origin_of(command) = {session, seq{++last_number}, seq{1}};
     return send(from, submit{{encode(command)}});
   }
@@ -38,7 +38,7 @@ struct guarded_lessor : leading_lessor {
 };
 
 /// The proposals: records as "OPERATOR: SUMMARY", and any other as "call".
-std::vector<std::string> proposed(const lease_output& out) {
+std::vector<std::string> proposed(const service_output& out) {
   std::vector<std::string> result;
   for (const auto& proposal : out.proposals) {
     registry::command command;

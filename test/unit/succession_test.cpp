@@ -329,7 +329,7 @@ TEST_CASE("L8: all voters agree on the order of the candidates") {
 TEST_CASE("S7: a new leader announces itself to each session once, after its epoch has begun") {
   const time_point now{1h};
   const ballot epoch{2, a};
-  lessor leader{a, {.founding = new_build}};
+  leader_service leader{a, {.founding = new_build}};
   leader.leadership_changed(now, {true, epoch, a});
   leader.applied(now, {slot{1}, {registry::session_opened{session_id{5}, node_id{100}, "n"}}});
   CHECK(leader.take_output().send.empty());

@@ -25,7 +25,7 @@ struct voter_levels {
 };
 
 /// Decides which entries found a cluster, and when nodes may join it. It keeps nothing that a new
-/// leader would miss. Each voter has one, beside its lessor.
+/// leader would miss. Each voter has one, in its `leader_side`.
 ///
 /// I121 `begin` is proposed only after this voter has been up for longer than the longest lease
 ///      that it or the restored data allows, unless the cluster is new and the operator has said

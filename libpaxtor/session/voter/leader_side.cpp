@@ -50,11 +50,11 @@ leader_side::leader_side(const paxos::recovered& state, const paxos::configurati
       knows_succession_(leases.founding.level > 0),
       leases_(leases),
       proposer_(make_proposer(state, initial, times, bounds, random, now)),
-      lessor_(state.self, leases),
+      service_(state.self, leases),
       membership_(state.self, times, leases.founding.level),
       founding_(leases, now),
       kept_(times.election_min) {
-  lessor_.admit_sessions(founding_.admits_sessions());
+  service_.admit_sessions(founding_.admits_sessions());
 }
 
 void leader_side::step(time_point now, voter_id from, const paxos::message& message) {
@@ -75,7 +75,7 @@ void leader_side::step(time_point now, const node_frame& frame) {
 
 void leader_side::route(const node_frame& frame) {
   // Sessions: "through any voter, if it cannot reach the leader"; at most once. The node is told of
-  // the leader all the same (by the lessor), so that it goes direct from now on if it can.
+  // the leader all the same (by the service), so that it goes direct from now on if it can.
   const auto& known = state();
   caller from{.node = frame.from, .certificate_name = frame.certificate_name};
   if (frame.operator_name || frame.relayed_by.valid())
@@ -91,12 +91,12 @@ void leader_side::route(const node_frame& frame) {
     ++relayed_;
   }
   if (const auto* change = std::get_if<change_voters>(&frame.what)) {
-    if (lessor_.permits(now_, from, frame.what))
+    if (service_.permits(now_, from, frame.what))
       membership_.step(now_, frame.from, *change, terms());
   } else if (const auto* report = std::get_if<voter_report>(&frame.what)) {
     membership_.step(now_, *report);
   } else {
-    lessor_.step(now_, from, frame.what);
+    service_.step(now_, from, frame.what);
   }
 }
 
@@ -112,10 +112,10 @@ grant_terms leader_side::terms() const {
 void leader_side::applied(time_point now, const std::vector<applied_note>& notes) {
   now_ = std::max(now_, now);
   for (const auto& note : notes) {
-    lessor_.applied(now_, note);
+    service_.applied(now_, note);
     founding_.applied(note.standing);
   }
-  proposer_.epoch_in_force(now_, lessor_.epoch());
+  proposer_.epoch_in_force(now_, service_.epoch());
 }
 
 void leader_side::log_is(const log_news& news) {
@@ -146,7 +146,7 @@ void leader_side::tick(time_point now, std::uint64_t unix_ms) {
   proposer_.tick(now_);
   // What the log did in this tick (a leader that steps down) comes before what silence tells.
   pump();
-  lessor_.tick(now_, unix_ms);
+  service_.tick(now_, unix_ms);
   membership_.tick(now_);
   kept_.expire(now_);
 }
@@ -162,7 +162,7 @@ void leader_side::pump() {
   for (bool busy = true; busy;) {
     busy = pump_proposer();
     busy = pump_founding() || busy;
-    busy = pump_lessor() || busy;
+    busy = pump_service() || busy;
     busy = pump_membership() || busy;
   }
 }
@@ -181,7 +181,7 @@ bool leader_side::pump_proposer() {
       out_.news.emplace_back();
     news().leading = proposed.changed->leading;
     news().at = proposed.changed->at;
-    lessor_.leadership_changed(now_, *proposed.changed);
+    service_.leadership_changed(now_, *proposed.changed);
     membership_.leadership_changed(now_, *proposed.changed);
     founding_.leadership_changed();
     if (proposed.changed->leader.valid())
@@ -190,7 +190,7 @@ bool leader_side::pump_proposer() {
   }
   move_behind(out_.send, std::move(proposed.send));
   for (const auto& done : proposed.confirmations)
-    lessor_.confirmed(now_, done);
+    service_.confirmed(now_, done);
   return busy;
 }
 
@@ -206,15 +206,15 @@ bool leader_side::propose(paxos::entry what) {
 
 bool leader_side::pump_founding() {
   std::optional<paxos::entry> entry;
-  if (founding_.has_work() && lessor_.barrier_passed() && voters_are_settled()) {
+  if (founding_.has_work() && service_.barrier_passed() && voters_are_settled()) {
     entry = founding_.next(now_, wall_.ms_at(now_), state().at, membership_.levels());
     move_behind(out_.notices, founding_.take_notices());
   }
   const bool proposed = entry && propose(std::move(*entry));
   if (entry && !proposed)
     founding_.refused();
-  lessor_.admit_sessions(founding_.admits_sessions());
-  membership_.level_is(founding_.level(), lessor_.barrier_passed() && !founding_.raises_level());
+  service_.admit_sessions(founding_.admits_sessions());
+  membership_.level_is(founding_.level(), service_.barrier_passed() && !founding_.raises_level());
   return proposed;
 }
 
@@ -223,13 +223,13 @@ bool leader_side::voters_are_settled() const {
   return proposer_.settled() && proposer_.voters() == log_voters_;
 }
 
-bool leader_side::pump_lessor() {
-  lessor_.log_is_idle(proposer_.idle());
-  auto wanted = lessor_.take_output();
+bool leader_side::pump_service() {
+  service_.log_is_idle(proposer_.idle());
+  auto wanted = service_.take_output();
   for (auto& proposal : wanted.proposals)
     if (!propose({paxos::entry_kind::command, proposal.command})) {
       ++refused_;
-      lessor_.refused(proposal);
+      service_.refused(proposal);
     }
   for (auto id : wanted.confirms)
     if (state().leading)

@@ -12,7 +12,7 @@
 #include "libpaxtor/paxos/proposer.hpp"
 #include "libpaxtor/session/voter/founding.hpp"
 #include "libpaxtor/session/voter/kept_requests.hpp"
-#include "libpaxtor/session/voter/lessor.hpp"
+#include "libpaxtor/session/voter/leader_service.hpp"
 #include "libpaxtor/session/voter/membership.hpp"
 #include "libpaxtor/session/voter/voter_news.hpp"
 #include "libpaxtor/session/wire/frame.hpp"
@@ -42,7 +42,7 @@ struct leader_output {
   }
 };
 
-/// What a voter does to lead: proposer, lessor and membership, and the rule by which a voter
+/// What a voter does to lead: proposer, service and membership, and the rule by which a voter
 /// that does not lead passes on what nodes say. One per voter and standby. The proposer's actor
 /// owns it in production, and test/support/ground/voter.hpp in the simulator.
 class leader_side {
@@ -99,7 +99,7 @@ private:
   /// Carries what one part says to the others, until all are quiet.
   void pump();
   [[nodiscard]] bool pump_proposer();
-  [[nodiscard]] bool pump_lessor();
+  [[nodiscard]] bool pump_service();
   [[nodiscard]] bool pump_membership();
   [[nodiscard]] bool pump_founding();
   [[nodiscard]] bool voters_are_settled() const;
@@ -112,7 +112,7 @@ private:
   bool knows_succession_;
   lease_options leases_;
   paxos::proposer proposer_;
-  lessor lessor_;
+  leader_service service_;
   membership membership_;
   founding founding_;
   kept_requests kept_;

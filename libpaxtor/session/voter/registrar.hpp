@@ -10,7 +10,6 @@
 #include "libpaxtor/paxos/config.hpp"
 #include "libpaxtor/paxos/output.hpp"
 #include "libpaxtor/registry/machine/machine.hpp"
-#include "libpaxtor/session/voter/lessor.hpp"
 #include "libpaxtor/session/voter/voter_news.hpp"
 #include "libpaxtor/session/wire/messages.hpp"
 
@@ -19,7 +18,7 @@ namespace paxtor::session {
 struct registrar_output {
   /// Answers and effects, gathered per node.
   std::vector<to_node> send;
-  /// For the lessor; at most one per turn.
+  /// For the leader's side; at most one per turn.
   std::vector<applied_note> notes;
   past_news past;
   /// Confirmed requests for parts of a backup, which the applier serves from the log.

@@ -45,7 +45,7 @@ struct caller {
 /// The answer to a forbidden `message`. REQUIRES: `operator_call_in(message)` is not empty.
 [[nodiscard]] voter_message refusal_of(const node_message& message);
 
-/// Judges operators' calls on the leader. The lessor owns it.
+/// Judges operators' calls on the leader. `intake` owns it.
 class rights {
 public:
   /// Callers ask again until a drain or a change of the voters is done. A repeat within this time

@@ -4,14 +4,48 @@
 /// What a voter's leader side and applier tell each other, and the applier whoever keeps the past:
 /// local, in the order in which it is said.
 
+#include <cstdint>
+#include <memory>
 #include <optional>
 #include <vector>
 
 #include "libpaxtor/base/ids.hpp"
-#include "libpaxtor/session/voter/lessor.hpp"
 #include "libpaxtor/session/wire/messages.hpp"
 
 namespace paxtor::session {
+
+/// A question that may be answered now: the registrar answers once `upto` is applied.
+struct ready_read {
+  node_id node;
+  std::uint64_t id = 0;
+  registry::query what;
+  slot upto;
+  /// As known when it was confirmed; null if the question does not show it.
+  std::shared_ptr<const registry::silences> silent;
+};
+
+/// A renewal said that its session has missed effects, perhaps: the registrar compares and syncs
+/// (R4).
+struct watermark_note {
+  session_id session;
+  index watermark;
+};
+
+/// What the registrar applied: local, registrar -> leader_service, in log order.
+struct applied_note {
+  slot upto;
+  std::vector<registry::session_event> events;
+  /// Acquires that wait for a lock now.
+  std::uint64_t waiting = 0;
+  /// S5: an end is not done yet; how much of one an entry does.
+  bool to_reap = false;
+  std::uint64_t reaped_at_once = registry::reaped_at_first;
+  registry::standing standing{};
+  /// R9: a singleton's timer runs.
+  bool needs_clock = false;
+  /// C5: the time of day at which the first singleton that sleeps is due. 0: none is.
+  std::uint64_t next_wake_ms = 0;
+};
 
 /// leader side -> applier: leadership first, then what was asked under it.
 struct leader_news {
