@@ -77,13 +77,8 @@ void proposer_actor::persisted(write_id) {
 
 void proposer_actor::on_node(session::node_frame& from) {
   setup().peers->note_route(from.from, from.relayed_by);
-  if (from.relayed_by.valid())
-    return side_->step(boot_now(), from);
-  // S6: the node's certificate counts, and not what the node says.
   auto identity = setup().peers->identity_of(from.from);
-  from.operator_name = std::move(identity.operator_name);
-  from.certificate_name = std::move(identity.subject);
-  side_->step(boot_now(), from);
+  side_->step(boot_now(), std::move(from), std::move(identity));
 }
 
 void proposer_actor::on_news(const session::log_news& news) {

@@ -143,7 +143,7 @@ void peer_table::note_route(node_id node, voter_id relay) {
   routes_[node] = relay;
 }
 
-peer_table::identity peer_table::identity_of(node_id node) const {
+session::certificate_identity peer_table::identity_of(node_id node) const {
   std::lock_guard guard{mutex_};
   const auto* who = lookup(node);
   if (who == &self_)

@@ -90,13 +90,8 @@ public:
   [[nodiscard]] std::optional<peer> find(node_id node) const;
   [[nodiscard]] std::optional<peer> find(voter_id voter) const;
 
-  /// S6: what the certificate of a linked node, or of this one, says. Both are empty without one.
-  struct identity {
-    /// Empty: it names no operator.
-    std::string operator_name;
-    std::string subject;
-  };
-  [[nodiscard]] identity identity_of(node_id node) const;
+  /// S6: what the certificate of a linked node, or of this one, says.
+  [[nodiscard]] session::certificate_identity identity_of(node_id node) const;
 
   /// Why this node does not use the certificate files on its disk; empty: it does.
   [[nodiscard]] std::string refused_renewal() const;

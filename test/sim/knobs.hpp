@@ -154,6 +154,10 @@ struct knobs {
   /// operator changes it now and then, and no cluster is founded again or restored.
   bool level_1 = false;
 
+  /// S6: the voters want an operator's certificate for operators' calls. Processes with odd numbers
+  /// have none, and claim one in their frames. It follows from the seed's number: see knobs_of.
+  bool require_operator = false;
+
   /// Never drawn. The same run with other delays, losses and repetitions, for the minimiser.
   unsigned salt = 0;
 
@@ -272,6 +276,7 @@ void knobs::each(Self& self, F&& f) {
   f("quota_weight", self.quota_weight);
   f("new_options_percent", self.new_options_percent);
   f("level_1", self.level_1);
+  f("require_operator", self.require_operator);
   f("salt", self.salt);
 }
 

@@ -2,6 +2,7 @@
 
 #include <stdexcept>
 #include <string>
+#include <variant>
 #include <vector>
 
 #include "libpaxtor/base/codec.hpp"
@@ -94,6 +95,8 @@ verdict log_witness::apply(const paxos::entry& what) {
   registry::command done;
   if (what.kind != paxos::entry_kind::command || !decode(what.data, done))
     return {};
+  if (auto bad = check_rights(done))
+    return bad;
   if (auto bad = judged_.applied(last_, done, result, !state_.has_to_reap()))
     return bad;
   if (level() > 0)
@@ -111,6 +114,21 @@ verdict log_witness::check_level() const {
         build != builds_.end() && build->second < level())
       return wrong("level", "after entry " + to_string(last_) + " the level is "
                               + std::to_string(level()) + ", above that of voter " + voter.name);
+  return {};
+}
+
+verdict log_witness::check_rights(const registry::command& done) const {
+  const auto* record = std::get_if<registry::record_call>(&done);
+  if (record != nullptr && !record->operator_name.empty() && no_operators_.contains(record->node))
+    return wrong("operators", "entry " + to_string(last_) + " names the operator "
+                                + record->operator_name + " for a node that is none");
+  const auto* origin = registry::origin_of(done);
+  const auto* sender = origin != nullptr ? judged_.sessions().find(origin->session) : nullptr;
+  if (sender == nullptr || !no_operators_.contains(sender->node))
+    return {};
+  if (const auto call = registry::operator_call_of(done, sender->name); !call.empty())
+    return wrong("operators", "by entry " + to_string(last_) + ", " + sender->name
+                                + " may " + call + ", though it is no operator");
   return {};
 }
 

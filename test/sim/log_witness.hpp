@@ -39,6 +39,8 @@ public:
 
   /// This voter runs a build of this feature level from now on.
   void runs(voter_id voter, std::uint64_t level) { builds_[voter] = level; }
+  /// S6: the voters require an operator's certificate, and this node has none.
+  void is_no_operator(node_id node) { no_operators_.insert(node); }
   /// The voters that the cluster is founded with.
   void founded_by(paxos::configuration voters) { voters_ = std::move(voters); }
   /// Whether a node has joined yet, or the level was raised.
@@ -66,6 +68,8 @@ private:
   [[nodiscard]] verdict look();
   /// V1: every voter can apply what the log has, and read what is stored.
   [[nodiscard]] verdict check_level() const;
+  /// S6: no call of a node that is no operator is in the log, or recorded as an operator's.
+  [[nodiscard]] verdict check_rights(const registry::command& done) const;
 
   agreement_checker& log_;
   registry::machine state_;
@@ -75,6 +79,7 @@ private:
   index last_;
   paxos::configuration voters_;
   std::map<voter_id, std::uint64_t> builds_;
+  std::set<node_id> no_operators_;
 };
 
 } // namespace paxtor::sim

@@ -32,6 +32,7 @@ std::string knobs_of(const run_options& options, knobs& out) {
     out.level_1 = options.seed % 4 == 0;
   }
   // The first thousand stay as they were too, for the canaries.
+  out.require_operator = options.seed > 1000 && options.seed % 11 == 7;
   bool with_state = options.seed > 1000 && options.seed % 5 == 4;
   for (const auto& [name, value] : options.differs.set)
     with_state = name == "state" ? value == "1" : with_state;

@@ -22,6 +22,7 @@ voter_side::voter_side(sim_context& all, process& home, model_store& store,
       random_(random),
       id_(state.self) {
   auto leases = home_.leases();
+  leases.require_operator = all_.how.require_operator;
   // The operator may have corrected these options while the node was joining.
   leases.founding.first_start =
     leases.founding.first_start && (all_.site.first_start || cluster_.origin);
@@ -105,7 +106,17 @@ void voter_side::receive(const session::paxos_frame& what) {
 
 void voter_side::receive(process_number from, const session::node_frame& what) {
   routes_[what.from] = from;
-  voter_->step(home_.read_clock(), what);
+  if (!all_.how.require_operator || what.relayed_by.valid()) {
+    voter_->step(home_.read_clock(), what);
+  } else if (from % 2 == 0 || !all_.where.nodes.contains(what.from)) {
+    // The operators' own tools are no nodes of the run.
+    voter_->step(home_.read_clock(), what, {"admin", node_name(from)});
+  } else {
+    auto forged = what;
+    forged.operator_name = "admin";
+    cluster_.log.is_no_operator(what.from);
+    voter_->step(home_.read_clock(), forged, {{}, node_name(from)});
+  }
   drain();
 }
 

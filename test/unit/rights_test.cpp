@@ -168,14 +168,15 @@ TEST_CASE("S6: at level 0 a call is judged and logged, but not recorded") {
   CHECK(out.notices.size() == 1);
 }
 
-TEST_CASE("S6: a relay passes on the operator, and only a voter may be a relay") {
+TEST_CASE("S6: a relay passes on the certificate's operator, and only a voter may be a relay") {
   paxtor::session::test::membership_world cluster;
   cluster.run(1s);
   const voter_id follower{cluster.leader() == voter_id{1} ? 2U : 1U};
-  for (const auto& name : {std::optional<std::string>{}, std::optional<std::string>{"alice"}}) {
-    cluster.at(follower).step(cluster.now, node_frame{{}, node, {}, change_voters{}, name, "x"});
+  for (const std::string name : {"", "alice"}) {
+    const node_frame sent{{}, node, {}, change_voters{}, "forged", "forged"};
+    cluster.at(follower).step(cluster.now, sent, {name, "x"});
     const auto relayed = cluster.at(follower).take_output().relays.at(0).frame;
-    CHECK(relayed.operator_name == name.value_or(""));
+    CHECK(relayed.operator_name == name);
     CHECK(relayed.certificate_name == "x");
     CHECK(may_come_from(encode_frame(relayed), node_id{77}, follower));
     CHECK_FALSE(may_come_from(encode_frame(relayed), node, {}));

@@ -62,31 +62,27 @@ void leader_side::step(time_point now, voter_id from, const paxos::message& mess
   proposer_.step(now_, from, message);
 }
 
-void leader_side::step(time_point now, const node_frame& frame) {
+void leader_side::step(time_point now, node_frame frame, certificate_identity certificate) {
   now_ = std::max(now_, now);
+  name_by_certificate(frame, std::move(certificate));
   if (knows_succession_ && (!state().leading || proposer_.hands_over())) {
-    if (const auto* certificate = std::get_if<certify>(&frame.what))
-      proposer_.process_ended(now_, {certificate->proof.node, certificate->proof.secret});
+    if (const auto* ended = std::get_if<certify>(&frame.what))
+      proposer_.process_ended(now_, {ended->proof.node, ended->proof.secret});
     if (!canary("REQUESTS_NOT_KEPT"))
       kept_.keep(now_, frame);
   }
-  route(frame);
+  route(std::move(frame));
 }
 
-void leader_side::route(const node_frame& frame) {
+void leader_side::route(node_frame frame) {
   // Sessions: "through any voter, if it cannot reach the leader"; at most once. The node is told of
   // the leader all the same (by the service), so that it goes direct from now on if it can.
   const auto& known = state();
-  caller from{.node = frame.from, .certificate_name = frame.certificate_name};
-  if (frame.operator_name || frame.relayed_by.valid())
-    from.operator_name = frame.operator_name;
-  if (frame.relayed_by.valid())
-    from.link_ttl_ms = frame.relay_ttl_ms;
+  const auto from = caller_of(frame);
   if (!known.leading && known.leader.valid() && known.leader != self_
       && !frame.relayed_by.valid()) {
     auto& passed_on = out_.relays.emplace_back(leader_output::relay{known.leader, frame});
     passed_on.frame.relayed_by = self_;
-    passed_on.frame.operator_name = frame.operator_name.value_or("");
     passed_on.frame.relay_ttl_ms = logged_ms(leases_.ttl);
     ++relayed_;
   }
@@ -96,7 +92,7 @@ void leader_side::route(const node_frame& frame) {
   } else if (const auto* report = std::get_if<voter_report>(&frame.what)) {
     membership_.step(now_, *report);
   } else {
-    service_.step(now_, from, frame.what);
+    service_.step(now_, from, std::move(frame.what));
   }
 }
 
@@ -185,8 +181,8 @@ bool leader_side::pump_proposer() {
     membership_.leadership_changed(now_, *proposed.changed);
     founding_.leadership_changed();
     if (proposed.changed->leader.valid())
-      for (const auto& frame : kept_.take(now_))
-        route(frame);
+      for (auto& frame : kept_.take(now_))
+        route(std::move(frame));
   }
   move_behind(out_.send, std::move(proposed.send));
   for (const auto& done : proposed.confirmations)

@@ -54,8 +54,9 @@ public:
 
   /// A message of another voter, or of the own acceptor and learner.
   void step(time_point now, voter_id from, const paxos::message& message);
-  /// A node's request, or what another voter says of itself.
-  void step(time_point now, const node_frame& frame);
+  /// A node's request, or what another voter says of itself. `certificate` is that of the link with
+  /// the node `frame.from`, if this voter has one (S6).
+  void step(time_point now, node_frame frame, certificate_identity certificate = {});
 
   // -- from the own applier -----------------------------------------------------------------------
   void applied(time_point now, const std::vector<applied_note>& notes);
@@ -93,7 +94,7 @@ private:
   static constexpr std::chrono::milliseconds stamp_every{100};
 
   /// Serves a node's request, or passes it on to the leader.
-  void route(const node_frame& frame);
+  void route(node_frame frame);
   /// Proposes it, with the time if that is due.
   [[nodiscard]] bool propose(paxos::entry what);
   /// Carries what one part says to the others, until all are quiet.

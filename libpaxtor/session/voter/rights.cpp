@@ -8,6 +8,20 @@
 
 namespace paxtor::session {
 
+void name_by_certificate(node_frame& frame, certificate_identity certificate) {
+  if (frame.relayed_by.valid() || (frame.operator_name && canary("FRAME_NAMES_OPERATOR")))
+    return;
+  frame.operator_name = std::move(certificate.operator_name);
+  frame.certificate_name = std::move(certificate.subject);
+}
+
+caller caller_of(const node_frame& frame) {
+  return {.node = frame.from,
+          .operator_name = frame.operator_name,
+          .certificate_name = frame.certificate_name,
+          .link_ttl_ms = frame.relayed_by.valid() ? frame.relay_ttl_ms : 0};
+}
+
 std::string operator_call_in(const node_message& message) {
   if (const auto* question = std::get_if<read>(&message))
     return registry::operator_call_of(question->what, {});

@@ -16,7 +16,7 @@
 #include "libpaxtor/base/ids.hpp"
 #include "libpaxtor/base/time.hpp"
 #include "libpaxtor/registry/commands.hpp"
-#include "libpaxtor/session/wire/messages.hpp"
+#include "libpaxtor/session/wire/frame.hpp"
 
 namespace paxtor::session {
 
@@ -31,6 +31,14 @@ struct caller {
   /// S8: the ttl of the voter that passed the message on. 0: none did, or it did not tell.
   std::uint64_t link_ttl_ms = 0;
 };
+
+/// A node can write any name into its frame. So the voter that has the node's link replaces the
+/// names by those of the link's certificate. A relayed frame keeps what its relay wrote: only voters
+/// may relay (`may_come_from`).
+void name_by_certificate(node_frame& frame, certificate_identity certificate);
+
+/// Who made the request. It refers to `frame`. REQUIRES: `name_by_certificate` has seen the frame.
+[[nodiscard]] caller caller_of(const node_frame& frame);
 
 /// The summary of `message` if it is an operator's call, else empty. A `submit` is never one: each
 /// of its commands is judged by itself.

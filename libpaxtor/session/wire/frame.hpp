@@ -86,6 +86,13 @@ struct paxos_frame {
   void fields(auto& archive) { archive(cluster, from, to, to_role, what); }
 };
 
+/// S6: what the certificate of a linked node says. Both are empty without one.
+struct certificate_identity {
+  /// Empty: it names no operator.
+  std::string operator_name;
+  std::string subject;
+};
+
 /// Node -> voter. `relayed_by` is valid() when a voter that does not lead passes it on; at most
 /// once.
 struct node_frame {

@@ -68,9 +68,11 @@ void voter::step(time_point now, const paxos::envelope& message) {
         old_build_ ? without_new_fields(message.what) : message.what);
 }
 
-void voter::step(time_point now, const session::node_frame& frame) {
+void voter::step(time_point now, const session::node_frame& frame,
+                 const session::certificate_identity& certificate) {
   now_ = std::max(now_, now);
-  box_of(role::proposer).push_back([this, frame] { leader_.step(now_, frame); });
+  box_of(role::proposer).push_back(
+    [this, frame, certificate] { leader_.step(now_, frame, certificate); });
 }
 
 void voter::step(time_point now, node_id from, session::node_message message) {

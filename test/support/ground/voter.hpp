@@ -51,7 +51,8 @@ public:
 
   /// From another voter.
   void step(time_point now, const paxos::envelope& message);
-  void step(time_point now, const session::node_frame& frame);
+  void step(time_point now, const session::node_frame& frame,
+            const session::certificate_identity& certificate = {});
   void step(time_point now, node_id from, session::node_message message);
   /// `unix_ms`: see leader_side.
   void tick(time_point now, std::uint64_t unix_ms = 0);
