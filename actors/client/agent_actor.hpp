@@ -155,7 +155,7 @@ private:
 
   // -- agent_status.cpp ------------------------------------------------------------------------
   [[nodiscard]] node_status status() const;
-  [[nodiscard]] std::string counters() const;
+  [[nodiscard]] agent_counters counters() const;
   void count_lease();
 
   // -- agent_requests.cpp ----------------------------------------------------------------------

@@ -3,10 +3,7 @@
 #include <chrono>
 #include <string>
 
-#include <nlohmann/json.hpp>
-
 #include "actors/client/agent_actor.hpp"
-#include "libpaxtor/base/json.hpp"
 
 namespace paxtor::actors {
 
@@ -39,17 +36,16 @@ node_status agent_actor::status() const {
   result.slow_starts = slow_starts_;
   result.dropped_messages = setup_.names->dropped();
   result.lost_messages = setup_.names->lost();
-  result.agent_counters = counters();
   return result;
 }
 
-std::string agent_actor::counters() const {
-  return json_text({{"session", agent_->session().value},
-                    {"guarded", agent_->lease().armed},
-                    {"owners_watched", owners_.size()},
-                    {"names_in_use", resolver_->size()},
-                    {"dropped_frames", setup_.peers->dropped()},
-                    {"bad_frames", bad_frames_ + strangers()}});
+agent_counters agent_actor::counters() const {
+  return {.session = agent_->session(),
+          .guarded = agent_->lease().armed,
+          .owners_watched = owners_.size(),
+          .names_in_use = resolver_->size(),
+          .dropped_frames = setup_.peers->dropped(),
+          .bad_frames = bad_frames_ + strangers()};
 }
 
 void agent_actor::count_lease() {

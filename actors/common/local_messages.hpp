@@ -60,6 +60,21 @@ struct singleton_ended {
   std::string reason;
 };
 
+/// The answers of the agent and of the host to net::status_atom.
+struct agent_counters {
+  session_id session;
+  /// The watchdog is armed.
+  bool guarded = false;
+  std::uint64_t owners_watched = 0;
+  std::uint64_t names_in_use = 0;
+  std::uint64_t dropped_frames = 0;
+  std::uint64_t bad_frames = 0;
+};
+struct host_counters {
+  std::uint64_t singletons = 0;
+  std::uint64_t starts_waiting = 0;
+};
+
 /// Agent -> host: what the session was told to start, and no starter has begun, is not started any
 /// more. Until it is said so, each counts as one that lives, and the watchdog waits for its end.
 using no_starts_atom = detail::atom<"pxNoStarts">;
@@ -76,11 +91,13 @@ using io_stalled_atom = detail::atom<"pxIoStall">;
 using flush_atom = detail::atom<"pxFlush">;
 using leave_atom = detail::atom<"pxLeave">;
 using quit_atom = detail::atom<"pxQuit">;
-/// Answers a node_status. net::status_atom answers the rest.
+/// The agent answers with a node_status and its agent_counters.
 using own_status_atom = detail::atom<"pxOwnStat">;
 
 } // namespace paxtor::actors
 
+PAXTOR_MESSAGE_TYPE(paxtor::actors::agent_counters)
+PAXTOR_MESSAGE_TYPE(paxtor::actors::host_counters)
 PAXTOR_MESSAGE_TYPE(paxtor::actors::begin)
 PAXTOR_MESSAGE_TYPE(paxtor::actors::stop_singletons)
 PAXTOR_MESSAGE_TYPE(paxtor::actors::singleton_started)

@@ -1,20 +1,47 @@
 // What a node says of itself when it is asked.
 
-#include <map>
+#include <mutex>
 #include <string>
+
+#include <nlohmann/json.hpp>
 
 #include <caf/scoped_actor.hpp>
 
 #include "actors/common/local_messages.hpp"
 #include "actors/node/node.hpp"
+#include "actors/roles/voter_counters.hpp"
+#include "libpaxtor/base/json.hpp"
 #include "net/links/hub.hpp"
 
 namespace paxtor::actors {
+
+void to_json(nlohmann::json& out, const agent_counters& counters) {
+  out = {{"session", counters.session.value},
+         {"guarded", counters.guarded},
+         {"owners_watched", counters.owners_watched},
+         {"names_in_use", counters.names_in_use},
+         {"dropped_frames", counters.dropped_frames},
+         {"bad_frames", counters.bad_frames}};
+}
+
+void to_json(nlohmann::json& out, const host_counters& counters) {
+  out = {{"singletons", counters.singletons}, {"starts_waiting", counters.starts_waiting}};
+}
 
 namespace {
 
 /// For each part of the node.
 constexpr std::chrono::milliseconds status_timeout{1000};
+
+/// Null if the node has no such part, or the part does not answer.
+template <class Counters>
+nlohmann::json counters_of(caf::scoped_actor& self, const caf::actor& part) {
+  nlohmann::json result;
+  if (part)
+    self->request(part, status_timeout, net::status_atom::value)
+      .receive([&](const Counters& counters) { result = counters; }, [](const caf::error&) {});
+  return result;
+}
 
 } // namespace
 
@@ -24,8 +51,9 @@ node_status node::status() const {
     caf::scoped_actor self{*sys_, true};
     self->request(whom, status_timeout, own_status_atom::value)
       .receive(
-        [&](const node_status& own) {
+        [&](const node_status& own, const agent_counters& counters) {
           result = own;
+          result.agent_counters = json_text(counters);
           result.joined = true;
         },
         [](const caf::error&) {});
@@ -49,25 +77,21 @@ node_status node::status() const {
 nlohmann::json node::counters() const {
   nlohmann::json result;
   result["guardian"] = guardian_ ? guardian_->status() : nlohmann::json{{"on", false}};
-  std::map<std::string, caf::actor> parts;
-  {
-    std::lock_guard guard{mutex_};
-    if (leaving_)
-      return result;
-    parts = {{"agent", agent_},
-             {"host", host_},
-             {"net", hub_},
-             {"log", voter_ ? voter_->supervisor : caf::actor{}}};
-  }
+  std::unique_lock guard{mutex_};
+  if (leaving_)
+    return result;
+  const auto agent = agent_;
+  const auto host = host_;
+  const auto hub = hub_;
+  const auto voter = voter_ ? voter_->supervisor : caf::actor{};
+  guard.unlock();
   caf::scoped_actor self{*sys_, true};
-  for (const auto& [name, whom] : parts) {
-    auto& answer = result[name];
-    if (whom)
-      self->request(whom, status_timeout, net::status_atom::value)
-        .receive([&](const std::string& text) { answer = nlohmann::json::parse(text); },
-                 [](const caf::error&) {});
-  }
-  return result;
+  result["agent"] = counters_of<agent_counters>(self, agent);
+  result["host"] = counters_of<host_counters>(self, host);
+  result["net"] = counters_of<net::hub_counters>(self, hub);
+  result["log"] = counters_of<voter_counters>(self, voter);
+  // A peer's name may hold bytes that are not UTF-8, at which the caller's `dump` would throw.
+  return nlohmann::json::parse(json_text(result));
 }
 
 } // namespace paxtor::actors

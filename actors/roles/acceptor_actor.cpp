@@ -3,9 +3,6 @@
 #include <mutex>
 #include <utility>
 
-#include <nlohmann/json.hpp>
-
-#include "libpaxtor/base/json.hpp"
 #include "libpaxtor/paxos/acceptor.hpp"
 
 namespace paxtor::actors {
@@ -94,17 +91,14 @@ void acceptor_actor::flush() {
   }
 }
 
-std::string acceptor_actor::status() const {
-  nlohmann::json result;
-  result["dropped_frames"] = dropped();
+role_counters::of_role acceptor_actor::status() const {
+  role_counters::of_role result;
   if (shared_)
     shared_->with([&](const paxos::acceptor& role) {
-      result["promised"] = to_string(role.promised());
-      result["slots_held"] = role.slots_held();
-      result["truncated_upto"] = role.truncated_upto().value;
-      result["dropped"] = role.dropped();
+      result = acceptor_counters{role.promised(), role.slots_held(), role.truncated_upto(),
+                                 role.dropped()};
     });
-  return json_text(result);
+  return result;
 }
 
 } // namespace paxtor::actors

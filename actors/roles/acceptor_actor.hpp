@@ -27,7 +27,7 @@ protected:
   void persisted(write_id upto) override;
   [[nodiscard]] std::shared_ptr<written_hook> when_written() override;
   void flush() override;
-  [[nodiscard]] std::string status() const override;
+  [[nodiscard]] role_counters::of_role status() const override;
 
 private:
   /// The role, as both threads reach it.

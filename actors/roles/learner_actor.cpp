@@ -6,13 +6,10 @@
 #include <utility>
 #include <variant>
 
-#include <nlohmann/json.hpp>
-
 #include <caf/send.hpp>
 
 #include "actors/common/boot_clock.hpp"
 #include "actors/roles/store_access.hpp"
-#include "libpaxtor/base/json.hpp"
 #include "libpaxtor/base/text.hpp"
 
 namespace paxtor::actors {
@@ -252,22 +249,15 @@ void learner_actor::watch_disk() {
   }
 }
 
-std::string learner_actor::status() const {
-  nlohmann::json result;
-  result["dropped_frames"] = dropped();
-  result["dropped"] = applier_ ? applier_->dropped() : 0;
-  result["snapshots"] = snapshots_;
+role_counters::of_role learner_actor::status() const {
+  learner_counters result{.snapshots = snapshots_};
   if (applier_) {
     const auto& learner = applier_->get_learner();
-    result["decided_upto"] = learner.decided_upto().value;
-    result["last_index"] = learner.last_index().value;
-    result["log_first"] = learner.log_first().value;
-    result["log_length"] = learner.decided_upto().value + 1 - learner.log_first().value;
-    result["voters"] = nlohmann::json::array();
-    for (const auto& who : learner.voters().members)
-      result["voters"].push_back({{"name", who.name}, {"id", to_string(who.id)}});
+    result.log = {learner.log_first(), learner.decided_upto(), learner.last_index(),
+                  learner.voters()};
+    result.dropped = applier_->dropped();
   }
-  return json_text(result);
+  return result;
 }
 
 } // namespace paxtor::actors

@@ -58,7 +58,7 @@ protected:
   void tick() override;
   void flush() override;
   [[nodiscard]] duration tick_every() const override { return times_.tick; }
-  [[nodiscard]] std::string status() const override;
+  [[nodiscard]] role_counters::of_role status() const override;
 
 private:
   void carry_out(session::applier_output out);

@@ -3,12 +3,9 @@
 #include <utility>
 #include <variant>
 
-#include <nlohmann/json.hpp>
-
 #include <caf/send.hpp>
 
 #include "actors/common/boot_clock.hpp"
-#include "libpaxtor/base/json.hpp"
 
 namespace paxtor::actors {
 
@@ -146,20 +143,14 @@ void proposer_actor::send_to_voter(voter_id to, session::node_frame frame) {
     net::peer_table::wrap(session::encode_frame(std::move(frame), setup().peers->version_for(to))));
 }
 
-std::string proposer_actor::status() const {
-  nlohmann::json result;
-  result["dropped_frames"] = dropped();
-  if (side_) {
-    const auto& state = side_->state();
-    result["relayed"] = side_->relayed();
-    result["refused"] = side_->refused();
-    result["leading"] = state.leading;
-    result["leader"] = to_string(state.leader);
-    result["ballot"] = to_string(state.at);
-    result["decided_upto"] = side_->get_proposer().decided_upto().value;
-    result["dropped"] = side_->get_proposer().dropped();
-  }
-  return json_text(result);
+role_counters::of_role proposer_actor::status() const {
+  if (!side_)
+    return {};
+  return proposer_counters{.leadership = side_->state(),
+                           .decided_upto = side_->get_proposer().decided_upto(),
+                           .relayed = side_->relayed(),
+                           .refused = side_->refused(),
+                           .dropped = side_->get_proposer().dropped()};
 }
 
 } // namespace paxtor::actors

@@ -57,7 +57,7 @@ protected:
   void tick() override;
   void flush() override;
   [[nodiscard]] duration tick_every() const override { return times_.tick; }
-  [[nodiscard]] std::string status() const override;
+  [[nodiscard]] role_counters::of_role status() const override;
 
 private:
   void send_to_voter(voter_id to, session::node_frame frame);

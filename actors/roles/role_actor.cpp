@@ -5,10 +5,7 @@
 #include <utility>
 
 #include <caf/send.hpp>
-#include <nlohmann/json.hpp>
-
 #include "actors/roles/store_access.hpp"
-#include "libpaxtor/base/json.hpp"
 #include "net/caf/version.hpp"
 #include "net/links/hub.hpp"
 
@@ -127,10 +124,10 @@ caf::behavior role_actor::make_behavior() {
       took_input();
     },
     [this](net::status_atom) {
-      auto text = with_frames(status());
+      role_counters counters{status(), frames_, dropped_.count() + strangers()};
       // Inputs before it may have left their output to whatever stood behind them: to this.
       took_input();
-      return text;
+      return counters;
     },
     [this](net::stop_atom) { end(); },
   };
@@ -174,13 +171,6 @@ void role_actor::on_frame(const std::string& bytes) {
   } else {
     drop("a frame of a kind that is not for roles");
   }
-}
-
-std::string role_actor::with_frames(const std::string& text) const {
-  auto result = nlohmann::json::parse(text);
-  for (const auto& [version, count] : frames_)
-    result["frames"][std::to_string(version)] = count;
-  return json_text(result);
 }
 
 void role_actor::drop(const char* what) {

@@ -16,6 +16,7 @@
 
 #include "actors/common/time_of_day.hpp"
 #include "actors/roles/role_messages.hpp"
+#include "actors/roles/voter_counters.hpp"
 #include "libpaxtor/paxos/output.hpp"
 #include "libpaxtor/session/wire/frame.hpp"
 #include "libpaxtor/storage/store.hpp"
@@ -96,8 +97,7 @@ protected:
   virtual void flush() = 0;
   /// Between ticks; zero: none.
   [[nodiscard]] virtual duration tick_every() const { return duration{0}; }
-  /// JSON text.
-  [[nodiscard]] virtual std::string status() const = 0;
+  [[nodiscard]] virtual role_counters::of_role status() const = 0;
 
   // -- for the role -------------------------------------------------------------------------------
   void send_out(std::vector<paxos::outgoing> all) { outbox_.send(std::move(all)); }
@@ -113,7 +113,6 @@ protected:
   [[nodiscard]] const outbox& out() const { return outbox_; }
   [[nodiscard]] const colleagues& others() const { return others_; }
   [[nodiscard]] cluster_id cluster() const { return cluster_; }
-  [[nodiscard]] std::uint64_t dropped() const { return dropped_.count() + strangers(); }
 
 private:
   /// A handler that gives such news to `on_news`.
@@ -122,8 +121,6 @@ private:
   void on_frame(const std::string& bytes);
   void took_input();
   void arm_tick();
-  /// A status, and how many frames of which version were read.
-  [[nodiscard]] std::string with_frames(const std::string& text) const;
 
   role_setup setup_;
   colleagues others_;

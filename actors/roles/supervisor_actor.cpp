@@ -4,12 +4,9 @@
 #include <utility>
 #include <variant>
 
-#include <nlohmann/json.hpp>
-
 #include <caf/send.hpp>
 
 #include "actors/roles/voter_actor.hpp"
-#include "libpaxtor/base/json.hpp"
 #include "net/caf/version.hpp"
 #include "net/links/hub.hpp"
 
@@ -176,30 +173,29 @@ void supervisor_actor::stop_roles() {
 }
 
 void supervisor_actor::answer_status() {
-  // Gathers one text from each role, and answers when all are there.
+  // Asks each role, and answers when all have.
   struct gathering {
-    nlohmann::json text;
+    voter_counters counters;
     std::size_t missing = 3;
   };
   auto all = std::make_shared<gathering>();
-  auto& out = all->text;
-  out["name"] = setup_.name;
-  out["voter"] = to_string(setup_.self);
-  out["phase"] = to_text(status_.phase);
-  out["cluster"] = to_string(status_.cluster);
-  out["opening"] = setup_.opening;
-  out["votes"] = started_;
-  out["store"] = setup_.store->describe();
-  out["waiting_for"] = status_.waiting_for;
-  out["dropped_reports"] = status_.dropped_reports + strangers();
-  auto promise = make_response_promise<std::string>();
+  all->counters = {.name = setup_.name,
+                   .voter = setup_.self,
+                   .phase = to_text(status_.phase),
+                   .cluster = status_.cluster,
+                   .opening = setup_.opening,
+                   .votes = started_,
+                   .store = setup_.store->describe(),
+                   .waiting_for = status_.waiting_for,
+                   .dropped_reports = status_.dropped_reports + strangers()};
+  auto promise = make_response_promise<voter_counters>();
   const auto& roles = setup_.roles;
   for (const auto& [role, name] : {std::pair{roles.acceptor, "acceptor"},
                                    {roles.proposer, "proposer"},
                                    {roles.learner, "learner"}}) {
     auto arrived = [all, promise]() mutable {
       if (--all->missing == 0)
-        promise.deliver(json_text(all->text));
+        promise.deliver(std::move(all->counters));
     };
     if (!role) {
       arrived();
@@ -207,8 +203,8 @@ void supervisor_actor::answer_status() {
     }
     request(role, std::chrono::seconds{1}, net::status_atom::value)
       .then(
-        [all, arrived, key = std::string{name}](const std::string& text) mutable {
-          all->text[key] = nlohmann::json::parse(text, nullptr, false);
+        [all, arrived, key = std::string{name}](const role_counters& answer) mutable {
+          all->counters.roles[key] = answer;
           arrived();
         },
         [arrived](const caf::error&) mutable { arrived(); });

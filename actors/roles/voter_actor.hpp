@@ -20,6 +20,7 @@
 
 #include "actors/common/time_of_day.hpp"
 #include "actors/roles/role_messages.hpp"
+#include "actors/roles/voter_counters.hpp"
 #include "libpaxtor/base/ids.hpp"
 #include "libpaxtor/paxos/config.hpp"
 #include "libpaxtor/session/join/join_messages.hpp"
@@ -62,8 +63,8 @@ struct voter_setup {
 };
 
 /// All take (net::stop_atom) through `supervisor`, which stops the roles and ends. `supervisor`
-/// also takes the hub's orders (hub_options::voter), and answers (net::status_atom) with JSON text:
-/// phase, leader, ballot, decided slot, log length, dropped counters, store.
+/// also takes the hub's orders (hub_options::voter), and answers (net::status_atom) with
+/// `voter_counters`.
 struct voter_handles : colleagues {
   voter_id id;
   /// Move it to hub_options::store: it keeps the store's whole content in memory.

@@ -12,13 +12,10 @@
 #include <caf/sec.hpp>
 #include <caf/send.hpp>
 #include <caf/system_messages.hpp>
-#include <nlohmann/json.hpp>
-
 #include <paxtor/error.hpp>
 #include <paxtor/singleton_context.hpp>
 
 #include "actors/common/boot_clock.hpp"
-#include "libpaxtor/base/json.hpp"
 #include "libpaxtor/registry/reports.hpp"
 #include "net/caf/broker.hpp"
 #include "net/caf/open_request.hpp"
@@ -230,8 +227,8 @@ caf::result<std::string> host_actor::failures_of(const term& name, token grant) 
   return registry::encode(registry::report{std::move(*failures)});
 }
 
-std::string host_actor::status() const {
-  return json_text({{"singletons", host_.size()}, {"starts_waiting", orders_.size()}});
+host_counters host_actor::status() const {
+  return {.singletons = host_.size(), .starts_waiting = orders_.size()};
 }
 
 // -- outputs --------------------------------------------------------------------------------------

@@ -116,7 +116,7 @@ private:
   /// Tells the agent when CAF's I/O thread stalls or recovers, and sets the next check.
   void check_io();
   caf::result<std::string> failures_of(const term& name, token grant);
-  [[nodiscard]] std::string status() const;
+  [[nodiscard]] host_counters status() const;
 
   /// Carries out the outputs of `host_`, and sets the timer.
   void flush();

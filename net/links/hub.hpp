@@ -23,6 +23,7 @@
 #include "libpaxtor/session/wire/frame.hpp"
 #include "net/caf/atoms.hpp"
 #include "net/caf/settle.hpp"
+#include "net/links/hub_counters.hpp"
 #include "net/links/peer_table.hpp"
 #include "net/transport/endpoint.hpp"
 
@@ -94,7 +95,7 @@ struct hub_options {
 ///   (voters_atom, voters_now)   the voters by this node's own log
 ///   (cut_wires_atom)            cut all connections for users' messages that are open now
 ///   (session::level_applied)    the feature level by this node's own log
-///   (status_atom)               answers JSON text: links, targets, counters
+///   (status_atom)               answers hub_counters
 ///   (stop_atom)                 close the port and all links, and end
 using link_up_atom = detail::atom<"pxLinkUp">;
 using link_down_atom = detail::atom<"pxLinkDn">;

@@ -122,7 +122,7 @@ private:
   [[nodiscard]] session::hello_origin origin_of(const connection_ptr& from,
                                                 const session::hello_frame& hello) const;
   void tell(const caf::message& event);
-  [[nodiscard]] std::string status() const;
+  [[nodiscard]] hub_counters status() const;
 
   // -- driving session::joining (hub_joining.cpp) -------------------------------------------------
   /// Moves what `joining` owns out of the options.

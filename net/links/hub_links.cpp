@@ -3,8 +3,6 @@
 #include <algorithm>
 #include <utility>
 
-#include <nlohmann/json.hpp>
-
 #include "libpaxtor/base/codec.hpp"
 #include "libpaxtor/registry/commands.hpp"
 #include "net/caf/version.hpp"
@@ -345,43 +343,34 @@ void hub_actor::on_closed(const connection_ptr& which, const std::string& why) {
       return drop_link(node, why.empty() ? "the connection was lost" : why, false);
 }
 
-std::string hub_actor::status() const {
-  nlohmann::json result;
-  result["port"] = port_.load();
-  result["links"] = nlohmann::json::array();
-  for (const auto& [node, one] : links_)
-    result["links"].push_back({{"name", one.hello.node_name},
-                               {"node", to_string(node)},
-                               {"voter", one.hello.voter.valid()},
-                               {"version", session::version_for(one.hello.versions)},
-                               {"endpoint", one.hello.endpoint}});
-  result["targets"] = nlohmann::json::array();
-  for (const auto& [id, one] : targets_)
-    result["targets"].push_back({{"name", one.name},
-                                 {"endpoint", to_string(one.address)},
-                                 {"linked", one.state == phase::linked},
-                                 {"problem", one.last_problem}});
-  result["hindered"] = join_.obstacle();
+hub_counters hub_actor::status() const {
   auto warnings = join_.warnings();
+  hub_counters result{.port = port_.load(),
+                      .hindered = join_.obstacle(),
+                      .warnings = std::move(warnings.lines),
+                      .outdated_lists = std::move(warnings.outdated_lists),
+                      .wires = wires_->size(),
+                      .bad_frames = bad_frames_.count() + strangers(),
+                      .ungreeted = ungreeted_.size(),
+                      .turned_away = turned_away_.count(),
+                      .guardians = guardians_->linked(),
+                      .guardians_cut = guardians_->cut(),
+                      .relayed = relayed_,
+                      .reached_self = reached_self_,
+                      .dropped = peers_->dropped()};
   std::vector<const session::hello_frame*> hellos;
   hellos.reserve(links_.size());
-  for (const auto& [node, one] : links_)
+  for (const auto& [node, one] : links_) {
     hellos.push_back(&one.hello);
+    result.links.push_back({one.hello.node_name, node, one.hello.voter.valid(),
+                            session::version_for(one.hello.versions), one.hello.endpoint});
+  }
+  for (const auto& [id, one] : targets_)
+    result.targets.push_back(
+      {one.name, to_string(one.address), one.state == phase::linked, one.last_problem});
   if (auto line = revocations_mismatch(join_.self(), hellos); !line.empty())
-    warnings.lines.push_back(std::move(line));
-  result["warnings"] = warnings.lines;
-  result["outdated_lists"] = warnings.outdated_lists;
-  result["wires"] = wires_->size();
-  result["bad_frames"] = bad_frames_.count() + strangers();
-  result["ungreeted"] = ungreeted_.size();
-  result["turned_away"] = turned_away_.count();
-  result["guardians"] = guardians_->linked();
-  result["guardians_cut"] = guardians_->cut();
-  result["relayed"] = relayed_;
-  result["reached_self"] = reached_self_;
-  result["dropped"] = peers_->dropped();
-  // A peer's name may hold bytes that are not UTF-8: shown with a replacement, never thrown over.
-  return result.dump(-1, ' ', false, nlohmann::json::error_handler_t::replace);
+    result.warnings.push_back(std::move(line));
+  return result;
 }
 
 } // namespace paxtor::net

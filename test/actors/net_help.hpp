@@ -199,7 +199,7 @@ inline nlohmann::json status_of(linked_node& one) {
   nlohmann::json result;
   caf::scoped_actor self{one.system()};
   self->request(one.hub, 5s, net::status_atom::value)
-    .receive([&](const std::string& text) { result = nlohmann::json::parse(text); },
+    .receive([&](const net::hub_counters& counters) { result = counters; },
              [](const caf::error&) {});
   return result;
 }

@@ -68,11 +68,8 @@ TEST_CASE("strangers: a hello cannot speak for another node or voter") {
     caf::scoped_actor self{a.system()};
     std::uint64_t count = 0;
     self->request(a.hub, 5s, paxtor::net::status_atom::value)
-      .receive(
-        [&](const std::string& text) {
-          count = nlohmann::json::parse(text)["bad_frames"].get<std::uint64_t>();
-        },
-        [](const caf::error&) {});
+      .receive([&](const paxtor::net::hub_counters& counters) { count = counters.bad_frames; },
+               [](const caf::error&) {});
     return count;
   };
   auto forged = hello_of("z", 3);

@@ -96,7 +96,7 @@ public:
     nlohmann::json result;
     caf::scoped_actor self{*system_};
     self->request(handles_.supervisor, 5s, net::status_atom::value)
-      .receive([&](const std::string& text) { result = nlohmann::json::parse(text); },
+      .receive([&](const actors::voter_counters& counters) { result = counters; },
                [&](const caf::error&) {});
     return result;
   }
