@@ -15,9 +15,9 @@
 
 namespace paxtor::session {
 
-/// Keeps the sessions' leases on the leader (S1, S2, S3): it answers renewals, and proposes to expire
-/// silent sessions. A read needs the same proof of leadership as a renewal, so both wait here and
-/// share a confirmation round. A part of `leader_service`.
+/// Keeps the sessions' leases on the leader (S1, S2, S3): it answers renewals, and proposes to
+/// expire silent sessions. A read needs the same proof of leadership as a renewal, so both wait
+/// here and share a confirmation round. A part of `leader_service`.
 ///
 /// I16 `renewed` leaves only in the epoch that confirmed it, after the own epoch entry is applied,
 ///     for a session that is open and that no expire is in flight for.

@@ -33,8 +33,8 @@ struct caller {
 };
 
 /// A node can write any name into its frame. So the voter that has the node's link replaces the
-/// names by those of the link's certificate. A relayed frame keeps what its relay wrote: only voters
-/// may relay (`may_come_from`).
+/// names by those of the link's certificate. A relayed frame keeps what its relay wrote: only
+/// voters may relay (`may_come_from`).
 void name_by_certificate(node_frame& frame, certificate_identity certificate);
 
 /// Who made the request. It refers to `frame`. REQUIRES: `name_by_certificate` has seen the frame.
