@@ -119,13 +119,15 @@ std::optional<verdict> job_state::begin(std::vector<std::string>& variables) {
 verdict job_state::finish(verdict outcome) {
   if (!options_.uses_state() || outcome.status != exit_ok)
     return outcome;
+  const bool may_repeat = options_.mark && !options_.at_most_once;
+  if (may_repeat && outcome.interrupted)
+    return {exit_ok, "the command got a signal, so its mark is not saved, and it will run again"};
   try {
     auto next = with_mark();
     if (options_.with_file)
       read_file(next);
     save(next);
   } catch (const failure& error) {
-    const bool may_repeat = options_.mark && !options_.at_most_once;
     return {error.status,
             std::string{"the command succeeded, but saving its state failed"}
               + (may_repeat ? ", so it may run again: " : ": ") + error.what(),

@@ -60,12 +60,13 @@ verdict supervision::run(const std::string& command, const std::vector<std::stri
     }
   }
   // The command has had them from the terminal itself; they should not end what follows.
-  while (incoming_.take() != 0)
-    ;
+  while (const int number = incoming_.take())
+    note_signal(number);
   if (foreground)
     terminal_.take_back();
   if (lost_)
     return {exit_lock_lost, words_of_loss() + "; the command was killed", 0};
+  result_.interrupted = interrupted_;
   return result_;
 }
 
@@ -105,8 +106,14 @@ bool supervision::has_keys() const {
   return terminal_.found() && command_ > 0 && getpgid(command_) == getpgrp();
 }
 
+void supervision::note_signal(int number) {
+  if (number == SIGHUP || number == SIGINT || number == SIGQUIT || number == SIGTERM)
+    interrupted_ = true;
+}
+
 void supervision::pass_signals_on() {
   for (auto signal = incoming_.next(); signal.number != 0; signal = incoming_.next()) {
+    note_signal(signal.number);
     // A key at the terminal: the kernel gave it to the whole group, and the command is in it.
     const bool key = signal.by_kernel && (signal.number == SIGINT || signal.number == SIGQUIT);
     if (!key || !has_keys())

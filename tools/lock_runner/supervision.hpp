@@ -20,6 +20,8 @@ struct verdict {
   int status = 0;
   std::string line; ///< for stderr; may be empty
   int signal = 0;   ///< the signal that ended the command, to die of; or 0
+  /// The command got a signal that asks it to end. So it may not be done, whatever its status.
+  bool interrupted = false;
 };
 
 class supervision {
@@ -38,6 +40,7 @@ private:
   void look_at_lease();
   void look_at_terminal();
   void pass_signals_on();
+  void note_signal(int number);
   /// Whether keys at the terminal reach the command, too: it may have left this process's group.
   [[nodiscard]] bool has_keys() const;
   void on_event(const guard_event& event, const std::string& command);
@@ -53,6 +56,7 @@ private:
   pid_t command_ = 0; ///< once it has started; -1: it has ended
   bool lost_ = false;
   bool gone_ = false;
+  bool interrupted_ = false;
   bool confused_ = false; ///< the guard kills for want of orders, not of a lease
   std::string refused_;   ///< the first process that may not be killed
   verdict result_;

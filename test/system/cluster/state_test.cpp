@@ -132,6 +132,21 @@ TEST_CASE("lock --once: of several hosts one runs the job, and only a success co
   check_refused(cluster.run(one_voter::job({"--at-most-once"}, "true")), 64, "--once");
 }
 
+TEST_CASE("lock --once: a job that was asked to end is not marked, though it exits with 0") {
+  one_voter cluster;
+  const auto signalled = [&](const std::string& mark, int number, const std::string& script) {
+    const auto host = cluster.mark.start(one_voter::job({"--once", mark}, script),
+                                         cluster.variables());
+    REQUIRE(host->read_line(in_time) == "begun");
+    host->signal(number);
+    CHECK(host->wait(in_time) == 0);
+    return cluster.must(one_voter::job({"--once", mark}, "echo again"));
+  };
+  const std::string trapped = "trap 'exit 0' TERM USR1; echo begun; while :; do sleep 0.1; done";
+  CHECK(signalled("mon", SIGTERM, trapped) == "again\n");
+  CHECK(signalled("tue", SIGUSR1, trapped).empty());
+}
+
 TEST_CASE("lock --state: the file is saved with the mark, and only after a success") {
   one_voter cluster;
   const auto run = [&](const std::string& script, words flags = {}) {
