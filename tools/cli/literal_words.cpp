@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <cctype>
 #include <functional>
+#include <utility>
 
 #include <CLI/CLI.hpp>
 
@@ -14,7 +15,8 @@ void mask_word(std::string& word) {
   // Of --name=value, only the value is the user's.
   const auto equals = word.starts_with("--") ? word.find('=') : std::string::npos;
   const auto start = equals == std::string::npos ? 0 : equals + 1;
-  if (start < word.size() && word[start] != '-'
+  // A dash at the very beginning makes an option.
+  if (start < word.size() && !(start == 0 && word[start] == '-')
       && std::isalnum(static_cast<unsigned char>(word[start])) == 0)
     word.insert(start, 1, '\0');
 }
@@ -24,10 +26,25 @@ std::string unmasked_word(std::string word) {
   return word;
 }
 
+/// CLI11 takes any next word for an option's value. A flag in that place means that the value is
+/// missing, as when a variable is empty and not quoted.
+void refuse_flag_as_value(const CLI::App& app, const CLI::Option& option, const std::string& word) {
+  if (option.get_positional() || !word.starts_with("--"))
+    return;
+  const auto flag = word.substr(0, word.find('='));
+  for (const auto* level = &app; level != nullptr; level = level->get_parent())
+    if (level->get_option_no_throw(flag) != nullptr)
+      throw CLI::ValidationError("its value is missing, because " + flag + " is a flag; if that is "
+                                 "the value, write " + option.get_name() + "=" + flag);
+}
+
 void unmask_in_options(CLI::App& app) {
   // A transform runs before the option's checks.
   for (auto* option : app.get_options())
-    option->transform(unmasked_word);
+    option->transform([&app, option](std::string word) {
+      refuse_flag_as_value(app, *option, word);
+      return unmasked_word(std::move(word));
+    });
   for (auto* command : app.get_subcommands(std::function<bool(CLI::App*)>{}))
     unmask_in_options(*command);
 }

@@ -129,6 +129,9 @@ TEST_CASE("lock --once: of several hosts one runs the job, and only a success co
   check_refused(full, 1, "quota");
   CHECK(full.out.empty());
   check_refused(cluster.run(one_voter::job({"--once", ""}, "true")), 64, "the mark must be");
+  check_refused(cluster.run(one_voter::job({"--once", "--strict"}, "true")), 64, "is missing");
+  check_refused(cluster.run(one_voter::job({"--note", "--timeout=1s"}, "true")), 64, "is missing");
+  CHECK(cluster.must({"lock", "new", "--note=--strict", "--", "echo", "ran"}) == "ran\n");
   check_refused(cluster.run(one_voter::job({"--at-most-once"}, "true")), 64, "--once");
 }
 
