@@ -7,6 +7,7 @@
 #include <cstdint>
 #include <map>
 #include <memory>
+#include <random>
 #include <string>
 
 #include <caf/all.hpp>
@@ -30,11 +31,17 @@ NLOHMANN_DEFINE_TYPE_NON_INTRUSIVE_WITH_DEFAULT(transfer, to, cents)
 
 struct account {
   std::int64_t cents = 0;
-  std::int64_t transfers_made = 0;
   /// Money that has left this account, and may not have arrived. By idempotency key.
   std::map<std::string, transfer> outbox;
 };
-NLOHMANN_DEFINE_TYPE_NON_INTRUSIVE_WITH_DEFAULT(account, cents, transfers_made, outbox)
+NLOHMANN_DEFINE_TYPE_NON_INTRUSIVE_WITH_DEFAULT(account, cents, outbox)
+
+/// The receiver must never get one id for two transfers, from whichever sender.
+std::string random_id() {
+  std::random_device random;
+  std::uniform_int_distribution<std::uint64_t> number;
+  return std::to_string(number(random)) + '-' + std::to_string(number(random));
+}
 
 void deliver(paxtor::durable<account>* self, const std::string& id, const transfer& order) {
   const auto receiver = paxtor::cluster::of(self->system()).name(order.to, "account");
@@ -55,7 +62,7 @@ caf::behavior bank(paxtor::durable<account>* self) {
       if (cents <= 0 || cents > self->state().cents)
         return caf::make_error(caf::sec::invalid_argument);
       auto& mine = self->edit();
-      mine.outbox[self->singleton().key() + std::to_string(++mine.transfers_made)] = {to, cents};
+      mine.outbox[random_id()] = {to, cents};
       self->set_alarm(self->now());
       return mine.cents -= cents;
     },
