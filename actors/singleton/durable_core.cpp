@@ -287,9 +287,8 @@ caf::message durable_core::unpacked(const std::optional<blob>& reply) const {
   caf::message values;
   if (reply && !net::unpack_arguments(self_->system(), *reply, values))
     return values;
-  return error_reply(errc::outcome_unknown,
-                     "a request with this idempotency key has been handled, but its reply could "
-                     "not be kept: read the singleton's state");
+  return caf::make_message(
+    net::lost_reply("could not be kept for its idempotency key: read the singleton's state"));
 }
 
 bool durable_core::has_receiver(const net::handler_call& call) const {

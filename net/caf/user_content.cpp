@@ -19,8 +19,24 @@
 
 namespace paxtor::net {
 
+namespace {
+
+constexpr const char* lost_reply_words = "the request was handled, but its reply ";
+
+} // namespace
+
+caf::error lost_reply(const std::string& why) {
+  return make_error(errc::outcome_unknown, lost_reply_words + why);
+}
+
+bool is_lost_reply(const caf::error& error) {
+  return code_of(error) == errc::outcome_unknown
+         && describe(error).find(lost_reply_words) != std::string::npos;
+}
+
 void lost_message::refuse(log_limiter& log, executor* context) const {
-  const auto text = "a message (" + types + ") cannot be " + how + ": " + why;
+  const auto fault = "(" + types + ") cannot be " + how + ": " + why;
+  const auto text = "a message " + fault;
   log.log(level::error, text);
   const auto answers = id.is_response();
   const auto& waiting = answers ? to : from;
@@ -29,7 +45,7 @@ void lost_message::refuse(log_limiter& log, executor* context) const {
   // A peer has caused it, so it counts as read from a wire: for 0.17 the builder sees to that.
   const from_afar mark{waiting};
   caf::message_builder answer;
-  answer.append(make_error(errc::invalid, text));
+  answer.append(answers ? lost_reply(fault) : make_error(errc::invalid, text));
   waiting->enqueue(make_element(nullptr, answers ? id : id.response_id(), answer.move_to_message()),
                    context);
 }

@@ -11,6 +11,7 @@
 #include <caf/actor_control_block.hpp>
 #include <caf/actor_system.hpp>
 #include <caf/binary_deserializer.hpp>
+#include <caf/error.hpp>
 #include <caf/message.hpp>
 #include <caf/message_id.hpp>
 
@@ -28,9 +29,18 @@ struct lost_message {
   caf::strong_actor_ptr to;
   caf::message_id id;
 
-  /// Logs it, and answers whoever waits for an answer with errc::invalid.
+  /// Logs it, and answers whoever waits for an answer: with errc::invalid for a request, which
+  /// has then not run, and with `lost_reply` for a reply.
   void refuse(log_limiter& log, executor* context) const;
 };
+
+/// The error for a request whose handler has run, but whose reply does not reach the caller. `why`
+/// continues the words "its reply". The code is outcome_unknown, because all others say that nothing
+/// was changed.
+[[nodiscard]] caf::error lost_reply(const std::string& why);
+
+/// True for such an error. Sending the request again would only get the same one.
+[[nodiscard]] bool is_lost_reply(const caf::error& error);
 
 /// Of what an `inspect` has thrown.
 [[nodiscard]] std::string text_of(const std::exception_ptr& problem);

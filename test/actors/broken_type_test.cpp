@@ -102,11 +102,13 @@ const auto added = [] {
   return true;
 }();
 
-/// The error names the type; it is not that nobody answered.
+/// The error names the type; it is not that nobody answered. If it is the reply that cannot travel,
+/// the handler has run, and the error must not deny that.
 template <class T>
 void check_refused(const outcome<T>& got, const std::string& type) {
   REQUIRE(!got.ok());
-  CHECK(got.code == paxtor::errc::invalid);
+  CHECK(got.code
+        == (std::is_same_v<T, int> ? paxtor::errc::invalid : paxtor::errc::outcome_unknown));
   const auto why = to_string(got.error);
   INFO(why);
   CHECK(why.find(type) != std::string::npos);

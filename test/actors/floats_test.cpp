@@ -134,7 +134,7 @@ void check_trial(const trial& sent, const outcome<T>& got) {
   const auto why = paxtor::describe(got.error);
   INFO(why);
   if (!is_caf0 && !sent.refusal.empty()) {
-    CHECK(got.code == errc::invalid);
+    CHECK(got.code == (std::is_same_v<T, sample> ? errc::outcome_unknown : errc::invalid));
     CHECK(why.find(sent.refusal) != std::string::npos);
   } else if constexpr (std::is_same_v<T, sample>) {
     CHECK(exact_text(got.value) == exact_text(sent.value));
