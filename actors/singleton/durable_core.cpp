@@ -135,6 +135,7 @@ caf::behavior durable_core::make_behavior() {
     });
   settle_soon(); // An alarm that is overdue runs before the first message.
   auto handlers = std::exchange(setup_.make_behavior, nullptr)(self_);
+  rules_.on_started(now_ms());
   return net::intercept(handlers,
                         [this, handlers, own = own_handlers()](net::handler_call& call) mutable {
                           if (self_->current_message_id().is_request() || !call.invoke(own))
@@ -351,9 +352,10 @@ void durable_core::run_alarm(std::uint64_t now) {
     return;
   const auto handler = alarm_handler_;
   if (!handler) {
-    log_.warn("a durable singleton's alarm was due, but it has no handler: call on_alarm",
+    log_.warn("a durable singleton's alarm is due, but it has no handler, so the alarm stays: call "
+              "on_alarm or cancel_alarm",
               {{"name", instance_->key()}});
-    rules_.on_alarm_done();
+    rules_.on_alarm_failed(now, *due);
     return;
   }
   const auto state_before = self_->state_to_json();

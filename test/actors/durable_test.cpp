@@ -46,6 +46,8 @@ struct observations {
   std::atomic<int> alarm_runs = 0;
   std::atomic<bool> alarm_throws = false;
   std::atomic<bool> alarm_grows = false;
+  std::atomic<bool> lacks_alarm_handler = false;
+  std::atomic<bool> start_sets_alarm = false;
   std::atomic<bool> stalls_after_save = false;
   std::atomic<bool> stalled = false;
 };
@@ -68,10 +70,30 @@ caf::result<int> deposit(account_actor* self, int cents) {
   return self->edit().cents += cents;
 }
 
+/// Returns the year of the alarm.
+int set_extreme_alarm(account_actor* self, int clock) {
+  using namespace std::chrono;
+  if (clock == 0)
+    self->set_alarm(system_clock::time_point::max());
+  else if (clock == 1)
+    self->set_alarm(paxtor::wall_time::max());
+  else if (clock == 2)
+    self->set_alarm(sys_seconds::max());
+  else if (clock == 3)
+    self->set_alarm(sys_days::max());
+  else
+    self->set_alarm(sys_seconds::min() + 1s);
+  const auto due = self->alarm().value_or(paxtor::wall_time{});
+  self->on_alarm([](paxtor::wall_time) { ++seen->alarm_runs; });
+  return static_cast<int>(year_month_day{floor<days>(due)}.year());
+}
+
 /// Returns the balance, unless the order has another answer.
 caf::result<int> carry_out(account_actor* self, const std::string& order, int number) {
   if (order == "rings")
     return self->state().rings;
+  if (order == "never")
+    return set_extreme_alarm(self, number);
   if (order == "size")
     return static_cast<int>(self->state().extra.get<std::string>().size());
   if (order == "ungated") {
@@ -121,6 +143,10 @@ caf::behavior bank(account_actor* self) {
     if (seen->alarm_throws)
       throw std::runtime_error{"as ordered"};
   });
+  if (seen->lacks_alarm_handler)
+    self->on_alarm(nullptr);
+  if (seen->start_sets_alarm)
+    self->set_alarm(self->now() + 1h);
   return {
     [self](inc_atom, int cents) { return deposit(self, cents); },
     [self](const once&, inc_atom, int cents) { return deposit(self, cents); },
@@ -469,6 +495,39 @@ TEST_CASE("durable: an alarm wakes its singleton, and changes the state once") {
 
   REQUIRE(world.order("alarm", 30)); // This one is due without any help.
   world.cluster.wait_until("it rings", [] { return seen->alarm_runs == 5; });
+}
+
+TEST_CASE("durable: an alarm waits for a build that has a handler") {
+  bank_world world{with_banks({.idle = 20ms})};
+  seen->lacks_alarm_handler = true;
+  REQUIRE(world.order("alarm", 3'600'000));
+  world.wait_until_it_sleeps();
+  const int starts = seen->starts;
+  world.cluster.advance_time(1h, false);
+  world.cluster.wait_until("the alarm has started it", [&] { return seen->starts > starts; });
+  CHECK(world.read("rings") == 0);
+  seen->lacks_alarm_handler = false;
+  REQUIRE(world.order("quit"));
+  world.cluster.wait_until("it rings", [&] { return world.read("rings") == 1; });
+}
+
+TEST_CASE("durable: an alarm rings although the actor's function sets a later one") {
+  bank_world world{with_banks({.idle = 20ms})};
+  seen->start_sets_alarm = true;
+  REQUIRE(world.ask(inc_atom::value, 1) == 1);
+  world.wait_until_it_sleeps();
+  world.cluster.advance_time(1h);
+  CHECK(world.read("rings") == 1);
+}
+
+TEST_CASE("durable: an alarm at the last or first time of any clock is that late or early") {
+  bank_world world;
+  CHECK(world.order("never", 0) == 2262);
+  for (int clock = 1; clock < 4; ++clock)
+    CHECK(world.order("never", clock) == 9999);
+  CHECK(world.read("rings") == 0);
+  CHECK(world.order("never", 4) == 1970);
+  world.cluster.wait_until("it rings", [] { return seen->alarm_runs > 0; });
 }
 
 TEST_CASE("durable: an alarm that throws is undone, and runs again while requests are served") {

@@ -249,6 +249,36 @@ TEST_CASE_FIXTURE(fixture, "C5: an alarm is unset by the save that has its chang
   CHECK(stored.alarm_ms == 0);
 }
 
+TEST_CASE_FIXTURE(fixture, "C5: the alarm of a start rings before the one that the function sets") {
+  const auto start = [&](std::uint64_t saved_ms, std::uint64_t set_ms) {
+    stored.alarm_ms = saved_ms;
+    instance = next_life();
+    instance.set_alarm(set_ms);
+    instance.on_started(now);
+    return instance.alarm_ms();
+  };
+  CHECK(start(0, now + hour) == now + hour);
+  CHECK(start(now + 1001, now + hour) == now + hour);
+  CHECK(start(now + 1000, now + hour) == now + 1000); // The leader's clock is ahead.
+  CHECK(start(now + 1000, now + 5) == now + 5);
+  CHECK(start(now - 5, now) == now);
+  CHECK(start(now - 5, 0) == 0);
+
+  REQUIRE(start(now - 5, now + hour) == now - 5);
+  CHECK(instance.take_due_alarm(now) == now - 5);
+  CHECK(instance.alarm_ms() == 0);
+  auto next_ms = now + hour;
+  SUBCASE("the function's alarm follows") {}
+  SUBCASE("unless the handler sets one") {
+    instance.set_alarm(next_ms = now + 2 * hour);
+  }
+  SUBCASE("or cancels it") {
+    instance.set_alarm(next_ms = 0);
+  }
+  instance.on_alarm_done();
+  CHECK(send().alarm_ms == next_ms);
+}
+
 TEST_CASE_FIXTURE(fixture, "C5: an alarm that fails stays set and is tried after a longer pause") {
   const auto due = now;
   instance.set_alarm(due);

@@ -86,13 +86,23 @@ public:
   /// Sets the handler of the alarm. It gets the time that the alarm was set to. The alarm is unset
   /// by the same save that has the handler's changes. So those happen exactly once, although the
   /// handler may run again after a crash. If it throws, its changes of the state are undone, and it
-  /// runs again after a pause of 1 s, which doubles up to 5 minutes.
+  /// runs again after a pause of 1 s, which doubles up to 5 minutes. An alarm without a handler
+  /// pauses in the same way.
   void on_alarm(std::function<void(wall_time due)> handler);
   /// Replaces the singleton's one alarm, which is saved like the state. The cluster starts a
-  /// singleton that does not run when its alarm is due.
+  /// singleton that does not run when its alarm is due. A time after the year 9999 counts as the end
+  /// of that year. An alarm that is due at the start rings before one that the actor's function
+  /// sets.
   template <class Duration>
   void set_alarm(std::chrono::sys_time<Duration> due) {
-    set_alarm_to(std::chrono::ceil<std::chrono::milliseconds>(due));
+    // In milliseconds, a time such as sys_days::max() would overflow.
+    const std::chrono::duration<double, std::milli> since_1970 = due.time_since_epoch();
+    if (since_1970.count() > 1e15)
+      set_alarm_to(wall_time::max());
+    else if (since_1970.count() > 0)
+      set_alarm_to(std::chrono::ceil<std::chrono::milliseconds>(due));
+    else
+      set_alarm_to(wall_time{});
   }
   void cancel_alarm();
   [[nodiscard]] std::optional<wall_time> alarm() const;

@@ -38,6 +38,7 @@ void durable_instance::on_edit() {
 
 void durable_instance::set_alarm(std::uint64_t due_ms) {
   due_ms = std::min(due_ms, registry::latest_alarm_ms);
+  later_alarm_ms_ = 0;
   if (std::exchange(alarm_ms_, due_ms) == due_ms)
     return;
   gate_.on_change();
@@ -89,6 +90,13 @@ bool durable_instance::admit_repeat(reply_id reply, std::string_view key) {
 
 // -- time -----------------------------------------------------------------------------------------
 
+void durable_instance::on_started(std::uint64_t now_ms) {
+  const auto soon_ms = now_ms + settings_.clock_tolerance_ms;
+  if (committed_alarm_ms_ != 0 && committed_alarm_ms_ <= soon_ms
+      && alarm_ms_ > std::max(now_ms, committed_alarm_ms_) && !canary("START_POSTPONES_ALARM"))
+    later_alarm_ms_ = std::exchange(alarm_ms_, committed_alarm_ms_);
+}
+
 std::uint64_t durable_instance::alarm_runs_at() const {
   if (alarm_ms_ == 0 || closing_)
     return 0;
@@ -123,6 +131,8 @@ std::optional<std::uint64_t> durable_instance::take_due_alarm(std::uint64_t now_
 }
 
 void durable_instance::on_alarm_done() {
+  if (later_alarm_ms_ != 0)
+    alarm_ms_ = std::exchange(later_alarm_ms_, 0);
   only_alarm_changed_ = alarm_is_alone_;
   gate_.on_change();
 }

@@ -32,12 +32,15 @@ struct durable_settings {
   /// The pause after an alarm's handler has failed. It doubles up to the second value.
   std::uint64_t first_alarm_pause_ms = 1000;
   std::uint64_t longest_alarm_pause_ms = 300'000;
+  /// The leader starts a singleton for its alarm by its own clock, which may be so far ahead.
+  std::uint64_t clock_tolerance_ms = 1000;
 };
 
 /// The driver keeps the user's value, and encodes it only when a save needs it. It runs one *turn*
 /// (a handler) at a time, and takes a save only between turns. So a turn is saved whole or not at
 /// all. All times are the host's time of day, in ms since 1970.
 ///
+/// - At the start: the actor's function, which may do what a handler may; `on_started`.
 /// - A request: `check_key` if it has a key; the handler, which may call `on_edit` and `set_alarm`;
 ///   `record` if it has a key; `admit`.
 /// - At `next_wake_ms`: `tick`, and `take_due_alarm`. If that returns a time: the handler, and then
@@ -91,6 +94,9 @@ public:
   [[nodiscard]] bool admit_repeat(reply_id reply, std::string_view key);
 
   // -- time (C5) ----------------------------------------------------------------------------------
+  /// The actor's function has run. If it has postponed the alarm that the instance was started for,
+  /// that one rings first: otherwise each start would postpone it again, and it would never ring.
+  void on_started(std::uint64_t now_ms);
   /// 0: never.
   [[nodiscard]] std::uint64_t next_wake_ms() const;
   void tick(std::uint64_t now_ms);
@@ -141,6 +147,8 @@ private:
   bool edited_ = false;
   bool closing_ = false;
   std::uint64_t alarm_ms_;
+  /// What the actor's function has set, while `alarm_ms_` is the alarm of the start. 0: nothing.
+  std::uint64_t later_alarm_ms_ = 0;
   /// As in the last save that was taken.
   std::uint64_t saved_alarm_ms_;
   std::uint64_t tidy_ms_;
