@@ -14,6 +14,7 @@
 #include "libpaxtor/base/cbor.hpp"
 #include "net/caf/arguments.hpp"
 #include "net/caf/atoms.hpp"
+#include "net/caf/instance_traffic.hpp"
 #include "net/caf/user_content.hpp"
 
 namespace paxtor::detail {
@@ -27,6 +28,9 @@ using alarm_timer_atom = atom<"pxAlarm">;
 
 /// Timers do not follow a wall clock that is set, and each keeps its actor's memory alive.
 constexpr std::uint64_t longest_timer_ms = 30'000;
+
+/// CAF does not tell when a reply has come, so an instance that waits for one looks this often.
+constexpr std::uint64_t look_for_replies_ms = 250;
 
 /// REQUIRES: an exception is being handled.
 std::string text_of_exception() {
@@ -55,6 +59,7 @@ durable_core::durable_core(durable_actor& self, durable_setup setup,
       agent_(caf::actor_cast<caf::actor>(start.agent)),
       clock_(start.clock),
       pauses_(start.pauses),
+      reply_patience_(start.reply_patience),
       log_(start.node),
       rules_(term::from_canonical(instance_->key()), token{instance_->token()}, start.state,
              {.schema = setup_.options->schema,
@@ -140,6 +145,8 @@ caf::behavior durable_core::make_behavior() {
                         [this, handlers, own = own_handlers()](net::handler_call& call) mutable {
                           if (self_->current_message_id().is_request() || !call.invoke(own))
                             on_message(call, handlers);
+                          if (!instance_->awaits_replies() && net::awaits_replies(*self_))
+                            settle_soon();
                         });
 }
 
@@ -147,7 +154,8 @@ void durable_core::quit(caf::error reason) {
   if (rules_.closing())
     return;
   exit_reason_ = std::move(reason);
-  rules_.close();
+  const bool was_asked = instance_->reason() != stop_reason::none;
+  rules_.close(was_asked ? now_ms() + static_cast<std::uint64_t>(reply_patience_.count()) : 0);
   settle_soon();
 }
 
@@ -339,10 +347,12 @@ void durable_core::settle() {
   rules_.tick(now);
   run_alarm(now);
   instance_->set_alarm_ms(rules_.alarm_ms());
-  set_timer(now);
+  const bool awaits_replies = net::awaits_replies(*self_);
+  instance_->set_awaits_replies(awaits_replies);
+  set_timer(now, awaits_replies);
   if (rules_.wants_save())
     save(now);
-  else if (rules_.may_exit() && actions_.empty())
+  else if (rules_.may_exit(now, awaits_replies) && actions_.empty())
     self_->scheduled_actor::quit(exit_reason_);
 }
 
@@ -379,8 +389,9 @@ void durable_core::run_alarm(std::uint64_t now) {
   admit_actions();
 }
 
-void durable_core::set_timer(std::uint64_t now) {
-  const auto wake = rules_.next_wake_ms();
+void durable_core::set_timer(std::uint64_t now, bool awaits_replies) {
+  const auto wake =
+    registry::wake_time(rules_.next_wake_ms(), awaits_replies ? now + look_for_replies_ms : 0);
   if (wake == 0)
     return;
   if (wake <= now) {

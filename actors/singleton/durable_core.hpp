@@ -3,6 +3,7 @@
 /// \file
 /// The inside of a `durable<T>`.
 
+#include <chrono>
 #include <cstdint>
 #include <functional>
 #include <map>
@@ -80,7 +81,7 @@ private:
   /// Between handlers: runs a due alarm, saves, sets the timer, and ends the actor if it may.
   void settle();
   void run_alarm(std::uint64_t now);
-  void set_timer(std::uint64_t now);
+  void set_timer(std::uint64_t now, bool awaits_replies);
   [[nodiscard]] result<blob> encode_value() const;
   void save(std::uint64_t now);
   void on_save_result(const session::save_result& outcome);
@@ -95,6 +96,7 @@ private:
   caf::actor agent_;
   std::shared_ptr<const actors::time_of_day> clock_;
   std::shared_ptr<actors::shared_alarm_pauses> pauses_;
+  std::chrono::milliseconds reply_patience_;
   net::logger log_;
   session::durable_instance rules_;
 

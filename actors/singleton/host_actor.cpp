@@ -55,7 +55,11 @@ host_actor::host_actor(caf::actor_config& cfg, std::string node, net::parking_un
       durable_types_(durable_types(home_system())),
       durable_start_{std::move(node), {}, std::move(wall_clock)},
       host_(limits, names_of_types(durable_types_)),
-      lease_(std::move(lease)) {}
+      lease_(std::move(lease)) {
+  // Up to half goes to callers' open requests, and the last save needs the rest.
+  durable_start_.reply_patience =
+    std::chrono::duration_cast<std::chrono::milliseconds>(limits.move_timeout / 3);
+}
 
 caf::behavior host_actor::make_behavior() {
   set_down_handler([this](const caf::down_msg& down) {
@@ -256,7 +260,8 @@ void host_actor::carry_out(const session::host_output::check_idle& output) {
     std::chrono::ceil<std::chrono::milliseconds>(running.idle_timeout).count());
   const bool alarm_is_near = alarm_ms != 0 && alarm_ms <= durable_start_.clock->now_ms() + idle_ms;
   host_.on_idle_checked(boot_now(), output.instance,
-                        running.traffic->is_active(running.actor) || alarm_is_near);
+                        running.traffic->is_active(running.actor) || alarm_is_near
+                          || running.state->awaits_replies());
 }
 
 void host_actor::carry_out(const session::host_output::load_state& output) {

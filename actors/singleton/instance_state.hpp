@@ -49,6 +49,8 @@ struct durable_start {
   caf::actor_addr agent;
   std::shared_ptr<const time_of_day> clock;
   std::shared_ptr<shared_alarm_pauses> pauses = std::make_shared<shared_alarm_pauses>();
+  /// How long an instance that is asked to end waits for the replies to its own requests.
+  std::chrono::milliseconds reply_patience{};
   registry::cell state{};
 };
 
@@ -88,6 +90,9 @@ public:
   /// 0: it has no alarm. The host does not passivate an instance whose alarm is near.
   void set_alarm_ms(std::uint64_t due_ms) { alarm_ms_.store(due_ms, std::memory_order_relaxed); }
   [[nodiscard]] std::uint64_t alarm_ms() const { return alarm_ms_; }
+  /// The host does not passivate an instance that waits for the reply to a request of its own.
+  void set_awaits_replies(bool awaits) { awaits_replies_.store(awaits, std::memory_order_relaxed); }
+  [[nodiscard]] bool awaits_replies() const { return awaits_replies_; }
 
   // -- for the host -------------------------------------------------------------------------------
   /// From now on `retire` tells the host. Returns true if it was called before.
@@ -106,6 +111,7 @@ private:
   std::atomic<std::uint64_t> alarm_ms_ = 0;
   std::atomic<caf::actor_id> adopted_as_ = 0;
   std::atomic<stop_reason> reason_ = stop_reason::none;
+  std::atomic<bool> awaits_replies_ = false;
   std::atomic<bool> retires_ = false;
   std::atomic<bool> ended_ = false;
 };

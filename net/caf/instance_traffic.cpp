@@ -20,15 +20,18 @@ bool waits_for_message(const caf::strong_actor_ptr& instance) {
   return blocking == nullptr || blocking->mailbox().blocked();
 }
 
-#if CAF_VERSION_MAJOR >= 1
 /// Names an actor's open requests, which CAF protects.
 struct response_access : caf::scheduled_actor {
   using caf::scheduled_actor::awaited_responses_;
   using caf::scheduled_actor::multiplexed_responses_;
 };
-#endif
 
 } // namespace
+
+bool awaits_replies(const caf::scheduled_actor& self) {
+  return !(self.*&response_access::awaited_responses_).empty()
+         || !(self.*&response_access::multiplexed_responses_).empty();
+}
 
 #if CAF_VERSION_MAJOR < 1
 
@@ -55,9 +58,7 @@ bool instance_traffic::has_open_requests(const caf::strong_actor_ptr& instance) 
   if (auto expected = probe::waits; probe_.compare_exchange_strong(expected, probe::asked)) {
     // Only the actor runs this, so it lives then.
     auto look = caf::make_action([self = shared_from_this(), actor] {
-      const bool done = (actor->*&response_access::awaited_responses_).empty()
-                        && (actor->*&response_access::multiplexed_responses_).empty();
-      self->probe_ = done ? probe::done : probe::waits;
+      self->probe_ = awaits_replies(*actor) ? probe::waits : probe::done;
     });
     instance->enqueue(
       make_element(nullptr, caf::make_message_id(), caf::make_message(std::move(look))), nullptr);

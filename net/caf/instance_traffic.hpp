@@ -9,8 +9,12 @@
 
 #include <caf/actor_control_block.hpp>
 #include <caf/config.hpp>
+#include <caf/fwd.hpp>
 
 namespace paxtor::net {
+
+/// Whether `self` has sent a request that is not answered yet. Only `self` may call it.
+[[nodiscard]] bool awaits_replies(const caf::scheduled_actor& self);
 
 /// Senders' threads write it, and the host reads it from time to time. A message costs one relaxed
 /// load. With CAF 0.17, a request also costs two additions.

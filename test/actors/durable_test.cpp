@@ -44,6 +44,7 @@ struct observations {
   std::atomic<int> deposits = 0;
   std::atomic<int> saved_actions = 0;
   std::atomic<int> alarm_runs = 0;
+  std::atomic<int> exit_messages = 0;
   std::atomic<bool> alarm_throws = false;
   std::atomic<bool> alarm_grows = false;
   std::atomic<bool> lacks_alarm_handler = false;
@@ -110,6 +111,10 @@ caf::result<int> carry_out(account_actor* self, const std::string& order, int nu
   } else if (order == "later") {
     self->request(caf::actor_cast<caf::actor>(self), patience, where_atom::value)
       .then([self, number](int) { self->edit().cents += number; });
+  } else if (order == "lock") {
+    paxtor::cluster::of(self->system())
+      .lock(self, "gate")
+      .then([self, number](const paxtor::grant&) { self->edit().cents += number; });
   } else if (order == "await") {
     self->edit().cents += number;
     paxtor::cluster::of(self->system())
@@ -124,6 +129,12 @@ caf::result<int> carry_out(account_actor* self, const std::string& order, int nu
   } else if (order == "become") {
     static_cast<caf::event_based_actor*>(self)->become([](stop_atom) {});
     self->edit().cents += number;
+  } else if (order == "retire") {
+    self->set_exit_handler([self](caf::exit_msg& exit) {
+      self->quit(exit.reason);
+      ++seen->exit_messages;
+    });
+    self->singleton().retire();
   } else if (order == "erase") {
     self->erase();
   }
@@ -475,6 +486,34 @@ TEST_CASE("durable: request_once gives up at its timeout, and when its caller lo
   const auto fenced =
     wait<int>(api.request_once(self, api.name("bob", "account"), patience, inc_atom::value, 1));
   CHECK(fenced.code == errc::outcome_unknown);
+}
+
+TEST_CASE("durable: an instance waits for the reply to its own request before it ends") {
+  auto options = with_banks({.idle = 20ms});
+  options.configure = [add_types = options.configure](auto& config, paxtor::node_options& node) {
+    add_types(config, node);
+    node.move_timeout = 3 * patience;
+  };
+  bank_world world{options};
+  const auto& api = world.caller.cluster();
+  auto holder = std::make_unique<caf::scoped_actor>(world.caller.system());
+  REQUIRE(wait<paxtor::grant>(api.lock(*holder, "gate")).ok());
+  REQUIRE(world.order("lock", 7) == 0);
+
+  SUBCASE("it is not passivated") {
+    for (const auto* name : {"bob", "carol", "dave"}) {
+      REQUIRE(world.caller.request<int>(api.name(name, "account"), where_atom::value) == 0);
+      world.cluster.wait_until("it sleeps", [&] { return world.cluster.find_host(name) == nullptr; });
+    }
+    CHECK(world.cluster.find_host("alice") != nullptr);
+  }
+  SUBCASE("it hands over afterwards") {
+    REQUIRE(world.order("retire") == 0);
+    world.cluster.wait_until("it is asked to end", [] { return seen->exit_messages > 0; });
+  }
+  holder.reset();
+  world.wait_until_it_sleeps();
+  CHECK(world.read() == 7);
 }
 
 TEST_CASE("durable: an alarm wakes its singleton, and changes the state once") {

@@ -128,6 +128,13 @@ TEST_CASE_FIXTURE(fixture, "C3: an instance exits only after its last save") {
   CHECK(instance.may_exit());
 }
 
+TEST_CASE_FIXTURE(fixture, "C3: an instance that is asked to end waits a while for its replies") {
+  instance.close(now + 10);
+  CHECK(instance.may_exit(now, false));
+  CHECK_FALSE(instance.may_exit(now + 9, true));
+  CHECK(instance.may_exit(now + 10, true));
+}
+
 TEST_CASE_FIXTURE(fixture, "C3: a value that is too large is refused before it is sent") {
   const auto most = registry::max_cell_bytes - registry::part_size(registry::value_part, 0);
   instance.on_edit();

@@ -203,14 +203,17 @@ errc durable_instance::code_for_callers(errc code) {
 
 // -- the end --------------------------------------------------------------------------------------
 
-void durable_instance::close() {
+void durable_instance::close(std::uint64_t patient_until_ms) {
   closing_ = true;
+  patient_until_ms_ = patient_until_ms;
   // Otherwise the singleton would be started only to erase what is forgotten already.
   if (receipts_.has_changes())
     gate_.on_change();
 }
 
-bool durable_instance::may_exit() const {
+bool durable_instance::may_exit(std::uint64_t now_ms, bool awaits_replies) const {
+  if (awaits_replies && now_ms < patient_until_ms_ && !canary("EXIT_BEFORE_REPLY"))
+    return false;
   return closing_ && (gate_.settled() || canary("EXIT_BEFORE_SAVE"));
 }
 

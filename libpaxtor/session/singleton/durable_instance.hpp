@@ -124,10 +124,11 @@ public:
   [[nodiscard]] static errc code_for_callers(errc code);
 
   // -- the end ------------------------------------------------------------------------------------
-  /// From now on no alarm is due.
-  void close();
+  /// From now on no alarm is due. Until `patient_until_ms`, the instance still waits for the replies
+  /// to its own requests: their handlers may change the state, and nobody would ask again.
+  void close(std::uint64_t patient_until_ms = 0);
   [[nodiscard]] bool closing() const { return closing_; }
-  [[nodiscard]] bool may_exit() const;
+  [[nodiscard]] bool may_exit(std::uint64_t now_ms = 0, bool awaits_replies = false) const;
 
 private:
   [[nodiscard]] std::size_t bytes_beside_receipts(const blob& encoded) const;
@@ -146,6 +147,7 @@ private:
   std::size_t foreign_bytes_ = 0;
   bool edited_ = false;
   bool closing_ = false;
+  std::uint64_t patient_until_ms_ = 0;
   std::uint64_t alarm_ms_;
   /// What the actor's function has set, while `alarm_ms_` is the alarm of the start. 0: nothing.
   std::uint64_t later_alarm_ms_ = 0;
