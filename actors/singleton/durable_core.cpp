@@ -26,7 +26,7 @@ using settle_atom = atom<"pxSettle">;
 /// An instance to itself: (alarm_timer_atom, the timer's number).
 using alarm_timer_atom = atom<"pxAlarm">;
 
-/// Timers do not follow a wall clock that is set, and each keeps its actor's memory alive.
+/// Timers do not follow a wall clock that is set.
 constexpr std::uint64_t longest_timer_ms = 30'000;
 
 /// CAF does not tell when a reply has come, so an instance that waits for one looks this often.
@@ -402,8 +402,8 @@ void durable_core::set_timer(std::uint64_t now, bool awaits_replies) {
   if (timer_ms_ != 0 && timer_ms_ <= at)
     return;
   timer_ms_ = at;
-  self_->delayed_send(self_, std::chrono::milliseconds{at - now}, alarm_timer_atom::value,
-                      ++timer_number_);
+  timer_.send_after(*self_, std::chrono::milliseconds{at - now},
+                    caf::make_message(alarm_timer_atom::value, ++timer_number_));
 }
 
 // -- saves ----------------------------------------------------------------------------------------

@@ -25,6 +25,7 @@
 #include "actors/singleton/save_messages.hpp"
 #include "libpaxtor/session/singleton/durable_instance.hpp"
 #include "net/caf/handler_call.hpp"
+#include "net/caf/weak_timer.hpp"
 #include "net/telemetry/log.hpp"
 
 namespace paxtor::detail {
@@ -110,6 +111,7 @@ private:
   /// Shared, because a handler may replace itself.
   std::shared_ptr<std::function<void(wall_time)>> alarm_handler_;
   bool settles_soon_ = false;
+  net::weak_timer timer_;
   /// The time of day for which the latest timer is set, and its number. 0: none.
   std::uint64_t timer_ms_ = 0;
   std::uint64_t timer_number_ = 0;

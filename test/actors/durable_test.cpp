@@ -26,10 +26,14 @@ using paxtor::testing::cluster_options;
 using paxtor::testing::test_cluster;
 using paxtor::testing::test_node;
 
+/// Each `account` in memory holds it.
+const auto state_marker = std::make_shared<int>();
+
 struct account {
   int cents = 0;
   int rings = 0;
   json extra;
+  std::shared_ptr<int> marker = state_marker;
 };
 NLOHMANN_DEFINE_TYPE_NON_INTRUSIVE_WITH_DEFAULT(account, cents, rings, extra)
 
@@ -514,6 +518,16 @@ TEST_CASE("durable: an instance waits for the reply to its own request before it
   holder.reset();
   world.wait_until_it_sleeps();
   CHECK(world.read() == 7);
+}
+
+TEST_CASE("durable: passivation frees the state at once, although an alarm is set") {
+  bank_world world{with_banks({.idle = 20ms})};
+  REQUIRE(world.order("alarm", 3'600'000));
+  world.wait_until_it_sleeps();
+  // A timer that kept the instance would do so for 30 s.
+  const auto slept = std::chrono::steady_clock::now();
+  world.cluster.wait_until("the state is destroyed", [] { return state_marker.use_count() == 1; });
+  CHECK(std::chrono::steady_clock::now() - slept < 25s);
 }
 
 TEST_CASE("durable: an alarm wakes its singleton, and changes the state once") {
