@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <chrono>
 #include <exception>
+#include <string_view>
 #include <utility>
 
 #include <caf/actor_cast.hpp>
@@ -32,12 +33,13 @@ constexpr std::uint64_t longest_timer_ms = 30'000;
 /// CAF does not tell when a reply has come, so an instance that waits for one looks this often.
 constexpr std::uint64_t look_for_replies_ms = 250;
 
-/// REQUIRES: an exception is being handled.
-std::string text_of_exception() {
+constexpr std::size_t max_exception_text = 1000;
+
+std::string text_of_exception(const std::exception_ptr& thrown = std::current_exception()) {
   try {
-    throw;
+    std::rethrow_exception(thrown);
   } catch (const std::exception& error) {
-    return error.what();
+    return std::string{std::string_view{error.what()}.substr(0, max_exception_text)};
   } catch (...) {
     return "an exception that is not a std::exception";
   }
@@ -60,6 +62,7 @@ durable_core::durable_core(durable_actor& self, durable_setup setup,
       clock_(start.clock),
       pauses_(start.pauses),
       reply_patience_(start.reply_patience),
+      type_(start.type),
       log_(start.node),
       rules_(term::from_canonical(instance_->key()), token{instance_->token()}, start.state,
              {.schema = setup_.options->schema,
@@ -129,12 +132,17 @@ caf::behavior durable_core::make_behavior() {
     if (exit.reason)
       quit(std::move(exit.reason));
   });
+  self_->set_exception_handler([this](caf::scheduled_actor*, std::exception_ptr& thrown) {
+    return report(caf::sec::runtime_error, "threw an exception: " + text_of_exception(thrown));
+  });
   self_->scheduled_actor::set_default_handler(
-    [this](caf::scheduled_actor* self, auto& message) -> net::default_answer {
-      const auto& content = self->current_mailbox_element()->content();
+    [this](caf::scheduled_actor* self, auto&) -> net::default_answer {
+      const auto content = net::take_content(*self->current_mailbox_element());
       if (!content.template match_elements<settle_atom>()
           && !content.template match_elements<session::save_result>())
-        return caf::print_and_drop(self, message);
+        return report(caf::sec::unexpected_message,
+                      "has no handler for (" + net::names_of(self->system(), content)
+                        + "); a handler that begins with paxtor::once needs request_once or a key");
       on_refused(errc::outcome_unknown, "a durable actor must not call `become`");
       return caf::make_message();
     });
@@ -148,6 +156,12 @@ caf::behavior durable_core::make_behavior() {
                           if (!instance_->awaits_replies() && net::awaits_replies(*self_))
                             settle_soon();
                         });
+}
+
+caf::error durable_core::report(caf::sec code, const std::string& mistake) const {
+  log_.warn("a durable singleton " + mistake, {{"name", instance_->key()}, {"type", type_}});
+  return caf::make_error(code,
+                         "the singleton " + instance_->key() + " of type " + type_ + " " + mistake);
 }
 
 void durable_core::quit(caf::error reason) {
@@ -246,8 +260,9 @@ void durable_core::refuse_unmatched_key(net::handler_call& call) {
     return;
   call.outcome = net::handler_call::status::handled;
   call.reply = error_reply(errc::invalid,
-                           "no handler of the singleton takes this message with its idempotency "
-                           "key: the handler's first parameter must be paxtor::once");
+                           "no handler of the singleton " + instance_->key() + " of type " + type_
+                             + " takes this message with its idempotency key: the handler's first "
+                               "parameter must be paxtor::once");
 }
 
 bool durable_core::check_key(net::handler_call& call, const once& key, std::uint64_t now) {

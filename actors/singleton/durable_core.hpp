@@ -16,6 +16,7 @@
 #include <caf/actor.hpp>
 #include <caf/behavior.hpp>
 #include <caf/response_promise.hpp>
+#include <caf/sec.hpp>
 #include <nlohmann/json.hpp>
 
 #include <paxtor/durable.hpp>
@@ -65,6 +66,8 @@ private:
 
   [[nodiscard]] caf::behavior own_handlers();
   void on_message(net::handler_call& call, caf::behavior& handlers);
+  /// Logs a mistake of the program, and returns an error that names this singleton.
+  [[nodiscard]] caf::error report(caf::sec code, const std::string& mistake) const;
   /// CAF's own error would not say what is missing.
   void refuse_unmatched_key(net::handler_call& call);
   /// False: no handler may run, and `call` has the reply.
@@ -98,6 +101,7 @@ private:
   std::shared_ptr<const actors::time_of_day> clock_;
   std::shared_ptr<actors::shared_alarm_pauses> pauses_;
   std::chrono::milliseconds reply_patience_;
+  std::string type_;
   net::logger log_;
   session::durable_instance rules_;
 

@@ -78,6 +78,7 @@ caf::behavior starter::make_behavior() {
       out.state = std::make_shared<detail::instance_state>(order.name.text(), order.grant.value,
                                                            lease_, host_);
       auto start = std::make_unique<durable_start>(durable_);
+      start->type = order.spec.type;
       start->state = order.state;
       out.state->set_durable_start(std::move(start));
       instance_in_making making{system(), out.state};

@@ -147,8 +147,6 @@ caf::result<int> carry_out(account_actor* self, const std::string& order, int nu
 
 caf::behavior bank(account_actor* self) {
   ++seen->starts;
-  self->set_exception_handler(
-    [](std::exception_ptr&) { return caf::make_error(caf::sec::runtime_error); });
   self->on_alarm([self](paxtor::wall_time due) {
     ++self->edit().rings;
     self->set_alarm(due + 24h);
@@ -626,7 +624,7 @@ TEST_CASE("durable: a failure or a refused save changes nothing") {
     CHECK(mentions(reply, text));
     CHECK(world.read() == 5);
   };
-  fails_alone(world.order("throw", 1), errc::none, "runtime_error");
+  fails_alone(world.order("throw", 1), errc::none, "of type account threw an exception: as ordered");
   fails_alone(world.order("become", 1), errc::outcome_unknown, "must not call `become`");
   fails_alone(world.order("grow", 1 << 20), errc::invalid, "but the limit is 1048576");
   fails_alone(world.order("nest", 100), errc::invalid, "nested deeper than 100");
@@ -634,6 +632,18 @@ TEST_CASE("durable: a failure or a refused save changes nothing") {
   fails_alone(world.order("grow", 100), errc::full, "nothing has changed");
   CHECK(seen->starts == 6);
   CHECK(world.ask(inc_atom::value, 1) == 6); // It does not grow.
+}
+
+TEST_CASE("durable: a message without a handler names the singleton, and the missing key") {
+  bank_world world;
+  const auto reply = world.ask(hang_atom::value);
+  REQUIRE_FALSE(reply);
+  CHECK(reply.error() == caf::sec::unexpected_message);
+  CHECK(mentions(reply, "alice"));
+  CHECK(mentions(reply, "of type account has no handler for ("));
+  CHECK(mentions(reply, "needs request_once or a key"));
+  CHECK(mentions(world.ask(once{"k"}, where_atom::value), "of type account takes this message"));
+  CHECK(seen->starts == 1);
 }
 
 struct old_wallet {
