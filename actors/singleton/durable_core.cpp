@@ -62,6 +62,7 @@ durable_core::durable_core(durable_actor& self, durable_setup setup,
       clock_(start.clock),
       pauses_(start.pauses),
       reply_patience_(start.reply_patience),
+      verifies_saves_(start.verifies_saves || setup_.options->verify_saves),
       type_(start.type),
       log_(start.node),
       rules_(term::from_canonical(instance_->key()), token{instance_->token()}, start.state,
@@ -440,10 +441,26 @@ result<blob> durable_core::encode_value() const {
   }
 }
 
+std::string durable_core::read_back(const blob& encoded) const {
+  const auto decoded = decode_cbor(encoded.view());
+  if (!decoded)
+    return decoded.why();
+  try {
+    self_->check_json(*decoded);
+    return {};
+  } catch (...) {
+    return "from_json threw: " + text_of_exception();
+  }
+}
+
 void durable_core::save(std::uint64_t now) {
   const auto value = encode_value();
   if (!value) {
     on_refused(errc::invalid, value.why());
+    return;
+  }
+  if (const auto why = verifies_saves_ && !value->empty() ? read_back(*value) : ""; !why.empty()) {
+    on_refused(errc::invalid, "it could not be read back: " + why);
     return;
   }
   if (const auto command = rules_.take_save(now, *value); !command)

@@ -87,6 +87,8 @@ private:
   void run_alarm(std::uint64_t now);
   void set_timer(std::uint64_t now, bool awaits_replies);
   [[nodiscard]] result<blob> encode_value() const;
+  /// Why the next instance could not start with this value; empty: it can.
+  [[nodiscard]] std::string read_back(const blob& encoded) const;
   void save(std::uint64_t now);
   void on_save_result(const session::save_result& outcome);
   /// The memory is ahead of the cell for good, so the instance ends.
@@ -101,6 +103,7 @@ private:
   std::shared_ptr<const actors::time_of_day> clock_;
   std::shared_ptr<actors::shared_alarm_pauses> pauses_;
   std::chrono::milliseconds reply_patience_;
+  bool verifies_saves_;
   std::string type_;
   net::logger log_;
   session::durable_instance rules_;

@@ -17,6 +17,7 @@ namespace {
 
 /// Each type is a list in this group of the config: schema, remember_ms, and perhaps idle_ms.
 constexpr const char* durable_group = "paxtor-durable-types";
+constexpr const char* verify_key = "paxtor-verify-saves";
 
 } // namespace
 
@@ -46,6 +47,14 @@ std::map<std::string, durable_type> durable_types(const caf::actor_system& sys) 
       type.idle_ms = caf::get<caf::config_value::integer>(numbers[2]);
   }
   return types;
+}
+
+void verify_all_saves(caf::actor_system_config& cfg) {
+  cfg.content.insert_or_assign(std::string{verify_key}, caf::config_value{true});
+}
+
+bool verifies_all_saves(const caf::actor_system& sys) {
+  return caf::content(sys.config()).count(std::string{verify_key}) != 0;
 }
 
 caf::error check_durable_types(const caf::actor_system& sys) {

@@ -25,6 +25,10 @@ void note_durable_type(caf::actor_system_config& cfg, const std::string& name,
 
 [[nodiscard]] std::map<std::string, durable_type> durable_types(const caf::actor_system& sys);
 
+/// For the test kit: all types behave as with durable_options::verify_saves.
+void verify_all_saves(caf::actor_system_config& cfg);
+[[nodiscard]] bool verifies_all_saves(const caf::actor_system& sys);
+
 /// ERRORS: invalid, with the type and the option.
 [[nodiscard]] caf::error check_durable_types(const caf::actor_system& sys);
 

@@ -56,6 +56,7 @@ host_actor::host_actor(caf::actor_config& cfg, std::string node, net::parking_un
       durable_start_{std::move(node), {}, std::move(wall_clock)},
       host_(limits, names_of_types(durable_types_)),
       lease_(std::move(lease)) {
+  durable_start_.verifies_saves = verifies_all_saves(home_system());
   // Up to half goes to callers' open requests, and the last save needs the rest.
   durable_start_.reply_patience =
     std::chrono::duration_cast<std::chrono::milliseconds>(limits.move_timeout / 3);

@@ -51,6 +51,8 @@ struct durable_start {
   std::shared_ptr<shared_alarm_pauses> pauses = std::make_shared<shared_alarm_pauses>();
   /// How long an instance that is asked to end waits for the replies to its own requests.
   std::chrono::milliseconds reply_patience{};
+  /// Whatever durable_options::verify_saves says.
+  bool verifies_saves = false;
   std::string type{};
   registry::cell state{};
 };

@@ -9,6 +9,7 @@
 #include <caf/send.hpp>
 
 #include "actors/api/module.hpp"
+#include "actors/singleton/durable_types.hpp"
 #include "libpaxtor/base/random.hpp"
 #include "libpaxtor/base/text.hpp"
 #include "libpaxtor/storage/memory_store.hpp"
@@ -137,6 +138,7 @@ void simulated_node::on_time_moved() const {
 
 node_options simulated_node::configure(caf::actor_system_config& config) const {
   load(config);
+  actors::verify_all_saves(config);
   // CAF's default is a thread for each core, in each node.
   const auto threads = net::option_prefix + "scheduler.max-threads";
   config.set(threads, caf::get_or(caf::content(config), threads, std::size_t{2}));

@@ -646,6 +646,33 @@ TEST_CASE("durable: a message without a handler names the singleton, and the mis
   CHECK(seen->starts == 1);
 }
 
+/// nlohmann writes a pair of two lists with two strings each as an object, and cannot read that.
+struct match {
+  std::pair<std::vector<std::string>, std::vector<std::string>> teams;
+};
+NLOHMANN_DEFINE_TYPE_NON_INTRUSIVE_WITH_DEFAULT(match, teams)
+
+TEST_CASE("durable: the test kit refuses a save that could not be read back") {
+  auto options = with_banks({}, 1);
+  options.configure = [](caf::actor_system_config& config, paxtor::node_options& node) {
+    if (node.name == "n1")
+      paxtor::add_durable_type(config, "account", [](paxtor::durable<match>* self) {
+        return caf::behavior{[self](inc_atom, int players) {
+          auto& [red, blue] = self->edit().teams;
+          red.resize(red.size() + static_cast<std::size_t>(players), "somebody");
+          blue = red;
+          return static_cast<int>(red.size());
+        }};
+      });
+  };
+  bank_world world{options};
+  CHECK(world.ask(inc_atom::value, 1) == 1);
+  const auto refused = world.ask(inc_atom::value, 1);
+  CHECK(code_in(refused) == errc::invalid);
+  CHECK(mentions(refused, "could not be read back"));
+  CHECK(world.ask(inc_atom::value, 2) == 3);
+}
+
 struct old_wallet {
   int euros = 0;
 };

@@ -42,6 +42,9 @@ struct durable_options {
   /// Called once before state of the lower schema `from` is read. It converts `state` to `schema`.
   /// If it throws, the start fails and the saved state stays as it is.
   std::function<void(nlohmann::json& state, std::uint64_t from)> upgrade{};
+  /// Reads each value back before it is saved, and refuses the save as `invalid` if `from_json`
+  /// throws. That decodes the whole value once more. The test kit always does it.
+  bool verify_saves = false;
 };
 
 /// The state of a singleton that has only an alarm and idempotency keys.
@@ -146,6 +149,8 @@ private:
   [[nodiscard]] virtual nlohmann::json state_to_json() const = 0;
   virtual void state_from_json(const nlohmann::json& value) = 0;
   virtual void reset_state() = 0;
+  /// ERRORS: throws what `state_from_json` would.
+  virtual void check_json(const nlohmann::json& value) const = 0;
 
   std::unique_ptr<detail::durable_core> core_;
 };
@@ -186,6 +191,11 @@ private:
   void state_from_json([[maybe_unused]] const nlohmann::json& value) override {
     if constexpr (!std::is_empty_v<T>)
       state_ = value.template get<T>();
+  }
+
+  void check_json([[maybe_unused]] const nlohmann::json& value) const override {
+    if constexpr (!std::is_empty_v<T>)
+      (void)value.template get<T>();
   }
 
   void reset_state() override { state_ = T(); }
