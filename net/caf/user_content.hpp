@@ -35,8 +35,8 @@ struct lost_message {
 };
 
 /// The error for a request whose handler has run, but whose reply does not reach the caller. `why`
-/// continues the words "its reply". The code is outcome_unknown, because all others say that nothing
-/// was changed.
+/// continues the words "its reply". The code is outcome_unknown, because all others say that
+/// nothing was changed.
 [[nodiscard]] caf::error lost_reply(const std::string& why);
 
 /// True for such an error. Sending the request again would only get the same one.

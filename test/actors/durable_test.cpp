@@ -505,7 +505,8 @@ TEST_CASE("durable: an instance waits for the reply to its own request before it
   SUBCASE("it is not passivated") {
     for (const auto* name : {"bob", "carol", "dave"}) {
       REQUIRE(world.caller.request<int>(api.name(name, "account"), where_atom::value) == 0);
-      world.cluster.wait_until("it sleeps", [&] { return world.cluster.find_host(name) == nullptr; });
+      world.cluster.wait_until("it sleeps",
+                               [&] { return world.cluster.find_host(name) == nullptr; });
     }
     CHECK(world.cluster.find_host("alice") != nullptr);
   }
@@ -519,12 +520,14 @@ TEST_CASE("durable: an instance waits for the reply to its own request before it
 }
 
 TEST_CASE("durable: passivation frees the state at once, although an alarm is set") {
+  const auto before = state_marker.use_count();
   bank_world world{with_banks({.idle = 20ms})};
   REQUIRE(world.order("alarm", 3'600'000));
   world.wait_until_it_sleeps();
   // A timer that kept the instance would do so for 30 s.
   const auto slept = std::chrono::steady_clock::now();
-  world.cluster.wait_until("the state is destroyed", [] { return state_marker.use_count() == 1; });
+  world.cluster.wait_until("the state is destroyed",
+                           [&] { return state_marker.use_count() <= before; });
   CHECK(std::chrono::steady_clock::now() - slept < 25s);
 }
 
@@ -624,7 +627,8 @@ TEST_CASE("durable: a failure or a refused save changes nothing") {
     CHECK(mentions(reply, text));
     CHECK(world.read() == 5);
   };
-  fails_alone(world.order("throw", 1), errc::none, "of type account threw an exception: as ordered");
+  fails_alone(world.order("throw", 1), errc::none,
+              "of type account threw an exception: as ordered");
   fails_alone(world.order("become", 1), errc::outcome_unknown, "must not call `become`");
   fails_alone(world.order("grow", 1 << 20), errc::invalid, "but the limit is 1048576");
   fails_alone(world.order("nest", 100), errc::invalid, "nested deeper than 100");

@@ -265,8 +265,8 @@ TEST_CASE_FIXTURE(fixture, "C5: the alarm of a start rings before the one that t
     return instance.alarm_ms();
   };
   CHECK(start(0, now + hour) == now + hour);
-  CHECK(start(now + 1001, now + hour) == now + hour);
-  CHECK(start(now + 1000, now + hour) == now + 1000); // The leader's clock is ahead.
+  CHECK(start(now + 5001, now + hour) == now + hour);
+  CHECK(start(now + 5000, now + hour) == now + 5000); // The leader's clock is ahead.
   CHECK(start(now + 1000, now + 5) == now + 5);
   CHECK(start(now - 5, now) == now);
   CHECK(start(now - 5, 0) == 0);

@@ -52,8 +52,8 @@ public:
   /// place of `sample_variable()`.
   [[nodiscard]] std::optional<verdict> begin(std::vector<std::string>& variables);
 
-  /// Saves the mark and the file together, if `outcome` is a success. A command that was interrupted
-  /// gets no mark. Returns the final verdict.
+  /// Saves the mark and the file together, if `outcome` is a success. A command that was
+  /// interrupted gets no mark. Returns the final verdict.
   [[nodiscard]] verdict finish(verdict outcome);
 
 private:

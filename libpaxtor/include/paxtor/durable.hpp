@@ -93,8 +93,8 @@ public:
   /// pauses in the same way.
   void on_alarm(std::function<void(wall_time due)> handler);
   /// Replaces the singleton's one alarm, which is saved like the state. The cluster starts a
-  /// singleton that does not run when its alarm is due. A time after the year 9999 counts as the end
-  /// of that year. An alarm that is due at the start rings before one that the actor's function
+  /// singleton that does not run when its alarm is due. A time after the year 9999 counts as the
+  /// end of that year. An alarm that is due at the start rings before one that the actor's function
   /// sets.
   template <class Duration>
   void set_alarm(std::chrono::sys_time<Duration> due) {

@@ -32,8 +32,9 @@ struct durable_settings {
   /// The pause after an alarm's handler has failed. It doubles up to the second value.
   std::uint64_t first_alarm_pause_ms = 1000;
   std::uint64_t longest_alarm_pause_ms = 300'000;
-  /// The leader starts a singleton for its alarm by its own clock, which may be so far ahead.
-  std::uint64_t clock_tolerance_ms = 1000;
+  /// The leader starts a singleton for its alarm by its own clock, which may be so far ahead
+  /// before operators get a warning.
+  std::uint64_t clock_tolerance_ms = 5000;
 };
 
 /// The driver keeps the user's value, and encodes it only when a save needs it. It runs one *turn*
@@ -124,8 +125,8 @@ public:
   [[nodiscard]] static errc code_for_callers(errc code);
 
   // -- the end ------------------------------------------------------------------------------------
-  /// From now on no alarm is due. Until `patient_until_ms`, the instance still waits for the replies
-  /// to its own requests: their handlers may change the state, and nobody would ask again.
+  /// From now on no alarm is due. Until `patient_until_ms`, the instance still waits for the
+  /// replies to its own requests: their handlers may change the state, and nobody would ask again.
   void close(std::uint64_t patient_until_ms = 0);
   [[nodiscard]] bool closing() const { return closing_; }
   [[nodiscard]] bool may_exit(std::uint64_t now_ms = 0, bool awaits_replies = false) const;

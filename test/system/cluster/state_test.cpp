@@ -138,8 +138,8 @@ TEST_CASE("lock --once: of several hosts one runs the job, and only a success co
 TEST_CASE("lock --once: a job that was asked to end is not marked, though it exits with 0") {
   one_voter cluster;
   const auto signalled = [&](const std::string& mark, int number, const std::string& script) {
-    const auto host = cluster.mark.start(one_voter::job({"--once", mark}, script),
-                                         cluster.variables());
+    const auto host =
+      cluster.mark.start(one_voter::job({"--once", mark}, script), cluster.variables());
     REQUIRE(host->read_line(in_time) == "begun");
     host->signal(number);
     CHECK(host->wait(in_time) == 0);
