@@ -1,10 +1,10 @@
 #include "actors/singleton/once_relay.hpp"
 
-#include <algorithm>
 #include <charconv>
 #include <random>
 #include <string_view>
 #include <utility>
+#include <variant>
 #include <vector>
 
 #include <caf/actor_system.hpp>
@@ -26,8 +26,11 @@ namespace {
 /// The relay to itself: (once_retry_atom, the number of a call).
 using once_retry_atom = detail::atom<"pxTryAgain">;
 
-constexpr std::chrono::milliseconds first_once_pause{1};
-constexpr std::chrono::milliseconds longest_once_pause{500};
+/// CAF measures the caller's timeout by this clock.
+time_point once_relay_now() {
+  return time_point{
+    std::chrono::duration_cast<duration>(std::chrono::steady_clock::now().time_since_epoch())};
+}
 
 std::string random_key_prefix() {
   std::random_device random;
@@ -35,19 +38,6 @@ std::string random_key_prefix() {
   for (auto& byte : bytes)
     byte = static_cast<char>(random());
   return to_hex(bytes) + "-";
-}
-
-/// A first try that finds no host is a mistake in the program, and its caller hears that at once.
-/// Later the same errors only mean that the fail-over is not done.
-bool is_worth_another_try(errc code, bool first_try) {
-  return code == errc::not_delivered || code == errc::outcome_unknown
-         || (!first_try
-             && (code == errc::no_host || code == errc::start_failed || code == errc::overloaded));
-}
-
-/// True if the singleton has looked for the key's receipt, so the reply also covers earlier tries.
-bool comes_from_singleton(errc code) {
-  return code == errc::none || code == errc::full || code == errc::invalid;
 }
 
 } // namespace
@@ -60,7 +50,7 @@ std::string once_relay::expect(caf::strong_actor_ptr target, std::chrono::millis
   ++last_number_;
   if (!closed_)
     calls_.emplace_hint(calls_.end(), last_number_,
-                        call{std::move(target), clock::now() + timeout});
+                        call{std::move(target), session::once_caller{once_relay_now() + timeout}});
   return prefix_ + std::to_string(last_number_);
 }
 
@@ -121,24 +111,19 @@ void once_relay::on_reply(caf::mailbox_element& element, net::executor* context)
   if (found == calls_.end() || !found->second.caller)
     return;
   auto& open = found->second;
-  const bool first_try = open.pause.count() == 0;
-  const auto pause = std::clamp(open.pause * 2, first_once_pause, longest_once_pause);
-  if (is_worth_another_try(code, first_try) && clock::now() + 2 * pause < open.deadline
-      && !net::has_ended(open.caller.get())) {
-    open.uncertain = open.uncertain || code == errc::outcome_unknown;
-    open.pause = pause;
+  const auto step = open.rules.on_reply(once_relay_now(), code, !net::has_ended(open.caller.get()));
+  if (const auto* retry = std::get_if<session::once_caller::retry>(&step)) {
     guard.unlock();
-    retry_after(number, pause);
+    retry_after(number, retry->pause);
     return;
   }
   const auto done = std::move(calls_.extract(found).mapped());
   guard.unlock();
-  if (done.uncertain && !comes_from_singleton(code) && code != errc::outcome_unknown) {
+  if (std::holds_alternative<session::once_caller::report_unknown>(step)) {
     give_up(done, "its last try failed (" + describe(reply.get_as<caf::error>(0)) + ")", context);
     return;
   }
-  // There is no other copy, so the singleton can forget the key.
-  if (first_try && code == errc::none)
+  if (std::get<session::once_caller::pass_reply>(step).forget_key)
     done.target->enqueue(net::make_element(nullptr, caf::make_message_id(),
                                            caf::make_message(net::forget_key_atom::value,
                                                              done.request.get_as<once>(0).key)),
@@ -147,7 +132,7 @@ void once_relay::on_reply(caf::mailbox_element& element, net::executor* context)
     net::make_element(std::move(element.sender), done.id.response_id(), std::move(reply)), context);
 }
 
-void once_relay::retry_after(std::uint64_t number, std::chrono::milliseconds pause) {
+void once_relay::retry_after(std::uint64_t number, duration pause) {
   // This may be the thread of CAF's clock, which cannot set a timer.
   home_system().spawn<caf::hidden>(
     [relay = caf::strong_actor_ptr{ctrl()}, number, pause](caf::event_based_actor* self) {

@@ -16,12 +16,14 @@
 
 #include <paxtor/errc.hpp>
 
+#include "libpaxtor/base/time.hpp"
+#include "libpaxtor/session/durable/once_caller.hpp"
 #include "net/caf/passive_actor.hpp"
 
 namespace paxtor::actors {
 
-/// Passes a request on to its singleton, sends it again while it fails in a way that a fail-over
-/// explains, and passes the reply back. It runs on the threads of its senders.
+/// Passes a request on to its singleton, sends it again when session::once_caller says so, and
+/// passes the reply back. It runs on the threads of its senders.
 ///
 /// A node has one for all calls, because CAF sends two more messages over a link for each new
 /// sender. Thread-safe.
@@ -42,24 +44,18 @@ public:
   [[nodiscard]] const char* name() const override { return "paxtor.once"; }
 
 private:
-  using clock = std::chrono::steady_clock;
-
   struct call {
     caf::strong_actor_ptr target;
-    clock::time_point deadline;
+    session::once_caller rules;
     caf::strong_actor_ptr caller{};
     caf::message_id id{};
     caf::message request{};
-    /// Before the next try. Zero during the first one.
-    std::chrono::milliseconds pause{};
-    /// A try may have been carried out.
-    bool uncertain = false;
   };
 
   void on_request(caf::mailbox_element& element, net::executor* context);
   void on_reply(caf::mailbox_element& element, net::executor* context);
   void send_try(std::uint64_t number, net::executor* context);
-  void retry_after(std::uint64_t number, std::chrono::milliseconds pause);
+  void retry_after(std::uint64_t number, duration pause);
   static void give_up(const call& open, const std::string& why, net::executor* context);
 
   /// Random. A key is this, followed by the number of its call.

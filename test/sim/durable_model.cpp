@@ -105,7 +105,7 @@ void durable_model::quit(local_actor_id id, const char* why) {
 void durable_model::ended(local_actor_id id) {
   if (const auto found = instances_.extract(id))
     for (const auto& [number, held] : found.mapped().held)
-      held.answer(false);
+      held.answer(errc::outcome_unknown);
 }
 
 void durable_model::wake(local_actor_id id, duration delay) {
@@ -163,7 +163,9 @@ void durable_model::handle(local_actor_id id, const state_call& call, reply answ
   const auto status =
     call.key.empty() ? key_status::fresh : self.rules.check_key(now_ms, call.key, call.expires_ms);
   if (status != key_status::fresh && status != key_status::repeated)
-    return answer(true);
+    return answer(status == key_status::no_room   ? errc::overloaded
+                  : status == key_status::expired ? errc::timed_out
+                                                  : errc::invalid);
 
   const session::reply_id number{++last_reply_};
   held_reply held{call, std::move(answer), 0, status == key_status::repeated};
@@ -177,7 +179,7 @@ void durable_model::handle(local_actor_id id, const state_call& call, reply answ
       self.rules.record(now_ms, call.key, call.expires_ms, value_of_turn(self.state, 0));
   }
   if (call.one_way)
-    held.answer(false);
+    held.answer(errc::outcome_unknown);
   else if (held.is_repeat ? self.rules.admit_repeat(number, call.key) : admit(self, number))
     release(self, held);
   else
@@ -200,7 +202,7 @@ void durable_model::release(const instance& self, const held_reply& held) {
   all_.counts.repeats += held.is_repeat ? 1 : 0;
   all_.judge.hear(held.is_repeat ? all_.states.repeated(self.where, held.state, held.call.key)
                                  : all_.states.answered(self.where, held.state, held.call.asked));
-  held.answer(true);
+  held.answer(errc::none);
 }
 
 // -- alarms ---------------------------------------------------------------------------------------
@@ -274,7 +276,7 @@ void durable_model::give_up(local_actor_id id, errc code) {
     const auto held = std::move(self.held.extract(number).mapped());
     if (refuses && (held.is_repeat || held.call.action != state_call::kind::read))
       all_.judge.hear(all_.states.refused(self.where, held.state));
-    held.answer(refuses);
+    held.answer(session::durable_instance::code_for_callers(code));
   }
   host_.end(id, true, "a save has failed");
 }

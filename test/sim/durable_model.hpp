@@ -35,8 +35,8 @@ public:
     virtual void end(local_actor_id id, bool failed, const char* why) = 0;
   };
 
-  /// Answers a request. False: the caller hears that the outcome is not known.
-  using reply = std::function<void(bool answers)>;
+  /// Answers a request, with errc::none or with the error that production gives.
+  using reply = std::function<void(errc code)>;
 
   durable_model(sim_context& all, process& home, node_side& node, host_side& host,
                 generator random);

@@ -7,6 +7,8 @@
 #include <optional>
 #include <utility>
 
+#include <paxtor/errc.hpp>
+
 #include "libpaxtor/base/ids.hpp"
 #include "libpaxtor/base/random.hpp"
 #include "libpaxtor/base/term.hpp"
@@ -41,6 +43,8 @@ struct letter {
   std::uint64_t link = 0;
   /// Of `message`, in runs with saved state.
   state_call call{};
+  /// Of `answer` and `no_answer`: the error that the caller gets, if any.
+  errc code = errc::none;
 };
 
 /// The links between nodes that users' messages take: in order, and lost only with the link, whose

@@ -36,12 +36,12 @@ public:
     note("for type " + spec_.type);
   }
 
-  void send(state_call call) {
+  void send(state_call call, const std::optional<session::once_caller>& once) {
     if (over_)
       return;
     const auto message = owner_.all_.letters.sent(handle_);
     call.asked = owner_.all_.states.now();
-    owner_.calls_.emplace(message, open_call{std::move(call), weak_from_this()});
+    owner_.calls_.emplace(message, open_call{std::move(call), weak_from_this(), once});
     if (to_)
       return pass_on(message);
     waiting_.push_back(message);
@@ -119,7 +119,7 @@ public:
     for (auto message : std::exchange(waiting_, {})) {
       owner_.all_.judge.hear(
         owner_.all_.letters.refused(message, std::string{describe(code)} + ": " + why));
-      owner_.call_ended(message, false);
+      owner_.call_ended(message, code);
     }
   }
   [[nodiscard]] bool retire() override {
@@ -215,7 +215,13 @@ void name_user::send_later(const std::shared_ptr<proxy>& one, unsigned messages,
   home_.later(wait, [this, one, messages, own]() mutable {
     if (messages == 0)
       return one->release();
-    one->send(all_.how.state ? draw_call(one->name(), own) : state_call{});
+    auto call = all_.how.state ? draw_call(one->name(), own) : state_call{};
+    std::optional<session::once_caller> once;
+    if (!call.key.empty()) {
+      once.emplace(node_.now() + call.timeout);
+      one->hold();
+    }
+    one->send(std::move(call), once);
     send_later(one, messages - 1, own);
   });
 }
@@ -236,6 +242,7 @@ state_call name_user::draw_call(const term& name, generator& own) {
   call.one_way = own.chance(15);
   if (call.one_way || own.chance(30))
     return call;
+  call.timeout = draw(own, 0us, own.chance(50) ? duration{20ms} : all_.how.ttl * 3);
   call.own_key = own.chance(50);
   if (call.own_key)
     call.expires_ms = home_.wall_ms() + own.below(5'000);
@@ -246,19 +253,26 @@ state_call name_user::draw_call(const term& name, generator& own) {
   return call;
 }
 
-void name_user::call_ended(std::uint64_t message, bool answered) {
+void name_user::call_ended(std::uint64_t message, errc code) {
+  using session::once_caller;
   auto ended = std::move(calls_.extract(message).mapped());
   const auto handle = ended.handle.lock();
-  if (ended.call.key.empty() || !handle)
+  if (!ended.once || !handle)
     return;
-  if (answered && ended.call.own_key && ended.call.tries == 0)
-    to_forget_[handle->name()] = ended.call.key;
-  if (answered || ++ended.call.tries > 3 || !handle->in_use())
-    return;
-  handle->hold();
-  home_.later(draw(random_, 0us, all_.how.hold / 2), [handle, call = std::move(ended.call)] {
-    handle->send(call);
-    handle->release();
+  const auto step = ended.once->on_reply(node_.now(), code, !random_.chance(5));
+  // The reply to a shared key says nothing about the requests of its other callers.
+  if (const auto* last = std::get_if<once_caller::pass_reply>(&step); last && ended.call.own_key) {
+    if (last->forget_key)
+      to_forget_[handle->name()] = ended.call.key;
+    if (code != errc::none && code != errc::outcome_unknown)
+      all_.judge.hear(all_.states.told_not_run(
+        {home_.cluster(), {state_kind::singleton, handle->name()}}, ended.call.key));
+  }
+  const auto* retry = std::get_if<once_caller::retry>(&step);
+  if (retry == nullptr)
+    return handle->release();
+  home_.later(retry->pause, [handle, ended = std::move(ended)] {
+    handle->send(ended.call, ended.once);
   });
 }
 
@@ -340,7 +354,7 @@ void name_user::receive(process_number from, const letter& what) {
       all_.judge.hear(what.what == letter::kind::answer
                         ? all_.letters.answered(what.message)
                         : all_.letters.outcome_unknown(what.message));
-      return call_ended(what.message, what.what == letter::kind::answer);
+      return call_ended(what.message, what.code);
     case letter::kind::fetch:
     case letter::kind::message:
     case letter::kind::let_gone:
@@ -354,7 +368,7 @@ void name_user::link_ended(process_number peer) {
   if (!canary("OPEN_REQUESTS_STAY"))
     for (const auto& one : open_.link_ended(peer)) {
       all_.judge.hear(all_.letters.outcome_unknown(one.message));
-      call_ended(one.message, false);
+      call_ended(one.message, errc::outcome_unknown);
     }
   const auto known = asked_.extract(peer);
   if (known.empty())

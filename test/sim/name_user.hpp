@@ -3,11 +3,13 @@
 #include <cstdint>
 #include <map>
 #include <memory>
+#include <optional>
 #include <set>
 #include <string>
 #include <utility>
 
 #include "libpaxtor/base/random.hpp"
+#include "libpaxtor/session/durable/once_caller.hpp"
 #include "libpaxtor/session/singleton/name_resolver.hpp"
 #include "libpaxtor/session/singleton/open_requests.hpp"
 #include "test/sim/mail.hpp"
@@ -52,6 +54,8 @@ private:
   struct open_call {
     state_call call;
     std::weak_ptr<proxy> handle;
+    /// Only with an idempotency key. Such a call holds its handle until its last try has ended.
+    std::optional<session::once_caller> once;
   };
   using key = std::pair<term, std::string>;
 
@@ -62,8 +66,8 @@ private:
   void send_later(const std::shared_ptr<proxy>& one, unsigned messages, generator own);
   void link_ended(process_number peer);
   [[nodiscard]] state_call draw_call(const term& name, generator& own);
-  /// A call with an idempotency key is often sent again if it was not answered.
-  void call_ended(std::uint64_t message, bool answered);
+  /// Sends a call with an idempotency key again if session::once_caller says so.
+  void call_ended(std::uint64_t message, errc code);
 
   // -- for the resolver ---------------------------------------------------------------------------
   [[nodiscard]] bool ask_host(std::uint64_t question, const registry::location& where) override;

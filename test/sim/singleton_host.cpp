@@ -279,7 +279,7 @@ void singleton_host::take_message(process_number from, const letter& what) {
   }
   if (runs && states_.has(what.instance)) {
     states_.handle(what.instance, what.call,
-                   [this, from, what](bool answers) { finish_request(from, what, answers); });
+                   [this, from, what](errc code) { finish_request(from, what, code); });
     // A handler throws while the save of the turn before is under way.
     if (!all_.calm && random_.chance(4))
       home_.later(draw(random_, 0us, all_.how.delay_max * 4),
@@ -290,18 +290,20 @@ void singleton_host::take_message(process_number from, const letter& what) {
   const auto takes = runs && random_.chance(25) ? draw_around(random_, all_.how.hold) : 0us;
   home_.later(takes, [this, from, what, runs, keeps_promise = random_.chance(95)] {
     if (runs && instances_.contains(what.instance))
-      return finish_request(from, what, keeps_promise);
-    all_.post.send(home_.number(), from,
-                   {letter::kind::no_answer, what.name, what.grant, what.message});
+      return finish_request(from, what, keeps_promise ? errc::none : errc::outcome_unknown);
+    letter reply{letter::kind::no_answer, what.name, what.grant, what.message};
+    reply.code = runs ? errc::outcome_unknown : errc::not_delivered;
+    all_.post.send(home_.number(), from, std::move(reply));
   });
 }
 
-void singleton_host::finish_request(process_number from, const letter& what, bool answers) {
+void singleton_host::finish_request(process_number from, const letter& what, errc code) {
   --instances_.at(what.instance).open_requests;
   checker_.answered(what.instance);
-  all_.post.send(home_.number(), from,
-                 {answers ? letter::kind::answer : letter::kind::no_answer, what.name, what.grant,
-                  what.message});
+  letter reply{code == errc::outcome_unknown ? letter::kind::no_answer : letter::kind::answer,
+               what.name, what.grant, what.message};
+  reply.code = code;
+  all_.post.send(home_.number(), from, std::move(reply));
 }
 
 void singleton_host::exit(local_actor_id id) {

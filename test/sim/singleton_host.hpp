@@ -71,7 +71,7 @@ private:
   void spawn(const registry::start_singleton& order);
   [[nodiscard]] session::singleton_times draw_times();
   void take_message(process_number from, const letter& what);
-  void finish_request(process_number from, const letter& what, bool answers);
+  void finish_request(process_number from, const letter& what, errc code);
   void exit(local_actor_id id);
   /// Ends the instance in good order.
   void quit(local_actor_id id, const char* why);

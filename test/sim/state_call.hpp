@@ -8,6 +8,7 @@
 #include <string>
 
 #include "libpaxtor/base/random.hpp"
+#include "libpaxtor/base/time.hpp"
 #include "test/sim/knobs.hpp"
 
 namespace paxtor::sim {
@@ -27,7 +28,8 @@ struct state_call {
   bool own_key = false;
   /// When it expires, in ms since 1970. 0: never.
   std::uint64_t expires_ms = 0;
-  unsigned tries = 0;
+  /// Its caller waits so long, for all tries together.
+  duration timeout{};
   /// A key of which no copy exists any more.
   std::string forget{};
   /// As state_checker::now.

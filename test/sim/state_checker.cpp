@@ -114,6 +114,17 @@ verdict state_checker::refused(const place& where, turn_id change) {
   return wrong(answers_of_state, about_turn(where.key, change) + " is refused, but it is saved");
 }
 
+verdict state_checker::told_not_run(const place& where, const std::string& key) {
+  auto& past = histories_[where];
+  past.keys_not_run.insert(key);
+  const auto counted = past.by_key.find(key);
+  // Once the receipt is gone, the singleton takes a later try for the first.
+  if (counted == past.by_key.end() || turns_.at(counted->second).forgotten_from != 0)
+    return {};
+  return wrong(counts_once, "the caller of " + key + " is told that it has not run, but "
+                              + about_turn(where.key, counted->second) + " is saved");
+}
+
 // -- the log --------------------------------------------------------------------------------------
 
 turn_id state_checker::state_in(const cell_change& change) {
@@ -164,6 +175,9 @@ verdict state_checker::advance(const cell_key& key, history& past, turn_id state
       return wrong(answers_of_state, about_turn(key, id) + " is saved, but it was refused");
     if (known.change.key.empty())
       continue;
+    if (past.keys_not_run.contains(known.change.key))
+      return wrong(counts_once, about_turn(key, id) + " is saved, but the caller of "
+                                  + known.change.key + " was told that it has not run");
     const auto first = std::exchange(past.by_key[known.change.key], id);
     const auto forgotten_from = turns_.at(first).forgotten_from;
     if (first != 0 && (forgotten_from == 0 || id < forgotten_from))

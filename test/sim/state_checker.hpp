@@ -6,6 +6,7 @@
 #include <cstddef>
 #include <cstdint>
 #include <map>
+#include <set>
 #include <string>
 #include <utility>
 #include <vector>
@@ -33,6 +34,7 @@ using turn_id = std::uint64_t;
 ///   sent. So answers are linearizable, reads too. What was refused is never saved.
 /// - C5: the alarm is saved with its turn. It changes the state once, and not early.
 /// - C6: an idempotency key counts once while it is remembered, and a repeat gets the first answer.
+///   If its caller is told that it has not run, it does not count at all.
 class state_checker {
 public:
   /// A restored cluster has the same keys as the one before, and may have older state.
@@ -75,6 +77,8 @@ public:
   [[nodiscard]] verdict repeated(const place& where, turn_id state, const std::string& key);
   /// The caller is told that nothing was changed.
   [[nodiscard]] verdict refused(const place& where, turn_id change);
+  /// The only caller with this idempotency key is told that none of its tries has run.
+  [[nodiscard]] verdict told_not_run(const place& where, const std::string& key);
 
   // -- the log ------------------------------------------------------------------------------------
   [[nodiscard]] verdict saved(cluster_id cluster, const cell_change& change);
@@ -96,6 +100,7 @@ private:
     /// empty.
     std::map<turn_id, instant> replaced_at{{0, 0}};
     std::map<std::string, turn_id> by_key{};
+    std::set<std::string> keys_not_run{};
   };
 
   [[nodiscard]] bool is_empty(turn_id state) const;

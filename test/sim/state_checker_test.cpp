@@ -122,6 +122,20 @@ TEST_CASE("state checker: a key counts once while it is remembered") {
   }
 }
 
+TEST_CASE("state checker: a key does not count if its caller is told that it has not run") {
+  history log;
+  const auto turn = log.run({0, 0, false, "k", 100});
+  SUBCASE("saved before") {
+    CHECK_FALSE(log.save(turn));
+    CHECK_FALSE(log.checker.told_not_run(log.where, "other"));
+    CHECK(rule(log.checker.told_not_run(log.where, "k")) == "counts once");
+  }
+  SUBCASE("saved afterwards") {
+    CHECK_FALSE(log.checker.told_not_run(log.where, "k"));
+    CHECK(rule(log.save(turn)) == "counts once");
+  }
+}
+
 TEST_CASE("state checker: an alarm rings once, not early, and is saved with its turn") {
   history log;
   const auto set = log.run({0, 100});

@@ -33,6 +33,7 @@ BEGIN {
   drives["host_links"] = drives["proxy_state"] = " session/singleton/name_resolver "
   drives["host_actor"] = " session/singleton/host "
   drives["durable_core"] = " session/singleton/durable_instance "
+  drives["once_relay"] = " session/durable/once_caller "
   drives["instance_state"] = " session/singleton/alarm_pauses "
   drives["save_messages"] = " session/singleton/host_output session/singleton/save_queue "
 
@@ -41,7 +42,7 @@ BEGIN {
   # The subfolders of a floor, lowest first; "." is the floor's own folder. A file includes only its own subfolder and
   # earlier ones, so no cycle can form.
   rooms["libpaxtor/registry"] = " . history locks cells singletons kv machine "
-  rooms["libpaxtor/session"] = " wire join voter client singleton "
+  rooms["libpaxtor/session"] = " wire join voter client singleton durable "
   rooms["net"] = " transport guardian telemetry caf links "
   rooms["actors"] = " common config roles singleton client guardian node http api testing "
   rooms["tools"] = " cli certs lock_runner state commands . "

@@ -1,0 +1,42 @@
+#include "libpaxtor/session/durable/once_caller.hpp"
+
+#include <algorithm>
+
+#include "libpaxtor/base/canary.hpp"
+
+namespace paxtor::session {
+
+namespace {
+
+/// A first try that finds no host is a mistake in the program, and its caller hears that at once.
+/// Later the same errors only mean that the fail-over is not done.
+bool is_worth_another_try(errc code, bool first_try) {
+  return code == errc::not_delivered || code == errc::outcome_unknown
+         || (!first_try
+             && (code == errc::no_host || code == errc::start_failed || code == errc::overloaded));
+}
+
+/// True if the singleton has looked for the key's receipt, so the reply also covers earlier tries.
+bool comes_from_singleton(errc code) {
+  return code == errc::none || code == errc::full || code == errc::invalid;
+}
+
+} // namespace
+
+auto once_caller::on_reply(time_point now, errc code, bool caller_waits) -> step {
+  const bool first_try = pause_ == duration::zero();
+  const auto pause = std::clamp<duration>(pause_ * 2, first_pause, longest_pause);
+  // The next try gets at least as long as the pause before it.
+  if (is_worth_another_try(code, first_try) && now + 2 * pause < deadline_ && caller_waits) {
+    may_have_run_ = may_have_run_ || code == errc::outcome_unknown;
+    pause_ = pause;
+    return retry{pause};
+  }
+  if (may_have_run_ && !comes_from_singleton(code) && code != errc::outcome_unknown
+      && !canary("LAST_ERROR_HIDES_EARLIER_TRY"))
+    return report_unknown{};
+  // An earlier try may still be on its way, and would run again without the receipt.
+  return pass_reply{code == errc::none && (first_try || canary("RETRIED_KEY_IS_FORGOTTEN"))};
+}
+
+} // namespace paxtor::session

@@ -1,0 +1,56 @@
+#pragma once
+
+/// \file
+/// The caller's rules for a request that counts once (C6).
+
+#include <chrono>
+#include <variant>
+
+#include <paxtor/errc.hpp>
+
+#include "libpaxtor/base/time.hpp"
+
+namespace paxtor::session {
+
+/// Decides what follows each try of one request with an idempotency key. Pure. The once_relay
+/// drives it in production, and test/sim/name_user in the simulator.
+///
+/// The driver sends the first try, and calls `on_reply` once for each try. All tries have the same
+/// key, so the singleton runs at most one of them. The request ends with the first step that is not
+/// `retry`.
+class once_caller {
+public:
+  /// The pause between two tries doubles from the first value to the second.
+  static constexpr std::chrono::milliseconds first_pause{1};
+  static constexpr std::chrono::milliseconds longest_pause{500};
+
+  /// Send the request again after `pause`.
+  struct retry {
+    duration pause;
+  };
+  /// Give the caller this try's reply or error.
+  struct pass_reply {
+    /// No other copy of the request exists, so tell the singleton to erase the key's receipt.
+    bool forget_key = false;
+  };
+  /// Give the caller `outcome_unknown`. This try's error says that nothing ran, but an earlier try
+  /// may have run. A caller that believed the error would send the request again under a new key.
+  struct report_unknown {};
+  using step = std::variant<retry, pass_reply, report_unknown>;
+
+  /// The caller's request times out at `deadline`.
+  explicit once_caller(time_point deadline) : deadline_(deadline) {}
+
+  /// `code` is errc::none unless the reply is one of Paxtor's errors. `caller_waits` is false if
+  /// the calling actor has ended.
+  [[nodiscard]] step on_reply(time_point now, errc code, bool caller_waits);
+
+private:
+  time_point deadline_;
+  /// The pause before the latest try. Zero during the first one.
+  duration pause_{};
+  /// An earlier try has ended with `outcome_unknown`.
+  bool may_have_run_ = false;
+};
+
+} // namespace paxtor::session
