@@ -254,12 +254,9 @@ void host_actor::carry_out(const session::host_output::spawn& output) {
 
 void host_actor::carry_out(const session::host_output::check_idle& output) {
   const auto& running = instances_.at(output.instance);
-  const auto alarm_ms = running.state->alarm_ms();
-  const auto idle_ms = static_cast<std::uint64_t>(
-    std::chrono::ceil<std::chrono::milliseconds>(running.idle_timeout).count());
-  const bool alarm_is_near = alarm_ms != 0 && alarm_ms <= durable_start_.clock->now_ms() + idle_ms;
-  host_.on_idle_checked(boot_now(), output.instance,
-                        running.traffic->is_active(running.actor) || alarm_is_near);
+  const session::alarm_reading alarm{running.state->alarm_ms(), durable_start_.clock->now_ms()};
+  host_.on_idle_checked(boot_now(), output.instance, running.traffic->is_active(running.actor),
+                        alarm);
 }
 
 void host_actor::carry_out(const session::host_output::load_state& output) {

@@ -106,7 +106,6 @@ private:
     std::shared_ptr<net::instance_traffic> traffic = std::make_shared<net::instance_traffic>();
     /// Peers get this in place of `actor` (net::front_of).
     caf::strong_actor_ptr front{};
-    duration idle_timeout{};
     bool durable = false;
   };
 

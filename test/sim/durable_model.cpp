@@ -207,6 +207,10 @@ void durable_model::release(const instance& self, const held_reply& held) {
 
 // -- alarms ---------------------------------------------------------------------------------------
 
+std::uint64_t durable_model::alarm_ms(local_actor_id id) const {
+  return has(id) ? instances_.at(id).rules.alarm_ms() : 0;
+}
+
 void durable_model::run_alarm(instance& self) {
   const auto now_ms = read_clock(self);
   self.rules.tick(now_ms);

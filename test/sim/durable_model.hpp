@@ -44,6 +44,8 @@ public:
   void load(const term& name, token grant, std::uint64_t bytes);
   void begin(local_actor_id id, const registry::start_singleton& order);
   [[nodiscard]] bool has(local_actor_id id) const { return instances_.contains(id); }
+  /// 0 if the instance has no alarm, or is not durable.
+  [[nodiscard]] std::uint64_t alarm_ms(local_actor_id id) const;
   void handle(local_actor_id id, const state_call& call, reply answer);
   /// The instance ends when it has saved everything.
   void quit(local_actor_id id, const char* why);

@@ -1,6 +1,8 @@
 #include "test/sim/host_checker.hpp"
 
 #include <algorithm>
+#include <chrono>
+#include <cstdint>
 #include <string>
 #include <variant>
 
@@ -41,6 +43,11 @@ void host_checker::received(time_point now, local_actor_id id) {
 
 void host_checker::answered(local_actor_id id) {
   --of(id).open_requests;
+}
+
+void host_checker::alarm_read(local_actor_id id, const session::alarm_reading& alarm) {
+  const std::chrono::milliseconds left{static_cast<std::int64_t>(alarm.due_ms - alarm.now_ms)};
+  of(id).alarm_in = alarm.due_ms == 0 ? std::nullopt : std::optional<duration>{left};
 }
 
 void host_checker::exited(time_point now, local_actor_id id) {
@@ -86,6 +93,8 @@ verdict host_checker::judge(time_point now, const session::host_output::any& out
         auto& hosted = all_.at({x.name, x.grant});
         hosted.handing_over_since = hosted.handing_over_since.value_or(now);
         const auto idle = hosted.times.idle_timeout;
+        if (x.reason == stop_reason::idle && hosted.alarm_in && *hosted.alarm_in <= idle)
+          return wrong_if(true, x.name, " is passivated, but its alarm is near");
         return wrong_if(x.reason == stop_reason::idle
                           && (idle == duration::zero() || now - hosted.received_at < idle
                               || hosted.open_requests > 0),

@@ -14,7 +14,8 @@ namespace paxtor::sim {
 /// Judges the outputs of one node's session::host by what the manual promises, and by that node's
 /// clock. It shares no code with the host.
 /// - A stopped singleton is not restarted, and no restart comes before its back-off is over.
-/// - An instance is passivated only after its idle timeout without a message.
+/// - An instance is passivated only after its idle timeout without a message, and not if its alarm
+///   is due within that time.
 /// - An instance with open requests is asked to exit only after half of the move's time limit, and
 ///   none is killed for a move before the whole limit.
 /// - A peer has its full time to let go.
@@ -28,6 +29,7 @@ public:
   void spawn_failed(time_point now, const term& name, token grant);
   void received(time_point now, local_actor_id id);
   void answered(local_actor_id id);
+  void alarm_read(local_actor_id id, const session::alarm_reading& alarm);
   void exited(time_point now, local_actor_id id);
   void stopped(local_actor_id first_instance);
 
@@ -43,6 +45,8 @@ private:
     time_point spawned_at;
     time_point received_at;
     std::size_t open_requests = 0;
+    /// As of the last idle check. Negative if the alarm is overdue.
+    std::optional<duration> alarm_in;
     unsigned failures = 0;
     time_point failed_at;
     std::optional<time_point> handing_over_since;

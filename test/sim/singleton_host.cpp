@@ -144,7 +144,9 @@ void singleton_host::carry_out(const session::host_output::any& output) {
       [&](const out::check_idle& x) {
         auto& running = instances_.at(x.instance);
         const bool active = std::exchange(running.received, false) || running.open_requests > 0;
-        host_.on_idle_checked(node_.now(), x.instance, active);
+        const session::alarm_reading alarm{states_.alarm_ms(x.instance), home_.wall_ms()};
+        checker_.alarm_read(x.instance, alarm);
+        host_.on_idle_checked(node_.now(), x.instance, active, alarm);
       },
       [&](const out::check_requests& x) {
         host_.on_requests_checked(node_.now(), x.instance,

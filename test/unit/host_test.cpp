@@ -319,6 +319,20 @@ TEST_CASE("singleton host: an instance is passivated when it has been idle for i
   CHECK(f.host.empty());
 }
 
+TEST_CASE("C5: an instance is not passivated if its alarm is due within the idle timeout") {
+  const auto passivates = [](const session::alarm_reading& alarm) {
+    fixture f;
+    f.start(idle_times);
+    f.pass(idle_times.idle_timeout);
+    f.host.on_idle_checked(f.now, f.take_one<out::check_idle>().instance, false, alarm);
+    return !f.take<out::handing_over>().empty();
+  };
+  CHECK_FALSE(passivates({.due_ms = 99'000, .now_ms = 100'000}));
+  CHECK_FALSE(passivates({.due_ms = 108'000, .now_ms = 100'000}));
+  CHECK(passivates({.due_ms = 108'001, .now_ms = 100'000}));
+  CHECK(passivates({.due_ms = 0, .now_ms = 100'000}));
+}
+
 TEST_CASE("singleton host: a new instance is not passivated before its first peer has come") {
   fixture f;
   SUBCASE("idle") {

@@ -15,6 +15,11 @@ duration check_interval(duration span) {
   return std::max<duration>(span / 4, std::chrono::milliseconds{1});
 }
 
+bool is_due_within(const alarm_reading& alarm, duration span) {
+  const auto span_ms = std::chrono::ceil<std::chrono::milliseconds>(span).count();
+  return alarm.due_ms != 0 && alarm.due_ms <= alarm.now_ms + static_cast<std::uint64_t>(span_ms);
+}
+
 } // namespace
 
 // -- start, restart and end -----------------------------------------------------------------------
@@ -214,11 +219,13 @@ void host::on_retire(time_point now, local_actor_id instance) {
   plan_passivation(now, *hosted);
 }
 
-void host::on_idle_checked(time_point now, local_actor_id instance, bool active) {
+void host::on_idle_checked(time_point now, local_actor_id instance, bool active,
+                           const alarm_reading& alarm) {
   auto* hosted = find(instance);
   if (hosted == nullptr || hosted->step != hand_over_step::none || hosted->stopped)
     return;
-  if (active)
+  if (active
+      || (is_due_within(alarm, hosted->times.idle_timeout) && !canary("PASSIVATES_BEFORE_ALARM")))
     hosted->active_at = now;
   if (!hosted->retires && now - hosted->active_at >= hosted->times.idle_timeout)
     begin_hand_over(now, *hosted, stop_reason::idle);

@@ -46,6 +46,12 @@ struct singleton_times {
   duration idle_timeout{}; ///< zero: none
 };
 
+/// An instance's alarm, and the host's time of day. Both are in ms since 1970.
+struct alarm_reading {
+  std::uint64_t due_ms = 0; ///< 0: no alarm is set
+  std::uint64_t now_ms = 0;
+};
+
 /// Decides what happens to the singletons that the cluster has placed on one node. A *singleton*
 /// is a name under one token. It has at most one *instance*, an actor, at a time.
 ///
@@ -95,7 +101,10 @@ public:
   void on_exited(time_point now, local_actor_id instance, bool failed, const std::string& reason);
   /// The instance wants to be passivated.
   void on_retire(time_point now, local_actor_id instance);
-  void on_idle_checked(time_point now, local_actor_id instance, bool active);
+  /// An alarm that is due within the idle timeout counts as activity. Otherwise the cluster would
+  /// have to start the singleton again at once, and the alarm would be late.
+  void on_idle_checked(time_point now, local_actor_id instance, bool active,
+                       const alarm_reading& alarm = {});
   void on_requests_checked(time_point now, local_actor_id instance, bool open);
 
   // -- from peers ---------------------------------------------------------------------------------

@@ -44,8 +44,8 @@ struct load_state {
   std::uint64_t bytes = 0;
 };
 
-/// Has the instance had a message since the last check, or has it work left? The driver answers
-/// with `on_idle_checked`.
+/// Has the instance had a message since the last check, or has it work left? When is its alarm?
+/// The driver answers with `on_idle_checked`.
 struct check_idle {
   local_actor_id instance;
 };
