@@ -104,9 +104,7 @@ private:
   /// It has said hello, or has gone. False: it was no stranger.
   bool forget_stranger(const connection_ptr& whom);
   void greet_all();
-  /// Whether `greet_all` reaches this connection. It does not reach a caller before its hello, nor
-  /// a call of our own that the peer's call has overtaken.
-  [[nodiscard]] bool is_kept_greeted(const connection_ptr& whom) const;
+  [[nodiscard]] session::connection_use use_of(const connection_ptr& which) const;
   void on_listening(const std::string& where);
   void publish_self();
   /// Whether the other side's certificate has the name that it says; else it is told, and cut.
@@ -117,8 +115,8 @@ private:
   /// another node is linked as.
   [[nodiscard]] bool is_genuine(const connection_ptr& from,
                                 const session::hello_frame& hello) const;
-  /// Whether a second connection with a linked node takes the place of the first.
-  [[nodiscard]] bool replaces(const connection_ptr& fresh, const link& known) const;
+  [[nodiscard]] static session::second_connection as_second(const connection_ptr& fresh,
+                                                            const link& known);
   [[nodiscard]] session::hello_origin origin_of(const connection_ptr& from,
                                                 const session::hello_frame& hello) const;
   void tell(const caf::message& event);

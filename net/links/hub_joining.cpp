@@ -19,6 +19,8 @@ session::join_setup hub_actor::take_join_setup(hub_options& options) {
   setup.voter = std::exchange(options.store, std::nullopt);
   setup.founding_wait = options.founding_wait;
   setup.same_address = may_be_same;
+  setup.ping_every = options.ping_every;
+  setup.dial_timeout = options.dial_timeout;
   return setup;
 }
 

@@ -59,12 +59,16 @@ void hub_actor::greet_all() {
       greet(one.link);
 }
 
-bool hub_actor::is_kept_greeted(const connection_ptr& whom) const {
-  return std::any_of(links_.begin(), links_.end(),
-                     [&](const auto& entry) { return entry.second.by == whom; })
-         || std::any_of(targets_.begin(), targets_.end(), [&](const auto& entry) {
-              return entry.second.link == whom && entry.second.state == phase::greeting;
-            });
+session::connection_use hub_actor::use_of(const connection_ptr& which) const {
+  if (std::any_of(links_.begin(), links_.end(),
+                  [&](const auto& entry) { return entry.second.by == which; }))
+    return session::connection_use::link;
+  if (std::any_of(targets_.begin(), targets_.end(), [&](const auto& entry) {
+        return entry.second.link == which && entry.second.state == phase::greeting;
+      }))
+    return session::connection_use::open_call;
+  return which->peer() == 0 ? session::connection_use::overtaken_call
+                            : session::connection_use::peers_call;
 }
 
 void hub_actor::on_hello(const connection_ptr& from, session::hello_frame hello) {
@@ -87,7 +91,7 @@ void hub_actor::on_hello(const connection_ptr& from, session::hello_frame hello)
   }
   const auto known = links_.find(hello.node);
   const auto second = known != links_.end() && known->second.by != from;
-  if (second && !replaces(from, known->second)) {
+  if (second && !join_.replaces_link(as_second(from, known->second))) {
     const auto& name = known->second.hello.node_name;
     // Both may have called at once: nothing is wrong with that.
     if (hello.node_name == name)
@@ -132,7 +136,7 @@ void hub_actor::on_hello(const connection_ptr& from, session::hello_frame hello)
   }
   (void)forget_stranger(from);
   // Before anybody can send it a frame.
-  if (!is_kept_greeted(from))
+  if (session::joining::needs_greeting(use_of(from)))
     greet(from);
   adopt(from, hello);
   from->admit(hello.node, hello.voter);
@@ -201,15 +205,13 @@ bool hub_actor::is_genuine(const connection_ptr& from, const session::hello_fram
             });
 }
 
-bool hub_actor::replaces(const connection_ptr& fresh, const link& known) const {
+session::second_connection hub_actor::as_second(const connection_ptr& fresh, const link& known) {
   const auto now = clock::now();
-  if (now - known.by->last_heard() > 2 * options_.ping_every)
-    return true;
-  // They crossed: both sides keep the one that the smaller id has made.
-  const auto by_us = fresh->peer() == 0;
-  const auto crossed =
-    by_us != (known.by->peer() == 0) && now - known.since < options_.dial_timeout;
-  return crossed && by_us == (join_.self().node < known.hello.node);
+  return {.peer = known.hello.node,
+          .is_own_call = fresh->peer() == 0,
+          .link_is_own_call = known.by->peer() == 0,
+          .link_age = std::chrono::duration_cast<duration>(now - known.since),
+          .link_silence = std::chrono::duration_cast<duration>(now - known.by->last_heard())};
 }
 
 void hub_actor::adopt(const connection_ptr& by, const session::hello_frame& hello) {

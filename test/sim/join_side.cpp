@@ -35,6 +35,10 @@ session::join_setup setup_of(const sim_context& all, process& home, const model_
   setup.self.versions = session::own_versions();
   setup.self.ttl_us = static_cast<std::uint64_t>(home.leases().ttl.count());
   setup.self.newest_level = registry::newest_level;
+  // Without one, peers would take this node for release 0.1.0, and make up for its lost hellos.
+  setup.self.caf_version = 1706;
+  setup.ping_every = ping_every;
+  setup.dial_timeout = dial_timeout;
   session::voter_start start;
   for (process_number i = 0; i < all.how.listed(); ++i) {
     const paxos::member entry{{}, node_name(i), address_of(i)};
@@ -122,6 +126,24 @@ bool join_side::is_cut_from(const process& peer) const {
          || all_.net.is_cut(peer.number(), home_.number());
 }
 
+session::connection_use join_side::use_of(const connection_ptr& wire) const {
+  if (const auto known = links_.find(far_end(*wire).home->number());
+      known != links_.end() && known->second.by == wire)
+    return session::connection_use::link;
+  if (wire->callee.home == &home_)
+    return session::connection_use::peers_call;
+  return wire->overtaken ? session::connection_use::overtaken_call
+                         : session::connection_use::open_call;
+}
+
+session::second_connection join_side::as_second(const connection& wire, const link& known) const {
+  return {.peer = known.node,
+          .is_own_call = wire.caller.home == &home_,
+          .link_is_own_call = known.by->caller.home == &home_,
+          .link_age = all_.events.now() - known.since,
+          .link_silence = all_.events.now() - near_end(*known.by).last_heard};
+}
+
 void join_side::dial(process_number number) {
   auto& peer = *all_.where.processes[number];
   calls_[number].under_way = true;
@@ -187,22 +209,21 @@ void join_side::receive(const connection_ptr& wire) {
 
 void join_side::on_hello(const connection_ptr& wire, session::hello_frame hello) {
   session::drop_voter_claims(hello);
-  const auto& peer = far_end(*wire);
-  if (const auto known = links_.find(peer.home->number());
-      known != links_.end() && known->second.by != wire) {
-    // Of two connections the one with the later life stays, or the one that the lower number made.
-    auto& older = *known->second.by;
-    const auto life = far_end(older).life;
-    if (life > peer.life
-        || (life == peer.life && older.caller.home->number() < wire->caller.home->number())) {
-      close(wire);
-      return;
-    }
-    close(known->second.by);
-  }
   if (join_.is_impostor(hello)) {
     close(wire);
     return;
+  }
+  const auto& peer = far_end(*wire);
+  if (const auto known = links_.find(peer.home->number());
+      known != links_.end() && known->second.by != wire) {
+    // Two lives of a process are two nodes. The model has room for a link with the later one only.
+    const auto linked_life = far_end(*known->second.by).life;
+    if (linked_life < peer.life) {
+      close(known->second.by);
+    } else if (linked_life > peer.life || !join_.replaces_link(as_second(*wire, known->second))) {
+      close(wire);
+      return;
+    }
   }
   const auto& theirs = hello.latest_voters().voters;
   claimed_ = claimed_
@@ -220,16 +241,24 @@ void join_side::on_hello(const connection_ptr& wire, session::hello_frame hello)
 }
 
 void join_side::adopt(const connection_ptr& wire, const session::hello_frame& hello) {
-  if (std::find(open_.begin(), open_.end(), wire) == open_.end()) {
-    open_.push_back(wire);
+  if (session::joining::needs_greeting(use_of(wire)))
     send(wire, join_.greeting());
-  }
+  if (std::find(open_.begin(), open_.end(), wire) == open_.end())
+    open_.push_back(wire);
   const auto number = far_end(*wire).home->number();
-  if (links_.try_emplace(number, link{wire, hello.node, hello.voter}).second) {
+  const auto [known, is_new] =
+    links_.try_emplace(number, link{wire, hello.node, hello.voter, all_.events.now()});
+  if (is_new) {
     note("is linked with p" + std::to_string(number));
     if (hello.voter.valid())
       home_.node().link(hello.voter, true);
+  } else if (known->second.by != wire) {
+    note("keeps another connection with p" + std::to_string(number));
+    close(std::exchange(known->second.by, wire));
   }
+  for (const auto& other : open_)
+    if (other != wire && other->callee.home->number() == number)
+      other->overtaken = true;
   if (const auto found = calls_.find(number); found != calls_.end())
     found->second = {found->second.named, found->second.lasting};
   join_.linked(home_.read_clock(), hello);
@@ -340,7 +369,8 @@ void join_side::carry_out(const session::join_effect& effect) {
                [this](const session::hello_changed& change) {
                  if (change.greet)
                    for (const auto& wire : open_)
-                     send(wire, join_.greeting());
+                     if (use_of(wire) != session::connection_use::overtaken_call)
+                       send(wire, join_.greeting());
                },
                [&](const session::refuse_link& order) {
                  if (const auto wire = link_with(order.node))

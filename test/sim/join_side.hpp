@@ -57,6 +57,8 @@ private:
     connection_end callee;
     /// A cut has swallowed something, so nothing arrives any more.
     bool broken = false;
+    /// Its caller has been linked by another connection while it waited for the answer.
+    bool overtaken = false;
   };
   using connection_ptr = std::shared_ptr<connection>;
 
@@ -64,6 +66,7 @@ private:
     connection_ptr by;
     node_id node;
     voter_id voter;
+    moment since;
   };
 
   struct call {
@@ -80,6 +83,9 @@ private:
   [[nodiscard]] connection_end& near_end(connection& wire) const;
   [[nodiscard]] connection_end& far_end(connection& wire) const;
   [[nodiscard]] bool is_cut_from(const process& peer) const;
+  [[nodiscard]] session::connection_use use_of(const connection_ptr& wire) const;
+  [[nodiscard]] session::second_connection as_second(const connection& wire,
+                                                     const link& known) const;
 
   void dial(process_number number);
   void call_failed(process_number number, bool refused);

@@ -61,6 +61,8 @@ join_setup setup_of(const std::string& list, std::optional<voter_start> voter) {
     setup.self.initial_voters = voter->initial_names;
   setup.voter = std::move(voter);
   setup.founding_wait = founding_guard::usual_wait;
+  setup.ping_every = 500ms;
+  setup.dial_timeout = 1s;
   return setup;
 }
 
@@ -265,6 +267,40 @@ TEST_CASE("joining: a restarted voter links anew with a voter of 0.1.0 that does
   CHECK_FALSE(node.effect<refuse_link>());
   node.wait(admission::report_every);
   CHECK((node.effect<refuse_link>().value_or(refuse_link{}).node == hello.node) == relinks);
+}
+
+TEST_CASE("L5: of two crossed calls both nodes keep that of the smaller id") {
+  auto setup = setup_of("abc", {});
+  setup.self.node = node_id{5};
+  const joining node{setup, time_point{1h}};
+  const auto keeps_own_call = [&node](node_id peer, bool own_came_first) {
+    return node.replaces_link({peer, !own_came_first, own_came_first}) != own_came_first;
+  };
+  for (const bool own_came_first : {false, true}) {
+    CHECK(keeps_own_call(node_id{6}, own_came_first));
+    CHECK_FALSE(keeps_own_call(node_id{4}, own_came_first));
+  }
+}
+
+TEST_CASE("L5: a connection that has not crossed the link replaces it only if that is silent") {
+  const joining node{setup_of("abc", {}), time_point{1h}};
+  second_connection second{.peer = node_id{2}, .is_own_call = true, .link_silence = 1s};
+  SUBCASE("the link is older than a call can be") {
+    second.link_age = 1s;
+  }
+  SUBCASE("one node has made both") {
+    second.link_is_own_call = true;
+  }
+  CHECK_FALSE(node.replaces_link(second));
+  second.link_silence += 1us;
+  CHECK(node.replaces_link(second));
+}
+
+TEST_CASE("L5: a connection that got no changed hellos gets the latest before it is a link") {
+  CHECK(joining::needs_greeting(connection_use::overtaken_call));
+  CHECK(joining::needs_greeting(connection_use::peers_call));
+  CHECK_FALSE(joining::needs_greeting(connection_use::open_call));
+  CHECK_FALSE(joining::needs_greeting(connection_use::link));
 }
 
 } // namespace joining_test

@@ -115,7 +115,7 @@ struct link_refusal {
   std::optional<frame> reply;
 };
 
-/// This node's hello has changed. `greet`: send it on every connection that has had the old one.
+/// This node's hello has changed. `greet`: send it on every link and every open call.
 struct hello_changed {
   bool greet = true;
 };

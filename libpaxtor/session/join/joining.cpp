@@ -5,6 +5,7 @@
 #include <set>
 #include <utility>
 
+#include "libpaxtor/base/canary.hpp"
 #include "libpaxtor/base/check.hpp"
 
 namespace paxtor::session {
@@ -13,6 +14,8 @@ joining::joining(join_setup setup, time_point now)
     : self_(std::move(setup.self)),
       listed_{std::move(setup.listed)},
       founding_wait_(setup.founding_wait),
+      ping_every_(setup.ping_every),
+      dial_timeout_(setup.dial_timeout),
       lists_(setup.same_address) {
   const auto& initial = self_.initial_voters;
   if (std::find(initial.begin(), initial.end(), self_.node_name) != initial.end())
@@ -59,6 +62,23 @@ bool joining::is_impostor(const hello_frame& hello) const {
          || std::any_of(linked_.begin(), linked_.end(), [&hello](const auto& link) {
               return link.first != hello.node && link.second.voter == hello.voter;
             });
+}
+
+bool joining::replaces_link(const second_connection& second) const {
+  if (second.link_silence > 2 * ping_every_)
+    return true;
+  // Both nodes must keep the same one of two crossed calls, or each closes the other's choice.
+  const bool crossed =
+    second.is_own_call != second.link_is_own_call && second.link_age < dial_timeout_;
+  const bool own_call_stays = self_.node < second.peer || canary("EACH_KEEPS_ITS_OWN_CALL");
+  return crossed && second.is_own_call == own_call_stays;
+}
+
+bool joining::needs_greeting(connection_use use) {
+  // A hello that changed after a call was overtaken went only to the connection that closes now.
+  // It may have confirmed the peer's opening, without which a restarted voter never votes.
+  return use == connection_use::peers_call
+         || (use == connection_use::overtaken_call && !canary("CROSSED_CALL_LOSES_HELLO"));
 }
 
 void joining::heard(const hello_frame& hello) {

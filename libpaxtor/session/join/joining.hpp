@@ -32,6 +32,10 @@ struct join_setup {
   /// How long a voter with a blank store listens before it may found; zero with first_start.
   duration founding_wait{};
   address_match same_address = nullptr;
+  /// The driver's times: a peer that lives is heard at least so often, and a call takes at most so
+  /// long.
+  duration ping_every{};
+  duration dial_timeout{};
 };
 
 /// How the driver's calls to one voter stand.
@@ -49,6 +53,25 @@ enum class hello_origin : std::uint8_t {
   caller,     ///< the peer
   callee,     ///< this node, and the peer has the name that was expected there, if any
   unexpected, ///< this node, and the peer has another name
+};
+
+/// A hello has arrived from a node that is linked by another connection.
+struct second_connection {
+  node_id peer;
+  /// True if this node has made the connection: the second one, and that of the link.
+  bool is_own_call = false;
+  bool link_is_own_call = false;
+  /// The time since the link came up, and since its last byte arrived.
+  duration link_age{};
+  duration link_silence{};
+};
+
+/// What a connection is to the driver.
+enum class connection_use : std::uint8_t {
+  link,           ///< it carries the link with the peer
+  open_call,      ///< this node has made it, and waits for the peer's hello
+  overtaken_call, ///< the same, but the peer's own call has made a link meanwhile
+  peers_call,     ///< the peer has made it, and it carries no link yet
 };
 
 struct hello_ruling {
@@ -91,6 +114,14 @@ public:
 
   /// Returns whether the hello names this node's store, or one that another node is linked with.
   [[nodiscard]] bool is_impostor(const hello_frame& hello) const;
+
+  /// Returns whether the second connection takes over the link. If so, the driver judges its hello
+  /// as usual, and closes the first one on `link`. If not, it closes the second one.
+  [[nodiscard]] bool replaces_link(const second_connection& second) const;
+
+  /// Returns whether the driver sends `greeting` on a connection before it links by it. Changed
+  /// hellos go only to links and open calls, so the peer may lack the latest one.
+  [[nodiscard]] static bool needs_greeting(connection_use use);
 
   /// Judges a hello. On `link`, the driver calls `linked` unless it has no room for the peer.
   /// REQUIRES: drop_voter_claims was applied to it.
@@ -175,6 +206,8 @@ private:
   /// The --voters list. The node itself comes last, without an address.
   paxos::configuration listed_;
   duration founding_wait_;
+  duration ping_every_;
+  duration dial_timeout_;
   std::map<node_id, hello_frame> linked_;
   std::map<std::string, call_state> calls_;
 
