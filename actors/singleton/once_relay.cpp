@@ -17,6 +17,7 @@
 #include "libpaxtor/base/digest.hpp"
 #include "net/caf/atoms.hpp"
 #include "net/caf/open_request.hpp"
+#include "net/caf/user_content.hpp"
 #include "net/caf/version.hpp"
 
 namespace paxtor::actors {
@@ -103,8 +104,10 @@ void once_relay::send_try(std::uint64_t number, net::executor* context) {
 
 void once_relay::on_reply(caf::mailbox_element& element, net::executor* context) {
   auto reply = net::take_content(element);
-  const auto code =
-    reply.match_elements<caf::error>() ? code_of(reply.get_as<caf::error>(0)) : errc::none;
+  // The singleton has answered a request whose reply is lost, and would only answer the same again.
+  const bool failed =
+    reply.match_elements<caf::error>() && !net::is_lost_reply(reply.get_as<caf::error>(0));
+  const auto code = failed ? code_of(reply.get_as<caf::error>(0)) : errc::none;
   const auto number = element.mid.request_id().integer_value();
   std::unique_lock guard{mutex_};
   const auto found = calls_.find(number);

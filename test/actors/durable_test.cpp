@@ -467,7 +467,7 @@ TEST_CASE("durable: every request_once counts once while hosts and the voter cra
   CHECK(world.read() == replies);
 }
 
-TEST_CASE("durable: request_once gives up at its timeout, and when its caller loses a lock") {
+TEST_CASE("durable: request_once gives up when its reply is lost, and when its caller loses a lock") {
   auto options = with_banks();
   options.configure = [add_types = options.configure](auto& config, paxtor::node_options& node) {
     add_types(config, node);
@@ -477,8 +477,9 @@ TEST_CASE("durable: request_once gives up at its timeout, and when its caller lo
   const auto& api = world.caller.cluster();
   const caf::scoped_actor self{world.caller.system()};
   REQUIRE(world.read() == 0);
-  const auto dropped = wait<int>(api.request_once(self, world.alice, 300ms, stop_atom::value));
-  CHECK((dropped.code == errc::outcome_unknown || dropped.error == caf::sec::request_timeout));
+  // The retry hears that the reply is lost, and a third try would be in vain.
+  const auto dropped = wait<int>(api.request_once(self, world.alice, 10min, stop_atom::value));
+  CHECK(dropped.code == errc::outcome_unknown);
   CHECK(world.read() == 0);
   CHECK(seen->deposits == 1);
 
