@@ -399,7 +399,7 @@ protected:
   }
   void persisted(write_id) override {}
   void flush() override { seen_->flushed = seen_->steps.load(); }
-  [[nodiscard]] std::string status() const override { return "{}"; }
+  [[nodiscard]] actors::role_counters::of_role status() const override { return {}; }
 
 private:
   std::shared_ptr<notes> seen_;
