@@ -129,6 +129,10 @@ private:
             const caf::message& what) {
     note_progress();
     lost_message one{"sent", unknown_type(system(), what), {}, from, to, id};
+#if CAF_VERSION_MAJOR < 1
+    // A request that a handle passes on has a stage.
+    one.is_reply_to_stage = behind.empty() && from && from->node() != this_node();
+#endif
     if (!one.types.empty()) {
       one.why = "CAF does not know this type: register it with add_message_type on all nodes";
       return one.refuse(refused_, context());
@@ -323,6 +327,7 @@ private:
     stages behind;
     auto content = read_content(source, behind, one);
     if (!one.why.empty()) {
+      one.is_reply_to_stage = dynamic_cast<remote_requests*>(one.to->get()) != nullptr;
       one.refuse(refused_, context());
     } else if (is_spawn_server(one.to)
                && !content.match_elements<caf::sys_atom, caf::get_atom, std::string>()) {

@@ -45,7 +45,7 @@ void lost_message::refuse(log_limiter& log, executor* context) const {
   // A peer has caused it, so it counts as read from a wire: for 0.17 the builder sees to that.
   const from_afar mark{waiting};
   caf::message_builder answer;
-  answer.append(answers ? lost_reply(fault) : make_error(errc::invalid, text));
+  answer.append(answers || is_reply_to_stage ? lost_reply(fault) : make_error(errc::invalid, text));
   waiting->enqueue(make_element(nullptr, answers ? id : id.response_id(), answer.move_to_message()),
                    context);
 }

@@ -28,6 +28,8 @@ struct lost_message {
   caf::strong_actor_ptr from;
   caf::strong_actor_ptr to;
   caf::message_id id;
+  /// CAF 0.17: a reply that goes by a stage still has the id and the sender of its request.
+  bool is_reply_to_stage = false;
 
   /// Logs it, and answers whoever waits for an answer: with errc::invalid for a request, which
   /// has then not run, and with `lost_reply` for a reply.
