@@ -12,7 +12,7 @@ namespace paxtor::registry {
 /// The highest feature level that this build can apply.
 /// - Level 0 is Paxtor 0.1.0: image 8.
 /// - Level 1 adds the command `set_level`, the entry `begin`, image 9, the supervision of
-///   singletons (singletons/names.hpp), and saved state (cell.hpp).
+///   singletons (singletons/failure_policy.hpp), and saved state (cell.hpp).
 /// - Level 2 adds image 10, and a ttl of its own for each session (S8).
 inline constexpr std::uint64_t newest_level = 2;
 /// S8: from this level on, the log knows the ttl of each session.

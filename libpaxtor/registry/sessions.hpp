@@ -72,7 +72,7 @@ struct session {
   /// The locks whose state it has replaced.
   tombstones<term> saved;
   std::set<name_it, by_name> hosted;
-  /// How many of those have started, and how many of these move. Open sessions only.
+  /// How many of those have started, and how many of these move or stop.
   struct tally {
     std::uint64_t started = 0;
     std::uint64_t moving = 0;
@@ -83,6 +83,8 @@ struct session {
   drain_sweep sweep;
   /// Singletons that move here, once they have ended where they are. They count for capacity.
   std::set<name_it, by_name> incoming;
+  /// Singletons that have ended here to move, and have not started on their next host.
+  std::set<name_it, by_name> outgoing;
   /// The names it resolved, with the seq of the latest resolve.
   std::map<name_it, seq, by_name> watching;
 

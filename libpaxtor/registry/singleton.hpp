@@ -1,12 +1,15 @@
 #pragma once
 
 /// \file
-/// What is known of one running (or starting) singleton. Owned by `names`; sessions refer to it.
+/// The record of one singleton: its definition, its state, and what its failures have left behind.
+/// Only `names` changes a record. Sessions and all others refer to it by a `name_it`.
 
 #include <cstdint>
 #include <map>
+#include <optional>
 #include <set>
 #include <string>
+#include <variant>
 #include <vector>
 
 #include "libpaxtor/base/ids.hpp"
@@ -15,83 +18,164 @@
 
 namespace paxtor::registry {
 
-/// R5: then it is not started on yet another node.
-inline constexpr std::uint64_t max_lost_starts = 2;
-
-/// Why the registry keeps a singleton that has no host. The numbers are stored in images.
-enum class idle_reason : std::uint8_t {
-  none,       ///< it has a host
-  no_host,    ///< it is wanted, and no node can host it
-  back_off,   ///< it is wanted, and has ended or could not be started
-  quarantine, ///< R9
-  /// It is as good as forgotten. Only its `lost_starts` are kept for a while.
-  dormant,
+/// An order that ends an instance without moving it. Operators give it. A definition that replaces
+/// a provisional one also orders a restart.
+enum class stop_order : std::uint8_t {
+  restart,
+  stop,
+  erase, ///< a stop that also erases the saved state
 };
 
-/// What feature level 1 keeps about a singleton. At level 0 all of it has its default.
-struct supervision {
-  idle_reason idle = idle_reason::none;
-  /// When its idle time ends, by the registry's clock. For no_host: the last round that tried it.
+enum class move_cause : std::uint8_t {
+  drain,
+  operator_order, ///< a move or a rebalance
+};
+
+/// An order that ends an instance so that the next one starts on another host.
+struct move_order {
+  move_cause cause = move_cause::drain;
+  /// The session that keeps room for it. Not valid() if that one has since ended or been drained.
+  session_id next;
+};
+
+/// Why the registry keeps a singleton that has no host. Images store these numbers.
+enum class unhosted_reason : std::uint8_t {
+  waiting = 1, ///< It is wanted, and no node can host it.
+  backing_off, ///< It is wanted, and has ended or could not be started.
+  quarantined, ///< R9
+  dormant,     ///< Users see it as absent. The record only remembers its deaths for a while.
+};
+
+/// The states of a singleton. They are those of the diagram in docs/guide/singletons.md:
+///
+/// | diagram     | here                                                                        |
+/// | Absent      | no record, or `unhosted` as `dormant`                                       |
+/// | Starting    | `placing`, then `starting`                                                  |
+/// | Running     | `running`                                                                   |
+/// | Moving      | `ending`                                                                    |
+/// | Quarantined | `unhosted` as `quarantined`                                                 |
+/// | Backoff     | `running` with `host_report::waits`: `session::host` restarts it on its own |
+/// | Passivating | `running`: only `session::host` knows, until it reports the end             |
+///
+/// The diagram leaves out a singleton that is wanted and has no host: it is `unhosted` as `waiting`
+/// or `backing_off`.
+///
+/// The `host` of a state may be a session that has ended. The singleton then runs nowhere, and
+/// keeps its state until `reap` comes to it (S5).
+namespace lifecycle {
+
+/// It has just been defined. The same log entry gives it another state, or forgets it.
+struct placing {};
+
+/// Its host has the order to start it. Next: `running`, `starting` on another host, or no host.
+struct starting {
+  session_id host;
+  /// The open session that it moves from, if any. It returns there if no other host can start it.
+  session_id origin{};
+  /// The hosts that could not start it since it last ran.
+  std::vector<session_id> failed_on{};
+  /// The host gets this order when it has reported the start.
+  std::optional<stop_order> deferred{};
+};
+
+/// Callers are told where it is. Next: `ending`, or what the failure policy decides.
+struct running {
+  session_id host;
+  local_actor_id actor;
+  /// An order that came after the end of its host's session. `reap` carries it out.
+  std::optional<stop_order> deferred{};
+};
+
+/// Its host is told to hand it over. Next: `starting` when it has ended, or no record after a stop.
+struct ending {
+  session_id host;
+  local_actor_id actor;
+  /// The entry that told the host.
+  index asked_at;
+  /// A stop or a restart may replace a move, but no move replaces them.
+  std::variant<move_order, stop_order> reason;
+};
+
+/// It has no host and no watchers. Next: `starting`, `unhosted` for another reason, or no record.
+struct unhosted {
+  unhosted_reason why = unhosted_reason::dormant;
+  /// When its pause ends, by the registry's clock. For `waiting`: the last round that tried it.
   std::uint64_t due = 0;
-  /// By the registry's clock: when it started, or was placed if it has not started.
-  std::uint64_t since = 0;
-  /// Its last instance outlived the probation.
-  bool proven = false;
-  /// The end of its host has raised `lost_starts`, and `reap` has not dealt with it yet.
-  bool accused = false;
-  /// The node whose silence was counted last in `lost_starts`. That is void if the node comes back.
+  /// For people.
+  std::string problem;
+};
+
+using state = std::variant<placing, starting, running, ending, unhosted>;
+
+} // namespace lifecycle
+
+/// What the failure policy remembers from one instance to the next. Level 0 uses only `deaths`.
+struct failure_record {
+  /// Hosts in a row that died while they started it, or from level 1 on soon after (R9).
+  std::uint64_t deaths = 0;
+  /// The end of its present host is among `deaths`, and `reap` has not dealt with it yet.
+  bool death_counted = false;
+  /// The node whose silence was counted last in `deaths`. That is void if the node comes back.
   node_id silent_node;
-  /// Back-offs in a row of an always-on singleton.
-  std::uint64_t retries = 0;
-  /// Why it is asked to end, or will be once it has started. `none` while it moves: a drain.
-  stop_reason intent = stop_reason::none;
-  /// The session that it moves from, until it has started somewhere.
-  session_id origin;
-  /// Sessions that could not start it since it last ran.
-  std::vector<session_id> failed_on;
   /// Sessions that its next placement avoids if it can, the worst first.
   std::vector<session_id> avoid;
-  /// The last error, for people.
-  std::string problem;
-  /// As its host has reported in the `backing_off` with this number.
-  seq reported;
-  bool backs_off = false;
+  /// By the registry's clock: when it started, or was placed if it has not started.
+  std::uint64_t probation_from_ms = 0;
+  /// Its last instance outlived the probation.
+  bool proven = false;
+  /// Back-offs in a row of a singleton that is wanted.
+  std::uint64_t retries = 0;
+};
+
+/// The latest `backing_off` from its latest host. Only reports for people read it.
+struct host_report {
+  seq number;
+  bool waits = false;
   std::uint64_t failures = 0;
-  /// C5: its wake time has started it, and it has not moved that time yet.
-  bool woken = false;
-  /// With the intent `stop`: its end erases its cell.
-  bool erases = false;
+  std::string reason;
 };
 
 struct singleton {
   singleton_spec spec;
-  /// Where it was placed. An open session, or one that has ended: then it is nowhere until `reap`
-  /// places it again (S5), and `actor` and `moving` say what was.
-  session_id host;
-  /// The entry that placed it there.
+  lifecycle::state state;
+  failure_record failures;
+  /// The entry that placed it last. It stays while the singleton has no host.
   token grant;
   std::uint64_t at = 0; ///< when that was; as event_recorder::now
-  /// Not valid() while it is being started.
-  local_actor_id actor;
-  /// Nodes in a row whose process died while they started it, or from level 1 on soon after (R9).
-  std::uint64_t lost_starts = 0;
-  /// The entry with which it began to move off its node, which is drained; not valid(): it stays.
-  index moving;
-  /// Where it goes: an open session that is not drained and keeps room for it. Not valid() while it
-  /// moves: that session has ended; where it goes is decided anew when it ends.
-  session_id next;
+  host_report reported;
+  /// C5: its wake time has started it, and it has not moved that time yet.
+  bool woken = false;
   /// Open sessions that resolved the name and did not forget it.
   std::set<session_id> watchers;
-  supervision care{};
+
+  /// Null if it is in another state.
+  template <class State>
+  [[nodiscard]] const State* as() const {
+    return std::get_if<State>(&state);
+  }
+  [[nodiscard]] bool is_unhosted(unhosted_reason why) const;
+
+  // What several states have. An id is not valid() in a state that lacks it.
+  [[nodiscard]] session_id host() const;
+  [[nodiscard]] local_actor_id actor() const;
+  [[nodiscard]] index asked_at() const;
+  [[nodiscard]] session_id next_host() const;
+  [[nodiscard]] session_id origin() const;
+  /// Null unless it is `ending` for a move.
+  [[nodiscard]] const move_order* move() const;
+  /// The stop or restart that it is under, whether or not its host knows.
+  [[nodiscard]] std::optional<stop_order> order() const;
+  /// The last error, for people.
+  [[nodiscard]] const std::string& problem() const;
+
+  /// An operator has stopped it, so its end is final.
+  [[nodiscard]] bool is_stopped() const { return order() && order() != stop_order::restart; }
+  /// It should run though nobody sends it a message (R10, C5).
+  [[nodiscard]] bool is_wanted() const { return spec.activate == activation::always || woken; }
 };
 
-/// It should run though nobody sends it a message (R10, C5).
-[[nodiscard]] inline bool is_wanted(const singleton& x) {
-  return x.spec.activate == activation::always || x.care.woken;
-}
-
 using name_map = std::map<term, singleton>;
-using name_it = name_map::iterator;
+using name_it = name_map::const_iterator;
 
 /// Orders references to names by the name, never by address: replicas must agree on every order.
 struct by_name {

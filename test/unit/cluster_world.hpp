@@ -7,7 +7,8 @@
 #include <set>
 
 #include "libpaxtor/base/digest.hpp"
-#include "libpaxtor/registry/singletons/names.hpp"
+#include "libpaxtor/registry/singletons/failure_policy.hpp"
+#include "libpaxtor/registry/singletons/mover.hpp"
 #include "test/unit/registry_fixture.hpp"
 
 namespace paxtor::registry::test {

@@ -104,7 +104,7 @@ void event_recorder::add(event_kind kind, const term& name, const singleton& wha
   if (made == nullptr)
     return;
   made->key = name.text();
-  made->who = describe({what.host, what.actor}, what.spec.note);
+  made->who = describe({what.host(), what.actor()}, what.spec.note);
   made->token = what.grant.value;
   made->detail = detail;
   if (kind == event_kind::singleton_ended)

@@ -72,7 +72,7 @@ std::uint64_t machine::effort(const command& what) const {
     // What stays on drained nodes for want of another may move to the new one.
     for (auto id : who.drained())
       result += who.find(id)->hosted.size();
-    result += impl_->singletons.count(idle_reason::quarantine);
+    result += impl_->singletons.records().timers().count(unhosted_reason::quarantined);
   }
   const auto batch_limit = reaped_at_once();
   const auto ask_tables = [&](const auto& cmd) {

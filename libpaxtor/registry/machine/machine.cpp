@@ -205,17 +205,18 @@ std::optional<effects_for> machine::sync(session_id session, index watermark) co
   auto budget = max_cells_in_orders;
   for (auto what : to->hosted) {
     const auto& x = what->second;
-    if (!x.actor.valid() && x.grant.value > watermark.value && !impl_->held.paused()) {
+    if (!x.actor().valid() && x.grant.value > watermark.value && !impl_->held.paused()) {
       start_singleton order{what->first, x.grant, x.spec};
       impl_->states.complete(order, budget);
       result.effects.emplace_back(std::move(order));
     }
-    if (x.moving.valid() && x.moving > watermark)
+    if (x.asked_at() > watermark)
       result.effects.emplace_back(hand_over_of(what->first, x));
   }
+  const auto& records = impl_->singletons.records();
   for (const auto& [what, since] : to->watching) {
-    if (impl_->singletons.can_be_told(what->second))
-      result.effects.emplace_back(name_located{impl_->singletons.where(what->first, what->second)});
+    if (records.can_be_told(what->second))
+      result.effects.emplace_back(name_located{records.where(what->first, what->second)});
     else
       result.effects.emplace_back(name_pending{what->first});
   }
@@ -249,8 +250,7 @@ std::uint64_t machine::waiting() const {
 }
 
 bool machine::has_to_reap() const {
-  return impl_->next_to_reap().valid() || impl_->singletons.to_sweep() > 0
-         || impl_->singletons.has_due();
+  return impl_->next_to_reap().valid() || impl_->singletons.has_due();
 }
 
 bool machine::needs_clock() const {
@@ -306,14 +306,12 @@ std::optional<machine::holder> machine::holder_of(const term& key) const {
 
 bool machine::nothing_left() const {
   return impl_->who.all().empty() && impl_->held.empty()
-         && impl_->singletons.all().size() == impl_->singletons.count_idle()
-         && impl_->entries.owned() == 0;
+         && !impl_->singletons.records().any_hosted() && impl_->entries.owned() == 0;
 }
 
 void machine::impl::check_quick() const {
   PAXTOR_CHECK("I13", held.counts_agree());
-  PAXTOR_CHECK("I13", !who.all().empty()
-                        || (held.empty() && singletons.all().size() == singletons.count_idle()));
+  PAXTOR_CHECK("I13", !who.all().empty() || (held.empty() && !singletons.records().any_hosted()));
 }
 
 const char* machine::impl::audit() const {
@@ -327,7 +325,7 @@ const char* machine::impl::audit() const {
   for (const auto& [id, x] : who.all()) {
     auto has = held.tally(id);
     const bool ending = held.to_reap().contains({id, {}});
-    if (x.open ? ending || singletons.to_reap().contains(id)
+    if (x.open ? ending || singletons.records().to_reap().contains(id)
                : !ending && (has.waits != 0 || (has.held == 0 && !has_rest(x))))
       return "I13";
   }

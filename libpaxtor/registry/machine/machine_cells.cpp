@@ -45,7 +45,7 @@ void machine::impl::run(index at, session& from, const registry::save& cmd, answ
   if (of_lock && cmd.repeatable() && from.applied.first_gap() < cmd.from.number)
     from.saved.add(cmd.key, cmd.from.number);
   if (!of_lock && woke_at != 0 && woke_at != wake_time(cmd.alarm_ms, cmd.tidy_ms))
-    singletons.wake_time_moved(cmd.key, out);
+    singletons.wake_time_moved(at, cmd.key, out);
   // The window remembers a token for each command, so a repeat is told the same version.
   if (const auto* after = states.find(cmd.kind, cmd.key))
     reply.grant = token{after->content.version.value};

@@ -13,7 +13,7 @@
 #include "libpaxtor/registry/locks/locks.hpp"
 #include "libpaxtor/registry/machine/machine.hpp"
 #include "libpaxtor/registry/sessions.hpp"
-#include "libpaxtor/registry/singletons/names.hpp"
+#include "libpaxtor/registry/singletons/singleton_table.hpp"
 #include "libpaxtor/registry/table.hpp"
 
 namespace paxtor::registry {
@@ -23,7 +23,7 @@ struct machine::impl {
   event_recorder events{who};
   locks held{events};
   cells states;
-  names singletons{who, events, states};
+  singleton_table singletons{who, events, states};
   kv entries;
   ballot epoch;
   index last;

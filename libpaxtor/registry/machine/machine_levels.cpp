@@ -45,7 +45,6 @@ void machine::impl::raise_level(std::uint64_t next, std::uint64_t shared_ttl_ms,
     entries.migrate_keys(collisions);
     held.migrate_keys([this](session_id id) { return who.find_open(id) == nullptr; }, collisions);
     out.events.insert(out.events.end(), collisions.begin(), collisions.end());
-    singletons.supervise();
   }
   if (level < own_ttl_level && next >= own_ttl_level) {
     ttls.shared_ms = ttls.longest_ms = std::min(shared_ttl_ms, max_logged_ttl_ms);
@@ -54,6 +53,7 @@ void machine::impl::raise_level(std::uint64_t next, std::uint64_t shared_ttl_ms,
         known.ttl_ms = ttls.shared_ms;
   }
   level = next;
+  singletons.use_level(level);
 }
 
 void machine::impl::record_ttl(session& opened, const open_session& command) {

@@ -31,9 +31,7 @@ void machine::impl::run(index at, const open_session& what, outcome& out) {
       events.add(event_kind::node_joined, *opened);
       out.events.emplace_back(
         session_opened{opened->id, opened->node, opened->name, opened->ttl_ms});
-      singletons.acquit(opened->node);
-      singletons.offer(*opened);
-      singletons.sweep(at, held.reaped_at_once(), effects);
+      singletons.open_session(at, *opened, held.reaped_at_once(), effects);
     }
   }
   out.answers.push_back({session_id{}, what.node, std::move(reply)});
@@ -146,7 +144,7 @@ void machine::impl::forget_if_over(session_id whose) {
 }
 
 bool machine::impl::has_rest(const session& whose) const {
-  return singletons.to_reap().contains(whose.id) || entries.has_to_reap(whose.id);
+  return singletons.records().to_reap().contains(whose.id) || entries.has_to_reap(whose.id);
 }
 
 std::uint64_t machine::impl::reap_hosted(index at, session& whose, effect_list& out) {
@@ -161,8 +159,8 @@ session_id machine::impl::next_to_reap() const {
     if (!result.valid() || next < result)
       result = next;
   };
-  if (!singletons.to_reap().empty())
-    take(*singletons.to_reap().begin());
+  if (!singletons.records().to_reap().empty())
+    take(*singletons.records().to_reap().begin());
   if (!entries.to_reap().empty())
     take(entries.to_reap().begin()->session);
   return result;
@@ -183,9 +181,7 @@ void machine::impl::run(index at, const reap& what, outcome& out) {
     who.note_reaped(next, at);
   note_grants(notes, effects);
   forget_if_over(next);
-  singletons.revive_due(at, what.most, effects);
-  singletons.wake_due(at, what.unix_ms, what.most, effects);
-  singletons.sweep(at, what.most, effects);
+  singletons.run_due(at, what.unix_ms, what.most, effects);
   out.events.emplace_back(reaped{});
   send(at, effects, out);
 }

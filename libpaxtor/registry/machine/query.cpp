@@ -200,8 +200,9 @@ member_list machine::impl::ask(const query_members& what, const silences& silent
 }
 
 std::optional<singleton_report> machine::impl::ask(const query_name& what, const silences&) const {
-  const auto* x = singletons.find(what.name);
-  return x != nullptr ? std::optional{singletons.report_of(what.name, *x)} : std::nullopt;
+  const auto& records = singletons.records();
+  const auto x = records.find(what.name);
+  return x ? std::optional{records.report_of(what.name, (*x)->second)} : std::nullopt;
 }
 
 event_list machine::impl::ask(const query_events& what, const silences&) const {
@@ -248,10 +249,11 @@ cluster_counts machine::impl::ask(const query_counts&, const silences&) const {
   result.locks = held.held();
   result.owners = held.owners();
   result.waiters = held.waiting();
-  result.names = singletons.all().size() - singletons.count(idle_reason::dormant);
-  result.quarantined = singletons.count(idle_reason::quarantine);
+  const auto& unhosted = singletons.records().timers();
+  result.names = singletons.records().all().size() - unhosted.count(unhosted_reason::dormant);
+  result.quarantined = unhosted.count(unhosted_reason::quarantined);
   result.waiting_for_host =
-    singletons.count(idle_reason::no_host) + singletons.count(idle_reason::back_off);
+    unhosted.count(unhosted_reason::waiting) + unhosted.count(unhosted_reason::backing_off);
   result.entries = entries.size();
   states.count(result);
   result.last_index = last.value;

@@ -160,18 +160,19 @@ state_list machine::impl::ask(const query_states& what, const silences&) const {
 
 name_list machine::impl::ask(const query_names& what, const silences&) const {
   name_list result;
+  const auto& records = singletons.records();
   result.next =
-    walk(singletons.all(), what, [&](const term& name, const singleton& x, std::uint64_t& looked) {
-      if (x.care.idle == idle_reason::dormant)
+    walk(records.all(), what, [&](const term& name, const singleton& x, std::uint64_t& looked) {
+      if (x.is_unhosted(unhosted_reason::dormant))
         return false;
       if (!what.node.empty()) {
-        const auto* host = singletons.host_of(x);
+        const auto* host = records.host_of(x);
         if (host == nullptr || host->name != what.node)
           return false;
       }
       // Labels and errors make a page long.
-      looked += (x.care.problem.size() + 2 * max_text_bytes * x.spec.labels.size()) / 512;
-      result.names.push_back(singletons.report_of(name, x));
+      looked += (x.problem().size() + 2 * max_text_bytes * x.spec.labels.size()) / 512;
+      result.names.push_back(records.report_of(name, x));
       return true;
     });
   return result;

@@ -1,4 +1,8 @@
-// What image 9 adds for singletons. It follows their list, in the same order.
+// The records in the image. An image has no variant: it has every field of every state, with the
+// value zero where the state lacks it. Fields that no state has together are refused.
+//
+// Every image has the list of records. From image 9 on a second list follows, in the same order,
+// with what feature level 1 added.
 
 #include <utility>
 #include <vector>
@@ -10,8 +14,70 @@ namespace paxtor::registry {
 
 namespace {
 
-/// No clock gets this far, and sums of such times do not overflow.
-constexpr std::uint64_t max_clock_ms = std::uint64_t{1} << 62U;
+/// The fields of a state, as an image has them.
+struct stored_lifecycle {
+  // In the first list.
+  session_id host;
+  local_actor_id actor;
+  index asked_at;
+  session_id next;
+  // In the second list.
+  std::uint64_t unhosted_why = 0;
+  std::uint64_t due = 0;
+  /// `none` for a drain.
+  stop_reason intent = stop_reason::none;
+  bool erases = false;
+  session_id origin;
+  std::vector<session_id> failed_on;
+
+  bool operator==(const stored_lifecycle&) const = default;
+};
+
+stored_lifecycle flatten(const singleton& record) {
+  stored_lifecycle stored;
+  stored.host = record.host();
+  stored.actor = record.actor();
+  stored.asked_at = record.asked_at();
+  stored.next = record.next_host();
+  if (const auto order = record.order()) {
+    stored.intent = order == stop_order::restart ? stop_reason::restart : stop_reason::stop;
+    stored.erases = order == stop_order::erase;
+  }
+  if (const auto* starting = record.as<lifecycle::starting>()) {
+    stored.origin = starting->origin;
+    stored.failed_on = starting->failed_on;
+  } else if (const auto* move = record.move()) {
+    stored.intent = move->cause == move_cause::drain ? stop_reason::none : stop_reason::move;
+  } else if (const auto* unhosted = record.as<lifecycle::unhosted>()) {
+    stored.unhosted_why = static_cast<std::uint64_t>(unhosted->why);
+    stored.due = unhosted->due;
+  }
+  return stored;
+}
+
+/// Drops the fields that the state lacks, so the caller compares the result with `stored`.
+lifecycle::state unflatten(const stored_lifecycle& stored, const std::string& problem) {
+  if (stored.unhosted_why != 0)
+    return lifecycle::unhosted{static_cast<unhosted_reason>(stored.unhosted_why), stored.due,
+                               problem};
+  if (!stored.host.valid())
+    return lifecycle::placing{};
+  std::optional<stop_order> order;
+  if (stored.intent == stop_reason::restart)
+    order = stop_order::restart;
+  else if (stored.intent == stop_reason::stop)
+    order = stored.erases ? stop_order::erase : stop_order::stop;
+  if (!stored.actor.valid())
+    return lifecycle::starting{stored.host, stored.origin, stored.failed_on, order};
+  if (!stored.asked_at.valid())
+    return lifecycle::running{stored.host, stored.actor, order};
+  if (order)
+    return lifecycle::ending{stored.host, stored.actor, stored.asked_at, *order};
+  const auto cause =
+    stored.intent == stop_reason::move ? move_cause::operator_order : move_cause::drain;
+  return lifecycle::ending{stored.host, stored.actor, stored.asked_at,
+                           move_order{cause, stored.next}};
+}
 
 template <class Enum>
 void save_enum(image_writer& out, Enum value) {
@@ -36,106 +102,145 @@ std::vector<session_id> load_sessions(image_reader& in) {
   return ids;
 }
 
-void save_failure(image_writer& out, const failed_move& failure) {
-  out.text(failure.name);
-  out.text(failure.node);
-  out.text(failure.error);
+void save_definition(image_writer& out, const singleton_spec& spec) {
+  out.text(spec.type);
+  out.text(spec.args.view());
+  out.number(spec.labels.size());
+  for (const auto& [key, value] : spec.labels) {
+    out.text(key);
+    out.text(value);
+  }
+  save_enum(out, spec.where);
+  save_enum(out, spec.restart);
 }
 
-failed_move load_failure(image_reader& in) {
-  failed_move failure;
-  failure.name = in.text(max_text_bytes);
-  failure.node = in.text(max_text_bytes);
-  failure.error = in.text(max_text_bytes);
-  return failure;
-}
-
-void save_care(image_writer& out, const singleton& x) {
-  const auto& care = x.care;
-  save_enum(out, x.spec.activate);
-  save_enum(out, x.spec.provisional);
-  save_enum(out, care.idle);
-  out.number(care.due);
-  out.number(care.since);
-  save_enum(out, care.proven);
-  save_enum(out, care.accused);
-  out.id(care.silent_node);
-  out.number(care.retries);
-  save_enum(out, care.intent);
-  out.id(care.origin);
-  save_sessions(out, care.failed_on);
-  save_sessions(out, care.avoid);
-  out.text(care.problem);
-  out.id(care.reported);
-  save_enum(out, care.backs_off);
-  out.number(care.failures);
-  save_enum(out, care.woken);
-  save_enum(out, care.erases);
-}
-
-void load_care(image_reader& in, singleton& x) {
-  auto& care = x.care;
-  x.spec.activate = load_enum(in, activation::always);
-  x.spec.provisional = load_enum(in, true);
-  care.idle = load_enum(in, idle_reason::dormant);
-  care.due = in.number_upto(max_clock_ms);
-  care.since = in.number_upto(max_clock_ms);
-  care.proven = load_enum(in, true);
-  care.accused = load_enum(in, true);
-  care.silent_node = in.id<node_id>();
-  care.retries = in.number();
-  care.intent = load_enum(in, stop_reason::stop);
-  care.origin = in.id<session_id>();
-  care.failed_on = load_sessions(in);
-  care.avoid = load_sessions(in);
-  care.problem = in.text(max_text_bytes);
-  care.reported = in.id<seq>();
-  care.backs_off = load_enum(in, true);
-  care.failures = in.number();
-  care.woken = load_enum(in, true);
-  care.erases = load_enum(in, true);
+singleton_spec load_definition(image_reader& in) {
+  singleton_spec spec;
+  spec.type = in.text(max_text_bytes);
+  spec.args = blob{std::string{in.text(max_value_bytes)}};
+  for (auto left = in.count(); left > 0 && in.ok(); --left) {
+    std::string key{in.text(max_text_bytes)};
+    std::string value{in.text(max_text_bytes)};
+    if (!spec.labels.emplace(std::move(key), std::move(value)).second)
+      in.fail();
+  }
+  spec.where = load_enum(in, placement::fewest);
+  spec.restart = load_enum(in, restart_policy::always);
+  return spec;
 }
 
 } // namespace
 
+void names::save_records(image_writer& out) const {
+  out.number(all_.size());
+  for (auto entry = all_.begin(); entry != all_.end(); ++entry) {
+    const auto& [name, record] = *entry;
+    out.text(name.text());
+    save_definition(out, record.spec);
+    out.id(record.host());
+    out.id(record.grant);
+    out.number(record.at);
+    out.text(record.spec.note);
+    out.id(record.actor());
+    out.number(record.failures.deaths);
+    out.id(record.asked_at());
+    out.id(record.next_host());
+    out.number(record.watchers.size());
+    for (auto id : record.watchers) {
+      out.id(id);
+      out.id(sessions_.find(id)->watching.at(entry));
+    }
+  }
+}
+
+bool names::load_records(image_reader& in) {
+  const auto size = in.count();
+  for (std::size_t loaded = 0; loaded < size; ++loaded) {
+    const auto entry = insert(term::from_canonical(std::string{in.text(max_term_bytes)}));
+    if (all_.size() == loaded) // The name is there twice.
+      return false;
+    auto& record = edit(entry);
+    auto spec = load_definition(in);
+    stored_lifecycle stored;
+    stored.host = in.id<session_id>();
+    record.grant = in.id<token>();
+    record.at = in.number_since(level_0_image);
+    if (in.has(level_0_image))
+      spec.note = in.text(max_note_bytes);
+    stored.actor = in.id<local_actor_id>();
+    record.failures.deaths = in.number();
+    stored.asked_at = index{in.number_since(legacy_image)};
+    stored.next = session_id{in.number_since(legacy_image)};
+    set_spec(entry, std::move(spec));
+    // A record without a host is `placing` until the second list. The audit refuses what stays so.
+    set_state(entry, unflatten(stored, {}));
+    for (auto left = in.count(); left > 0 && in.ok(); --left) {
+      auto* watcher = sessions_.find_open(in.id<session_id>());
+      if (watcher == nullptr || record.watchers.contains(watcher->id))
+        return false;
+      watch(*watcher, entry, in.id<seq>());
+    }
+    if (!in.ok() || flatten(record) != stored)
+      return false;
+  }
+  return in.ok();
+}
+
 void names::save_supervision(image_writer& out) const {
-  for (auto number : {clock_ms_, ttl_ms_, last_since_, round_, failed_moves_})
-    out.number(number);
-  save_failure(out, last_failed_move_);
-  for (const auto& [name, x] : all_)
-    save_care(out, x);
-  out.number(departures_.size());
-  for (const auto& [id, moves] : departures_) {
-    out.id(id);
-    out.number(moves.failed);
-    out.number(moves.failures.size());
-    for (const auto& failure : moves.failures)
-      save_failure(out, failure);
+  for (const auto& [name, record] : all_) {
+    const auto stored = flatten(record);
+    save_enum(out, record.spec.activate);
+    save_enum(out, record.spec.provisional);
+    out.number(stored.unhosted_why);
+    out.number(stored.due);
+    out.number(record.failures.probation_from_ms);
+    save_enum(out, record.failures.proven);
+    save_enum(out, record.failures.death_counted);
+    out.id(record.failures.silent_node);
+    out.number(record.failures.retries);
+    save_enum(out, stored.intent);
+    out.id(stored.origin);
+    save_sessions(out, stored.failed_on);
+    save_sessions(out, record.failures.avoid);
+    out.text(record.problem());
+    out.id(record.reported.number);
+    save_enum(out, record.reported.waits);
+    out.number(record.reported.failures);
+    save_enum(out, record.woken);
+    save_enum(out, stored.erases);
   }
 }
 
 bool names::load_supervision(image_reader& in) {
-  for (auto* number : {&clock_ms_, &ttl_ms_, &last_since_, &round_, &failed_moves_})
-    *number = in.number_upto(max_clock_ms);
-  last_failed_move_ = load_failure(in);
-  for (auto pos = all_.begin(); pos != all_.end() && in.ok(); ++pos) {
-    load_care(in, pos->second);
-    const auto& care = pos->second.care;
-    if (care.origin.valid())
-      departures_[care.origin].under_way.insert(pos);
-    if (care.idle != idle_reason::none) {
-      queue_of(care.idle).emplace(std::pair{care.due, pos->first}, pos);
-      ++idle_counts_.at(static_cast<std::size_t>(care.idle));
-    }
+  for (auto entry = all_.begin(); entry != all_.end(); ++entry) {
+    auto& record = entry->second;
+    auto stored = flatten(record);
+    record.spec.activate = load_enum(in, activation::always);
+    record.spec.provisional = load_enum(in, true);
+    stored.unhosted_why = in.number_upto(static_cast<std::uint64_t>(unhosted_reason::dormant));
+    stored.due = in.number_upto(max_clock_ms);
+    record.failures.probation_from_ms = in.number_upto(max_clock_ms);
+    record.failures.proven = load_enum(in, true);
+    record.failures.death_counted = load_enum(in, true);
+    record.failures.silent_node = in.id<node_id>();
+    record.failures.retries = in.number();
+    stored.intent = load_enum(in, stop_reason::stop);
+    stored.origin = in.id<session_id>();
+    stored.failed_on = load_sessions(in);
+    record.failures.avoid = load_sessions(in);
+    const std::string problem{in.text(max_text_bytes)};
+    record.reported.number = in.id<seq>();
+    record.reported.waits = load_enum(in, true);
+    record.reported.failures = in.number();
+    record.woken = load_enum(in, true);
+    stored.erases = load_enum(in, true);
+    if (stored.unhosted_why == 0)
+      record.reported.reason = problem;
+    set_state(entry, unflatten(stored, problem));
+    if (!in.ok() || flatten(record) != stored)
+      return false;
   }
-  for (auto left = in.count(); left > 0 && in.ok(); --left) {
-    auto& moves = departures_[in.id<session_id>()];
-    moves.failed = in.number();
-    moves.failures.resize(in.number_upto(max_failed_moves_listed));
-    for (auto& failure : moves.failures)
-      failure = load_failure(in);
-  }
-  return in.ok();
+  return true;
 }
 
 } // namespace paxtor::registry

@@ -1,5 +1,6 @@
-// R7: what the table of singletons tells people.
+// R7: what people are told about a singleton.
 
+#include <algorithm>
 #include <chrono>
 #include <optional>
 #include <string>
@@ -9,27 +10,6 @@
 namespace paxtor::registry {
 
 namespace {
-
-singleton_state state_of(const singleton& x) {
-  switch (x.care.idle) {
-    case idle_reason::no_host:
-      return singleton_state::waiting;
-    case idle_reason::back_off:
-      return singleton_state::backing_off;
-    case idle_reason::quarantine:
-      return singleton_state::quarantined;
-    case idle_reason::none:
-    case idle_reason::dormant:
-      break;
-  }
-  if (x.care.intent == stop_reason::stop || x.care.intent == stop_reason::restart)
-    return singleton_state::stopping;
-  if (x.moving.valid())
-    return singleton_state::moving;
-  if (x.care.backs_off)
-    return singleton_state::backing_off;
-  return x.actor.valid() ? singleton_state::running : singleton_state::starting;
-}
 
 singleton_settings settings_of(const singleton_spec& spec) {
   return {spec.labels,
@@ -41,77 +21,82 @@ singleton_settings settings_of(const singleton_spec& spec) {
           spec.args.empty() ? 0 : hash_text(spec.args.view())};
 }
 
+struct state_for_users {
+  const singleton& record;
+
+  singleton_state operator()(const lifecycle::placing&) const { return singleton_state::starting; }
+
+  singleton_state operator()(const lifecycle::starting& state) const {
+    return state.deferred ? singleton_state::stopping : unless_it_waits(singleton_state::starting);
+  }
+
+  singleton_state operator()(const lifecycle::running& state) const {
+    return state.deferred ? singleton_state::stopping : unless_it_waits(singleton_state::running);
+  }
+
+  singleton_state operator()(const lifecycle::ending&) const {
+    return record.move() != nullptr ? singleton_state::moving : singleton_state::stopping;
+  }
+
+  singleton_state operator()(const lifecycle::unhosted& state) const {
+    switch (state.why) {
+      case unhosted_reason::backing_off:
+        return singleton_state::backing_off;
+      case unhosted_reason::quarantined:
+        return singleton_state::quarantined;
+      case unhosted_reason::waiting:
+      case unhosted_reason::dormant: // No report shows it.
+        break;
+    }
+    return singleton_state::waiting;
+  }
+
+  [[nodiscard]] singleton_state unless_it_waits(singleton_state state) const {
+    return record.reported.waits ? singleton_state::backing_off : state;
+  }
+};
+
 } // namespace
 
-singleton_report names::report_of(const term& name, const singleton& x) const {
+singleton_state reported_state(const singleton& record) {
+  return std::visit(state_for_users{record}, record.state);
+}
+
+singleton_report names::report_of(const term& name, const singleton& record) const {
   singleton_report result;
   result.name = name.text();
-  result.type = x.spec.type;
+  result.type = record.spec.type;
+  const auto* unhosted = record.as<lifecycle::unhosted>();
   // S5: its host may have ended, and its turn to be started elsewhere not have come.
-  if (const auto* host = host_of(x)) {
-    result.state = state_of(x);
+  if (const auto* host = host_of(record)) {
+    result.state = reported_state(record);
     result.node = host->name;
     result.node_id = host->node.value;
     result.endpoint = host->endpoint;
     result.session = host->id.value;
-    result.actor = x.actor.value;
-  } else if (x.care.idle != idle_reason::none) {
-    result.state = state_of(x);
-    if (x.care.idle != idle_reason::no_host)
-      result.retry_in = std::chrono::milliseconds{ms_until_due(x)};
+    result.actor = record.actor().value;
+    if (record.reported.failures > 0)
+      result.failures =
+        singleton_failures{record.reported.failures, std::nullopt, record.reported.reason};
+  } else if (unhosted != nullptr) {
+    result.state = reported_state(record);
+    if (unhosted->why != unhosted_reason::waiting)
+      result.retry_in =
+        std::chrono::milliseconds{unhosted->due - std::min(unhosted->due, timers_.now_ms())};
   }
-  result.settings = settings_of(x.spec);
-  if (x.care.idle != idle_reason::none || x.care.backs_off)
-    result.problem = x.care.problem;
-  if (x.care.failures > 0 && result.session != 0)
-    result.failures = singleton_failures{x.care.failures, std::nullopt, x.care.problem};
-  result.token = x.grant.value;
-  result.note = x.spec.note;
-  result.at = wall_time_of(x.at);
-  result.taken_from = taken_from(x.grant, sessions_);
-  for (auto id : x.watchers) {
+  result.settings = settings_of(record.spec);
+  if (unhosted != nullptr || record.reported.waits)
+    result.problem = record.problem();
+  result.token = record.grant.value;
+  result.note = record.spec.note;
+  result.at = wall_time_of(record.at);
+  result.taken_from = taken_from(record.grant, sessions_);
+  for (auto id : record.watchers) {
     if (result.watchers.size() >= max_waiting_shown)
       break;
     result.watchers.push_back(sessions_.find(id)->name);
   }
-  result.watcher_count = x.watchers.size();
-  return result;
-}
-
-drain_report names::describe_drain(const session& whose) const {
-  drain_report result;
-  result.node = whose.name;
-  result.node_id = whose.node.value;
-  result.session = whose.id.value;
-  result.drained = whose.drained;
-  result.singletons = whose.hosted.size();
-  const bool searched = whose.drained && (whose.sweep.left == 0 || whose.sweep.repeated);
-  result.moving = whose.of_hosted.moving;
-  result.staying = searched ? whose.of_hosted.started - result.moving : 0;
-  for (auto what : whose.hosted) {
-    if (result.left.size() >= max_waiting_shown)
-      break;
-    const auto& x = what->second;
-    const bool stays = searched && x.actor.valid() && !x.moving.valid();
-    const auto* next = sessions_.find_open(x.next);
-    result.left.push_back({brief(what->first.text()), x.spec.type, state_of(x),
-                           next != nullptr ? next->name : std::string{}, stays});
-  }
-  if (const auto* moves = departures_of(whose.id)) {
-    result.singletons += moves->under_way.size();
-    result.moving += moves->under_way.size();
-    for (auto what : moves->under_way) {
-      if (result.left.size() >= max_waiting_shown)
-        break;
-      const auto* next = host_of(what->second);
-      result.left.push_back({brief(what->first.text()), what->second.spec.type,
-                             singleton_state::moving, next != nullptr ? next->name : std::string{},
-                             false});
-    }
-    result.failed = moves->failed;
-    result.failures = moves->failures;
-  }
-  result.more = result.singletons > result.left.size();
+  result.watcher_count = record.watchers.size();
   return result;
 }
 

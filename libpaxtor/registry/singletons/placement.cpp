@@ -54,14 +54,14 @@ bool can_host(const session& who, const host_needs& needs) {
   return true;
 }
 
-session* choose_host(sessions& among, const term& name, const host_needs& needs,
-                     const host_filter& filter) {
+const session* choose_host(const sessions& among, const term& name, const host_needs& needs,
+                           const host_filter& filter) {
   auto name_hash = hash_text(name.text());
-  session* best = nullptr;
+  const session* best = nullptr;
   std::uint64_t best_score = 0;
   bool best_votes = false;
   std::ptrdiff_t best_rank = 0;
-  for (auto& [id, who] : among.all()) {
+  for (const auto& [id, who] : among.all()) {
     if (who.drained || !can_host(who, needs)
         || std::ranges::find(filter.excluded, id) != filter.excluded.end())
       continue;
@@ -86,6 +86,28 @@ session* choose_host(sessions& among, const term& name, const host_needs& needs,
     }
   }
   return best;
+}
+
+std::string describe_no_host(const sessions& among, const host_needs& needs) {
+  const auto& spec = needs.spec;
+  const auto too_old = [&](const auto& entry) {
+    return !entry.second.drained && can_host(entry.second, {spec})
+           && !can_host(entry.second, needs);
+  };
+  if (std::ranges::any_of(among.all(), too_old))
+    return "its saved state has the schema " + std::to_string(needs.schema)
+           + ", and no node that can host the type " + spec.type
+           + " reads that; start a build whose add_durable_type has this schema or a later one";
+  auto result = "no node in the cluster hosts the type " + spec.type
+                + (spec.labels.empty() ? "" : " with the required labels")
+                + " and has free capacity";
+  for (auto id : among.drained()) {
+    const auto* who = among.find_open(id);
+    if (who != nullptr && can_host(*who, needs))
+      return result + " but " + who->name
+             + ", which is drained; start another, or run paxtor drain " + who->name + " --undo";
+  }
+  return result + "; start one that does, or check the type's name and its add_actor_type";
 }
 
 } // namespace paxtor::registry

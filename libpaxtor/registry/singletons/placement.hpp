@@ -5,6 +5,7 @@
 
 #include <cstdint>
 #include <span>
+#include <string>
 
 #include "libpaxtor/base/term.hpp"
 #include "libpaxtor/registry/commands.hpp"
@@ -44,7 +45,10 @@ struct host_filter {
 
 /// The session that shall host `name`, or null if none can. Those that are drained get nothing, and
 /// those that vote only what no other can host. Costs O(sessions).
-[[nodiscard]] session* choose_host(sessions& among, const term& name, const host_needs& needs,
-                                   const host_filter& filter = {});
+[[nodiscard]] const session* choose_host(const sessions& among, const term& name,
+                                         const host_needs& needs, const host_filter& filter = {});
+
+/// For people: why no node can host a singleton, and what to do.
+[[nodiscard]] std::string describe_no_host(const sessions& among, const host_needs& needs);
 
 } // namespace paxtor::registry

@@ -1,0 +1,377 @@
+#include "libpaxtor/registry/singletons/failure_policy.hpp"
+
+#include <algorithm>
+#include <utility>
+#include <vector>
+
+#include "libpaxtor/base/canary.hpp"
+#include "libpaxtor/registry/sessions.hpp"
+#include "libpaxtor/registry/singletons/placement.hpp"
+
+namespace paxtor::registry {
+
+namespace {
+
+std::uint64_t doubled(std::uint64_t first, std::uint64_t times, std::uint64_t longest) {
+  return std::min(first << std::min<std::uint64_t>(times, 16), longest);
+}
+
+/// Fits a text into a command's or an image's limit, and does not cut a character.
+std::string within_limit(std::string text) {
+  auto end = std::min(text.size(), max_text_bytes);
+  while (end > 0 && end < text.size() && (static_cast<unsigned char>(text[end]) & 0xc0U) == 0x80U)
+    --end;
+  text.resize(end);
+  return text;
+}
+
+/// R5: the host that keeps room for the singleton, or the best other one. Null: none can host it.
+const session* find_host(const singleton& record, const policy_context& context,
+                         const host_filter& filter = {}) {
+  const host_needs needs{record.spec, context.schema};
+  // Its last save may have raised the schema above what its next host reads.
+  const auto* reserved = context.hosts.find_open(record.next_host());
+  return reserved != nullptr && reads_schema(*reserved, needs)
+           ? reserved
+           : choose_host(context.hosts, context.name, needs, filter);
+}
+
+/// As in "its node n1 has died".
+std::string describe_lost_host(const singleton& record, const sessions& hosts) {
+  return "its node " + hosts.find(record.host())->name + " "
+         + std::string{hosts.how_ended(record.host())};
+}
+
+// -- feature level 0 ------------------------------------------------------------------------------
+
+/// A failed start is final, and a singleton without a host is forgotten.
+class level_0_rules {
+public:
+  level_0_rules(const singleton& record, const policy_context& context, policy_decision& decision)
+      : record_(record), context_(context), deaths_(decision.failures.deaths) {}
+
+  next_step::any on(trigger::requested) { return start_or(next_step::forget{}); }
+
+  next_step::any on(trigger::granting_began) { return next_step::start{{record_.host()}}; }
+
+  next_step::any on(trigger::started) {
+    deaths_ = 0;
+    return next_step::stay{};
+  }
+
+  static next_step::any on(trigger::start_failed event) {
+    return next_step::forget{{true, std::string{event.error}}};
+  }
+
+  next_step::any on(trigger::exited event) {
+    if (record_.move() != nullptr)
+      return start_or(next_step::start{{record_.host()}}); // Rather where it was than nowhere.
+    return next_step::forget{{false, std::string{event.reason}}};
+  }
+
+  next_step::any on(trigger::host_reaped) {
+    // A host that only was silent may have ended before the singleton was placed there.
+    const auto* end = context_.hosts.end_of(record_.host());
+    if (!record_.actor().valid() && end != nullptr && end->reason == end_reason::process_died)
+      ++deaths_;
+    // A constructor that kills its process must not end one node after the other.
+    if (deaths_ >= max_deaths && !canary("KILLERS_GO_ON"))
+      return next_step::forget{
+        {true, "the last " + std::to_string(max_deaths)
+                 + " nodes that were to start it died before it had started: see their logs"}};
+    return start_or(next_step::forget{
+      {false, describe_lost_host(record_, context_.hosts) + ", and no other can host it"}});
+  }
+
+  // This level has no suspects, no alarms and no pauses.
+  static next_step::any on(trigger::host_ended) { return next_step::stay{}; }
+  static next_step::any on(trigger::alarm_due) { return next_step::forget{}; }
+  static next_step::any on(trigger::alarm_moved) { return next_step::stay{}; }
+  static next_step::any on(trigger::pause_over) { return next_step::forget{}; }
+  static next_step::any on(trigger::quarantine_lifted) { return next_step::forget{}; }
+  static next_step::any on(trigger::silent_node_returned) { return next_step::forget{}; }
+
+private:
+  [[nodiscard]] next_step::any start_or(next_step::any without_host) const {
+    if (const auto* host = find_host(record_, context_))
+      return next_step::start{{host->id}};
+    return without_host;
+  }
+
+  const singleton& record_;
+  const policy_context& context_;
+  std::uint64_t& deaths_;
+};
+
+// -- feature level 1 and above --------------------------------------------------------------------
+
+/// Tries other hosts after a failed start, quarantines, and keeps wanted singletons running.
+class level_1_rules {
+public:
+  level_1_rules(const singleton& record, const policy_context& context, policy_decision& decision)
+      : record_(record), context_(context), decision_(decision), failures_(decision.failures) {
+    if (const auto* starting = record.as<lifecycle::starting>()) {
+      origin_ = context.hosts.find_open(starting->origin);
+      failed_on_ = starting->failed_on;
+    }
+  }
+
+  next_step::any on(trigger::requested) {
+    if (const auto* host = best_host())
+      return start_on(*host);
+    return give_up({});
+  }
+
+  next_step::any on(trigger::alarm_due event) {
+    if (const auto* host = find_host(record_, context_, {event.busy, {}}))
+      return start_on(*host);
+    if (find_host(record_, context_) != nullptr && record_.woken)
+      return back_off(first_retry_ms, "its hosts are busy with other starts");
+    return give_up({});
+  }
+
+  next_step::any on(trigger::alarm_moved) {
+    const bool kept_for_alarm = !record_.is_wanted()
+                                && (record_.is_unhosted(unhosted_reason::waiting)
+                                    || record_.is_unhosted(unhosted_reason::backing_off));
+    return kept_for_alarm ? give_up({}) : next_step::stay{};
+  }
+
+  next_step::any on(trigger::granting_began) {
+    auto step = start_on(host());
+    // The new start order has the latest definition, so it makes a restart needless.
+    if (record_.is_stopped())
+      step.state.deferred = record_.order();
+    return step;
+  }
+
+  next_step::any on(trigger::started) {
+    failures_.probation_from_ms = context_.now_ms;
+    return next_step::stay{};
+  }
+
+  /// R5: tries the next host, and at last the one that it moves from.
+  next_step::any on(trigger::start_failed event) {
+    const gone_notice notice{true, std::string{event.error}};
+    decision_.history = {event_kind::singleton_start_failed, notice.reason};
+    if (record_.is_stopped())
+      return next_step::forget{notice};
+    // Its spec may have been replaced since the order, so this host may be able to start it now.
+    if (record_.order() != stop_order::restart)
+      failed_on_.push_back(record_.host());
+    const bool may_return = origin_ != nullptr && can_host(*origin_, needs())
+                            && std::ranges::count(failed_on_, origin_->id) == 0;
+    // An operator has chosen the target of a move, unless a drain began it.
+    const bool any_host = !may_return || origin_->drained;
+    if (any_host && failed_on_.size() < max_hosts_tried && !canary("FAILED_START_IS_FINAL"))
+      if (const auto* next = best_host())
+        return start_on(*next);
+    decision_.move_error = notice.reason;
+    return may_return ? start_on(*origin_) : give_up(notice);
+  }
+
+  next_step::any on(trigger::exited event) {
+    end_probation();
+    if (record_.is_stopped())
+      return forget_stopped();
+    // However it has ended, it was asked to. So that is no failure.
+    if (record_.move() != nullptr || record_.order())
+      return restart_or_move();
+    const gone_notice notice{false, std::string{event.reason}};
+    if (!must_run())
+      return next_step::forget{notice};
+    // R10
+    if (failures_.proven && record_.actor().valid())
+      return revive(notice);
+    return back_off(next_retry_ms(), "it has ended: " + notice.reason, notice);
+  }
+
+  /// R9: decides whether it may have ended the process of its host.
+  next_step::any on(trigger::host_ended event) {
+    if (event.kind != host_end::harmless && is_suspect(event))
+      return next_step::suspect{};
+    end_probation();
+    return next_step::stay{};
+  }
+
+  next_step::any on(trigger::host_reaped) {
+    const bool death_counted = std::exchange(failures_.death_counted, false);
+    if (record_.is_stopped())
+      return forget_stopped();
+    if (death_counted && failures_.deaths >= max_deaths && !canary("KILLERS_GO_ON"))
+      return quarantine();
+    const auto ended = describe_lost_host(record_, context_.hosts);
+    // One that was being started or moved is still wanted.
+    if (record_.spec.activate == activation::on_demand
+        && record_.as<lifecycle::running>() != nullptr && !record_.woken)
+      return give_up({false, ended});
+    if (const auto* next = best_host())
+      return start_on(*next);
+    if (origin_ != nullptr && can_host(*origin_, needs()))
+      return start_on(*origin_);
+    // R10: it has a host, on which its start has failed once. So it needs a pause, and no new node.
+    if (record_.is_wanted() && !failed_on_.empty())
+      return back_off(first_retry_ms, ended + ", and its start had failed on the others",
+                      {false, ended});
+    return give_up({false, ended + ", and no other can host it"});
+  }
+
+  next_step::any on(trigger::pause_over) {
+    return record_.is_unhosted(unhosted_reason::dormant) ? next_step::forget{} : revive({});
+  }
+
+  next_step::any on(trigger::quarantine_lifted) {
+    // If the cause is not mended, the next death brings the quarantine back.
+    failures_.deaths = max_deaths - 1;
+    return revive({});
+  }
+
+  /// R9: the node lives, so this singleton has not ended its process.
+  next_step::any on(trigger::silent_node_returned) {
+    --failures_.deaths;
+    failures_.silent_node = {};
+    return record_.spec.activate == activation::always ? back_off(0, "its quarantine was lifted")
+                                                       : make_dormant({});
+  }
+
+private:
+  [[nodiscard]] host_needs needs() const { return {record_.spec, context_.schema}; }
+  [[nodiscard]] const session& host() const { return *context_.hosts.find(record_.host()); }
+
+  [[nodiscard]] const session* best_host() const {
+    return find_host(record_, context_, {failed_on_, failures_.avoid});
+  }
+
+  [[nodiscard]] bool must_run() const {
+    return record_.is_wanted() && !canary("ALWAYS_ON_STAYS_OFF");
+  }
+
+  [[nodiscard]] bool on_probation(std::uint64_t extra_ms = 0) const {
+    return context_.now_ms < failures_.probation_from_ms + probation_ms + extra_ms;
+  }
+
+  /// Its instance has ended, and has not ended its host. A long run clears its record.
+  void end_probation() {
+    if (!record_.actor().valid())
+      return;
+    failures_.proven = !on_probation();
+    if (failures_.proven) {
+      failures_.deaths = 0;
+      failures_.silent_node = {};
+      failures_.retries = 0;
+    }
+  }
+
+  bool is_suspect(trigger::host_ended event) {
+    const bool silent = event.kind == host_end::silence;
+    if (record_.actor().valid())
+      return on_probation(silent ? event.ttl_ms : 0) && !canary("STARTED_MEANS_HEALTHY");
+    // Hosts that die together end one after the other in the log. So this one may have been dead
+    // before it got the singleton.
+    if (silent
+        && (event.ttl_ms == 0 || context_.now_ms < failures_.probation_from_ms + event.ttl_ms / 2))
+      return false;
+    return event.kind == host_end::crash || !std::exchange(failures_.proven, false);
+  }
+
+  next_step::start start_on(const session& next) {
+    failures_.avoid.clear();
+    failures_.probation_from_ms = context_.now_ms;
+    const bool on_its_way = origin_ != nullptr && origin_ != &next;
+    return {{next.id, on_its_way ? origin_->id : session_id{}, failed_on_}};
+  }
+
+  next_step::any restart_or_move() {
+    const bool restarts = record_.order() == stop_order::restart;
+    const bool may_stay = can_host(host(), needs());
+    if (restarts && may_stay && !host().drained)
+      return start_on(host());
+    origin_ = &host();
+    if (const auto* next = best_host())
+      return start_on(*next);
+    if (restarts && !may_stay)
+      return give_up({true, describe_no_host(context_.hosts, needs())});
+    return start_on(host()); // Rather where it was than nowhere.
+  }
+
+  /// No pause holds it back, so it starts if it is wanted.
+  next_step::any revive(const gone_notice& notice) {
+    // C5: the leader's clock says anew whether it is due, so a wrong clock leaves nothing behind.
+    if (record_.woken && record_.spec.activate != activation::always
+        && !record_.is_unhosted(unhosted_reason::waiting))
+      return make_dormant(notice);
+    const auto* next = record_.is_wanted() ? best_host() : nullptr;
+    if (next == nullptr)
+      return give_up(notice);
+    return next_step::start{start_on(*next).state, notice};
+  }
+
+  /// It does not start now. Keeps it if it is wanted or has deaths, and forgets it otherwise.
+  next_step::any give_up(const gone_notice& notice) {
+    if (!must_run())
+      return failures_.deaths == 0 ? next_step::forget{notice} : make_dormant(notice);
+    if (notice.failed)
+      return back_off(next_retry_ms(), "its start failed: " + notice.reason, notice);
+    return next_step::pause{unhosted_reason::waiting, 0,
+                            within_limit(describe_no_host(context_.hosts, needs())), notice};
+  }
+
+  next_step::any quarantine() {
+    const auto duration_ms =
+      doubled(first_quarantine_ms, failures_.deaths - max_deaths, longest_quarantine_ms);
+    const auto* end = context_.hosts.end_of(record_.host());
+    const auto problem = within_limit(
+      "it is quarantined for " + std::to_string(duration_ms / 1000)
+      + " s, because it may end the process that hosts it: node " + host().name + " "
+      + std::string{context_.hosts.how_ended(record_.host())}
+      + (end != nullptr && !end->detail.empty() ? " (" + end->detail + ")" : "")
+      + " soon after it was started there; see that node's log, and when the cause is mended run "
+        "paxtor singleton lift");
+    decision_.history = {event_kind::singleton_quarantined, problem};
+    decision_.move_error = problem;
+    return next_step::pause{unhosted_reason::quarantined, duration_ms, problem, {true, problem}};
+  }
+
+  std::uint64_t next_retry_ms() {
+    return doubled(first_retry_ms, failures_.retries++, longest_retry_ms);
+  }
+
+  static next_step::any back_off(std::uint64_t duration_ms, std::string problem,
+                                 const gone_notice& notice = {}) {
+    return next_step::pause{unhosted_reason::backing_off, duration_ms,
+                            within_limit(std::move(problem)), notice};
+  }
+
+  static next_step::any make_dormant(const gone_notice& notice) {
+    return next_step::pause{unhosted_reason::dormant, dormant_ms, {}, notice};
+  }
+
+  static next_step::any forget_stopped() {
+    return next_step::forget{{false, "an operator has stopped it"}};
+  }
+
+  const singleton& record_;
+  const policy_context& context_;
+  policy_decision& decision_;
+  failure_record& failures_;
+  /// These two pass from one attempt to start it to the next: see `lifecycle::starting`.
+  const session* origin_ = nullptr;
+  std::vector<session_id> failed_on_;
+};
+
+template <class Rules>
+policy_decision decide_by(const singleton& record, const trigger::any& event,
+                          const policy_context& context) {
+  policy_decision decision{next_step::stay{}, record.failures};
+  Rules rules{record, context, decision};
+  decision.step = std::visit([&rules](auto happened) { return rules.on(happened); }, event);
+  return decision;
+}
+
+} // namespace
+
+failure_policy policy_of_level(std::uint64_t level) {
+  return level == 0 ? decide_by<level_0_rules> : decide_by<level_1_rules>;
+}
+
+} // namespace paxtor::registry

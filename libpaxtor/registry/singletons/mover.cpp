@@ -1,0 +1,303 @@
+#include "libpaxtor/registry/singletons/mover.hpp"
+
+#include <algorithm>
+#include <utility>
+
+#include "libpaxtor/base/canary.hpp"
+#include "libpaxtor/base/check.hpp"
+#include "libpaxtor/registry/image.hpp"
+#include "libpaxtor/registry/singletons/placement.hpp"
+
+namespace paxtor::registry {
+
+namespace {
+
+constexpr std::size_t max_hosts_reported = 1000;
+
+/// What a session will host when the moves that are under way are over.
+std::size_t settled_load(const session& host) {
+  return host.load() - host.of_hosted.moving;
+}
+
+/// Where a singleton should go so that the hosts are more even. Null: it should stay.
+const session* emptier_host(const sessions& among, const session& from, const host_needs& needs) {
+  const session* best = nullptr;
+  std::size_t peers = 1;
+  std::size_t peers_load = settled_load(from);
+  for (const auto& [id, host] : among.all()) {
+    if (id == from.id || host.drained || !can_host(host, needs))
+      continue;
+    if (votes(host) == votes(from)) {
+      ++peers;
+      peers_load += settled_load(host);
+    }
+    if (best == nullptr
+        || std::pair{votes(host), settled_load(host)}
+             < std::pair{votes(*best), settled_load(*best)})
+      best = &host;
+  }
+  if (best == nullptr)
+    return nullptr;
+  if (votes(*best) != votes(from))
+    return votes(from) ? best : nullptr;
+  // Only hosts above the mean give, or some singletons would move twice.
+  const auto load = settled_load(from);
+  return load * peers > peers_load && load >= settled_load(*best) + 2 ? best : nullptr;
+}
+
+void save_failure(image_writer& out, const failed_move& failure) {
+  out.text(failure.name);
+  out.text(failure.node);
+  out.text(failure.error);
+}
+
+failed_move load_failure(image_reader& in) {
+  failed_move failure;
+  failure.name = in.text(max_text_bytes);
+  failure.node = in.text(max_text_bytes);
+  failure.error = in.text(max_text_bytes);
+  return failure;
+}
+
+} // namespace
+
+refusal refuse_order(const term& name, const std::string& why) {
+  return {status::invalid, "the singleton " + brief(name.text()) + " " + why};
+}
+
+// -- drains ---------------------------------------------------------------------------------------
+
+void mover::drain(session& host, bool on, bool retry) {
+  bool repeated = host.drained;
+  sessions_.drain(host, on);
+  if (halted_.contains(host.id)) {
+    if (on && !retry)
+      return;
+    halted_.erase(host.id);
+    repeated = false;
+  }
+  if (!on)
+    return offer(host);
+  names_.turn_away(host);
+  // A caller that waits for a drain asks again and again.
+  if (host.sweep.left == 0 && !host.hosted.empty())
+    host.sweep = {host.hosted.size(), {}, repeated};
+}
+
+void mover::offer(const session& host) {
+  if (host.drained || host.types.empty())
+    return;
+  names_.retry_waiting();
+  for (auto id : sessions_.drained()) {
+    auto& drained = *sessions_.find(id);
+    // Once round from where it is: nodes that come and go must not keep it from the last names.
+    if (!drained.hosted.empty() && !halted_.contains(id))
+      drained.sweep = {drained.hosted.size(), std::move(drained.sweep.after), false};
+  }
+}
+
+void mover::sweep(index at, std::uint64_t most, effect_list& out) {
+  const auto nodes = to_sweep();
+  if (nodes == 0)
+    return;
+  const auto share = std::max<std::uint64_t>(1, most / nodes);
+  for (auto id : sessions_.drained()) {
+    auto* host = sessions_.find_open(id);
+    PAXTOR_CHECK("I55", host != nullptr);
+    auto& walk = host->sweep;
+    const auto& all = host->hosted;
+    walk.left = std::min<std::uint64_t>(walk.left, all.size());
+    auto pos = walk.after ? all.upper_bound(*walk.after) : all.begin();
+    for (auto steps = std::min(share, walk.left); steps > 0; --steps, --walk.left, ++pos) {
+      if (pos == all.end())
+        pos = all.begin();
+      move_if_drained(at, *pos, out);
+      walk.after = (*pos)->first;
+    }
+    if (walk.left == 0)
+      walk = {};
+  }
+}
+
+std::uint64_t mover::to_sweep() const {
+  return static_cast<std::uint64_t>(std::ranges::count_if(
+    sessions_.drained(), [this](auto id) { return sessions_.find(id)->sweep.left > 0; }));
+}
+
+void mover::move_if_drained(index at, name_it entry, effect_list& out) {
+  // One that is being started is looked at when it has started: its host knows it only then.
+  const auto* running = entry->second.as<lifecycle::running>();
+  if (running == nullptr || !sessions_.drained().contains(running->host)
+      || halted_.contains(running->host))
+    return;
+  // Without another host it runs on where it is, rather than nowhere.
+  if (const auto* next = choose_host(sessions_, entry->first, names_.needs_of(entry)))
+    names_.move(at, entry, move_cause::drain, *next, out);
+}
+
+drain_report mover::describe_drain(const session& host) const {
+  drain_report result;
+  result.node = host.name;
+  result.node_id = host.node.value;
+  result.session = host.id.value;
+  result.drained = host.drained;
+  const bool searched = host.drained && (host.sweep.left == 0 || host.sweep.repeated);
+  result.singletons = host.hosted.size() + host.outgoing.size();
+  result.moving = host.of_hosted.moving + host.outgoing.size();
+  result.staying = searched ? host.of_hosted.started - host.of_hosted.moving : 0;
+  const auto list = [&](name_it entry, singleton_state state, session_id target, bool stays) {
+    const auto* next = sessions_.find_open(target);
+    result.left.push_back({brief(entry->first.text()), entry->second.spec.type, state,
+                           next != nullptr ? next->name : std::string{}, stays});
+  };
+  for (auto entry : host.hosted) {
+    if (result.left.size() >= max_waiting_shown)
+      break;
+    const auto& record = entry->second;
+    list(entry, reported_state(record), record.next_host(),
+         searched && record.as<lifecycle::running>() != nullptr);
+  }
+  for (auto entry : host.outgoing) {
+    if (result.left.size() >= max_waiting_shown)
+      break;
+    list(entry, singleton_state::moving, entry->second.host(), false);
+  }
+  if (const auto halted = halted_.find(host.id); halted != halted_.end()) {
+    result.failed = halted->second.failed;
+    result.failures = halted->second.failures;
+  }
+  result.more = result.singletons > result.left.size();
+  return result;
+}
+
+// -- operators' moves -----------------------------------------------------------------------------
+
+refusal mover::move_to(index at, name_it entry, const std::string& node, effect_list& out) {
+  const auto& [name, record] = *entry;
+  const auto* target = sessions_.find_named(node);
+  if (target == nullptr)
+    return {status::no_node,
+            "no node named " + brief(node) + " is in the cluster; paxtor members lists them"};
+  if (target->id == (record.asked_at().valid() ? record.next_host() : record.host()))
+    return {};
+  if (target->id != record.host()) {
+    if (target->drained)
+      return refuse_order(name, "cannot move to a drained node; see paxtor drain --undo");
+    if (!can_host(*target, names_.needs_of(entry)))
+      return refuse_order(name, "cannot move to that node, which lacks its type, its schema, a "
+                                "required label or free capacity; see paxtor members");
+  }
+  if (!names_.can_be_told(record))
+    return refuse_order(name, "is not running now; try again when paxtor why says it is");
+  names_.move(at, entry, move_cause::operator_order, *target, out);
+  return {};
+}
+
+rebalance_report mover::balance(const registry::rebalance& order) const {
+  rebalance_report report;
+  report.next = order.after;
+  report.failed = failed_moves_;
+  report.last_failure = last_failed_move_;
+  for (const auto& [id, host] : sessions_.all()) {
+    report.moving += host.outgoing.size();
+    if (!host.open || host.types.empty())
+      continue;
+    report.moving += host.of_hosted.moving;
+    if (report.hosts.size() < max_hosts_reported)
+      report.hosts.emplace(host.name, settled_load(host));
+  }
+  return report;
+}
+
+rebalance_report mover::rebalance(index at, const registry::rebalance& order, std::uint64_t most,
+                                  effect_list& out) {
+  const auto& all = names_.all();
+  const auto moving = balance(order).moving;
+  std::uint64_t begun = 0;
+  auto last = order.after;
+  auto entry = last.empty() ? all.begin() : all.upper_bound(term::from_canonical(last));
+  for (; entry != all.end() && most > 0 && moving + begun < order.max_moving; ++entry, --most) {
+    last = entry->first.text();
+    const auto* host = names_.host_of(entry->second);
+    if (!names_.can_be_told(entry->second) || host->drained)
+      continue;
+    if (const auto* target = emptier_host(sessions_, *host, names_.needs_of(entry))) {
+      names_.move(at, entry, move_cause::operator_order, *target, out);
+      ++begun;
+    }
+  }
+  auto report = balance(order);
+  report.begun = begun;
+  report.pass_complete = entry == all.end();
+  report.next = report.pass_complete ? std::string{} : last;
+  return report;
+}
+
+// -- failed moves ---------------------------------------------------------------------------------
+
+void mover::fail_move(name_it entry, const std::string& error) {
+  auto* origin = sessions_.find_open(entry->second.origin());
+  if (origin == nullptr)
+    return;
+  ++failed_moves_;
+  last_failed_move_ = {brief(entry->first.text()), sessions_.find(entry->second.host())->name,
+                       error};
+  if (!origin->drained || canary("FAILED_DRAIN_GOES_ON"))
+    return;
+  auto& halted = halted_[origin->id];
+  if (++halted.failed <= max_failed_moves_listed)
+    halted.failures.push_back(last_failed_move_);
+  origin->sweep = {};
+}
+
+const char* mover::audit() const {
+  for (const auto& [id, halted] : halted_)
+    if (!sessions_.drained().contains(id))
+      return "I55";
+  return nullptr;
+}
+
+void mover::save_totals(image_writer& out) const {
+  out.number(failed_moves_);
+  save_failure(out, last_failed_move_);
+}
+
+void mover::load_totals(image_reader& in) {
+  failed_moves_ = in.number_upto(max_clock_ms);
+  last_failed_move_ = load_failure(in);
+}
+
+// The list also has a row, without failures, for each other session that a singleton moves from.
+void mover::save_drains(image_writer& out) const {
+  auto rows = halted_;
+  for (const auto& [id, host] : sessions_.all())
+    if (!host.outgoing.empty())
+      rows.try_emplace(id);
+  out.number(rows.size());
+  for (const auto& [id, row] : rows) {
+    out.id(id);
+    out.number(row.failed);
+    out.number(row.failures.size());
+    for (const auto& failure : row.failures)
+      save_failure(out, failure);
+  }
+}
+
+bool mover::load_drains(image_reader& in) {
+  for (auto left = in.count(); left > 0 && in.ok(); --left) {
+    const auto* host = sessions_.find_open(in.id<session_id>());
+    halted_drain row;
+    row.failed = in.number();
+    row.failures.resize(
+      in.number_upto(std::min<std::uint64_t>(row.failed, max_failed_moves_listed)));
+    for (auto& failure : row.failures)
+      failure = load_failure(in);
+    if (host == nullptr || (row.failed == 0 && host->outgoing.empty()))
+      return false;
+    if (row.failed > 0)
+      halted_[host->id] = std::move(row);
+  }
+  return in.ok();
+}
+
+} // namespace paxtor::registry

@@ -1,0 +1,84 @@
+#pragma once
+
+/// \file
+/// R5: decides which singletons move, and where to: drains, rebalancing, and operators' moves.
+
+#include <cstddef>
+#include <cstdint>
+#include <map>
+#include <string>
+#include <vector>
+
+#include "libpaxtor/registry/singletons/names.hpp"
+#include "libpaxtor/registry/table.hpp"
+
+namespace paxtor::registry {
+
+/// How many failed moves a drain lists.
+inline constexpr std::size_t max_failed_moves_listed = 20;
+
+/// The refusal of an operator's order: "the singleton NAME " and `why`.
+[[nodiscard]] refusal refuse_order(const term& name, const std::string& why);
+
+/// Begins moves, and remembers those that have failed. Owned by `singleton_table`. It only makes
+/// singletons `ending`. The next instance starts with the entry that says the last one has ended,
+/// so the two never overlap.
+class mover {
+public:
+  /// REQUIRES: both live as long as this.
+  mover(sessions& hosts, names& records) : sessions_(hosts), names_(records) {}
+  mover(const mover&) = delete;
+  mover& operator=(const mover&) = delete;
+
+  /// An operator wants `host` empty: `sweep` moves what can be hosted elsewhere. With `on` false
+  /// no further move begins. A drain that has halted goes on only with `retry`.
+  void drain(session& host, bool on, bool retry);
+  /// `host` takes singletons from now on: `sweep` may move there what stayed on drained nodes.
+  void offer(const session& host);
+  /// Looks for a host for at most `most` singletons of drained nodes, and for one of each at least.
+  void sweep(index at, std::uint64_t most, effect_list& out);
+  /// How many drained nodes wait for `sweep`.
+  [[nodiscard]] std::uint64_t to_sweep() const;
+  /// Moves a singleton that is `running` on a drained node, if another node can host it.
+  void move_if_drained(index at, name_it entry, effect_list& out);
+  [[nodiscard]] drain_report describe_drain(const session& host) const;
+
+  /// An operator's move to the node with this name.
+  [[nodiscard]] refusal move_to(index at, name_it entry, const std::string& node, effect_list& out);
+  /// Looks at `most` singletons at most.
+  [[nodiscard]] rebalance_report rebalance(index at, const registry::rebalance& order,
+                                           std::uint64_t most, effect_list& out);
+  /// The report of a step that has done nothing.
+  [[nodiscard]] rebalance_report balance(const registry::rebalance& order) const;
+
+  /// If the singleton is `starting` after a move, records that the move has failed on its present
+  /// host. A drain that began the move halts.
+  void fail_move(name_it entry, const std::string& error);
+  void end_session(session_id ended) { halted_.erase(ended); }
+
+  /// The broken invariant, or null.
+  [[nodiscard]] const char* audit() const;
+
+  /// Two parts of image 9. `singleton_table` knows their places.
+  void save_totals(image_writer& out) const;
+  void load_totals(image_reader& in);
+  void save_drains(image_writer& out) const;
+  /// REQUIRES: the records are loaded.
+  [[nodiscard]] bool load_drains(image_reader& in);
+
+private:
+  struct halted_drain {
+    std::uint64_t failed = 0;
+    /// The first `max_failed_moves_listed` of them.
+    std::vector<failed_move> failures;
+  };
+
+  sessions& sessions_;
+  names& names_;
+  /// Open, drained sessions from which a move has failed.
+  std::map<session_id, halted_drain> halted_;
+  std::uint64_t failed_moves_ = 0;
+  failed_move last_failed_move_;
+};
+
+} // namespace paxtor::registry

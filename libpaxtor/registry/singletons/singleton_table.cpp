@@ -1,0 +1,194 @@
+#include "libpaxtor/registry/singletons/singleton_table.hpp"
+
+#include <utility>
+#include <vector>
+
+#include "libpaxtor/base/check.hpp"
+#include "libpaxtor/registry/image.hpp"
+#include "libpaxtor/registry/singletons/suspects.hpp"
+
+namespace paxtor::registry {
+
+namespace {
+
+/// Makes the transition that a step asks for.
+struct step_runner {
+  names& records;
+  index at;
+  name_it entry;
+  effect_list& out;
+
+  void operator()(const next_step::stay&) const {}
+  void operator()(const next_step::suspect&) const {}
+
+  void operator()(next_step::start& step) const {
+    if (step.notice)
+      tell(*step.notice);
+    records.start(at, entry, std::move(step.state), out);
+  }
+
+  void operator()(next_step::pause& step) const {
+    tell(step.notice);
+    records.pause(entry, step.why, step.duration_ms, std::move(step.problem));
+  }
+
+  void operator()(const next_step::forget& step) const {
+    tell(step.notice);
+    records.erase(entry);
+  }
+
+  void tell(const gone_notice& notice) const {
+    records.tell_gone(entry, notice.failed, notice.reason, out);
+  }
+};
+
+} // namespace
+
+// -- from an event to a transition ----------------------------------------------------------------
+
+next_step::any singleton_table::decide(name_it entry, const trigger::any& event) {
+  const auto& [name, record] = *entry;
+  const policy_context context{name, sessions_, names_.needs_of(entry).schema,
+                               names_.timers().now_ms()};
+  auto decision = policy_of_level(level_)(record, event, context);
+  names_.set_failures(entry, std::move(decision.failures));
+  if (decision.history)
+    events_.add(decision.history->kind, name, record, decision.history->detail);
+  if (decision.move_error)
+    mover_.fail_move(entry, *decision.move_error);
+  return std::move(decision.step);
+}
+
+void singleton_table::carry_out(index at, name_it entry, next_step::any step, effect_list& out) {
+  // C2: its instance could still save until now.
+  if (std::holds_alternative<next_step::forget>(step) && entry->second.is_stopped())
+    stop_cell(entry->first, *entry->second.order());
+  std::visit(step_runner{names_, at, entry, out}, step);
+}
+
+void singleton_table::handle(index at, name_it entry, const trigger::any& event, effect_list& out) {
+  carry_out(at, entry, decide(entry, event), out);
+}
+
+void singleton_table::handle_end(index at, name_it entry, const trigger::any& event,
+                                 effect_list& out) {
+  names_.vacate(entry);
+  auto step = decide(entry, event);
+  PAXTOR_CHECK("I13", !std::holds_alternative<next_step::stay>(step)
+                        && !std::holds_alternative<next_step::suspect>(step));
+  carry_out(at, entry, std::move(step), out);
+}
+
+// -- sessions -------------------------------------------------------------------------------------
+
+void singleton_table::open_session(index at, const session& opened, std::uint64_t most,
+                                   effect_list& out) {
+  for (const auto entry : names_.timers().quarantined_for(opened.node))
+    handle(at, entry, trigger::silent_node_returned{}, out);
+  mover_.offer(opened);
+  mover_.sweep(at, most, out);
+}
+
+void singleton_table::judge_end(const session& host, end_reason reason, const std::string& detail) {
+  const trigger::host_ended event{classify_end(reason, detail),
+                                  host.ttl_ms != 0 ? host.ttl_ms : names_.timers().ttl_ms()};
+  std::vector<name_it> suspects;
+  for (const auto entry : host.hosted)
+    if (std::holds_alternative<next_step::suspect>(decide(entry, event)))
+      suspects.push_back(entry);
+  count_deaths(names_, sessions_, std::move(suspects), host, reason, event.kind);
+}
+
+void singleton_table::end_session(session& ended) {
+  names_.end_session(ended);
+  mover_.end_session(ended.id);
+}
+
+std::uint64_t singleton_table::reap(index at, const session& ended, std::uint64_t most,
+                                    effect_list& out) {
+  std::uint64_t done = 0;
+  for (; done < most && !ended.hosted.empty(); ++done) {
+    const auto entry = *ended.hosted.begin();
+    if (entry->second.actor().valid())
+      events_.add(event_kind::singleton_ended, entry->first, entry->second);
+    handle_end(at, entry, trigger::host_reaped{}, out);
+  }
+  return done;
+}
+
+void singleton_table::start_all(index at, effect_list& out) {
+  for (auto next = names_.all().begin(); next != names_.all().end();) {
+    const auto entry = next++;
+    const auto& record = entry->second;
+    if (record.as<lifecycle::starting>() != nullptr && names_.host_of(record) != nullptr)
+      handle(at, entry, trigger::granting_began{}, out);
+  }
+}
+
+// -- time -----------------------------------------------------------------------------------------
+
+void singleton_table::advance_clock(std::uint64_t elapsed_ms, std::uint64_t ttl_ms) {
+  names_.advance_clock(elapsed_ms, ttl_ms);
+}
+
+bool singleton_table::needs_clock() const {
+  const auto& timers = names_.timers();
+  return timers.size() > 0 || (!names_.all().empty() && timers.probation_may_run());
+}
+
+bool singleton_table::has_due() const {
+  return mover_.to_sweep() > 0 || names_.timers().next_due();
+}
+
+void singleton_table::run_due(index at, std::uint64_t unix_ms, std::uint64_t most,
+                              effect_list& out) {
+  for (std::uint64_t done = 0; done < most; ++done) {
+    const auto entry = names_.timers().next_due();
+    if (!entry)
+      break;
+    handle(at, *entry, trigger::pause_over{}, out);
+  }
+  wake_due(at, unix_ms, most, out);
+  mover_.sweep(at, most, out);
+}
+
+// -- audit and image ------------------------------------------------------------------------------
+
+const char* singleton_table::audit() const {
+  if (const char* broken = names_.audit())
+    return broken;
+  for (const auto& [name, record] : names_.all()) {
+    const auto* state = record.as<lifecycle::unhosted>();
+    if (state == nullptr)
+      continue;
+    const bool kept_for_a_reason =
+      state->why == unhosted_reason::quarantined
+        ? record.failures.deaths >= max_deaths
+        : record.is_wanted() != (state->why == unhosted_reason::dormant);
+    if (level_ == 0 || !kept_for_a_reason)
+      return "I68";
+  }
+  return mover_.audit();
+}
+
+void singleton_table::save(image_writer& out) const {
+  names_.save_records(out);
+  if (!out.has(level_1_image))
+    return;
+  names_.save_clock(out);
+  mover_.save_totals(out);
+  names_.save_supervision(out);
+  mover_.save_drains(out);
+}
+
+bool singleton_table::load(image_reader& in) {
+  if (!names_.load_records(in))
+    return false;
+  if (!in.has(level_1_image))
+    return true;
+  names_.load_clock(in);
+  mover_.load_totals(in);
+  return names_.load_supervision(in) && mover_.load_drains(in);
+}
+
+} // namespace paxtor::registry

@@ -1,0 +1,136 @@
+#pragma once
+
+/// \file
+/// The registry's table of singletons (table.hpp). Owned by the machine.
+
+#include <cstdint>
+#include <optional>
+#include <string>
+
+#include "libpaxtor/registry/singletons/failure_policy.hpp"
+#include "libpaxtor/registry/singletons/mover.hpp"
+#include "libpaxtor/registry/singletons/names.hpp"
+#include "libpaxtor/registry/table.hpp"
+
+namespace paxtor::registry {
+
+/// Connects three parts. It checks commands and answers them, turns what happens into a `trigger`
+/// for the `failure_policy` of the feature level, and has `names` carry out the decision. Drains
+/// and moves go to `mover`.
+class singleton_table {
+public:
+  /// REQUIRES: all three live as long as this.
+  singleton_table(sessions& hosts, event_recorder& events, cells& states)
+      : sessions_(hosts),
+        events_(events),
+        cells_(states),
+        names_(hosts, events, states),
+        mover_(hosts, names_) {}
+
+  [[nodiscard]] const names& records() const { return names_; }
+  /// The cluster has reached this feature level.
+  void use_level(std::uint64_t level) { level_ = level; }
+
+  // -- singleton_table_commands.cpp --------------------------------------------------------------
+
+  void apply(const resolve& cmd, const command_context& context);
+  void apply(const forget& cmd, const command_context& context);
+  void apply(const started& cmd, const command_context& context);
+  void apply(const start_failed& cmd, const command_context& context);
+  void apply(const singleton_exited& cmd, const command_context& context);
+  void apply(const backing_off& cmd, const command_context& context);
+  void apply(const drain& cmd, const command_context& context);
+  void apply(const control& cmd, const command_context& context);
+  void apply(const rebalance& cmd, const command_context& context);
+  void repeat(const resolve& cmd, const session& from, answer& reply) const;
+  void repeat(const drain& cmd, const session& from, answer& reply) const;
+  void repeat(const control& cmd, const session& from, answer& reply) const;
+  void repeat(const rebalance& cmd, const session& from, answer& reply) const;
+  [[nodiscard]] std::uint64_t effort(const resolve&, std::uint64_t) const;
+  [[nodiscard]] std::uint64_t effort(const started&, std::uint64_t) const;
+  [[nodiscard]] std::uint64_t effort(const start_failed&, std::uint64_t) const;
+  [[nodiscard]] std::uint64_t effort(const singleton_exited&, std::uint64_t) const;
+  [[nodiscard]] std::uint64_t effort(const drain& cmd, std::uint64_t batch_limit) const;
+  [[nodiscard]] std::uint64_t effort(const rebalance&, std::uint64_t batch_limit) const;
+
+  // -- singleton_table.cpp: sessions and time ----------------------------------------------------
+
+  /// A session has opened. Moves at most `most` singletons of drained nodes.
+  void open_session(index at, const session& opened, std::uint64_t most, effect_list& out);
+  /// R9: counts the end of a session against the singletons that may have caused it. Call it once,
+  /// before the session is shut. Costs O(hosted).
+  void judge_end(const session& host, end_reason reason, const std::string& detail);
+  /// S5: nothing runs on this session any more. REQUIRES: `shut` was called.
+  void end_session(session& ended);
+  /// S5: deals with at most `most` singletons of a session that has ended. Returns how many.
+  std::uint64_t reap(index at, const session& ended, std::uint64_t most, effect_list& out);
+  /// B1: gives each singleton that has not started yet a new token and its start order.
+  void start_all(index at, effect_list& out);
+
+  void advance_clock(std::uint64_t elapsed_ms, std::uint64_t ttl_ms);
+  /// Whether anything depends on `advance_clock`.
+  [[nodiscard]] bool needs_clock() const;
+  /// Whether a pause is over, or a drain has singletons to look at.
+  [[nodiscard]] bool has_due() const;
+  /// Does at most `most` of each: pauses that are over, alarms that are due at this time of day,
+  /// and steps of drains. REQUIRES: `at` opens no session, which could not be told (R4).
+  void run_due(index at, std::uint64_t unix_ms, std::uint64_t most, effect_list& out);
+
+  /// The broken invariant, or null.
+  [[nodiscard]] const char* audit() const;
+  void save(image_writer& out) const;
+  /// REQUIRES: empty, and the sessions are loaded.
+  [[nodiscard]] bool load(image_reader& in);
+
+  // -- singleton_table_cells.cpp -----------------------------------------------------------------
+
+  /// C1: whether `from` may make this save of a singleton's cell. If so, sets `source`.
+  [[nodiscard]] refusal check_writer(const session& from, const registry::save& cmd,
+                                     cell_source& source) const;
+  /// A save has changed the wake time, so the old one wants the singleton no more.
+  void wake_time_moved(index at, const term& name, effect_list& out);
+
+private:
+  // -- singleton_table.cpp: from an event to a transition ----------------------------------------
+
+  /// Asks the policy, and records all of its decision but the step, which it returns.
+  next_step::any decide(name_it entry, const trigger::any& event);
+  /// `entry` may be gone afterwards.
+  void carry_out(index at, name_it entry, next_step::any step, effect_list& out);
+  void handle(index at, name_it entry, const trigger::any& event, effect_list& out);
+  /// The same, for an event that ends the singleton's stay on its host.
+  void handle_end(index at, name_it entry, const trigger::any& event, effect_list& out);
+
+  // -- singleton_table_commands.cpp --------------------------------------------------------------
+
+  /// Each session may be a host to consider, or a watcher to tell.
+  [[nodiscard]] std::uint64_t effort_of_placing() const { return sessions_.all().size() / 4; }
+  /// Defines a name that is absent, or takes from the caller's spec what replaces the one in force.
+  /// None: `context.reply` has the refusal.
+  std::optional<name_it> define_or_adopt(const resolve& cmd, const command_context& context);
+  void adopt(index at, name_it entry, const singleton_spec& wanted, effect_list& out);
+  /// Answers a resolve from the state.
+  void locate(const session& from, const resolve& cmd, answer& reply) const;
+  /// The singleton, if `from` hosts it under this token. A report about an older run is nobody's.
+  [[nodiscard]] std::optional<name_it> hosted_by(const session& from, const term& name,
+                                                 token grant) const;
+  [[nodiscard]] refusal obey(index at, const control& order, effect_list& out);
+  void obey_stop(index at, const term& name, stop_order order, effect_list& out);
+
+  // -- singleton_table_cells.cpp -----------------------------------------------------------------
+
+  [[nodiscard]] refusal check_cell_type(const resolve& cmd) const;
+  /// C5: starts at most `most` singletons that sleep and are due at this time of day.
+  void wake_due(index at, std::uint64_t unix_ms, std::uint64_t most, effect_list& out);
+  /// An operator has stopped the singleton, and no instance of it is left.
+  void stop_cell(const term& name, stop_order order);
+
+  sessions& sessions_;
+  event_recorder& events_;
+  cells& cells_;
+  names names_;
+  mover mover_;
+  std::uint64_t level_ = 0;
+};
+
+} // namespace paxtor::registry

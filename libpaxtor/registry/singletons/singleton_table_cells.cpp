@@ -1,0 +1,96 @@
+// Where singletons meet their cells: who may write (C1), and which singletons an alarm starts (C5).
+
+#include <string>
+#include <utility>
+#include <vector>
+
+#include "libpaxtor/base/canary.hpp"
+#include "libpaxtor/base/check.hpp"
+#include "libpaxtor/registry/singletons/singleton_table.hpp"
+
+namespace paxtor::registry {
+
+namespace {
+
+/// Alarms start nothing more on a host that has not answered so many start orders.
+constexpr std::size_t max_open_starts = 1000;
+
+bool is_busy_starting(const session& host) {
+  return host.hosted.size() - host.of_hosted.started >= max_open_starts;
+}
+
+} // namespace
+
+refusal singleton_table::check_writer(const session& from, const registry::save& cmd,
+                                      cell_source& source) const {
+  const auto entry = names_.find(cmd.key);
+  const auto* record = entry ? &(*entry)->second : nullptr;
+  source.awake = record != nullptr;
+  if (cmd.by_operator) {
+    if (record != nullptr && record->host().valid())
+      return {status::busy, "the singleton runs, so only it can change its state; run paxtor "
+                            "singleton stop first"};
+    if (record != nullptr && !cmd.type.empty() && cmd.type != record->spec.type)
+      return {status::type_mismatch,
+              "the singleton has the type " + record->spec.type + ", not " + cmd.type};
+    return {};
+  }
+  if (record == nullptr
+      || ((record->host() != from.id || record->grant != cmd.grant) && !canary("ANYBODY_SAVES")))
+    return {status::not_owner, "this instance is not the singleton any more"};
+  source.spec = &record->spec;
+  source.grant = record->grant;
+  return {};
+}
+
+refusal singleton_table::check_cell_type(const resolve& cmd) const {
+  const auto* kept = cells_.find(state_kind::singleton, cmd.name);
+  if (kept == nullptr || kept->type == cmd.spec.type)
+    return {};
+  return {status::type_mismatch, "its saved state belongs to the type " + kept->type + ", not "
+                                   + cmd.spec.type
+                                   + "; use another name or that type, or run paxtor state erase"};
+}
+
+void singleton_table::wake_time_moved(index at, const term& name, effect_list& out) {
+  const auto entry = names_.find(name);
+  if (!entry || !(*entry)->second.woken)
+    return;
+  names_.set_woken(*entry, false);
+  handle(at, *entry, trigger::alarm_moved{}, out);
+}
+
+void singleton_table::wake_due(index at, std::uint64_t unix_ms, std::uint64_t most,
+                               effect_list& out) {
+  const auto is_due = [&] {
+    return cells_.next_wake_ms() != 0 && cells_.next_wake_ms() <= unix_ms;
+  };
+  if (!is_due())
+    return;
+  std::vector<session_id> busy;
+  for (const auto& [id, host] : sessions_.all())
+    if (host.open && is_busy_starting(host))
+      busy.push_back(id);
+  for (;
+       most > 0 && is_due() && names_.all().size() < max_names && names_.bytes() < max_names_bytes;
+       --most) {
+    const auto name = cells_.next_to_wake();
+    singleton_spec spec;
+    const bool readable = decode(cells_.find(state_kind::singleton, name)->spec.view(), spec);
+    PAXTOR_CHECK("I69", readable);
+    const auto entry = names_.define(name, std::move(spec));
+    names_.set_woken(entry, !canary("WAKE_ONLY_ONCE"));
+    if (canary("WAKE_ONLY_ONCE"))
+      cells_.set_stopped(name, true);
+    handle(at, entry, trigger::alarm_due{busy}, out);
+  }
+}
+
+void singleton_table::stop_cell(const term& name, stop_order order) {
+  if (order == stop_order::erase)
+    cells_.erase(state_kind::singleton, name);
+  else
+    cells_.set_stopped(name, true);
+}
+
+} // namespace paxtor::registry

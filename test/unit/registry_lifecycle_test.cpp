@@ -1,0 +1,114 @@
+// The states of a singleton (registry/singleton.hpp) in the image, which has no variant.
+
+#include "test/unit/cluster_world.hpp"
+
+namespace registry_lifecycle_test {
+
+using namespace paxtor;
+using namespace paxtor::registry;
+using namespace paxtor::registry::test;
+
+namespace {
+
+/// Has a singleton in each state that outlasts an entry, and under each order.
+struct every_state : cluster_world {
+  every_state() : cluster_world(3) {
+    add_unhosted();
+    for (const auto* name : {"home", "away", "drained", "lost"})
+      add_host(name);
+    for (const auto* name : {"running", "moving", "restarted", "stopped", "erased", "arriving"})
+      run_on("home", name);
+    run_on("drained", "draining");
+    run_on("lost", "first to reap");
+    run_on("lost", "stopped without host");
+
+    const token grant{report("running").token};
+    ask(backing_off{from(hosts.at("home")), key("running"), grant, true, 3, "it has crashed"});
+    drain("drained");
+    order(control_action::move, "moving", "away");
+    order(control_action::restart, "restarted");
+    order(control_action::stop, "stopped");
+    order(control_action::erase, "erased");
+    order(control_action::move, "arriving", "away");
+    quit("arriving");
+
+    // One entry reaps one singleton, so the second stays on its ended host.
+    apply(reap{1});
+    apply(expire_session{hosts.extract("lost").mapped(), reg.epoch()});
+    order(control_action::stop, "stopped without host");
+
+    use("retried");
+    const auto tried = report("retried");
+    ask(start_failed{from(session_id{tried.session}), key("retried"), token{tried.token}, "no"});
+    use("erased while starting");
+    order(control_action::erase, "erased while starting");
+  }
+
+  /// Ends all three hosts.
+  void add_unhosted() {
+    run("backing off", job(activation::always));
+    quit("backing off");
+    run("quarantined");
+    quarantine("quarantined");
+    run("dormant", job(activation::on_demand));
+    die(host("dormant"), aborted);
+    auto unknown = job(activation::always);
+    unknown.type = "unknown";
+    use("waiting", unknown);
+  }
+
+  void run_on(const std::string& node, const std::string& name) {
+    run(name);
+    order(control_action::move, name, node);
+    settle();
+    REQUIRE(host(name) == node);
+  }
+};
+
+} // namespace
+
+TEST_CASE("every state of a singleton has the bytes of release 0.2.0, and comes back from them") {
+  const every_state w;
+  const std::map<std::string, std::string> states{
+    {"retried", "starting"},        {"arriving", "starting"}, {"erased while starting", "stopping"},
+    {"running", "backing_off"},     {"moving", "moving"},     {"draining", "moving"},
+    {"restarted", "stopping"},      {"stopped", "stopping"},  {"erased", "stopping"},
+    {"backing off", "backing_off"}, {"waiting", "waiting"},   {"quarantined", "quarantined"},
+    {"dormant", "absent"}};
+  for (const auto& expected : states) {
+    CAPTURE(expected.first);
+    CHECK(w.state(expected.first) == expected.second);
+  }
+  CHECK(w.host("stopped without host").empty());
+  // The registry of 020fd0a6 makes this image of the same commands.
+  CHECK(to_hex(sha256(w.reg.image().view()))
+        == "175078954a115138d4468a9416565e5610592ec370cb1dad2fc105e37b3a3f64");
+  w.check_image();
+}
+
+TEST_CASE("a damaged image is refused, or has only singletons that can leave their state") {
+  const every_state w;
+  const std::string good{w.reg.image().view()};
+  const auto records_begin = good.find(key("arriving").text());
+  REQUIRE(records_begin != std::string::npos);
+  int taken = 0;
+  for (auto position = records_begin; position < good.size(); ++position) {
+    for (const int byte : {0, 1, 2, 3, 4, good[position] + 1}) {
+      auto damaged = good;
+      damaged[position] = static_cast<char>(byte);
+      world restored;
+      if (damaged == good || !restored.reg.restore(blob{damaged}))
+        continue;
+      ++taken;
+      restored.at = w.at;
+      for (const auto& open : restored.reg.open_sessions())
+        restored.apply(close_session{open.session, end_reason::left, {}});
+      while (restored.reg.has_to_reap())
+        restored.apply(reap{});
+      CHECK(restored.reg.nothing_left());
+    }
+  }
+  CHECK(taken > 0);
+}
+
+} // namespace registry_lifecycle_test
