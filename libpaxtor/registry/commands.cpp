@@ -124,7 +124,7 @@ bool check_spec(const singleton_spec& spec, std::string& why) {
     return refuse(why, "the arguments of a singleton are over 64 KiB");
   return check_text(spec.type, why) && check_labels(spec.labels, why)
          && check_enum(spec.where, placement::fewest, why)
-         && check_enum(spec.restart, restart_policy::always, why)
+         && check_enum(spec.restart, reserved_restart_policy, why)
          && check_enum(spec.activate, activation::always, why) && check_note(spec.note, why);
 }
 

@@ -84,7 +84,11 @@ enum class placement : std::uint8_t { rendezvous, fewest };
 
 /// What happens to a singleton that ended on its own. `never`: forgotten, the next message starts
 /// it anew.
-enum class restart_policy : std::uint8_t { never, on_failure, always };
+enum class restart_policy : std::uint8_t { never, on_failure };
+
+/// No release sends this number, and hosts treat it as `never`. But every release applies and
+/// stores it, so a voter that refused it would disagree with its peers. Never give it a meaning.
+inline constexpr restart_policy reserved_restart_policy{2};
 
 /// When a singleton that runs nowhere is started.
 enum class activation : std::uint8_t {
@@ -204,7 +208,7 @@ struct resolve {
   term name;
   singleton_spec spec;
   [[nodiscard]] std::uint64_t level() const {
-    return spec.restart == restart_policy::always || spec.activate != activation::usual ? 1 : 0;
+    return spec.restart == reserved_restart_policy || spec.activate != activation::usual ? 1 : 0;
   }
   void fields(auto& archive) { archive(from, name, spec); }
 };

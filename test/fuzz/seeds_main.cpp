@@ -30,7 +30,7 @@ std::vector<registry::command> commands() {
   using namespace registry;
   open_session one{node_id{1}, 1, "n1", "h:1", {"t"}, {}, 2, sha256(secret)};
   open_session two{node_id{2}, 1, "n2", "h:2", {"t"}, {}, 2, {}};
-  const singleton_spec spec{"t", blob{"args"}, {}, {}, restart_policy::always};
+  const singleton_spec spec{"t", blob{"args"}, {}, {}, reserved_restart_policy};
   return {one,
           two,
           acquire{from(1, 1), local_actor_id{1}, {key()}, {}, {}},

@@ -59,9 +59,9 @@ registry::singleton_spec spec_of(std::uint64_t number) {
       out.restart = registry::restart_policy::on_failure;
       break;
     default:
-      // Seldom `always`: it is refused while the cluster is at level 0 (V1).
+      // Seldom the reserved one: it is refused while the cluster is at level 0 (V1).
       out.restart =
-        number % 8 == 7 ? registry::restart_policy::always : registry::restart_policy::on_failure;
+        number % 8 == 7 ? registry::reserved_restart_policy : registry::restart_policy::on_failure;
   }
   return out;
 }

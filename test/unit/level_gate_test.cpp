@@ -11,7 +11,7 @@ registry::singleton_spec spec_of_level(std::uint64_t level) {
   registry::singleton_spec spec;
   spec.type = "counter";
   if (level > 0)
-    spec.restart = registry::restart_policy::always;
+    spec.restart = registry::reserved_restart_policy;
   return spec;
 }
 

@@ -159,7 +159,7 @@ std::vector<sample> samples() {
   const origin from{session_id{300}, seq{70000}, seq{7}};
   const term name = term::from_canonical(R"(["a",1])");
   const singleton_spec spec{
-    "clock", blob{"args"}, {{"zone", "b"}}, placement::fewest, restart_policy::always};
+    "clock", blob{"args"}, {{"zone", "b"}}, placement::fewest, reserved_restart_policy};
   return {
     {open_session{node_id{1}, 2, "n1", "h:1", {"clock"}, {{"zone", "b"}}, 9, "seal"},
      "9200980102a26e31a3683a3191a5636c6f636b81a47a6f6e65a16209a47365616c"},
@@ -298,7 +298,7 @@ TEST_CASE("the numbers of what commands name are the ones that they always were"
   CHECK(in_order({ownership::bounded, ownership::strict}));
   CHECK(in_order({acquire_mode::wait, acquire_mode::try_once}));
   CHECK(in_order({placement::rendezvous, placement::fewest}));
-  CHECK(in_order({restart_policy::never, restart_policy::on_failure, restart_policy::always}));
+  CHECK(in_order({restart_policy::never, restart_policy::on_failure, reserved_restart_policy}));
   CHECK(in_order({activation::usual, activation::on_demand, activation::always}));
   CHECK(in_order({control_action::stop, control_action::restart, control_action::move,
                   control_action::lift_quarantine, control_action::erase}));

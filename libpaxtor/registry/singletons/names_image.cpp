@@ -125,7 +125,7 @@ singleton_spec load_definition(image_reader& in) {
       in.fail();
   }
   spec.where = load_enum(in, placement::fewest);
-  spec.restart = load_enum(in, restart_policy::always);
+  spec.restart = load_enum(in, reserved_restart_policy);
   return spec;
 }
 
