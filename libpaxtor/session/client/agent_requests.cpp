@@ -146,11 +146,10 @@ const registry::command* agent_requests::perhaps_done(request_id id) const {
 
 void agent_requests::fail_all(errc code, const std::string& detail) {
   for (const auto id : table_.ids()) {
-    // The caller of a save takes any other error to mean that nothing has changed.
     const auto* sent = perhaps_done(id);
-    const bool may_be_saved = sent != nullptr && std::holds_alternative<registry::save>(*sent);
+    const bool unknown = sent != nullptr && registry::errors_mean_unchanged(*sent);
     io_.commands.drop(id);
-    table_.fail(id, may_be_saved ? errc::outcome_unknown : code, detail);
+    table_.fail(id, unknown ? errc::outcome_unknown : code, detail);
   }
   to_ask_.clear();
 }
@@ -312,8 +311,7 @@ void agent_requests::answered(request_id id, const registry::command& was,
   else if (registry::must_send_again(was, what))
     queue(id, *asked); // Its owner lives: else owner_ended had failed the request.
   else if (const auto* request = std::get_if<command_request>(asked);
-           request != nullptr && request->sent_before
-           && std::holds_alternative<registry::save>(was))
+           request != nullptr && request->sent_before && registry::errors_mean_unchanged(was))
     table_.fail(id, errc::outcome_unknown,
                 "the session ended before the answer, and a second try was refused: "
                   + what.detail);

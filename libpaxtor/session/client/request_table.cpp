@@ -19,13 +19,13 @@ std::optional<local_actor_id> actor_of(const request& what) {
   return std::nullopt;
 }
 
-/// The holder and the key, if it is a save of a lock's state.
-std::optional<std::pair<local_actor_id, term>> saver_of(const request& asked) {
+/// The owner and the key, if it is a command that overwrites one.
+std::optional<std::pair<local_actor_id, term>> writer_of(const request& asked) {
   const auto* other = std::get_if<command_request>(&asked);
-  const auto* save = other != nullptr ? std::get_if<registry::save>(&other->command) : nullptr;
-  if (save == nullptr || !save->actor.valid())
+  const auto* key = other != nullptr ? registry::overwritten_key(other->command) : nullptr;
+  if (key == nullptr)
     return std::nullopt;
-  return std::pair{save->actor, save->key};
+  return std::pair{registry::owning_actor(other->command), *key};
 }
 
 /// The second of all pairs that begin with `first`.
@@ -70,8 +70,8 @@ const request& request_table::add(request_id id, request what, local_actor_id as
     deadlines_.insert({*deadline, id});
   if (const auto actor = actor_of(what))
     of_actors_.insert({*actor, id});
-  if (const auto saver = saver_of(what))
-    latest_saves_[*saver] = id;
+  if (const auto writer = writer_of(what))
+    latest_writes_[*writer] = id;
   if (std::holds_alternative<ask_request>(what))
     asks_.insert(id);
   return all_.emplace_hint(all_.end(), id, entry{std::move(what), asker})->second.asked;
@@ -97,10 +97,10 @@ void request_table::complete(request_id id, completion what) {
     deadlines_.erase({*deadline, id});
   if (const auto actor = actor_of(was))
     of_actors_.erase({*actor, id});
-  if (const auto saver = saver_of(was))
-    if (const auto latest = latest_saves_.find(*saver);
-        latest != latest_saves_.end() && latest->second == id)
-      latest_saves_.erase(latest);
+  if (const auto writer = writer_of(was))
+    if (const auto latest = latest_writes_.find(*writer);
+        latest != latest_writes_.end() && latest->second == id)
+      latest_writes_.erase(latest);
   if (const auto* lock = std::get_if<acquire_request>(&was))
     queued_.erase(lock->queued_as);
   if (const auto* name = std::get_if<resolve_request>(&was))
@@ -127,11 +127,11 @@ std::set<request_id> request_table::of_actor(local_actor_id actor) const {
 }
 
 bool request_table::is_superseded(request_id id) const {
-  const auto saver = saver_of(all_.at(id).asked);
-  if (!saver)
+  const auto writer = writer_of(all_.at(id).asked);
+  if (!writer)
     return false;
-  const auto latest = latest_saves_.find(*saver);
-  return latest == latest_saves_.end() || latest->second != id;
+  const auto latest = latest_writes_.find(*writer);
+  return latest == latest_writes_.end() || latest->second != id;
 }
 
 std::vector<request_id> request_table::asked_by(const std::set<local_actor_id>& askers) const {

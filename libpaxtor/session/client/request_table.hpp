@@ -90,7 +90,7 @@ public:
 
   /// Those of this actor: its locks and the entries that it owns.
   [[nodiscard]] std::set<request_id> of_actor(local_actor_id actor) const;
-  /// True if it is a lock holder's save, and that holder has saved the key again since.
+  /// True if its command has an `overwritten_key`, and its owner has written that key again since.
   [[nodiscard]] bool is_superseded(request_id id) const;
   /// Those that one of these actors waits for. It looks at all requests.
   [[nodiscard]] std::vector<request_id> asked_by(const std::set<local_actor_id>& askers) const;
@@ -135,8 +135,8 @@ private:
   std::set<std::pair<time_point, request_id>> deadlines_;
   std::set<std::pair<local_actor_id, request_id>> of_actors_;
   std::set<std::pair<term, request_id>> of_names_;
-  /// The latest save of each holder and key, while it has no outcome.
-  std::map<std::pair<local_actor_id, term>, request_id> latest_saves_;
+  /// The latest command of each owner and `overwritten_key`, while it has no outcome.
+  std::map<std::pair<local_actor_id, term>, request_id> latest_writes_;
   std::set<request_id> asks_;
   std::map<request_id, std::uint64_t> held_;
   std::map<seq, request_id> queued_;
