@@ -27,6 +27,7 @@
 #include "net/links/hub.hpp"
 #include "net/transport/link.hpp"
 #include "net/transport/transport.hpp"
+#include "test/support/ground/acquire.hpp"
 
 namespace paxtor {
 
@@ -180,7 +181,7 @@ private:
   void take_lock(member& one, time_point now) {
     one.owner = local_actor_id{++last_owner_};
     one.holds = false;
-    one.agent.acquire(now, one.owner, {*term::from_json({"crowd", one.name})}, {});
+    ground::acquire(one.agent, now, one.owner, {*term::from_json({"crowd", one.name})});
   }
 
   void greet(const member& one, net::connection& by) const {

@@ -84,18 +84,17 @@ void actor_model::run(local_actor_id id) {
 
 void actor_model::do_acquire(local_actor_id id, actor& who, const step& what) {
   who.known_to_agent = true;
-  session::acquire_options options;
-  options.mode = what.mode;
-  options.kind = what.ownership;
+  registry::acquire command{{}, id, what.keys, what.mode, what.ownership};
   if (id.value % 4 == 0)
-    options.note = "actor " + to_string(id);
+    command.note = "actor " + to_string(id);
+  std::optional<time_point> deadline;
   if (what.deadline)
-    options.deadline = node_.now() + *what.deadline;
+    deadline = node_.now() + *what.deadline;
   auto patience =
     who.random.chance(10) ? std::optional{draw(who.random, 0us, all_.how.hold * 2)} : std::nullopt;
   auto request =
     node_.request("acquire by a" + to_string(id), [&](session::agent& a, time_point t) {
-      auto r = a.acquire(t, id, what.keys, options);
+      auto r = a.submit(t, command, deadline, id);
       asked_[r].who = id;
       who.waits_for = r;
       return r;

@@ -114,7 +114,7 @@ private:
     if (random_.chance(20))
       wanted.push_back(key("k" + std::to_string(random_.below(keys))));
     alive_.insert(who);
-    auto id = x_.at(who.first).acquire(x_.now, who.second, wanted, options);
+    auto id = ground::acquire(x_.at(who.first), x_.now, who.second, wanted, options);
     outcomes_[{who.first, id}] = 0;
     if (random_.chance(10))
       x_.at(who.first).cancel(x_.now, id);

@@ -41,7 +41,7 @@ TEST_CASE("S7: an announcement gives no lease, and the node turns to the new lea
   auto& node = x.at(0);
   const auto lease_end = node.lease().lease_end;
   const auto dropped = node.dropped();
-  (void)node.acquire(x.now, local_actor_id{1}, {key("k")}, {});
+  (void)ground::acquire(node, x.now, local_actor_id{1}, {key("k")});
   REQUIRE(node.take_output().send.size() == 1); // It is lost with the old leader.
   const voter_id successor{1 + (x.leader.value % 3)};
   node.link_up(x.now, successor);

@@ -400,7 +400,7 @@ TEST_CASE("deadlock, busy and bad input are refused with their reason") {
   acquire_options once;
   once.mode = registry::acquire_mode::try_once;
   auto busy = x.lock(1, 2, "a", once);
-  auto bad = x.at(1).acquire(x.now, local_actor_id{3}, {}, {});
+  auto bad = ground::acquire(x.at(1), x.now, local_actor_id{3}, {});
   x.settle();
   REQUIRE(x.ended<failed>(1, cycle));
   CHECK(x.ended<failed>(1, cycle)->code == errc::deadlock);
@@ -463,7 +463,7 @@ TEST_CASE("too many requests are refused, not kept") {
   world x{1};
   x.members[0].cut = true;
   for (std::size_t i = 1; i <= command_queue::max_backlog; ++i)
-    x.at(0).acquire(x.now, local_actor_id{i}, {key("k")}, {});
+    ground::acquire(x.at(0), x.now, local_actor_id{i}, {key("k")});
   auto id = x.lock(0, 1, "z");
   x.settle();
   REQUIRE(x.ended<failed>(0, id));

@@ -19,10 +19,12 @@
 #include "libpaxtor/registry/machine/machine.hpp"
 #include "libpaxtor/session/client/agent.hpp"
 #include "libpaxtor/session/voter/sync_parts.hpp"
+#include "test/support/ground/acquire.hpp"
 
 namespace paxtor::session::agent_test {
 
 using namespace std::chrono_literals;
+using ground::acquire_options;
 
 inline term key(const std::string& text) {
   return term::from_canonical('"' + text + '"');
@@ -169,7 +171,7 @@ public:
 
   request_id lock(std::size_t i, std::uint64_t actor, const std::string& what,
                   acquire_options options = {}) {
-    return at(i).acquire(now, local_actor_id{actor}, {key(what)}, options);
+    return ground::acquire(at(i), now, local_actor_id{actor}, {key(what)}, options);
   }
 
   void exit(std::size_t i, std::uint64_t actor) {

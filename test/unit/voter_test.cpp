@@ -12,6 +12,7 @@
 
 #include "libpaxtor/session/client/agent.hpp"
 #include "libpaxtor/storage/memory_store.hpp"
+#include "test/support/ground/acquire.hpp"
 #include "test/support/ground/voter.hpp"
 
 namespace paxtor::session::voter_test {
@@ -191,7 +192,7 @@ TEST_CASE("a follower relays a request once, and answers also one that was relay
 TEST_CASE("a voter alone serves a node") {
   cluster x{1, 1};
   REQUIRE(x.until([&] { return x.at(0).session().valid(); }));
-  x.at(0).acquire(x.now, local_actor_id{1}, key("k"), {});
+  ground::acquire(x.at(0), x.now, local_actor_id{1}, key("k"));
   x.settle();
   REQUIRE(x.grants(0).size() == 1);
   x.at(0).leave(x.now);
@@ -206,7 +207,7 @@ TEST_CASE("three voters: locks pass from node to node, and sessions stay open") 
     return x.at(0).session().valid() && x.at(1).session().valid() && x.at(2).session().valid();
   }));
   for (std::size_t i = 0; i < 3; ++i) {
-    x.at(i).acquire(x.now, local_actor_id{1}, key("k"), {});
+    ground::acquire(x.at(i), x.now, local_actor_id{1}, key("k"));
     x.settle();
   }
   CHECK(x.grants(0).size() == 1);
@@ -225,12 +226,12 @@ TEST_CASE("three voters: locks pass from node to node, and sessions stay open") 
 TEST_CASE("the leader is killed: locks are granted again within 1 s, and nobody is fenced") {
   cluster x{3, 2};
   REQUIRE(x.until([&] { return x.at(0).session().valid() && x.at(1).session().valid(); }));
-  x.at(0).acquire(x.now, local_actor_id{1}, key("k"), {});
+  ground::acquire(x.at(0), x.now, local_actor_id{1}, key("k"));
   x.settle();
   REQUIRE(x.grants(0).size() == 1);
   x.kill(*x.leader());
   auto since = x.now;
-  x.at(1).acquire(x.now, local_actor_id{1}, key("other"), {});
+  ground::acquire(x.at(1), x.now, local_actor_id{1}, key("other"));
   REQUIRE(x.until([&] { return x.grants(1).size() == 1; }));
   CHECK(x.now - since <= 1s);
   x.run(5s);
@@ -243,9 +244,9 @@ TEST_CASE("the leader is killed: locks are granted again within 1 s, and nobody 
 TEST_CASE("a silent node's locks pass on after its lease, and it was fenced before") {
   cluster x{3, 2};
   REQUIRE(x.until([&] { return x.at(0).session().valid() && x.at(1).session().valid(); }));
-  x.at(0).acquire(x.now, local_actor_id{1}, key("k"), {});
+  ground::acquire(x.at(0), x.now, local_actor_id{1}, key("k"));
   x.settle();
-  x.at(1).acquire(x.now, local_actor_id{1}, key("k"), {});
+  ground::acquire(x.at(1), x.now, local_actor_id{1}, key("k"));
   x.settle();
   auto since = x.now;
   x.cut[node_id{100}] = true;
@@ -267,7 +268,7 @@ TEST_CASE("all voters tell the same events, with the leader's time and name") {
   REQUIRE(x.until([&] { return x.at(0).session().valid(); }));
   const auto first = *x.leader();
   x.run(10s);
-  x.at(0).acquire(x.now, local_actor_id{1}, key("k"), {});
+  ground::acquire(x.at(0), x.now, local_actor_id{1}, key("k"));
   const auto granted_at = x.wall();
   x.settle();
   x.run(3s);
@@ -304,7 +305,7 @@ TEST_CASE("a voter that was restarted on its store catches up to the same regist
   voter_id other{leader == voter_id{1} ? 2U : 1U};
   x.kill(other);
   for (std::uint64_t i = 1; i <= 50; ++i) {
-    x.at(0).acquire(x.now, local_actor_id{i}, {term::from_canonical(std::to_string(i))}, {});
+    ground::acquire(x.at(0), x.now, local_actor_id{i}, {term::from_canonical(std::to_string(i))});
     x.run(5ms);
   }
   REQUIRE(x.until([&] { return x.grants(0).size() == 50; }));

@@ -58,13 +58,6 @@ request_id agent::admit(time_point now, request asked, local_actor_id asker) {
   return id;
 }
 
-request_id agent::acquire(time_point now, local_actor_id actor, std::vector<term> keys,
-                          acquire_options options) {
-  registry::acquire command{{},           actor,        std::move(keys),
-                            options.mode, options.kind, std::move(options.note)};
-  return submit(now, std::move(command), options.deadline, actor);
-}
-
 void agent::owner_exited(time_point now, local_actor_id actor, std::string reason) {
   begin(now);
   cycle_.owner_ended(actor, std::move(reason));

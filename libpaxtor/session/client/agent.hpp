@@ -56,9 +56,6 @@ public:
   /// calls owner_exited once when it ends.
   request_id submit(time_point now, registry::command command, std::optional<time_point> deadline,
                     local_actor_id asker = {});
-  /// Submits an acquire.
-  request_id acquire(time_point now, local_actor_id actor, std::vector<term> keys,
-                     acquire_options options);
   void owner_exited(time_point now, local_actor_id actor, std::string reason);
   /// Submits a resolve.
   request_id resolve(time_point now, term name, registry::singleton_spec spec,

@@ -125,11 +125,4 @@ struct agent_output {
   std::vector<notice> notices;
 };
 
-struct acquire_options {
-  registry::acquire_mode mode = registry::acquire_mode::wait;
-  registry::ownership kind = registry::ownership::bounded;
-  std::optional<time_point> deadline;
-  std::string note{}; ///< see registry::acquire
-};
-
 } // namespace paxtor::session

@@ -22,6 +22,7 @@
 #include "libpaxtor/session/wire/frame.hpp"
 #include "libpaxtor/storage/memory_store.hpp"
 #include "test/sim/transcripts/names.hpp"
+#include "test/support/ground/acquire.hpp"
 #include "test/support/ground/voter.hpp"
 
 namespace paxtor::transcripts {
@@ -76,7 +77,7 @@ public:
 
   // -- what actors do -----------------------------------------------------------------------------
   void lock(const std::string& node, local_actor_id actor, std::vector<term> keys,
-            session::acquire_options how);
+            ground::acquire_options how);
   void exit(const std::string& node, local_actor_id actor);
   void resolve(const std::string& node, const term& name, const std::string& type);
   void put(const std::string& node, const term& key, const std::string& value);

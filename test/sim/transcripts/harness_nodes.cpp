@@ -20,11 +20,11 @@ constexpr duration ending_time = 1ms;
 // -- what actors do -------------------------------------------------------------------------------
 
 void harness::lock(const std::string& node, local_actor_id actor, std::vector<term> keys,
-                   session::acquire_options how) {
+                   ground::acquire_options how) {
   if (how.deadline)
     how.deadline = now_ + how.deadline->time_since_epoch();
   use(node_at(node),
-      [&](session::agent& a, time_point t) { (void)a.acquire(t, actor, std::move(keys), how); });
+      [&](session::agent& a, time_point t) { ground::acquire(a, t, actor, std::move(keys), how); });
 }
 
 void harness::exit(const std::string& node, local_actor_id actor) {

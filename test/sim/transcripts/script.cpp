@@ -231,7 +231,7 @@ private:
   }
 
   void lock(const args& given) {
-    session::acquire_options how;
+    ground::acquire_options how;
     std::vector<term> keys;
     for (std::size_t i = 1; i < given.size(); ++i) {
       const auto& word = given[i];
