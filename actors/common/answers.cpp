@@ -1,6 +1,5 @@
 #include "actors/common/answers.hpp"
 
-#include <algorithm>
 #include <string>
 #include <utility>
 #include <vector>
@@ -9,38 +8,27 @@
 #include <nlohmann/json.hpp>
 
 #include "libpaxtor/base/cbor.hpp"
-#include "libpaxtor/base/json.hpp"
 
 namespace paxtor::actors {
 
 namespace {
 
-/// "actor 17 on node a", of an owner as the registry writes it: SESSION/ACTOR.
-std::string actor_in(const nlohmann::json& hop) {
-  const auto owner = text_in(hop, "owner");
-  const auto node = text_in(hop, "node");
-  return "actor " + owner.substr(owner.rfind('/') + 1) + " on "
-         + (node.empty() ? "a node that has ended" : "node " + node);
+/// "actor 17 on node a".
+std::string actor_in(const registry::deadlock_wait& wait) {
+  return "actor " + to_string(wait.owner.actor) + " on "
+         + (wait.node ? "node " + *wait.node : "a node that has ended");
 }
 
-/// The registry's `cycle` (machine::describe), for people.
-std::string deadlock_text(const std::string& cycle) {
-  const auto hops = nlohmann::json::parse(cycle, nullptr, false);
-  if (!hops.is_array()
-      || !std::all_of(hops.begin(), hops.end(), [](const auto& hop) { return hop.is_object(); }))
-    return cycle;
+std::string deadlock_text(const registry::deadlock_cycle& cycle) {
+  const auto& waits = cycle.waits;
   std::string result;
-  for (std::size_t i = 0; i < hops.size(); ++i) {
-    if (hops[i].contains("omitted")) {
-      result += hops[i].at("omitted").dump() + " more waits follow; ";
-      continue;
-    }
-    result +=
-      actor_in(hops[i]) + " waits for " + json_text(hops[i].value("waits_for", nlohmann::json{}));
-    if (const auto& next = hops[(i + 1) % hops.size()]; !next.contains("omitted"))
-      result += ", which " + actor_in(next)
-                + (next.value("token", nlohmann::json{}).is_null() ? " gets first" : " has");
-    result += "; ";
+  for (std::size_t i = 0; i < waits.size(); ++i) {
+    result += actor_in(waits[i]) + " waits for " + waits[i].key;
+    const auto& next = waits[(i + 1) % waits.size()];
+    if (cycle.omitted > 0 && i + 2 == waits.size())
+      result += "; " + std::to_string(cycle.omitted) + " more waits follow; ";
+    else
+      result += ", which " + actor_in(next) + (next.holds ? " has; " : " gets first; ");
   }
   return result + "take locks in one order, or lock all keys in one call";
 }
@@ -56,8 +44,7 @@ caf::error error_for(const session::failed& what) {
                         + ". With CAF 1.x, a host must call paxtor::add_actor_type(cfg, ...): "
                           "Paxtor does not see a type from cfg.add_actor_type(...)");
 #endif
-  return make_error(what.code,
-                    what.code == errc::deadlock ? deadlock_text(what.detail) : what.detail);
+  return make_error(what.code, what.cycle ? deadlock_text(*what.cycle) : what.detail);
 }
 
 grant grant_for(const session::granted& what, caf::actor_addr owner, session_id session,

@@ -28,7 +28,7 @@ enum class status : std::uint8_t {
   queued,        ///< acquire: it waits
   withdrawn,     ///< withdraw: the wait ended; acquire (repeated): it was withdrawn
   busy,          ///< acquire with try_once: somebody else holds or waits
-  deadlock,      ///< acquire: waiting would close a cycle; `detail` is the cycle as JSON
+  deadlock,      ///< acquire: waiting would close a cycle; `detail` is from `encode_cycle`
   located,       ///< resolve: `where` is set
   starting,      ///< resolve: a node was told to start it; `name_located` or `name_gone` follows
   no_host,       ///< resolve: no open session hosts the type (with these labels, with room)

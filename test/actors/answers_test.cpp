@@ -119,7 +119,8 @@ TEST_CASE("arguments of a type that this node does not have are refused by its n
 
 TEST_CASE("answers: a deadlock is told as a sentence, whatever a voter says of it") {
   const auto told = [](const std::string& detail) {
-    return paxtor::describe(paxtor::actors::error_for({{}, paxtor::errc::deadlock, detail}));
+    return paxtor::describe(paxtor::actors::error_for(
+      {{}, paxtor::errc::deadlock, detail, paxtor::registry::decode_cycle(detail)}));
   };
   CHECK(told(R"([{"owner": "3/17", "node": "a", "waits_for": "left", "token": 5},
                  {"owner": "4/12", "node": null, "waits_for": ["r", 1], "token": null}])")

@@ -404,7 +404,10 @@ TEST_CASE("deadlock, busy and bad input are refused with their reason") {
   x.settle();
   REQUIRE(x.ended<failed>(1, cycle));
   CHECK(x.ended<failed>(1, cycle)->code == errc::deadlock);
-  CHECK_FALSE(x.ended<failed>(1, cycle)->detail.empty());
+  const auto waits = x.ended<failed>(1, cycle)->cycle.value().waits;
+  REQUIRE(waits.size() == 2);
+  CHECK(waits[0].node == "n1");
+  CHECK(waits[0].key == key("a").text());
   CHECK(x.ended<failed>(1, busy)->code == errc::busy);
   CHECK(x.ended<failed>(1, bad)->code == errc::invalid);
 }

@@ -2,6 +2,7 @@
 
 #include <nlohmann/json.hpp>
 
+#include "libpaxtor/registry/deadlock.hpp"
 #include "libpaxtor/registry/locks/wait_graph.hpp"
 #include "test/unit/registry_fixture.hpp"
 
@@ -48,6 +49,37 @@ TEST_CASE("R3: the acquire that closes a cycle is refused with the cycle") {
   // Refused means: it does not stand in the queue.
   w.exit(a, 1);
   CHECK(w.holder("x").empty());
+}
+
+TEST_CASE("R3: a cycle keeps the text that released voters write") {
+  const deadlock_cycle cycle{{{{session_id{3}, local_actor_id{17}}, "a", R"(["r",1])", token{5}},
+                              {{session_id{4}, local_actor_id{12}}, {}, R"("left")", {}}},
+                             7};
+  const std::string text = R"([{"node":"a","owner":"3/17","token":5,"waits_for":["r",1]},)"
+                           R"({"omitted":7},)"
+                           R"({"node":null,"owner":"4/12","token":null,"waits_for":"left"}])";
+  CHECK(encode_cycle(cycle) == text);
+  CHECK(decode_cycle(text) == cycle);
+}
+
+TEST_CASE("R3: a key that was cut arrives as a string") {
+  const deadlock_cycle cycle{{{{session_id{1}, local_actor_id{2}}, "a", R"(["lo...)", {}}}};
+  CHECK(decode_cycle(encode_cycle(cycle)).value().waits.at(0).key == R"("[\"lo...")");
+}
+
+TEST_CASE("R3: a text that is no cycle is not read as one") {
+  const auto with_key = [](const std::string& key) {
+    return R"([{"owner":"1/2","waits_for":)" + key + "}]";
+  };
+  const auto nested = [](std::size_t depth) {
+    return std::string(depth, '[') + std::string(depth, ']');
+  };
+  CHECK(decode_cycle(with_key(nested(max_term_depth))));
+  CHECK_FALSE(decode_cycle(with_key(nested(100'000))));
+  for (const auto* odd : {"", "no JSON", "{}", "[]", "[1]", "[{}]", R"([{"omitted":1}])",
+                          R"([{"owner":"1/2"}])", R"([{"owner":"1","waits_for":1}])",
+                          R"([{"owner":"1/x","waits_for":1}])", R"([{"owner":1,"waits_for":1}])"})
+    CHECK_FALSE(decode_cycle(odd));
 }
 
 TEST_CASE("R3: a cycle over places in queues and wide acquires") {

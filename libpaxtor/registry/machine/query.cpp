@@ -5,10 +5,8 @@
 #include <tuple>
 #include <utility>
 
-#include <nlohmann/json.hpp>
-
 #include "libpaxtor/base/canary.hpp"
-#include "libpaxtor/base/json.hpp"
+#include "libpaxtor/registry/deadlock.hpp"
 #include "libpaxtor/registry/machine/machine_impl.hpp"
 
 namespace paxtor::registry {
@@ -46,12 +44,6 @@ owner_info describe_owner(const owner_id& id, const session* of, std::string_vie
   return result;
 }
 
-/// A term as JSON; one that was cut, or that a peer made up, as a text.
-nlohmann::json value_of(const std::string& text) {
-  auto result = nlohmann::json::parse(text, nullptr, false);
-  return result.is_discarded() ? nlohmann::json(text) : result;
-}
-
 } // namespace
 
 bool is_answer_to(const query& what, const report& answer) {
@@ -64,28 +56,24 @@ bool is_answer_to(const query& what, const report& answer) {
     what);
 }
 
-// The one text that stays JSON: an error's, which the session's window keeps for a repeat.
 std::string machine::impl::describe(const std::vector<cycle_hop>& cycle) const {
-  auto result = nlohmann::json::array();
+  deadlock_cycle result;
   for (std::size_t i = 0; i < cycle.size(); ++i) {
     if (cycle.size() > max_hops_shown && i == max_hops_shown - 1) {
-      result.push_back({{"omitted", cycle.size() - max_hops_shown}});
+      result.omitted = cycle.size() - max_hops_shown;
       i = cycle.size() - 1;
     }
     const auto& hop = cycle[i];
     // What the one before in the cycle waits for: held by this owner, or wanted earlier by it.
     const auto& wanted = cycle[i > 0 ? i - 1 : cycle.size() - 1].key->second;
-    bool holds = !held.is_free(wanted) && wanted.who->first == hop.who;
-    const auto* of = who.find(hop.who.session);
-    nlohmann::json x;
-    x["owner"] = to_string(hop.who);
-    x["node"] = of != nullptr ? nlohmann::json(of->name) : nlohmann::json(nullptr);
-    x["waits_for"] = value_of(brief(hop.key->first));
-    x["token"] =
-      holds ? nlohmann::json(static_cast<std::uint64_t>(wanted.grant)) : nlohmann::json(nullptr);
-    result.push_back(std::move(x));
+    deadlock_wait wait{.owner = hop.who, .key = brief(hop.key->first)};
+    if (const auto* of = who.find(hop.who.session))
+      wait.node = of->name;
+    if (!held.is_free(wanted) && wanted.who->first == hop.who)
+      wait.holds = token{wanted.grant};
+    result.waits.push_back(std::move(wait));
   }
-  return json_text(result);
+  return encode_cycle(result);
 }
 
 stored_entry machine::impl::report_of(const term& key, const kv::entry& x) const {

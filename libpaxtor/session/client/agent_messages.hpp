@@ -15,6 +15,7 @@
 
 #include "libpaxtor/base/ids.hpp"
 #include "libpaxtor/base/time.hpp"
+#include "libpaxtor/registry/deadlock.hpp"
 #include "libpaxtor/registry/reports.hpp"
 #include "libpaxtor/session/client/command_queue.hpp"
 #include "libpaxtor/session/wire/messages.hpp"
@@ -36,7 +37,7 @@ struct node_info {
 };
 
 /// The request was refused, or its outcome is not known.
-/// - `deadlock`: `detail` is the cycle, as JSON.
+/// - `deadlock`: `cycle` is set, unless the voter's `detail` cannot be read.
 /// - `ownership_lost`: the node lost its session, or the actor that asked has ended.
 /// - `outcome_unknown` of an acquire: nobody said in time whether the grant or the withdrawal came
 ///   first. If it was the grant, the keys stay with the actor until it ends.
@@ -44,6 +45,7 @@ struct failed {
   request_id id;
   errc code = errc::invalid;
   std::string detail;
+  std::optional<registry::deadlock_cycle> cycle{};
 };
 struct granted {
   request_id id;

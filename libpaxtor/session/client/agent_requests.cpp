@@ -285,6 +285,9 @@ void agent_requests::answered(request_id id, const registry::acquire& was,
     withdraw_if_queued(id, lock);
   } else if (what.code == registry::status::withdrawn) {
     table_.fail(id, errc::timed_out, lock.withdrawing ? lock.why : "the wait was withdrawn");
+  } else if (what.code == registry::status::deadlock) {
+    table_.complete(id,
+                    failed{id, errc::deadlock, what.detail, registry::decode_cycle(what.detail)});
   } else {
     table_.fail(id, registry::errc_of(what.code), what.detail);
   }
