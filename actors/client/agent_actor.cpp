@@ -27,10 +27,6 @@ namespace paxtor::actors {
 
 namespace {
 
-/// Outputs that cause inputs (a moved name is resolved anew) end after a few rounds; a bound keeps
-/// a mistake from becoming a busy loop. What is left goes with the next turn.
-constexpr int max_rounds = 16;
-
 /// A node without a lease logs the cause after the first time, and then at the second interval.
 constexpr std::chrono::seconds first_lease_report{5};
 constexpr std::chrono::minutes lease_report_every{1};
@@ -97,21 +93,19 @@ void agent_actor::begin_with(const begin& what) {
   host_ = what.host;
   voter_ = what.voter;
   setup_.info.endpoint = what.endpoint;
-  const auto now = boot_now();
-  agent_.emplace(setup_.info, setup_.leases, std::vector<voter_id>{}, generator{setup_.seed}, now);
-  agent_->time_of_day_is(now, setup_.clock->now_ms());
-  // A host that died has been expired by then, and its singletons live elsewhere.
   host_links_.emplace(this, hub_, setup_.peers, setup_.names, [this](const auto& answer) {
     input turn{this};
-    answer(turn.now, *resolver_);
+    answer(turn.now, node_->names());
   });
-  resolver_.emplace(*agent_, *host_links_, setup_.info.id, 2 * setup_.leases.expire_after());
-  saves_.emplace(*agent_);
+  const auto now = boot_now();
+  node_.emplace(session::node_setup{setup_.info, setup_.leases}, *host_links_,
+                generator{setup_.seed}, now);
+  agent().time_of_day_is(now, setup_.clock->now_ms());
   refuse_others([this] { ++bad_frames_; });
   become(caf::behavior{requests().or_else(network()).or_else(local())});
   input turn{this};
   for (const auto& proof : setup_.proofs)
-    proving_.emplace(agent_->prove_end(turn.now, proof, std::nullopt), proof.node);
+    node_->prove_earlier_end(turn.now, proof);
 }
 
 caf::message_handler agent_actor::network() {
@@ -140,7 +134,7 @@ caf::message_handler agent_actor::network() {
     },
     [this](net::cluster_is_atom, std::uint64_t id) {
       // L5: a majority of the voters that this node was given say so.
-      cluster_ = cluster_id{id};
+      node_->on_cluster(cluster_id{id});
       setup_.progress->formed();
     },
     [this](net::hindered_atom, const std::string& why) { setup_.progress->hindered(why); },
@@ -154,7 +148,7 @@ caf::message_handler agent_actor::network() {
     },
     [this](formed_atom, std::uint64_t id, const session::voters_now& founders) {
       input turn{this};
-      cluster_ = cluster_id{id};
+      node_->on_cluster(cluster_id{id});
       setup_.progress->formed();
       log_.info("the cluster has formed", {{"cluster", id}});
       voters_are(turn.now, founders);
@@ -182,10 +176,8 @@ caf::message_handler agent_actor::local() {
         return;
       armed_for_.reset();
       input turn{this};
-      agent_->time_of_day_is(turn.now, setup_.clock->now_ms());
-      agent_->tick(turn.now);
-      resolver_->tick(turn.now);
-      saves_->tick(turn.now);
+      agent().time_of_day_is(turn.now, setup_.clock->now_ms());
+      node_->tick(turn.now);
       report_lost_lease(turn.now);
     },
     [this](flush_atom) {
@@ -197,54 +189,53 @@ caf::message_handler agent_actor::local() {
       input turn{this};
       for (const auto& [what, proxy] : setup_.names->take_news()) {
         if (what == proxy_news::kind::wanted)
-          resolver_->wanted(turn.now, proxy);
+          node_->names().wanted(turn.now, proxy);
         else if (what == proxy_news::kind::lost)
-          resolver_->lost(turn.now, proxy);
+          node_->names().lost(turn.now, proxy);
         else if (what == proxy_news::kind::more)
           proxy->pass_more();
         else
-          resolver_->idle(turn.now, proxy);
+          node_->names().idle(turn.now, proxy);
       }
     },
     [this](save_request& request) {
       input turn{this};
       const local_actor_id instance{request.instance.id()};
       savers_.insert_or_assign(instance, std::move(request.instance));
-      saves_->save(turn.now, instance, std::move(request.command));
+      node_->saves().save(turn.now, instance, std::move(request.command));
     },
     [this](const session::host_output::load_state& order) {
       input turn{this};
-      saves_->load(turn.now, order.name, order.grant, order.bytes);
+      node_->saves().load(turn.now, order.name, order.grant, order.bytes);
     },
     [this](const singleton_started& what) {
       input turn{this};
       setup_.peers->numbers().agent.singletons_started.add();
-      agent_->started(turn.now, what.name, what.grant, what.actor);
+      agent().started(turn.now, what.name, what.grant, what.actor);
     },
     [this](const singleton_failed& what) {
       input turn{this};
       setup_.peers->numbers().agent.singletons_failed.add();
-      agent_->start_failed(turn.now, what.name, what.grant, what.error);
+      agent().start_failed(turn.now, what.name, what.grant, what.error);
     },
     [this](const singleton_backs_off& news) {
       input turn{this};
-      agent_->backing_off(turn.now, news.report, news.pause);
+      agent().backing_off(turn.now, news.report, news.pause);
     },
     [this](const singleton_ended& what) {
       input turn{this};
       setup_.peers->numbers().agent.singletons_ended.add();
       setup_.peers->numbers().agent.singletons_failed.add(what.failed ? 1 : 0);
-      agent_->singleton_exited(turn.now, what.name, what.grant, what.failed, what.reason);
+      agent().singleton_exited(turn.now, what.name, what.grant, what.failed, what.reason);
     },
     [this](leave_atom) {
       input turn{this};
-      leaving_ = true;
       send(host_, no_starts_atom::value);
-      agent_->leave(turn.now);
+      node_->leave(turn.now);
     },
     [this](const registry::certify_end& proof) {
       input turn{this};
-      proving_.emplace(agent_->prove_end(turn.now, proof, std::nullopt), proof.node);
+      node_->prove_earlier_end(turn.now, proof);
     },
     [this](io_stalled_atom, bool stalled) { on_io_stalled(stalled); },
     [this](const slow_starts& what) { slow_starts_ = what.names; },
@@ -264,11 +255,9 @@ void agent_actor::on_exit() {
   setup_.progress->left(false);
   // Whoever keeps an answer of this actor keeps its memory, which must keep nothing else: neither
   // other actors nor the data directory's lock.
-  saves_.reset();
+  node_.reset();
   savers_.clear();
-  resolver_.reset();
   host_links_.reset();
-  agent_.reset();
   hub_ = host_ = voter_ = nullptr;
   setup_ = {};
 }
@@ -276,7 +265,7 @@ void agent_actor::on_exit() {
 // -- turns ----------------------------------------------------------------------------------------
 
 void agent_actor::settle(time_point now) {
-  if (flushing_ || !agent_)
+  if (flushing_ || !node_)
     return;
   if (++inputs_ < max_inputs_per_turn && !net::mailbox_drained(this)) {
     // What waits may be no input (a stale tick, a question of status): only a message of our own,
@@ -293,62 +282,16 @@ void agent_actor::settle(time_point now) {
 void agent_actor::flush(time_point now) {
   flushing_ = true;
   now_ = now;
-  for (int round = 0; round < max_rounds; ++round) {
-    if (is_orphaned())
-      agent_->cancel_all(now, replaced_);
-    auto out = agent_->take_output();
-    // I36: first the watchdog, then the owners.
-    update_lease(now);
-    for (auto& result : saves_->take_output())
-      std::visit([this](auto& outcome) { take(outcome); }, result);
-    if (out.send.empty() && out.notices.empty())
-      break;
-    send_frames(std::move(out.send));
-    for (const auto& one : out.notices)
-      std::visit([this](const auto& notice) { take(notice); }, one);
-  }
+  node_->flush(now, *this);
   flushing_ = false;
   arm(now);
 }
 
-void agent_actor::update_lease(time_point now) {
-  const auto lease = agent_->lease();
-  setup_.dog->update(lease.lease_end, lease.guarded);
-  count_lease();
-  // F4: after the order to leave nobody comes to own anything.
-  if (leaving_ && !ended_ && agent_->all_ended()) {
-    ended_ = true;
-    setup_.progress->ended();
-  }
-  if (agent_->valid(now))
-    setup_.lease->publish(agent_->session(), lease.lease_end - setup_.leases.margin());
-  else
-    setup_.lease->fence();
-}
-
-void agent_actor::send_frames(std::vector<session::to_voter> all) {
-  // Before the cluster is known nobody would take them; the agent asks again by itself.
-  if (!cluster_.valid() || (silent_ && !leaving_))
-    return;
-  for (auto& one : all) {
-    session::frame wire =
-      session::node_frame{cluster_, setup_.info.id, voter_id{}, std::move(one.what)};
-    setup_.peers->to_voter(
-      one.voter, paxos::role::proposer,
-      net::peer_table::wrap(encode_frame(wire, setup_.peers->version_for(one.voter))));
-  }
-}
-
 void agent_actor::arm(time_point now) {
-  auto next = agent_->next_wake();
-  if (auto wake = resolver_->next_wake())
-    next = std::min(next, *wake);
-  next = std::min(next, saves_->next_wake().value_or(next));
+  auto next = node_->next_wake();
   // F1: the fence must not be late, even if NTP slows the clock of CAF's timers.
-  if (agent_->valid(now)) {
-    const auto to_fence = agent_->lease().lease_end - setup_.leases.margin() - now;
-    next = std::min(next, now + std::chrono::ceil<duration>(timeout_before(to_fence)));
-  }
+  if (const auto fence_at = node_->valid_until(now))
+    next = std::min(next, now + std::chrono::ceil<duration>(timeout_before(*fence_at - now)));
   if (left_ || (armed_for_ && *armed_for_ <= next))
     return;
   armed_for_ = next;
@@ -358,6 +301,30 @@ void agent_actor::arm(time_point now) {
 }
 
 // -- outputs --------------------------------------------------------------------------------------
+
+void agent_actor::on_lease(time_point now) {
+  const auto lease = agent().lease();
+  setup_.dog->update(lease.lease_end, lease.guarded);
+  count_lease();
+  if (!ended_ && node_->has_ended()) {
+    ended_ = true;
+    setup_.progress->ended();
+  }
+  if (const auto until = node_->valid_until(now))
+    setup_.lease->publish(agent().session(), *until);
+  else
+    setup_.lease->fence();
+}
+
+void agent_actor::on_frame(voter_id to, session::node_frame frame) {
+  const session::frame wire = std::move(frame);
+  setup_.peers->to_voter(to, paxos::role::proposer,
+                         net::peer_table::wrap(encode_frame(wire, setup_.peers->version_for(to))));
+}
+
+void agent_actor::on_notice(session::node_notice news) {
+  std::visit([this](auto& notice) { take(notice); }, news);
+}
 
 void agent_actor::take(const session::completion& what) {
   std::visit([this](const auto& outcome) { complete(outcome); }, what);
@@ -376,7 +343,7 @@ void agent_actor::take(session::load_result& outcome) {
 }
 
 void agent_actor::take(const registry::start_singleton& what) {
-  if (std::exchange(host_level_, agent_->level()) != agent_->level())
+  if (std::exchange(host_level_, agent().level()) != agent().level())
     send(host_, level_atom::value, host_level_);
   send(host_, what);
 }
@@ -386,14 +353,11 @@ void agent_actor::take(const registry::hand_over& what) {
   send(host_, what);
 }
 
-void agent_actor::take(const session::name_moved& what) {
-  resolver_->moved(now_, what);
-}
-
 void agent_actor::take(const session::fence& what) {
-  fenced_ = !agent_->valid(now_);
+  fenced_ = !agent().valid(now_);
+  const auto leaving = node_->is_leaving();
   // Else its node leaves, and wants that.
-  if (!leaving_) {
+  if (!leaving) {
     ++fences_;
     setup_.peers->numbers().agent.fences.add();
   }
@@ -411,13 +375,13 @@ void agent_actor::take(const session::fence& what) {
   }
   if (!what.singletons.empty())
     send(host_, stop_singletons{what.singletons, what.reason,
-                                leaving_ ? stop_reason::leave : stop_reason::lease_lost});
+                                leaving ? stop_reason::leave : stop_reason::lease_lost});
   // F1: a blocking owner cannot be killed, so it must not wait for an answer through a handle.
   const auto blocking = blocked.size();
   if (blocking > 0)
     setup_.names->refuse_requests_of(blocked);
   // That they end with their node's stay is what its program wants.
-  const auto say = leaving_ && blocking == 0 ? &net::logger::info : &net::logger::warn;
+  const auto say = leaving && blocking == 0 ? &net::logger::info : &net::logger::warn;
   (log_.*say)(blocking == 0 ? "killing lock owners and singletons"
                             : "killing lock owners and singletons; blocking actors must exit by "
                               "themselves, or the watchdog ends the process",
@@ -435,10 +399,9 @@ void agent_actor::take(const session::session_up& what) {
 }
 
 void agent_actor::take(const session::session_down& what) {
-  saves_->on_session_down(now_);
   if (what.session.valid())
     send(host_, no_starts_atom::value);
-  if (leaving_)
+  if (node_->is_leaving())
     return;
   if (what.session.valid()) {
     log_.warn("the session is lost", {{"session", what.session.value}, {"why", what.reason}});
@@ -485,36 +448,28 @@ void agent_actor::take(const session::session_left& what) {
 // -- inputs ---------------------------------------------------------------------------------------
 
 void agent_actor::link_changed(time_point now, const session::hello_frame& hello, bool up) {
-  const auto ours = hello.node == setup_.info.id;
-  auto& known = links_[hello.node];
-  const auto before = std::exchange(known, up ? hello.voter : voter_id{});
-  if (before.valid() && before != known)
-    agent_->link_down(now, before);
-  if (known.valid())
-    agent_->link_up(now, known);
-  if (!up)
-    links_.erase(hello.node);
-  if (ours)
+  if (up)
+    node_->on_link_up(now, hello.node, hello.voter);
+  else
+    node_->on_link_down(now, hello.node);
+  if (hello.node == setup_.info.id)
     return;
   log_.debug(up ? "link is up" : "link is down", {{"peer", hello.node_name}});
-  if (up) {
+  if (up)
     setup_.progress->linked(hello.node_name);
-    resolver_->link_up(now, hello.node);
-  } else {
+  else
     setup_.progress->unlinked(hello.node_name);
-    resolver_->link_down(now, hello.node);
-  }
 }
 
 void agent_actor::on_replaced(const std::string& why) {
-  replaced_ = why;
+  node_->on_replaced(why);
   setup_.progress->replaced(why);
   if (!why.empty())
     log_.error(why);
 }
 
 void agent_actor::on_io_stalled(bool stalled) {
-  silent_ = stalled && !setup_.info.types.empty();
+  node_->on_io_stalled(stalled);
   if (!stalled) {
     setup_.progress->io_stalled({});
     log_.info("CAF's I/O thread works again");
@@ -523,7 +478,7 @@ void agent_actor::on_io_stalled(bool stalled) {
   const auto why = "this node cannot pass on messages: CAF's I/O thread has been blocked for "
                    + duration_text(net::io_stalls_after)
                    + ", perhaps in the inspect() of a message type; "
-                   + (silent_ ? "the node gives up its lease and its singletons; " : "")
+                   + (node_->is_silent() ? "the node gives up its lease and its singletons; " : "")
                    + "take a stack trace, and restart the process";
   setup_.progress->io_stalled(why);
   log_.error(why);
@@ -532,7 +487,7 @@ void agent_actor::on_io_stalled(bool stalled) {
 }
 
 void agent_actor::report_lost_lease(time_point now) {
-  if (leaving_ || !next_lease_report_ || now < *next_lease_report_)
+  if (node_->is_leaving() || !next_lease_report_ || now < *next_lease_report_)
     return;
   next_lease_report_ = now + lease_report_every;
   log_.warn("this node has no lease and keeps trying",
@@ -540,34 +495,22 @@ void agent_actor::report_lost_lease(time_point now) {
 }
 
 void agent_actor::voters_are(time_point now, const session::voters_now& news) {
-  if (!news.newer_than(voters_))
+  if (!node_->on_voters(now, news))
     return;
-  voters_ = news;
-  std::vector<voter_id> ids;
   std::vector<std::string> names;
-  for (const auto& who : voters_.voters.members) {
-    ids.push_back(who.id);
+  for (const auto& who : news.voters.members)
     names.push_back(who.name);
-  }
-  agent_->voters_are(now, std::move(ids));
   setup_.progress->voters_are(std::move(names));
   if (setup_.voters_changed)
-    setup_.voters_changed(voters_.voters);
+    setup_.voters_changed(news.voters);
 }
 
 void agent_actor::frame(time_point now, const std::string& bytes) {
   session::frame what;
   if (decode_frame(bytes, what) != session::frame_error::none
-      || !std::holds_alternative<session::voter_frame>(what)) {
+      || !std::holds_alternative<session::voter_frame>(what)
+      || !node_->on_frame(now, std::get<session::voter_frame>(what)))
     ++bad_frames_;
-    return;
-  }
-  const auto& one = std::get<session::voter_frame>(what);
-  if (one.to != setup_.info.id || one.cluster != cluster_) {
-    ++bad_frames_;
-    return;
-  }
-  agent_->step(now, one.from, one.what);
 }
 
 void agent_actor::owner_down(time_point now, const caf::down_msg& what) {
@@ -579,7 +522,7 @@ void agent_actor::owner_down(time_point now, const caf::down_msg& what) {
   if (known->second.granted)
     setup_.peers->numbers().agent.hold.observe(now - *known->second.granted);
   owners_.erase(known);
-  agent_->owner_exited(now, local_actor_id{id},
+  agent().owner_exited(now, local_actor_id{id},
                        what.reason ? describe(what.reason) : std::string{});
 }
 

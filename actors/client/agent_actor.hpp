@@ -28,7 +28,7 @@
 #include "actors/singleton/host_links.hpp"
 #include "actors/singleton/name_table.hpp"
 #include "actors/singleton/save_messages.hpp"
-#include "libpaxtor/session/client/agent.hpp"
+#include "libpaxtor/session/node/node_core.hpp"
 #include "libpaxtor/session/wire/frame.hpp"
 #include "net/caf/inline_actor.hpp"
 #include "net/links/peer_table.hpp"
@@ -58,13 +58,13 @@ struct agent_setup {
   std::shared_ptr<const time_of_day> clock = std::make_shared<time_of_day>();
 };
 
-/// One per node, detached. Holds session::agent, which has all the rules: this turns messages into
-/// its inputs, and its outputs into frames, answers and kills. Owners are watched with CAF
+/// One per node, detached. Holds session::node_core, which has all the rules: this turns messages
+/// into its inputs, and its outputs into frames, answers and kills. Owners are watched with CAF
 /// monitors, which hold no strong reference in either direction.
 ///
 /// I36 the watchdog knows of an owner before the owner knows of its grant (F2).
 /// I37 whoever sent a request gets exactly one answer.
-class agent_actor : public net::inline_actor {
+class agent_actor : public net::inline_actor, private session::node_driver {
 public:
   agent_actor(caf::actor_config& cfg, agent_setup setup);
 
@@ -94,18 +94,9 @@ private:
     time_point now;
   };
 
-  /// First it is asked who holds the key, then the proof of that one's end is brought.
-  struct release_in_progress {
-    detail::forced_release request;
-    std::optional<std::chrono::milliseconds> deadline;
-    local_actor_id asker;
-    std::optional<lock_holder> holder{};
-  };
-
   struct pending {
     net::guest asker;
     caf::response_promise promise;
-    std::unique_ptr<release_in_progress> release{};
     time_point since{};
     /// Who wants to own what it asks for.
     caf::actor_id owner = 0;
@@ -126,13 +117,15 @@ private:
   void settle(time_point now);
   void flush(time_point now);
   void voters_are(time_point now, const session::voters_now& news);
-  void send_frames(std::vector<session::to_voter> all);
-  void update_lease(time_point now);
   void arm(time_point now);
+  void on_lease(time_point now) override;
+  void on_frame(voter_id to, session::node_frame frame) override;
+  void on_notice(session::node_notice news) override;
   void take(const session::completion& what);
+  void take(const session::nothing_to_release& outcome);
+  void take(const session::proof_settled& outcome);
   void take(const registry::start_singleton& what);
   void take(const registry::hand_over& what);
-  void take(const session::name_moved& what);
   void take(const session::fence& what);
   void take(const session::session_up& what);
   void take(const session::session_down& what);
@@ -145,13 +138,11 @@ private:
   void owner_down(time_point now, const caf::down_msg& what);
   /// L5: `why` is not empty while this node's voters belong to another cluster.
   void on_replaced(const std::string& why);
-  /// While users' messages cannot pass, a node that hosts singletons says nothing to the voters. So
-  /// it loses its lease as a node that is cut off does, with the same guarantees (F1 to F3).
   void on_io_stalled(bool stalled);
-  /// Its cluster has been replaced and its session is lost: every request fails.
-  [[nodiscard]] bool is_orphaned() const { return !replaced_.empty() && next_lease_report_; }
   /// Logs the cause from time to time while a node that has joined has no lease.
   void report_lost_lease(time_point now);
+  [[nodiscard]] session::agent& agent() { return node_->get_agent(); }
+  [[nodiscard]] const session::agent& agent() const { return node_->get_agent(); }
 
   // -- agent_status.cpp ------------------------------------------------------------------------
   [[nodiscard]] node_status status() const;
@@ -163,8 +154,6 @@ private:
   caf::result<caf::message> on_call(time_point now, const detail::call_body& call);
   caf::result<caf::message> submit(time_point now, registry::command command,
                                    const detail::call_body& call, local_actor_id asker);
-  /// The second half of a forced release, once it is known who holds the key.
-  void release_holder(pending one, const lock_report& why);
   caf::result<caf::message> wait_for(session::request_id id, caf::actor_id owner = 0);
   void complete(const session::failed& what);
   void complete(const session::granted& what);
@@ -174,8 +163,6 @@ private:
   /// has failed; by this node, whether it can reach that host.
   void explain(session::request_id id, const lock_report& why, bool may_link = true);
   void explained(session::request_id id, lock_report why);
-  /// True if it was the answer to a proof of our own.
-  bool settle_proof(session::request_id id, const std::string& problem);
   [[nodiscard]] std::optional<pending> take_pending(session::request_id id);
   /// The asking actor. Not valid(): it is not an actor of this process.
   [[nodiscard]] local_actor_id local_sender();
@@ -185,10 +172,8 @@ private:
   agent_setup setup_;
   net::logger log_;
   net::log_limiter ignored_settings_;
-  std::optional<session::agent> agent_;
   std::optional<host_links> host_links_;
-  std::optional<session::name_resolver> resolver_;
-  std::optional<session::save_queue> saves_;
+  std::optional<session::node_core> node_;
   /// The durable instances that have a save under way.
   std::map<local_actor_id, caf::actor_addr> savers_;
   /// The feature level that the host was told last.
@@ -197,17 +182,9 @@ private:
   caf::actor host_;
   caf::actor voter_;
 
-  cluster_id cluster_;
-  std::map<node_id, voter_id> links_;
-  /// Who votes: by the log, as the own voter or another node tells.
-  session::voters_now voters_;
   std::map<session::request_id, pending> waiting_;
-  /// F4: proofs that are brought at the start.
-  std::map<session::request_id, node_id> proving_;
   std::map<caf::actor_id, owner> owners_;
   std::vector<std::string> slow_starts_;
-  /// As last given to on_replaced.
-  std::string replaced_;
   /// Set from the loss of a session until the next one opens.
   std::optional<time_point> next_lease_report_;
 
@@ -220,10 +197,7 @@ private:
   /// The time of the latest input.
   time_point input_at_{};
   bool ended_ = false;
-  bool leaving_ = false;
   bool left_ = false;
-  /// See on_io_stalled.
-  bool silent_ = false;
   std::uint64_t bad_frames_ = 0;
   std::uint64_t fences_ = 0;
   /// Owners must end before the lease does.

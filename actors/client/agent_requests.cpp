@@ -19,8 +19,7 @@ namespace paxtor::actors {
 
 namespace {
 
-std::optional<time_point> deadline_at(time_point now,
-                                      const std::optional<std::chrono::milliseconds>& after) {
+std::optional<duration> patience_for(const std::optional<std::chrono::milliseconds>& after) {
   // A year is for ever; more would overflow somewhere.
   constexpr std::chrono::milliseconds longest = std::chrono::hours{24 * 365};
   // How long an answer may take that nothing has to happen for.
@@ -28,7 +27,13 @@ std::optional<time_point> deadline_at(time_point now,
   if (!after)
     return std::nullopt;
   // Zero, or less: a request that waits for nobody. It still has its way to go.
-  return now + (after->count() <= 0 ? at_once : std::min(*after, longest));
+  return after->count() <= 0 ? at_once : std::min(*after, longest);
+}
+
+std::optional<time_point> deadline_at(time_point now,
+                                      const std::optional<std::chrono::milliseconds>& after) {
+  const auto patience = patience_for(after);
+  return patience ? std::optional{now + *patience} : std::nullopt;
 }
 
 caf::error invalid(std::string text) {
@@ -53,7 +58,7 @@ caf::message_handler agent_actor::requests() {
     // Of another node's host: what was sent there must be on its way before the answer is.
     [this](let_go_atom, const std::string& name, std::uint64_t grant) {
       input turn{this};
-      resolver_->let_go(turn.now, term::from_canonical(name), token{grant});
+      node_->names().let_go(turn.now, term::from_canonical(name), token{grant});
       return let_go_atom::value;
     },
   };
@@ -78,7 +83,7 @@ std::optional<local_actor_id> agent_actor::watch_sender() {
 
 caf::result<caf::message> agent_actor::wait_for(session::request_id id, caf::actor_id owner) {
   waiting_.emplace(
-    id, pending{net::guest{current_sender()}, make_response_promise(), nullptr, input_at_, owner});
+    id, pending{net::guest{current_sender()}, make_response_promise(), input_at_, owner});
   return caf::delegated<caf::message>{};
 }
 
@@ -97,21 +102,16 @@ caf::result<caf::message> agent_actor::on_call(time_point now, const detail::cal
     return submit(now, *command, call, asker);
   const auto deadline = deadline_at(now, call.deadline);
   if (const auto* query = std::get_if<registry::query>(&call.request)) {
-    const auto id = agent_->ask(now, *query, deadline, asker);
+    const auto id = agent().ask(now, *query, deadline, asker);
     auto result = wait_for(id);
     waiting_.at(id).wants_document = call.wants_document;
     return result;
   }
   if (const auto* change = std::get_if<session::change_voters>(&call.request))
-    return wait_for(agent_->change(now, *change, deadline, asker));
-  if (const auto* release = std::get_if<detail::forced_release>(&call.request)) {
-    // F4: the operator's word is about a session that silence has ended. The key tells which.
-    const auto id = agent_->ask(now, registry::query_why{release->key}, deadline, asker);
-    auto result = wait_for(id);
-    waiting_.at(id).release =
-      std::make_unique<release_in_progress>(release_in_progress{*release, call.deadline, asker});
-    return result;
-  }
+    return wait_for(agent().change(now, *change, deadline, asker));
+  if (const auto* release = std::get_if<detail::forced_release>(&call.request))
+    return wait_for(
+      node_->force_release(now, release->key, release->by, patience_for(call.deadline), asker));
   return std::get<caf::error>(call.request);
 }
 
@@ -125,32 +125,11 @@ caf::result<caf::message> agent_actor::submit(time_point now, registry::command 
     owning = *sender;
     registry::own_by(command, owning);
   }
-  if (const auto* lock = std::get_if<registry::acquire>(&command)) {
-    if (lock->kind == ownership::strict && setup_.strict_wanted)
-      setup_.strict_wanted();
-  } else if (const auto* name = std::get_if<registry::resolve>(&command)) {
-    resolver_->glanced_at(now, name->name);
-  }
+  const auto* lock = std::get_if<registry::acquire>(&command);
+  if (lock != nullptr && lock->kind == ownership::strict && setup_.strict_wanted)
+    setup_.strict_wanted();
   const auto deadline = deadline_at(now, call.deadline);
-  return wait_for(agent_->submit(now, std::move(command), deadline, asker), owning.value);
-}
-
-void agent_actor::release_holder(pending one, const lock_report& why) {
-  const auto& request = one.release->request;
-  if (!why.holder) {
-    one.promise.deliver(
-      invalid("nobody holds " + request.key.text() + ": there is nothing to release"));
-    return;
-  }
-  one.release->holder = why.holder;
-  registry::certify_end proof;
-  proof.session = session_id{why.holder->session};
-  proof.node = node_id{why.holder->node_id};
-  proof.proof = end_reason::forced;
-  proof.detail = "by " + request.by;
-  const auto id =
-    agent_->prove_end(now_, proof, deadline_at(now_, one.release->deadline), one.release->asker);
-  waiting_.emplace(id, std::move(one));
+  return wait_for(node_->submit(now, std::move(command), deadline, asker), owning.value);
 }
 
 // -- answers --------------------------------------------------------------------------------------
@@ -162,34 +141,24 @@ auto agent_actor::take_pending(session::request_id id) -> std::optional<pending>
   return std::move(node.mapped());
 }
 
-bool agent_actor::settle_proof(session::request_id id, const std::string& problem) {
-  const auto proof = proving_.extract(id);
-  if (proof.empty())
-    return false;
-  if (problem.empty())
+void agent_actor::take(const session::proof_settled& outcome) {
+  if (outcome.problem.empty())
     log_.info("the cluster accepted proof that this node's previous process has ended",
-              {{"node", proof.mapped().value}});
+              {{"node", outcome.node.value}});
   else
     log_.warn("the cluster did not accept proof that this node's previous process has ended",
-              {{"why", problem}});
+              {{"why", outcome.problem}});
   if (setup_.proof_settled)
-    setup_.proof_settled(proof.mapped());
-  return true;
+    setup_.proof_settled(outcome.node);
+}
+
+void agent_actor::take(const session::nothing_to_release& outcome) {
+  if (auto asked = take_pending(outcome.id))
+    asked->promise.deliver(
+      invalid("nobody holds " + outcome.key.text() + ": there is nothing to release"));
 }
 
 void agent_actor::complete(const session::failed& what) {
-  if (saves_->on_failed(now_, what))
-    return;
-  if (what.code == errc::timed_out && is_orphaned()) {
-    // A proof is kept for the next start.
-    if (proving_.erase(what.id) == 0)
-      complete(session::failed{what.id, errc::wrong_cluster, replaced_});
-    return;
-  }
-  if (what.code == errc::not_joined && proving_.erase(what.id) > 0)
-    return; // This node leaves: the next one brings it again.
-  if (resolver_->failed(now_, what) || settle_proof(what.id, what.detail))
-    return;
   if (auto one = take_pending(what.id)) {
     auto why = error_for(what);
     setup_.peers->numbers().agent.refused[static_cast<std::size_t>(code_of(why))].add();
@@ -198,7 +167,7 @@ void agent_actor::complete(const session::failed& what) {
 }
 
 void agent_actor::complete(const session::granted& what) {
-  // I36: flush() has armed the watchdog and published the lease before it told anybody.
+  // I36: on_lease has armed the watchdog and published the lease.
   auto one = take_pending(what.id);
   if (!one)
     return;
@@ -210,33 +179,24 @@ void agent_actor::complete(const session::granted& what) {
     known->second.granted = known->second.granted.value_or(now_);
     owner = known->second.who;
   }
-  one->promise.deliver(grant_for(what, std::move(owner), agent_->session(), setup_.lease));
+  one->promise.deliver(grant_for(what, std::move(owner), agent().session(), setup_.lease));
 }
 
 void agent_actor::complete(const session::located& what) {
-  if (resolver_->located(now_, what))
-    return;
   if (auto one = take_pending(what.id))
     one->promise.deliver(whereabouts_for(what.where));
 }
 
 void agent_actor::complete(const session::replied& what) {
-  if (saves_->on_replied(now_, what) || resolver_->replied(now_, what))
-    return;
   const auto asked = waiting_.find(what.id);
-  if (settle_proof(what.id, {}) || asked == waiting_.end())
+  if (asked == waiting_.end())
     return;
-  const auto* why = std::get_if<lock_report>(what.what.get());
-  if (why != nullptr && !asked->second.release) {
+  if (const auto* why = std::get_if<lock_report>(what.what.get())) {
     // It stays in `waiting_`: whoever asked is answered also if this node leaves meanwhile.
     explain(what.id, *why);
     return;
   }
   auto one = std::move(waiting_.extract(asked).mapped());
-  if (why != nullptr) {
-    release_holder(std::move(one), *why);
-    return;
-  }
   std::visit(
     [&one]<class Report>(const Report& told) {
       if constexpr (std::is_same_v<Report, std::optional<stored_entry>>) {
@@ -249,8 +209,6 @@ void agent_actor::complete(const session::replied& what) {
           deliver_document(one.promise, document_for(told));
         else
           one.promise.deliver(told);
-      } else if constexpr (std::is_same_v<Report, release_report>) {
-        one.promise.deliver(release_report{told.closed, std::move(*one.release->holder)});
       } else if constexpr (caf::is_allowed_unsafe_message_type<Report>::value) {
         one.promise.deliver(told); // The others are asked for by nobody here.
       }

@@ -93,8 +93,8 @@ void actor_model::do_acquire(local_actor_id id, actor& who, const step& what) {
   auto patience =
     who.random.chance(10) ? std::optional{draw(who.random, 0us, all_.how.hold * 2)} : std::nullopt;
   auto request =
-    node_.request("acquire by a" + to_string(id), [&](session::agent& a, time_point t) {
-      auto r = a.submit(t, command, deadline, id);
+    node_.request("acquire by a" + to_string(id), [&](session::node_core& node, time_point t) {
+      auto r = node.submit(t, command, deadline, id);
       asked_[r].who = id;
       who.waits_for = r;
       return r;
@@ -127,8 +127,8 @@ void actor_model::do_put(local_actor_id id, actor& who, const step& what) {
     command.own_by(id);
     who.known_to_agent = true;
   }
-  (void)node_.request("put by a" + to_string(id), [&](session::agent& a, time_point t) {
-    auto r = a.submit(t, command, deadline, id);
+  (void)node_.request("put by a" + to_string(id), [&](session::node_core& node, time_point t) {
+    auto r = node.submit(t, command, deadline, id);
     auto& about = asked_[r];
     about.who = id;
     about.put_key = key.text();
@@ -156,8 +156,8 @@ void actor_model::do_ask(local_actor_id id, actor& who, const step& what) {
     about.put_key = key.text();
     about.must_exist = home_.record().puts.known(key.text());
   }
-  (void)node_.request("ask by a" + to_string(id), [&](session::agent& a, time_point t) {
-    auto r = a.ask(t, question, deadline, id);
+  (void)node_.request("ask by a" + to_string(id), [&](session::node_core& node, time_point t) {
+    auto r = node.get_agent().ask(t, question, deadline, id);
     asked_[r] = about;
     who.waits_for = r;
     return r;
@@ -278,7 +278,7 @@ void actor_model::use_name(generator own) {
 
 std::string actor_model::unsettled_names() const {
   // R6: all handles are dropped in the end.
-  if (names_.names() != 0 && !node_.leaving())
+  if (node_.core().names().size() != 0 && !node_.leaving())
     return "it follows names for which it has no handle";
   return host_.unsettled();
 }

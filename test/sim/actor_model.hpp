@@ -27,16 +27,13 @@ public:
 
   void start();
 
+  [[nodiscard]] session::name_links& links() { return names_; }
+  [[nodiscard]] durable_model& states() { return host_.states(); }
+
   // -- notices of the agent ---------------------------------------------------------------------
   void completed(session::request_id id, const session::completion& how);
-  /// True if it was the answer to a request of the node's name resolver or save queue.
-  [[nodiscard]] bool resolved(const session::completion& how) {
-    return names_.completed(how) || host_.states().completed(how);
-  }
-  void session_down() { host_.states().session_down(); }
   void start_singleton(const registry::start_singleton& what) { host_.start(what); }
   void hand_over(const registry::hand_over& what) { host_.hand_over(what); }
-  void moved(const session::name_moved& what) { names_.moved(what); }
   void fenced(const session::fence& what);
 
   void receive(process_number from, const letter& what);

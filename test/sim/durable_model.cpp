@@ -3,7 +3,6 @@
 #include <algorithm>
 #include <chrono>
 #include <utility>
-#include <variant>
 
 #include "test/sim/process.hpp"
 
@@ -25,53 +24,27 @@ session::durable_settings durable_settings_of(const knobs& how, const process& h
 
 durable_model::durable_model(sim_context& all, process& home, node_side& node, host_side& host,
                              generator random)
-    : all_(all),
-      home_(home),
-      node_(node),
-      host_(host),
-      random_(random),
-      // Few at once, so that saves and loads wait for each other.
-      queue_(node.get_agent(), {.bytes = 30'000, .requests = all.how.reaped_at_once}) {}
+    : all_(all), home_(home), node_(node), host_(host), random_(random) {}
 
 // -- the agent's side -----------------------------------------------------------------------------
 
 void durable_model::load(const term& name, token grant, std::uint64_t bytes) {
   ++all_.counts.states_loaded;
   host_.tell_agent([this, name, grant, bytes](session::agent&, time_point now) {
-    queue_.load(now, name, grant, bytes);
-    drain();
+    node_.core().saves().load(now, name, grant, bytes);
   });
 }
 
-bool durable_model::completed(const session::completion& outcome) {
-  bool ours = false;
-  if (const auto* bad = std::get_if<session::failed>(&outcome))
-    ours = queue_.on_failed(node_.now(), *bad);
-  else if (const auto* good = std::get_if<session::replied>(&outcome))
-    ours = queue_.on_replied(node_.now(), *good);
-  drain();
-  return ours;
+void durable_model::on_result(const session::save_result& outcome) {
+  home_.later(draw(random_, 0us, 300us), [this, outcome] { saved(outcome); });
 }
 
-void durable_model::session_down() {
-  queue_.on_session_down(node_.now());
-  drain();
+void durable_model::on_result(const session::load_result& outcome) {
+  home_.later(draw(random_, 0us, 300us), [this, outcome] { host_.loaded(outcome); });
 }
 
-void durable_model::drain() {
-  for (auto& output : queue_.take_output())
-    home_.later(draw(random_, 0us, 300us), [this, output = std::move(output)] {
-      if (const auto* result = std::get_if<session::save_result>(&output))
-        saved(*result);
-      else
-        host_.loaded(std::get<session::load_result>(output));
-    });
-  if (const auto due = queue_.next_wake(); due && !std::exchange(retry_armed_, true))
-    home_.at(std::max(home_.clock().when(*due), all_.events.now()), [this] {
-      retry_armed_ = false;
-      node_.use([this](session::agent&, time_point now) { queue_.tick(now); });
-      drain();
-    });
+bool durable_model::at_rest() const {
+  return node_.core().saves().empty();
 }
 
 // -- an instance's life ---------------------------------------------------------------------------
@@ -245,8 +218,7 @@ void durable_model::save(local_actor_id id, instance& self) {
     return give_up(id, errc::invalid);
   all_.states.saves(self.where.key, self.grant, self.state);
   host_.tell_agent([this, id, taken = *command](session::agent&, time_point now) {
-    queue_.save(now, id, taken);
-    drain();
+    node_.core().saves().save(now, id, taken);
   });
 }
 

@@ -20,8 +20,8 @@ namespace paxtor::sim {
 class process;
 class node_side;
 
-/// Drives the product's session::durable_instance and session::save_queue, as `durable<T>` and the
-/// agent's actor do, and plays the user's handlers. It tells the state_checker all that they do.
+/// Drives the product's session::durable_instance, as `durable<T>` does, and plays the user's
+/// handlers. It tells the state_checker all that they do.
 class durable_model {
 public:
   /// What it needs of the node's singleton_host.
@@ -52,12 +52,11 @@ public:
   void process_ended() { instances_.clear(); }
 
   // -- notices of the agent -----------------------------------------------------------------------
-  /// True if the request was a save or a load.
-  [[nodiscard]] bool completed(const session::completion& outcome);
-  void session_down();
+  void on_result(const session::save_result& outcome);
+  void on_result(const session::load_result& outcome);
 
   /// No save or load is under way.
-  [[nodiscard]] bool at_rest() const { return queue_.empty(); }
+  [[nodiscard]] bool at_rest() const;
 
 private:
   struct held_reply {
@@ -92,19 +91,15 @@ private:
   void save(local_actor_id id, instance& self);
   void saved(const session::save_result& outcome);
   void give_up(local_actor_id id, errc code);
-  /// Carries out the queue's outputs.
-  void drain();
 
   sim_context& all_;
   process& home_;
   node_side& node_;
   host_side& host_;
   generator random_;
-  session::save_queue queue_;
   session::alarm_pauses pauses_;
   std::map<local_actor_id, instance> instances_;
   std::uint64_t last_reply_ = 0;
-  bool retry_armed_ = false;
 };
 
 } // namespace paxtor::sim

@@ -365,6 +365,7 @@ void join_side::carry_out(const session::join_effect& effect) {
                [this](const session::cluster_replaced& news) {
                  replaced_ = !news.why.empty();
                  note(replaced_ ? "says that its cluster was replaced" : "has its voters again");
+                 home_.node().replaced(news.why);
                },
                [this](const session::join_blocked& news) {
                  note(news.why.empty() ? "is not blocked"

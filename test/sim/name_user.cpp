@@ -4,7 +4,6 @@
 #include <chrono>
 #include <deque>
 #include <optional>
-#include <variant>
 #include <vector>
 
 #include "libpaxtor/base/canary.hpp"
@@ -166,35 +165,13 @@ private:
 };
 
 name_user::name_user(sim_context& all, process& home, node_side& node, generator random)
-    : all_(all),
-      home_(home),
-      node_(node),
-      random_(random),
-      resolver_(node.get_agent(), *this, node.id(), 2 * home.leases().expire_after(),
-                draw(random_, 0us, all.how.hold * 4), all.leases.names_at_once) {}
+    : all_(all), home_(home), node_(node), random_(random) {}
 
 name_user::~name_user() = default;
 
 template <class Use>
 void name_user::resolve(Use what) {
-  node_.use([&](session::agent&, time_point now) { what(resolver_, now); });
-  arm();
-}
-
-void name_user::arm() {
-  const auto due = resolver_.next_wake();
-  if (!due)
-    return;
-  const auto when = std::max(home_.clock().when(*due), all_.events.now() + 100us);
-  if (when >= wake_at_)
-    return;
-  wake_at_ = when;
-  home_.at(when, [this, when] {
-    if (wake_at_ != when)
-      return;
-    wake_at_ = moment::max();
-    resolve([](auto& names, time_point now) { names.tick(now); });
-  });
+  node_.use([&](session::agent&, time_point now) { what(node_.core().names(), now); });
 }
 
 void name_user::use(const term& name, const registry::singleton_spec& spec, generator own) {
@@ -260,24 +237,6 @@ void name_user::call_ended(std::uint64_t message, bool answered) {
     handle->send(call);
     handle->release();
   });
-}
-
-bool name_user::completed(const session::completion& how) {
-  bool ours = false;
-  if (const auto* found = std::get_if<session::located>(&how))
-    ours = resolver_.located(node_.now(), *found);
-  else if (const auto* bad = std::get_if<session::failed>(&how))
-    ours = resolver_.failed(node_.now(), *bad);
-  else if (const auto* reply = std::get_if<session::replied>(&how))
-    ours = resolver_.replied(node_.now(), *reply);
-  if (ours)
-    arm();
-  return ours;
-}
-
-void name_user::moved(const session::name_moved& what) {
-  resolver_.moved(node_.now(), what);
-  arm();
 }
 
 // -- links ----------------------------------------------------------------------------------------

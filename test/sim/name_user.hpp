@@ -18,9 +18,9 @@ namespace paxtor::sim {
 class process;
 class node_side;
 
-/// The handles of one node: the node's name resolver, as in production, and in place of CAF's links
-/// and mailboxes the simulator's mail.
-class name_user final : private session::name_links {
+/// The handles of one node. They use the node's name resolver, as in production, and the
+/// simulator's mail in place of CAF's links and mailboxes.
+class name_user final : public session::name_links {
 public:
   name_user(sim_context& all, process& home, node_side& node, generator random);
   ~name_user() override;
@@ -28,19 +28,11 @@ public:
   /// An actor makes a handle of this name, sends some messages and drops it.
   void use(const term& name, const registry::singleton_spec& spec, generator own);
 
-  // -- notices of the agent ---------------------------------------------------------------------
-  /// True if the request was of a handle.
-  [[nodiscard]] bool completed(const session::completion& how);
-  void moved(const session::name_moved& what);
-
   // -- mail -------------------------------------------------------------------------------------
   void receive(process_number from, const letter& what);
 
   /// What waits here ends with the process.
   void process_ended();
-
-  /// Names that the node still follows.
-  [[nodiscard]] std::size_t names() const { return resolver_.size(); }
 
 private:
   class proxy;
@@ -58,7 +50,6 @@ private:
   /// Calls the resolver, and lets the agent's outputs go.
   template <class Use>
   void resolve(Use what);
-  void arm();
   void send_later(const std::shared_ptr<proxy>& one, unsigned messages, generator own);
   void link_ended(process_number peer);
   [[nodiscard]] state_call draw_call(const term& name, generator& own);
@@ -77,7 +68,6 @@ private:
   process& home_;
   node_side& node_;
   generator random_;
-  session::name_resolver resolver_;
   session::open_requests<std::uint64_t, request> open_;
   std::map<key, std::shared_ptr<proxy>> proxies_;
   std::map<std::uint64_t, open_call> calls_;
@@ -85,7 +75,6 @@ private:
   std::map<term, std::string> to_forget_;
   /// Nodes whose hosts were asked, by where they are.
   std::map<process_number, std::set<node_id>> asked_;
-  moment wake_at_ = moment::max();
 };
 
 } // namespace paxtor::sim

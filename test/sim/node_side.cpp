@@ -47,10 +47,14 @@ node_side::node_side(sim_context& all, process& home, generator random)
       id_(random_.make_id<node_id>()),
       secret_(make_secret(random_)) {
   all_.where.nodes[id_] = home_.number();
-  agent_ =
-    std::make_unique<session::agent>(describe_node(random_, id_, secret_, home_), home_.leases(),
-                                     home_.known_voter_ids(), random_.fork(), now());
+  session::node_setup setup{describe_node(random_, id_, secret_, home_), home_.leases()};
+  // Few at once, so that saves and loads wait for each other.
+  setup.saves = {.bytes = 30'000, .requests = all_.how.reaped_at_once};
+  const auto for_core = random_.fork();
   actors_ = std::make_unique<actor_model>(all_, home_, *this, random_.fork());
+  setup.names_linger = draw(random_, 0us, all_.how.hold * 4);
+  core_ = std::make_unique<session::node_core>(setup, actors_->links(), for_core, now());
+  core_->on_voters(now(), home_.known_voters());
 }
 
 time_point node_side::now() const {
@@ -58,6 +62,7 @@ time_point node_side::now() const {
 }
 
 void node_side::start() {
+  core_->on_cluster(home_.cluster());
   actors_->start();
   drain();
 }
@@ -67,7 +72,8 @@ void node_side::process_ended() {
 }
 
 void node_side::receive(const session::voter_frame& what) {
-  use([&](session::agent& a, time_point t) { a.step(t, what.from, what.what); });
+  core_->on_frame(now(), what);
+  drain();
 }
 
 void node_side::link(voter_id voter, bool up) {
@@ -76,25 +82,33 @@ void node_side::link(voter_id voter, bool up) {
   use([&](session::agent& a, time_point t) { up ? a.link_up(t, voter) : a.link_down(t, voter); });
 }
 
-void node_side::voters_are(std::vector<voter_id> voters) {
-  use([&](session::agent& a, time_point t) { a.voters_are(t, std::move(voters)); });
+void node_side::voters_are(const session::voters_now& voters) {
+  core_->on_voters(now(), voters);
+  drain();
+}
+
+void node_side::replaced(const std::string& why) {
+  told_replaced_ = !why.empty();
+  core_->on_replaced(why);
+  drain();
 }
 
 void node_side::leave() {
-  if (std::exchange(leaving_, true))
+  if (leaving())
     return;
-  use([](session::agent& a, time_point t) { a.leave(t); });
+  core_->leave(now());
+  drain();
 }
 
 void node_side::drain(const std::string& name, bool on, duration patience) {
-  (void)request("drain of " + name, [&](session::agent& a, time_point t) {
-    return a.submit(t, registry::drain{{}, name, on}, t + patience);
+  (void)request("drain of " + name, [&](session::node_core& node, time_point t) {
+    return node.submit(t, registry::drain{{}, name, on}, t + patience);
   });
 }
 
 void node_side::order(const registry::command& command, duration patience) {
-  (void)request("an operator's order", [&](session::agent& a, time_point t) {
-    return a.submit(t, command, t + patience);
+  (void)request("an operator's order", [&](session::node_core& node, time_point t) {
+    return node.submit(t, command, t + patience);
   });
 }
 
@@ -106,39 +120,44 @@ void node_side::drain() {
   // Actors react to notices a moment later, from their own mailbox; the name resolver at once.
   if (std::exchange(draining_, true))
     return;
-  for (auto out = agent_->take_output(); !out.send.empty() || !out.notices.empty();
-       out = agent_->take_output()) {
-    for (auto& sent : out.send)
-      send(std::move(sent));
-    for (const auto& notice : out.notices)
-      handle(notice);
-  }
+  core_->flush(now(), *this);
   draining_ = false;
-  watch();
+  check_nothing_waits();
   wake();
 }
 
-void node_side::send(session::to_voter what) {
-  auto place = all_.where.voters.find(what.voter);
-  if (place != all_.where.voters.end())
-    all_.net.send(home_.number(), place->second,
-                  session::node_frame{home_.cluster(), id_, voter_id{}, std::move(what.what)});
+void node_side::check_nothing_waits() {
+  if (told_replaced_ && lost_session_)
+    all_.judge.hear(all_.outcomes.none_waits(home_.number(), home_.life()));
 }
 
-void node_side::handle(const session::notice& what) {
+void node_side::on_frame(voter_id to, session::node_frame frame) {
+  if (const auto place = all_.where.voters.find(to); place != all_.where.voters.end())
+    all_.net.send(home_.number(), place->second, std::move(frame));
+}
+
+void node_side::completed(const session::completion& outcome) {
+  const auto id = std::visit([](const auto& x) { return x.id; }, outcome);
+  all_.judge.hear(all_.outcomes.completed({home_.number(), home_.life(), id}));
+  if (const auto* grant = std::get_if<session::granted>(&outcome))
+    all_.judge.hear(home_.record().log.judged().delivered(session(), *grant));
+  const auto* error = std::get_if<session::failed>(&outcome);
+  if (error != nullptr && error->code == errc::wrong_cluster && !(told_replaced_ && lost_session_))
+    all_.judge.hear(wrong("replaced cluster", home_.name() + " gives up request " + to_string(id)
+                                                + " although its cluster may answer"));
+  actors_->completed(id, outcome);
+}
+
+void node_side::on_notice(session::node_notice news) {
   std::visit(cases{
-               [this](const session::completion& x) {
-                 if (actors_->resolved(x))
-                   return;
-                 auto id = std::visit([](const auto& y) { return y.id; }, x);
-                 all_.judge.hear(all_.outcomes.completed({home_.number(), home_.life(), id}));
-                 if (const auto* y = std::get_if<session::granted>(&x))
-                   all_.judge.hear(home_.record().log.judged().delivered(agent_->session(), *y));
-                 actors_->completed(id, x);
-               },
+               [this](const session::completion& x) { completed(x); },
+               [this](const session::save_result& x) { actors_->states().on_result(x); },
+               [this](const session::load_result& x) { actors_->states().on_result(x); },
+               // Proofs go straight to the voters here: see `guardian`.
+               [](const session::nothing_to_release&) {},
+               [](const session::proof_settled&) {},
                [this](const registry::start_singleton& x) { actors_->start_singleton(x); },
                [this](const registry::hand_over& x) { actors_->hand_over(x); },
-               [this](const session::name_moved& x) { actors_->moved(x); },
                [this](const session::fence& x) {
                  ++all_.counts.fences;
                  all_.note(x.owners.size(), home_.name() + " is fenced: " + x.reason + ", owners "
@@ -148,11 +167,12 @@ void node_side::handle(const session::notice& what) {
                },
                [this](const session::session_up& x) {
                  all_.note(x.session.value, home_.name() + " has session " + to_string(x.session));
+                 lost_session_ = false;
                },
                [this](const session::session_down& x) {
                  all_.note(x.session.value, home_.name() + " lost session " + to_string(x.session)
                                               + ": " + x.reason);
-                 actors_->session_down();
+                 lost_session_ = lost_session_ || (x.session.valid() && !leaving());
                },
                [](const session::settings_ignored&) {},
                [this](const session::session_left&) {
@@ -161,7 +181,7 @@ void node_side::handle(const session::notice& what) {
                  home_.later(draw(random_, 0us, 1ms), [this] { after_leaving(); });
                },
              },
-             what);
+             news);
 }
 
 void node_side::after_leaving() {
@@ -169,7 +189,7 @@ void node_side::after_leaving() {
     return end_program();
   // F4: the program goes on, and would join anew. What the next stay proves with the lock of the
   // data directory must be true while this process lives.
-  if (!agent_->all_ended())
+  if (!core_->has_ended())
     return home_.later(10ms, [this] { after_leaving(); });
   // L7: or it ends now, as after SIGTERM.
   if (home_.votes() && home_.level() > 0 && random_.chance(70))
@@ -193,16 +213,16 @@ void node_side::end_program() {
   ended_ = true;
 }
 
-void node_side::watch() {
+void node_side::on_lease(time_point) {
   if (canary("WATCHDOG_SLEEPS"))
     return;
   // F2: a thread of its own, which looks at the lease's end on this node's clock.
-  auto lease = agent_->lease();
+  auto lease = get_agent().lease();
   if (!lease.armed || lease.lease_end == watched_)
     return;
   watched_ = lease.lease_end;
   home_.at(home_.clock().when(lease.lease_end), [this] {
-    auto current = agent_->lease();
+    auto current = get_agent().lease();
     if (!current.armed || now() < current.lease_end)
       return;
     ++all_.counts.watchdog_deaths;
@@ -212,7 +232,7 @@ void node_side::watch() {
 
 void node_side::wake() {
   // The production driver sleeps until next_wake and is late by a little.
-  auto when = std::max(home_.clock().when(agent_->next_wake()), all_.events.now() + 100us);
+  auto when = std::max(home_.clock().when(core_->next_wake()), all_.events.now() + 100us);
   if (when >= wake_at_)
     return;
   wake_at_ = when;
@@ -220,7 +240,8 @@ void node_side::wake() {
     if (wake_at_ != when)
       return;
     wake_at_ = moment::max();
-    use([](session::agent& a, time_point t) { a.tick(t); });
+    core_->tick(now());
+    drain();
   });
 }
 

@@ -31,6 +31,14 @@ verdict outcome_checker::completed(const asked_request& which) {
   return wrong("one outcome", name_of(which) + " completed, but nobody asked it");
 }
 
+verdict outcome_checker::none_waits(unsigned process, std::uint64_t life) const {
+  const auto first = open_.lower_bound({process, life, session::request_id{}});
+  if (first == open_.end() || first->first.process != process || first->first.life != life)
+    return {};
+  return wrong("replaced cluster", name_of(first->first) + " (" + first->second.what
+                                     + ") waits for voters that belong to another cluster");
+}
+
 void outcome_checker::process_ended(unsigned process, std::uint64_t life) {
   asked_request from{process, life, session::request_id{}};
   asked_request to{process, life + 1, session::request_id{}};

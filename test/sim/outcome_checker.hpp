@@ -28,6 +28,9 @@ public:
 
   [[nodiscard]] verdict completed(const asked_request& which);
 
+  /// L5: for a node whose cluster was replaced, and which has lost its session.
+  [[nodiscard]] verdict none_waits(unsigned process, std::uint64_t life) const;
+
   void process_ended(unsigned process, std::uint64_t life);
 
   [[nodiscard]] std::uint64_t asked_count() const { return asked_; }

@@ -47,6 +47,16 @@ TEST_CASE("outcomes: a process takes its requests with it, and no other's") {
   CHECK(check.all_answered());
 }
 
+TEST_CASE("outcomes: a request that waits on a node of a replaced cluster is wrong") {
+  outcome_checker check;
+  CHECK(!check.asked(moment{}, request(0, 2, 1), "x"));
+  CHECK(check.none_waits(0, 2));
+  CHECK(!check.none_waits(0, 1));
+  CHECK(!check.none_waits(1, 2));
+  CHECK(!check.completed(request(0, 2, 1)));
+  CHECK(!check.none_waits(0, 2));
+}
+
 TEST_CASE("put once: the first value stays") {
   put_checker check;
   check.offered("k", "1");

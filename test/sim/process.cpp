@@ -262,7 +262,7 @@ void process::hear_voters(const session::voters_now& news) {
   known_voters_ = news;
   if (voter_)
     voter_->ask_of(known_voter_ids());
-  node_->voters_are(known_voter_ids());
+  node_->voters_are(known_voters_);
 }
 
 void process::pause() {

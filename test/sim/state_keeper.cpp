@@ -21,8 +21,9 @@ void state_keeper::keep(local_actor_id id, const term& key, bool holds, generato
   work.saves_left = static_cast<unsigned>(own.between(1, 4));
   work.open = 1;
   jobs_.emplace(id, std::move(work));
-  (void)node_.request("load by a" + to_string(id), [&](session::agent& agent, time_point now) {
-    const auto request = agent.ask(now, registry::query_state{state_kind::lock, key}, {}, id);
+  (void)node_.request("load by a" + to_string(id), [&](session::node_core& node, time_point now) {
+    const auto request =
+      node.get_agent().ask(now, registry::query_state{state_kind::lock, key}, {}, id);
     requests_[request] = {id, 0, all_.states.now()};
     return request;
   });
@@ -57,8 +58,8 @@ void state_keeper::save(local_actor_id id) {
   if (work.random.chance(all_.how.deadline_percent))
     deadline = node_.now() + draw(work.random, 0us, all_.how.ttl);
   const open_request asked{id, work.state, all_.states.now()};
-  (void)node_.request("save by a" + to_string(id), [&](session::agent& agent, time_point now) {
-    const auto request = agent.submit(now, command, deadline, id);
+  (void)node_.request("save by a" + to_string(id), [&](session::node_core& node, time_point now) {
+    const auto request = node.submit(now, command, deadline, id);
     requests_[request] = asked;
     return request;
   });

@@ -18,6 +18,7 @@
 #include "libpaxtor/base/codec.hpp"
 #include "libpaxtor/registry/machine/machine.hpp"
 #include "libpaxtor/session/client/agent.hpp"
+#include "libpaxtor/session/node/node_core.hpp"
 #include "libpaxtor/session/voter/sync_parts.hpp"
 #include "test/support/ground/acquire.hpp"
 
@@ -34,21 +35,42 @@ inline node_id node_of(std::size_t i) {
   return node_id{1000 + i};
 }
 
-class world {
-public:
-  struct member {
-    member(const node_info& info, const world& in)
-        : self(info, in.leases_, in.voters, generator{in.members.size() + 1}, in.now) {}
+/// A node that has only its agent. `whole_node` in node_world.hpp is the other kind.
+struct bare_agent {
+  bare_agent(const node_setup& setup, const std::vector<voter_id>& voters, generator random,
+             time_point now)
+      : self(setup.info, setup.leases, voters, random, now) {}
 
-    agent self;
-    std::vector<notice> heard;
+  void tick(time_point now) { self.tick(now); }
+  void receive(time_point now, voter_id from, const voter_message& message) {
+    self.step(now, from, message);
+  }
+  /// Appends the notices to `heard`, and returns the messages for voters.
+  std::vector<to_voter> flush(time_point) {
+    auto out = self.take_output();
+    for (auto& news : out.notices)
+      heard.push_back(std::move(news));
+    return std::move(out.send);
+  }
+
+  agent self;
+  std::vector<notice> heard;
+};
+
+template <class Node>
+class world_of {
+public:
+  struct member : Node {
+    using Node::Node;
+
     bool cut = false;          ///< nothing passes, either way
     bool lose_answers = false; ///< commands arrive, answers and effects do not
     bool lose_effects = false; ///< answers arrive, effects do not
     std::vector<std::pair<voter_id, node_message>> sent;
   };
 
-  explicit world(std::size_t count, lease_options leases = {}, std::vector<std::string> types = {})
+  explicit world_of(std::size_t count, lease_options leases = {},
+                    std::vector<std::string> types = {})
       : leases_(leases) {
     registry::outcome out;
     machine.begin_epoch(next(), by, out);
@@ -56,12 +78,14 @@ public:
       add("n" + std::to_string(i), types);
   }
 
-  std::size_t add(const std::string& name, std::vector<std::string> types = {}) {
+  std::size_t add(const std::string& name, std::vector<std::string> types = {},
+                  save_limits saves = {}) {
     node_info info;
     info.id = node_of(members.size());
     info.name = name;
     info.types = std::move(types);
-    members.emplace_back(info, *this);
+    members.emplace_back(node_setup{info, leases_, saves}, voters, generator{members.size() + 1},
+                         now);
     return members.size() - 1;
   }
 
@@ -72,7 +96,7 @@ public:
     for (auto end = now + by; now < end;) {
       now += 5ms;
       for (std::size_t i = 0; i < members.size(); ++i) {
-        members[i].self.tick(now);
+        members[i].tick(now);
         pump(i);
       }
       while (!delayed.empty() && delayed.front().when <= now) {
@@ -145,7 +169,7 @@ public:
   std::vector<T> notices(std::size_t i) const {
     std::vector<T> result;
     for (auto& x : members[i].heard) {
-      if constexpr (std::is_constructible_v<notice, T> && !std::is_constructible_v<completion, T>) {
+      if constexpr (!std::is_constructible_v<completion, T>) {
         if (auto* y = std::get_if<T>(&x))
           result.push_back(*y);
       } else {
@@ -220,11 +244,10 @@ private:
   index next() { return last_ = last_.next(); }
 
   bool pump(std::size_t i) {
-    auto out = members[i].self.take_output();
-    bool busy = !out.send.empty() || !out.notices.empty();
-    for (auto& x : out.notices)
-      members[i].heard.push_back(std::move(x));
-    for (auto& x : out.send) {
+    const auto heard_before = members[i].heard.size();
+    auto messages = members[i].flush(now);
+    bool busy = !messages.empty() || members[i].heard.size() > heard_before;
+    for (auto& x : messages) {
       members[i].sent.emplace_back(x.voter, x.what);
       if (members[i].cut)
         continue;
@@ -305,12 +328,14 @@ private:
       std::holds_alternative<answers>(what) || std::holds_alternative<registry::effects_for>(what);
     if (to.cut || (to.lose_answers && answer))
       return;
-    to.self.step(now, from, what);
+    to.receive(now, from, what);
   }
 
   lease_options leases_;
   index last_{0};
   std::deque<late> delayed;
 };
+
+using world = world_of<bare_agent>;
 
 } // namespace paxtor::session::agent_test

@@ -1,18 +1,18 @@
-// session::save_queue and session::host, beside a real agent and registry.
+// session::save_queue and session::host, on a real node beside a real registry.
 
 #include "libpaxtor/session/singleton/save_queue.hpp"
 
 #include "libpaxtor/session/singleton/host.hpp"
-#include "test/unit/agent_world.hpp"
+#include "test/unit/node_world.hpp"
 
 namespace paxtor::session::agent_test::save_queue_test {
 
 namespace {
 
 /// One node that hosts the durable type "account".
-struct durable_world : world {
-  explicit durable_world(save_limits limits = {}, std::uint64_t level = 1)
-      : world(1, {}, {"account", registry::schema_tag("account", 1)}), queue(at(0), limits) {
+struct durable_world : node_world {
+  explicit durable_world(save_limits limits = {}, std::uint64_t level = 1) : node_world(0) {
+    add("n0", {"account", registry::schema_tag("account", 1)}, limits);
     join_all();
     if (level > 0)
       apply(registry::set_level{level, machine.epoch()});
@@ -20,29 +20,22 @@ struct durable_world : world {
     hosting.on_level(at(0).level());
   }
 
-  /// Passes on what the agent, the queue and the host have to say. Spawns are only noted.
+  save_queue& queue() { return members[0].core.saves(); }
+
+  /// Passes on what the node and the host have to say. Spawns are only noted.
   bool drive() {
-    for (const auto& heard : std::exchange(members[0].heard, {})) {
+    for (auto& heard : std::exchange(members[0].heard, {})) {
       if (const auto* order = std::get_if<registry::start_singleton>(&heard))
         hosting.on_start(*order);
-      else if (std::holds_alternative<session_down>(heard))
-        queue.on_session_down(now);
-      else if (const auto* outcome = std::get_if<completion>(&heard))
-        complete(*outcome);
-    }
-    queue.tick(now);
-    for (auto& output : queue.take_output()) {
-      if (const auto* result = std::get_if<save_result>(&output))
+      else if (const auto* result = std::get_if<save_result>(&heard))
         results.push_back(*result);
-      else if (auto& loaded = std::get<load_result>(output); loaded.problem.empty())
-        hosting.on_state_loaded(now, loaded.name, loaded.grant, std::move(loaded.state));
-      else
-        hosting.on_spawn_failed(now, loaded.name, loaded.grant, loaded.problem);
+      else if (auto* loaded = std::get_if<load_result>(&heard))
+        pass_to_host(std::move(*loaded));
     }
     hosting.tick(now);
     for (const auto& output : hosting.take_output()) {
       if (const auto* load = std::get_if<host_output::load_state>(&output))
-        queue.load(now, load->name, load->grant, load->bytes);
+        queue().load(now, load->name, load->grant, load->bytes);
       else if (const auto* spawn = std::get_if<host_output::spawn>(&output))
         spawns.push_back(spawn->order);
       else if (const auto* refused = std::get_if<host_output::start_failed>(&output))
@@ -51,11 +44,11 @@ struct durable_world : world {
     return true;
   }
 
-  void complete(const completion& outcome) {
-    if (const auto* error = std::get_if<failed>(&outcome))
-      queue.on_failed(now, *error);
-    else if (const auto* reply = std::get_if<replied>(&outcome))
-      queue.on_replied(now, *reply);
+  void pass_to_host(load_result loaded) {
+    if (loaded.problem.empty())
+      hosting.on_state_loaded(now, loaded.name, loaded.grant, std::move(loaded.state));
+    else
+      hosting.on_spawn_failed(now, loaded.name, loaded.grant, loaded.problem);
   }
 
   bool drive_until(const std::function<bool()>& done, duration within = 20s) {
@@ -86,7 +79,7 @@ struct durable_world : world {
     command.grant = order.grant;
     command.schema = 1;
     command.parts.emplace(registry::value_part, blob{value});
-    queue.save(now, hosting.instance_of(order.name, order.grant), command);
+    queue().save(now, hosting.instance_of(order.name, order.grant), command);
   }
 
   [[nodiscard]] std::string last_value() const {
@@ -94,7 +87,6 @@ struct durable_world : world {
     return parts.empty() ? "" : std::string{parts.begin()->second.view()};
   }
 
-  save_queue queue;
   host hosting{{}, {"account"}};
   std::vector<save_result> results;
   std::vector<registry::start_singleton> spawns;
@@ -117,7 +109,7 @@ TEST_CASE("C3: a restart begins with the save that was under way") {
   REQUIRE(cluster.drive_until([&] { return cluster.spawns.size() == 3; }));
   CHECK(cluster.last_value() == "a");
   CHECK(cluster.spawns.back().state.version == cluster.results.at(1).version);
-  CHECK(cluster.queue.empty());
+  CHECK(cluster.queue().empty());
 }
 
 TEST_CASE("C3: a node's saves under way are bounded in bytes") {
@@ -125,10 +117,12 @@ TEST_CASE("C3: a node's saves under way are bounded in bytes") {
   std::vector<registry::start_singleton> orders;
   for (const auto* name : {"a", "b", "c", "d"})
     orders.push_back(cluster.start(name));
+  cluster.members[0].lose_answers = true;
   for (std::size_t i = 0; i < orders.size(); ++i)
     cluster.save(orders[i], std::string(i < 3 ? 1000 : 5000, 'x'));
   cluster.settle();
   CHECK(cluster.logged<registry::save>() == 2);
+  cluster.members[0].lose_answers = false;
   REQUIRE(cluster.drive_until([&] { return cluster.results.size() == 4; }));
   for (const auto& result : cluster.results)
     CHECK(result.code == errc::none);
@@ -141,18 +135,18 @@ TEST_CASE("C3: saves and loads fail when the session is over") {
   cluster.members[0].cut = true;
   cluster.save(bob, "b");
   cluster.save(alice, "a");
-  cluster.queue.load(cluster.now, alice.name, alice.grant, 0);
+  cluster.queue().load(cluster.now, alice.name, alice.grant, 0);
   cluster.run(60s);
-  for (const auto& heard : std::exchange(cluster.members[0].heard, {}))
-    if (const auto* outcome = std::get_if<completion>(&heard))
-      cluster.complete(*outcome);
-  cluster.queue.on_session_down(cluster.now);
-  const auto outputs = cluster.queue.take_output();
-  REQUIRE(outputs.size() == 3);
-  CHECK(std::get<save_result>(outputs[0]).code == errc::outcome_unknown);
-  CHECK(std::get<save_result>(outputs[1]).code == errc::ownership_lost);
-  CHECK(std::get<load_result>(outputs[2]).problem.ends_with("lost its session, or has left"));
-  CHECK(cluster.queue.empty());
+  const auto saves = cluster.notices<save_result>(0);
+  REQUIRE(saves.size() == 2);
+  // Bob's save was sent, and Alice's waited behind it.
+  for (const auto& result : saves)
+    CHECK(result.code
+          == (result.instance == local_actor_id{1} ? errc::outcome_unknown : errc::ownership_lost));
+  const auto loads = cluster.notices<load_result>(0);
+  REQUIRE(loads.size() == 1);
+  CHECK(loads[0].problem.ends_with("lost its session, or has left"));
+  CHECK(cluster.queue().empty());
 }
 
 TEST_CASE("C3: a save that the agent has no room for is sent later") {

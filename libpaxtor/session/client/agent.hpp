@@ -22,7 +22,7 @@
 namespace paxtor::session {
 
 /// The session agent: a node's end of its session (S4, F1, F3), the queue of its commands (R1), and
-/// what it owns. Pure; owned by the agent actor, one per node, on voters and client nodes alike.
+/// what it owns. Pure; owned by `node_core`, one per node, on voters and client nodes alike.
 ///
 /// When the session is lost, what it had not yet effected goes over into the next one, in the order
 /// it was asked for: waiting acquires (at the end of their queues), resolves, and commands that are

@@ -29,7 +29,8 @@ BEGIN {
   drives["hub"] = drives["hub_actor"] = " session/join/joining "
   drives["join_progress"] = " session/join/hellos "
   drives["voter_actor"] = " session/voter/new_cluster session/join/ttl_guard "
-  drives["agent_actor"] = drives["answers"] = drives["call"] = " session/client/agent "
+  drives["agent_actor"] = " session/node/node_core "
+  drives["answers"] = drives["call"] = " session/client/agent "
   drives["host_links"] = drives["proxy_state"] = " session/singleton/name_resolver "
   drives["host_actor"] = " session/singleton/host "
   drives["durable_core"] = " session/singleton/durable_instance "
@@ -41,7 +42,7 @@ BEGIN {
   # The subfolders of a floor, lowest first; "." is the floor's own folder. A file includes only its own subfolder and
   # earlier ones, so no cycle can form.
   rooms["libpaxtor/registry"] = " . history locks cells singletons kv machine "
-  rooms["libpaxtor/session"] = " wire join voter client singleton "
+  rooms["libpaxtor/session"] = " wire join voter client singleton node "
   rooms["net"] = " transport guardian telemetry caf links "
   rooms["actors"] = " common config roles singleton client guardian node http api testing "
   rooms["tools"] = " cli certs lock_runner state commands . "
