@@ -22,7 +22,7 @@
 namespace paxtor::session {
 
 /// The session agent: a node's end of its session (S4, F1, F3), the queue of its commands (R1), and
-/// what it owns. Pure; owned by the agent actor, one per node, on voters and client nodes alike.
+/// what it owns. Pure; owned by `node_core`, one per node, on voters and client nodes alike.
 ///
 /// When the session is lost, what it had not yet effected goes over into the next one, in the order
 /// it was asked for: waiting acquires (at the end of their queues), resolves, and commands that are
@@ -56,9 +56,6 @@ public:
   /// calls owner_exited once when it ends.
   request_id submit(time_point now, registry::command command, std::optional<time_point> deadline,
                     local_actor_id asker = {});
-  /// Submits an acquire.
-  request_id acquire(time_point now, local_actor_id actor, std::vector<term> keys,
-                     acquire_options options);
   void owner_exited(time_point now, local_actor_id actor, std::string reason);
   /// Submits a resolve.
   request_id resolve(time_point now, term name, registry::singleton_spec spec,
