@@ -8,8 +8,8 @@
 #include "actors/api/legacy.hpp"
 #include "actors/api/module.hpp"
 #include "actors/common/limits.hpp"
+#include "actors/durable/once_relay.hpp"
 #include "actors/node/self_drain.hpp"
-#include "actors/singleton/once_relay.hpp"
 #include "net/caf/types.hpp"
 #include "net/caf/version.hpp"
 

@@ -7,9 +7,9 @@
 
 #include <paxtor/config.hpp>
 
-#include "actors/singleton/durable_core.hpp"
-#include "actors/singleton/durable_types.hpp"
-#include "actors/singleton/instance_state.hpp"
+#include "actors/common/instance_state.hpp"
+#include "actors/durable/durable_core.hpp"
+#include "actors/durable/durable_types.hpp"
 #include "net/caf/actor_types.hpp"
 
 namespace paxtor {

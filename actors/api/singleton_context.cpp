@@ -1,6 +1,6 @@
 #include <paxtor/singleton_context.hpp>
 
-#include "actors/singleton/instance_state.hpp"
+#include "actors/common/instance_state.hpp"
 
 namespace paxtor {
 

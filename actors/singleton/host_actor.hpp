@@ -23,10 +23,10 @@
 
 #include <paxtor/message_type.hpp>
 
+#include "actors/common/instance_state.hpp"
 #include "actors/common/local_messages.hpp"
-#include "actors/singleton/durable_types.hpp"
-#include "actors/singleton/instance_state.hpp"
-#include "actors/singleton/save_messages.hpp"
+#include "actors/durable/durable_types.hpp"
+#include "actors/durable/save_messages.hpp"
 #include "libpaxtor/registry/effects.hpp"
 #include "libpaxtor/session/singleton/host.hpp"
 #include "net/caf/arguments.hpp"

@@ -8,7 +8,7 @@
 
 #include <paxtor/error.hpp>
 
-#include "actors/singleton/once_relay.hpp"
+#include "actors/durable/once_relay.hpp"
 #include "actors/singleton/singleton_proxy.hpp"
 #include "libpaxtor/base/codec.hpp"
 #include "net/caf/remote_requests.hpp"

@@ -9,7 +9,7 @@
 #include <caf/send.hpp>
 
 #include "actors/api/module.hpp"
-#include "actors/singleton/durable_types.hpp"
+#include "actors/durable/durable_types.hpp"
 #include "libpaxtor/base/random.hpp"
 #include "libpaxtor/base/text.hpp"
 #include "libpaxtor/storage/memory_store.hpp"

@@ -10,8 +10,8 @@
 #include <string>
 
 #include "libpaxtor/base/random.hpp"
-#include "libpaxtor/session/singleton/durable_instance.hpp"
-#include "libpaxtor/session/singleton/save_queue.hpp"
+#include "libpaxtor/session/durable/durable_instance.hpp"
+#include "libpaxtor/session/durable/save_queue.hpp"
 #include "test/sim/sim_context.hpp"
 #include "test/sim/state_call.hpp"
 

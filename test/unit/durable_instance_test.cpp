@@ -1,6 +1,6 @@
 // session::durable_instance alone: the test plays the actor and the registry.
 
-#include "libpaxtor/session/singleton/durable_instance.hpp"
+#include "libpaxtor/session/durable/durable_instance.hpp"
 
 #include <cstdint>
 #include <string>

@@ -1,6 +1,6 @@
 // session::save_queue and session::host, on a real node beside a real registry.
 
-#include "libpaxtor/session/singleton/save_queue.hpp"
+#include "libpaxtor/session/durable/save_queue.hpp"
 
 #include "libpaxtor/session/singleton/host.hpp"
 #include "test/unit/node_world.hpp"

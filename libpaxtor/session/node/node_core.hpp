@@ -13,9 +13,9 @@
 #include "libpaxtor/base/random.hpp"
 #include "libpaxtor/base/time.hpp"
 #include "libpaxtor/session/client/agent.hpp"
+#include "libpaxtor/session/durable/save_queue.hpp"
 #include "libpaxtor/session/node/node_output.hpp"
 #include "libpaxtor/session/singleton/name_resolver.hpp"
-#include "libpaxtor/session/singleton/save_queue.hpp"
 #include "libpaxtor/session/wire/frame.hpp"
 
 namespace paxtor::session {

@@ -10,7 +10,7 @@
 #include "libpaxtor/base/term.hpp"
 #include "libpaxtor/base/time.hpp"
 #include "libpaxtor/session/client/agent_messages.hpp"
-#include "libpaxtor/session/singleton/save_queue.hpp"
+#include "libpaxtor/session/durable/save_queue.hpp"
 #include "libpaxtor/session/wire/frame.hpp"
 
 namespace paxtor::session {

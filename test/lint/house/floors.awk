@@ -33,19 +33,19 @@ BEGIN {
   drives["answers"] = drives["call"] = " session/client/agent "
   drives["host_links"] = drives["proxy_state"] = " session/singleton/name_resolver "
   drives["host_actor"] = " session/singleton/host "
-  drives["durable_core"] = " session/singleton/durable_instance "
+  drives["durable_core"] = " session/durable/durable_instance "
   drives["once_relay"] = " session/durable/once_caller "
-  drives["instance_state"] = " session/singleton/alarm_pauses "
-  drives["save_messages"] = " session/singleton/host_output session/singleton/save_queue "
+  drives["instance_state"] = " session/durable/alarm_pauses "
+  drives["save_messages"] = " session/singleton/host_output session/durable/save_queue "
 
   may["values"] = " values "
 
   # The subfolders of a floor, lowest first; "." is the floor's own folder. A file includes only its own subfolder and
   # earlier ones, so no cycle can form.
   rooms["libpaxtor/registry"] = " . history locks cells singletons kv machine "
-  rooms["libpaxtor/session"] = " wire join voter client singleton durable node "
+  rooms["libpaxtor/session"] = " wire join voter client durable singleton node "
   rooms["net"] = " transport guardian telemetry caf links "
-  rooms["actors"] = " common config roles singleton client guardian node http api testing "
+  rooms["actors"] = " common config roles durable singleton client guardian node http api testing "
   rooms["tools"] = " cli certs lock_runner state commands . "
 
   split("base paxos registry session values", names, " ")

@@ -10,8 +10,8 @@
 #include <paxtor/message_type.hpp>
 
 #include "libpaxtor/registry/commands.hpp"
+#include "libpaxtor/session/durable/save_queue.hpp"
 #include "libpaxtor/session/singleton/host_output.hpp"
-#include "libpaxtor/session/singleton/save_queue.hpp"
 
 namespace paxtor::actors {
 

@@ -1,4 +1,4 @@
-#include "actors/singleton/once_relay.hpp"
+#include "actors/durable/once_relay.hpp"
 
 #include <charconv>
 #include <random>

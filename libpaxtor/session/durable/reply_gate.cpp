@@ -1,4 +1,4 @@
-#include "libpaxtor/session/singleton/reply_gate.hpp"
+#include "libpaxtor/session/durable/reply_gate.hpp"
 
 #include <utility>
 

@@ -1,4 +1,4 @@
-#include "libpaxtor/session/singleton/durable_instance.hpp"
+#include "libpaxtor/session/durable/durable_instance.hpp"
 
 #include <algorithm>
 #include <utility>

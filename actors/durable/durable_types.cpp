@@ -1,4 +1,4 @@
-#include "actors/singleton/durable_types.hpp"
+#include "actors/durable/durable_types.hpp"
 
 #include <utility>
 

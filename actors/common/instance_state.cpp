@@ -1,4 +1,4 @@
-#include "actors/singleton/instance_state.hpp"
+#include "actors/common/instance_state.hpp"
 
 #include <algorithm>
 #include <condition_variable>

@@ -1,4 +1,4 @@
-#include "libpaxtor/session/singleton/alarm_pauses.hpp"
+#include "libpaxtor/session/durable/alarm_pauses.hpp"
 
 #include "libpaxtor/base/canary.hpp"
 #include "libpaxtor/registry/effects.hpp"

@@ -1,4 +1,4 @@
-#include "libpaxtor/session/singleton/receipts.hpp"
+#include "libpaxtor/session/durable/receipts.hpp"
 
 #include <algorithm>
 

@@ -22,7 +22,7 @@
 #include "actors/common/lease_view.hpp"
 #include "actors/common/time_of_day.hpp"
 #include "libpaxtor/registry/cell.hpp"
-#include "libpaxtor/session/singleton/alarm_pauses.hpp"
+#include "libpaxtor/session/durable/alarm_pauses.hpp"
 
 namespace paxtor::actors {
 

@@ -18,9 +18,9 @@
 #include "libpaxtor/base/term.hpp"
 #include "libpaxtor/registry/cell.hpp"
 #include "libpaxtor/registry/commands.hpp"
-#include "libpaxtor/session/singleton/alarm_pauses.hpp"
-#include "libpaxtor/session/singleton/receipts.hpp"
-#include "libpaxtor/session/singleton/reply_gate.hpp"
+#include "libpaxtor/session/durable/alarm_pauses.hpp"
+#include "libpaxtor/session/durable/receipts.hpp"
+#include "libpaxtor/session/durable/reply_gate.hpp"
 
 namespace paxtor::session {
 

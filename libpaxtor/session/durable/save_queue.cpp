@@ -1,4 +1,4 @@
-#include "libpaxtor/session/singleton/save_queue.hpp"
+#include "libpaxtor/session/durable/save_queue.hpp"
 
 #include "libpaxtor/base/canary.hpp"
 

@@ -1,4 +1,4 @@
-#include "actors/singleton/durable_core.hpp"
+#include "actors/durable/durable_core.hpp"
 
 #include <algorithm>
 #include <chrono>

@@ -22,9 +22,9 @@
 #include <paxtor/durable.hpp>
 #include <paxtor/singleton_context.hpp>
 
-#include "actors/singleton/instance_state.hpp"
-#include "actors/singleton/save_messages.hpp"
-#include "libpaxtor/session/singleton/durable_instance.hpp"
+#include "actors/common/instance_state.hpp"
+#include "actors/durable/save_messages.hpp"
+#include "libpaxtor/session/durable/durable_instance.hpp"
 #include "net/caf/handler_call.hpp"
 #include "net/caf/weak_timer.hpp"
 #include "net/telemetry/log.hpp"
