@@ -467,7 +467,7 @@ TEST_CASE("durable: every request_once counts once while hosts and the voter cra
   CHECK(world.read() == replies);
 }
 
-TEST_CASE("durable: request_once gives up when its reply is lost, and when its caller loses a lock") {
+TEST_CASE("durable: request_once gives up if its reply is lost, or its caller loses a lock") {
   auto options = with_banks();
   options.configure = [add_types = options.configure](auto& config, paxtor::node_options& node) {
     add_types(config, node);

@@ -4,6 +4,7 @@
 #include <chrono>
 #include <deque>
 #include <optional>
+#include <variant>
 #include <vector>
 
 #include "libpaxtor/base/canary.hpp"
