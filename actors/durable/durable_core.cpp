@@ -149,7 +149,9 @@ caf::behavior durable_core::make_behavior() {
     });
   settle_soon(); // An alarm that is overdue runs before the first message.
   auto handlers = std::exchange(setup_.make_behavior, nullptr)(self_);
-  rules_.on_started(now_ms());
+  // Without a handler, the alarm only wakes the singleton, and the function sets the next one.
+  if (alarm_handler_)
+    rules_.on_started(now_ms());
   return net::intercept(handlers,
                         [this, handlers, own = own_handlers()](net::handler_call& call) mutable {
                           if (self_->current_message_id().is_request() || !call.invoke(own))

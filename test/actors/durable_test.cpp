@@ -575,6 +575,17 @@ TEST_CASE("durable: an alarm rings although the actor's function sets a later on
   CHECK(world.read("rings") == 1);
 }
 
+TEST_CASE("durable: without a handler, the actor's function moves the alarm that woke it") {
+  bank_world world{with_banks({.idle = 20ms})};
+  seen->start_sets_alarm = true;
+  seen->lacks_alarm_handler = true;
+  REQUIRE(world.ask(inc_atom::value, 1) == 1);
+  world.wait_until_it_sleeps();
+  const int starts = seen->starts;
+  world.cluster.advance_time(1h); // It waits until no alarm is due.
+  CHECK(seen->starts > starts);
+}
+
 TEST_CASE("durable: an alarm at the last or first time of any clock is that late or early") {
   bank_world world;
   CHECK(world.order("never", 0) == 2262);

@@ -276,6 +276,11 @@ TEST_CASE_FIXTURE(fixture, "C5: the alarm of a start rings before the one that t
   CHECK(instance.alarm_ms() == 0);
   auto next_ms = now + hour;
   SUBCASE("the function's alarm follows") {}
+  SUBCASE("also after a handler that cancelled it and failed") {
+    instance.set_alarm(0);
+    instance.on_alarm_failed(now, now - 5);
+    REQUIRE(instance.take_due_alarm(now + 1000));
+  }
   SUBCASE("unless the handler sets one") {
     instance.set_alarm(next_ms = now + 2 * hour);
   }

@@ -127,6 +127,7 @@ std::optional<std::uint64_t> durable_instance::take_due_alarm(std::uint64_t now_
   if (at == 0 || now_ms < at)
     return std::nullopt;
   alarm_is_alone_ = !edited_ || only_alarm_changed_;
+  later_before_handler_ms_ = later_alarm_ms_;
   return std::exchange(alarm_ms_, 0);
 }
 
@@ -139,6 +140,7 @@ void durable_instance::on_alarm_done() {
 
 void durable_instance::on_alarm_failed(std::uint64_t now_ms, std::uint64_t due_ms) {
   alarm_ms_ = due_ms;
+  later_alarm_ms_ = later_before_handler_ms_;
   pause_ = longer_pause(now_ms, due_ms);
 }
 

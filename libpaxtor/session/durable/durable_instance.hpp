@@ -152,6 +152,8 @@ private:
   std::uint64_t alarm_ms_;
   /// What the actor's function has set, while `alarm_ms_` is the alarm of the start. 0: nothing.
   std::uint64_t later_alarm_ms_ = 0;
+  /// The same, before the handler that runs: a failure undoes what the handler has set.
+  std::uint64_t later_before_handler_ms_ = 0;
   /// As in the last save that was taken.
   std::uint64_t saved_alarm_ms_;
   std::uint64_t tidy_ms_;
