@@ -12,6 +12,7 @@
 
 #include <paxtor/error.hpp>
 
+#include "actors/common/boot_clock.hpp"
 #include "libpaxtor/base/cbor.hpp"
 #include "net/caf/arguments.hpp"
 #include "net/caf/atoms.hpp"
@@ -152,13 +153,21 @@ caf::behavior durable_core::make_behavior() {
   // Without a handler, the alarm only wakes the singleton, and the function sets the next one.
   if (alarm_handler_)
     rules_.on_started(now_ms());
+  note_own_requests();
   return net::intercept(handlers,
                         [this, handlers, own = own_handlers()](net::handler_call& call) mutable {
                           if (self_->current_message_id().is_request() || !call.invoke(own))
                             on_message(call, handlers);
-                          if (!instance_->awaits_replies() && net::awaits_replies(*self_))
-                            settle_soon();
+                          note_own_requests();
                         });
+}
+
+void durable_core::note_own_requests() {
+  if (instance_->awaits_replies() || !net::awaits_replies(*self_))
+    return;
+  // At once, because `.await` holds back the message that settles.
+  instance_->set_awaits_replies(true);
+  settle_soon();
 }
 
 caf::error durable_core::report(caf::sec code, const std::string& mistake) const {
@@ -172,7 +181,7 @@ void durable_core::quit(caf::error reason) {
     return;
   exit_reason_ = std::move(reason);
   const bool was_asked = instance_->reason() != stop_reason::none;
-  rules_.close(was_asked ? now_ms() + static_cast<std::uint64_t>(reply_patience_.count()) : 0);
+  rules_.close(was_asked ? actors::boot_now() + reply_patience_ : time_point{});
   settle_soon();
 }
 
@@ -370,7 +379,7 @@ void durable_core::settle() {
   set_timer(now, awaits_replies);
   if (rules_.wants_save())
     save(now);
-  else if (rules_.may_exit(now, awaits_replies) && actions_.empty())
+  else if (rules_.closing() && rules_.may_exit(actors::boot_now(), awaits_replies) && actions_.empty())
     self_->scheduled_actor::quit(exit_reason_);
 }
 

@@ -66,6 +66,8 @@ private:
 
   [[nodiscard]] caf::behavior own_handlers();
   void on_message(net::handler_call& call, caf::behavior& handlers);
+  /// Tells the host if a handler has sent a request. `settle` notices when all are answered.
+  void note_own_requests();
   /// Logs a mistake of the program, and returns an error that names this singleton.
   [[nodiscard]] caf::error report(caf::sec code, const std::string& mistake) const;
   /// CAF's own error would not say what is missing.

@@ -129,10 +129,11 @@ TEST_CASE_FIXTURE(fixture, "C3: an instance exits only after its last save") {
 }
 
 TEST_CASE_FIXTURE(fixture, "C3: an instance that is asked to end waits a while for its replies") {
-  instance.close(now + 10);
-  CHECK(instance.may_exit(now, false));
-  CHECK_FALSE(instance.may_exit(now + 9, true));
-  CHECK(instance.may_exit(now + 10, true));
+  const time_point limit{duration{10}};
+  instance.close(limit);
+  CHECK(instance.may_exit({}, false));
+  CHECK_FALSE(instance.may_exit(limit - duration{1}, true));
+  CHECK(instance.may_exit(limit, true));
 }
 
 TEST_CASE_FIXTURE(fixture, "C3: a value that is too large is refused before it is sent") {

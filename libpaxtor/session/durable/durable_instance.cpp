@@ -205,16 +205,16 @@ errc durable_instance::code_for_callers(errc code) {
 
 // -- the end --------------------------------------------------------------------------------------
 
-void durable_instance::close(std::uint64_t patient_until_ms) {
+void durable_instance::close(time_point patient_until) {
   closing_ = true;
-  patient_until_ms_ = patient_until_ms;
+  patient_until_ = patient_until;
   // Otherwise the singleton would be started only to erase what is forgotten already.
   if (receipts_.has_changes())
     gate_.on_change();
 }
 
-bool durable_instance::may_exit(std::uint64_t now_ms, bool awaits_replies) const {
-  if (awaits_replies && now_ms < patient_until_ms_ && !canary("EXIT_BEFORE_REPLY"))
+bool durable_instance::may_exit(time_point now, bool awaits_replies) const {
+  if (awaits_replies && now < patient_until_ && !canary("EXIT_BEFORE_REPLY"))
     return false;
   return closing_ && (gate_.settled() || canary("EXIT_BEFORE_SAVE"));
 }

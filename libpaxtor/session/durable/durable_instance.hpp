@@ -16,6 +16,7 @@
 #include "libpaxtor/base/ids.hpp"
 #include "libpaxtor/base/result.hpp"
 #include "libpaxtor/base/term.hpp"
+#include "libpaxtor/base/time.hpp"
 #include "libpaxtor/registry/cell.hpp"
 #include "libpaxtor/registry/commands.hpp"
 #include "libpaxtor/session/durable/alarm_pauses.hpp"
@@ -39,7 +40,7 @@ struct durable_settings {
 
 /// The driver keeps the user's value, and encodes it only when a save needs it. It runs one *turn*
 /// (a handler) at a time, and takes a save only between turns. So a turn is saved whole or not at
-/// all. All times are the host's time of day, in ms since 1970.
+/// all. Times in `_ms` are the host's time of day, since 1970.
 ///
 /// - At the start: the actor's function, which may do what a handler may; `on_started`.
 /// - A request: `check_key` if it has a key; the handler, which may call `on_edit` and `set_alarm`;
@@ -125,11 +126,11 @@ public:
   [[nodiscard]] static errc code_for_callers(errc code);
 
   // -- the end ------------------------------------------------------------------------------------
-  /// From now on no alarm is due. Until `patient_until_ms`, the instance still waits for the
+  /// From now on no alarm is due. Until `patient_until`, the instance still waits for the
   /// replies to its own requests: their handlers may change the state, and nobody would ask again.
-  void close(std::uint64_t patient_until_ms = 0);
+  void close(time_point patient_until = {});
   [[nodiscard]] bool closing() const { return closing_; }
-  [[nodiscard]] bool may_exit(std::uint64_t now_ms = 0, bool awaits_replies = false) const;
+  [[nodiscard]] bool may_exit(time_point now = {}, bool awaits_replies = false) const;
 
 private:
   [[nodiscard]] std::size_t bytes_beside_receipts(const blob& encoded) const;
@@ -148,7 +149,7 @@ private:
   std::size_t foreign_bytes_ = 0;
   bool edited_ = false;
   bool closing_ = false;
-  std::uint64_t patient_until_ms_ = 0;
+  time_point patient_until_{};
   std::uint64_t alarm_ms_;
   /// What the actor's function has set, while `alarm_ms_` is the alarm of the start. 0: nothing.
   std::uint64_t later_alarm_ms_ = 0;
