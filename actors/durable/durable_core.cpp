@@ -379,7 +379,8 @@ void durable_core::settle() {
   set_timer(now, awaits_replies);
   if (rules_.wants_save())
     save(now);
-  else if (rules_.closing() && rules_.may_exit(actors::boot_now(), awaits_replies) && actions_.empty())
+  else if (rules_.closing() && rules_.may_exit(actors::boot_now(), awaits_replies)
+           && actions_.empty())
     self_->scheduled_actor::quit(exit_reason_);
 }
 

@@ -104,17 +104,18 @@ void once_relay::send_try(std::uint64_t number, net::executor* context) {
 
 void once_relay::on_reply(caf::mailbox_element& element, net::executor* context) {
   auto reply = net::take_content(element);
-  // The singleton has answered a request whose reply is lost, and would only answer the same again.
-  const bool failed =
-    reply.match_elements<caf::error>() && !net::is_lost_reply(reply.get_as<caf::error>(0));
-  const auto code = failed ? code_of(reply.get_as<caf::error>(0)) : errc::none;
+  const auto error =
+    reply.match_elements<caf::error>() ? reply.get_as<caf::error>(0) : caf::error{};
   const auto number = element.mid.request_id().integer_value();
   std::unique_lock guard{mutex_};
   const auto found = calls_.find(number);
   if (found == calls_.end() || !found->second.caller)
     return;
   auto& open = found->second;
-  const auto step = open.rules.on_reply(once_relay_now(), code, !net::has_ended(open.caller.get()));
+  const auto step =
+    net::is_lost_reply(error)
+      ? open.rules.on_reply_lost()
+      : open.rules.on_reply(once_relay_now(), code_of(error), !net::has_ended(open.caller.get()));
   if (const auto* retry = std::get_if<session::once_caller::retry>(&step)) {
     guard.unlock();
     retry_after(number, retry->pause);
@@ -123,7 +124,7 @@ void once_relay::on_reply(caf::mailbox_element& element, net::executor* context)
   const auto done = std::move(calls_.extract(found).mapped());
   guard.unlock();
   if (std::holds_alternative<session::once_caller::report_unknown>(step)) {
-    give_up(done, "its last try failed (" + describe(reply.get_as<caf::error>(0)) + ")", context);
+    give_up(done, "its last try failed (" + describe(error) + ")", context);
     return;
   }
   if (std::get<session::once_caller::pass_reply>(step).forget_key)

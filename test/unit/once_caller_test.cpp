@@ -67,11 +67,11 @@ TEST_CASE("C6: the pause between tries doubles, and tries end with the deadline 
 }
 
 TEST_CASE("C6: after a try that may have run, only the singleton says that nothing ran") {
-  for (const auto code : {errc::not_delivered, errc::no_host, errc::timed_out}) {
+  for (const auto code : {errc::not_delivered, errc::no_host, errc::timed_out, errc::invalid}) {
     CHECK(reports_unknown(after({errc::outcome_unknown, errc::not_delivered, code}, deadline)));
     CHECK(passes_reply(after({errc::not_delivered, code}, deadline)));
   }
-  for (const auto code : {errc::none, errc::full, errc::invalid, errc::outcome_unknown})
+  for (const auto code : {errc::none, errc::full, errc::outcome_unknown})
     CHECK(passes_reply(after({errc::outcome_unknown, code}, deadline)));
 }
 
@@ -79,6 +79,11 @@ TEST_CASE("C6: a key is forgotten only if its first try is answered") {
   CHECK(forgets_key(after({errc::none})));
   CHECK_FALSE(forgets_key(after({errc::outcome_unknown, errc::none})));
   CHECK_FALSE(forgets_key(after({errc::outcome_unknown}, deadline)));
+
+  once_caller caller{deadline};
+  CHECK(forgets_key(caller.on_reply_lost()));
+  REQUIRE(retries(caller.on_reply(start, errc::outcome_unknown, true)));
+  CHECK_FALSE(forgets_key(caller.on_reply_lost()));
 }
 
 } // namespace once_caller_test

@@ -17,8 +17,9 @@ bool is_worth_another_try(errc code, bool first_try) {
 }
 
 /// True if the singleton has looked for the key's receipt, so the reply also covers earlier tries.
+/// `invalid` may also come from a node that could not send or read this try.
 bool comes_from_singleton(errc code) {
-  return code == errc::none || code == errc::full || code == errc::invalid;
+  return code == errc::none || code == errc::full;
 }
 
 } // namespace

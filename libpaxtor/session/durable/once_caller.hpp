@@ -44,6 +44,9 @@ public:
   /// `code` is errc::none unless the reply is one of Paxtor's errors. `caller_waits` is false if
   /// the calling actor has ended.
   [[nodiscard]] step on_reply(time_point now, errc code, bool caller_waits);
+  /// In place of `on_reply`: the singleton has handled the request, but its reply cannot travel or
+  /// was not kept. Another try would only hear the same.
+  [[nodiscard]] step on_reply_lost() const { return pass_reply{pause_ == duration::zero()}; }
 
 private:
   time_point deadline_;
