@@ -157,4 +157,11 @@ TEST_CASE("I62: an acquire does not rest if what is under way may free its key")
   CHECK(x.patient(9) == 1);
 }
 
+TEST_CASE("I62: an acquire does not rest behind the leader's own expire") {
+  resting_lessor x;
+  x.wanted(2, 0);
+  REQUIRE(x.tick_after(1min).proposals.size() == 1);
+  CHECK(x.patient(1) == 1);
+}
+
 } // namespace paxtor::session::lease_rest_test

@@ -303,6 +303,37 @@ TEST_CASE("a full proposer makes one `overloaded` of many refusals") {
   CHECK(all<overloaded>(x.keeper.take_output()).size() == 1);
 }
 
+TEST_CASE("F4: a certificate is proposed once, and again if the proposer did not take it") {
+  leading_lessor x;
+  x.lead();
+  const auto proposals = [&] {
+    const registry::certify_end proof{
+      node_id{77}, {}, registry::end_reason::process_died, std::string(32, 's'), {}};
+    x.keeper.step(x.now, node, certify{proof});
+    return x.keeper.take_output().proposals;
+  };
+  const auto first = proposals();
+  REQUIRE(first.size() == 1);
+  CHECK(proposals().empty());
+  x.keeper.refused(first.front());
+  CHECK(proposals().size() == 1);
+}
+
+TEST_CASE("R9: a leader tells the registry only of the time that has passed in its own epoch") {
+  leading_lessor x;
+  const auto lead = [&] {
+    x.lead();
+    x.keeper.applied(x.now, {.upto = slot{++x.slots}, .events = {}, .needs_clock = true});
+    return x.tick_after(0ms).proposals;
+  };
+  REQUIRE(lead().empty());
+  x.now += 2s; // Another leader may have counted these.
+  CHECK(lead().empty());
+  registry::command told;
+  REQUIRE(decode(x.tick_after(1s).proposals.at(0).command, told));
+  CHECK(std::get<registry::advance_clock>(told).elapsed_ms == 1000);
+}
+
 namespace {
 
 /// How many of the proposals are a reap, and whether it says `most`.

@@ -83,6 +83,15 @@ TEST_CASE("L5: a node continues when its voters return") {
   CHECK(cluster.until([&] { return cluster.ended<granted>(0, id).has_value(); }));
 }
 
+TEST_CASE("L5: the loss of an earlier session does not count against the present one") {
+  joined_world cluster{1};
+  cluster.lose_session(0);
+  cluster.members[0].cut = false;
+  REQUIRE(cluster.until([&] { return cluster.node(0).valid_until(cluster.now).has_value(); }));
+  cluster.node(0).on_replaced(replaced_why);
+  CHECK_FALSE(cluster.node(0).is_orphaned());
+}
+
 TEST_CASE("R8: a host whose messages are stuck loses its lease") {
   joined_world cluster{1, {"counter"}};
   const auto client = cluster.add("client");

@@ -90,9 +90,10 @@ TEST_CASE("who forgets a name hears no more of it, the singleton runs on") {
   w.report(order, 5);
   CHECK(w.told_of<name_located>(b).empty());
   CHECK(w.query(query_name{key("apple")})->state == singleton_state::running);
-  // A ghost of an old forget leaves a newer resolve alone.
+  // A ghost of an old forget leaves a newer resolve alone, also behind the ghost of an older one.
   registry::resolve newer{w.open_from(b, 9), key("apple"), counter()};
   CHECK(w.ask(newer).code == status::located);
+  w.ask(registry::resolve{w.open_from(b, 7), key("apple"), counter()});
   w.ask(forget{w.open_from(b, 8), key("apple")});
   // And a resolve that is decided after its forget registers nothing and places nothing.
   w.ask(forget{w.open_from(b, 12), key("pear")});

@@ -103,6 +103,15 @@ TEST_CASE("R9: a singleton that has crashed one voter is not started on the next
   CHECK(w.state("poison") == "quarantined");
 }
 
+TEST_CASE("R9: a singleton that has crashed one client node is started on a voter") {
+  cluster_world w{1};
+  w.run("a");
+  w.add_host("voter", true);
+  w.die("h1", aborted);
+  w.settle();
+  CHECK(w.state("a") == "running");
+}
+
 TEST_CASE("R9: silence counts as a death until the node comes back") {
   cluster_world w{4};
   w.run("a", job(activation::always));
@@ -570,6 +579,19 @@ TEST_CASE("a provisional singleton ends if no host fits the settings that replac
   w.run("a", spec);
   CHECK(w.state("a") == "absent");
   CHECK(w.told_of<name_gone>(w.caller).at(0).failed);
+}
+
+TEST_CASE("settings that replace provisional ones do not undo an operator's stop") {
+  cluster_world w{1};
+  auto tool = job();
+  tool.provisional = true;
+  w.run("a", tool);
+  w.order(control_action::stop, "a");
+  auto program = job();
+  program.restart = restart_policy::on_failure;
+  w.use("a", program);
+  w.settle();
+  CHECK(w.state("a") == "absent");
 }
 
 TEST_CASE("a report has failures only if there are some, and a bounded list of watchers") {
