@@ -32,12 +32,13 @@ void refuse_flag_as_value(const CLI::App& app, const CLI::Option& option, const 
   if (option.get_positional() || !word.starts_with("--"))
     return;
   const auto flag = word.substr(0, word.find('='));
-  for (const auto* level = &app; level != nullptr; level = level->get_parent())
-    if (level->get_option_no_throw(flag) != nullptr)
-      throw CLI::ValidationError("its value is missing, because " + flag
-                                 + " is a flag; if that is "
-                                   "the value, write "
-                                 + option.get_name() + "=" + flag);
+  const auto* level = &app;
+  while (level != nullptr && level->get_option_no_throw(flag) == nullptr)
+    level = level->get_parent();
+  if (level != nullptr)
+    throw CLI::ValidationError("its value is missing, because " + flag
+                               + " is a flag; if that is the value, write " + option.get_name()
+                               + "=" + flag);
 }
 
 void unmask_in_options(CLI::App& app) {
