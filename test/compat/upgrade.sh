@@ -1,6 +1,7 @@
 #!/usr/bin/env bash
 # Builds earlier releases from this repository's history, and upgrades a cluster of each under load.
 # Usage: upgrade.sh BUILD   where BUILD has paxtor-cluster-tests. `./tools/check --deep upgrade` calls it.
+# PAXTOR_UPGRADE_FROM: the commits of the releases, with spaces between them (default: all).
 set -euo pipefail
 root=$(cd "$(dirname "${BASH_SOURCE[0]}")/../.." && pwd)
 build=$(realpath "${1:?usage: upgrade.sh BUILD}")
@@ -26,7 +27,8 @@ build_release() {
 # A test mostly waits, so the next release compiles meanwhile.
 tests=()
 trap wait EXIT
-for release in 020fd0a6 a24e44a; do
+read -ra releases <<<"${PAXTOR_UPGRADE_FROM:-020fd0a6 a24e44a}"
+for release in "${releases[@]}"; do
   old=$root/build/release-$release
   build_release "$release" "$old"
   PAXTOR_RELEASE_PROGRAMS=$old/build/release/tools \
