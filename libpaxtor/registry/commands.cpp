@@ -391,17 +391,6 @@ bool is_repeatable(const command& cmd) {
     cmd);
 }
 
-bool errors_mean_unchanged(const command& cmd) {
-  return std::visit(
-    [](const auto& x) {
-      if constexpr (requires { x.errors_mean_unchanged(); })
-        return x.errors_mean_unchanged();
-      else
-        return false;
-    },
-    cmd);
-}
-
 const term* overwritten_key(const command& cmd) {
   return std::visit(
     [](const auto& x) -> const term* {

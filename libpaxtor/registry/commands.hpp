@@ -10,8 +10,6 @@
 /// - `reply`: the alternative of `report` that answers it.
 /// - `repeatable()`: true if it may take effect twice. After the loss of its session it is then
 ///   sent again in the next one. Without this member its caller hears `outcome_unknown`.
-/// - `errors_mean_unchanged()`: true if its caller takes every error but `outcome_unknown` to mean
-///   that nothing has changed. Once it may have been applied, it fails only with that error.
 /// - `overwritten_key()`: not null if its owner's next command for this key makes it obsolete. Only
 ///   the latest of them is then sent again in a new session.
 /// - `owning_actor()` and `own_by(actor)`: the actor whose end undoes it, if any.
@@ -407,7 +405,6 @@ struct save {
 
   /// A strict holder keeps its lock when its session is lost, and may save in the next one.
   [[nodiscard]] bool repeatable() const { return actor.valid() && replace && !if_version; }
-  [[nodiscard]] static bool errors_mean_unchanged() { return true; }
   [[nodiscard]] const term* overwritten_key() const { return actor.valid() ? &key : nullptr; }
   [[nodiscard]] static std::uint64_t level() { return 1; }
   [[nodiscard]] local_actor_id owning_actor() const { return actor; }
@@ -538,9 +535,6 @@ template <class... Requests>
 
 /// The command's `repeatable()`, or false.
 [[nodiscard]] bool is_repeatable(const command& cmd);
-
-/// The command's `errors_mean_unchanged()`, or false.
-[[nodiscard]] bool errors_mean_unchanged(const command& cmd);
 
 /// The command's `overwritten_key()`, or null. It points into `cmd`.
 [[nodiscard]] const term* overwritten_key(const command& cmd);

@@ -115,7 +115,7 @@ void actor_model::grow_impatient(local_actor_id id, session::request_id request)
 
 void actor_model::do_put(local_actor_id id, actor& who, const step& what) {
   auto value =
-    "\"" + home_.name() + "." + std::to_string(home_.life()) + "/" + to_string(id) + "\"";
+    "\"" + home_.name() + "." + std::to_string(home_.life()) + "/" + std::to_string(++puts_) + "\"";
   auto key = what.keys.front();
   std::optional<time_point> deadline;
   if (what.deadline)
@@ -132,6 +132,7 @@ void actor_model::do_put(local_actor_id id, actor& who, const step& what) {
     auto& about = asked_[r];
     about.who = id;
     about.put_key = key.text();
+    about.put_value = value;
     about.owned = what.owned;
     who.waits_for = r;
     return r;
@@ -182,9 +183,12 @@ void actor_model::completed(session::request_id id, const session::completion& h
     return;
   auto about = std::move(i->second);
   asked_.erase(i);
-  if (const auto* bad = std::get_if<session::failed>(&how))
+  if (const auto* bad = std::get_if<session::failed>(&how)) {
     all_.note(id.value, home_.name() + " request " + to_string(id) + " of a" + to_string(about.who)
                           + " failed: " + describe(bad->code) + " " + bad->detail);
+    if (!about.put_value.empty() && !about.owned && bad->code != errc::outcome_unknown)
+      all_.judge.hear(home_.record().puts.refused(about.put_key, about.put_value));
+  }
   if (const auto* reply = std::get_if<session::replied>(&how)) {
     if (!about.question.empty())
       replied(about, *reply->what);

@@ -65,6 +65,7 @@ private:
   struct asked {
     local_actor_id who;
     std::string put_key;
+    std::string put_value;
     bool owned = false;
     bool must_exist = false;
     /// A question, as versions names it, and how old its answer may be.
@@ -94,6 +95,7 @@ private:
   singleton_host host_;
   name_user names_;
   state_keeper keeper_;
+  std::uint64_t puts_ = 0;
   local_actor_id last_actor_;
   std::map<local_actor_id, actor> actors_;
   std::map<session::request_id, asked> asked_;

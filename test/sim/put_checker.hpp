@@ -21,6 +21,9 @@ public:
   /// A put of `key` was answered with `value`.
   [[nodiscard]] verdict stored(const std::string& key, const std::string& value);
 
+  /// R11: the only put of this value has failed with an error that says that nothing was stored.
+  [[nodiscard]] verdict refused(const std::string& key, const std::string& value);
+
   /// True if a value of `key` is known by now: a question that starts now must see it.
   [[nodiscard]] bool known(const std::string& key) const { return chosen_.contains(key); }
 
@@ -41,6 +44,7 @@ private:
 
   std::map<std::string, std::set<std::string>> offered_;
   std::map<std::string, std::string> chosen_;
+  std::set<std::string> refused_;
   std::uint64_t checked_ = 0;
 };
 

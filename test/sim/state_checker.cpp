@@ -173,6 +173,8 @@ verdict state_checker::advance(const cell_key& key, history& past, turn_id state
     const auto& known = turns_.at(id);
     if (known.refused)
       return wrong(answers_of_state, about_turn(key, id) + " is saved, but it was refused");
+    if (past.settled.contains(id))
+      return wrong("honest errors", about_turn(key, id) + " is saved after a read has denied it");
     if (known.change.key.empty())
       continue;
     if (past.keys_not_run.contains(known.change.key))

@@ -77,6 +77,8 @@ public:
   [[nodiscard]] verdict repeated(const place& where, turn_id state, const std::string& key);
   /// The caller is told that nothing was changed.
   [[nodiscard]] verdict refused(const place& where, turn_id change);
+  /// R11: a read has told the caller how this change ended. So it is saved by now, or never.
+  void settled(const place& where, turn_id change) { histories_[where].settled.insert(change); }
   /// The only caller with this idempotency key is told that none of its tries has run.
   [[nodiscard]] verdict told_not_run(const place& where, const std::string& key);
 
@@ -101,6 +103,7 @@ private:
     std::map<turn_id, instant> replaced_at{{0, 0}};
     std::map<std::string, turn_id> by_key{};
     std::set<std::string> keys_not_run{};
+    std::set<turn_id> settled{};
   };
 
   [[nodiscard]] bool is_empty(turn_id state) const;

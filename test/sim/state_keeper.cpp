@@ -21,6 +21,14 @@ void state_keeper::keep(local_actor_id id, const term& key, bool holds, generato
   work.saves_left = static_cast<unsigned>(own.between(1, 4));
   work.open = 1;
   jobs_.emplace(id, std::move(work));
+  load(id);
+}
+
+void state_keeper::load(local_actor_id id) {
+  const auto found = jobs_.find(id);
+  if (found == jobs_.end())
+    return;
+  const auto key = found->second.where.key.second;
   (void)node_.request("load by a" + to_string(id), [&](session::node_core& node, time_point now) {
     const auto request =
       node.get_agent().ask(now, registry::query_state{state_kind::lock, key}, {}, id);
@@ -90,8 +98,15 @@ void state_keeper::judge(job& work, const open_request& request,
       request.state != 0 && request.state == work.state && work.saves_left == 0 && work.open == 1;
     if (is_last && bad->code != errc::outcome_unknown)
       all_.judge.hear(all_.states.refused(work.where, request.state));
+    if (is_last && bad->code == errc::outcome_unknown) {
+      work.unknown = std::exchange(work.state, 0);
+      ++work.open;
+      home_.later(0us, [this, id = request.actor] { load(id); });
+    }
     return;
   }
+  if (work.unknown != 0)
+    all_.states.settled(work.where, work.unknown);
   const auto& report = *std::get<session::replied>(outcome).what;
   if (request.state != 0) {
     work.version = std::get<save_report>(report).version;

@@ -18,7 +18,7 @@ class node_side;
 
 /// Plays the step `keep` of a node's actors: load the state of a lock, then change and save it a
 /// few times. Some saves do not wait for the one before, some name the version that they replace,
-/// and some have a deadline.
+/// and some have a deadline. If the outcome of the last save is unknown, the holder loads again.
 class state_keeper {
 public:
   state_keeper(sim_context& all, process& home, node_side& node)
@@ -44,15 +44,18 @@ private:
     unsigned open = 0;
     turn_id state = 0;
     std::uint64_t version = 0;
+    /// The last turn, if its save has ended with `outcome_unknown`.
+    turn_id unknown = 0;
   };
 
   struct open_request {
     local_actor_id actor;
-    /// The state that it saves. 0: it is the load.
+    /// The state that it saves. 0: it is a load.
     turn_id state = 0;
     state_checker::instant asked = 0;
   };
 
+  void load(local_actor_id id);
   void save_later(local_actor_id id, job& work);
   void save(local_actor_id id);
   void judge(job& work, const open_request& request, const session::completion& outcome);

@@ -113,13 +113,20 @@ void agent_inbox::on_answers(voter_id from, const answers& what) {
 }
 
 void agent_inbox::answered(const registry::answer& what) {
+  if (what.code == registry::status::no_session && session_.at == session_phase::open
+      && io_.commands.find(what.number) != nullptr) {
+    // R11: an earlier copy may have counted, so the command ends with its session, as one that is
+    // sent and not answered.
+    cycle_.over();
+    return;
+  }
   const auto item = io_.commands.done(io_.now, what.number);
   if (!item) {
     ++io_.dropped; // Repeated, or dropped by us.
     return;
   }
   if (what.code == registry::status::no_session) {
-    // The log has refused it: nothing was done.
+    // The node leaves, so no request waits for it.
     cycle_.over();
     return;
   }

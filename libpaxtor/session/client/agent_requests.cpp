@@ -59,6 +59,15 @@ std::optional<registry::report> reply_to(const ask_request& asked, const std::st
   return fits ? std::optional{std::move(result)} : std::nullopt;
 }
 
+/// Questions about nodes and owners are left out: operators need them most when a node is cut off.
+bool reads_stored_data(const registry::query& question) {
+  return std::holds_alternative<registry::query_get>(question)
+         || std::holds_alternative<registry::query_entries>(question)
+         || std::holds_alternative<registry::query_buckets>(question)
+         || std::holds_alternative<registry::query_state>(question)
+         || std::holds_alternative<registry::query_states>(question);
+}
+
 } // namespace
 
 agent_requests::agent_requests(agent_io& io, const session_state& session, session_owners& owners,
@@ -129,28 +138,29 @@ void agent_requests::grant(request_id id, token with) {
 }
 
 void agent_requests::owner_ended(local_actor_id actor) {
-  for (const auto id : table_.of_actor(actor)) {
-    // R1: never sent (again); a copy on its way finds its owner ended.
-    io_.commands.drop(id);
-    table_.fail(id, errc::ownership_lost, "the actor has ended");
-  }
+  // R1: never sent (again); a copy on its way finds its owner ended.
+  for (const auto id : table_.of_actor(actor))
+    abandon(id, errc::ownership_lost, "the actor has ended");
 }
 
-const registry::command* agent_requests::perhaps_done(request_id id) const {
+bool agent_requests::perhaps_done(request_id id) const {
   const auto* request = std::get_if<command_request>(table_.find(id));
   if (request == nullptr)
-    return nullptr;
+    return false;
   const bool earlier = request->sent_before && !canary("NEW_SESSION_FORGETS_SENT");
-  return earlier || is_sent(io_.commands, id) ? &request->command : nullptr;
+  return earlier || (is_sent(io_.commands, id) && !canary("SENT_COMMAND_IS_REFUSED"));
+}
+
+void agent_requests::abandon(request_id id, errc code, std::string detail) {
+  const bool unknown = perhaps_done(id);
+  io_.commands.drop(id);
+  to_ask_.erase(id);
+  table_.fail(id, unknown ? errc::outcome_unknown : code, std::move(detail));
 }
 
 void agent_requests::fail_all(errc code, const std::string& detail) {
-  for (const auto id : table_.ids()) {
-    const auto* sent = perhaps_done(id);
-    const bool unknown = sent != nullptr && registry::errors_mean_unchanged(*sent);
-    io_.commands.drop(id);
-    table_.fail(id, unknown ? errc::outcome_unknown : code, detail);
-  }
+  for (const auto id : table_.ids())
+    abandon(id, code, detail);
   to_ask_.clear();
 }
 
@@ -161,11 +171,16 @@ void agent_requests::stop(const fence& order) {
   stopped_.insert(order.singletons.begin(), order.singletons.end());
   for (const auto id : table_.asked_by(stopped_)) {
     // The end of the session undoes an acquire, but no other command.
-    const bool may_be_done = perhaps_done(id) != nullptr;
-    io_.commands.drop(id);
-    to_ask_.erase(id);
-    table_.fail(id, may_be_done ? errc::outcome_unknown : errc::ownership_lost, asker_is_stopped);
+    if (perhaps_done(id))
+      unsettled_.insert(id);
+    abandon(id, errc::ownership_lost, asker_is_stopped);
   }
+}
+
+void agent_requests::session_over() {
+  stopped_.clear();
+  if (!std::exchange(unsettled_, {}).empty())
+    ask_unsent();
 }
 
 void agent_requests::session_lost() {
@@ -197,6 +212,7 @@ void agent_requests::session_lost() {
       // C1: in the next session it would replace its holder's later save, which may be answered.
       const bool outdated = table_.is_superseded(id) && !canary("OLD_SAVE_SENT_AGAIN");
       if (other->sent_before && (outdated || !registry::is_repeatable(other->command))) {
+        unsettled_.insert(id);
         table_.fail(id, errc::outcome_unknown, "the session ended before the answer");
         continue;
       }
@@ -233,7 +249,11 @@ void agent_requests::give_up(request_id id, std::string why) {
   const bool sent = is_sent(io_.commands, id);
   auto* lock = std::get_if<acquire_request>(what);
   if (lock == nullptr) {
-    const auto code = perhaps_done(id) != nullptr ? errc::outcome_unknown : errc::timed_out;
+    const auto code = perhaps_done(id) ? errc::outcome_unknown : errc::timed_out;
+    const bool lost_session_may_be_open =
+      session_.at == session_phase::fenced || session_.at == session_phase::closing;
+    if (code == errc::outcome_unknown && (sent || lost_session_may_be_open))
+      unsettled_.insert(id);
     if (!sent)
       io_.commands.drop(id);
     // A command that was sent stays on its way; nobody hears how it ends.
@@ -306,6 +326,8 @@ void agent_requests::answered(request_id id, const registry::withdraw&,
 
 void agent_requests::answered(request_id id, const registry::command& was,
                               const registry::answer& what) {
+  if (unsettled_.erase(id) != 0)
+    ask_unsent();
   const auto* asked = table_.find(id);
   if (asked == nullptr)
     return; // It has its outcome, or it was a report that nobody waits for.
@@ -313,8 +335,7 @@ void agent_requests::answered(request_id id, const registry::command& was,
     table_.reply(id, registry::reply_of(was, what));
   else if (registry::must_send_again(was, what))
     queue(id, *asked); // Its owner lives: else owner_ended had failed the request.
-  else if (const auto* request = std::get_if<command_request>(asked);
-           request != nullptr && request->sent_before && registry::errors_mean_unchanged(was))
+  else if (perhaps_done(id))
     table_.fail(id, errc::outcome_unknown,
                 "the session ended before the answer, and a second try was refused: "
                   + what.detail);
@@ -411,10 +432,24 @@ void agent_requests::ask_again() {
   to_ask_ = table_.asks();
 }
 
+bool agent_requests::waits_for_unsettled(request_id id) {
+  // Only for earlier requests, so that a stream of timeouts does not starve a read.
+  if (unsettled_.empty() || id < *unsettled_.begin() || canary("READ_OVERTAKES_UNKNOWN"))
+    return false;
+  const auto* query = std::get_if<registry::query>(&question(id).what);
+  return query != nullptr && reads_stored_data(*query);
+}
+
+void agent_requests::ask_unsent() {
+  for (const auto id : table_.asks())
+    if (question(id).tries == 0)
+      to_ask_.insert(id);
+}
+
 void agent_requests::flush_questions() {
   while (!io_.hold_until && !to_ask_.empty()) {
     const auto id = to_ask_.extract(to_ask_.begin()).value();
-    if (table_.asks().count(id) == 0 || table_.is_held(id))
+    if (table_.asks().count(id) == 0 || table_.is_held(id) || waits_for_unsettled(id))
       continue;
     auto& asked = question(id);
     asked.sent_at = io_.now;

@@ -42,8 +42,8 @@ public:
   /// F1: these actors are being stopped, and one that waits for an answer may not notice that. So
   /// their open requests fail, and so do those that they make from now on.
   void stop(const fence& order);
-  /// All actors that were being stopped have ended.
-  void forget_stopped() { stopped_.clear(); }
+  /// The log has ended the session, and all actors that were being stopped have ended.
+  void session_over();
   /// F3: what had no effect in the session that is lost goes over into the next one.
   void session_lost();
 
@@ -72,8 +72,13 @@ public:
 
 private:
   void queue(request_id id, const request& what);
-  /// The request's command if it is no acquire and the log may have carried it out. Otherwise null.
-  [[nodiscard]] const registry::command* perhaps_done(request_id id) const;
+  /// True if the request has a command that is no acquire, and the log may have carried it out.
+  [[nodiscard]] bool perhaps_done(request_id id) const;
+  /// Never sends the request's command again. Fails it with `code`, or as unknown if perhaps done.
+  void abandon(request_id id, errc code, std::string detail);
+  /// R11: it reads data that an earlier command in `unsettled_` may still change.
+  [[nodiscard]] bool waits_for_unsettled(request_id id);
+  void ask_unsent();
   void grant(request_id id, token with);
   void withdraw_if_queued(request_id id, acquire_request& what);
   /// Notes whose command is sent, and returns whether the leader may let it rest for a tick
@@ -91,6 +96,8 @@ private:
   /// Questions to be sent, for the first time or again.
   std::set<request_id> to_ask_;
   std::set<local_actor_id> stopped_;
+  /// Requests that have failed as unknown, and whose commands the log may still carry out.
+  std::set<request_id> unsettled_;
   resend_rule rule_;
   time_point look_again_at_{};
 };

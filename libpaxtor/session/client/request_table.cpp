@@ -117,8 +117,8 @@ void request_table::fail(request_id id, errc code, std::string detail) {
 void request_table::reply(request_id id, std::optional<registry::report> result) {
   if (result)
     complete(id, replied{id, std::make_shared<registry::report>(std::move(*result))});
-  else
-    fail(id, errc::invalid,
+  else // A command has been carried out all the same.
+    fail(id, asks_.contains(id) ? errc::invalid : errc::outcome_unknown,
          "the cluster sent an unexpected reply: do all nodes run the same version?");
 }
 

@@ -291,7 +291,7 @@ void session_cycle::next_session() {
   }
   if (!canary("NEXT_SESSION_AT_ONCE"))
     PAXTOR_CHECK("I21", guarded() == 0);
-  all_.requests.forget_stopped();
+  all_.requests.session_over();
   session_.id = session_id{};
   session_.lease.end();
   ++session_.nth;
