@@ -153,12 +153,11 @@ verdict cell_model::started(const registry::open_session& host,
   if (!held_back)
     stopped_.erase(order.name);
   const cell_key key{state_kind::singleton, order.name};
+  // R10: one entry can erase the state of an always-on singleton and start it again.
+  if (!held_back)
+    erase_if_ordered(index{order.grant.value}, key);
   auto cell = find(key);
   const auto about = name_of_cell(key) + " is started on " + host.name;
-  if (!held_back && to_erase_.contains(order.name) && all_.contains(key))
-    return wrong(handed_on, about + " with state that an operator has erased");
-  if (!held_back)
-    to_erase_.erase(order.name);
   if (all_.contains(key) && cell.type != order.spec.type)
     return wrong(handed_on, about + " as " + order.spec.type + ", with state of " + cell.type);
   if (!can_host(host, order.spec, cell.content.schema))
@@ -172,6 +171,13 @@ verdict cell_model::started(const registry::open_session& host,
   return {};
 }
 
+void cell_model::erase_if_ordered(index at, const cell_key& key) {
+  if (to_erase_.erase(key.second) == 0)
+    return;
+  all_.erase(key);
+  changes_.push_back({at, key, {}, 0, true});
+}
+
 std::set<cell_key> cell_model::take_touched() {
   for (const auto& name : to_erase_)
     touched_.emplace(state_kind::singleton, name);
@@ -182,10 +188,8 @@ verdict cell_model::look_at(index at, const cell_key& key, const std::optional<s
                             const ownership& owner) {
   // While it is not certain that the instance has ended, the registry may take its time.
   const bool due = !owner.has_owner && (owner.certain || (!says && all_.contains(key)));
-  if (key.first == state_kind::singleton && due && to_erase_.erase(key.second) != 0) {
-    all_.erase(key);
-    changes_.push_back({at, key, {}, 0, true});
-  }
+  if (key.first == state_kind::singleton && due)
+    erase_if_ordered(at, key);
   const auto cell = find(key);
   const auto told = says ? content_of(*says) : registry::cell{};
   if (told != cell.content || says.has_value() != all_.contains(key))

@@ -86,6 +86,7 @@ public:
 private:
   [[nodiscard]] kept find(const cell_key& key) const;
   [[nodiscard]] std::uint64_t bytes() const;
+  void erase_if_ordered(index at, const cell_key& key);
   [[nodiscard]] registry::status expected(const registry::save& command, const kept& before,
                                           const kept& after) const;
 

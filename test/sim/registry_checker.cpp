@@ -179,7 +179,9 @@ verdict registry_checker::looks_at_cells(index at, const registry::machine& stat
   const auto touched = cells_.take_touched();
   for (const auto& key : touched) {
     auto owner = ownership_of(key);
-    owner.certain = owner.certain || !state.ask(registry::query_name{key.second});
+    const auto record = state.ask(registry::query_name{key.second});
+    owner.certain = owner.certain || !record
+                    || (record->state == singleton_state::backing_off && record->session == 0);
     if (auto bad =
           cells_.look_at(at, key, state.ask(registry::query_state{key.first, key.second}), owner))
       return bad;

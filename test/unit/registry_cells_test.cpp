@@ -23,7 +23,7 @@ cell_parts value_of(const std::string& bytes) {
 
 /// Its hosts read the schema 1 of the type "job".
 struct state_world : cluster_world {
-  explicit state_world(int count) : cluster_world(0) {
+  explicit state_world(int count, std::uint64_t level = 1) : cluster_world(0, false, level) {
     for (int i = 1; i <= count; ++i)
       add_reader("h" + std::to_string(i), 1);
   }
@@ -274,6 +274,33 @@ TEST_CASE("C2: an erase takes the last save of the instance with it") {
   CHECK(w.state("a") == "absent");
   CHECK(w.query(query_counts{}).states == 0);
   CHECK(w.reg.next_wake_ms() == 0);
+}
+
+TEST_CASE("R10: an erase leaves an always-on singleton on, unless it is stopped too") {
+  const auto after = [](std::initializer_list<control_action> orders, std::uint64_t level = 2,
+                        activation activate = activation::always, bool has_host = true) {
+    state_world w{1, level};
+    w.run("a", job(activate));
+    w.ask(w.by_host("a", "v"));
+    if (!has_host)
+      w.die("h1", killed);
+    for (const auto action : orders)
+      w.order(action, "a");
+    w.settle();
+    w.reap_all();
+    w.settle();
+    CHECK(w.value("a").empty());
+    return w.state("a");
+  };
+  using enum control_action;
+  CHECK(after({erase}) == "running");
+  CHECK(after({erase, erase}) == "running");
+  CHECK(after({restart, erase}) == "running");
+  CHECK(after({erase}, 2, activation::always, false) == "waiting");
+  CHECK(after({erase, stop}) == "absent");
+  CHECK(after({stop, erase}) == "absent");
+  CHECK(after({erase}, 2, activation::usual) == "absent");
+  CHECK(after({erase}, 1) == "absent");
 }
 
 TEST_CASE("C5: an alarm starts a singleton that sleeps, with its spec, and not early") {

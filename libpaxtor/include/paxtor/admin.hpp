@@ -104,7 +104,8 @@ public:
     return of_.submit(self, detail::erase_state_call(kind, k, options));
   }
 
-  /// As stop_singleton, and erases the singleton's state when its instance has ended.
+  /// As stop_singleton, and erases the singleton's state when its instance has ended. From feature
+  /// level 2 on, an always-on singleton then starts again.
   template <class Self>
   auto erase_singleton(Self&& self, const key& name, const ask_options& options = {}) const {
     return of_.submit(self, detail::erase_singleton_call(name, options));

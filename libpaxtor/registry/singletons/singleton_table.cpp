@@ -61,8 +61,8 @@ next_step::any singleton_table::decide(name_it entry, const trigger::any& event)
 
 void singleton_table::carry_out(index at, name_it entry, next_step::any step, effect_list& out) {
   // C2: its instance could still save until now.
-  if (std::holds_alternative<next_step::forget>(step) && entry->second.is_stopped())
-    stop_cell(entry->first, *entry->second.order());
+  if (const auto* last = std::get_if<next_step::forget>(&step); last && entry->second.is_stopped())
+    step = complete_stop(entry, *entry->second.order(), last->notice);
   std::visit(step_runner{names_, at, entry, out}, step);
 }
 

@@ -124,6 +124,8 @@ private:
   void wake_due(index at, std::uint64_t unix_ms, std::uint64_t most, effect_list& out);
   /// An operator has stopped the singleton, and no instance of it is left.
   void stop_cell(const term& name, stop_order order);
+  /// The same for one that has a record. Returns what becomes of the record.
+  [[nodiscard]] next_step::any complete_stop(name_it entry, stop_order order, gone_notice notice);
 
   sessions& sessions_;
   event_recorder& events_;

@@ -6,6 +6,7 @@
 
 #include "libpaxtor/base/canary.hpp"
 #include "libpaxtor/base/check.hpp"
+#include "libpaxtor/registry/level.hpp"
 #include "libpaxtor/registry/singletons/singleton_table.hpp"
 
 namespace paxtor::registry {
@@ -91,6 +92,17 @@ void singleton_table::stop_cell(const term& name, stop_order order) {
     cells_.erase(state_kind::singleton, name);
   else
     cells_.set_stopped(name, true);
+}
+
+next_step::any singleton_table::complete_stop(name_it entry, stop_order order, gone_notice notice) {
+  stop_cell(entry->first, order);
+  if (order != stop_order::erase || entry->second.spec.activate != activation::always
+      || level_ < erase_keeps_on_level || canary("ERASE_TURNS_OFF"))
+    return next_step::forget{std::move(notice)};
+  names_.set_woken(entry, false);
+  names_.set_failures(entry, {});
+  return next_step::pause{unhosted_reason::backing_off, 0, "an operator has erased its state",
+                          std::move(notice)};
 }
 
 } // namespace paxtor::registry

@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "libpaxtor/base/canary.hpp"
+#include "libpaxtor/registry/level.hpp"
 #include "libpaxtor/registry/singletons/singleton_table.hpp"
 
 namespace paxtor::registry {
@@ -278,17 +279,23 @@ refusal singleton_table::obey(index at, const control& order, effect_list& out) 
 
 void singleton_table::obey_stop(index at, const term& name, stop_order order, effect_list& out) {
   const auto entry = names_.find(name);
-  if (!entry || !(*entry)->second.host().valid()) {
-    stop_cell(name, order);
-    if (entry)
-      names_.erase(*entry);
-    return;
+  if (!entry)
+    return stop_cell(name, order);
+  const auto& record = (*entry)->second;
+  if (!record.host().valid())
+    return carry_out(at, *entry, complete_stop(*entry, order, {}), out);
+  // A stop and an erase count as one erase, which must still turn the singleton off.
+  if (record.is_stopped() && record.order() != order && record.spec.activate == activation::always
+      && level_ >= erase_keeps_on_level) {
+    auto spec = record.spec;
+    spec.activate = activation::usual;
+    names_.set_spec(*entry, std::move(spec));
   }
   // Its instance may still save, so the cell goes with its end.
   if (order == stop_order::erase && canary("ERASE_BEFORE_END"))
     stop_cell(name, std::exchange(order, stop_order::stop));
   // A later stop does not take an erase back.
-  if ((*entry)->second.order() != stop_order::erase)
+  if (record.order() != stop_order::erase)
     names_.stop(at, *entry, order, out);
 }
 
