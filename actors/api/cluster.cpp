@@ -74,9 +74,11 @@ std::pair<caf::strong_actor_ptr, once> cluster::relay_to(caf::actor_system& aski
     return {caf::actor_cast<caf::strong_actor_ptr>(door), {}};
   }
   const auto valid_for = static_cast<std::uint64_t>((timeout + clock_error).count());
+  // C8: this node's clock may be behind.
+  const auto now_ms = std::max(impl_->clock().now_ms(), impl_->lease().cluster_ms());
   return {relay,
           {static_cast<actors::once_relay*>(relay->get())->expect(std::move(singleton), timeout),
-           impl_->clock().now_ms() + valid_for}};
+           now_ms + valid_for}};
 }
 
 caf::actor_system* cluster::system() const {

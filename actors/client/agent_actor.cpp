@@ -312,6 +312,7 @@ void agent_actor::on_lease(time_point now) {
     ended_ = true;
     setup_.progress->ended();
   }
+  setup_.lease->publish(agent().cluster_time());
   if (const auto until = node_->valid_until(now))
     setup_.lease->publish(agent().session(), *until);
   else

@@ -90,6 +90,8 @@ public:
   [[nodiscard]] std::unique_ptr<actors::durable_start> take_durable_start() {
     return std::move(durable_start_);
   }
+  /// As lease_view::cluster_ms.
+  [[nodiscard]] std::uint64_t cluster_ms() const { return lease_ ? lease_->cluster_ms() : 0; }
   /// 0: it has no alarm. The host does not passivate an instance whose alarm is near.
   void set_alarm_ms(std::uint64_t due_ms) { alarm_ms_.store(due_ms, std::memory_order_relaxed); }
   [[nodiscard]] std::uint64_t alarm_ms() const { return alarm_ms_; }

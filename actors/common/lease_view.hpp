@@ -69,7 +69,17 @@ public:
   /// F5: silence takes nothing from a strict owner, so the loss of its session does not either.
   [[nodiscard]] bool strict_valid() const noexcept { return !left_.load(); }
 
+  /// C8: the cluster's time comes with the lease.
+  void publish(wall_reading cluster_time) noexcept {
+    cluster_ms_at_boot_.store(cluster_time.ms_at({}), std::memory_order_relaxed);
+  }
+  /// In ms since 1970. 0: it is not known.
+  [[nodiscard]] std::uint64_t cluster_ms() const noexcept {
+    return wall_reading{{}, cluster_ms_at_boot_.load()}.ms_at(actors::boot_now());
+  }
+
 private:
+  std::atomic<std::uint64_t> cluster_ms_at_boot_{0};
   std::atomic<std::uint64_t> session_{0};
   std::atomic<std::int64_t> fence_ns_{0};
   std::atomic<bool> left_{false};

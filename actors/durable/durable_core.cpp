@@ -252,7 +252,7 @@ void durable_core::on_message(net::handler_call& call, caf::behavior& handlers) 
   }
   // A copy: the handler may move it out of the message.
   const auto key = call.message.get_as<once>(0);
-  const auto now = now_ms();
+  const auto now = read_clocks();
   const bool had_sender = self_->current_sender() != nullptr;
   if (!check_key(call, key, now))
     return;
@@ -361,6 +361,12 @@ void durable_core::admit_actions() {
 
 // -- between handlers -----------------------------------------------------------------------------
 
+std::uint64_t durable_core::read_clocks() {
+  const auto now = now_ms();
+  rules_.on_clocks_read(now, instance_->cluster_ms());
+  return now;
+}
+
 void durable_core::settle_soon() {
   if (!std::exchange(settles_soon_, true))
     self_->enqueue(
@@ -370,7 +376,7 @@ void durable_core::settle_soon() {
 
 void durable_core::settle() {
   admit_actions();
-  const auto now = now_ms();
+  const auto now = read_clocks();
   rules_.tick(now);
   run_alarm(now);
   instance_->set_alarm_ms(rules_.alarm_ms());

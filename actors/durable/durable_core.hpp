@@ -64,6 +64,8 @@ private:
     std::function<void()> action{};
   };
 
+  /// Returns the host's time of day, and tells the rules how far the cluster's differs.
+  [[nodiscard]] std::uint64_t read_clocks();
   [[nodiscard]] caf::behavior own_handlers();
   void on_message(net::handler_call& call, caf::behavior& handlers);
   /// Tells the host if a handler has sent a request. `settle` notices when all are answered.

@@ -244,6 +244,7 @@ caf::error node::start_voter(std::string seal) {
     log_.warn("the store has dropped its last commit", {{"why", why}});
   setup.times = plan_.times;
   setup.leases = plan_.leases;
+  setup.leases.shared_clock = static_cast<bool>(plan_.simulated);
   setup.seed = random.next();
   setup.listener = agent_;
   setup.clock = clock_;

@@ -45,8 +45,7 @@ struct cell {
   index version;
   /// Of a singleton's value, from 1. A lock's is 0.
   std::uint64_t schema = 0;
-  /// C5: a singleton that sleeps is started at the earlier of these two times, in ms since 1970.
-  /// 0: none. The first is the user's alarm. At the second its receipts are to be cleared away.
+  /// The user's alarm (C5), and when the last receipt expires (C6), in ms since 1970. 0: none.
   std::uint64_t alarm_ms = 0;
   std::uint64_t tidy_ms = 0;
   cell_parts parts{};

@@ -292,8 +292,11 @@ struct reap {
   /// C5: the leader's time of day, if an alarm is due by it. The entry then starts the singletons
   /// that sleep and are due. The registry does not keep this time.
   std::uint64_t unix_ms = 0;
-  [[nodiscard]] std::uint64_t level() const { return unix_ms != 0 ? 1 : 0; }
-  void fields(auto& archive) { archive(most, unless_default{unix_ms}); }
+  /// C6: the cluster's time, if receipts of singletons that sleep have expired by it. The entry
+  /// then erases them.
+  std::uint64_t cluster_ms = 0;
+  [[nodiscard]] std::uint64_t level() const { return cluster_ms != 0 ? 2 : unix_ms != 0 ? 1 : 0; }
+  void fields(auto& archive) { archive(most, unless_default{unix_ms}, unless_default{cluster_ms}); }
 };
 
 /// V1: raises the feature level. Only a leader proposes it. It does nothing unless `at` is the

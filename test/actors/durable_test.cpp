@@ -402,9 +402,11 @@ TEST_CASE("durable: a key repeats its reply until it is forgotten") {
   CHECK(seen->deposits == 4);
 
   world.wait_until_it_sleeps();
+  const int starts = seen->starts;
   world.cluster.advance_time(1h);
   world.cluster.wait_until("the keys are erased",
                            [&] { return world.saved().at(0).receipts == 0; });
+  CHECK(seen->starts == starts);
   CHECK(world.ask(once{"a"}, inc_atom::value, 5) == 15);
 }
 

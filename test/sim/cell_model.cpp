@@ -156,6 +156,8 @@ verdict cell_model::started(const registry::open_session& host,
   // R10: one entry can erase the state of an always-on singleton and start it again.
   if (!held_back)
     erase_if_ordered(index{order.grant.value}, key);
+  if (order.state.tidy_ms == 0)
+    expire_if_due(index{order.grant.value}, key);
   auto cell = find(key);
   const auto about = name_of_cell(key) + " is started on " + host.name;
   if (all_.contains(key) && cell.type != order.spec.type)
@@ -169,6 +171,30 @@ verdict cell_model::started(const registry::open_session& host,
     return wrong(handed_on,
                  about + " with " + outline_of(order.state) + ", not " + outline_of(cell.content));
   return {};
+}
+
+void cell_model::reaped(index at, std::uint64_t cluster_ms) {
+  reaped_at_ = at;
+  reaped_ms_ = cluster_ms;
+  if (cluster_ms != 0)
+    for (const auto& [key, cell] : all_)
+      touched_.insert(key);
+}
+
+void cell_model::expire_if_due(index at, const cell_key& key) {
+  auto cell = find(key);
+  if (at != reaped_at_ || cell.content.tidy_ms == 0 || cell.content.tidy_ms > reaped_ms_)
+    return;
+  std::erase_if(cell.content.parts,
+                [](const auto& part) { return part.first.starts_with("once:"); });
+  cell.content.tidy_ms = 0;
+  cell.content.version = at;
+  cell.spec_bytes = has_wake_time(cell.content) ? cell.spec_bytes : 0;
+  if (is_empty_cell(cell.content))
+    all_.erase(key);
+  else
+    all_[key] = cell;
+  changes_.push_back({.at = at, .key = key, .expired_ms = reaped_ms_});
 }
 
 void cell_model::erase_if_ordered(index at, const cell_key& key) {
@@ -190,6 +216,8 @@ verdict cell_model::look_at(index at, const cell_key& key, const std::optional<s
   const bool due = !owner.has_owner && (owner.certain || (!says && all_.contains(key)));
   if (key.first == state_kind::singleton && due)
     erase_if_ordered(at, key);
+  if (!owner.has_owner && !(says && says->tidy_at))
+    expire_if_due(at, key);
   const auto cell = find(key);
   const auto told = says ? content_of(*says) : registry::cell{};
   if (told != cell.content || says.has_value() != all_.contains(key))

@@ -33,6 +33,8 @@ struct cell_change {
   bool by_operator = false;
   /// Of the singleton that has saved.
   token grant{};
+  /// Not 0: the registry has only erased receipts, by this time.
+  std::uint64_t expired_ms = 0;
 };
 
 /// Judges the registry's cells entry by entry. It is naive, and shares no code with the registry.
@@ -40,6 +42,7 @@ struct cell_change {
 ///   lock's holder the later stays.
 /// - C2: a start order has the last save, and goes to a host that reads its schema. An erase takes
 ///   effect with the end of the instance, and not before.
+/// - C6: the registry erases receipts only when all have expired, and no instance runs.
 /// - C7: a save is refused for room if and only if it grows beyond a limit. No cell is empty.
 class cell_model {
 public:
@@ -64,6 +67,8 @@ public:
   [[nodiscard]] verdict saved(index at, const registry::save& command, const ownership& owner,
                               const registry::answer& reply);
   void set_quota(std::uint64_t bytes) { quota_ = bytes; }
+  /// This entry may erase the receipts that have expired by `cluster_ms`.
+  void reaped(index at, std::uint64_t cluster_ms);
   /// The registry has accepted an operator's order.
   void ordered(const registry::control& order);
   /// `held_back`: the order was decided before the cluster's `begin` entry.
@@ -86,6 +91,8 @@ public:
 private:
   [[nodiscard]] kept find(const cell_key& key) const;
   [[nodiscard]] std::uint64_t bytes() const;
+  /// The registry has changed a cell without an owner. Follows it if `reaped` allows that.
+  void expire_if_due(index at, const cell_key& key);
   void erase_if_ordered(index at, const cell_key& key);
   [[nodiscard]] registry::status expected(const registry::save& command, const kept& before,
                                           const kept& after) const;
@@ -94,6 +101,8 @@ private:
   std::uint64_t quota_ = std::uint64_t{64} << 20U;
   /// The newest command of each session that has replaced the state of a lock.
   std::map<std::pair<session_id, term>, seq> replaced_;
+  index reaped_at_;
+  std::uint64_t reaped_ms_ = 0;
   std::set<term> to_erase_;
   std::set<term> stopped_;
   std::set<cell_key> touched_;

@@ -100,9 +100,15 @@ void durable_model::wake(local_actor_id id, duration delay) {
 
 // -- turns ----------------------------------------------------------------------------------------
 
-std::uint64_t durable_model::read_clock(const instance& self) {
+std::uint64_t durable_model::cluster_ms() const {
+  const auto heard_ms = node_.get_agent().cluster_time().ms_at(node_.now());
+  return heard_ms != 0 ? heard_ms : home_.wall_ms();
+}
+
+std::uint64_t durable_model::read_clock(instance& self) {
   const auto now_ms = home_.wall_ms();
-  all_.states.read_clock(self.where.key, now_ms);
+  self.rules.on_clocks_read(now_ms, cluster_ms());
+  all_.states.read_clock(self.where.key, std::min(now_ms, cluster_ms()));
   return now_ms;
 }
 
@@ -119,7 +125,8 @@ void durable_model::change(instance& self, const state_call& call, std::uint64_t
   else if (call.action != state_call::kind::change)
     self.rules.set_alarm(0);
   const auto before = self.state;
-  const auto keep_until_ms = std::max(now_ms + whole_ms(all_.how.remember), call.expires_ms);
+  const auto keep_until_ms =
+    std::max(std::max(now_ms, cluster_ms()) + whole_ms(all_.how.remember), call.expires_ms);
   self.state = all_.states.ran(
     self.where.key, {before, self.rules.alarm_ms(), self.erased, call.key, keep_until_ms});
   all_.note(self.state, home_.name() + " " + name_of_cell(self.where.key) + " turn "

@@ -80,7 +80,9 @@ private:
     moment wake_at = moment::max();
   };
 
-  [[nodiscard]] std::uint64_t read_clock(const instance& self);
+  [[nodiscard]] std::uint64_t read_clock(instance& self);
+  /// C8: the cluster's time as the node has heard it, else the host's.
+  [[nodiscard]] std::uint64_t cluster_ms() const;
   [[nodiscard]] std::uint64_t draw_alarm(std::uint64_t now_ms);
   void change(instance& self, const state_call& call, std::uint64_t now_ms);
   /// True if the reply leaves at once.

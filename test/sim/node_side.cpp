@@ -240,6 +240,7 @@ void node_side::wake() {
     if (wake_at_ != when)
       return;
     wake_at_ = moment::max();
+    get_agent().time_of_day_is(now(), home_.wall_ms());
     core_->tick(now());
     drain();
   });

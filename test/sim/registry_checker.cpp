@@ -28,6 +28,8 @@ verdict registry_checker::applied(index at, const registry::command& what,
   }
   if (auto bad = events(what, at, out))
     return bad;
+  if (const auto* step = std::get_if<registry::reap>(&what))
+    cells_.reaped(at, step->cluster_ms);
   if (from) {
     if (out.answers.size() != 1 || out.answers.front().what.number != from->number)
       return wrong("every request answered", "entry " + to_string(at) + " has "

@@ -135,6 +135,10 @@ turn_id state_checker::state_in(const cell_change& change) {
 }
 
 verdict state_checker::saved(cluster_id cluster, const cell_change& change) {
+  if (change.expired_ms != 0) {
+    read_clock(change.key, change.expired_ms);
+    return {};
+  }
   ++now_;
   auto& past = histories_[{cluster, change.key}];
   if (change.by_operator) { // In the simulator, operators only erase.

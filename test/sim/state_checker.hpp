@@ -61,7 +61,7 @@ public:
 
   // -- owners -------------------------------------------------------------------------------------
   [[nodiscard]] turn_id ran(const cell_key& key, turn change);
-  /// A host of this singleton has read its clock.
+  /// A host of this singleton, or the registry, may forget the keys that expire by this time.
   void read_clock(const cell_key& key, std::uint64_t now_ms);
   /// The handler of the alarm `due_ms` runs on this state.
   [[nodiscard]] verdict rings(const cell_key& key, turn_id state, std::uint64_t due_ms,

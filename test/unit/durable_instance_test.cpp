@@ -207,6 +207,29 @@ TEST_CASE_FIXTURE(fixture, "C6: a receipt stays until its time is over") {
   CHECK(instance.check_key(now, "long", now) == key_status::expired);
 }
 
+TEST_CASE_FIXTURE(fixture, "C8: a receipt stays until it has expired by both clocks") {
+  const auto start = now;
+  const auto set_clocks = [&](std::uint64_t host_ms, std::uint64_t cluster_ms) {
+    instance.on_clocks_read(now = host_ms, cluster_ms);
+    instance.tick(now);
+  };
+  set_clocks(start - 5 * hour, start);
+  run("k");
+  commit(send("a"));
+  CHECK(stored.tidy_ms == start + hour);
+
+  set_clocks(start + 2 * hour, start);
+  CHECK_FALSE(instance.wants_save());
+  CHECK(instance.next_wake_ms() == now + hour);
+  CHECK(instance.check_key(now, "new", start + 1) == key_status::fresh);
+  instance.on_edit();
+  commit(send("b"));
+  set_clocks(start, start + 2 * hour);
+  CHECK(instance.check_key(now, "k") == key_status::repeated);
+  set_clocks(start + hour, 0);
+  CHECK(instance.check_key(now, "k") == key_status::fresh);
+}
+
 TEST_CASE_FIXTURE(fixture, "C6: a forgotten receipt is erased by the next save or at the end") {
   run("a");
   instance.forget("a"); // It is not saved yet, so nobody can have its reply.

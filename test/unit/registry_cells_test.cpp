@@ -410,6 +410,72 @@ TEST_CASE("C5: a leader brings its time of day into the log only when an alarm i
   CHECK(leader.keeper.take_output().proposals.empty());
 }
 
+TEST_CASE("C6: receipts expire without a start from level 2 on, and nothing else goes with them") {
+  state_world w{1};
+  const auto save_receipt = [&](const char* name, const char* value, std::uint64_t alarm_ms) {
+    w.run(name);
+    auto cmd = w.by_host(name, value, alarm_ms);
+    cmd.parts.emplace("once:k", blob{"receipt"});
+    cmd.tidy_ms = noon;
+    REQUIRE(w.ask(cmd).code == status::ok);
+  };
+  save_receipt("a", "v", noon + 5);
+  save_receipt("erased", "", 0);
+  save_receipt("runs", "v", 0);
+  w.quit("a");
+  w.quit("erased");
+  CHECK(w.reg.next_wake_ms() == noon);
+  CHECK(w.reg.next_receipt_expiry_ms() == 0);
+
+  w.apply(set_level{2, w.reg.epoch()});
+  machine restored;
+  REQUIRE(restored.restore(w.reg.image()));
+  CHECK(restored.next_wake_ms() == noon + 5);
+  CHECK(w.reg.next_receipt_expiry_ms() == noon);
+  w.apply(reap{9, noon, noon - 1});
+  CHECK(w.stored("a").receipts == 1);
+  w.apply(reap{1, 0, noon});
+  CHECK(w.stored("a").receipts == 0);
+  CHECK(w.stored("erased").receipts == 1);
+  w.apply(reap{9, 0, noon});
+  CHECK(w.query(query_counts{}).states == 2);
+  CHECK(w.state("erased") == "absent");
+  CHECK(w.stored("runs").receipts == 1);
+  w.tick(noon + 5);
+  CHECK(w.last_order("a").state.parts == value_of("v"));
+}
+
+TEST_CASE("C8: the time of the cluster is the median of its nodes' clocks") {
+  namespace fixture = paxtor::session::lessor_fixture;
+  fixture::leading_lessor leader;
+  for (std::uint64_t n = 1; n <= 6; ++n) {
+    leader.open(session_id{n}, node_id{n});
+    if (n == 3) // The others join later, and count only when they have renewed.
+      leader.lead();
+  }
+  paxtor::session::applied_note note{slot{++leader.slots}, {}};
+  note.next_receipt_expiry_ms = noon + 1;
+  leader.keeper.applied(leader.now, note);
+  std::vector<std::string> proposed;
+  const auto after_renewal = [&](std::uint64_t n, std::uint64_t unix_ms) {
+    leader.keeper.step(leader.now, node_id{n},
+                       paxtor::session::renew{session_id{n}, 1, {}, unix_ms});
+    const auto round = leader.keeper.take_output().confirms.at(0);
+    leader.keeper.tick(leader.now, 2 * noon);
+    const auto output = leader.confirm(round);
+    for (const auto& proposal : output.proposals)
+      proposed.push_back(proposal.command);
+    return fixture::all<paxtor::session::renewed>(output).at(0).cluster_ms;
+  };
+  CHECK(after_renewal(1, 2 * noon) == 0);
+  CHECK(after_renewal(2, noon) == noon);
+  CHECK(after_renewal(3, 5) == noon);
+  CHECK(after_renewal(3, 0) == noon); // It tells no time, which leaves two.
+  CHECK(proposed.empty());
+  CHECK(after_renewal(3, noon + 1) == noon + 1);
+  CHECK(proposed == std::vector{encode(command{reap{reaped_at_first, 0, noon + 1}})});
+}
+
 TEST_CASE("C7: at the quota only growth is refused, and locks go on") {
   state_world w{1};
   w.run("a");

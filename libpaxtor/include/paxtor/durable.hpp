@@ -34,7 +34,7 @@ struct durable_options {
   /// Passivates an instance that has had no message for this long, unless its alarm is as near.
   /// nullopt: never. `name_options::idle_timeout` and `always_on` take precedence. At least 1 ms.
   std::optional<std::chrono::milliseconds> idle = std::chrono::minutes{2};
-  /// How long an idempotency key is remembered, by the hosts' clocks. At least 1 ms.
+  /// How long an idempotency key is remembered. At least 1 ms.
   std::chrono::milliseconds remember = std::chrono::hours{1};
   /// The version of the state's format, 1 to 1,000,000. Raise it when older code must not read what
   /// this code writes: the cluster gives no state to a host with a lower schema.

@@ -22,7 +22,7 @@ namespace paxtor {
 struct once {
   /// 1 to 256 bytes.
   std::string key;
-  /// Optional, in ms since 1970 by the host's clock. The key is remembered at least until then, and
+  /// Optional, in ms since 1970. The key is remembered at least until then, and
   /// from then on the message is refused as `timed_out`. `cluster::request_once` sets it.
   std::uint64_t expires_ms = 0;
 };

@@ -6,6 +6,7 @@
 #include "libpaxtor/base/canary.hpp"
 #include "libpaxtor/registry/history/event_recorder.hpp"
 #include "libpaxtor/registry/image.hpp"
+#include "libpaxtor/registry/level.hpp"
 
 namespace paxtor::registry {
 
@@ -16,8 +17,12 @@ std::size_t quota_size(const term& key, const kept_cell& kept) {
   return cell_overhead + key.text().size() + kept.type.size() + kept.spec.size() + kept.part_bytes;
 }
 
-bool sleeps(const kept_cell& kept) {
-  return kept.wake_ms() != 0 && !kept.awake && !kept.stopped;
+bool sleeps_with_alarm(const kept_cell& kept) {
+  return kept.content.alarm_ms != 0 && !kept.awake && !kept.stopped;
+}
+
+bool sleeps_with_receipts(const kept_cell& kept) {
+  return kept.content.tidy_ms != 0 && !kept.awake && !kept.stopped;
 }
 
 bool can_ring(const kept_cell& kept) {
@@ -137,8 +142,10 @@ const kept_cell* cells::find(state_kind kind, const term& key) const {
 void cells::take_out(const cell_map::value_type& entry) {
   const auto& [key, kept] = entry;
   bytes_ -= quota_size(key, kept);
-  if (sleeps(kept))
-    sleepers_.erase({kept.wake_ms(), key});
+  if (sleeps_with_alarm(kept))
+    sleepers_by_alarm_.erase({kept.content.alarm_ms, key});
+  if (sleeps_with_receipts(kept))
+    sleepers_by_expiry_.erase({kept.content.tidy_ms, key});
   if (can_ring(kept))
     alarms_.erase(alarms_.find(kept.content.alarm_ms));
 }
@@ -146,8 +153,10 @@ void cells::take_out(const cell_map::value_type& entry) {
 void cells::put_in(const cell_map::value_type& entry) {
   const auto& [key, kept] = entry;
   bytes_ += quota_size(key, kept);
-  if (sleeps(kept))
-    sleepers_.emplace(kept.wake_ms(), key);
+  if (sleeps_with_alarm(kept))
+    sleepers_by_alarm_.emplace(kept.content.alarm_ms, key);
+  if (sleeps_with_receipts(kept))
+    sleepers_by_expiry_.emplace(kept.content.tidy_ms, key);
   if (can_ring(kept))
     alarms_.insert(kept.content.alarm_ms);
 }
@@ -227,8 +236,42 @@ void cells::set_stopped(const term& name, bool stopped) {
   set_flag(name, &kept_cell::stopped, stopped);
 }
 
+auto cells::first_to_wake() const -> const sleeper_queue::value_type* {
+  const auto* alarm = sleepers_by_alarm_.empty() ? nullptr : &*sleepers_by_alarm_.begin();
+  if (sleepers_by_expiry_.empty()
+      || (level_ >= receipt_expiry_level && !canary("EXPIRY_STARTS_SINGLETON")))
+    return alarm;
+  const auto* expiry = &*sleepers_by_expiry_.begin();
+  return alarm != nullptr && *alarm < *expiry ? alarm : expiry;
+}
+
 std::uint64_t cells::next_wake_ms() const {
-  return sleepers_.empty() ? 0 : sleepers_.begin()->first;
+  const auto* first = first_to_wake();
+  return first != nullptr ? first->first : 0;
+}
+
+std::uint64_t cells::next_receipt_expiry_ms() const {
+  return level_ < receipt_expiry_level || sleepers_by_expiry_.empty()
+           ? 0
+           : sleepers_by_expiry_.begin()->first;
+}
+
+void cells::expire_receipts(index at, std::uint64_t now_ms, std::uint64_t most) {
+  constexpr std::size_t receipts_per_step = 16;
+  while (most > 0 && next_receipt_expiry_ms() != 0 && next_receipt_expiry_ms() <= now_ms) {
+    registry::save cmd;
+    cmd.key = sleepers_by_expiry_.begin()->second;
+    const auto& kept = *find(cmd.kind, cmd.key);
+    most -= std::min<std::uint64_t>(most, 1 + kept.receipts / receipts_per_step);
+    cmd.replace = true;
+    cmd.schema = kept.content.schema;
+    cmd.alarm_ms = kept.content.alarm_ms;
+    for (const auto& part : kept.content.parts)
+      if (!part.first.starts_with(receipt_prefix))
+        cmd.parts.insert(part);
+    if (write(at, kept.at, cmd, {}).code != status::ok)
+      return; // Only a canary refuses a cell that shrinks.
+  }
 }
 
 void cells::complete(start_singleton& order, std::size_t& budget) const {
@@ -294,16 +337,18 @@ const char* cells::audit() const {
       if (counted.part_bytes != kept.part_bytes || counted.receipts != kept.receipts
           || kept.part_bytes > max_cell_bytes || (kept.part_bytes == 0 && kept.wake_ms() == 0)
           || !kept.content.version.valid() || !is_well_formed(kind, kept)
-          || (sleeps(kept) && !sleepers_.contains({kept.wake_ms(), key}))
+          || (sleeps_with_alarm(kept) && !sleepers_by_alarm_.contains({kept.content.alarm_ms, key}))
+          || (sleeps_with_receipts(kept)
+              && !sleepers_by_expiry_.contains({kept.content.tidy_ms, key}))
           || (can_ring(kept) && !alarms_.contains(kept.content.alarm_ms)))
         return "I69";
       bytes += quota_size(key, kept);
-      sleeping += sleeps(kept) ? 1 : 0;
+      sleeping += (sleeps_with_alarm(kept) ? 1 : 0) + (sleeps_with_receipts(kept) ? 1 : 0);
       alarms += can_ring(kept) ? 1 : 0;
     }
   }
-  return bytes == bytes_ && sleeping == sleepers_.size() && alarms == alarms_.size() ? nullptr
-                                                                                     : "I69";
+  const auto queued = sleepers_by_alarm_.size() + sleepers_by_expiry_.size();
+  return bytes == bytes_ && sleeping == queued && alarms == alarms_.size() ? nullptr : "I69";
 }
 
 void cells::save(image_writer& out) const {

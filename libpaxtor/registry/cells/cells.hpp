@@ -53,7 +53,7 @@ struct cell_source {
 };
 
 /// I69 the sizes are the sums of what is kept. No cell is empty. A cell with a wake time is awake,
-/// stopped, or in the queue of sleepers, and has a spec of its type.
+/// stopped, or in the queues of sleepers, and has a spec of its type.
 class cells {
 public:
   using cell_map = std::map<term, kept_cell>;
@@ -67,6 +67,8 @@ public:
                               const cell_source& source);
   void erase(state_kind kind, const term& key);
   void set_quota(std::uint64_t bytes) { quota_ = bytes; }
+  /// The cluster has reached this feature level.
+  void use_level(std::uint64_t level) { level_ = level; }
 
   /// These two do nothing if the singleton has no cell.
   void set_awake(const term& name, bool awake);
@@ -75,7 +77,12 @@ public:
   /// C5: when the first singleton that sleeps is due. 0: never.
   [[nodiscard]] std::uint64_t next_wake_ms() const;
   /// REQUIRES: there is a next wake time.
-  [[nodiscard]] const term& next_to_wake() const { return sleepers_.begin()->second; }
+  [[nodiscard]] const term& next_to_wake() const { return first_to_wake()->second; }
+  /// C6: from this time on, `expire_receipts` has something to do. 0: never.
+  [[nodiscard]] std::uint64_t next_receipt_expiry_ms() const;
+  /// Erases the receipts of at most `most` singletons that sleep, if all have expired by `now_ms`.
+  /// Starting them for it would run users' code, which may write a state that was erased.
+  void expire_receipts(index at, std::uint64_t now_ms, std::uint64_t most);
 
   /// C2: puts the singleton's cell into its start order, and takes its size from `budget`.
   void complete(start_singleton& order, std::size_t& budget) const;
@@ -94,6 +101,10 @@ public:
   [[nodiscard]] bool load(image_reader& in);
 
 private:
+  using sleeper_queue = std::set<std::pair<std::uint64_t, term>>;
+
+  /// Null if there is none.
+  [[nodiscard]] const sleeper_queue::value_type* first_to_wake() const;
   [[nodiscard]] cell_map& map_of(state_kind kind);
   /// A cell is changed only between these two. They keep the sums and the queues right.
   void take_out(const cell_map::value_type& entry);
@@ -103,8 +114,10 @@ private:
   std::array<cell_map, 2> all_;
   std::uint64_t bytes_ = 0;
   std::uint64_t quota_ = first_quota;
-  /// Singletons that an alarm would have to start, by their wake time.
-  std::set<std::pair<std::uint64_t, term>> sleepers_;
+  std::uint64_t level_ = 0;
+  /// Singletons that sleep, by their alarm and by the expiry of their last receipt.
+  sleeper_queue sleepers_by_alarm_;
+  sleeper_queue sleepers_by_expiry_;
   /// The times of all alarms that can ring, for reports.
   std::multiset<std::uint64_t> alarms_;
 };

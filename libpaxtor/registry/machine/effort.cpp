@@ -67,7 +67,7 @@ std::uint64_t machine::effort(const command& what) const {
       result += std::min<std::uint64_t>(impl_->held.waiting(), max_cycle_steps);
   } else if (const auto* z = std::get_if<reap>(&what)) {
     // Of locks, singletons and entries, and of drains.
-    result += has_to_reap() || z->unix_ms != 0 ? 4 * z->most : 0;
+    result += has_to_reap() || z->unix_ms != 0 || z->cluster_ms != 0 ? 4 * z->most : 0;
   } else if (std::holds_alternative<open_session>(what)) {
     // What stays on drained nodes for want of another may move to the new one.
     for (auto id : who.drained())

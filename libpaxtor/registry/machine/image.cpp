@@ -69,6 +69,7 @@ bool machine::impl::load(const blob& image, bool share) {
     if ((level >= own_ttl_level) != in.has(level_2_image))
       return false;
     singletons.use_level(level);
+    states.use_level(level);
     enter(static_cast<cluster_phase>(
       in.number_upto(static_cast<std::uint64_t>(cluster_phase::restored))));
     if ((level == 0) != (phase == cluster_phase::legacy) && !canary("IMAGE_ABOVE_LEVEL"))

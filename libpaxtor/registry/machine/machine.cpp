@@ -257,6 +257,10 @@ bool machine::needs_clock() const {
   return impl_->singletons.needs_clock();
 }
 
+std::uint64_t machine::next_receipt_expiry_ms() const {
+  return impl_->states.next_receipt_expiry_ms();
+}
+
 std::uint64_t machine::next_wake_ms() const {
   return impl_->states.next_wake_ms();
 }

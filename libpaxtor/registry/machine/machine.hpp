@@ -256,6 +256,8 @@ public:
   [[nodiscard]] bool needs_clock() const;
   /// C5: from this time of day on, the leader should propose a `reap` with its time. 0: never.
   [[nodiscard]] std::uint64_t next_wake_ms() const;
+  /// C6: from this time on, a `reap` has receipts to erase. 0: never.
+  [[nodiscard]] std::uint64_t next_receipt_expiry_ms() const;
 
   /// `silent` gives what the leader knows of each session; may be empty.
   [[nodiscard]] report ask(const query& what, const silences& silent = {}) const;

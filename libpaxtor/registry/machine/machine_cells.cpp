@@ -37,6 +37,9 @@ void machine::impl::run(index at, session& from, const registry::save& cmd, answ
                          && !canary("SAVES_SWAP");
   const auto* before = states.find(cmd.kind, cmd.key);
   const auto woke_at = before != nullptr ? before->wake_ms() : 0;
+  // Receipts may expire before the alarm that the singleton was started for.
+  const bool alarm_moves =
+    level >= receipt_expiry_level && before != nullptr && before->content.alarm_ms != cmd.alarm_ms;
   if (refused.code == status::ok && !overtaken)
     refused = states.write(at, events.now(), cmd, source);
   if (refused.code != status::ok)
@@ -44,7 +47,7 @@ void machine::impl::run(index at, session& from, const registry::save& cmd, answ
 
   if (of_lock && cmd.repeatable() && from.applied.first_gap() < cmd.from.number)
     from.saved.add(cmd.key, cmd.from.number);
-  if (!of_lock && woke_at != 0 && woke_at != wake_time(cmd.alarm_ms, cmd.tidy_ms))
+  if (!of_lock && woke_at != 0 && (alarm_moves || woke_at != wake_time(cmd.alarm_ms, cmd.tidy_ms)))
     singletons.wake_time_moved(at, cmd.key, out);
   // The window remembers a token for each command, so a repeat is told the same version.
   if (const auto* after = states.find(cmd.kind, cmd.key))

@@ -101,12 +101,14 @@ public:
   /// The voters changed (or became known).
   void voters_are(time_point now, std::vector<voter_id> voters);
   void tick(time_point now);
-  /// Tells the time of day, in ms since 1970. Only people read it: see `clock_offset`.
+  /// Tells the time of day, in ms since 1970. Renewals carry it to the leader.
   void time_of_day_is(time_point now, std::uint64_t unix_ms) { io_.wall = {now, unix_ms}; }
   /// How far this node's time of day is ahead of the leader's, if the leader has told it.
   [[nodiscard]] std::optional<std::chrono::milliseconds> clock_offset() const {
     return session_.clock_offset;
   }
+  /// C8: the median of the nodes' times of day.
+  [[nodiscard]] wall_reading cluster_time() const { return session_.cluster_time; }
 
   [[nodiscard]] agent_output take_output();
 

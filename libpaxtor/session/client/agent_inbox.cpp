@@ -30,6 +30,8 @@ void agent_inbox::take(voter_id from, const voter_message& what) {
                  cycle_.renewed(x.n);
                  session_.level = std::max(session_.level, x.level);
                  session_.clock_offset = x.clock_offset;
+                 if (x.cluster_ms != 0)
+                   session_.cluster_time = {io_.now, x.cluster_ms};
                  all_.requests.heard_level(x.n);
                  heard_leader(from, x.by);
                },

@@ -23,7 +23,7 @@ struct agent_io {
   std::optional<time_point> hold_until{};
   /// Messages that were late, foreign or malformed.
   std::uint64_t dropped = 0;
-  /// Renewals carry the time of day, so that operators can see a wrong clock.
+  /// Renewals carry the time of day, for the cluster's time (C8) and for operators.
   wall_reading wall{};
 
   void tell(notice what) { out.notices.push_back(std::move(what)); }

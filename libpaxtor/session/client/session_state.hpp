@@ -127,6 +127,8 @@ struct session_state {
   std::uint64_t level = 0;
   /// As in node_report, by the last renewal that was answered.
   std::optional<std::chrono::milliseconds> clock_offset{};
+  /// C8: as a leader has last told it.
+  wall_reading cluster_time{};
   /// The log says that the session is not open any more.
   bool over = false;
   /// The node leaves the cluster, by then at the latest.

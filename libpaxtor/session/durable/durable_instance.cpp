@@ -51,14 +51,21 @@ std::size_t durable_instance::bytes_beside_receipts(const blob& encoded) const {
          + (encoded.empty() ? 0 : registry::part_size(registry::value_part, encoded.size()));
 }
 
+void durable_instance::on_clocks_read(std::uint64_t now_ms, std::uint64_t cluster_ms) {
+  if (cluster_ms == 0 || canary("HOSTS_CLOCK_DECIDES"))
+    cluster_ms = now_ms;
+  ahead_ms_ = now_ms - std::min(now_ms, cluster_ms);
+  behind_ms_ = cluster_ms - std::min(now_ms, cluster_ms);
+}
+
 auto durable_instance::check_key(std::uint64_t now_ms, std::string_view key,
                                  std::uint64_t expires_ms) -> key_status {
   if (key.empty() || key.size() > max_idempotency_key_bytes)
     return key_status::invalid;
-  receipts_.forget_expired(now_ms, gate_.next_save());
+  receipts_.forget_expired(now_ms - ahead_ms_, gate_.next_save());
   if (receipts_.find(key) != nullptr)
     return key_status::repeated;
-  if (expires_ms != 0 && now_ms >= expires_ms)
+  if (expires_ms != 0 && now_ms - ahead_ms_ >= expires_ms)
     return key_status::expired;
   // The last quarter of the room stays free, so that the value can grow.
   const auto room =
@@ -68,8 +75,9 @@ auto durable_instance::check_key(std::uint64_t now_ms, std::string_view key,
 
 void durable_instance::record(std::uint64_t now_ms, const std::string& key,
                               std::uint64_t expires_ms, std::optional<blob> reply) {
-  receipts_.add(key, {std::max(now_ms + settings_.remember_ms, expires_ms), std::move(reply)},
-                gate_.next_save());
+  receipts_.add(
+    key, {std::max(now_ms + behind_ms_ + settings_.remember_ms, expires_ms), std::move(reply)},
+    gate_.next_save());
   only_alarm_changed_ = false;
   gate_.on_change();
 }
@@ -110,13 +118,13 @@ alarm_pause durable_instance::longer_pause(std::uint64_t now_ms, std::uint64_t d
 }
 
 std::uint64_t durable_instance::next_wake_ms() const {
-  return registry::wake_time(alarm_runs_at(), tidy_ms_);
+  return registry::wake_time(alarm_runs_at(), tidy_ms_ != 0 ? tidy_ms_ + ahead_ms_ : 0);
 }
 
 void durable_instance::tick(std::uint64_t now_ms) {
   // The clock may have been set back since the pause began.
   pause_.until_ms = std::min(pause_.until_ms, now_ms + pause_.length_ms);
-  if (tidy_ms_ == 0 || now_ms < tidy_ms_)
+  if (tidy_ms_ == 0 || now_ms - ahead_ms_ < tidy_ms_)
     return;
   tidy_ms_ = 0;
   gate_.on_change();
@@ -148,7 +156,7 @@ void durable_instance::on_alarm_failed(std::uint64_t now_ms, std::uint64_t due_m
 
 result<registry::save> durable_instance::take_save(std::uint64_t now_ms, const blob& encoded) {
   const bool writes_value = edited_ && (encoded != value_ || schema_ != settings_.schema);
-  receipts_.forget_expired(now_ms, gate_.next_save());
+  receipts_.forget_expired(now_ms - ahead_ms_, gate_.next_save());
   const auto bytes = bytes_beside_receipts(writes_value ? encoded : value_) + receipts_.bytes();
   if (bytes > registry::max_cell_bytes)
     return problem{
@@ -208,7 +216,7 @@ errc durable_instance::code_for_callers(errc code) {
 void durable_instance::close(time_point patient_until) {
   closing_ = true;
   patient_until_ = patient_until;
-  // Otherwise the singleton would be started only to erase what is forgotten already.
+  // Otherwise the receipts that are forgotten would stay in the cell until they expire.
   if (receipts_.has_changes())
     gate_.on_change();
 }

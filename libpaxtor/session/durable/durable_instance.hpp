@@ -77,6 +77,10 @@ public:
   [[nodiscard]] std::uint64_t alarm_ms() const { return alarm_ms_; }
 
   // -- requests that count once (C6) --------------------------------------------------------------
+  /// C8: call it with each reading of the host's clock. A receipt is then kept until both clocks
+  /// say that it has expired, so a host with a wrong clock lets no request count twice.
+  /// `cluster_ms` is 0 if it is not known.
+  void on_clocks_read(std::uint64_t now_ms, std::uint64_t cluster_ms);
   /// A request may say when it expires; 0: never. Its receipt is kept at least until then, so no
   /// copy can run again, however long it has waited somewhere.
   [[nodiscard]] key_status check_key(std::uint64_t now_ms, std::string_view key,
@@ -158,6 +162,9 @@ private:
   /// As in the last save that was taken.
   std::uint64_t saved_alarm_ms_;
   std::uint64_t tidy_ms_;
+  /// How far the host's clock is ahead of the cluster's time, or behind it. One of them is 0.
+  std::uint64_t ahead_ms_ = 0;
+  std::uint64_t behind_ms_ = 0;
   /// It stays until the changes of the alarm are committed.
   alarm_pause pause_;
   /// As in the last save that was committed.

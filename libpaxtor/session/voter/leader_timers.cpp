@@ -16,24 +16,27 @@ void leader_timers::begin_epoch() {
 void leader_timers::on_applied(const applied_note& note) {
   needs_clock_ = note.needs_clock;
   next_wake_ms_ = note.next_wake_ms;
+  next_receipt_expiry_ms_ = note.next_receipt_expiry_ms;
   to_reap_ = note.standing.phase != registry::cluster_phase::legacy
              && ((note.to_reap && !canary("REST_IS_NOT_REAPED"))
                  || note.reaped_at_once != io_.options.reaped_at_once);
 }
 
 void leader_timers::tick(time_point now, std::uint64_t unix_ms) {
-  reap(unix_ms);
+  reap(unix_ms, io_.options.shared_clock ? unix_ms : lessor_.cluster_ms(now));
   advance_clock(now);
 }
 
-void leader_timers::reap(std::uint64_t unix_ms) {
+void leader_timers::reap(std::uint64_t unix_ms, std::uint64_t cluster_ms) {
   // One a tick: other commands stand between, and the next owners' nodes keep up. With more, the
   // answers to their renewals would wait behind their grants.
   const bool wakes = next_wake_ms_ != 0 && next_wake_ms_ <= unix_ms;
-  if (!(to_reap_ || wakes) || reaping_)
+  const bool expires = next_receipt_expiry_ms_ != 0 && next_receipt_expiry_ms_ <= cluster_ms;
+  if (!(to_reap_ || wakes || expires) || reaping_)
     return;
   reaping_ = true;
-  proposals_.propose(registry::reap{io_.options.reaped_at_once, wakes ? unix_ms : 0});
+  proposals_.propose(
+    registry::reap{io_.options.reaped_at_once, wakes ? unix_ms : 0, expires ? cluster_ms : 0});
 }
 
 void leader_timers::advance_clock(time_point now) {

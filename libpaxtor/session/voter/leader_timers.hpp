@@ -11,7 +11,7 @@
 namespace paxtor::session {
 
 /// Proposes the work that no node asks for, because the registry has no clock and acts only on
-/// entries: the rest of a large end (S5), due alarms (C5), and the time that has passed (R9). The
+/// entries: the rest of a large end (S5), due alarms (C5), expired receipts (C6), and the time that has passed (R9). The
 /// registry remembers what is left to do, so the next leader continues.
 class leader_timers {
 public:
@@ -27,7 +27,7 @@ public:
   void tick(time_point now, std::uint64_t unix_ms);
 
 private:
-  void reap(std::uint64_t unix_ms);
+  void reap(std::uint64_t unix_ms, std::uint64_t cluster_ms);
   void advance_clock(time_point now);
 
   const service_io& io_;
@@ -37,6 +37,7 @@ private:
   /// A `reap` of this epoch is in flight.
   bool reaping_ = false;
   std::uint64_t next_wake_ms_ = 0;
+  std::uint64_t next_receipt_expiry_ms_ = 0;
   bool needs_clock_ = false;
   /// Up to when this leader has told the registry of the time, while the registry needs to know.
   std::optional<time_point> clock_told_;

@@ -29,7 +29,9 @@ void lessor::begin_epoch(time_point now) {
     // S3: what was proposed in an older epoch does nothing once this epoch is in force, and S2 lets
     // no renewal be answered before.
     session.expiring = false;
+    session.clock.reset();
   }
+  cluster_time_ = {};
 }
 
 void lessor::end_epoch() {
@@ -97,6 +99,7 @@ void lessor::on_renew(time_point now, node_id from, const renew& what) {
     // S1: arrival. Before any confirmation: a later `heard` only ever delays an expire.
     session.heard = std::max(session.heard, now);
     session.clock_offset = clock_offset(now, what.unix_ms);
+    session.clock = wall_reading{now, what.unix_ms};
   }
   if (waiting_ >= max_waiting) {
     io_.say_overloaded(from);
@@ -172,8 +175,8 @@ void lessor::settle(confirmed_renew&& what) {
     return; // S2: none while an expire of it is in flight.
   if (!canary("RENEWED_BEFORE_EPOCH"))
     PAXTOR_CHECK("I16", io_.leadership.leading && io_.epoch == io_.leadership.at && !expiring);
-  io_.out.send.push_back(
-    {x.node, renewed{x.session, x.n, io_.leadership.at, io_.level, i->second.clock_offset}});
+  io_.out.send.push_back({x.node, renewed{x.session, x.n, io_.leadership.at, io_.level,
+                                          i->second.clock_offset, cluster_time_.unix_ms}});
 }
 
 // -- silence -----------------------------------------------------------------------------------
@@ -245,6 +248,29 @@ lessor::ttl_range lessor::ttls_in_use() const {
 duration lessor::ttl_of(const open& session) const {
   const auto ttl_ms = session.ttl_ms != 0 ? session.ttl_ms : shared_ttl_ms_;
   return ttl_ms != 0 && !canary("LEADER_WAITS_ITS_OWN_TTL") ? logged_ttl(ttl_ms) : io_.options.ttl;
+}
+
+void lessor::time_of_day_is(wall_reading wall) {
+  wall_ = wall;
+  cluster_time_ = {};
+  if (!io_.leadership.leading || io_.options.shared_clock)
+    return;
+  std::vector<std::uint64_t> times;
+  for (const auto& [id, session] : sessions_) {
+    // It counts as 0, so that the first few nodes that find a new leader do not decide alone.
+    if (!session.clock)
+      times.push_back(0);
+    else if (session.clock->unix_ms != 0) // A node before 0.3.0, or a new one, has told none.
+      times.push_back(session.clock->ms_at(wall.at));
+  }
+  if (times.empty() || canary("LEADERS_CLOCK_DECIDES")) {
+    cluster_time_ = wall;
+    return;
+  }
+  // The earlier of two in the middle: a time that is behind only keeps receipts for longer.
+  const auto median = times.begin() + static_cast<std::ptrdiff_t>((times.size() - 1) / 2);
+  std::nth_element(times.begin(), median, times.end());
+  cluster_time_ = {wall.at, std::min(*median, registry::latest_alarm_ms)};
 }
 
 std::optional<std::chrono::milliseconds> lessor::clock_offset(time_point now,

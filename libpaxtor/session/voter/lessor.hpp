@@ -57,7 +57,10 @@ public:
   /// The proposer did not take it.
   void on_expire_refused(const registry::expire_session& expire);
 
-  void time_of_day_is(wall_reading wall) { wall_ = wall; }
+  /// Call it with each tick.
+  void time_of_day_is(wall_reading wall);
+  /// C8: the median of the nodes' times of day, in ms since 1970. 0: it is not known.
+  [[nodiscard]] std::uint64_t cluster_ms(time_point now) const { return cluster_time_.ms_at(now); }
 
   /// True if this is an open session of that node, as far as the log is applied here.
   [[nodiscard]] bool is_open(session_id session, node_id node) const;
@@ -87,6 +90,9 @@ private:
     std::uint64_t ttl_ms = 0;
     /// As in node_report, by the last renewal.
     std::optional<std::chrono::milliseconds> clock_offset{};
+    /// The node's time of day by its last renewal. nullopt: its session is older than this epoch,
+    /// and it has not renewed since.
+    std::optional<wall_reading> clock = wall_reading{};
   };
   struct waiting_renew {
     node_id node;
@@ -125,6 +131,7 @@ private:
   /// As in registry::ttl_record.
   std::uint64_t shared_ttl_ms_ = 0;
   wall_reading wall_;
+  wall_reading cluster_time_;
   std::map<session_id, open> sessions_;
   std::uint64_t last_round_ = 0;
   round gathering_;

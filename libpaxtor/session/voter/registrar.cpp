@@ -178,6 +178,7 @@ void registrar::note_progress(slot upto, index last) {
   out_.notes.front().standing = machine_.standing();
   out_.notes.front().needs_clock = machine_.needs_clock();
   out_.notes.front().next_wake_ms = machine_.next_wake_ms();
+  out_.notes.front().next_receipt_expiry_ms = machine_.next_receipt_expiry_ms();
 }
 
 void registrar::read(ready_read what) {

@@ -45,6 +45,8 @@ struct applied_note {
   bool needs_clock = false;
   /// C5: the time of day at which the first singleton that sleeps is due. 0: none is.
   std::uint64_t next_wake_ms = 0;
+  /// C6: when the receipts of such a singleton expire first. 0: never.
+  std::uint64_t next_receipt_expiry_ms = 0;
 };
 
 /// leader side -> applier: leadership first, then what was asked under it.

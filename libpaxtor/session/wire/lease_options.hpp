@@ -68,6 +68,8 @@ struct lease_options {
   /// S8: the options min_ttl and max_ttl of a voter. Zero: they follow from `ttl`.
   duration min_session_ttl{0};
   duration max_session_ttl{0};
+  /// C8: all nodes read one time of day, as in the test kit, so they need not compare theirs.
+  bool shared_clock = false;
 
   /// S8: as the leader, this voter admits client nodes with a ttl in this range.
   [[nodiscard]] duration shortest_ttl() const {

@@ -106,8 +106,11 @@ struct renewed {
   std::uint64_t level = 0;
   /// As in node_report.
   std::optional<std::chrono::milliseconds> clock_offset{};
+  /// C8: the cluster's time, in ms since 1970. 0: the leader does not know it.
+  std::uint64_t cluster_ms = 0;
   void fields(auto& archive) {
-    archive(session, n, by, unless_default{level}, unless_default{clock_offset});
+    archive(session, n, by, unless_default{level}, unless_default{clock_offset},
+            unless_default{cluster_ms});
   }
 };
 
