@@ -9,6 +9,7 @@
 #include "actors/api/module.hpp"
 #include "actors/common/limits.hpp"
 #include "actors/durable/once_relay.hpp"
+#include "actors/singleton/singleton_proxy.hpp"
 #include "actors/node/self_drain.hpp"
 #include "net/caf/types.hpp"
 #include "net/caf/version.hpp"
@@ -76,9 +77,10 @@ std::pair<caf::strong_actor_ptr, once> cluster::relay_to(caf::actor_system& aski
   const auto valid_for = static_cast<std::uint64_t>((timeout + clock_error).count());
   // C8: this node's clock may be behind.
   const auto now_ms = std::max(impl_->clock().now_ms(), impl_->lease().cluster_ms());
-  return {relay,
-          {static_cast<actors::once_relay*>(relay->get())->expect(std::move(singleton), timeout),
-           now_ms + valid_for}};
+  const auto* handle = dynamic_cast<const actors::singleton_proxy*>(singleton->get());
+  auto key = static_cast<actors::once_relay*>(relay->get())
+               ->expect(std::move(singleton), handle ? &handle->proxy()->name() : nullptr, timeout);
+  return {relay, {std::move(key), now_ms + valid_for}};
 }
 
 caf::actor_system* cluster::system() const {

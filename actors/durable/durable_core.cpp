@@ -13,6 +13,7 @@
 #include <paxtor/error.hpp>
 
 #include "actors/common/boot_clock.hpp"
+#include "actors/durable/once_relay.hpp"
 #include "libpaxtor/base/cbor.hpp"
 #include "net/caf/arguments.hpp"
 #include "net/caf/atoms.hpp"
@@ -113,7 +114,7 @@ caf::behavior durable_core::own_handlers() {
       settle();
     },
     [this](const session::save_result& outcome) { on_save_result(outcome); },
-    [this](net::forget_key_atom, const std::string& key) { rules_.forget(key); },
+    [this](net::forget_key_atom, const std::string& hint) { rules_.forget(hint); },
     [this](alarm_timer_atom, std::uint64_t number) {
       if (number != timer_number_)
         return;
@@ -286,9 +287,7 @@ bool durable_core::check_key(net::handler_call& call, const once& key, std::uint
   if (found == status::repeated)
     call.reply = unpacked(rules_.reply_of(key.key));
   else if (found == status::no_room)
-    call.reply = error_reply(errc::overloaded,
-                             "the singleton has no room for another idempotency key: try again "
-                             "later, shorten durable_options::remember, or use more singletons");
+    call.reply = caf::make_message(actors::no_room_for_key());
   else if (found == status::expired)
     call.reply = error_reply(errc::timed_out, "the request had expired by the clock of the "
                                               "singleton's host: check the nodes' clocks");

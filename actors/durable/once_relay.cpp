@@ -1,8 +1,6 @@
 #include "actors/durable/once_relay.hpp"
 
-#include <charconv>
 #include <random>
-#include <string_view>
 #include <utility>
 #include <variant>
 #include <vector>
@@ -14,7 +12,6 @@
 #include <paxtor/error.hpp>
 #include <paxtor/once.hpp>
 
-#include "libpaxtor/base/digest.hpp"
 #include "net/caf/atoms.hpp"
 #include "net/caf/open_request.hpp"
 #include "net/caf/user_content.hpp"
@@ -33,26 +30,40 @@ time_point once_relay_now() {
     std::chrono::duration_cast<duration>(std::chrono::steady_clock::now().time_since_epoch())};
 }
 
-std::string random_key_prefix() {
+constexpr unsigned call_number_bits = session::drawn_keys::number_bits;
+
+std::uint64_t random_caller() {
   std::random_device random;
-  std::string bytes(12, '\0');
-  for (auto& byte : bytes)
-    byte = static_cast<char>(random());
-  return to_hex(bytes) + "-";
+  return std::uniform_int_distribution<std::uint64_t>{}(random);
+}
+
+void send_hint(const caf::strong_actor_ptr& target, std::string hint, net::executor* context) {
+  if (!hint.empty())
+    target->enqueue(
+      net::make_element(nullptr, caf::make_message_id(),
+                        caf::make_message(net::forget_key_atom::value, std::move(hint))),
+      context);
 }
 
 } // namespace
 
-once_relay::once_relay(caf::actor_config& cfg)
-    : net::passive_actor(cfg), prefix_(random_key_prefix()) {}
+caf::error no_room_for_key() {
+  return make_error(errc::overloaded,
+                    "the singleton has no room for another idempotency key: try again later, "
+                    "shorten durable_options::remember, or use more singletons");
+}
 
-std::string once_relay::expect(caf::strong_actor_ptr target, std::chrono::milliseconds timeout) {
+once_relay::once_relay(caf::actor_config& cfg) : net::passive_actor(cfg), keys_(random_caller()) {}
+
+std::string once_relay::expect(caf::strong_actor_ptr target, const term* singleton,
+                               std::chrono::milliseconds timeout) {
   const std::lock_guard guard{mutex_};
-  ++last_number_;
-  if (!closed_)
-    calls_.emplace_hint(calls_.end(), last_number_,
-                        call{std::move(target), session::once_caller{once_relay_now() + timeout}});
-  return prefix_ + std::to_string(last_number_);
+  if (closed_)
+    return {};
+  auto key = keys_.open(singleton);
+  calls_.emplace_hint(calls_.end(), keys_.number_of(key),
+                      call{std::move(target), session::once_caller{once_relay_now() + timeout}});
+  return key;
 }
 
 void once_relay::take(caf::mailbox_element_ptr element, net::executor* context) {
@@ -68,11 +79,10 @@ void once_relay::on_request(caf::mailbox_element& element, net::executor* contex
   // A singleton sees this actor as its sender, and may send it anything.
   std::uint64_t number = 0;
   if (const auto& content = element.content(); !content.empty() && content.match_element<once>(0))
-    if (const std::string_view key = content.get_as<once>(0).key; key.starts_with(prefix_))
-      std::from_chars(key.data() + prefix_.size(), key.data() + key.size(), number);
+    number = keys_.number_of(content.get_as<once>(0).key);
   std::unique_lock guard{mutex_};
   const auto expected = calls_.find(number);
-  if (expected == calls_.end() || expected->second.caller) {
+  if (expected == calls_.end() || !expected->second.request.empty()) {
     const bool closed = closed_;
     guard.unlock();
     net::refuse(element,
@@ -93,47 +103,60 @@ void once_relay::on_request(caf::mailbox_element& element, net::executor* contex
 void once_relay::send_try(std::uint64_t number, net::executor* context) {
   std::unique_lock guard{mutex_};
   const auto open = calls_.find(number);
-  if (open == calls_.end() || !open->second.caller)
+  if (open == calls_.end() || open->second.request.empty())
     return;
   const auto target = open->second.target;
   auto request = open->second.request;
+  if (!open->second.caller) {
+    calls_.erase(open);
+    auto hint = keys_.close(request.get_as<once>(0).key, true);
+    guard.unlock();
+    return send_hint(target, std::move(hint), context);
+  }
+  const auto id = number | std::uint64_t{open->second.try_number} << call_number_bits;
   guard.unlock();
-  target->enqueue(net::make_element(ctrl(), caf::make_message_id(number), std::move(request)),
-                  context);
+  target->enqueue(net::make_element(ctrl(), caf::make_message_id(id), std::move(request)), context);
 }
 
 void once_relay::on_reply(caf::mailbox_element& element, net::executor* context) {
   auto reply = net::take_content(element);
   const auto error =
     reply.match_elements<caf::error>() ? reply.get_as<caf::error>(0) : caf::error{};
-  const auto number = element.mid.request_id().integer_value();
+  const auto code = code_of(error);
+  const bool no_room = code == errc::overloaded && describe(error) == describe(no_room_for_key());
+  const auto id = element.mid.request_id().integer_value();
+  const auto number = id & ((std::uint64_t{1} << call_number_bits) - 1);
   std::unique_lock guard{mutex_};
   const auto found = calls_.find(number);
-  if (found == calls_.end() || !found->second.caller)
+  if (found == calls_.end() || found->second.request.empty()
+      || found->second.try_number != id >> call_number_bits)
     return;
   auto& open = found->second;
-  const auto step =
-    net::is_lost_reply(error)
-      ? open.rules.on_reply_lost()
-      : open.rules.on_reply(once_relay_now(), code_of(error), !net::has_ended(open.caller.get()));
+  const auto& key = open.request.get_as<once>(0).key;
+  const bool caller_waits = open.caller && !net::has_ended(open.caller.get());
+  const auto step = net::is_lost_reply(error) ? session::once_caller::on_reply_lost()
+                    : no_room ? open.rules.on_no_room(once_relay_now(), caller_waits)
+                              : open.rules.on_reply(once_relay_now(), code, caller_waits);
   if (const auto* retry = std::get_if<session::once_caller::retry>(&step)) {
+    ++open.try_number;
+    auto hints = no_room ? keys_.hints_around(key) : std::vector<std::string>{};
+    const auto target = open.target;
     guard.unlock();
+    for (auto& hint : hints)
+      send_hint(target, std::move(hint), context);
     retry_after(number, retry->pause);
     return;
   }
+  auto hint = keys_.close(key, open.rules.copy_may_exist());
   const auto done = std::move(calls_.extract(found).mapped());
   guard.unlock();
-  if (std::holds_alternative<session::once_caller::report_unknown>(step)) {
+  send_hint(done.target, std::move(hint), context);
+  if (std::holds_alternative<session::once_caller::report_unknown>(step))
     give_up(done, "its last try failed (" + describe(error) + ")", context);
-    return;
-  }
-  if (std::get<session::once_caller::pass_reply>(step).forget_key)
-    done.target->enqueue(net::make_element(nullptr, caf::make_message_id(),
-                                           caf::make_message(net::forget_key_atom::value,
-                                                             done.request.get_as<once>(0).key)),
-                         context);
-  done.caller->enqueue(
-    net::make_element(std::move(element.sender), done.id.response_id(), std::move(reply)), context);
+  else if (done.caller)
+    done.caller->enqueue(
+      net::make_element(std::move(element.sender), done.id.response_id(), std::move(reply)),
+      context);
 }
 
 void once_relay::retry_after(std::uint64_t number, duration pause) {
@@ -161,11 +184,12 @@ void once_relay::refuse_requests_of(const net::actor_set& callers) {
   std::vector<call> refused;
   {
     const std::lock_guard guard{mutex_};
-    for (auto open = calls_.begin(); open != calls_.end();) {
-      if (callers.contains(open->second.caller.get()))
-        refused.push_back(std::move(calls_.extract(open++).mapped()));
-      else
-        ++open;
+    // The call stays open while its try may wait in a handle.
+    for (auto& [number, open] : calls_) {
+      if (callers.contains(open.caller.get())) {
+        refused.push_back(open);
+        open.caller = nullptr;
+      }
     }
   }
   for (const auto& open : refused)

@@ -17,10 +17,15 @@
 #include <paxtor/errc.hpp>
 
 #include "libpaxtor/base/time.hpp"
+#include "libpaxtor/session/durable/drawn_keys.hpp"
 #include "libpaxtor/session/durable/once_caller.hpp"
 #include "net/caf/passive_actor.hpp"
 
 namespace paxtor::actors {
+
+/// A singleton's error for a key that it has no room for. Its code is `overloaded`, which a full
+/// handle or a handler may give too. So the relay knows it by its text, which 0.2.0 also sends.
+[[nodiscard]] caf::error no_room_for_key();
 
 /// Passes a request on to its singleton, sends it again when session::once_caller says so, and
 /// passes the reply back. It runs on the threads of its senders.
@@ -32,7 +37,9 @@ public:
   explicit once_relay(caf::actor_config& cfg);
 
   /// Returns a new idempotency key. A request to this actor that begins with it goes to `target`.
-  [[nodiscard]] std::string expect(caf::strong_actor_ptr target, std::chrono::milliseconds timeout);
+  /// `singleton` is null unless `target` is one of this node's handles for that name.
+  [[nodiscard]] std::string expect(caf::strong_actor_ptr target, const term* singleton,
+                                   std::chrono::milliseconds timeout);
 
   void take(caf::mailbox_element_ptr element, net::executor* context) override;
 
@@ -47,9 +54,13 @@ private:
   struct call {
     caf::strong_actor_ptr target;
     session::once_caller rules;
+    /// Null before the request has come, and after `refuse_requests_of`.
     caf::strong_actor_ptr caller{};
     caf::message_id id{};
     caf::message request{};
+    /// A part of each try's message id. CAF 0.17 may answer a try twice, and a second retry could
+    /// still wait in its handle when the call is closed.
+    std::uint8_t try_number = 0;
   };
 
   void on_request(caf::mailbox_element& element, net::executor* context);
@@ -58,11 +69,9 @@ private:
   void retry_after(std::uint64_t number, duration pause);
   static void give_up(const call& open, const std::string& why, net::executor* context);
 
-  /// Random. A key is this, followed by the number of its call.
-  const std::string prefix_;
   std::mutex mutex_;
   std::map<std::uint64_t, call> calls_;
-  std::uint64_t last_number_ = 0;
+  session::drawn_keys keys_;
   bool closed_ = false;
 };
 

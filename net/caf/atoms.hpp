@@ -11,8 +11,8 @@ namespace paxtor::net {
 using stop_atom = detail::atom<"pxStop">;
 /// (frame_atom, bytes): a frame from another node, or from another role of this node.
 using frame_atom = detail::atom<"pxFrame">;
-/// (forget_key_atom, idempotency key), to a durable singleton: no request with this key will come
-/// again. It is only a hint, so it starts no singleton, and nobody counts its loss.
+/// (forget_key_atom, a hint of session::drawn_keys), to a durable singleton: these requests will
+/// not be sent again. It starts no singleton, and nobody counts its loss.
 using forget_key_atom = detail::atom<"pxForgetKy">;
 
 } // namespace paxtor::net

@@ -467,6 +467,21 @@ TEST_CASE("durable: every request_once counts once while hosts and the voter cra
   world.cluster.wait_until("all callers are done", [&] { return running == 0; });
   CHECK(failures == 0);
   CHECK(world.read() == replies);
+  CHECK(world.caller.request_once<int>(world.alice, inc_atom::value, 0) == replies.load());
+  CHECK(world.saved().at(0).receipts == 1);
+}
+
+TEST_CASE("durable: request_once waits for room for its key") {
+  bank_world world;
+  REQUIRE(world.order("grow", 1'046'000)); // That leaves room for about ten.
+  constexpr int deposits = 30;
+  reply_log log;
+  log.record(world.caller, [&world](auto* self, auto note) {
+    for (int i = 0; i < deposits; ++i)
+      note(world.caller.cluster().request_once(self, world.alice, patience, inc_atom::value, 0));
+  });
+  CHECK(log.wait_for(deposits) == std::vector<int>(deposits, 0));
+  CHECK(seen->deposits == deposits);
 }
 
 TEST_CASE("durable: request_once gives up if its reply is lost, or its caller loses a lock") {

@@ -126,7 +126,7 @@ void durable_model::change(instance& self, const state_call& call, std::uint64_t
     self.rules.set_alarm(0);
   const auto before = self.state;
   const auto keep_until_ms =
-    std::max(std::max(now_ms, cluster_ms()) + whole_ms(all_.how.remember), call.expires_ms);
+    call.own_key ? call.expires_ms : std::max(now_ms, cluster_ms()) + whole_ms(all_.how.remember);
   self.state = all_.states.ran(
     self.where.key, {before, self.rules.alarm_ms(), self.erased, call.key, keep_until_ms});
   all_.note(self.state, home_.name() + " " + name_of_cell(self.where.key) + " turn "

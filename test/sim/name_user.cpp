@@ -226,7 +226,7 @@ state_call name_user::draw_call(const term& name, generator& own) {
     call.expires_ms = home_.wall_ms() + own.below(5'000);
   // For a while, all nodes use the same few other keys.
   const auto period = micros(all_.events.now()) / static_cast<std::uint64_t>(all_.how.ttl.count());
-  call.key = call.own_key ? "own-" + std::to_string(own.next())
+  call.key = call.own_key ? keys_.open(&name)
                           : "common-" + std::to_string(period + own.below(3));
   return call;
 }
@@ -237,16 +237,18 @@ void name_user::call_ended(std::uint64_t message, errc code) {
   const auto handle = ended.handle.lock();
   if (!ended.once || !handle)
     return;
-  const auto step = ended.once->on_reply(node_.now(), code, !random_.chance(5));
+  const bool waits = !random_.chance(5);
+  const auto step = code == errc::overloaded ? ended.once->on_no_room(node_.now(), waits)
+                                             : ended.once->on_reply(node_.now(), code, waits);
+  const auto* retry = std::get_if<once_caller::retry>(&step);
   // The reply to a shared key says nothing about the requests of its other callers.
-  if (const auto* last = std::get_if<once_caller::pass_reply>(&step); last && ended.call.own_key) {
-    if (last->forget_key)
-      to_forget_[handle->name()] = ended.call.key;
-    if (code != errc::none && code != errc::outcome_unknown)
+  if (retry == nullptr && ended.call.own_key) {
+    to_forget_[handle->name()] = keys_.close(ended.call.key, ended.once->copy_may_exist());
+    if (std::holds_alternative<once_caller::pass_reply>(step) && code != errc::none
+        && code != errc::outcome_unknown)
       all_.judge.hear(all_.states.told_not_run(
         {home_.cluster(), {state_kind::singleton, handle->name()}}, ended.call.key));
   }
-  const auto* retry = std::get_if<once_caller::retry>(&step);
   if (retry == nullptr)
     return handle->release();
   home_.later(retry->pause, [handle, ended = std::move(ended)] {

@@ -9,6 +9,7 @@
 #include <utility>
 
 #include "libpaxtor/base/random.hpp"
+#include "libpaxtor/session/durable/drawn_keys.hpp"
 #include "libpaxtor/session/durable/once_caller.hpp"
 #include "libpaxtor/session/singleton/name_resolver.hpp"
 #include "libpaxtor/session/singleton/open_requests.hpp"
@@ -72,10 +73,11 @@ private:
   process& home_;
   node_side& node_;
   generator random_;
+  session::drawn_keys keys_{random_.next()};
   session::open_requests<std::uint64_t, request> open_;
   std::map<key, std::shared_ptr<proxy>> proxies_;
   std::map<std::uint64_t, open_call> calls_;
-  /// For each name, a key whose first try was answered. The next call says so.
+  /// For each name, the latest hint. The next call carries it, and earlier ones are lost.
   std::map<term, std::string> to_forget_;
   /// Nodes whose hosts were asked, by where they are.
   std::map<process_number, std::set<node_id>> asked_;

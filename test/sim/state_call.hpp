@@ -24,13 +24,13 @@ struct state_call {
   bool one_way = false;
   /// Its idempotency key, if any.
   std::string key{};
-  /// No other caller has that key.
+  /// Its node has drawn that key, as `request_once` does.
   bool own_key = false;
   /// When it expires, in ms since 1970. 0: never.
   std::uint64_t expires_ms = 0;
   /// Its caller waits so long, for all tries together.
   duration timeout{};
-  /// A key of which no copy exists any more.
+  /// A hint of session::drawn_keys.
   std::string forget{};
   /// As state_checker::now.
   std::uint64_t asked = 0;

@@ -2,11 +2,15 @@
 
 #include "libpaxtor/session/durable/durable_instance.hpp"
 
+#include <algorithm>
 #include <cstdint>
+#include <set>
 #include <string>
 #include <vector>
 
 #include <doctest/doctest.h>
+
+#include "libpaxtor/base/random.hpp"
 
 namespace durable_instance_test {
 
@@ -243,6 +247,100 @@ TEST_CASE_FIXTURE(fixture, "C6: a forgotten receipt is erased by the next save o
   CHECK(stored.tidy_ms == 0);
 }
 
+TEST_CASE(
+  "C6: drawn keys count once and leave no receipts, whichever hints and instances are lost") {
+  for (std::uint64_t seed = 1; seed <= 100; ++seed) {
+    CAPTURE(seed);
+    fixture world;
+    generator random{seed};
+    std::vector nodes{session::drawn_keys{1}, session::drawn_keys{2}};
+    const auto other = term::from_canonical("2");
+    std::vector<std::vector<std::string>> open(nodes.size());
+    std::vector<std::string> late_copies;
+    std::set<std::string> counted;
+    const auto deliver = [&](const std::string& key) {
+      const auto status = world.instance.check_key(world.now, key);
+      if (status == key_status::fresh) {
+        REQUIRE(counted.insert(key).second);
+        world.run(key, world.now + 5);
+        world.commit(world.send("v"));
+      }
+      return status;
+    };
+    for (int step = 0; step < 300; ++step) {
+      const auto node = random.below(nodes.size());
+      auto& calls = open[node];
+      const auto pick = calls.empty() ? 0 : random.below(100);
+      if (pick < 25) {
+        (void)nodes[node].open(&other); // It stays open, and holds up nothing.
+        calls.push_back(nodes[node].open(&world.name));
+        continue;
+      }
+      const auto key = calls[random.below(calls.size())];
+      if (pick < 60) {
+        REQUIRE(deliver(key) != key_status::expired);
+      } else if (pick < 80) {
+        const bool has_copy = random.chance(50);
+        const auto hint = nodes[node].close(key, has_copy);
+        std::erase(calls, key);
+        if (has_copy)
+          late_copies.push_back(key);
+        if (random.chance(50)) {
+          world.instance.forget(hint);
+          REQUIRE(world.instance.check_key(world.now, key) != key_status::repeated);
+        }
+      } else if (pick < 85) {
+        for (const auto& waiting : calls)
+          for (const auto& hint : nodes[node].hints_around(waiting))
+            world.instance.forget(hint);
+        for (const auto& ran : counted)
+          if (nodes[node].number_of(ran) != 0)
+            REQUIRE((world.instance.check_key(world.now, ran) == key_status::repeated)
+                    == (std::ranges::count(calls, ran) == 1));
+      } else if (pick < 95) {
+        for (const auto& copy : late_copies)
+          deliver(copy);
+      } else {
+        world.instance = world.next_life();
+        late_copies.clear();
+      }
+    }
+    for (std::size_t node = 0; node < nodes.size(); ++node) {
+      for (const auto& key : open[node])
+        (void)nodes[node].close(key, true);
+      deliver(nodes[node].open(&world.name));
+    }
+    CHECK(world.stored.parts.size() == 1 + nodes.size());
+    CHECK(world.stored.tidy_ms == world.now + 5);
+  }
+}
+
+TEST_CASE_FIXTURE(fixture, "C6: a key that was not drawn for this singleton frees nothing here") {
+  const auto other = term::from_canonical("2");
+  session::drawn_keys node{1};
+  for (const auto* target : {&other, static_cast<const term*>(nullptr)}) {
+    const auto key = node.open(target);
+    run(key, now + 5);
+    commit(send("v"));
+    instance.forget(node.close(key, true));
+    run(node.open(target));
+    run(node.open(&name));
+    CHECK(instance.check_key(now + 5, key) == key_status::repeated);
+  }
+}
+
+TEST_CASE_FIXTURE(fixture, "C6: a closed key stays in memory until it expires") {
+  session::drawn_keys node{1};
+  const auto key = node.open(&name);
+  run(key, now + 5);
+  const auto hint = node.close(key, true);
+  instance.forget(hint); // Its receipt is not saved yet.
+  commit(send("v"));
+  instance.forget(hint);
+  CHECK(instance.check_key(now + 4, key) == key_status::expired);
+  CHECK(instance.check_key(now + 5, key) == key_status::fresh);
+}
+
 TEST_CASE_FIXTURE(fixture, "C6: bad keys and too many keys are refused") {
   CHECK(instance.check_key(now, "") == key_status::invalid);
   CHECK(instance.check_key(now, std::string(257, 'k')) == key_status::invalid);
@@ -252,6 +350,7 @@ TEST_CASE_FIXTURE(fixture, "C6: bad keys and too many keys are refused") {
   CHECK(keys > 5000);
   CHECK(instance.check_key(now, "new") == key_status::no_room);
   CHECK(instance.check_key(now, "0") == key_status::repeated);
+  CHECK(instance.check_key(now, session::drawn_keys{1}.open(&name)) == key_status::fresh);
   commit(send(std::string(200'000, 'x')));
   CHECK(instance.check_key(now + hour, "new") == key_status::fresh);
 }

@@ -39,10 +39,6 @@ bool reports_unknown(const once_caller::step& step) {
   return std::holds_alternative<once_caller::report_unknown>(step);
 }
 
-bool forgets_key(const once_caller::step& step) {
-  return std::get<once_caller::pass_reply>(step).forget_key;
-}
-
 } // namespace
 
 TEST_CASE("C6: a request is sent again only after an error that a fail-over explains") {
@@ -75,15 +71,24 @@ TEST_CASE("C6: after a try that may have run, only the singleton says that nothi
     CHECK(passes_reply(after({errc::outcome_unknown, code}, deadline)));
 }
 
-TEST_CASE("C6: a key is forgotten only if its first try is answered") {
-  CHECK(forgets_key(after({errc::none})));
-  CHECK_FALSE(forgets_key(after({errc::outcome_unknown, errc::none})));
-  CHECK_FALSE(forgets_key(after({errc::outcome_unknown}, deadline)));
+TEST_CASE("C6: a first try waits for room for its key") {
+  CHECK(retries(once_caller{deadline}.on_no_room(start, true)));
+  CHECK(passes_reply(once_caller{deadline}.on_no_room(start, false)));
+  CHECK(passes_reply(once_caller{deadline}.on_no_room(deadline, true)));
+}
 
+TEST_CASE("C6: a copy may exist after any try with an unknown outcome") {
   once_caller caller{deadline};
-  CHECK(forgets_key(caller.on_reply_lost()));
-  REQUIRE(retries(caller.on_reply(start, errc::outcome_unknown, true)));
-  CHECK_FALSE(forgets_key(caller.on_reply_lost()));
+  REQUIRE(retries(caller.on_reply(start, errc::not_delivered, true)));
+  CHECK_FALSE(caller.copy_may_exist());
+  SUBCASE("the last try") {
+    REQUIRE(passes_reply(caller.on_reply(deadline, errc::outcome_unknown, true)));
+  }
+  SUBCASE("an earlier try") {
+    REQUIRE(retries(caller.on_reply(start, errc::outcome_unknown, true)));
+    REQUIRE(passes_reply(caller.on_reply(start, errc::none, true)));
+  }
+  CHECK(caller.copy_may_exist());
 }
 
 } // namespace once_caller_test

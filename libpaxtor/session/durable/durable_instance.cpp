@@ -63,23 +63,35 @@ auto durable_instance::check_key(std::uint64_t now_ms, std::string_view key,
   if (key.empty() || key.size() > max_idempotency_key_bytes)
     return key_status::invalid;
   receipts_.forget_expired(now_ms - ahead_ms_, gate_.next_save());
+  const auto closed = closed_calls(name_, key);
+  if (closed && !canary("ONLY_HINTS_FREE_KEYS"))
+    receipts_.close(*closed, gate_.next_save());
   if (receipts_.find(key) != nullptr)
     return key_status::repeated;
-  if (expires_ms != 0 && now_ms - ahead_ms_ >= expires_ms)
+  if ((expires_ms != 0 && now_ms - ahead_ms_ >= expires_ms) || receipts_.is_closed(key))
     return key_status::expired;
   // The last quarter of the room stays free, so that the value can grow.
   const auto room =
     registry::max_cell_bytes - std::min(registry::max_cell_bytes, bytes_beside_receipts(value_));
-  return receipts_.bytes() > room / 4 * 3 ? key_status::no_room : key_status::fresh;
+  // Drawn keys are freed at once, so they get a little of it, and users' keys cannot block them.
+  const auto most = room / 4 * 3 + (closed ? room / 32 : 0);
+  return receipts_.bytes() > most ? key_status::no_room : key_status::fresh;
 }
 
 void durable_instance::record(std::uint64_t now_ms, const std::string& key,
                               std::uint64_t expires_ms, std::optional<blob> reply) {
-  receipts_.add(
-    key, {std::max(now_ms + behind_ms_ + settings_.remember_ms, expires_ms), std::move(reply)},
-    gate_.next_save());
+  const bool drawn = expires_ms != 0 && is_drawn_for(name_, key);
+  const auto until_ms =
+    drawn ? expires_ms : std::max(now_ms + behind_ms_ + settings_.remember_ms, expires_ms);
+  receipts_.add(key, {until_ms, std::move(reply)}, gate_.next_save());
   only_alarm_changed_ = false;
   gate_.on_change();
+}
+
+void durable_instance::forget(std::string_view hint) {
+  receipts_.forget(hint, gate_.next_save());
+  if (const auto closed = closed_calls(name_, hint))
+    receipts_.close(*closed, gate_.next_save());
 }
 
 const std::optional<blob>& durable_instance::reply_of(std::string_view key) const {

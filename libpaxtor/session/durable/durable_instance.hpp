@@ -90,8 +90,8 @@ public:
               std::optional<blob> reply);
   /// REQUIRES: the key is `repeated`. nullopt: the reply is not known.
   [[nodiscard]] const std::optional<blob>& reply_of(std::string_view key) const;
-  /// The caller has its reply, and knows that no copy of the request exists. This causes no save.
-  void forget(std::string_view key) { receipts_.forget(key, gate_.next_save()); }
+  /// Takes a hint of `drawn_keys`, or a key of which no copy exists. This causes no save.
+  void forget(std::string_view hint);
 
   // -- replies (C4) -------------------------------------------------------------------------------
   /// As reply_gate::admit.

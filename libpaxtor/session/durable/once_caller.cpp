@@ -25,19 +25,30 @@ bool comes_from_singleton(errc code) {
 } // namespace
 
 auto once_caller::on_reply(time_point now, errc code, bool caller_waits) -> step {
-  const bool first_try = pause_ == duration::zero();
+  return next_step(now, code,
+                   caller_waits && is_worth_another_try(code, pause_ == duration::zero()));
+}
+
+auto once_caller::on_no_room(time_point now, bool caller_waits) -> step {
+  return next_step(now, errc::overloaded, caller_waits);
+}
+
+auto once_caller::next_step(time_point now, errc code, bool may_retry) -> step {
+  may_have_run_ = may_have_run_ || code == errc::outcome_unknown;
   const auto pause = std::clamp<duration>(pause_ * 2, first_pause, longest_pause);
   // The next try gets at least as long as the pause before it.
-  if (is_worth_another_try(code, first_try) && now + 2 * pause < deadline_ && caller_waits) {
-    may_have_run_ = may_have_run_ || code == errc::outcome_unknown;
+  if (may_retry && now + 2 * pause < deadline_) {
     pause_ = pause;
     return retry{pause};
   }
   if (may_have_run_ && !comes_from_singleton(code) && code != errc::outcome_unknown
       && !canary("LAST_ERROR_HIDES_EARLIER_TRY"))
     return report_unknown{};
-  // An earlier try may still be on its way, and would run again without the receipt.
-  return pass_reply{code == errc::none && (first_try || canary("RETRIED_KEY_IS_FORGOTTEN"))};
+  return pass_reply{};
+}
+
+bool once_caller::copy_may_exist() const {
+  return may_have_run_ && !canary("RETRIED_KEY_IS_FORGOTTEN");
 }
 
 } // namespace paxtor::session

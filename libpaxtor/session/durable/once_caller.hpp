@@ -29,10 +29,7 @@ public:
     duration pause;
   };
   /// Give the caller this try's reply or error.
-  struct pass_reply {
-    /// No other copy of the request exists, so tell the singleton to erase the key's receipt.
-    bool forget_key = false;
-  };
+  struct pass_reply {};
   /// Give the caller `outcome_unknown`. This try's error says that nothing ran, but an earlier try
   /// may have run. A caller that believed the error would send the request again under a new key.
   struct report_unknown {};
@@ -44,15 +41,22 @@ public:
   /// `code` is errc::none unless the reply is one of Paxtor's errors. `caller_waits` is false if
   /// the calling actor has ended.
   [[nodiscard]] step on_reply(time_point now, errc code, bool caller_waits);
+  /// In place of `on_reply`: the singleton has no room for the key until other calls have ended.
+  [[nodiscard]] step on_no_room(time_point now, bool caller_waits);
   /// In place of `on_reply`: the singleton has handled the request, but its reply cannot travel or
   /// was not kept. Another try would only hear the same.
-  [[nodiscard]] step on_reply_lost() const { return pass_reply{pause_ == duration::zero()}; }
+  [[nodiscard]] static step on_reply_lost() { return pass_reply{}; }
+
+  /// A try may still be on its way to the singleton.
+  [[nodiscard]] bool copy_may_exist() const;
 
 private:
+  [[nodiscard]] step next_step(time_point now, errc code, bool may_retry);
+
   time_point deadline_;
   /// The pause before the latest try. Zero during the first one.
   duration pause_{};
-  /// An earlier try has ended with `outcome_unknown`.
+  /// A try has ended with `outcome_unknown`.
   bool may_have_run_ = false;
 };
 

@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "libpaxtor/base/canary.hpp"
 #include "libpaxtor/base/check.hpp"
 #include "libpaxtor/base/codec.hpp"
 
@@ -51,6 +52,11 @@ void receipts::add(const std::string& key, receipt content, std::uint64_t save) 
 }
 
 void receipts::forget(std::string_view key, std::uint64_t next_save) {
+  if (const auto closed = closed_.find(key); closed != closed_.end()) {
+    closed_by_expiry_.erase({closed->second, closed->first});
+    closed_.erase(closed);
+    return;
+  }
   const auto known = by_key_.find(key);
   if (known == by_key_.end() || known->second.save >= next_save)
     return;
@@ -60,7 +66,23 @@ void receipts::forget(std::string_view key, std::uint64_t next_save) {
   by_key_.erase(known);
 }
 
+void receipts::close(const key_range& keys, std::uint64_t next_save) {
+  for (auto next = by_key_.lower_bound(keys.first);
+       next != by_key_.end() && next->first < keys.end && closed_.size() < max_closed_keys;) {
+    const auto known = next++;
+    if (known->second.save >= next_save)
+      continue;
+    auto key = known->first;
+    const auto until_ms = known->second.content.until_ms;
+    forget(key, next_save);
+    if (!canary("LATE_TRY_RUNS_AGAIN"))
+      closed_by_expiry_.emplace(until_ms, closed_.emplace(std::move(key), until_ms).first->first);
+  }
+}
+
 void receipts::forget_expired(std::uint64_t now_ms, std::uint64_t next_save) {
+  while (!closed_by_expiry_.empty() && closed_by_expiry_.begin()->first <= now_ms)
+    forget(closed_by_expiry_.begin()->second, next_save);
   for (auto next = by_expiry_.begin(); next != by_expiry_.end() && next->first <= now_ms;)
     forget((next++)->second, next_save);
 }

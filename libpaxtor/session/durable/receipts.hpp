@@ -15,12 +15,15 @@
 
 #include "libpaxtor/base/blob.hpp"
 #include "libpaxtor/registry/cell.hpp"
+#include "libpaxtor/session/durable/drawn_keys.hpp"
 
 namespace paxtor::session {
 
 inline constexpr std::size_t max_idempotency_key_bytes = 256;
 /// A longer reply is not kept. Its receipt still keeps the request from running again.
 inline constexpr std::size_t max_kept_reply_bytes = std::size_t{16} << 10U;
+/// An instance keeps so many keys of closed calls in memory. Beyond that, their receipts stay.
+inline constexpr std::size_t max_closed_keys = 100'000;
 
 /// What a receipt's part of the cell holds.
 struct receipt {
@@ -54,6 +57,11 @@ public:
   void add(const std::string& key, receipt content, std::uint64_t save);
   /// Does nothing unless the key's receipt is in a save before `next_save`.
   void forget(std::string_view key, std::uint64_t next_save);
+  /// Forgets the receipts of calls that their node sends no more, under the same condition. A try
+  /// that is still on its way can reach no later instance, so it is enough to keep its key in memory.
+  void close(const key_range& keys, std::uint64_t next_save);
+  /// True if `close` has forgotten the key's receipt before its time.
+  [[nodiscard]] bool is_closed(std::string_view key) const { return closed_.contains(key); }
   /// Forgets the receipts whose time is over, under the same condition.
   void forget_expired(std::uint64_t now_ms, std::uint64_t next_save);
 
@@ -72,6 +80,9 @@ private:
   std::map<std::string, entry, std::less<>> by_key_;
   /// The views refer to the keys of `by_key_`.
   std::set<std::pair<std::uint64_t, std::string_view>> by_expiry_;
+  /// With the expiry of each. The views of the second set refer to these keys.
+  std::map<std::string, std::uint64_t, std::less<>> closed_;
+  std::set<std::pair<std::uint64_t, std::string_view>> closed_by_expiry_;
   registry::cell_parts changes_;
   std::size_t bytes_ = 0;
 };
