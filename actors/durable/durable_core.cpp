@@ -17,6 +17,7 @@
 #include "libpaxtor/base/cbor.hpp"
 #include "net/caf/arguments.hpp"
 #include "net/caf/atoms.hpp"
+#include "net/caf/content_hash.hpp"
 #include "net/caf/instance_traffic.hpp"
 #include "net/caf/user_content.hpp"
 
@@ -255,14 +256,18 @@ void durable_core::on_message(net::handler_call& call, caf::behavior& handlers) 
   const auto key = call.message.get_as<once>(0);
   const auto now = read_clocks();
   const bool had_sender = self_->current_sender() != nullptr;
-  if (!check_key(call, key, now))
+  const auto request =
+    setup_.options->compare_repeats && !rules_.is_drawn(key.key)
+      ? session::request_hash{net::build_hash(), net::content_hash(call.message, 1)}
+      : session::request_hash{};
+  if (!check_key(call, key, request, now))
     return;
   if (!call.invoke(handlers))
     return refuse_unmatched_key(call);
   // A handler that makes a promise takes the sender, whatever it returns.
   if (had_sender && !self_->current_sender())
     call.reply.reset();
-  rules_.record(now, key.key, key.expires_ms, packed(call.reply));
+  rules_.record(now, key.key, key.expires_ms, packed(call.reply), request);
   settle_soon();
   admit_reply(call);
 }
@@ -278,14 +283,20 @@ void durable_core::refuse_unmatched_key(net::handler_call& call) {
                                "parameter must be paxtor::once");
 }
 
-bool durable_core::check_key(net::handler_call& call, const once& key, std::uint64_t now) {
+bool durable_core::check_key(net::handler_call& call, const once& key,
+                             session::request_hash request, std::uint64_t now) {
   using status = session::durable_instance::key_status;
-  const auto found = rules_.check_key(now, key.key, key.expires_ms);
+  const auto found = rules_.check_key(now, key.key, key.expires_ms, request);
   if (found == status::fresh)
     return true;
   call.outcome = net::handler_call::status::handled;
   if (found == status::repeated)
     call.reply = unpacked(rules_.reply_of(key.key));
+  else if (found == status::reused)
+    call.reply = error_reply(
+      errc::invalid, "the singleton " + instance_->key()
+                       + " has carried out a different request with the idempotency key '" + key.key
+                       + "': give each request its own key, and repeat a request unchanged");
   else if (found == status::no_room)
     call.reply = caf::make_message(actors::no_room_for_key());
   else if (found == status::expired)

@@ -75,7 +75,8 @@ private:
   /// CAF's own error would not say what is missing.
   void refuse_unmatched_key(net::handler_call& call);
   /// False: no handler may run, and `call` has the reply.
-  [[nodiscard]] bool check_key(net::handler_call& call, const once& key, std::uint64_t now);
+  [[nodiscard]] bool check_key(net::handler_call& call, const once& key,
+                               session::request_hash request, std::uint64_t now);
   [[nodiscard]] std::optional<blob> packed(const std::optional<caf::message>& reply) const;
   [[nodiscard]] caf::message unpacked(const std::optional<blob>& reply) const;
   /// True if somebody would get the reply.

@@ -233,10 +233,10 @@ bool is_safe_for_caf(caf::actor_system& sys, const caf::message& message) {
   }
 }
 
-void write_element(const content& message, std::size_t index, byte_buffer& out) {
+bool write_element(const content& message, std::size_t index, byte_buffer& out) {
   // Without an actor system, CAF refuses to write an actor handle.
   float_writer sink{nullptr, out};
-  (void)message.save(index, sink);
+  return !message.save(index, sink);
 }
 
 #else

@@ -43,7 +43,8 @@ bool skip_float_prefix(caf::binary_deserializer& source);
 [[nodiscard]] bool is_safe_for_caf(caf::actor_system& sys, const caf::message& message);
 
 /// Appends one element of `message` to `out`, up to its first actor handle.
-void write_element(const content& message, std::size_t index, byte_buffer& out);
+/// Returns true if it has written all of the element.
+bool write_element(const content& message, std::size_t index, byte_buffer& out);
 
 #else
 

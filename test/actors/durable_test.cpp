@@ -163,6 +163,7 @@ caf::behavior bank(account_actor* self) {
   return {
     [self](inc_atom, int cents) { return deposit(self, cents); },
     [self](const once&, inc_atom, int cents) { return deposit(self, cents); },
+    [self](const once&, const caf::actor&, int cents) { return deposit(self, cents); },
     [self](const once&, hang_atom) { self->make_response_promise().deliver(++seen->deposits); },
     [self](const once&, stop_atom) {
       ++seen->deposits;
@@ -408,6 +409,26 @@ TEST_CASE("durable: a key repeats its reply until it is forgotten") {
                            [&] { return world.saved().at(0).receipts == 0; });
   CHECK(seen->starts == starts);
   CHECK(world.ask(once{"a"}, inc_atom::value, 5) == 15);
+}
+
+TEST_CASE("durable: one key on two different requests is refused, unless the type allows it") {
+  for (const bool compares : {true, false}) {
+    bank_world world{with_banks({.compare_repeats = compares}, 1)};
+    REQUIRE(world.ask(once{"a"}, inc_atom::value, 5) == 5);
+    const auto other = world.ask(once{"a"}, inc_atom::value, 6);
+    CHECK((compares ? mentions(other, "a different request with the idempotency key 'a'")
+                    : other == 5));
+    REQUIRE(world.ask(once{"b"}, hang_atom::value));
+    CHECK(code_in(world.ask(once{"b"}, stop_atom::value))
+          == (compares ? errc::invalid : errc::outcome_unknown));
+
+    // Neither the expiry, a handle nor the caller's node makes it another request.
+    auto& host = world.cluster.node("n1");
+    const auto local = host.cluster().name("alice", "account");
+    REQUIRE(world.ask(once{"c"}, world.alice, 1) == 6);
+    CHECK(host.request<int>(local, once{"c", 1ULL << 45U}, local, 1) == 6);
+    CHECK(host.request<int>(local, once{"a"}, inc_atom::value, 5) == 5);
+  }
 }
 
 TEST_CASE("durable: request_once leaves no keys behind, and fails at once if it cannot work") {

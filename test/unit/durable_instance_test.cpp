@@ -178,6 +178,18 @@ TEST_CASE_FIXTURE(fixture, "C6: a receipt is saved with its change") {
   CHECK(instance.admit_repeat(first, "order-17"));
 }
 
+TEST_CASE_FIXTURE(fixture, "C6: only the same build can tell that a key is on another request") {
+  instance.record(now, "k", 0, blob{"ok"}, {1, 7});
+  run("without a hash");
+  commit(send("a"));
+  instance = next_life();
+  CHECK(instance.check_key(now, "k", 0, {1, 8}) == key_status::reused);
+  CHECK(instance.check_key(now, "k", 0, {1, 7}) == key_status::repeated);
+  CHECK(instance.check_key(now, "k", 0, {3, 8}) == key_status::repeated);
+  CHECK(instance.check_key(now, "k") == key_status::repeated);
+  CHECK(instance.check_key(now, "without a hash", 0, {1, 8}) == key_status::repeated);
+}
+
 TEST_CASE_FIXTURE(fixture, "C6: a repeat waits for its own receipt and for nothing else") {
   run("a");
   CHECK_FALSE(instance.admit_repeat(first, "a"));

@@ -45,6 +45,9 @@ struct durable_options {
   /// Reads each value back before it is saved, and refuses the save as `invalid` if `from_json`
   /// throws. That decodes the whole value once more. The test kit always does it.
   bool verify_saves = false;
+  /// Refuses a message as `invalid` if a different one has had its idempotency key. Turn it off if
+  /// your repeats differ, for example by a timestamp or the order of an unordered container.
+  bool compare_repeats = true;
 };
 
 /// The state of a singleton that has only an alarm and idempotency keys.

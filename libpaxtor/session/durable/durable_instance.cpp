@@ -59,15 +59,15 @@ void durable_instance::on_clocks_read(std::uint64_t now_ms, std::uint64_t cluste
 }
 
 auto durable_instance::check_key(std::uint64_t now_ms, std::string_view key,
-                                 std::uint64_t expires_ms) -> key_status {
+                                 std::uint64_t expires_ms, request_hash request) -> key_status {
   if (key.empty() || key.size() > max_idempotency_key_bytes)
     return key_status::invalid;
   receipts_.forget_expired(now_ms - ahead_ms_, gate_.next_save());
   const auto closed = closed_calls(name_, key);
   if (closed && !canary("ONLY_HINTS_FREE_KEYS"))
     receipts_.close(*closed, gate_.next_save());
-  if (receipts_.find(key) != nullptr)
-    return key_status::repeated;
+  if (const auto* known = receipts_.find(key))
+    return known->content.request.contradicts(request) ? key_status::reused : key_status::repeated;
   if ((expires_ms != 0 && now_ms - ahead_ms_ >= expires_ms) || receipts_.is_closed(key))
     return key_status::expired;
   // The last quarter of the room stays free, so that the value can grow.
@@ -79,11 +79,12 @@ auto durable_instance::check_key(std::uint64_t now_ms, std::string_view key,
 }
 
 void durable_instance::record(std::uint64_t now_ms, const std::string& key,
-                              std::uint64_t expires_ms, std::optional<blob> reply) {
-  const bool drawn = expires_ms != 0 && is_drawn_for(name_, key);
+                              std::uint64_t expires_ms, std::optional<blob> reply,
+                              request_hash request) {
+  const bool drawn = expires_ms != 0 && is_drawn(key);
   const auto until_ms =
     drawn ? expires_ms : std::max(now_ms + behind_ms_ + settings_.remember_ms, expires_ms);
-  receipts_.add(key, {until_ms, std::move(reply)}, gate_.next_save());
+  receipts_.add(key, {until_ms, std::move(reply), request}, gate_.next_save());
   only_alarm_changed_ = false;
   gate_.on_change();
 }

@@ -57,6 +57,7 @@ public:
   enum class key_status : std::uint8_t {
     fresh,    ///< run its handler
     repeated, ///< do not run it: reply with `reply_of`, through `admit_repeat`
+    reused,   ///< refuse it as invalid: another request has had its key
     no_room,  ///< refuse it as overloaded
     expired,  ///< refuse it: it may have run, and its receipt be gone
     invalid,  ///< the key is empty or too long
@@ -84,10 +85,12 @@ public:
   /// A request may say when it expires; 0: never. Its receipt is kept at least until then, so no
   /// copy can run again, however long it has waited somewhere.
   [[nodiscard]] key_status check_key(std::uint64_t now_ms, std::string_view key,
-                                     std::uint64_t expires_ms = 0);
+                                     std::uint64_t expires_ms = 0, request_hash request = {});
+  /// True for a key of `request_once`, which is never on two requests, and so needs no hash.
+  [[nodiscard]] bool is_drawn(std::string_view key) const { return is_drawn_for(name_, key); }
   /// The handler of a fresh key has run.
   void record(std::uint64_t now_ms, const std::string& key, std::uint64_t expires_ms,
-              std::optional<blob> reply);
+              std::optional<blob> reply, request_hash request = {});
   /// REQUIRES: the key is `repeated`. nullopt: the reply is not known.
   [[nodiscard]] const std::optional<blob>& reply_of(std::string_view key) const;
   /// Takes a hint of `drawn_keys`, or a key of which no copy exists. This causes no save.

@@ -14,6 +14,7 @@
 #include <utility>
 
 #include "libpaxtor/base/blob.hpp"
+#include "libpaxtor/base/fields.hpp"
 #include "libpaxtor/registry/cell.hpp"
 #include "libpaxtor/session/durable/drawn_keys.hpp"
 
@@ -25,13 +26,27 @@ inline constexpr std::size_t max_kept_reply_bytes = std::size_t{16} << 10U;
 /// An instance keeps so many keys of closed calls in memory. Beyond that, their receipts stay.
 inline constexpr std::size_t max_closed_keys = 100'000;
 
+/// Tells a repeat from another request that has the same key.
+struct request_hash {
+  /// Hashes of two builds say nothing about each other. 0: there is no hash.
+  std::uint32_t build = 0;
+  std::uint64_t content = 0;
+
+  [[nodiscard]] bool contradicts(const request_hash& other) const {
+    return build != 0 && build == other.build && content != other.content;
+  }
+  bool operator==(const request_hash&) const = default;
+  void fields(auto& archive) { archive(build, content); }
+};
+
 /// What a receipt's part of the cell holds.
 struct receipt {
   /// It is kept at least until this time of day, in ms since 1970.
   std::uint64_t until_ms = 0;
   /// Opaque. nullopt: the request has run, but its reply is not known.
   std::optional<blob> reply{};
-  void fields(auto& archive) { archive(until_ms, reply); }
+  request_hash request{};
+  void fields(auto& archive) { archive(until_ms, reply, unless_default{request}); }
 };
 
 /// The receipts of one instance, and how they differ from those in its last save.
