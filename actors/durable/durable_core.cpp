@@ -457,6 +457,9 @@ result<blob> durable_core::encode_value() const {
     return blob{};
   try {
     auto value = self_->state_to_json();
+    // The next instance begins with the default anyway.
+    if (rules_.value().empty() && value == self_->default_json())
+      return blob{};
     if (value.is_object())
       value.get_ref<nlohmann::json::object_t&>().insert(unknown_fields_.begin(),
                                                         unknown_fields_.end());
@@ -487,6 +490,11 @@ void durable_core::save(std::uint64_t now) {
     on_refused(errc::invalid, value.why());
     return;
   }
+  if (const auto replies = rules_.skip_save(*value)) {
+    settle_soon();
+    release(*replies);
+    return;
+  }
   if (const auto why = verifies_saves_ && !value->empty() ? read_back(*value) : ""; !why.empty()) {
     on_refused(errc::invalid, "it could not be read back: " + why);
     return;
@@ -502,9 +510,14 @@ void durable_core::on_save_result(const session::save_result& outcome) {
     on_refused(outcome.code, outcome.detail);
     return;
   }
+  release(rules_.on_saved(outcome.version));
+  settle();
+}
+
+void durable_core::release(const std::vector<session::reply_id>& replies) {
   // All replies leave even if an action throws.
   std::exception_ptr thrown;
-  for (const auto id : rules_.on_saved(outcome.version)) {
+  for (const auto id : replies) {
     auto released = std::move(held_.extract(id).mapped());
     try {
       if (released.action)
@@ -517,7 +530,6 @@ void durable_core::on_save_result(const session::save_result& outcome) {
   }
   if (thrown)
     std::rethrow_exception(thrown);
-  settle();
 }
 
 void durable_core::on_refused(errc code, const std::string& why) {

@@ -96,6 +96,7 @@ private:
   [[nodiscard]] std::string read_back(const blob& encoded) const;
   void save(std::uint64_t now);
   void on_save_result(const session::save_result& outcome);
+  void release(const std::vector<session::reply_id>& replies);
   /// The memory is ahead of the cell for good, so the instance ends.
   void on_refused(errc code, const std::string& why);
   void break_promises(const caf::error& why);

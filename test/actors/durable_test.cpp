@@ -323,6 +323,21 @@ TEST_CASE("durable: state outlives a crash, a drain, a stop and a restart of all
   CHECK(world.saved().empty());
 }
 
+TEST_CASE("durable: an edit that changes nothing writes nothing") {
+  bank_world world;
+  CHECK(world.ask(inc_atom::value, 0) == 0);
+  CHECK(world.saved().empty());
+  REQUIRE(world.ask(inc_atom::value, 5) == 5);
+  const auto version = world.saved().at(0).version;
+  CHECK(world.ask(inc_atom::value, 0) == 5);
+  CHECK(seen->saved_actions == 3);
+  CHECK(world.order("quit", 0) == 5);
+  world.wait_until_it_sleeps();
+  CHECK(world.saved().at(0).version == version);
+  CHECK(world.ask(inc_atom::value, -5) == 0);
+  CHECK(world.saved().size() == 1);
+}
+
 TEST_CASE("durable: replies wait for the save, in order, while the actor goes on") {
   bank_world world;
   REQUIRE(world.ask(inc_atom::value, 1) == 1);

@@ -154,6 +154,8 @@ void durable_model::handle(local_actor_id id, const state_call& call, reply answ
   } else {
     if (call.action != state_call::kind::read)
       change(self, call, now_ms);
+    else if (random_.chance(20))
+      self.rules.on_edit(); // It changes nothing.
     held.state = self.state;
     if (!call.key.empty())
       self.rules.record(now_ms, call.key, call.expires_ms, value_of_turn(self.state, 0));
@@ -225,8 +227,20 @@ void durable_model::arm(local_actor_id id, instance& self) {
 // -- saves ----------------------------------------------------------------------------------------
 
 void durable_model::save(local_actor_id id, instance& self) {
-  const auto command = self.rules.take_save(
-    read_clock(self), self.erased ? blob{} : value_of_turn(self.state, self.padding));
+  const auto value = self.erased ? blob{} : value_of_turn(self.state, self.padding);
+  if (const auto replies = self.rules.skip_save(value)) {
+    // Turns that led from one empty value to another have left nothing, and count as reads.
+    if (self.erased && self.rules.value().empty())
+      self.state = self.saved_state;
+    for (const auto number : *replies) {
+      auto held = std::move(self.held.extract(number).mapped());
+      held.state = self.state;
+      release(self, held);
+    }
+    return wake(id, 0us);
+  }
+  self.saved_state = self.state;
+  const auto command = self.rules.take_save(read_clock(self), value);
   if (!command)
     return give_up(id, errc::invalid);
   all_.states.saves(self.where.key, self.grant, self.state);

@@ -78,6 +78,8 @@ private:
     std::map<session::reply_id, held_reply> held{};
     const char* quits_because = "";
     moment wake_at = moment::max();
+    /// As of the last save that was sent.
+    turn_id saved_state = state;
   };
 
   [[nodiscard]] std::uint64_t read_clock(instance& self);

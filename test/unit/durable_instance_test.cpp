@@ -39,6 +39,7 @@ struct fixture {
 
   registry::save send(const std::string& value = {}) {
     REQUIRE(instance.wants_save());
+    REQUIRE_FALSE(instance.skip_save(blob{value}));
     const auto command = instance.take_save(now, blob{value});
     REQUIRE(command);
     return *command;
@@ -117,7 +118,41 @@ TEST_CASE_FIXTURE(fixture, "C3: changes during a save are merged into the next o
   CHECK_FALSE(instance.wants_save());
 
   instance.on_edit();
+  instance.set_alarm(now);
   CHECK(send("b").parts.empty()); // An equal value is not sent again.
+}
+
+TEST_CASE_FIXTURE(fixture, "C3: a save that would change nothing is skipped, if there is a lease") {
+  instance.on_edit();
+  instance.set_alarm(now);
+  CHECK_FALSE(instance.admit(first, false));
+  commit(send("a"));
+  SUBCASE("an edit") {
+    instance.on_edit();
+  }
+  SUBCASE("an alarm that is set back") {
+    instance.set_alarm(0);
+    instance.set_alarm(now);
+  }
+  SUBCASE("an alarm's edit that is undone, in a build with a later schema") {
+    instance = next_life(2);
+    REQUIRE(instance.take_due_alarm(now));
+    instance.on_edit();
+    instance.on_alarm_failed(now, now);
+  }
+  CHECK_FALSE(instance.admit(first, true));
+  CHECK(instance.skip_save(blob{"a"}) == replies{first});
+  CHECK_FALSE(instance.wants_save());
+  CHECK_FALSE(instance.admit(second, false));
+  CHECK(commit(send("a")) == replies{second});
+}
+
+TEST_CASE_FIXTURE(fixture, "C5: an alarm that is undone keeps the edits before it") {
+  instance.set_alarm(now);
+  instance.on_edit();
+  REQUIRE(instance.take_due_alarm(now));
+  instance.on_alarm_failed(now, now);
+  CHECK(send("a").parts.size() == 1);
 }
 
 TEST_CASE_FIXTURE(fixture, "C3: an instance exits only after its last save") {

@@ -150,6 +150,7 @@ private:
   void set_alarm_to(wall_time due);
 
   [[nodiscard]] virtual nlohmann::json state_to_json() const = 0;
+  [[nodiscard]] virtual nlohmann::json default_json() const = 0;
   virtual void state_from_json(const nlohmann::json& value) = 0;
   virtual void reset_state() = 0;
   /// ERRORS: throws what `state_from_json` would.
@@ -184,12 +185,15 @@ public:
   }
 
 private:
-  [[nodiscard]] nlohmann::json state_to_json() const override {
+  [[nodiscard]] static nlohmann::json json_of([[maybe_unused]] const T& value) {
     if constexpr (std::is_empty_v<T>)
       return nlohmann::json::object();
     else
-      return state_;
+      return value;
   }
+
+  [[nodiscard]] nlohmann::json state_to_json() const override { return json_of(state_); }
+  [[nodiscard]] nlohmann::json default_json() const override { return json_of(T()); }
 
   void state_from_json([[maybe_unused]] const nlohmann::json& value) override {
     if constexpr (!std::is_empty_v<T>)

@@ -140,6 +140,7 @@ void durable_instance::tick(std::uint64_t now_ms) {
   if (tidy_ms_ == 0 || now_ms - ahead_ms_ < tidy_ms_)
     return;
   tidy_ms_ = 0;
+  tidy_is_due_ = true;
   gate_.on_change();
 }
 
@@ -149,6 +150,7 @@ std::optional<std::uint64_t> durable_instance::take_due_alarm(std::uint64_t now_
     return std::nullopt;
   alarm_is_alone_ = !edited_ || only_alarm_changed_;
   later_before_handler_ms_ = later_alarm_ms_;
+  edited_before_handler_ = edited_;
   return std::exchange(alarm_ms_, 0);
 }
 
@@ -162,13 +164,27 @@ void durable_instance::on_alarm_done() {
 void durable_instance::on_alarm_failed(std::uint64_t now_ms, std::uint64_t due_ms) {
   alarm_ms_ = due_ms;
   later_alarm_ms_ = later_before_handler_ms_;
+  edited_ = edited_before_handler_;
   pause_ = longer_pause(now_ms, due_ms);
 }
 
 // -- saves ----------------------------------------------------------------------------------------
 
+bool durable_instance::changes_value(const blob& encoded) const {
+  return edited_ && (encoded != value_ || schema_ != settings_.schema);
+}
+
+std::optional<std::vector<reply_id>> durable_instance::skip_save(const blob& encoded) {
+  if (receipts_.has_changes() || alarm_ms_ != saved_alarm_ms_ || tidy_is_due_
+      || changes_value(encoded) || (gate_.needs_proof() && !canary("PROOF_IS_SKIPPED")))
+    return std::nullopt;
+  edited_ = only_alarm_changed_ = false;
+  gate_.on_save_sent();
+  return gate_.on_saved();
+}
+
 result<registry::save> durable_instance::take_save(std::uint64_t now_ms, const blob& encoded) {
-  const bool writes_value = edited_ && (encoded != value_ || schema_ != settings_.schema);
+  const bool writes_value = changes_value(encoded);
   receipts_.forget_expired(now_ms - ahead_ms_, gate_.next_save());
   const auto bytes = bytes_beside_receipts(writes_value ? encoded : value_) + receipts_.bytes();
   if (bytes > registry::max_cell_bytes)
@@ -194,7 +210,7 @@ result<registry::save> durable_instance::take_save(std::uint64_t now_ms, const b
   command.schema = schema_;
   command.alarm_ms = saved_alarm_ms_;
   command.tidy_ms = tidy_ms_;
-  edited_ = false;
+  edited_ = tidy_is_due_ = false;
   only_alarm_sent_ = std::exchange(only_alarm_changed_, false);
   gate_.on_save_sent();
   // Only the canaries leave something behind.

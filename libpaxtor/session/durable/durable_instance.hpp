@@ -47,7 +47,7 @@ struct durable_settings {
 ///   `record` if it has a key; `admit`.
 /// - At `next_wake_ms`: `tick`, and `take_due_alarm`. If that returns a time: the handler, and then
 ///   `on_alarm_done` or `on_alarm_failed`.
-/// - After any of these, or later: if `wants_save`, pass `take_save` to the node's save_queue. Its
+/// - After any of these, or later: if `wants_save` and not `skip_save`, pass `take_save` to the node's save_queue. Its
 ///   result leads to `on_saved`, or else to `pause_after_refusal`, `abandon` and the end of the
 ///   instance.
 /// - To end in good order: `close`, and go on saving until `may_exit`.
@@ -122,6 +122,9 @@ public:
   /// `encoded` is the value now, or empty to erase it. It is ignored unless `edited()`.
   /// REQUIRES: wants_save(). ERRORS: the cell would be too large; treat that as a refusal.
   [[nodiscard]] result<registry::save> take_save(std::uint64_t now_ms, const blob& encoded);
+  /// Call it before `take_save`, with the same value. If that save would change nothing, this takes
+  /// its place, and returns the replies that leave now. They rest on the lease, like a read's.
+  [[nodiscard]] std::optional<std::vector<reply_id>> skip_save(const blob& encoded);
   /// Returns the replies that leave now.
   [[nodiscard]] std::vector<reply_id> on_saved(index version);
   /// A save has failed with `code`. Returns the pause with which the next instance begins. It is a
@@ -141,6 +144,7 @@ public:
 
 private:
   [[nodiscard]] std::size_t bytes_beside_receipts(const blob& encoded) const;
+  [[nodiscard]] bool changes_value(const blob& encoded) const;
   [[nodiscard]] std::uint64_t alarm_runs_at() const;
   [[nodiscard]] alarm_pause longer_pause(std::uint64_t now_ms, std::uint64_t due_ms) const;
 
@@ -162,9 +166,12 @@ private:
   std::uint64_t later_alarm_ms_ = 0;
   /// The same, before the handler that runs: a failure undoes what the handler has set.
   std::uint64_t later_before_handler_ms_ = 0;
+  bool edited_before_handler_ = false;
   /// As in the last save that was taken.
   std::uint64_t saved_alarm_ms_;
   std::uint64_t tidy_ms_;
+  /// That time has passed, and the next save must move it.
+  bool tidy_is_due_ = false;
   /// How far the host's clock is ahead of the cluster's time, or behind it. One of them is 0.
   std::uint64_t ahead_ms_ = 0;
   std::uint64_t behind_ms_ = 0;

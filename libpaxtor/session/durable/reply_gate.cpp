@@ -11,7 +11,7 @@ bool reply_gate::admit(reply_id reply, bool lease_valid) {
   // Another instance may have saved since. The open save proves nothing, because it may have been
   // committed long ago. Only one that is sent after this handler shows who owns the key.
   if (!lease_valid && !canary("READ_WITHOUT_LEASE"))
-    changed_ = true;
+    changed_ = needs_proof_ = true;
   return admit_after(reply, changed_ ? next_save() : sent_);
 }
 
@@ -24,7 +24,7 @@ bool reply_gate::admit_after(reply_id reply, std::uint64_t save) {
 
 void reply_gate::on_save_sent() {
   PAXTOR_CHECK("I170", wants_save() && after_open_.empty());
-  changed_ = false;
+  changed_ = needs_proof_ = false;
   ++sent_;
   after_open_.swap(after_next_);
 }

@@ -30,6 +30,8 @@ public:
   /// Saves count from 1. Number 0 is the cell that the instance started with.
   [[nodiscard]] std::uint64_t next_save() const { return sent_ + 1; }
   [[nodiscard]] bool wants_save() const { return changed_ && saved_ == sent_; }
+  /// A reply had no lease, so the next save must reach the log even if it changes nothing.
+  [[nodiscard]] bool needs_proof() const { return needs_proof_; }
   /// Nothing is unsaved, so no reply waits.
   [[nodiscard]] bool settled() const { return !changed_ && saved_ == sent_; }
 
@@ -42,6 +44,7 @@ public:
 
 private:
   bool changed_ = false;
+  bool needs_proof_ = false;
   std::uint64_t sent_ = 0;
   std::uint64_t saved_ = 0;
   std::vector<reply_id> after_open_;
