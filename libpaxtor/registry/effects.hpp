@@ -75,7 +75,11 @@ struct answer {
   std::string value;
   std::string detail;
   std::vector<location> where; ///< zero or one
-  void fields(auto& archive) { archive(number, code, grant, opened, value, detail, where); }
+  /// resolve, with `no_host`: a host of this durable type is full, and may make room soon.
+  bool hosts_are_full = false;
+  void fields(auto& archive) {
+    archive(number, code, grant, opened, value, detail, where, unless_default{hosts_are_full});
+  }
 };
 
 /// A wait ended: `actor` owns `keys` from now on. Sent to sessions whose acquire was answered

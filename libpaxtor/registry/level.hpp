@@ -20,6 +20,9 @@ inline constexpr std::uint64_t own_ttl_level = 2;
 /// C6: from this level on, the registry itself erases the expired receipts of a singleton that
 /// sleeps. Below it, the singleton is started to do that.
 inline constexpr std::uint64_t receipt_expiry_level = 2;
+/// R5: from this level on, the singletons that wait for a host get the room that an end frees at
+/// once. Below it, they look for a host every few seconds.
+inline constexpr std::uint64_t freed_room_level = 2;
 /// R10: from this level on, an always-on singleton runs on when its state is erased.
 inline constexpr std::uint64_t erase_keeps_on_level = 2;
 

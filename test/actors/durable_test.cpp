@@ -605,6 +605,21 @@ TEST_CASE("durable: an alarm wakes its singleton, and changes the state once") {
   world.cluster.wait_until("it rings", [] { return seen->alarm_runs == 5; });
 }
 
+TEST_CASE("durable: a full host passivates idle instances for callers and alarms") {
+  auto options = with_banks({.idle = 24h}, 1);
+  options.configure = [add_types = options.configure](auto& config, paxtor::node_options& node) {
+    add_types(config, node);
+    node.capacity = 1;
+  };
+  bank_world world{options};
+  REQUIRE(world.order("alarm", 3'600'000));
+  const auto bob = world.caller.cluster().name("bob", "account");
+  world.cluster.wait_until("bob answers",
+                           [&] { return world.caller.request<int>(bob, where_atom::value) == 0; });
+  world.cluster.advance_time(1h);
+  CHECK(seen->alarm_runs == 1);
+}
+
 TEST_CASE("durable: an alarm waits for a build that has a handler") {
   bank_world world{with_banks({.idle = 20ms})};
   seen->lacks_alarm_handler = true;

@@ -48,6 +48,7 @@ node_side::node_side(sim_context& all, process& home, generator random)
       secret_(make_secret(random_)) {
   all_.where.nodes[id_] = home_.number();
   session::node_setup setup{describe_node(random_, id_, secret_, home_), home_.leases()};
+  capacity_ = setup.info.capacity;
   // Few at once, so that saves and loads wait for each other.
   setup.saves = {.bytes = 30'000, .requests = all_.how.reaped_at_once};
   const auto for_core = random_.fork();

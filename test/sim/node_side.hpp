@@ -59,6 +59,7 @@ public:
   }
 
   [[nodiscard]] node_id id() const { return id_; }
+  [[nodiscard]] std::uint64_t capacity() const { return capacity_; }
   /// F4: what a certificate of this life's end must show.
   [[nodiscard]] const std::string& secret() const { return secret_; }
   [[nodiscard]] session_id session() const { return core_->get_agent().session(); }
@@ -90,6 +91,7 @@ private:
   generator random_;
   node_id id_;
   std::string secret_;
+  std::uint64_t capacity_ = 0;
   std::unique_ptr<actor_model> actors_;
   std::unique_ptr<session::node_core> core_;
   bool draining_ = false;

@@ -19,9 +19,9 @@ session::peer_id peer_of(process_number node, std::uint64_t link) {
   return session::peer_id{link << 32 | node};
 }
 
-session::host_limits limits_of(const knobs& how) {
+session::host_limits limits_of(const knobs& how, std::uint64_t capacity) {
   // Few at once, so that other inputs come between those of one kind.
-  return {how.ttl, how.ttl, how.reaped_at_once, how.reaped_at_once};
+  return {how.ttl, how.ttl, how.reaped_at_once, how.reaped_at_once, capacity, how.hold / 4 + how.delay_max * 8};
 }
 
 } // namespace
@@ -37,7 +37,7 @@ singleton_host::singleton_host(sim_context& all, process& home, node_side& node,
       home_(home),
       node_(node),
       random_(random),
-      limits_(limits_of(all.how)),
+      limits_(limits_of(all.how, node.capacity())),
       host_(limits_, durable_types(home.schema())),
       checker_(limits_),
       // From a copy, so that runs without saved state draw as if there were none.

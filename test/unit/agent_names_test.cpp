@@ -81,6 +81,30 @@ TEST_CASE("a type that no node hosts") {
   CHECK(x.ended<failed>(0, id)->code == errc::no_host);
 }
 
+TEST_CASE("a caller waits a few seconds for a full host of a durable type") {
+  world x{1};
+  x.join_all();
+  const auto add_host = [&](std::uint64_t number) {
+    x.apply(registry::open_session{
+      node_of(number), 1, "h" + std::to_string(number), {}, {"counter", "counter@1"}, {}, 1, {}});
+  };
+  add_host(7);
+  (void)x.at(0).resolve(x.now, key("pear"), counter());
+  const auto id = x.at(0).resolve(x.now, key("apple"), counter());
+  x.run(3s);
+  CHECK_FALSE(x.ended<failed>(0, id));
+  SUBCASE("in vain") {
+    x.run(2s);
+    REQUIRE(x.ended<failed>(0, id));
+    CHECK(x.ended<failed>(0, id)->code == errc::no_host);
+  }
+  SUBCASE("until there is room") {
+    add_host(8);
+    x.run(2s);
+    CHECK(x.machine.ask(registry::query_name{key("apple")}));
+  }
+}
+
 TEST_CASE("a host that cannot start it: the error reaches who asked") {
   world x{2, {}, {"counter"}};
   x.join_all();

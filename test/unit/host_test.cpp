@@ -333,6 +333,42 @@ TEST_CASE("C5: an instance is not passivated if its alarm is due within the idle
   CHECK(passivates({.due_ms = 0, .now_ms = 100'000}));
 }
 
+TEST_CASE("C5: a full host passivates its longest unused instances, until a tenth is free") {
+  fixture f{{.capacity = 20}};
+  const auto passivated_after = [&f](duration time) {
+    f.pass(time);
+    for (const auto& check : f.take<out::check_idle>()) // The second is busy.
+      f.host.on_idle_checked(f.now, check.instance, check.instance == second,
+                             {.due_ms = 60'000, .now_ms = 1});
+    std::vector<std::uint64_t> numbers;
+    for (const auto& ending : f.take<out::handing_over>())
+      numbers.push_back(ending.instance.value);
+    return numbers;
+  };
+  using numbers = std::vector<std::uint64_t>;
+  constexpr session::singleton_times long_idle{.idle_timeout = 1h};
+  f.start(); // The first has no idle timeout.
+  for (std::uint64_t number = 2; number < 20; ++number)
+    f.start(long_idle, number);
+  f.now += 1ms;
+  f.ask(alice, 3);
+  SUBCASE("they have been idle for long") {
+    CHECK(passivated_after(2s).empty());
+    f.start(long_idle, 20);
+  }
+  SUBCASE("they are new") {
+    f.start(long_idle, 20);
+    CHECK(passivated_after(998ms).empty());
+  }
+  CHECK(passivated_after(2ms) == numbers{4, 5});
+  f.host.on_exited(f.now, local_actor_id{4}, false, {});
+  f.host.on_exited(f.now, local_actor_id{5}, false, {});
+  f.start(long_idle, 21);
+  CHECK(passivated_after(5s).empty());
+  f.start(long_idle, 22);
+  CHECK(passivated_after(1ms).size() == 2);
+}
+
 TEST_CASE("singleton host: a new instance is not passivated before its first peer has come") {
   fixture f;
   SUBCASE("idle") {

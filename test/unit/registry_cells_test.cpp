@@ -28,12 +28,17 @@ struct state_world : cluster_world {
       add_reader("h" + std::to_string(i), 1);
   }
 
-  void add_reader(const std::string& name, std::uint64_t schema) {
+  void add_reader(const std::string& name, std::uint64_t schema, std::uint64_t capacity = 0) {
     const auto node = nodes[name] = node_id{next_node++};
-    hosts[name] =
-      ask(open_session{
-            node, 1, name, {}, {"job", "task", schema_tag("job", schema)}, {}, 0, sha256(secret())})
-        .opened;
+    hosts[name] = ask(open_session{node,
+                                   1,
+                                   name,
+                                   {},
+                                   {"job", "task", schema_tag("job", schema)},
+                                   {},
+                                   capacity,
+                                   sha256(secret())})
+                    .opened;
     reap_all();
   }
 
@@ -361,6 +366,25 @@ TEST_CASE("C5: an alarm that is due waits for a host, and says so") {
   SUBCASE("an operator takes the alarm away") {
     w.ask(w.by_operator(state_kind::singleton, "a", "v"));
     CHECK(w.state("a") == "absent");
+  }
+}
+
+TEST_CASE("C5: an alarm gets the room that a full host makes, and callers hear that it is full") {
+  for (const std::uint64_t level : {1U, 2U}) {
+    state_world w{0, level};
+    w.add_reader("h1", 1, 1);
+    w.put_to_sleep("a", noon);
+    w.run("b");
+    w.tick(noon);
+    resolve wanted{w.from(w.caller), key("c"), job()};
+    CHECK(w.ask(wanted).hosts_are_full);
+    CHECK(w.ask(wanted).hosts_are_full);
+    wanted.from = w.from(w.caller);
+    wanted.spec.type = "task";
+    CHECK_FALSE(w.ask(wanted).hosts_are_full);
+    w.quit("b");
+    w.reap_all();
+    CHECK(w.state("a") == (level == 2 ? "starting" : "waiting"));
   }
 }
 

@@ -1,5 +1,6 @@
 // The commands that the table of singletons applies, their repeats, and their cost.
 
+#include <algorithm>
 #include <string>
 #include <utility>
 
@@ -38,6 +39,17 @@ std::string ignored_settings(const singleton_spec& in_force, const singleton_spe
   return wanted.provisional ? std::string{} : result;
 }
 
+bool is_full_host(const session& host) {
+  return host.open && !host.drained && host.capacity != 0 && host.load() >= host.capacity;
+}
+
+/// Only a durable type has a schema, and only its instances are known to be passivated.
+bool has_full_durable_host(const sessions& hosts, const singleton_spec& spec) {
+  return std::ranges::any_of(hosts.all(), [&spec](const auto& entry) {
+    return is_full_host(entry.second) && reads_schema(entry.second, {spec, 1});
+  });
+}
+
 } // namespace
 
 // -- from the nodes that use a singleton ----------------------------------------------------------
@@ -60,7 +72,7 @@ void singleton_table::apply(const resolve& cmd, const command_context& context) 
                   describe_no_host(sessions_, names_.needs_of(*entry)));
     carry_out(context.at, *entry, std::move(step), context.effects);
     if (!starts)
-      return;
+      return repeat(cmd, context.from, context.reply);
   }
   names_.watch(context.from, *entry, cmd.from.number);
   locate(context.from, cmd, context.reply);
@@ -132,6 +144,8 @@ void singleton_table::locate(const session& from, const resolve& cmd, answer& re
 }
 
 void singleton_table::repeat(const resolve& cmd, const session& from, answer& reply) const {
+  reply.hosts_are_full =
+    reply.code == status::no_host && has_full_durable_host(sessions_, cmd.spec);
   if (reply.code != status::located && reply.code != status::starting)
     return;
   reply.grant = {};
@@ -201,6 +215,8 @@ void singleton_table::apply(const singleton_exited& cmd, const command_context& 
   events_.because(end_reason::exited, cmd.reason);
   if ((*entry)->second.actor().valid())
     events_.add(event_kind::singleton_ended, cmd.name, (*entry)->second);
+  if (level_ >= freed_room_level && is_full_host(context.from))
+    names_.retry_waiting();
   handle_end(context.at, *entry, trigger::exited{cmd.reason}, context.effects);
 }
 

@@ -8,6 +8,10 @@ namespace paxtor::session {
 
 namespace {
 
+/// A full host passivates idle instances within about two seconds. With pauses that double, so many
+/// tries take about four.
+constexpr unsigned max_tries_for_room = 6;
+
 const registry::singleton_spec& wanted_by(const request* what) {
   return std::get<resolve_request>(*what).spec;
 }
@@ -170,6 +174,13 @@ void used_names::answered(const registry::resolve& was, const registry::answer& 
   one.sure = false;
   if (!what.value.empty() && !std::exchange(one.warned, true))
     io_.tell(settings_ignored{was.name, what.value});
+  const auto found_full = std::exchange(one.found_full, 0);
+  if (what.hosts_are_full && found_full < max_tries_for_room && requests_.is_awaited(was.name)) {
+    one.found_full = found_full + 1;
+    one.suspicions = found_full;
+    look_later(was.name, one);
+    return;
+  }
   switch (what.code) {
     case registry::status::located:
       one.watched = true;

@@ -79,6 +79,8 @@ private:
     bool suspect = false;
     unsigned suspicions = 0;
     time_point suspected_at{};
+    /// Resolves in a row that found its hosts full.
+    unsigned found_full = 0;
     /// Its place in `looks_`.
     std::optional<time_point> look_at{};
     /// `where` was told to a session that is lost.

@@ -88,6 +88,7 @@ void host::on_spawned(time_point now, const term& name, token grant, local_actor
     continue_hand_over(now, hosted);
   else
     answer_waiting(now, hosted);
+  make_room_if_full(now);
 }
 
 void host::on_spawn_failed(time_point now, const term& name, token grant,
@@ -170,7 +171,9 @@ void host::finish(time_point now, singleton& hosted, bool failed, std::string re
     output_.emplace_back(host_output::start_failed{order.name, order.grant, std::move(reason)});
   by_first_instance_.erase(hosted.first_instance);
   by_name_.erase({order.name, order.grant});
+  leaving_ -= hosted.step != hand_over_step::none ? 1 : 0;
   all_.erase(std::uint64_t{hosted.number});
+  makes_room_ = makes_room_ && lacks_room();
 }
 
 // -- handles --------------------------------------------------------------------------------------
@@ -224,20 +227,42 @@ void host::on_idle_checked(time_point now, local_actor_id instance, bool active,
   auto* hosted = find(instance);
   if (hosted == nullptr || hosted->step != hand_over_step::none || hosted->stopped)
     return;
-  if (active
-      || (is_due_within(alarm, hosted->times.idle_timeout) && !canary("PASSIVATES_BEFORE_ALARM")))
+  const auto idle = shortened(hosted->times.idle_timeout);
+  if (active || (is_due_within(alarm, idle) && !canary("PASSIVATES_BEFORE_ALARM")))
     hosted->active_at = now;
-  if (!hosted->retires && now - hosted->active_at >= hosted->times.idle_timeout)
+  if (!hosted->retires && now - hosted->active_at >= idle)
     begin_hand_over(now, *hosted, stop_reason::idle);
   else
     plan_passivation(now, *hosted);
 }
 
+bool host::lacks_room() const {
+  return all_.size() - leaving_ + std::max<std::uint64_t>(limits_.capacity / 10, 1)
+         > limits_.capacity;
+}
+
+void host::make_room_if_full(time_point now) {
+  if (makes_room_ || limits_.capacity == 0 || all_.size() - leaving_ < limits_.capacity
+      || canary("FULL_HOST_KEEPS_IDLE"))
+    return;
+  makes_room_ = true;
+  // Timers that are overdue run in their order, so the instance that was used last stays longest.
+  for (auto& [number, hosted] : all_)
+    if (hosted.state == phase::running && hosted.step == hand_over_step::none && !hosted.stopped
+        && !hosted.retires)
+      plan_passivation(now, hosted);
+}
+
+duration host::shortened(duration usual) const {
+  return makes_room_ ? std::min(usual, limits_.idle_when_full) : usual;
+}
+
 void host::plan_passivation(time_point now, singleton& hosted) {
   // The message that started the instance still waits at its sender. If the instance ended before
   // that node has the handle, the message would start one instance after the other.
-  const auto earliest = hosted.used ? now : hosted.spawned_at + limits_.peer_timeout;
-  const auto idle = hosted.times.idle_timeout;
+  const auto earliest =
+    hosted.used ? hosted.spawned_at : hosted.spawned_at + shortened(limits_.peer_timeout);
+  const auto idle = shortened(hosted.times.idle_timeout);
   if (hosted.retires && earliest <= now)
     begin_hand_over(now, hosted, stop_reason::retire);
   else if (hosted.retires)
@@ -263,6 +288,8 @@ void host::begin_hand_over(time_point now, singleton& hosted, stop_reason reason
   if (hosted.step != hand_over_step::none)
     return;
   hosted.step = hand_over_step::letting_go;
+  ++leaving_;
+  makes_room_ = makes_room_ && lacks_room();
   deny_waiting(hosted); // I58
   const bool passivates = reason == stop_reason::idle || reason == stop_reason::retire;
   if (passivates ? canary("PASSIVATES_WITHOUT_LET_GO") : canary("MOVES_WITHOUT_LET_GO"))
@@ -472,7 +499,7 @@ std::optional<singleton_failures> host::failures_of(time_point now, const term& 
 
 bool host::empty() const {
   return all_.empty() && by_name_.empty() && by_first_instance_.empty() && by_instance_.empty()
-         && timers_.empty() && peers_.empty() && peers_asked_ == 0;
+         && timers_.empty() && peers_.empty() && peers_asked_ == 0 && leaving_ == 0;
 }
 
 } // namespace paxtor::session

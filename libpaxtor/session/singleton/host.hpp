@@ -36,6 +36,10 @@ struct host_limits {
   std::size_t open_let_gos = 1000;
   /// One `tick` handles at most so many timers, so that a stop does not wait behind all of them.
   std::size_t timers_at_once = 500;
+  /// The most singletons that the cluster places here. 0: no limit.
+  std::uint64_t capacity = 0;
+  /// No idle timeout is longer than this while the host makes room.
+  duration idle_when_full = std::chrono::seconds{1};
 };
 
 /// The times that a singleton's caller has chosen. They travel with its packed arguments, so the
@@ -66,6 +70,9 @@ struct alarm_reading {
 ///    messages took, so they are all in the instance's mailbox by then.
 /// 2. The host waits until the instance has answered its requests.
 /// 3. The instance is asked to exit, and is killed if it takes too long.
+///
+/// **Room.** A host that is full shortens all idle timeouts until a tenth of its capacity is free.
+/// Otherwise alarms and callers would wait for instances that have nothing to do.
 ///
 /// No input costs more than O(log n) for each singleton that it concerns.
 ///
@@ -197,6 +204,10 @@ private:
 
   void answer_waiting(time_point now, singleton& hosted);
   void deny_waiting(singleton& hosted);
+  [[nodiscard]] bool lacks_room() const;
+  void make_room_if_full(time_point now);
+  /// Shortens a time for which an unused instance stays, if the host makes room.
+  [[nodiscard]] duration shortened(duration usual) const;
   /// Sets the timer for the next idle check, or retires the instance.
   void plan_passivation(time_point now, singleton& hosted);
 
@@ -219,6 +230,10 @@ private:
   std::map<peer_id, peer_state> peers_;
   /// How many peers have an unanswered `ask_to_let_go`.
   std::size_t peers_asked_ = 0;
+  /// How many singletons are being handed over.
+  std::size_t leaving_ = 0;
+  /// It was full, and has lacked room ever since.
+  bool makes_room_ = false;
   std::vector<host_output::any> output_;
 };
 
