@@ -192,6 +192,7 @@ void durable_core::on_exit() {
                             "the singleton ended before it knew that its state was saved: check "
                             "before you resend the request, or use an idempotency key"));
   // These may hold handles.
+  answer_path_ = {};
   actions_.clear();
   alarm_handler_ = nullptr;
   setup_.make_behavior = nullptr;
@@ -210,6 +211,7 @@ void durable_core::break_promises(const caf::error& why) {
 void durable_core::note_edit() {
   erased_ = false;
   rules_.on_edit();
+  answer_path_.set_has_changed(true);
   settle_soon();
 }
 
@@ -235,6 +237,7 @@ void durable_core::on_alarm(std::function<void(wall_time)> handler) {
 
 void durable_core::set_alarm(std::uint64_t due_ms) {
   rules_.set_alarm(due_ms);
+  answer_path_.set_has_changed(true);
   settle_soon();
 }
 
@@ -248,7 +251,7 @@ void durable_core::on_message(net::handler_call& call, caf::behavior& handlers) 
     return;
   }
   if (call.message.empty() || !call.message.match_element<once>(0)) {
-    if (call.invoke(handlers))
+    if (run_handler(call, handlers))
       admit_reply(call);
     return;
   }
@@ -262,7 +265,7 @@ void durable_core::on_message(net::handler_call& call, caf::behavior& handlers) 
       : session::request_hash{};
   if (!check_key(call, key, request, now))
     return;
-  if (!call.invoke(handlers))
+  if (!run_handler(call, handlers))
     return refuse_unmatched_key(call);
   // A handler that makes a promise takes the sender, whatever it returns.
   if (had_sender && !self_->current_sender())
@@ -270,6 +273,16 @@ void durable_core::on_message(net::handler_call& call, caf::behavior& handlers) 
   rules_.record(now, key.key, key.expires_ms, packed(call.reply), request);
   settle_soon();
   admit_reply(call);
+}
+
+bool durable_core::run_handler(net::handler_call& call, caf::behavior& handlers) {
+  answer_path_ = net::answer_path{*self_->current_mailbox_element()};
+  const bool handled = call.invoke(handlers);
+  // The gate answers unless the handler has taken the sender, and the gate's errors are true.
+  if (self_->current_sender())
+    answer_path_.set_has_changed(false);
+  answer_path_ = {};
+  return handled;
 }
 
 void durable_core::refuse_unmatched_key(net::handler_call& call) {
@@ -537,7 +550,8 @@ void durable_core::on_refused(errc code, const std::string& why) {
   const auto error =
     make_error(told, (told == errc::outcome_unknown
                         ? "the singleton ended before it knew that its state was saved: "
-                        : "the singleton's state was not saved, and nothing has changed: ")
+                        : "the singleton's state was not saved, and nothing has changed in "
+                            + instance_->key() + ": ")
                        + why);
   if (told != errc::outcome_unknown)
     log_.warn("a durable singleton ends because its state cannot be saved",

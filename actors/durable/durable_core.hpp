@@ -26,6 +26,7 @@
 #include "actors/durable/save_messages.hpp"
 #include "libpaxtor/session/durable/durable_instance.hpp"
 #include "net/caf/handler_call.hpp"
+#include "net/caf/open_request.hpp"
 #include "net/caf/weak_timer.hpp"
 #include "net/telemetry/log.hpp"
 
@@ -68,6 +69,8 @@ private:
   [[nodiscard]] std::uint64_t read_clocks();
   [[nodiscard]] caf::behavior own_handlers();
   void on_message(net::handler_call& call, caf::behavior& handlers);
+  /// As handler_call::invoke.
+  [[nodiscard]] bool run_handler(net::handler_call& call, caf::behavior& handlers);
   /// Tells the host if a handler has sent a request. `settle` notices when all are answered.
   void note_own_requests();
   /// Logs a mistake of the program, and returns an error that names this singleton.
@@ -119,6 +122,8 @@ private:
   bool erased_ = false;
   std::map<session::reply_id, held> held_;
   std::uint64_t last_reply_ = 0;
+  /// Of the request whose handler runs.
+  net::answer_path answer_path_;
   /// Of `after_save`, in a handler that has not been settled yet.
   std::vector<std::function<void()>> actions_;
   /// Shared, because a handler may replace itself.

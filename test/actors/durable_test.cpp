@@ -105,6 +105,13 @@ caf::result<int> carry_out(account_actor* self, const std::string& order, int nu
     self->make_response_promise().deliver(number);
     return caf::delegated<int>{};
   }
+  if (order == "pass on") {
+    if (number != 0)
+      self->edit().cents += number;
+    self->delegate(paxtor::cluster::of(self->system()).name("bob", "account"), order_atom::value,
+                   std::string{"grow"}, 1 << 20);
+    return caf::delegated<int>{};
+  }
   if (order == "grow") {
     self->edit().extra = std::string(static_cast<std::size_t>(number), 'x');
   } else if (order == "nest") {
@@ -716,6 +723,20 @@ TEST_CASE("durable: a failure or a refused save changes nothing") {
   fails_alone(world.order("grow", 100), errc::full, "nothing has changed");
   CHECK(seen->starts == 6);
   CHECK(world.ask(inc_atom::value, 1) == 6); // It does not grow.
+}
+
+TEST_CASE("durable: the refusal of a delegate names it, and does not deny the change before it") {
+  bank_world world{with_banks({}, 1)};
+  const auto unchanged = world.order("pass on", 0);
+  CHECK(code_in(unchanged) == errc::invalid);
+  world.cluster.wait_until("bob has ended",
+                           [&] { return world.cluster.find_host("bob") == nullptr; });
+  const auto changed = world.order("pass on", 1);
+  CHECK(mentions(changed, "nothing has changed in \"bob\""));
+#if CAF_VERSION_MAJOR < 1
+  CHECK(code_in(changed) == errc::outcome_unknown);
+#endif
+  CHECK(world.read() == 1);
 }
 
 TEST_CASE("durable: a message without a handler names the singleton, and the missing key") {
