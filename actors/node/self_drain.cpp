@@ -5,13 +5,16 @@
 #include <string>
 #include <thread>
 #include <utility>
+#include <vector>
 
 #include <caf/scoped_actor.hpp>
 
 #include <paxtor/error.hpp>
 
 #include "actors/client/call.hpp"
+#include "libpaxtor/base/canary.hpp"
 #include "libpaxtor/base/text.hpp"
+#include "net/caf/remote_requests.hpp"
 #include "net/telemetry/log.hpp"
 
 namespace paxtor::actors {
@@ -22,6 +25,8 @@ namespace {
 constexpr std::chrono::milliseconds self_drain_interval{100};
 /// A request that takes longer is made again, after a look at the lease.
 constexpr std::chrono::milliseconds self_drain_patience{500};
+/// A look at the handles is local.
+constexpr std::chrono::milliseconds flush_interval{5};
 /// A longer grace period would overflow the clock.
 constexpr std::chrono::milliseconds longest_grace = std::chrono::hours{24 * 365};
 
@@ -80,13 +85,48 @@ caf::error drain_node(node& leaver, std::chrono::milliseconds grace) {
   }
 }
 
+/// Waits until the hosts have the messages that this node's handles have taken so far. It does not
+/// wait for later ones, since the program may go on sending until the node has left.
+caf::error flush_handles(node& leaver, std::chrono::steady_clock::time_point end) {
+  const auto wait_while = [&leaver, end](const auto& pending) -> caf::error {
+    for (; pending(); std::this_thread::sleep_for(flush_interval)) {
+      if (!leaver.lease().valid())
+        return make_error(
+          errc::ownership_lost,
+          "the node has no lease, so it cannot deliver its last messages to singletons");
+      if (std::chrono::steady_clock::now() >= end)
+        return make_error(errc::timed_out,
+                          "messages of this node have not reached their singletons within the "
+                          "grace period; paxtor names shows which ones do not run");
+    }
+    return {};
+  };
+  for (const auto& proxy : leaver.names().proxies())
+    if (auto problem = wait_while([&proxy] { return proxy->waiting() > 0; }))
+      return problem;
+  // The process may end right after the drain, and with it what CAF has not written yet.
+  const auto links = leaver.names().links();
+  std::vector<std::pair<const net::remote_requests*, std::uint64_t>> sent;
+  for (const auto& link : links) {
+    const auto* requests = static_cast<const net::remote_requests*>(link->get());
+    sent.emplace_back(requests, requests->sent());
+  }
+  return wait_while([&sent] {
+    return std::ranges::any_of(
+      sent, [](const auto& link) { return link.first->awaits_confirmation(link.second); });
+  });
+}
+
 } // namespace
 
 caf::error drain_and_leave(node& leaver, std::chrono::milliseconds grace) {
   const net::logger log{leaver.name()};
   grace = std::clamp(grace, std::chrono::milliseconds{0}, longest_grace);
   log.info("draining the node before it leaves", {{"grace_ms", grace.count()}});
+  const auto end = std::chrono::steady_clock::now() + grace;
   auto problem = drain_node(leaver, grace);
+  if (!problem && !canary("DRAIN_IGNORES_HANDLES"))
+    problem = flush_handles(leaver, end);
   if (problem && code_of(problem) != errc::not_joined)
     log.warn("leaving without a complete drain", {{"why", describe(problem)}});
   leaver.leave();

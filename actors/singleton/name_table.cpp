@@ -188,23 +188,33 @@ void name_table::close(const caf::error& why) {
     static_cast<once_relay*>(last_relay->get())->close();
 }
 
+std::vector<std::shared_ptr<proxy_state>> name_table::proxies() const {
+  std::vector<std::shared_ptr<proxy_state>> result;
+  std::lock_guard guard{mutex_};
+  for (const auto& [key, proxy] : proxies_)
+    result.push_back(proxy);
+  return result;
+}
+
+std::vector<caf::strong_actor_ptr> name_table::links() const {
+  std::vector<caf::strong_actor_ptr> result;
+  std::lock_guard guard{mutex_};
+  for (const auto& [host, requests] : links_)
+    result.push_back(requests);
+  return result;
+}
+
 void name_table::refuse_requests_of(const net::actor_set& callers) {
-  std::vector<std::shared_ptr<proxy_state>> proxies;
-  std::vector<caf::strong_actor_ptr> links;
   caf::strong_actor_ptr used_relay;
   {
     std::lock_guard guard{mutex_};
     used_relay = relay_;
-    for (const auto& [key, proxy] : proxies_)
-      proxies.push_back(proxy);
-    for (const auto& [host, requests] : links_)
-      links.push_back(requests);
   }
   const auto why =
     make_error(errc::ownership_lost, "the node stops its owners: the request was not delivered");
-  for (const auto& proxy : proxies)
+  for (const auto& proxy : proxies())
     proxy->refuse_requests_of(callers, why);
-  for (const auto& link : links)
+  for (const auto& link : links())
     static_cast<net::remote_requests*>(link->get())->give_up_requests_of(callers);
   if (used_relay)
     static_cast<once_relay*>(used_relay->get())->refuse_requests_of(callers);

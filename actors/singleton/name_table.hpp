@@ -68,6 +68,10 @@ public:
   /// It looks at all handles.
   void refuse_requests_of(const net::actor_set& callers);
 
+  /// All proxies, and the remote_requests of all links, as they are now.
+  [[nodiscard]] std::vector<std::shared_ptr<proxy_state>> proxies() const;
+  [[nodiscard]] std::vector<caf::strong_actor_ptr> links() const;
+
   /// News waits here, not in the resolver's mailbox: there the node's locks would stand behind that
   /// of all singletons of a host that has died.
   void tell(proxy_news what);

@@ -240,4 +240,14 @@ std::uint64_t remote_requests::unconfirmed() const {
   return sent_ - arrived_;
 }
 
+std::uint64_t remote_requests::sent() const {
+  std::lock_guard guard{mutex_};
+  return sent_;
+}
+
+bool remote_requests::awaits_confirmation(std::uint64_t count) const {
+  std::lock_guard guard{mutex_};
+  return !ended_ && arrived_ < count;
+}
+
 } // namespace paxtor::net

@@ -55,6 +55,11 @@ public:
   /// Messages that are no requests, and that the host has not said to have.
   [[nodiscard]] std::uint64_t unconfirmed() const;
 
+  /// How many messages that are no requests were passed on so far.
+  [[nodiscard]] std::uint64_t sent() const;
+  /// Whether the link is up, and the host has not confirmed the first `count` of them yet.
+  [[nodiscard]] bool awaits_confirmation(std::uint64_t count) const;
+
   const char* name() const override { return "paxtor.requests"; }
 
 private:

@@ -2,6 +2,7 @@
 
 #include <atomic>
 #include <csignal>
+#include <future>
 #include <stdexcept>
 #include <string>
 #include <utility>
@@ -55,7 +56,28 @@ public:
   }
 };
 
+std::atomic<bool> sink_may_start{false};
+
+/// Messages to it wait in their handles until the test lets its constructor return.
+class slow_sink : public caf::event_based_actor {
+public:
+  explicit slow_sink(caf::actor_config& cfg) : caf::event_based_actor(cfg) {
+    sink_may_start.wait(false);
+  }
+
+  caf::behavior make_behavior() override {
+    return {[sum = 0](inc_atom, int by) mutable { return sum += by; }};
+  }
+};
+
+void let_sink_start() {
+  sink_may_start = true;
+  sink_may_start.notify_all();
+}
+
 const auto moody_added = [] {
+  more_types().push_back(
+    [](caf::actor_system_config& cfg) { paxtor::add_actor_type<slow_sink>(cfg, "slow-sink"); });
   more_types().push_back(
     [](caf::actor_system_config& cfg) { paxtor::add_actor_type<moody>(cfg, "moody"); });
   return true;
@@ -112,6 +134,25 @@ TEST_CASE("drain_and_leave: the node leaves also if its singleton cannot move") 
   REQUIRE(wait<int>(self->request(pooled(x), patience, inc_atom::value, 1)).ok());
   CHECK(paxtor::code_of(x.api.drain_and_leave(200ms)) == errc::timed_out);
   CHECK(has_left(x));
+}
+
+TEST_CASE("drain_and_leave: messages that wait in the node's handles are delivered or reported") {
+  nodes cluster{1};
+  sink_may_start = false;
+  const auto sink = [](node& user) {
+    return user.api.name("sink", "slow-sink", {}, {.labels = {{"paxtor.votes", "yes"}}});
+  };
+  auto& host = cluster.add("host");
+  auto& hasty = cluster.add("hasty", false);
+  for (int i = 0; i < 2000; ++i)
+    caf::anon_send(sink(host), inc_atom::value, 1);
+  caf::anon_send(sink(hasty), inc_atom::value, 0);
+  auto drained = std::async(std::launch::async, [&] { return host.api.drain_and_leave(patience); });
+  CHECK(paxtor::code_of(hasty.api.drain_and_leave(100ms)) == errc::timed_out);
+  let_sink_start();
+  CHECK_FALSE(drained.get());
+  const caf::scoped_actor self{*cluster[0].sys};
+  CHECK(wait<int>(self->request(sink(cluster[0]), patience, inc_atom::value, 0)).value == 2000);
 }
 
 TEST_CASE("drain_on_sigterm: only the option changes the action of SIGTERM, and not for good") {

@@ -295,10 +295,10 @@ public:
   void leave();
 
   /// Moves this node's singletons to other nodes without losing a message (see `admin::drain`),
-  /// then leaves. Blocks until they have moved or `grace` is over, and then as `leave` does. Call
-  /// it from an ordinary thread, not from an actor or a signal handler.
-  /// ERRORS, after which the node has left all the same: timed_out: singletons were left, and were
-  /// killed; ownership_lost: the node lost its lease first; not_joined: it had left before.
+  /// delivers what waits in its handles, then leaves. Blocks until then or for `grace`, and then as
+  /// `leave` does. Call it from an ordinary thread, not from an actor or a signal handler.
+  /// ERRORS, after which the node has left all the same: timed_out: singletons or messages were
+  /// left; ownership_lost: the node lost its lease first; not_joined: it had left before.
   caf::error drain_and_leave(std::chrono::milliseconds grace);
 
   explicit operator bool() const { return impl_ != nullptr; }
