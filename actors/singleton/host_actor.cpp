@@ -116,6 +116,12 @@ caf::behavior host_actor::make_behavior() {
     [this](failures_atom, const std::string& name, std::uint64_t grant) {
       return failures_of(term::from_canonical(name), token{grant});
     },
+    [this](initialized_atom, caf::actor_id id) {
+      const auto known = instances_.find(local_actor_id{id});
+      if (known != instances_.end() && !net::has_ended(known->second.actor.get()))
+        host_.on_initialized(boot_now(), known->first);
+      flush();
+    },
     [this](retire_instance_atom, caf::actor_id id) {
       host_.on_retire(boot_now(), local_actor_id{id});
       flush();

@@ -55,6 +55,9 @@ using let_go_atom = detail::atom<"pxLetGo">;
 /// row, and when it is started again: an encoded report, singleton_failures.
 using failures_atom = detail::atom<"pxFailures">;
 
+/// To the host: (initialized_atom, actor id). The instance's actor function has returned or thrown.
+using initialized_atom = detail::atom<"pxInited">;
+
 /// Starter -> host: what became of an order.
 struct made_singleton {
   term name;
@@ -75,7 +78,7 @@ struct made_singleton {
 /// Mailbox: start_singleton, hand_over, stop_singletons, level_atom and load_result of the session
 /// agent, and of any node ask_atom, failures_atom, and (get_atom), whose answer says only that all
 /// that was sent before has come; retire_instance_atom of an instance; time_moved_atom;
-/// status_atom.
+/// initialized_atom; status_atom.
 ///
 /// It never waits for code of the user: constructors run on starters. One starter is enough while
 /// it gets on; when it does not, another takes the orders that wait behind it.

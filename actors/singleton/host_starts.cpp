@@ -12,6 +12,7 @@
 #include <paxtor/error.hpp>
 
 #include "actors/common/boot_clock.hpp"
+#include "actors/common/mistakes.hpp"
 #include "actors/singleton/host_actor.hpp"
 #include "net/caf/actor_types.hpp"
 #include "net/caf/version.hpp"
@@ -85,9 +86,16 @@ caf::behavior starter::make_behavior() {
       unit_->park();
       out.problem = make(order.spec, out);
       out.state->set_durable_start(nullptr);
-      if (out.actor)
+      if (out.actor) {
         making.made(out.actor);
-      out.parked = unit_->stop_parking();
+        report_mistakes(out.actor,
+                        {net::logger{durable_.node}, order.name.text(), order.spec.type});
+      }
+      const auto tell_host = [host = host_, id = out.actor ? out.actor->id() : 0] {
+        if (const auto alive = caf::actor_cast<caf::actor>(host))
+          caf::anon_send(alive, initialized_atom::value, id);
+      };
+      out.parked = unit_->stop_parking(out.actor ? out.actor->get() : nullptr, tell_host);
       last_ = caf::actor_cast<caf::actor_addr>(out.actor);
       return out;
     },
@@ -210,7 +218,7 @@ void host_actor::adopt(const made_singleton& what, const registry::singleton_spe
       packed.idle_ms = static_cast<std::uint64_t>(type->second.idle_ms.value_or(0));
   }
   net::monitor_exit(address(), what.actor);
-  host_.on_spawned(boot_now(), what.name, what.grant, id, times_of(packed));
+  host_.on_spawned(boot_now(), what.name, what.grant, id, times_of(packed), true);
   if (what.state->adopt(id.value))
     host_.on_retire(boot_now(), id);
 }

@@ -5,6 +5,8 @@
 #include <vector>
 
 #include <caf/abstract_actor.hpp>
+#include <caf/actor_system.hpp>
+#include <caf/event_based_actor.hpp>
 #include <caf/resumable.hpp>
 #if CAF_VERSION_MAJOR < 1
 #include <caf/scheduler/abstract_coordinator.hpp>
@@ -52,12 +54,33 @@ void parking_unit::park() {
     parked.emplace();
 }
 
-std::shared_ptr<void> parking_unit::stop_parking() {
+void parking_unit::initialize(caf::scheduled_actor* actor, std::function<void()> on_initialized) {
+  actor->home_system().spawn<caf::hidden>(
+    [this, actor, done = std::move(on_initialized)](caf::event_based_actor* self) {
+      // As a worker of the scheduler does it, but the actor may handle no message yet.
+      const auto result = actor->resume(self->context(), 0);
+      done();
+      if (result == caf::resumable::resume_later)
+        run(actor);
+      else
+        intrusive_ptr_release(actor->ctrl());
+    });
+}
+
+std::shared_ptr<void> parking_unit::stop_parking(caf::abstract_actor* actor,
+                                                 std::function<void()> on_initialized) {
   if (!parked)
     return nullptr;
-  return {nullptr, [this, all = *std::exchange(parked, std::nullopt)](void*) {
-            for (auto* what : all)
+  auto* scheduled = dynamic_cast<caf::scheduled_actor*>(actor);
+  const bool is_parked = std::erase(*parked, scheduled) > 0;
+  return {nullptr, [this, scheduled, is_parked, done = std::move(on_initialized),
+                    others = *std::exchange(parked, std::nullopt)](void*) {
+            for (auto* what : others)
               run(what);
+            if (is_parked)
+              initialize(scheduled, done);
+            else
+              done();
           }};
 }
 

@@ -1,5 +1,6 @@
 #pragma once
 
+#include <functional>
 #include <memory>
 
 #include <caf/fwd.hpp>
@@ -40,11 +41,15 @@ public:
   void park();
 
   /// This thread parks no more. What it has made runs when the last copy of the result is gone.
-  [[nodiscard]] std::shared_ptr<void> stop_parking();
+  /// `on_initialized` is called when the function or `make_behavior` of `actor` has returned or
+  /// thrown. If `actor` is not parked, it is called without waiting for that.
+  [[nodiscard]] std::shared_ptr<void> stop_parking(caf::abstract_actor* actor,
+                                                   std::function<void()> on_initialized);
 
 private:
   void put(caf::resumable* what);
   void run(caf::resumable* what);
+  void initialize(caf::scheduled_actor* actor, std::function<void()> on_initialized);
 
 #if CAF_VERSION_MAJOR >= 1
   caf::actor_system* const sys_;

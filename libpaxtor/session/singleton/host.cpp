@@ -64,11 +64,12 @@ void host::on_state_loaded(time_point now, const term& name, token grant, regist
 }
 
 void host::on_spawned(time_point now, const term& name, token grant, local_actor_id instance,
-                      const singleton_times& times) {
+                      const singleton_times& times, bool initializing) {
   auto* found = find(name, grant);
   PAXTOR_CHECK("I34", found != nullptr && found->state == phase::spawning);
   auto& hosted = *found;
-  hosted.state = phase::running;
+  hosted.state =
+    initializing && !canary("HANDLE_BEFORE_INIT") ? phase::initializing : phase::running;
   hosted.times = times;
   hosted.instance = instance;
   hosted.spawned_at = hosted.active_at = now;
@@ -86,9 +87,18 @@ void host::on_spawned(time_point now, const term& name, token grant, local_actor
     output_.emplace_back(host_output::kill{name, instance, hosted.reason});
   else if (hosted.step != hand_over_step::none)
     continue_hand_over(now, hosted);
-  else
+  else if (hosted.state == phase::running)
     answer_waiting(now, hosted);
   make_room_if_full(now);
+}
+
+void host::on_initialized(time_point now, local_actor_id instance) {
+  auto* hosted = find(instance);
+  if (hosted == nullptr || hosted->state != phase::initializing)
+    return;
+  hosted->state = phase::running;
+  if (!hosted->stopped && hosted->step == hand_over_step::none)
+    answer_waiting(now, *hosted);
 }
 
 void host::on_spawn_failed(time_point now, const term& name, token grant,
@@ -219,7 +229,8 @@ void host::on_retire(time_point now, local_actor_id instance) {
   if (hosted == nullptr || hosted->step != hand_over_step::none || hosted->stopped)
     return;
   hosted->retires = true;
-  plan_passivation(now, *hosted);
+  if (hosted->state != phase::initializing)
+    plan_passivation(now, *hosted);
 }
 
 void host::on_idle_checked(time_point now, local_actor_id instance, bool active,

@@ -100,9 +100,12 @@ public:
 
   // -- from instances -----------------------------------------------------------------------------
   /// REQUIRES: each `spawn` is answered once, by one of these two.
+  /// `initializing`: its actor function may still throw, so nobody gets its handle before
+  /// `on_initialized`. A request in its mailbox would fail without the reason.
   void on_spawned(time_point now, const term& name, token grant, local_actor_id instance,
-                  const singleton_times& times);
+                  const singleton_times& times, bool initializing = false);
   void on_spawn_failed(time_point now, const term& name, token grant, const std::string& reason);
+  void on_initialized(time_point now, local_actor_id instance);
   /// The instance takes no more messages, and `on_exited` will follow. Optional.
   void on_terminating(local_actor_id instance);
   void on_exited(time_point now, local_actor_id instance, bool failed, const std::string& reason);
@@ -138,7 +141,7 @@ public:
   [[nodiscard]] bool empty() const;
 
 private:
-  enum class phase : std::uint8_t { spawning, running, terminating, backing_off };
+  enum class phase : std::uint8_t { spawning, initializing, running, terminating, backing_off };
   enum class hand_over_step : std::uint8_t { none, letting_go, answering, exiting };
 
   struct handle_request {
