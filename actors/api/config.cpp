@@ -18,6 +18,7 @@
 #include "net/caf/modules.hpp"
 #include "net/caf/mailbox.hpp"
 #include "net/caf/options.hpp"
+#include "net/caf/running_actor.hpp"
 #include "net/telemetry/log.hpp"
 
 namespace paxtor {
@@ -95,6 +96,7 @@ void load(caf::actor_system_config& cfg) {
   cfg.add_message_type<once>("paxtor::once");
 #endif
   net::let_urgent_messages_overtake(cfg);
+  net::prepare_threads_for_crashes(cfg);
   net::load_middleman(cfg);
   net::load_module<actors::module>(cfg);
 }

@@ -121,4 +121,20 @@ std::shared_ptr<detail::instance_state> find_instance(caf::actor_control_block* 
   return found != directory.running.end() ? found->second : nullptr;
 }
 
+std::shared_ptr<detail::instance_state> find_crashed_instance(const caf::actor_system& system,
+                                                              std::thread::id thread,
+                                                              caf::actor_id actor) {
+  auto& directory = directory_of_instances();
+  const instance_directory::actor_key key{&system, actor};
+  std::unique_lock guard{directory.mutex};
+  if (const auto making = directory.making.find(thread); making != directory.making.end())
+    return making->second->state_;
+  // An actor with a thread of its own can crash before its starter has entered it.
+  directory.making_ended.wait_for(guard, registration_patience, [&] {
+    return directory.running.contains(key) || directory.making.empty();
+  });
+  const auto found = directory.running.find(key);
+  return found != directory.running.end() ? found->second : nullptr;
+}
+
 } // namespace paxtor::actors

@@ -10,6 +10,7 @@
 #include <mutex>
 #include <stdexcept>
 #include <string>
+#include <thread>
 #include <utility>
 
 #include <caf/actor_addr.hpp>
@@ -144,6 +145,9 @@ public:
 
 private:
   friend std::shared_ptr<detail::instance_state> find_instance(caf::actor_control_block* actor);
+  friend std::shared_ptr<detail::instance_state>
+  find_crashed_instance(const caf::actor_system& system, std::thread::id thread,
+                        caf::actor_id actor);
 
   const caf::actor_system* system_;
   /// The instance's id is larger.
@@ -154,5 +158,10 @@ private:
 /// Null if `actor` is no instance of a singleton. Any thread.
 [[nodiscard]] std::shared_ptr<detail::instance_state>
 find_instance(caf::actor_control_block* actor);
+
+/// The instance that `thread` constructs, or else the one with this id. Null if there is none. It
+/// allocates nothing.
+[[nodiscard]] std::shared_ptr<detail::instance_state>
+find_crashed_instance(const caf::actor_system& system, std::thread::id thread, caf::actor_id actor);
 
 } // namespace paxtor::actors

@@ -130,6 +130,12 @@ void guardian_keeper::has_strict_owners() {
   inbox_->ring();
 }
 
+void guardian_keeper::name_culprit(std::uint64_t culprit_hash) const {
+  const guardian::crash_note note{.culprit_hash = culprit_hash};
+  if (const int socket = child_socket_; socket >= 0)
+    (void)::send(socket, &note, sizeof(note), MSG_NOSIGNAL | MSG_DONTWAIT);
+}
+
 bool guardian_keeper::take_voters() {
   std::lock_guard guard{mutex_};
   if (voters_ == given_)
@@ -204,6 +210,7 @@ void guardian_keeper::run() {
     if (ready[1].revents != 0)
       hear();
   }
+  child_socket_ = -1;
   // I43: it is asked to go only if nobody could need what it would say.
   if (child_ && closed_) {
     child_->send(std::string{guardian::bye}, {});
@@ -278,6 +285,7 @@ void guardian_keeper::start_one() {
     const auto sent = own >= 0 && child_->send(last_order_, descriptors);
     ::close(own);
     if (sent) {
+      child_socket_ = child_->socket();
       std::lock_guard guard{mutex_};
       pid_ = child_->pid();
       ++starts_;
@@ -316,6 +324,7 @@ void guardian_keeper::hear() {
 }
 
 void guardian_keeper::lost() {
+  child_socket_ = -1;
   const auto how = child_->end();
   child_.reset();
   {

@@ -4,6 +4,7 @@
 /// A node's guardian, as the node sees it: the secret that its certificate will show, and a thread
 /// that keeps one guardian running.
 
+#include <atomic>
 #include <chrono>
 #include <condition_variable>
 #include <cstdint>
@@ -69,6 +70,10 @@ public:
   /// guardian tells the cluster however long that is away.
   void has_strict_owners();
 
+  /// R9: the guardian's certificate will name this singleton. It allocates nothing and takes no
+  /// lock, since the process has crashed.
+  void name_culprit(std::uint64_t culprit_hash) const;
+
   /// `closed`: the session was closed in good order, so the guardian has nothing to report: it is
   /// told so, and gone when this returns. Else it stays until this process ends, and reports that.
   /// Idempotent.
@@ -102,6 +107,8 @@ private:
   node_id self_;
   struct inbox;
   std::shared_ptr<inbox> inbox_;
+  /// The socket of `child_`, for other threads. -1: there is none.
+  std::atomic<int> child_socket_ = -1;
 
   // The thread's.
   std::unique_ptr<guardian_child> child_;

@@ -396,6 +396,9 @@ caf::error node::start(net::parking_unit* unit, const std::function<void()>& sta
   }
   if (guardian_)
     guardian_->start(id_);
+  // The test kit's nodes share one process, so no node would be left to hear of a crash.
+  if (hosts_singletons_ && !plan_.simulated)
+    crash_watch_.emplace([this](const crash_site& site) { report_crash(site); });
   started();
   const begin first{endpoint, agent_, hub_, host_, voter_ ? voter_->supervisor : caf::actor{}};
   caf::anon_send(host_, first);
@@ -513,6 +516,7 @@ void node::stop() {
   // does while the agent is too busy to say that none does.
   while (agent_ && !progress_->wait_ended(plan_.options.ttl))
     log_.error("waiting for lock owners or singletons that have not stopped");
+  crash_watch_.reset();
   hand_over();
   end_actors();
   // The agent may have left after `leave` had lost its patience.

@@ -30,6 +30,7 @@
 #include "actors/config/plan.hpp"
 #include "actors/config/simulated_process.hpp"
 #include "actors/guardian/guardian_keeper.hpp"
+#include "actors/node/crash_watch.hpp"
 #include "actors/node/metrics_sources.hpp"
 #include "actors/roles/voter_actor.hpp"
 #include "actors/singleton/host_actor.hpp"
@@ -121,6 +122,8 @@ private:
   /// Null if it is off, or there can be none: then a line has said why.
   [[nodiscard]] std::unique_ptr<guardian_keeper> make_guardian() const;
   [[nodiscard]] caf::expected<std::uint16_t> start_hub(const session::hello_frame& hello);
+  /// R9: if an instance of this node has crashed, names it to the guardian and to the cluster.
+  void report_crash(const crash_site& site) const;
   /// F4: if the cluster has heard of every end, nobody needs to prove any.
   void send_proofs_away();
   /// L7: if this node's voter leads, waits until a follower has taken over.
@@ -154,6 +157,8 @@ private:
   std::optional<voter_handles> voter_;
   /// One leave at a time; whoever comes second waits for the first.
   std::mutex leave_mutex_;
+  /// Only on a node that hosts singletons.
+  std::optional<crash_watch> crash_watch_;
 };
 
 } // namespace paxtor::actors

@@ -11,6 +11,7 @@
 #include "libpaxtor/base/text.hpp"
 #include "libpaxtor/registry/level.hpp"
 #include "libpaxtor/registry/reports.hpp"
+#include "libpaxtor/registry/sessions.hpp"
 
 namespace paxtor::registry {
 
@@ -281,6 +282,10 @@ struct validator {
            && check_text(x.reason, why);
   }
 
+  bool operator()(const singleton_crashed& x) const {
+    return check_origin(x.from, why) && check_term(x.name, why) && check_token(x.grant, why);
+  }
+
   bool operator()(const control& x) const {
     if (x.action == control_action::move && x.node.empty())
       return refuse(why, "no node to move to");
@@ -322,6 +327,10 @@ struct validator {
 };
 
 } // namespace
+
+std::uint64_t culprit_hash_of(std::string_view name) {
+  return hash_text(name);
+}
 
 std::string certify_end::summary() const {
   return "force the release of the locks of session " + std::to_string(session.value);

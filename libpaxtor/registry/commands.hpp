@@ -35,6 +35,7 @@
 #include "libpaxtor/base/ids.hpp"
 #include "libpaxtor/base/term.hpp"
 #include "libpaxtor/registry/cell.hpp"
+#include "libpaxtor/registry/level.hpp"
 
 namespace paxtor::registry {
 
@@ -159,10 +160,18 @@ struct certify_end {
   end_reason proof = end_reason::process_died;
   std::string secret;
   std::string detail; ///< an exit status or signal, an operator's name
+  /// R9: the `culprit_hash_of` the singleton that has crashed the process; 0: none. Its name may be
+  /// too long for a guardian's frame. Below level 2 the registry ignores it.
+  std::uint64_t culprit_hash = 0;
   [[nodiscard]] bool needs_operator() const { return proof == end_reason::forced; }
   [[nodiscard]] std::string summary() const;
-  void fields(auto& archive) { archive(node, session, proof, secret, detail); }
+  void fields(auto& archive) {
+    archive(node, session, proof, secret, detail, unless_default{culprit_hash});
+  }
 };
+
+/// `name` is the canonical text of a singleton's name. It allocates nothing.
+[[nodiscard]] std::uint64_t culprit_hash_of(std::string_view name);
 
 /// S3: does nothing unless `at` is the epoch in force where it stands in the log.
 struct expire_session {
@@ -469,11 +478,26 @@ struct erase_entry {
   void fields(auto& archive) { archive(from, bucket, key, if_value, if_since); }
 };
 
+/// R9: the code of this singleton has crashed, and its host's process is about to end. This is no
+/// proof of that end, so it frees nothing.
+struct singleton_crashed {
+  /// It is empty. The host waits for it only to know that the report is in the log.
+  using reply = control_report;
+
+  origin from;
+  term name;
+  token grant;
+
+  [[nodiscard]] static std::uint64_t level() { return crash_report_level; }
+  void fields(auto& archive) { archive(from, name, grant); }
+};
+
 /// Append only: the position is the number in the log. A new command needs a new feature level.
 using command = std::variant<open_session, close_session, expire_session, acquire, withdraw,
                              owner_exited, resolve, forget, started, start_failed, singleton_exited,
                              put, certify_end, drain, reap, set_level, advance_clock, backing_off,
-                             control, rebalance, save, set_quota, record_call, erase_entry>;
+                             control, rebalance, save, set_quota, record_call, erase_entry,
+                             singleton_crashed>;
 
 template <class Command>
 concept has_reply = requires {

@@ -13,7 +13,7 @@ namespace paxtor::registry {
 /// - Level 0 is Paxtor 0.1.0: image 8.
 /// - Level 1 adds the command `set_level`, the entry `begin`, image 9, the supervision of
 ///   singletons (singletons/failure_policy.hpp), and saved state (cell.hpp).
-/// - Level 2 adds image 10, and a ttl of its own for each session (S8).
+/// - Level 2 adds image 10, a ttl of its own for each session (S8), and crash reports (R9).
 inline constexpr std::uint64_t newest_level = 2;
 /// S8: from this level on, the log knows the ttl of each session.
 inline constexpr std::uint64_t own_ttl_level = 2;
@@ -25,6 +25,8 @@ inline constexpr std::uint64_t receipt_expiry_level = 2;
 inline constexpr std::uint64_t freed_room_level = 2;
 /// R10: from this level on, an always-on singleton runs on when its state is erased.
 inline constexpr std::uint64_t erase_keeps_on_level = 2;
+/// R9: from this level on, a host's end counts only against a singleton that a report names.
+inline constexpr std::uint64_t crash_report_level = 2;
 
 /// The number of each phase is stored in images.
 enum class cluster_phase : std::uint8_t {

@@ -111,7 +111,7 @@ using state = std::variant<placing, starting, running, ending, unhosted>;
 
 /// What the failure policy remembers from one instance to the next. Level 0 uses only `deaths`.
 struct failure_record {
-  /// Hosts in a row that died while they started it, or from level 1 on soon after (R9).
+  /// The ends of hosts that count against it (R9).
   std::uint64_t deaths = 0;
   /// The end of its present host is among `deaths`, and `reap` has not dealt with it yet.
   bool death_counted = false;
@@ -125,6 +125,10 @@ struct failure_record {
   bool proven = false;
   /// Back-offs in a row of a singleton that is wanted.
   std::uint64_t retries = 0;
+  /// From level 2 on: a report says that it has crashed its host, whose session is still open.
+  bool crash_reported = false;
+  /// From level 2 on, by the registry's clock: when its `deaths` are forgotten.
+  std::uint64_t deaths_expire_ms = 0;
 };
 
 /// The latest `backing_off` from its latest host. Only reports for people read it.

@@ -51,6 +51,15 @@ struct ward_order {
 /// Node -> guardian: the session was closed in good order; nothing is to be reported.
 inline constexpr std::string_view bye = "bye";
 
+/// Node -> guardian: a singleton has crashed the process (R9). These raw bytes are the packet,
+/// because the heap of that process may be locked or corrupt.
+struct crash_note {
+  /// No encoded order begins so: msgpack never uses the byte 0xc1.
+  std::uint64_t mark = 0xc1c1c1c1c1c1c1c1;
+  /// As registry::certify_end::culprit_hash.
+  std::uint64_t culprit_hash = 0;
+};
+
 /// Guardian -> node.
 struct report {
   /// Links to voters, and how many there should be.

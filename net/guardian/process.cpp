@@ -79,6 +79,7 @@ private:
 
   std::optional<clock::time_point> ended_at_;
   std::string how_;
+  std::uint64_t culprit_hash_ = 0;
   std::uint64_t oom_kills_ = oom_kills();
   /// Between two sendings of the certificate; zero: it has not been sent.
   std::chrono::milliseconds pause_{0};
@@ -172,6 +173,13 @@ void process::take_orders() {
 void process::take(std::string_view packet, const std::vector<int>& descriptors) {
   if (packet == bye)
     return quit();
+  if (crash_note note; packet.size() == sizeof(note)) {
+    std::memcpy(&note, packet.data(), sizeof(note));
+    if (note.mark == crash_note{}.mark) {
+      culprit_hash_ = note.culprit_hash;
+      return;
+    }
+  }
   ward_order order;
   if (!decode(packet, order) || order.secret.empty() || (!knows_ward() && descriptors.empty())) {
     if (!knows_ward())
@@ -261,6 +269,7 @@ std::string process::certificate() const {
   proof.proof = registry::end_reason::process_died;
   proof.secret = ward_.secret;
   proof.detail = how_;
+  proof.culprit_hash = culprit_hash_;
   return session::encode_frame(session::node_frame{cluster_id{}, node_id{net_.own_id}, voter_id{},
                                                    session::certify{std::move(proof)}});
 }

@@ -19,7 +19,7 @@ namespace paxtor::guardian {
 [[nodiscard]] std::string words_of_status(int status);
 
 /// How the process behind `pidfd` ended, as words_of_status; or that it is not known how.
-/// R9 reads this text: registry/singletons/host_end.hpp. A SIGKILL gets ", perhaps out of memory"
+/// R9 reads this text at level 1: see host_end.hpp. A SIGKILL gets ", perhaps out of memory"
 /// if the kernel has ended a process for that reason since `oom_kills` was `oom_kills_before`.
 /// REQUIRES: the pidfd is readable (all threads of the process are gone).
 [[nodiscard]] std::string how_it_ended(int pidfd, std::uint64_t oom_kills_before);

@@ -38,7 +38,7 @@ void guardian::certify_later(process_number host, const process::ended_life& lif
 void guardian::certify(process_number host, const process::ended_life& life) {
   all_.note(host, "guardian of p" + std::to_string(host) + " certifies the end of node "
                     + to_string(life.node));
-  send(host, {life.node, {}, registry::end_reason::process_died, life.secret, life.how});
+  send(host, {life.node, {}, end_reason::process_died, life.secret, life.how, life.culprit_hash});
 }
 
 void guardian::send(process_number from, const registry::certify_end& proof) {

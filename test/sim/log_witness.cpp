@@ -100,7 +100,7 @@ verdict log_witness::apply(const paxos::entry& what) {
   if (auto bad = judged_.applied(last_, done, result, !state_.has_to_reap()))
     return bad;
   if (level() > 0)
-    if (auto bad = supervision_.applied(done, result, judged_.sessions()))
+    if (auto bad = supervision_.applied(done, result, judged_.sessions(), level()))
       return bad;
   // R7; now and then, since it costs more than the entry.
   if (const auto& key = judged_.last_key(); !key.empty() && draw_of(last_) % 4 == 1)

@@ -199,7 +199,8 @@ void process::end_life() {
   // Ownerships first: they end with the process, at this instant.
   node_->process_ended();
   ended_lives_.push_back({node_->id(), node_->secret()});
-  if (std::exchange(aborts_, false))
+  ended_lives_.back().culprit_hash = culprit_hash_;
+  if (std::exchange(culprit_hash_, 0) != 0)
     ended_lives_.back().how = crashed_by_singleton;
   all_.outcomes.process_ended(number_, life_);
   if (store_) {
@@ -223,8 +224,8 @@ void process::end_life() {
   all_.process_ended(number_);
 }
 
-void process::abort() {
-  aborts_ = alive_;
+void process::abort(const term& culprit) {
+  culprit_hash_ = alive_ ? registry::culprit_hash_of(culprit.text()) : 0;
   crash("a singleton aborts");
 }
 

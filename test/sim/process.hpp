@@ -58,8 +58,8 @@ public:
 
   /// The process ends at this instant, and everything in it.
   void crash(const std::string& why);
-  /// As crash, by a fault of one of its singletons.
-  void abort();
+  /// As crash, by a fault of this singleton, which its guardian will name.
+  void abort(const term& culprit);
 
   /// Its disk is gone for good, and its store with it (L5); the process ends. A later life has no
   /// store. REQUIRES: it has one.
@@ -121,6 +121,7 @@ public:
     std::string secret;
     /// What its guardian says of its end.
     std::string how = "signal 9";
+    std::uint64_t culprit_hash = 0;
   };
   [[nodiscard]] const std::vector<ended_life>& ended_lives() const { return ended_lives_; }
 
@@ -177,7 +178,7 @@ private:
   generator random_;
   bool alive_ = false;
   bool paused_ = false;
-  bool aborts_ = false;
+  std::uint64_t culprit_hash_ = 0;
   bool lost_store_ = false;
   session::voters_now known_voters_;
   std::uint64_t life_ = 0;

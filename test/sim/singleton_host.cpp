@@ -242,10 +242,7 @@ void singleton_host::spawn(const registry::start_singleton& order) {
     times->second.idle_timeout = {}; // The public API refuses the two together.
   if (all_.how.poison_percent != 0 && name == singleton_name(0)
       && random_.chance(all_.how.poison_percent))
-    home_.later(draw(random_, 0us, all_.how.hold), [this, id] {
-      if (!all_.calm && home_.mortal() && instances_.contains(id))
-        home_.abort();
-    });
+    home_.later(draw(random_, 0us, all_.how.hold), [this, id] { crash_process(id); });
   instances_.emplace(id, instance{name, grant});
   all_.note(grant.value, home_.name() + " starts singleton " + name.text() + " as a" + to_string(id)
                            + " token " + to_string(grant));
@@ -262,6 +259,23 @@ void singleton_host::spawn(const registry::start_singleton& order) {
                 [this, id] { use([&](time_point now) { host_.on_retire(now, id); }); });
   checker_.spawned(node_.now(), name, grant, id, times->second);
   use([&, chosen = times->second](auto now) { host_.on_spawned(now, name, grant, id, chosen); });
+}
+
+void singleton_host::crash_process(local_actor_id id) {
+  const auto found = instances_.find(id);
+  if (all_.calm || !home_.mortal() || found == instances_.end())
+    return;
+  const registry::singleton_crashed report{{}, found->second.name, found->second.grant};
+  // With a locked heap, only the guardian hears of it.
+  if (random_.chance(30)) {
+    home_.abort(report.name);
+    return;
+  }
+  home_.later(draw(random_, 0us, all_.how.delay_max * 4), [this, name = report.name] {
+    if (!all_.calm && home_.mortal())
+      home_.abort(name);
+  });
+  node_.order(report, all_.how.ttl);
 }
 
 void singleton_host::take_message(process_number from, const letter& what) {

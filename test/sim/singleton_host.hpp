@@ -69,6 +69,8 @@ private:
   void send(session::peer_id peer, letter what);
 
   void spawn(const registry::start_singleton& order);
+  /// R9: the process may die before or after its report has reached the log.
+  void crash_process(local_actor_id id);
   [[nodiscard]] session::singleton_times draw_times();
   void take_message(process_number from, const letter& what);
   void finish_request(process_number from, const letter& what, errc code);

@@ -40,16 +40,26 @@ auto supervision_checker::find(const registry::origin& from, const term& name, t
 }
 
 verdict supervision_checker::applied(const registry::command& command, const registry::outcome& out,
-                                     const session_model& sessions) {
+                                     const session_model& sessions, std::uint64_t level) {
+  // Level 2 forgets what level 1 has guessed.
+  if (level >= 2 && !std::exchange(blames_by_report_, true))
+    for (auto& [name, known] : records_)
+      known.crashes = 0;
   const bool accepted =
     !out.answers.empty() && out.answers.front().what.code == registry::status::ok;
   if (const auto* step = std::get_if<registry::advance_clock>(&command))
     clock_ms_ += step->elapsed_ms;
   if (accepted)
     on_command(command);
+  // Even if it is refused, a resolve with another type clears a dormant record.
+  if (const auto* use = std::get_if<registry::resolve>(&command))
+    if (const auto known = records_.find(use->name);
+        known != records_.end() && known->second.spec.type != use->spec.type)
+      known->second.crashes = 0;
+  const auto* proof = std::get_if<registry::certify_end>(&command);
   for (const auto& event : out.events)
     if (const auto* end = std::get_if<registry::session_closed>(&event))
-      on_session_end(*end);
+      on_session_end(*end, proof != nullptr ? proof->culprit_hash : 0);
 
   const auto* failure = std::get_if<registry::start_failed>(&command);
   auto* failed =
@@ -86,8 +96,12 @@ void supervision_checker::on_command(const registry::command& command) {
   } else if (const auto* exit = std::get_if<registry::singleton_exited>(&command)) {
     if (auto* known = find(exit->from, exit->name, exit->grant)) {
       known->host = {};
-      known->crashes = 0;
+      if (!blames_by_report_)
+        known->crashes = 0;
     }
+  } else if (const auto* crash = std::get_if<registry::singleton_crashed>(&command)) {
+    if (auto* known = find(crash->from, crash->name, crash->grant))
+      known->reported = true;
   } else if (const auto* order = std::get_if<registry::control>(&command)) {
     auto& known = records_[order->name];
     known.crashes = 0;
@@ -106,13 +120,21 @@ void supervision_checker::on_command(const registry::command& command) {
   }
 }
 
-void supervision_checker::on_session_end(const registry::session_closed& end) {
+void supervision_checker::on_session_end(const registry::session_closed& end,
+                                         std::uint64_t culprit_hash) {
   for (auto& [name, known] : records_) {
+    const bool certified = culprit_hash == registry::culprit_hash_of(name.text());
+    // B1: it may have had this host, by a start order that was held back.
+    known.blamable = known.blamable || certified || !blames_by_report_;
     if (known.host != end.session)
       continue;
-    const bool suspect = end.detail == crashed_by_singleton && !known.stopping
-                         && clock_ms_ < known.ordered_ms + soon_after_start_ms;
-    known.crashes = suspect ? known.crashes + 1 : 0;
+    const bool named = known.reported || certified;
+    // After an expiry the node may come back, which proves that it has survived.
+    const bool counts =
+      end.detail == crashed_by_singleton && !known.stopping
+      && (blames_by_report_ ? named : clock_ms_ < known.ordered_ms + soon_after_start_ms);
+    known.blamable = named || !blames_by_report_;
+    known.crashes = counts ? known.crashes + 1 : 0;
     known.crashed_ms = clock_ms_;
     known.host = {};
     known.leaves = {};
@@ -131,6 +153,7 @@ verdict supervision_checker::on_start_order(session_id host, const registry::sta
   known.host = host;
   known.grant = order.grant;
   known.ordered_ms = clock_ms_;
+  known.reported = false;
   known.stopping = known.stopping && begins;
   if (order.spec.activate == registry::activation::always && !known.stopping)
     always_on_[order.name] = order.spec;
@@ -166,6 +189,14 @@ verdict supervision_checker::after_failed_start(const term& name, const record& 
 
 verdict supervision_checker::looks(const registry::machine& state,
                                    const session_model& sessions) const {
+  for (const auto& [name, known] : records_) {
+    // The checker has not seen the start orders of level 0.
+    if (known.blamable || known.host.valid() || !known.grant.valid())
+      continue;
+    const auto found = state.ask(registry::query_name{name});
+    if (found && found->state == singleton_state::quarantined)
+      return wrong(supervision, name.text() + " is quarantined, though no crash report names it");
+  }
   for (const auto& [name, spec] : always_on_) {
     const auto found = state.ask(registry::query_name{name});
     if (!found)

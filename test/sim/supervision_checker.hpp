@@ -17,7 +17,8 @@ inline constexpr const char* crashed_by_singleton = "killed by signal 6 (SIGABRT
 
 /// Judges the supervision of singletons from the log's commands and orders alone:
 /// - R5: a failed start is tried on another host, and a drain halts when a move fails.
-/// - R9: a singleton that has crashed two hosts in a row is not started for 30 s.
+/// - R9: a singleton that has crashed two hosts in a row is not started for 30 s. From level 2
+///   on, a crash is what a report says, and no singleton is quarantined without one.
 /// - R10: an always-on singleton is never forgotten, and waits only while no node can host it.
 ///
 /// Where the log does not show enough, it demands nothing.
@@ -25,7 +26,7 @@ class supervision_checker {
 public:
   /// REQUIRES: every command from feature level 1 on, in order. `sessions` has seen this one.
   [[nodiscard]] verdict applied(const registry::command& command, const registry::outcome& out,
-                                const session_model& sessions);
+                                const session_model& sessions, std::uint64_t level);
   /// B1: a `begin` entry gives the orders that were held back. A stop before it still holds.
   [[nodiscard]] verdict began(const registry::outcome& out) { return ordered(out, true); }
   [[nodiscard]] verdict looks(const registry::machine& state, const session_model& sessions) const;
@@ -42,6 +43,10 @@ private:
     std::set<session_id> failed_on;
     /// The drained node that it is leaving.
     session_id leaves;
+    /// A report says that it has crashed its present host.
+    bool reported = false;
+    /// The end of its last host may count against it.
+    bool blamable = false;
     unsigned crashes = 0;
     std::uint64_t crashed_ms = 0;
   };
@@ -50,7 +55,7 @@ private:
   [[nodiscard]] record* find(const registry::origin& from, const term& name, token grant);
   [[nodiscard]] verdict ordered(const registry::outcome& out, bool begins);
   void on_command(const registry::command& command);
-  void on_session_end(const registry::session_closed& end);
+  void on_session_end(const registry::session_closed& end, std::uint64_t culprit_hash);
   [[nodiscard]] verdict on_start_order(session_id host, const registry::start_singleton& order,
                                        bool begins);
   [[nodiscard]] verdict on_hand_over(session_id host, const registry::hand_over& order);
@@ -62,6 +67,7 @@ private:
   /// Sessions whose drain has halted, with the names of their nodes.
   std::map<session_id, std::string> halted_;
   std::uint64_t clock_ms_ = 0;
+  bool blames_by_report_ = false;
 };
 
 } // namespace paxtor::sim

@@ -19,6 +19,7 @@ struct history {
   supervision_checker checker;
   term name = term::from_canonical("1");
   singleton_spec spec{"t", {}, {}};
+  std::uint64_t level = 1;
 
   history() {
     for (std::uint64_t id = 1; id <= 3; ++id) {
@@ -36,7 +37,7 @@ struct history {
       out.effects.emplace_back().session = session_id{host};
       out.effects.back().effects = {order};
     }
-    return checker.applied(entry, out, sessions).has_value();
+    return checker.applied(entry, out, sessions, level).has_value();
   }
 
   bool objects_to_start(std::uint64_t host, const command& entry = reap{}) {
@@ -51,7 +52,7 @@ struct history {
     outcome out;
     out.events.emplace_back(session_closed{session_id{host}, node_id{host},
                                            end_reason::process_died, "n", crashed_by_singleton});
-    CHECK_FALSE(checker.applied(reap{}, out, sessions));
+    CHECK_FALSE(checker.applied(reap{}, out, sessions, level));
   }
 };
 
@@ -83,6 +84,23 @@ TEST_CASE("supervision checker: after two crashes a singleton must wait") {
   }
   CHECK(log.objects_to_start(3));
   CHECK_FALSE(log.objects_to_start(3, advance_clock{{}, 30'000, 0}));
+}
+
+TEST_CASE("supervision checker: at level 2 a crash counts at any age, but only with a report") {
+  for (const bool reported : {false, true}) {
+    history log;
+    log.level = 2;
+    for (std::uint64_t host = 1; host <= 2; ++host) {
+      CHECK_FALSE(log.objects_to_start(host));
+      if (reported) {
+        CHECK_FALSE(log.objects(advance_clock{{}, 20'000, 0}));
+        CHECK_FALSE(
+          log.objects(singleton_crashed{log.failure_on(host).from, log.name, token{host}}));
+      }
+      log.crash(host);
+    }
+    CHECK(log.objects_to_start(3) == reported);
+  }
 }
 
 TEST_CASE("supervision checker: an always-on singleton must not be forgotten") {

@@ -214,24 +214,6 @@ TEST_CASE("S8: the registry's clock suits the shortest ttl, and runs for the lon
   CHECK(std::get<registry::advance_clock>(command).ttl_ms == 40'000);
 }
 
-TEST_CASE("S8: the silence of a host is judged by its own ttl") {
-  registry::test::cluster_world cluster{0, false, 2};
-  for (const std::string name : {"slow1", "slow2"}) {
-    auto host = opening(cluster.next_node++, 40'000);
-    host.name = name;
-    host.types = {"job"};
-    cluster.hosts[name] = cluster.ask(host).opened;
-  }
-  cluster.run("s");
-  // It ends each host at once, which the leader notices 40 s later.
-  for (int deaths = 0; deaths < 2; ++deaths) {
-    cluster.apply(registry::advance_clock{cluster.reg.epoch(), 40'000, 3000});
-    cluster.expire(cluster.host("s"));
-    cluster.settle();
-  }
-  CHECK(cluster.state("s") == "quarantined");
-}
-
 TEST_CASE("B1: a restored cluster waits out the longest ttl of the old one") {
   registry::test::world world;
   world.begin_epoch(1);

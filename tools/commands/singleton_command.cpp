@@ -156,9 +156,8 @@ The move does not pin it: a drain, a rebalance or a fail-over can move it again.
 
 Example:
   paxtor singleton move billing shop-2)");
-  add_order(
-    *sub, line, singleton_order::lift, "lift", "End a singleton's quarantine",
-    R"(If its next host also dies within 10 s of its start, the singleton is quarantined again.
+  add_order(*sub, line, singleton_order::lift, "lift", "End a singleton's quarantine",
+            R"(If it crashes its next host too, the singleton is quarantined again.
 
 Example:
   paxtor singleton lift billing)");

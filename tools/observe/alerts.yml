@@ -132,7 +132,7 @@ groups:
         expr: max by (job) (paxtor_cluster_singletons_quarantined) > 0
         labels: {severity: critical}
         annotations:
-          summary: A singleton is quarantined, because its hosts died soon after it started. Its callers get errors.
+          summary: A singleton is quarantined, because it has crashed its hosts. Its callers get errors.
           action: >-
             'paxtor names' shows which one, and 'paxtor why NAME' names the node. Read that node's log, mend the cause, and
             run 'paxtor singleton lift NAME'.

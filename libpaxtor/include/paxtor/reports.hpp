@@ -114,7 +114,7 @@ enum class singleton_state : std::uint8_t {
   stopping,    ///< an operator has asked it to stop or to restart
   backing_off, ///< it has failed or ended, and is started again after a pause
   waiting,     ///< it is always on or its alarm is due, and no node can host it
-  quarantined, ///< its hosts died soon after it started; it is not started for now
+  quarantined, ///< it has crashed its hosts; it is not started for now
 };
 
 /// The settings in force: those of the caller who started the singleton. See name_options.

@@ -85,6 +85,7 @@ void machine::impl::run(index at, const certify_end& what, outcome& out) {
       continue;
     }
     ++verdict.closed;
+    singletons.note_culprit(whose, what.culprit_hash);
     end_session(at, whose, what.proof, what.detail, out);
   }
   out.events.emplace_back(std::move(verdict));

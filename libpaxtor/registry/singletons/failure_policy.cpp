@@ -84,6 +84,7 @@ public:
   }
 
   // This level has no suspects, no alarms and no pauses.
+  static next_step::any on(trigger::crash_reported) { return next_step::stay{}; }
   static next_step::any on(trigger::host_ended) { return next_step::stay{}; }
   static next_step::any on(trigger::alarm_due) { return next_step::forget{}; }
   static next_step::any on(trigger::alarm_moved) { return next_step::stay{}; }
@@ -105,15 +106,27 @@ private:
 
 // -- feature level 1 and above --------------------------------------------------------------------
 
+/// R9: how the end of a host is counted against its singletons.
+enum class blame : std::uint8_t {
+  by_age,    ///< Level 1 suspects those that have just started.
+  by_report, ///< Level 2 blames only the one that a crash report names.
+};
+
 /// Tries other hosts after a failed start, quarantines, and keeps wanted singletons running.
-class level_1_rules {
+template <blame Blame>
+class supervising_rules {
 public:
-  level_1_rules(const singleton& record, const policy_context& context, policy_decision& decision)
+  supervising_rules(const singleton& record, const policy_context& context,
+                    policy_decision& decision)
       : record_(record), context_(context), decision_(decision), failures_(decision.failures) {
     if (const auto* starting = record.as<lifecycle::starting>()) {
       origin_ = context.hosts.find_open(starting->origin);
       failed_on_ = starting->failed_on;
     }
+    // This also drops the deaths that level 1 has guessed.
+    if (by_report && context.now_ms >= failures_.deaths_expire_ms && !failures_.death_counted
+        && !record.is_unhosted(unhosted_reason::quarantined))
+      forget_deaths();
   }
 
   next_step::any on(trigger::requested) {
@@ -152,6 +165,7 @@ public:
 
   /// R5: tries the next host, and at last the one that it moves from.
   next_step::any on(trigger::start_failed event) {
+    failures_.crash_reported = false;
     const gone_notice notice{true, std::string{event.error}};
     decision_.history = {event_kind::singleton_start_failed, notice.reason};
     if (record_.is_stopped())
@@ -171,6 +185,7 @@ public:
   }
 
   next_step::any on(trigger::exited event) {
+    failures_.crash_reported = false; // The process has survived its fault.
     end_probation();
     if (record_.is_stopped())
       return forget_stopped();
@@ -178,18 +193,30 @@ public:
     if (record_.move() != nullptr || record_.order())
       return restart_or_move();
     const gone_notice notice{false, std::string{event.reason}};
+    // R9: a passivation between two crashes must not hide the first one.
     if (!must_run())
-      return next_step::forget{notice};
+      return by_report && !canary("EXIT_CLEARS_CRASHES") ? give_up(notice)
+                                                         : next_step::forget{notice};
     // R10
     if (failures_.proven && record_.actor().valid())
       return revive(notice);
     return back_off(next_retry_ms(), "it has ended: " + notice.reason, notice);
   }
 
+  next_step::any on(trigger::crash_reported) {
+    failures_.crash_reported = by_report;
+    return next_step::stay{};
+  }
+
   /// R9: decides whether it may have ended the process of its host.
   next_step::any on(trigger::host_ended event) {
-    if (event.kind != host_end::harmless && is_suspect(event))
+    const bool reported =
+      std::exchange(failures_.crash_reported, false) || canary("ANY_DEATH_BLAMES");
+    if (event.kind != host_end::harmless && (by_report ? reported : is_suspect(event))) {
+      if (by_report)
+        failures_.deaths_expire_ms = context_.now_ms + crash_memory_ms;
       return next_step::suspect{};
+    }
     end_probation();
     return next_step::stay{};
   }
@@ -235,6 +262,8 @@ public:
   }
 
 private:
+  static constexpr bool by_report = Blame == blame::by_report;
+
   [[nodiscard]] host_needs needs() const { return {record_.spec, context_.schema}; }
   [[nodiscard]] const session& host() const { return *context_.hosts.find(record_.host()); }
 
@@ -250,14 +279,20 @@ private:
     return context_.now_ms < failures_.probation_from_ms + probation_ms + extra_ms;
   }
 
-  /// Its instance has ended, and has not ended its host. A long run clears its record.
+  void forget_deaths() {
+    failures_.deaths = 0;
+    failures_.silent_node = {};
+  }
+
+  /// Its instance has ended, and has not ended its host. A long run resets its back-off, and clears
+  /// a suspicion. It does not disprove a crash report.
   void end_probation() {
     if (!record_.actor().valid())
       return;
     failures_.proven = !on_probation();
     if (failures_.proven) {
-      failures_.deaths = 0;
-      failures_.silent_node = {};
+      if (!by_report)
+        forget_deaths();
       failures_.retries = 0;
     }
   }
@@ -322,11 +357,12 @@ private:
     const auto* end = context_.hosts.end_of(record_.host());
     const auto problem = within_limit(
       "it is quarantined for " + std::to_string(duration_ms / 1000)
-      + " s, because it may end the process that hosts it: node " + host().name + " "
+      + (by_report ? " s, because it crashes" : " s, because it may end")
+      + " the process that hosts it: node " + host().name + " "
       + std::string{context_.hosts.how_ended(record_.host())}
       + (end != nullptr && !end->detail.empty() ? " (" + end->detail + ")" : "")
-      + " soon after it was started there; see that node's log, and when the cause is mended run "
-        "paxtor singleton lift");
+      + (by_report ? "" : " soon after it was started there")
+      + "; see that node's log, and when the cause is mended run paxtor singleton lift");
     decision_.history = {event_kind::singleton_quarantined, problem};
     decision_.move_error = problem;
     return next_step::pause{unhosted_reason::quarantined, duration_ms, problem, {true, problem}};
@@ -342,8 +378,9 @@ private:
                             within_limit(std::move(problem)), notice};
   }
 
-  static next_step::any make_dormant(const gone_notice& notice) {
-    return next_step::pause{unhosted_reason::dormant, dormant_ms, {}, notice};
+  [[nodiscard]] next_step::any make_dormant(const gone_notice& notice) const {
+    const auto until_ms = std::max(context_.now_ms + dormant_ms, failures_.deaths_expire_ms);
+    return next_step::pause{unhosted_reason::dormant, until_ms - context_.now_ms, {}, notice};
   }
 
   static next_step::any forget_stopped() {
@@ -371,7 +408,11 @@ policy_decision decide_by(const singleton& record, const trigger::any& event,
 } // namespace
 
 failure_policy policy_of_level(std::uint64_t level) {
-  return level == 0 ? decide_by<level_0_rules> : decide_by<level_1_rules>;
+  if (level == 0)
+    return decide_by<level_0_rules>;
+  if (level < crash_report_level)
+    return decide_by<supervising_rules<blame::by_age>>;
+  return decide_by<supervising_rules<blame::by_report>>;
 }
 
 } // namespace paxtor::registry

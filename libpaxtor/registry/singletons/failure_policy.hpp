@@ -26,12 +26,15 @@ class sessions;
 
 /// After so many deaths of its hosts in a row, a singleton is not started on yet another node.
 inline constexpr std::uint64_t max_deaths = 2;
-/// R9: a singleton is a suspect if its host dies within this time after its start.
+/// R10: an instance that has run this long is followed by the next without a pause. R9 at level 1:
+/// a singleton is a suspect if its host dies within this time after its start.
 inline constexpr std::uint64_t probation_ms = 10'000;
 /// The first quarantine. It doubles with each further death, up to the longest.
 inline constexpr std::uint64_t first_quarantine_ms = 30'000;
 inline constexpr std::uint64_t longest_quarantine_ms = 1'800'000;
-/// How long the deaths of a singleton's hosts are remembered while it does not run.
+/// From level 2 on, a singleton's crashes are remembered this long after the last one.
+inline constexpr std::uint64_t crash_memory_ms = 2 * longest_quarantine_ms;
+/// A record with deaths is kept at least this long while its singleton does not run.
 inline constexpr std::uint64_t dormant_ms = 600'000;
 /// R10: the pause before an always-on singleton is tried again. It doubles, up to the longest.
 inline constexpr std::uint64_t first_retry_ms = 1'000;
@@ -62,10 +65,12 @@ struct start_failed {
 struct exited {
   std::string_view reason;
 };
+/// R9: its host, or that host's guardian, says that its code has crashed. The step must be `stay`.
+struct crash_reported {};
 /// The session of its host ends in this entry. `host_reaped` follows, perhaps in a later one.
 struct host_ended {
   host_end kind = host_end::harmless;
-  /// The ttl of that session. 0: unknown.
+  /// The ttl that all nodes share at level 1. 0: unknown.
   std::uint64_t ttl_ms = 0;
 };
 /// S5: its host has ended, and it is this singleton's turn.
@@ -77,9 +82,9 @@ struct quarantine_lifted {};
 /// It is quarantined for the silence of a node that is back.
 struct silent_node_returned {};
 
-using any =
-  std::variant<requested, alarm_due, alarm_moved, granting_began, started, start_failed, exited,
-               host_ended, host_reaped, pause_over, quarantine_lifted, silent_node_returned>;
+using any = std::variant<requested, alarm_due, alarm_moved, granting_began, started, start_failed,
+                         exited, crash_reported, host_ended, host_reaped, pause_over,
+                         quarantine_lifted, silent_node_returned>;
 
 } // namespace trigger
 
@@ -148,7 +153,7 @@ struct policy_context {
 using failure_policy = policy_decision (*)(const singleton& record, const trigger::any& event,
                                            const policy_context& context);
 
-/// The policy of a feature level. That of level 0 decides exactly as Paxtor 0.1.0 does.
+/// The policy of a feature level. Levels 0 and 1 decide exactly as Paxtor 0.1.0 and 0.2.0 do.
 [[nodiscard]] failure_policy policy_of_level(std::uint64_t level);
 
 } // namespace paxtor::registry

@@ -1,5 +1,7 @@
 #include "libpaxtor/registry/singletons/host_end.hpp"
 
+#include "libpaxtor/registry/level.hpp"
+
 namespace paxtor::registry {
 
 namespace {
@@ -15,7 +17,10 @@ host_end classify_certificate(std::string_view detail) {
 
 } // namespace
 
-host_end classify_end(end_reason reason, std::string_view detail) {
+host_end classify_end(std::uint64_t level, end_reason reason, std::string_view detail) {
+  if (level >= crash_report_level)
+    return reason == end_reason::left || reason == end_reason::exited ? host_end::harmless
+                                                                      : host_end::crash;
   switch (reason) {
     case end_reason::process_died:
       return classify_certificate(detail);

@@ -23,6 +23,9 @@ enum class host_end : std::uint8_t {
 
 /// `detail` is the text of the certificate, as net/guardian/ward.hpp writes it. All voters must
 /// agree on the result, so this function changes only with a feature level.
-[[nodiscard]] host_end classify_end(end_reason reason, std::string_view detail);
+/// From level 2 on, only a singleton with a crash report can be blamed. For that one, every end is
+/// a `crash` unless the node has closed its session itself.
+[[nodiscard]] host_end classify_end(std::uint64_t level, end_reason reason,
+                                    std::string_view detail);
 
 } // namespace paxtor::registry

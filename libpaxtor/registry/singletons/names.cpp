@@ -70,7 +70,7 @@ void names::set_spec(name_it entry, singleton_spec spec) {
 }
 
 void names::set_failures(name_it entry, failure_record failures) {
-  timers_.note_probation(failures.probation_from_ms);
+  timers_.note_failures(failures);
   edit(entry).failures = std::move(failures);
 }
 

@@ -2,7 +2,7 @@
 // value zero where the state lacks it. Fields that no state has together are refused.
 //
 // Every image has the list of records. From image 9 on a second list follows, in the same order,
-// with what feature level 1 added.
+// with what feature level 1 added. Image 10 adds two fields to each entry of that list.
 
 #include <utility>
 #include <vector>
@@ -208,6 +208,10 @@ void names::save_supervision(image_writer& out) const {
     out.number(record.reported.failures);
     save_enum(out, record.woken);
     save_enum(out, stored.erases);
+    if (out.has(level_2_image)) {
+      save_enum(out, record.failures.crash_reported);
+      out.number(record.failures.deaths_expire_ms);
+    }
   }
 }
 
@@ -234,6 +238,10 @@ bool names::load_supervision(image_reader& in) {
     record.reported.failures = in.number();
     record.woken = load_enum(in, true);
     stored.erases = load_enum(in, true);
+    if (in.has(level_2_image)) {
+      record.failures.crash_reported = load_enum(in, true);
+      record.failures.deaths_expire_ms = in.number_upto(max_clock_ms);
+    }
     if (stored.unhosted_why == 0)
       record.reported.reason = problem;
     set_state(entry, unflatten(stored, problem));

@@ -3,6 +3,7 @@
 #include <utility>
 #include <vector>
 
+#include "libpaxtor/base/canary.hpp"
 #include "libpaxtor/base/check.hpp"
 #include "libpaxtor/registry/image.hpp"
 #include "libpaxtor/registry/singletons/suspects.hpp"
@@ -89,9 +90,16 @@ void singleton_table::open_session(index at, const session& opened, std::uint64_
   mover_.sweep(at, most, out);
 }
 
+void singleton_table::note_culprit(const session& host, std::uint64_t culprit_hash) {
+  if (!host.open || culprit_hash == 0 || canary("GUARDIAN_NAMES_NOBODY"))
+    return;
+  for (const auto entry : host.hosted)
+    if (culprit_hash_of(entry->first.text()) == culprit_hash)
+      decide(entry, trigger::crash_reported{});
+}
+
 void singleton_table::judge_end(const session& host, end_reason reason, const std::string& detail) {
-  const trigger::host_ended event{classify_end(reason, detail),
-                                  host.ttl_ms != 0 ? host.ttl_ms : names_.timers().ttl_ms()};
+  const trigger::host_ended event{classify_end(level_, reason, detail), names_.timers().ttl_ms()};
   std::vector<name_it> suspects;
   for (const auto entry : host.hosted)
     if (std::holds_alternative<next_step::suspect>(decide(entry, event)))

@@ -39,10 +39,12 @@ public:
   void apply(const start_failed& cmd, const command_context& context);
   void apply(const singleton_exited& cmd, const command_context& context);
   void apply(const backing_off& cmd, const command_context& context);
+  void apply(const singleton_crashed& cmd, const command_context& context);
   void apply(const drain& cmd, const command_context& context);
   void apply(const control& cmd, const command_context& context);
   void apply(const rebalance& cmd, const command_context& context);
   void repeat(const resolve& cmd, const session& from, answer& reply) const;
+  static void repeat(const singleton_crashed& cmd, const session& from, answer& reply);
   void repeat(const drain& cmd, const session& from, answer& reply) const;
   void repeat(const control& cmd, const session& from, answer& reply) const;
   void repeat(const rebalance& cmd, const session& from, answer& reply) const;
@@ -57,6 +59,8 @@ public:
 
   /// A session has opened. Moves at most `most` singletons of drained nodes.
   void open_session(index at, const session& opened, std::uint64_t most, effect_list& out);
+  /// R9: takes a guardian's `certify_end::culprit_hash`. Call it before `judge_end`.
+  void note_culprit(const session& host, std::uint64_t culprit_hash);
   /// R9: counts the end of a session against the singletons that may have caused it. Call it once,
   /// before the session is shut. Costs O(hosted).
   void judge_end(const session& host, end_reason reason, const std::string& detail);

@@ -231,6 +231,17 @@ void singleton_table::apply(const backing_off& cmd, const command_context& conte
     context.reply.code = status::not_owner;
 }
 
+void singleton_table::apply(const singleton_crashed& cmd, const command_context& context) {
+  const auto entry = hosted_by(context.from, cmd.name, cmd.grant);
+  if (entry && !canary("HOST_NAMES_NOBODY"))
+    decide(*entry, trigger::crash_reported{});
+  repeat(cmd, context.from, context.reply);
+}
+
+void singleton_table::repeat(const singleton_crashed&, const session&, answer& reply) {
+  accept_with(reply, control_report{});
+}
+
 // -- from operators -------------------------------------------------------------------------------
 
 void singleton_table::apply(const drain& cmd, const command_context& context) {

@@ -27,8 +27,9 @@ void singleton_timers::begin_round() {
     ++round_;
 }
 
-void singleton_timers::note_probation(std::uint64_t from_ms) {
-  last_probation_from_ms_ = std::max(last_probation_from_ms_, from_ms);
+void singleton_timers::note_failures(const failure_record& failures) {
+  last_probation_from_ms_ =
+    std::max({last_probation_from_ms_, failures.probation_from_ms, failures.deaths_expire_ms});
 }
 
 bool singleton_timers::probation_may_run() const {

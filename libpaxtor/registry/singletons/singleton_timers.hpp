@@ -30,8 +30,8 @@ public:
   [[nodiscard]] std::uint64_t ttl_ms() const { return ttl_ms_; }
   void advance(std::uint64_t elapsed_ms, std::uint64_t ttl_ms);
   void begin_round();
-  /// The clock must run until a probation that began at this time is over.
-  void note_probation(std::uint64_t from_ms);
+  /// The clock must run until this record's probation is over, and its deaths have expired.
+  void note_failures(const failure_record& failures);
   [[nodiscard]] bool probation_may_run() const;
 
   /// The `lifecycle::unhosted::due` of a pause that begins now.

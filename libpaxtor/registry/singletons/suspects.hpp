@@ -3,6 +3,7 @@
 /// \file
 /// R9: compares the singletons that may have ended the process of one host. The failure policy
 /// sees one record at a time, so it names the suspects and leaves this part to `count_deaths`.
+/// From level 2 on, the only suspect is the singleton that a crash report names.
 
 #include <vector>
 

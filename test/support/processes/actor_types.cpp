@@ -1,11 +1,7 @@
 #include "test/support/processes/actor_types.hpp"
 
-#include <chrono>
-#include <cstdlib>
 #include <memory>
 #include <stdexcept>
-
-#include <sys/prctl.h>
 
 #include <caf/actor.hpp>
 #include <caf/result.hpp>
@@ -14,18 +10,11 @@
 #include <paxtor/singleton_context.hpp>
 
 #include "test/support/processes/durable_counter.hpp"
+#include "test/support/processes/poison.hpp"
 
 namespace paxtor::tools {
 
 namespace {
-
-caf::behavior poison(caf::event_based_actor* self) {
-  self->delayed_send(self, std::chrono::milliseconds{200}, inc_atom::value);
-  return {[](inc_atom) {
-    ::prctl(PR_SET_DUMPABLE, 0); // no core file
-    std::abort();
-  }};
-}
 
 template <bool Fails>
 class picky : public caf::event_based_actor {
@@ -68,7 +57,7 @@ void add_types(caf::actor_system_config& config, const std::string& node) {
   add_durable_counter(config, "durable-counter", node);
   if (!node.starts_with("risky"))
     return;
-  add_actor_type(config, "poison", poison);
+  add_poison(config, node.substr(node.find('-') + 1));
   if (node.ends_with("-bad"))
     add_actor_type<picky<true>>(config, "picky");
   else

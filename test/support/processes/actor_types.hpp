@@ -30,7 +30,7 @@ using self_atom = paxtor::detail::atom<"self">;
 [[nodiscard]] caf::behavior echo(caf::event_based_actor* self);
 
 /// Both, under these names, and "durable-counter". A node whose name begins with "risky" also hosts
-/// "poison", which aborts the process 200 ms after its start, and "picky", which cannot start if
+/// "poison", which crashes in the way that "risky-WAY" names, and "picky", which cannot start if
 /// the name ends in "-bad".
 void add_types(caf::actor_system_config& config, const std::string& node);
 

@@ -1,8 +1,11 @@
 // Singletons that crash their hosts or cannot start, and the operator's commands for singletons.
 
+#include <csignal>
 #include <map>
 #include <memory>
 #include <string>
+#include <utility>
+#include <vector>
 
 #include <doctest/doctest.h>
 
@@ -16,12 +19,14 @@ namespace {
 
 /// Three voters that host nothing, and hosts that are added one by one.
 struct service : three_nodes {
+  using three_nodes::three_nodes;
+
   std::map<std::string, std::unique_ptr<process>> hosts;
 
-  void add_host(const std::string& name) {
+  void add_host(const std::string& name, const words& variables = {}) {
     hosts[name] = mark().start(
-      {"node", "--name", name, "--listen", "127.0.0.1:0", "--voters", voters(), "--ttl", ttl()}, {},
-      PAXTOR_BENCH);
+      {"node", "--name", name, "--listen", "127.0.0.1:0", "--voters", voters(), "--ttl", ttl()},
+      variables, PAXTOR_BENCH);
     REQUIRE(eventually(in_time, [&] { return singletons_by_node().contains(name); }));
   }
 
@@ -55,8 +60,9 @@ struct service : three_nodes {
 
 TEST_CASE("supervision: a crashing singleton costs two hosts, and its neighbours run on") {
   service cluster;
+  // As in containers. Each crash is found out only after the ttl.
   for (const char* name : {"risky1", "risky2", "risky3", "risky4"})
-    cluster.add_host(name);
+    cluster.add_host(name, {"PAXTOR_GUARDIAN=off"});
   cluster.start_singletons(6, "echo");
   (void)cluster.run("whereis", {"bomb", "--type", "poison"});
   REQUIRE(eventually(in_time, [&] { return cluster.singleton("bomb")["state"] == "quarantined"; }));
@@ -72,6 +78,31 @@ TEST_CASE("supervision: a crashing singleton costs two hosts, and its neighbours
   CHECK(contains(cluster.run("why", {"bomb"}).out, "paxtor singleton lift"));
   CHECK(cluster.order({"lift", "bomb"}).status == 0);
   CHECK(cluster.singleton("bomb").is_null());
+}
+
+TEST_CASE("supervision: each kind of crash names its singleton, and ends the process as before") {
+  constexpr int aborted = 128 + SIGABRT;
+  const std::vector<std::pair<std::string, int>> ways {
+    {"abort", aborted}, {"terminate", aborted}, {"constructor", aborted}, {"blocking", aborted},
+      {"handled", 42},
+#if !defined(__SANITIZE_ADDRESS__) && !defined(__SANITIZE_THREAD__)
+      {"segfault", 128 + SIGSEGV}, {"overflow", 128 + SIGSEGV}, {"exit", 3}, {"heap", aborted},
+#endif
+  };
+  service cluster{"20s"};
+  for (const auto& way : ways) {
+    const auto name = "risky-" + way.first;
+    CAPTURE(name);
+    // With one arena, a locked heap stops all threads. Only the guardian can report then.
+    cluster.add_host(name, {"MALLOC_ARENA_MAX=1"});
+    (void)cluster.run("whereis", {"bomb", "--type", "poison"});
+    CHECK(cluster.hosts[name]->wait(in_time) == way.second);
+    CHECK((way.first == "heap"
+           || contains(cluster.hosts[name]->read_errors(in_time), "a singleton has crashed")));
+    REQUIRE(eventually(in_time, [&] { return cluster.singletons_by_node().empty(); }));
+    // After a lift, one more crash brings the quarantine back.
+    CHECK((cluster.order({"lift", "bomb"}).status == 0) == (way != ways.front()));
+  }
 }
 
 TEST_CASE("supervision: a bad deploy halts the drain, and no singleton vanishes") {

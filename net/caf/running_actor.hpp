@@ -1,0 +1,28 @@
+#pragma once
+
+/// \file
+/// Tells a signal handler which actor its thread runs. CAF notes that for its own log at every log
+/// level, so a message costs nothing more.
+
+#include <caf/fwd.hpp>
+
+namespace paxtor::net {
+
+struct running_actor {
+  /// Stands for its actor system: see `belongs_to`.
+  const void* logger = nullptr;
+  /// 0: the thread runs no actor. While a `scoped_actor` lives on the thread, this is its id.
+  caf::actor_id id = 0;
+
+  [[nodiscard]] bool belongs_to(caf::actor_system& system) const;
+};
+
+/// Prepares each thread of this config's actor system for `actor_of_this_thread`, and gives it a
+/// signal stack, on which a handler can run after a stack overflow.
+void prepare_threads_for_crashes(caf::actor_system_config& config);
+
+/// It allocates nothing, so a signal handler may call it. A thread that is not prepared runs no
+/// actor.
+[[nodiscard]] running_actor actor_of_this_thread();
+
+} // namespace paxtor::net
