@@ -133,6 +133,10 @@ void crew::begin(const fault& one, boot_time until) {
         start_program(at(one.who.front()).at(), {"members", "move-leader", one.who.front(),
                                                  "--timeout", "2s", "--join-timeout", "2s"}));
       return;
+    case fault_kind::poison:
+      if (auto& sender = at(one.who.front()); sender.up())
+        sender.process().write_json({{"op", "poison"}, {"until_ns", until.count()}});
+      return;
     case fault_kind::fill:
       at(one.who.front()).fill_disk();
       break;
@@ -144,6 +148,10 @@ void crew::begin(const fault& one, boot_time until) {
   }
   faults_.push_back({one, until});
   apply();
+  if (one.kind == fault_kind::slow_link)
+    for (auto* worker : workers())
+      if (worker->up())
+        worker->process().write_json({{"op", "ballast"}});
 }
 
 void crew::end_fault(const running& one) {
@@ -158,11 +166,14 @@ void crew::end_fault(const running& one) {
 void crew::apply() {
   std::vector<fault> active;
   std::map<std::string, unsigned> delays;
+  std::map<std::string, unsigned> rates;
   unsigned hogs = 0;
   for (const auto& one : faults_) {
     active.push_back(one.what);
     if (one.what.kind == fault_kind::delay)
       delays[one.what.who.front()] = std::max(delays[one.what.who.front()], one.what.amount);
+    else if (one.what.kind == fault_kind::slow_link)
+      rates[one.what.who.front()] = one.what.amount;
     else if (one.what.kind == fault_kind::hog)
       hogs += one.what.amount;
   }
@@ -173,8 +184,10 @@ void crew::apply() {
     if (rules != now)
       set_rules(one, rules);
     now = std::move(rules);
-    if (one.relayed)
+    if (one.relayed) {
       relay_->delay(one.name, milliseconds{delays[one.name]});
+      relay_->throttle(one.name, rates[one.name]);
+    }
   }
   while (hogs_.size() > hogs)
     hogs_.pop_back();
@@ -278,6 +291,7 @@ void crew::count(report& out) const {
   for (const auto& one : nodes_) {
     out.starts += static_cast<int>(one->lives().size());
     out.watchdog_ends += one->watchdog_ends();
+    out.poisoned += one->poisoned();
     out.full_ends += one->full_ends();
     out.joins_given_up += one->joins_given_up();
     out.stores_refused += one->stores_refused();

@@ -13,6 +13,7 @@
 #include <sys/mount.h>
 #include <unistd.h>
 
+#include "test/storm/deadly.hpp"
 #include "test/storm/lan.hpp"
 #include "tools/cli/exit_status.hpp"
 #include "tools/cli/text.hpp"
@@ -24,7 +25,8 @@ namespace {
 
 namespace fs = std::filesystem;
 
-constexpr const char* disk_size = "size=48m";
+/// Large saves let the log grow to the 64 MiB at which a voter takes a snapshot.
+constexpr const char* disk_size = "size=192m";
 /// How long after a fault an end may be its work.
 constexpr std::chrono::seconds aftermath{15};
 /// Before a node that ended by itself is started again.
@@ -182,7 +184,12 @@ void node::look(boot_time now) {
   // Before its end is judged: it may have met the full disk since the last look.
   if (full_)
     last_full_ = now;
-  if (const auto status = child_->wait(milliseconds{0})) {
+  const auto status = child_->wait(milliseconds{0});
+  if (!at_.voter() && fs::remove(crash_mark(records_of(life())))) {
+    killed_ = true;
+    ++poisoned_;
+  }
+  if (status) {
     ended(*status, now);
     return;
   }

@@ -106,6 +106,8 @@ public:
   [[nodiscard]] int watchdog_ends() const { return watchdog_ends_; }
   [[nodiscard]] int full_ends() const { return full_ends_; }
   [[nodiscard]] int joins_given_up() const { return joins_given_up_; }
+  /// Lives that a deadly singleton has crashed.
+  [[nodiscard]] int poisoned() const { return poisoned_; }
   [[nodiscard]] int stores_refused() const { return stores_refused_; }
   [[nodiscard]] int disks_rolled_back() const { return disks_rolled_back_; }
   /// Why its disk cannot be rolled back, though it should have one that can.
@@ -152,6 +154,7 @@ private:
   std::vector<std::string> crashes_;
   int watchdog_ends_ = 0;
   int full_ends_ = 0;
+  int poisoned_ = 0;
   int joins_given_up_ = 0;
   int stores_refused_ = 0;
   int disks_rolled_back_ = 0;

@@ -34,6 +34,9 @@ constexpr std::array<shape, fault_kinds> shapes{{
   {fault_kind::hog, "CPU hogs", 5, milliseconds{1000}, milliseconds{4000}},
   // Not drawn like the others: see add_leader_moves.
   {fault_kind::lead, "move the leader to", 0, milliseconds{0}, milliseconds{0}},
+  // Nor these: see add_singleton_faults.
+  {fault_kind::slow_link, "slow link", 0, milliseconds{2000}, milliseconds{6000}},
+  {fault_kind::poison, "poison from", 0, milliseconds{1000}, milliseconds{4000}},
 }};
 
 const shape& shape_of(fault_kind kind) {
@@ -130,6 +133,13 @@ public:
       case fault_kind::hog:
         one.amount = static_cast<unsigned>(random_.between(1, 4));
         return true;
+      case fault_kind::slow_link:
+        one.who = {of([](const machine& m) { return m.relayed; })};
+        one.amount = static_cast<unsigned>(random_.between(250, 2000));
+        return !one.who.front().empty();
+      case fault_kind::poison:
+        one.who = {of([](const machine& m) { return !m.voter(); })};
+        return !one.who.front().empty();
       case fault_kind::lead:
         break;
     }
@@ -192,8 +202,25 @@ void add_leader_moves(generator random, const std::vector<machine>& machines,
     move.at = planned.at - draw_time(random, {}, std::min(planned.at, milliseconds{500}));
   }
   faults.insert(faults.begin(), moves.begin(), moves.end());
-  std::stable_sort(faults.begin(), faults.end(),
-                   [](const fault& x, const fault& y) { return x.at < y.at; });
+}
+
+/// Adds both kinds about every 20 s, so that no storm goes without them.
+void add_singleton_faults(generator random, const std::vector<machine>& machines,
+                          milliseconds length, std::vector<fault>& faults) {
+  draw drawn{random, machines};
+  const auto pause = [&random] {
+    return draw_time(random, milliseconds{5000}, milliseconds{30'000});
+  };
+  for (const auto& shape : {shape_of(fault_kind::slow_link), shape_of(fault_kind::poison)}) {
+    for (auto at = pause(); at < length; at += pause()) {
+      fault one;
+      one.at = at;
+      one.kind = shape.kind;
+      one.lasts = std::min(draw_time(random, shape.shortest, shape.longest), length - at);
+      if (drawn.fill(one))
+        faults.push_back(std::move(one));
+    }
+  }
 }
 
 } // namespace
@@ -237,6 +264,8 @@ std::string describe(const fault& one) {
     result += " above " + std::to_string(one.amount) + " bytes";
   else if (one.kind == fault_kind::delay)
     result += " up to " + std::to_string(one.amount) + " ms";
+  else if (one.kind == fault_kind::slow_link)
+    result += " " + std::to_string(one.amount) + " kB/s";
   else if (one.kind == fault_kind::hog)
     result += " " + std::to_string(one.amount);
   else if (one.kind == fault_kind::restore)
@@ -267,7 +296,11 @@ std::vector<fault> draw_faults(generator& random, const std::vector<machine>& ma
       result.push_back(std::move(one));
   }
   // With a copy of the generator, so that the other faults of a seed do not depend on these.
-  add_leader_moves(generator{random}.fork(), machines, result);
+  generator copy{random};
+  add_leader_moves(copy.fork(), machines, result);
+  add_singleton_faults(copy.fork(), machines, length, result);
+  std::stable_sort(result.begin(), result.end(),
+                   [](const fault& x, const fault& y) { return x.at < y.at; });
   return result;
 }
 

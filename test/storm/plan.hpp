@@ -51,9 +51,11 @@ enum class fault_kind : std::uint8_t {
   fill,       ///< the disk of `who` is full
   hog,        ///< `amount` processes that do nothing but burn CPU
   lead,       ///< `paxtor members move-leader who`
+  slow_link,  ///< `amount` kB/s on each connection that `who` opened; accounts save large states
+  poison,     ///< worker `who` calls a singleton that crashes its host, until the cluster refuses
 };
 
-inline constexpr std::size_t fault_kinds = 15;
+inline constexpr std::size_t fault_kinds = 17;
 
 [[nodiscard]] const char* name_of(fault_kind kind);
 

@@ -76,6 +76,8 @@ TEST_CASE("plan: every kind comes up, hits whom it can hit, and ends in time") {
                                         [&](const auto& each) { return each.name == name; });
         REQUIRE(found != machines.end());
         CHECK((one.kind != fault_kind::delay || found->relayed));
+        CHECK((one.kind != fault_kind::slow_link || found->relayed));
+        CHECK((one.kind != fault_kind::poison || !found->voter()));
         CHECK((one.kind != fault_kind::fill || found->store == store_kind::small));
         if (one.kind == fault_kind::restore) {
           ways.insert(one.amount);

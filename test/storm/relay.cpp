@@ -32,6 +32,8 @@ using clock = std::chrono::steady_clock;
 
 /// What waits at most in one direction, before the sender has to wait.
 constexpr std::size_t most_bytes = 1'000'000;
+/// The same on a slow link, where a long queue would be a delay of seconds.
+constexpr std::size_t most_throttled_bytes = 32'000;
 
 [[noreturn]] void fail(const char* what) {
   throw std::system_error{errno, std::generic_category(), what};
@@ -92,7 +94,8 @@ struct connection {
 };
 
 /// Bytes from a socket into a lane. False: the connection is broken.
-bool take(int from, lane& into, milliseconds most, std::minstd_rand& random) {
+bool take(int from, lane& into, milliseconds most, unsigned kb_per_second,
+          std::minstd_rand& random) {
   char text[16'384];
   const auto n = recv(from, text, sizeof text, 0);
   if (n < 0)
@@ -106,6 +109,8 @@ bool take(int from, lane& into, milliseconds most, std::minstd_rand& random) {
     due += milliseconds{random() % static_cast<unsigned>(most.count() + 1)};
   if (!into.queue.empty())
     due = std::max(due, into.queue.back().due);
+  if (kb_per_second > 0)
+    due += std::chrono::microseconds{n * 1000 / kb_per_second};
   into.queue.push_back({due, std::string(text, static_cast<std::size_t>(n))});
   into.waiting += static_cast<std::size_t>(n);
   return true;
@@ -146,6 +151,7 @@ struct relay::gate {
   descriptor space;
   descriptor listener;
   std::atomic<milliseconds::rep> most{0};
+  std::atomic<unsigned> kb_per_second{0};
 };
 
 relay::relay(const std::vector<machine>& machines) {
@@ -185,6 +191,10 @@ void relay::delay(const std::string& machine, milliseconds most) {
   gates_.at(machine)->most = most.count();
 }
 
+void relay::throttle(const std::string& machine, unsigned kb_per_second) {
+  gates_.at(machine)->kb_per_second = kb_per_second;
+}
+
 namespace {
 
 /// Takes a connection and opens its other half, from the same machine. False: there is none.
@@ -211,9 +221,9 @@ bool admit(relay::gate& at, connection& made) {
          || errno == EINPROGRESS;
 }
 
-short wanted(const lane& in, const lane& out, clock::time_point now) {
+short wanted(const relay::gate& at, const lane& in, const lane& out, clock::time_point now) {
   short result = 0;
-  if (!in.ended && in.waiting < most_bytes)
+  if (!in.ended && in.waiting < (at.kb_per_second > 0 ? most_throttled_bytes : most_bytes))
     result |= POLLIN;
   if (out.due(now))
     result |= POLLOUT;
@@ -233,8 +243,8 @@ void relay::run() {
       fds.push_back({gate->listener.get(), POLLIN, 0});
     for (const auto& one : all) {
       // A broken socket is told at once, whatever is asked for.
-      fds.push_back({one.near.get(), wanted(one.out, one.back, now), 0});
-      fds.push_back({one.far.get(), wanted(one.back, one.out, now), 0});
+      fds.push_back({one.near.get(), wanted(*one.from, one.out, one.back, now), 0});
+      fds.push_back({one.far.get(), wanted(*one.from, one.back, one.out, now), 0});
       for (const auto* way : {&one.out, &one.back})
         if (!way->queue.empty() && way->queue.front().due > now)
           sleep = std::min(sleep, std::chrono::ceil<milliseconds>(way->queue.front().due - now));
@@ -248,9 +258,9 @@ void relay::run() {
       const auto broken = static_cast<short>(POLLERR | POLLNVAL);
       one.open = (near & broken) == 0 && (far & broken) == 0;
       if (one.open && (near & (POLLIN | POLLHUP)) != 0 && !one.out.ended)
-        one.open = take(one.near.get(), one.out, most, random);
+        one.open = take(one.near.get(), one.out, most, one.from->kb_per_second, random);
       if (one.open && (far & (POLLIN | POLLHUP)) != 0 && !one.back.ended)
-        one.open = take(one.far.get(), one.back, most, random);
+        one.open = take(one.far.get(), one.back, most, one.from->kb_per_second, random);
       // Not before it is connected.
       if (one.open && (far & POLLOUT) != 0)
         one.open = give(one.far.get(), one.out, bytes_);

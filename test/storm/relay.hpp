@@ -28,6 +28,9 @@ public:
   /// each way. Order is kept, as TCP keeps it.
   void delay(const std::string& machine, milliseconds most);
 
+  /// From now on each connection of this machine carries so much each way. 0: no limit.
+  void throttle(const std::string& machine, unsigned kb_per_second);
+
   /// Bytes passed on until now.
   [[nodiscard]] std::uint64_t bytes() const { return bytes_; }
 

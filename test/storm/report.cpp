@@ -70,6 +70,7 @@ std::string text_of(const report& all) {
   line("faults         " + number(sum) + ": " + faults);
   line("processes      " + number(all.starts) + " started; ended by the watchdog "
        + number(all.watchdog_ends) + ", by a full disk " + number(all.full_ends)
+       + ", by a singleton " + number(all.poisoned)
        + ", could not join in time " + number(all.joins_given_up)
        + ", refused a store that was put back " + number(all.stores_refused));
   line("whole disks    "
@@ -115,6 +116,7 @@ nlohmann::json json_of(const report& all) {
     {"processes",
      {{"started", all.starts},
       {"watchdog_ends", all.watchdog_ends},
+      {"singleton_crashes", all.poisoned},
       {"full_disk_ends", all.full_ends},
       {"joins_given_up", all.joins_given_up},
       {"stores_refused", all.stores_refused}}},

@@ -26,6 +26,7 @@ struct report {
   std::map<std::string, int> faults;
   int starts = 0;
   int watchdog_ends = 0;
+  int poisoned = 0;
   int full_ends = 0;
   int joins_given_up = 0;
   int stores_refused = 0;

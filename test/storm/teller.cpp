@@ -7,6 +7,7 @@
 #include <thread>
 
 #include <caf/scoped_actor.hpp>
+#include <caf/send.hpp>
 
 #include "libpaxtor/base/random.hpp"
 #include "test/support/processes/bank.hpp"
@@ -123,6 +124,12 @@ teller::teller(tools::client& node, const std::string& author, const line_writer
       self->quit();
     }};
   });
+}
+
+void add_ballast(tools::client& node) {
+  constexpr std::uint64_t ballast_bytes = 800'000;
+  caf::anon_send(tools::account_of(node.api(), account_name(std::random_device{}())),
+                 tools::ballast_atom::value, ballast_bytes);
 }
 
 void audit_bank(tools::client& node, const line_writer& write, std::chrono::milliseconds patience,

@@ -40,6 +40,9 @@ private:
   std::shared_ptr<flags> flags_ = std::make_shared<flags>();
 };
 
+/// Makes the next saves of a random account large. The audit judges them like all others.
+void add_ballast(tools::client& node);
+
 /// Waits until the alarms have sent all payments, and records the statements of all accounts.
 /// Adds to `report["failed"]` if that takes longer than `patience`.
 void audit_bank(tools::client& node, const line_writer& write, std::chrono::milliseconds patience,

@@ -14,6 +14,7 @@
 #include <paxtor/admin.hpp>
 #include <paxtor/singleton_context.hpp>
 
+#include "test/storm/deadly.hpp"
 #include "test/storm/singleton.hpp"
 #include "tools/lock_runner/guard.hpp"
 
@@ -206,21 +207,14 @@ public:
     ask<control_report>([&](auto& self) { return admin{node_.api()}.stop_singleton(self, name); });
   }
 
-  /// As an operator would: hosts that go silent one after the other can cause a quarantine (R9).
-  void lift_quarantines() {
+  void only_culprits_are_quarantined() {
     list_options page{.limit = 1000};
     do {
       const auto found =
         ask<name_list>([&](auto& self) { return node_.api().list_names(self, page); });
-      for (const auto& one : found.names) {
-        if (one.state != singleton_state::quarantined)
-          continue;
-        // Another worker may have lifted it already.
-        const caf::scoped_actor self{node_.system()};
-        admin{node_.api()}
-          .lift_quarantine(self, nlohmann::json::parse(one.name), {left()})
-          .receive([](const control_report&) {}, [](const caf::error&) {});
-      }
+      for (const auto& one : found.names)
+        if (one.state == singleton_state::quarantined && one.type != deadly_type)
+          throw std::logic_error{one.name + " has crashed nothing, but " + one.problem};
       page.after = found.next;
     } while (!page.after.empty());
   }
@@ -306,19 +300,12 @@ void add_trial_type(caf::actor_system_config& config) {
   paxtor::add_actor_type<trial_singleton, std::string>(config, "trial");
 }
 
-void lift_quarantines(tools::client& node, std::chrono::milliseconds patience) {
-  try {
-    trials{node, {}, patience}.lift_quarantines();
-  } catch (const std::runtime_error&) {
-    // The probe that follows reports what does not answer.
-  }
-}
-
 void run_trials(tools::client& node, const std::string& gate, std::chrono::milliseconds patience,
                 nlohmann::json& report) {
   trials all{node, gate, patience};
   for (const auto& [name, trial] :
-       {std::pair{"many singletons", &trials::crowd_answers},
+       {std::pair{"quarantines", &trials::only_culprits_are_quarantined},
+        {"many singletons", &trials::crowd_answers},
         {"a message of an unknown type", &trials::unknown_type_is_named},
         {"a singleton that crashes", &trials::next_message_starts_anew},
         {"a singleton that is restarted", &trials::restarts_back_off},

@@ -21,7 +21,4 @@ void add_trial_type(caf::actor_system_config& config);
 void run_trials(tools::client& node, const std::string& gate, std::chrono::milliseconds patience,
                 nlohmann::json& report);
 
-/// Ends all quarantines, as an operator would once the faults are over.
-void lift_quarantines(tools::client& node, std::chrono::milliseconds patience);
-
 } // namespace paxtor::storm

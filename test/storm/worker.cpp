@@ -12,6 +12,7 @@
 
 #include <CLI/CLI.hpp>
 
+#include "test/storm/deadly.hpp"
 #include "test/storm/probe.hpp"
 #include "test/storm/singleton.hpp"
 #include "test/storm/teller.hpp"
@@ -82,9 +83,12 @@ private:
       callers_->stop();
       teller_->stop();
     }
+    if (op == "poison")
+      send_poison(node_, std::chrono::nanoseconds{order["until_ns"].get<std::int64_t>()});
+    if (op == "ballast")
+      add_ballast(node_);
     if (op != "probe")
       return counts();
-    lift_quarantines(node_, std::chrono::milliseconds{order["patience_ms"].get<int>()});
     auto result = probe(node_, order);
     if (result["failed"].empty())
       audit_bank(node_, write_, std::chrono::milliseconds{order["patience_ms"].get<int>()}, result);
@@ -153,6 +157,7 @@ int run_worker(const worker_args& args) {
   const auto node = tools::client::join(options, problem, [&](auto& config) {
     add_singleton_type(config, write);
     add_trial_type(config);
+    add_deadly_type(config, args.records);
     tools::add_bank(config);
   });
   if (!node)

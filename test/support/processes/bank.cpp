@@ -43,14 +43,16 @@ struct account {
   std::uint64_t booked = 0;
   std::vector<booking> journal;
   std::vector<payment> outbox;
+  std::string ballast;
 
   std::uint64_t book(const std::string& id, std::int64_t amount) {
     cents += amount;
+    ballast.resize(ballast.size() / 4);
     journal.push_back({++booked, id, amount});
     return booked;
   }
 };
-NLOHMANN_DEFINE_TYPE_NON_INTRUSIVE_WITH_DEFAULT(account, cents, booked, journal, outbox)
+NLOHMANN_DEFINE_TYPE_NON_INTRUSIVE_WITH_DEFAULT(account, cents, booked, journal, outbox, ballast)
 
 void send_payment(durable<account>* self, const payment& owed) {
   const auto payee = account_of(cluster::of(self->system()), owed.to);
@@ -89,6 +91,7 @@ caf::behavior bank_account(durable<account>* self) {
       std::erase_if(self->edit().journal, [&](const booking& old) { return old.number <= number; });
       return true;
     },
+    [self](ballast_atom, std::uint64_t bytes) { self->edit().ballast.assign(bytes, 'x'); },
     [self](freeze_atom, std::int64_t cents) {
       (void)std::raise(SIGSTOP);
       if (cents != 0)

@@ -28,6 +28,9 @@ using transfer_atom = paxtor::detail::atom<"transfer">;
 using statement_atom = paxtor::detail::atom<"statement">;
 /// (archive_atom, uint64 number) drops the bookings up to this one from the journal. Answers true.
 using archive_atom = paxtor::detail::atom<"archive">;
+/// (ballast_atom, uint64 bytes) makes the account's state so much larger. Each booking drops three
+/// quarters of the ballast, so only its next few saves are large.
+using ballast_atom = paxtor::detail::atom<"ballast">;
 
 void add_bank(caf::actor_system_config& config);
 /// All accounts but the one named "awake" fall asleep after a moment.

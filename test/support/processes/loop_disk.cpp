@@ -34,7 +34,7 @@ std::string mount(const std::string& image, const std::string& path) {
 loop_disk::loop_disk(std::string image, std::string path)
     : image_(std::move(image)), path_(std::move(path)) {
   std::filesystem::create_directories(path_);
-  why_ = failure_of({"mke2fs", "-q", "-t", "ext4", image_, "64M"});
+  why_ = failure_of({"mke2fs", "-q", "-t", "ext4", image_, "256M"});
   if (why_.empty())
     why_ = mount(image_, path_);
 }
