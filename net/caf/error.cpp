@@ -9,6 +9,7 @@
 #include <caf/sec.hpp>
 
 #include "libpaxtor/base/errc_texts.hpp"
+#include "net/caf/exit_note.hpp"
 #include "net/caf/types.hpp"
 
 #if CAF_VERSION_MAJOR >= 1
@@ -93,6 +94,16 @@ caf::error make_error(errc code, std::string text) {
 #endif
 }
 
+caf::error net::exit_note(std::string note) {
+  auto context = caf::make_message(std::move(note));
+#if CAF_VERSION_MAJOR < 1
+  const caf::error reason = caf::exit_reason::user_shutdown;
+  return caf::error{reason.code(), reason.category(), std::move(context)};
+#else
+  return caf::error{caf::exit_reason::user_shutdown, std::move(context)};
+#endif
+}
+
 errc code_of(const caf::error& err) {
   // CAF's own word for a message that a mailbox did not take, or still held when its actor ended.
   if (err == caf::sec::request_receiver_down)
@@ -111,6 +122,8 @@ std::string describe(const caf::error& err) {
     return "no error";
   if (err.category() == category)
     return render(err.code(), err.context());
+  if (err == caf::exit_reason::user_shutdown && err.context().match_elements<std::string>())
+    return err.context().get_as<std::string>(0);
   if (err == caf::sec::request_receiver_down)
     return "not_delivered: the actor ended before it received the message: it is safe to resend";
   if (err == caf::sec::request_timeout)

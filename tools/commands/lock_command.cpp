@@ -7,6 +7,7 @@
 #include <future>
 #include <memory>
 #include <mutex>
+#include <optional>
 #include <thread>
 #include <utility>
 
@@ -17,6 +18,7 @@
 #include <CLI/CLI.hpp>
 
 #include "libpaxtor/registry/commands.hpp"
+#include "net/caf/exit_note.hpp"
 #include "net/transport/tls.hpp"
 #include "tools/cli/client.hpp"
 #include "tools/cli/exit_status.hpp"
@@ -53,8 +55,9 @@ struct lock_args {
 struct holding {
   std::promise<caf::expected<grant>> answer;
   std::once_flag once;
-  std::promise<void> done;
-  std::shared_future<void> is_done{done.get_future()};
+  /// Its value is the owner's exit reason.
+  std::promise<caf::error> done;
+  std::shared_future<caf::error> is_done{done.get_future()};
   int wake = eventfd(0, EFD_CLOEXEC | EFD_NONBLOCK);
 
   void answered(caf::expected<grant> what) {
@@ -76,8 +79,7 @@ caf::behavior owner(caf::event_based_actor* self, const std::shared_ptr<holding>
     .then(
       [self, shared](const grant& held) {
         shared->answered(held);
-        shared->is_done.wait();
-        self->quit();
+        self->quit(shared->is_done.get());
       },
       [self, shared](const caf::error& err) {
         shared->answered(err);
@@ -122,11 +124,11 @@ public:
   lock_owner& operator=(const lock_owner&) = delete;
 
   /// Releases or withdraws, and waits for its end. Lets go of the last handle: the thread of a
-  /// detached actor ends with its last reference.
-  void end() {
+  /// detached actor ends with its last reference. The history keeps `summary`.
+  void end(const std::string& summary = {}) {
     if (!actor_)
       return;
-    shared_->done.set_value();
+    shared_->done.set_value(summary.empty() ? caf::error{} : net::exit_note(summary));
     const auto actor = std::exchange(actor_, {});
     caf::scoped_actor self{node_.system()};
     self->send_exit(actor, caf::exit_reason::user_shutdown);
@@ -168,17 +170,33 @@ void warn_of_own_parent(const std::vector<key>& wanted) {
   }
 }
 
+/// Returns nullopt if the cluster does not answer within a second.
+std::optional<bool> is_freed(client& node, const key& wanted, const grant& held) {
+  // A host of a singleton of that name may be asked, too, and be slow.
+  const auto now = await<lock_report>(node.system(), std::chrono::seconds{10}, [&](auto* self) {
+    return node.api().why(self, wanted, {.deadline = std::chrono::seconds{1}});
+  });
+  if (!now)
+    return std::nullopt;
+  return !now->holder || now->holder->token != held.token();
+}
+
+/// The end of the session would free the lock too, but without the owner's summary. That is worth a
+/// short wait only.
+void await_summary(client& node, const key& wanted, const grant& held) {
+  const auto deadline = std::chrono::steady_clock::now() + std::chrono::seconds{2};
+  while (is_freed(node, wanted, held) == false && std::chrono::steady_clock::now() < deadline)
+    std::this_thread::sleep_for(std::chrono::milliseconds{10});
+}
+
 /// Nothing but the word of this node frees a strict lock, so one that the cluster has not heard yet
 /// is no reason to go. A signal ends the wait, and this process.
 void see_it_freed(client& node, const key& wanted, const grant& held) {
   for (auto told = false;; std::this_thread::sleep_for(std::chrono::milliseconds{100})) {
-    // A host of a singleton of that name may be asked, too, and be slow.
-    const auto now = await<lock_report>(node.system(), std::chrono::seconds{10}, [&](auto* self) {
-      return node.api().why(self, wanted, {.deadline = std::chrono::seconds{1}});
-    });
-    if (now && (!now->holder || now->holder->token != held.token()))
+    const auto freed = is_freed(node, wanted, held);
+    if (freed == true)
       return;
-    if (!now && !std::exchange(told, true))
+    if (!freed.has_value() && !std::exchange(told, true))
       complain("lock: the command has ended, but the cluster does not answer; waiting for it to "
                "confirm the release of the strict lock (a signal ends the wait; the lock may then "
                "need 'paxtor release --force')",
@@ -255,6 +273,7 @@ int run_lock(const lock_args& args, const command_line& line) {
   }
   const auto held = answer.get();
   verdict end;
+  std::string summary;
   if (held) {
     variables.front() = "PAXTOR_TOKEN=" + std::to_string(held->token());
     job_state job{args.job, *node, incoming, *held, wanted.front()};
@@ -262,6 +281,9 @@ int run_lock(const lock_args& args, const command_line& line) {
       end = std::move(*not_run);
     else
       end = job.finish(supervision{child, incoming, *held, args.strict}.run(command, variables));
+    // A lost lock ends with its session, and the history says that.
+    if (args.strict || held->valid())
+      summary = job.summary();
   } else if (options.deadline == std::chrono::milliseconds{0}
              && code_of(held.error()) == errc::busy) {
     // Not --try, so a status of its own: what was asked for is a time, and it is over.
@@ -271,12 +293,14 @@ int run_lock(const lock_args& args, const command_line& line) {
   }
   {
     impatience quit{incoming};
-    actor.end();
+    actor.end(summary);
     if (end.status == exit_lock_lost && !end.line.empty())
       if (const auto cause = node->api().status().problem; net::is_certificate_refusal(cause))
         end.line += "; " + cause;
     if (held && args.strict)
       see_it_freed(*node, wanted.front(), *held);
+    else if (!summary.empty())
+      await_summary(*node, wanted.front(), *held);
     node.reset();
   }
   // Only now: stderr may make this process wait, and nobody else should.

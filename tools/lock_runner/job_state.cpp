@@ -98,6 +98,7 @@ std::optional<verdict> job_state::begin(std::vector<std::string>& variables) {
   try {
     load();
     if (has_mark()) {
+      summarize("skipped");
       // Only people are told: cron would mail the line from every host.
       const auto line = "the mark '" + *options_.mark + "' is saved; the command was not run";
       return verdict{exit_ok, isatty(STDERR_FILENO) != 0 ? line : "", 0};
@@ -111,12 +112,19 @@ std::optional<verdict> job_state::begin(std::vector<std::string>& variables) {
     else if (options_.mark)
       check_room(with_mark());
   } catch (const failure& error) {
+    summarize("failed", "the command was not run");
     return verdict{error.status, std::string{"the command was not run: "} + error.what(), 0};
   }
   return std::nullopt;
 }
 
 verdict job_state::finish(verdict outcome) {
+  if (outcome.status != exit_ok)
+    summarize("failed", "status " + std::to_string(outcome.status));
+  else if (outcome.interrupted)
+    summarize("failed", "the command got a signal");
+  else
+    summarize("ran");
   if (!options_.uses_state() || outcome.status != exit_ok)
     return outcome;
   const bool may_repeat = options_.mark && !options_.at_most_once;
@@ -128,6 +136,7 @@ verdict job_state::finish(verdict outcome) {
       read_file(next);
     save(next);
   } catch (const failure& error) {
+    summarize("failed", "the command succeeded, but saving its state failed");
     return {error.status,
             std::string{"the command succeeded, but saving its state failed"}
               + (may_repeat ? ", so it may run again: " : ": ") + error.what(),
@@ -195,6 +204,11 @@ void job_state::save(const nlohmann::json& next) {
 }
 
 // -- marks ----------------------------------------------------------------------------------------
+
+void job_state::summarize(const std::string& result, const std::string& cause) {
+  if (options_.mark)
+    summary_ = result + " '" + *options_.mark + "'" + (cause.empty() ? "" : " (" + cause + ")");
+}
 
 bool job_state::has_mark() const {
   const auto marks = saved_.find("marks");

@@ -56,6 +56,10 @@ public:
   /// interrupted gets no mark. Returns the final verdict.
   [[nodiscard]] verdict finish(verdict outcome);
 
+  /// For the history: "ran", "skipped" or "failed", then the mark, then the cause of a failure.
+  /// Empty without a mark, and until there is a final verdict.
+  [[nodiscard]] const std::string& summary() const { return summary_; }
+
 private:
   /// These throw a `failure`.
   template <class Answer, class Ask>
@@ -66,6 +70,7 @@ private:
   void write_file();
   void read_file(nlohmann::json& next) const;
 
+  void summarize(const std::string& result, const std::string& cause = {});
   [[nodiscard]] bool has_mark() const;
   [[nodiscard]] nlohmann::json with_mark() const;
   [[nodiscard]] std::string file() const;
@@ -79,6 +84,7 @@ private:
   /// As the cluster has it. An empty object stands for no state.
   nlohmann::json saved_ = nlohmann::json::object();
   std::string directory_;
+  std::string summary_;
 };
 
 } // namespace paxtor::tools

@@ -7,11 +7,11 @@ import {
   byteSize,
   count,
   duration,
-  ending,
   keyPath,
   keyWord,
   nodeEnding,
   ownerName,
+  pastEnding,
   plural,
   shorten,
   singletonState,
@@ -198,7 +198,7 @@ function pastRow(one) {
     el(
       'td',
       {title: one.detail ? visible(one.detail) : null},
-      one.to ? ending(one.reason) : 'not yet',
+      one.to ? pastEnding(one) : 'not yet',
     ),
   );
 }

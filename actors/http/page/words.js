@@ -159,6 +159,12 @@ const endings = {
 /// Why an owner does not own any more.
 export const ending = reason => endings[reason] ?? String(reason).replaceAll('_', ' ');
 
+/// How a past owner ended. `paxtor lock --once` says that itself.
+export const pastEnding = ({reason, detail}) =>
+  reason === 'exited' && /^(ran|skipped|failed) '/.test(detail ?? '')
+    ? `it ${visible(detail)}`
+    : ending(reason);
+
 const nodeEndings = {
   left: 'left the cluster',
   expired: 'is gone: its lease expired',

@@ -27,6 +27,7 @@ const {
   measure,
   momentText,
   parseJson,
+  pastEnding,
   shorten,
   stateWarnings,
   visible,
@@ -299,6 +300,12 @@ test('events are sentences', () => {
   assert.equal(say({event: 'something_new'}), 'something new');
   assert.equal(mark(happened({event: 'node_ended', reason: 'expired'})), 'lost');
   assert.equal(mark(happened({event: 'node_ended', reason: 'left'})), 'node');
+});
+
+test('the history shows what a job of lock --once did', () => {
+  assert.equal(pastEnding({reason: 'exited', detail: "skipped 'mon'"}), "it skipped 'mon'");
+  assert.equal(pastEnding({reason: 'exited', detail: null}), 'it exited');
+  assert.equal(pastEnding({reason: 'process_died', detail: 'signal 9'}), 'its process died');
 });
 
 test('nodes of commands come and go untold, but not when they die', () => {

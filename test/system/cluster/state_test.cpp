@@ -61,6 +61,17 @@ struct one_voter {
     return result;
   }
 
+  /// The history's details of the past owners of a lock, the oldest first. Empty without a mark.
+  [[nodiscard]] words summaries(const std::string& key = "job") const {
+    words result;
+    const auto history = run({"history", key, "--json"}).json();
+    for (const auto& owner : history.at("owners")) {
+      const auto& detail = owner.at("detail");
+      result.insert(result.begin(), contains(detail.dump(), "'") ? detail.get<std::string>() : "");
+    }
+    return result;
+  }
+
   const scratch files;
   const marked mark;
   const std::string directory = files.file("a");
@@ -102,6 +113,9 @@ TEST_CASE("lock --once: of several hosts one runs the job, and only a success co
   for (auto& host : hosts)
     CHECK(host->wait(in_time) == 0);
   CHECK(cluster.files.lines("log").size() == 1);
+  CHECK(cluster.summaries()
+        == words{"failed 'mon' (status 3)", "ran 'mon'", "skipped 'mon'", "skipped 'mon'"});
+  CHECK(contains(cluster.must({"history", "job"}), "exited: ran 'mon'"));
   CHECK(cluster.must(one_voter::job({"--once", "tue"}, "echo ran")) == "ran\n");
   const auto late = cluster.run(one_voter::job({"--once", "mon"}, "echo ran"));
   CHECK(late.status == 0);
@@ -128,6 +142,7 @@ TEST_CASE("lock --once: of several hosts one runs the job, and only a success co
   const auto full = cluster.run({"lock", "new", "--once", "mon", "--", "echo", "ran"});
   check_refused(full, 1, "quota");
   CHECK(full.out.empty());
+  CHECK(cluster.summaries("new") == words{"failed 'mon' (the command was not run)"});
   check_refused(cluster.run(one_voter::job({"--once", ""}, "true")), 64, "the mark must be");
   check_refused(cluster.run(one_voter::job({"--once", "--strict"}, "true")), 64, "is missing");
   check_refused(cluster.run(one_voter::job({"--note", "--timeout=1s"}, "true")), 64, "is missing");
@@ -148,6 +163,9 @@ TEST_CASE("lock --once: a job that was asked to end is not marked, though it exi
   const std::string trapped = "trap 'exit 0' TERM USR1; echo begun; while :; do sleep 0.1; done";
   CHECK(signalled("mon", SIGTERM, trapped) == "again\n");
   CHECK(signalled("tue", SIGUSR1, trapped).empty());
+  CHECK(
+    cluster.summaries()
+    == words{"failed 'mon' (the command got a signal)", "ran 'mon'", "ran 'tue'", "skipped 'tue'"});
 }
 
 TEST_CASE("lock --state: the file is saved with the mark, and only after a success") {
@@ -167,6 +185,10 @@ TEST_CASE("lock --state: the file is saved with the mark, and only after a succe
             {"--once", "mon", "--strict"})
           .status
         == 0);
+  CHECK(cluster.summaries()
+        == words{"", "failed 'mon' (status 1)",
+                 "failed 'mon' (the command succeeded, but saving its state failed)", "",
+                 "ran 'mon'"});
   cluster.must(one_voter::job({"--once", "tue"}, "true"));
   CHECK(run(R"(cat "$PAXTOR_STATE")").out == std::string{"\xff\0", 2});
   const auto path = run(R"(printf %s "$PAXTOR_STATE"; rm "$PAXTOR_STATE")").out;
