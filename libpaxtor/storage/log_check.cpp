@@ -88,9 +88,10 @@ log_state read_log(const std::string& file, const std::optional<sync_mark>& mark
       committed = commits ? frames : committed;
     }
     // One damaged salt leaves the other.
-    if (bytes.substr(8, 4) == salts.substr(0, 4) || bytes.substr(12, 4) == salts.substr(4))
-      uncommitted = torn || !commits;
-    if (torn && ours && commits && ++commits_behind > 1)
+    if (bytes.substr(8, 4) != salts.substr(0, 4) && bytes.substr(12, 4) != salts.substr(4))
+      continue;
+    uncommitted = torn || !commits;
+    if (torn && commits && ++commits_behind > 1)
       return log_state::damaged;
   }
   if (mark && mark->salts == salts && committed < mark->frames)

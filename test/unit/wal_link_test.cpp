@@ -10,6 +10,7 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
+#include "libpaxtor/storage/log_check.hpp"
 #include "libpaxtor/storage/sqlite_inspect.hpp"
 #include "libpaxtor/storage/sync_mark.hpp"
 #include "test/unit/store_help.hpp"
@@ -161,6 +162,38 @@ TEST_CASE("sync mark: damage in the last commit is told from a torn write") {
     check_whole(dir, 1, slots - 1);
     CHECK_FALSE(fs::exists(dir.path + "/voter.synced"));
   }
+}
+
+TEST_CASE("log check: damage in any frame is noticed, without the mark up to the last commit") {
+  constexpr std::streamoff frame_bytes = 24 + 4096;
+  const folder dir;
+  write_and_crash(dir, 1, 4, 5000);
+  const auto log = dir.file() + "-wal";
+  const auto mark = storage::read_sync_mark(dir.file()).value_or(storage::sync_mark{});
+  std::fstream file{log, std::ios::in | std::ios::out | std::ios::binary};
+  const auto flip = [&](std::streamoff place) {
+    const auto byte = file.seekg(place).get();
+    file.seekp(place).put(static_cast<char>(byte ^ 1)).flush();
+  };
+  // The commits from this frame's own to the last.
+  int commits = 0;
+  for (std::streamoff frame = mark.frames; frame-- > 0;) {
+    const auto begin = 32 + frame * frame_bytes;
+    // The lowest byte of the database's size, which only the last frame of a commit has.
+    commits += file.seekg(begin + 7).get() != 0 ? 1 : 0;
+    // The page's number, both salts, both checksums, and both ends of the page.
+    for (const int offset : {3, 8, 15, 16, 23, 24, 24 + 4095}) {
+      CAPTURE(frame);
+      CAPTURE(offset);
+      flip(begin + offset);
+      CHECK(storage::check_log(log, mark) == storage::log_state::damaged);
+      CHECK(storage::check_log(log)
+            == (commits > 1 ? storage::log_state::damaged : storage::log_state::torn));
+      flip(begin + offset);
+    }
+  }
+  CHECK(commits >= 4);
+  CHECK(storage::check_log(log, mark) == storage::log_state::whole);
 }
 
 } // namespace paxtor::paxos::test::wal_link_test
