@@ -2,8 +2,11 @@
 
 #include <doctest/doctest.h>
 
+#include <algorithm>
 #include <string>
+#include <vector>
 
+#include "libpaxtor/base/random.hpp"
 #include "libpaxtor/session/voter/applier.hpp"
 #include "libpaxtor/session/voter/replay.hpp"
 #include "test/unit/paxos_help.hpp"
@@ -82,6 +85,43 @@ TEST_CASE("applier: a snapshot is taken from the registry only at the task's ent
   task.last = log.applied();
   REQUIRE(log.machine().image().size() > applier::small_image_bytes);
   CHECK_FALSE(log.small_image(task));
+}
+
+TEST_CASE("applier: any mix of entries, snapshots and short turns gives the registry of its log") {
+  constexpr std::uint64_t entries = 24;
+  applier reference{blank(a), three(), {}, {}, start};
+  std::vector<blob> images{reference.machine().image()};
+  for (std::uint64_t node = 1; node <= entries; ++node) {
+    decide(reference, open_of(node));
+    (void)reference.take_output();
+    images.push_back(reference.machine().image());
+  }
+  for (std::uint64_t seed = 1; seed <= 20; ++seed) {
+    CAPTURE(seed);
+    generator random{seed};
+    applier log{blank(a), three(), {}, {}, start};
+    // It takes a snapshot only from a voter that it has asked.
+    const auto later = start + std::chrono::hours{1};
+    for (int minutes = 4; minutes > 0; --minutes)
+      log.tick(later - std::chrono::minutes{minutes});
+    for (std::uint64_t decided = 0; decided < entries;) {
+      if (random.chance(25)) {
+        decided = random.between(decided + 1, std::min(decided + 3, entries));
+        const auto& image = images.at(decided);
+        log.step(
+          later, b,
+          paxos::snapshot_chunk{slot{decided}, index{decided}, three(), 0, image.size(), image});
+      } else {
+        decide(log, open_of(++decided));
+      }
+      REQUIRE(log.get_learner().decided_upto() == slot{decided});
+      if (random.chance(30))
+        continue;
+      const auto out = random.chance(60) ? log.take_output(0) : log.take_output();
+      REQUIRE(out.more == (log.applied() != index{decided}));
+      REQUIRE(log.machine().image() == images.at(log.applied().value));
+    }
+  }
 }
 
 } // namespace paxtor::session::applier_test
