@@ -54,6 +54,7 @@ struct boundary {
   int number;
 };
 
+/// Its operators take an rvalue, so that they win against those of std::optional.
 template <class Left>
 struct left_operand {
   const Left& left;
@@ -65,19 +66,19 @@ struct left_operand {
     return !(left < right) && !(right < left) && !holds(number, true);
   }
   template <class Right>
-  constexpr bool operator<(const Right& right) const {
+  constexpr bool operator<(const Right& right) && {
     return (left < right) != flips(right);
   }
   template <class Right>
-  constexpr bool operator<=(const Right& right) const {
+  constexpr bool operator<=(const Right& right) && {
     return (left <= right) != flips(right);
   }
   template <class Right>
-  constexpr bool operator>(const Right& right) const {
+  constexpr bool operator>(const Right& right) && {
     return (left > right) != flips(right);
   }
   template <class Right>
-  constexpr bool operator>=(const Right& right) const {
+  constexpr bool operator>=(const Right& right) && {
     return (left >= right) != flips(right);
   }
 };
