@@ -68,6 +68,38 @@ TEST_CASE(
   CHECK(x.notices<session_left>(other).size() == 1);
 }
 
+TEST_CASE("leave: it ends with the last owner if the session has expired meanwhile") {
+  world x{1};
+  x.join_all();
+  x.lock(0, 1, "k");
+  x.settle();
+  const auto session = x.at(0).session();
+  x.at(0).leave(x.now);
+  x.expire(session);
+  x.at(0).step(x.now, x.leader, session_over{session});
+  x.settle();
+  CHECK(x.notices<session_left>(0).empty());
+  x.exit(0, 1);
+  x.settle();
+  CHECK(x.notices<session_left>(0).size() == 1);
+}
+
+TEST_CASE("an answer that the session is over stops its owners before the next renewal") {
+  world x{1};
+  x.join_all();
+  x.lock(0, 1, "k");
+  x.settle();
+  x.members[0].cut = true;
+  x.lock(0, 2, "l");
+  x.settle();
+  registry::answer refusal;
+  refusal.number = seq{2};
+  refusal.code = registry::status::no_session;
+  x.at(0).step(x.now, x.leader, answers{x.at(0).session(), {refusal}});
+  x.settle();
+  CHECK(x.notices<fence>(0).size() == 1);
+}
+
 TEST_CASE("leave: a strict owner of a session that was lost has to end, too") {
   // F4: the directory's lock, the life in it and the guardian prove the end of all that this node
   // ever owned, so they wait for it.
