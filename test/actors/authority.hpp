@@ -58,6 +58,13 @@ public:
     return {folder_ + "/client.pem", folder_ + "/node.key", folder_ + "/ca.pem"};
   }
 
+  /// Files whose certificate also names the operator alice.
+  [[nodiscard]] tls_files operator_files() const {
+    run("(cat names; echo ',URI:paxtor-operator://*/alice') >rights && openssl x509 -req -in "
+        "node.csr -CA ca.pem -CAkey ca.key -CAcreateserial -extfile rights -out operator.pem");
+    return {folder_ + "/operator.pem", folder_ + "/node.key", folder_ + "/ca.pem"};
+  }
+
   /// As `renew`, good from tomorrow on.
   void renew_for_tomorrow() const {
     std::ofstream{folder_ + "/ca.cnf"} << "[ca]\ndefault_ca=it\n[it]\ndatabase=index\n"
@@ -77,7 +84,7 @@ public:
 
 private:
   void run(const std::string& command) const {
-    auto all = "cd '" + folder_ + "' && " + command + " >log 2>&1";
+    auto all = "cd '" + folder_ + "' && (" + command + ") >log 2>&1";
     if (std::system(all.c_str()) != 0)
       throw std::runtime_error("failed: " + command);
   }
