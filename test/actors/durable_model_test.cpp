@@ -1,5 +1,5 @@
-// Random programs of requests, alarms, operators' calls and crashes, on a real durable singleton and
-// on its model. A seed fixes the program, but not how threads interleave.
+// Random programs of requests, alarms, operators' calls and crashes, on a real durable singleton
+// and on its model. A seed fixes the program, but not how threads interleave.
 // PAXTOR_MODEL_SEEDS=FIRST-LAST chooses other seeds.
 
 #include "test/actors/durable_model.hpp"
@@ -567,7 +567,8 @@ private:
 
   // -- crashes ------------------------------------------------------------------------------------
 
-  /// Adds a step that stalls to `steps`, and returns a function that waits for it and then crashes its host.
+  /// Adds a step that stalls to `steps`, and returns a function that waits for it and then
+  /// crashes its host.
   std::function<void()> plan_crash(script& steps, std::initializer_list<verb> stalls) {
     steps.push_back(draw_step(stalls));
     return [this, number = steps.back().number] {

@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""Plants one small fault at a time, and says which of these mutants survive the tests. README.md shows how it is used."""
+"""Plants one small fault at a time, and says which of these mutants survive the tests. README.md shows its use."""
 
 import argparse
 import collections
