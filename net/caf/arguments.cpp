@@ -12,6 +12,7 @@
 #include "libpaxtor/base/codec.hpp"
 #include "net/caf/message_bytes.hpp"
 #include "net/caf/types.hpp"
+#include "net/caf/user_content.hpp"
 
 namespace paxtor::net {
 
@@ -24,6 +25,11 @@ struct arguments_tail {
   std::string trailer;
   void fields(auto& archive) { archive(times.min_ms, times.max_ms, times.idle_ms, trailer); }
 };
+
+bool are_times(std::string_view bytes) {
+  packed_times times;
+  return decode(bytes, times);
+}
 
 } // namespace
 
@@ -86,7 +92,9 @@ caf::error unpack_arguments(caf::actor_system& sys, const blob& bytes, caf::mess
                         + ": build a singleton's callers and hosts with one version");
   caf::binary_deserializer source{sys, view.data(), view.size()};
   try {
-    auto problem = read_message(source, out);
+    auto problem = read_message(source, out, are_times);
+    if (problem && !out.empty())
+      return make_error(errc::invalid, "(" + names_of(sys, out) + "): " + text_of(problem));
     if (problem == caf::sec::unknown_type && problem.context().match_elements<std::string>())
       return make_error(errc::invalid, "this node has no message type '"
                                          + problem.context().get_as<std::string>(0)

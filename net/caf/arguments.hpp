@@ -34,7 +34,7 @@ struct packed_times {
 [[nodiscard]] caf::error pack_arguments(caf::actor_system& sys, const caf::message& args, blob& out,
                                         const packed_times& times = {});
 
-/// ERRORS: CAF's own: a type that this node does not know.
+/// ERRORS: invalid or CAF's own: a type that this node does not know, or that has changed.
 [[nodiscard]] caf::error unpack_arguments(caf::actor_system& sys, const blob& bytes,
                                           caf::message& out, packed_times* times = nullptr);
 

@@ -3,6 +3,8 @@
 #include <atomic>
 #include <cstddef>
 #include <exception>
+#include <map>
+#include <mutex>
 #include <stdexcept>
 #include <string>
 #include <utility>
@@ -11,6 +13,8 @@
 #include <caf/actor_proxy.hpp>
 #include <caf/actor_registry.hpp>
 #include <caf/binary_deserializer.hpp>
+#include <caf/binary_serializer.hpp>
+#include <caf/callback.hpp>
 #include <caf/detail/scope_guard.hpp>
 #include <caf/exit_reason.hpp>
 #include <caf/io/basp_broker.hpp>
@@ -19,7 +23,6 @@
 #include <caf/send.hpp>
 
 #if CAF_VERSION_MAJOR < 1
-#include <caf/callback.hpp>
 #include <caf/downstream_msg.hpp>
 #include <caf/upstream_msg.hpp>
 #endif
@@ -105,9 +108,10 @@ public:
     return caf::io::basp_broker::resume(by, at_once);
   }
 
-  void flush(caf::io::connection_handle by) override {
-    if (!holds_)
-      caf::io::basp_broker::flush(by);
+  /// Any thread.
+  void name_node(const caf::node_id& node, const std::string& name) {
+    const std::lock_guard guard{names_mutex_};
+    names_[node] = name;
   }
 
   /// Any thread.
@@ -118,6 +122,12 @@ public:
 private:
   void note_progress() {
     progress_.fetch_add(1, std::memory_order_relaxed);
+  }
+
+  [[nodiscard]] std::string name_of_node(const caf::node_id& node) {
+    const std::lock_guard guard{names_mutex_};
+    const auto known = names_.find(node);
+    return known != names_.end() ? known->second : to_string(node);
   }
 
   /// What this actor has just got, as it is: nothing is copied.
@@ -160,11 +170,10 @@ private:
     one.refuse(refused_, context());
   }
 
-#if CAF_VERSION_MAJOR < 1
   /// Returns why it cannot be written. Nothing is sent yet: it can be taken back. As CAF's own
   /// writer (basp::instance::dispatch), but with `write_message`.
-  std::string write(const lost_message& one, const stages& behind, const caf::message& what,
-                    const basp::routing_table::route& route) {
+  std::string write(const lost_message& one, [[maybe_unused]] const stages& behind,
+                    const caf::message& what, const basp::routing_table::route& route) {
     const auto& origin = one.from ? one.from->node() : this_node();
     if (one.from && origin == this_node())
       system().registry().put(one.from->id(), one.from);
@@ -178,30 +187,32 @@ private:
                         one.to->id()};
     auto& buffer = get_buffer(route.hdl);
     caf::error problem;
-    auto payload = caf::make_callback([&](caf::serializer& sink) {
+    const auto write_content = [&] {
       std::string trailer;
+      problem = write_message(system(), what, buffer, trailer);
+      const auto* const first = reinterpret_cast<const byte_buffer::value_type*>(trailer.data());
+      buffer.insert(buffer.end(), first, first + trailer.size());
+    };
+#if CAF_VERSION_MAJOR < 1
+    auto payload = caf::make_callback([&](caf::serializer& sink) {
       problem = direct ? sink(behind) : sink(origin, one.to->node(), behind);
       if (!problem)
-        problem = write_message(system(), what, buffer, trailer);
-      buffer.insert(buffer.end(), trailer.begin(), trailer.end());
+        write_content();
       return caf::error{};
     });
     basp::instance::write(context(), buffer, header, &payload);
-    return problem ? "its inspect() returned an error: " + describe(problem) : std::string{};
-  }
 #else
-  /// Returns why it cannot be written. Nothing is sent yet: it can be taken back.
-  std::string write(const lost_message&, const stages&, const caf::message& what,
-                    const basp::routing_table::route& route) {
-    if (auto fault = float_fault(system(), what); !fault.empty())
-      return fault;
-    const auto unsent = get_buffer(route.hdl).size();
-    holds_ = true;
-    const caf::detail::scope_guard let_go{[this]() noexcept { holds_ = false; }};
-    leave_to_caf();
-    return unwritten(system(), what, get_buffer(route.hdl), unsent);
-  }
+    auto payload = caf::make_callback([&](caf::binary_serializer& sink) {
+      if (direct || (sink.apply(origin) && sink.apply(one.to->node())))
+        write_content();
+      else
+        problem = sink.get_error();
+      return true;
+    });
+    basp::instance::write(system(), context(), buffer, header, &payload);
 #endif
+    return problem ? text_of(problem) : std::string{};
+  }
 
   void receive(const caf::io::new_data_msg& data) {
     note_progress();
@@ -327,6 +338,9 @@ private:
     stages behind;
     auto content = read_content(source, behind, one);
     if (!one.why.empty()) {
+      // A reply that goes by a stage has this node as its origin.
+      one.how += " by the node " + name_of_node(this_node()) + " as the node "
+                 + name_of_node(origin == this_node() ? hop : origin) + " wrote it";
       one.is_reply_to_stage = dynamic_cast<remote_requests*>(one.to->get()) != nullptr;
       one.refuse(refused_, context());
     } else if (is_spawn_server(one.to)
@@ -417,11 +431,16 @@ private:
       proxies().erase(one.first);
       return true;
     });
+    const std::lock_guard guard{names_mutex_};
+    std::erase_if(names_, [this](const auto& named) {
+      return named.first != this_node() && !instance.tbl().lookup(named.first);
+    });
   }
 
   caf::behavior theirs_;
   caf::actor_id spawn_server_ = 0;
-  bool holds_ = false;
+  std::mutex names_mutex_;
+  std::map<caf::node_id, std::string> names_;
   log_limiter refused_;
   std::atomic<std::uint64_t> progress_ = 0;
 };
@@ -438,6 +457,11 @@ caf::actor broker_of(caf::actor_system& sys) {
 
 std::uint64_t progress_of(const caf::actor& io_broker) {
   return static_cast<broker*>(caf::actor_cast<caf::abstract_actor*>(io_broker))->progress();
+}
+
+void name_node(const caf::actor& io_broker, const caf::node_id& node, const std::string& name) {
+  if (auto* ours = dynamic_cast<broker*>(caf::actor_cast<caf::abstract_actor*>(io_broker)))
+    ours->name_node(node, name);
 }
 
 void ping(const caf::actor& io_broker) {

@@ -7,6 +7,7 @@
 /// a word: a request, or its answer, for which somebody waits.
 
 #include <cstdint>
+#include <string>
 
 #include <caf/actor.hpp>
 #include <caf/actor_control_block.hpp>
@@ -28,6 +29,9 @@ void make_broker(caf::io::middleman& home);
 
 /// A number that grows whenever the broker turns to another message. Any thread.
 [[nodiscard]] std::uint64_t progress_of(const caf::actor& io_broker);
+
+/// Tells the broker what its errors should call a node. Any thread.
+void name_node(const caf::actor& io_broker, const caf::node_id& node, const std::string& name);
 
 /// Sends the broker a message that does nothing but count as progress.
 void ping(const caf::actor& io_broker);

@@ -10,15 +10,38 @@
 
 #include <caf/binary_serializer.hpp>
 
+#include <paxtor/error.hpp>
+
+#include "net/caf/message_layout.hpp"
+
 #if CAF_VERSION_MAJOR >= 1
 #include <caf/detail/ieee_754.hpp>
-
-#include <paxtor/error.hpp>
 
 #include "net/caf/counting_serializer.hpp"
 #endif
 
 namespace paxtor::net {
+
+namespace {
+
+std::string_view unread_bytes(const caf::binary_deserializer& source) {
+  const auto rest = source.remainder();
+  return {reinterpret_cast<const char*>(rest.data()), rest.size()};
+}
+
+/// `message` was read from `bytes`, and has left `rest` of them.
+caf::error check_layout(const caf::message& message, std::string_view bytes, std::string_view rest,
+                        tail_check is_tail, const auto& has_layout) {
+  if (!has_user_type(message))
+    return {};
+  // Paxtor 0.2.0 sends no layout. Then only the length can tell.
+  const auto sent = take_layout(bytes);
+  if (sent ? has_layout(*sent) : rest.empty() || (is_tail != nullptr && is_tail(rest)))
+    return {};
+  return make_error(errc::invalid, std::string{changed_type_text});
+}
+
+} // namespace
 
 #if CAF_VERSION_MAJOR < 1
 
@@ -40,13 +63,9 @@ constexpr std::size_t signs_size_bytes = 4;
 template <class Float>
 using float_bits = std::conditional_t<std::is_same_v<Float, float>, std::uint32_t, std::uint64_t>;
 
-std::string_view unread_bytes(const caf::binary_deserializer& source) {
-  const auto rest = source.remainder();
-  return {reinterpret_cast<const char*>(rest.data()), rest.size()};
-}
-
 /// Empty if `bytes` do not end with a trailer.
 std::string_view zero_signs_in(std::string_view bytes) {
+  take_layout(bytes);
   if (bytes.size() < signs_size_bytes + signs_mark.size() || !bytes.ends_with(signs_mark))
     return {};
   const auto end = bytes.size() - signs_mark.size() - signs_size_bytes;
@@ -73,38 +92,56 @@ public:
     return result.append(signs_mark);
   }
 
+  [[nodiscard]] std::uint32_t layout() const { return layout_.value(); }
+
   caf::error begin_object(std::uint16_t& number, std::string& name) override {
     return caf_.begin_object(number, name);
   }
   caf::error end_object() override { return caf_.end_object(); }
-  caf::error begin_sequence(std::size_t& size) override { return caf_.begin_sequence(size); }
-  caf::error end_sequence() override { return caf_.end_sequence(); }
-  caf::error apply_raw(std::size_t size, void* data) override { return caf_.apply_raw(size, data); }
+  caf::error begin_sequence(std::size_t& size) override {
+    layout_.add(layout_hash::sequence_begins);
+    return caf_.begin_sequence(size);
+  }
+  caf::error end_sequence() override {
+    layout_.add(layout_hash::sequence_ends);
+    return caf_.end_sequence();
+  }
+  caf::error apply_raw(std::size_t size, void* data) override {
+    layout_.add(static_cast<std::uint32_t>(size));
+    layout_.add(layout_hash::raw);
+    return caf_.apply_raw(size, data);
+  }
 
 protected:
-  caf::error apply_impl(std::int8_t& value) override { return caf_.apply(value); }
-  caf::error apply_impl(std::uint8_t& value) override { return caf_.apply(value); }
-  caf::error apply_impl(std::int16_t& value) override { return caf_.apply(value); }
-  caf::error apply_impl(std::uint16_t& value) override { return caf_.apply(value); }
-  caf::error apply_impl(std::int32_t& value) override { return caf_.apply(value); }
-  caf::error apply_impl(std::uint32_t& value) override { return caf_.apply(value); }
-  caf::error apply_impl(std::int64_t& value) override { return caf_.apply(value); }
-  caf::error apply_impl(std::uint64_t& value) override { return caf_.apply(value); }
-  caf::error apply_impl(std::string& value) override { return caf_.apply(value); }
-  caf::error apply_impl(std::u16string& value) override { return caf_.apply(value); }
-  caf::error apply_impl(std::u32string& value) override { return caf_.apply(value); }
+  caf::error apply_impl(std::int8_t& value) override { return pass(value); }
+  caf::error apply_impl(std::uint8_t& value) override { return pass(value); }
+  caf::error apply_impl(std::int16_t& value) override { return pass(value); }
+  caf::error apply_impl(std::uint16_t& value) override { return pass(value); }
+  caf::error apply_impl(std::int32_t& value) override { return pass(value); }
+  caf::error apply_impl(std::uint32_t& value) override { return pass(value); }
+  caf::error apply_impl(std::int64_t& value) override { return pass(value); }
+  caf::error apply_impl(std::uint64_t& value) override { return pass(value); }
+  caf::error apply_impl(std::string& value) override { return pass(value); }
+  caf::error apply_impl(std::u16string& value) override { return pass(value); }
+  caf::error apply_impl(std::u32string& value) override { return pass(value); }
   caf::error apply_impl(float& value) override { return write_float(value); }
   caf::error apply_impl(double& value) override { return write_float(value); }
 
   /// CAF writes it as text, but cannot read "inf" and "nan".
   caf::error apply_impl(long double& value) override {
     needs_prefix_ = needs_prefix_ || !std::isfinite(value);
-    return caf_.apply(value);
+    return pass(value);
   }
 
 private:
+  caf::error pass(auto& value) {
+    layout_.add_value(value);
+    return caf_.apply(value);
+  }
+
   template <class Float>
   caf::error write_float(Float value) {
+    layout_.add_value(value);
     auto bits = std::bit_cast<float_bits<Float>>(value);
     if ((bits << 1U) == 0) {
       if (bits != 0) {
@@ -120,6 +157,7 @@ private:
   }
 
   caf::binary_serializer caf_;
+  layout_hash layout_;
   std::string signs_;
   std::size_t zeros_ = 0;
   bool needs_prefix_ = false;
@@ -134,31 +172,44 @@ public:
         signs_(zero_signs_in(unread_bytes(source))),
         has_prefix_(skip_float_prefix(source)) {}
 
+  [[nodiscard]] std::uint32_t layout() const { return layout_.value(); }
+
   caf::error begin_object(std::uint16_t& number, std::string& name) override {
     return caf_.begin_object(number, name);
   }
   caf::error end_object() override { return caf_.end_object(); }
-  caf::error begin_sequence(std::size_t& size) override { return caf_.begin_sequence(size); }
-  caf::error end_sequence() override { return caf_.end_sequence(); }
-  caf::error apply_raw(std::size_t size, void* data) override { return caf_.apply_raw(size, data); }
+  caf::error begin_sequence(std::size_t& size) override {
+    layout_.add(layout_hash::sequence_begins);
+    return caf_.begin_sequence(size);
+  }
+  caf::error end_sequence() override {
+    layout_.add(layout_hash::sequence_ends);
+    return caf_.end_sequence();
+  }
+  caf::error apply_raw(std::size_t size, void* data) override {
+    layout_.add(static_cast<std::uint32_t>(size));
+    layout_.add(layout_hash::raw);
+    return caf_.apply_raw(size, data);
+  }
 
 protected:
-  caf::error apply_impl(std::int8_t& value) override { return caf_.apply(value); }
-  caf::error apply_impl(std::uint8_t& value) override { return caf_.apply(value); }
-  caf::error apply_impl(std::int16_t& value) override { return caf_.apply(value); }
-  caf::error apply_impl(std::uint16_t& value) override { return caf_.apply(value); }
-  caf::error apply_impl(std::int32_t& value) override { return caf_.apply(value); }
-  caf::error apply_impl(std::uint32_t& value) override { return caf_.apply(value); }
-  caf::error apply_impl(std::int64_t& value) override { return caf_.apply(value); }
-  caf::error apply_impl(std::uint64_t& value) override { return caf_.apply(value); }
-  caf::error apply_impl(std::string& value) override { return caf_.apply(value); }
-  caf::error apply_impl(std::u16string& value) override { return caf_.apply(value); }
-  caf::error apply_impl(std::u32string& value) override { return caf_.apply(value); }
+  caf::error apply_impl(std::int8_t& value) override { return pass(value); }
+  caf::error apply_impl(std::uint8_t& value) override { return pass(value); }
+  caf::error apply_impl(std::int16_t& value) override { return pass(value); }
+  caf::error apply_impl(std::uint16_t& value) override { return pass(value); }
+  caf::error apply_impl(std::int32_t& value) override { return pass(value); }
+  caf::error apply_impl(std::uint32_t& value) override { return pass(value); }
+  caf::error apply_impl(std::int64_t& value) override { return pass(value); }
+  caf::error apply_impl(std::uint64_t& value) override { return pass(value); }
+  caf::error apply_impl(std::string& value) override { return pass(value); }
+  caf::error apply_impl(std::u16string& value) override { return pass(value); }
+  caf::error apply_impl(std::u32string& value) override { return pass(value); }
   caf::error apply_impl(float& value) override { return read_float(value); }
   caf::error apply_impl(double& value) override { return read_float(value); }
 
   caf::error apply_impl(long double& value) override {
     using limits = std::numeric_limits<long double>;
+    layout_.add_value(value);
     std::string text;
     if (auto problem = caf_.apply(text))
       return problem;
@@ -173,8 +224,14 @@ protected:
   }
 
 private:
+  caf::error pass(auto& value) {
+    layout_.add_value(value);
+    return caf_.apply(value);
+  }
+
   template <class Float>
   caf::error read_float(Float& value) {
+    layout_.add_value(value);
     float_bits<Float> bits = 0;
     if (auto problem = caf_.apply(bits))
       return problem;
@@ -191,6 +248,7 @@ private:
   }
 
   caf::binary_deserializer& caf_;
+  layout_hash layout_;
   std::string_view signs_;
   std::size_t zeros_ = 0;
   bool has_prefix_;
@@ -208,12 +266,24 @@ caf::error write_message(caf::actor_system& sys, const caf::message& message, by
   if (sink.needs_prefix())
     out.insert(out.begin() + start, float_prefix.begin(), float_prefix.end());
   trailer = sink.trailer();
+  if (has_user_type(message))
+    append_layout(trailer, sink.layout());
   return {};
 }
 
-caf::error read_message(caf::binary_deserializer& source, caf::message& out) {
+caf::error read_message(caf::binary_deserializer& source, caf::message& out, tail_check is_tail) {
+  const auto bytes = unread_bytes(source);
   float_reader reader{source};
-  return out.load(reader);
+  if (auto problem = out.load(reader))
+    return problem;
+  return check_layout(out, bytes, unread_bytes(source), is_tail, [&](std::uint32_t sent) {
+    if (sent == reader.layout())
+      return true;
+    // An `inspect` may read its bytes by other calls than it writes them.
+    byte_buffer unused;
+    float_writer sink{source.context(), unused};
+    return !out.save(sink) && sent == sink.layout();
+  });
 }
 
 bool skip_float_prefix(caf::binary_deserializer& source) {
@@ -272,8 +342,12 @@ private:
   std::string fault_;
 };
 
-} // namespace
+/// An `inspect` may fail and set no error.
+caf::error error_of(const auto& inspector) {
+  return inspector.get_error() ? inspector.get_error() : caf::make_error(caf::sec::runtime_error);
+}
 
+/// Describes the first value in `message` that CAF would change or lose. Empty: there is none.
 std::string float_fault(caf::actor_system& sys, const caf::message& message) {
   float_checker checker{sys};
   try {
@@ -284,16 +358,30 @@ std::string float_fault(caf::actor_system& sys, const caf::message& message) {
   return checker.fault();
 }
 
+} // namespace
+
 caf::error write_message(caf::actor_system& sys, const caf::message& message, byte_buffer& out,
-                         std::string& /*trailer*/) {
+                         std::string& trailer) {
   if (const auto fault = float_fault(sys, message); !fault.empty())
     return make_error(errc::invalid, fault);
   caf::binary_serializer sink{sys, out};
-  return message.save(sink) ? caf::error{} : sink.get_error();
+  if (!message.save(sink))
+    return error_of(sink);
+  if (has_user_type(message))
+    append_layout(trailer, written_layout(sys, message));
+  return {};
 }
 
-caf::error read_message(caf::binary_deserializer& source, caf::message& out) {
-  return out.load(source) ? caf::error{} : source.get_error();
+caf::error read_message(caf::binary_deserializer& source, caf::message& out, tail_check is_tail) {
+  auto& sys = *source.context();
+  const auto bytes = unread_bytes(source);
+  if (!out.load(source))
+    return error_of(source);
+  return check_layout(out, bytes, unread_bytes(source), is_tail, [&](std::uint32_t sent) {
+    // A value may differ from the one that was sent, as by the order of an unordered map.
+    caf::binary_deserializer again{sys, bytes.data(), bytes.size()};
+    return sent == written_layout(sys, out) || sent == read_layout(again);
+  });
 }
 
 #endif

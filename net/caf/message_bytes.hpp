@@ -12,9 +12,12 @@
 ///   prefix that looks like an unknown type. An old node refuses that message.
 ///
 /// CAF 1.x lets nobody replace its binary form. There a message is checked before it is written.
+///
+/// With both versions, the trailer ends with the layout of a user's types (message_layout.hpp).
 
 #include <cstddef>
 #include <string>
+#include <string_view>
 
 #include <caf/actor_system.hpp>
 #include <caf/binary_deserializer.hpp>
@@ -31,8 +34,17 @@ namespace paxtor::net {
 [[nodiscard]] caf::error write_message(caf::actor_system& sys, const caf::message& message,
                                        byte_buffer& out, std::string& trailer);
 
+inline constexpr std::string_view changed_type_text =
+  "a type has other fields here than in the program that wrote it: give a changed struct a new "
+  "name";
+
+/// Whether these bytes may follow a message.
+using tail_check = bool (*)(std::string_view);
+
 /// Leaves `source` behind the message. Throws what an `inspect` throws.
-[[nodiscard]] caf::error read_message(caf::binary_deserializer& source, caf::message& out);
+/// ERRORS: invalid: a type has changed, so `out` must not be used; CAF's own.
+[[nodiscard]] caf::error read_message(caf::binary_deserializer& source, caf::message& out,
+                                      tail_check is_tail = nullptr);
 
 #if CAF_VERSION_MAJOR < 1
 
@@ -45,11 +57,6 @@ bool skip_float_prefix(caf::binary_deserializer& source);
 /// Appends one element of `message` to `out`, up to its first actor handle.
 /// Returns true if it has written all of the element.
 bool write_element(const content& message, std::size_t index, byte_buffer& out);
-
-#else
-
-/// Describes the first value in `message` that CAF would change or lose. Empty: there is none.
-[[nodiscard]] std::string float_fault(caf::actor_system& sys, const caf::message& message);
 
 #endif
 

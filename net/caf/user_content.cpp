@@ -3,7 +3,6 @@
 #include <algorithm>
 #include <cstdint>
 
-#include <caf/binary_serializer.hpp>
 #include <caf/message_builder.hpp>
 
 #include <paxtor/error.hpp>
@@ -60,6 +59,12 @@ std::string text_of(const std::exception_ptr& problem) {
   }
 }
 
+std::string text_of(const caf::error& problem) {
+  if (code_of(problem) == errc::invalid && problem.context().match_elements<std::string>())
+    return problem.context().get_as<std::string>(0);
+  return "its inspect() returned an error: " + describe(problem);
+}
+
 std::string too_long(std::size_t bytes) {
   return "it has " + std::to_string(bytes >> 20) + " MiB, but the limit is "
          + std::to_string(max_user_message >> 20)
@@ -99,12 +104,6 @@ std::string unknown_type(caf::actor_system& sys, const caf::message& what) {
 
 namespace {
 
-std::string problem_in(caf::binary_deserializer& source, caf::message& content) {
-  // CAF's error says less than `read_content` does about a message that stays empty.
-  (void)read_message(source, content);
-  return {};
-}
-
 /// Of the types of a message that cannot be read: it begins with them.
 std::string names_in(caf::binary_deserializer& source) {
   std::uint16_t number = 0;
@@ -122,22 +121,7 @@ std::string unknown_type(caf::actor_system&, const caf::message&) {
   return {};
 }
 
-std::string unwritten(caf::actor_system& sys, const caf::message& what, const byte_buffer& buffer,
-                      std::size_t before) {
-  // CAF writes the header last, and not at all if the rest cannot be written.
-  if (buffer.size() > before && buffer[before] != std::byte{0})
-    return {};
-  byte_buffer nowhere;
-  caf::binary_serializer sink{sys, nowhere};
-  return "its inspect() returned an error: "
-         + (what.save(sink) ? std::string{} : to_string(sink.get_error()));
-}
-
 namespace {
-
-std::string problem_in(caf::binary_deserializer& source, caf::message& content) {
-  return source.apply(content) ? std::string{} : to_string(source.get_error());
-}
 
 /// Of the types of a message that cannot be read: it begins with their numbers.
 std::string names_in(caf::binary_deserializer& source) {
@@ -158,6 +142,21 @@ std::string names_in(caf::binary_deserializer& source) {
 
 #endif
 
+namespace {
+
+std::string problem_in(caf::binary_deserializer& source, caf::message& content) {
+  const auto problem = read_message(source, content);
+  if (!problem)
+    return {};
+  if (problem == caf::sec::unknown_type)
+    return "that node does not know a type: register it there, as with add_message_type";
+  if (code_of(problem) == errc::invalid)
+    return text_of(problem);
+  return text_of(problem) + "; perhaps " + std::string{changed_type_text};
+}
+
+} // namespace
+
 caf::message read_content(caf::binary_deserializer& source, [[maybe_unused]] stages& behind,
                           lost_message& one) {
   caf::message result;
@@ -172,17 +171,11 @@ caf::message read_content(caf::binary_deserializer& source, [[maybe_unused]] sta
   } catch (...) {
     one.why = text_of(std::current_exception());
   }
-  if (!result.empty())
+  if (one.why.empty())
     return result;
   source.reset(all);
   one.types = names_in(source);
-#if CAF_VERSION_MAJOR < 1
-  // There is nothing of what was announced.
-  if (one.why.empty() && one.types != "?")
-    one.why = "its inspect() returned an error, here or where it was sent, or this node does not "
-              "know the type (add_message_type)";
-#endif
-  return result;
+  return {};
 }
 
 } // namespace paxtor::net

@@ -22,7 +22,7 @@ namespace paxtor::net {
 
 /// A user's message that is not delivered.
 struct lost_message {
-  const char* how; ///< "sent" or "read": what cannot be done
+  std::string how; ///< begins with "sent" or "read": what cannot be done
   std::string types;
   std::string why;
   caf::strong_actor_ptr from;
@@ -47,6 +47,9 @@ struct lost_message {
 /// Of what an `inspect` has thrown.
 [[nodiscard]] std::string text_of(const std::exception_ptr& problem);
 
+/// Of an error of `write_message` or `read_message`.
+[[nodiscard]] std::string text_of(const caf::error& problem);
+
 /// Of a message of so many bytes, more than `max_user_message`.
 [[nodiscard]] std::string too_long(std::size_t bytes);
 
@@ -55,12 +58,6 @@ struct lost_message {
 
 /// As the log names them.
 [[nodiscard]] std::string names_of(caf::actor_system& sys, const caf::message& what);
-
-#if CAF_VERSION_MAJOR >= 1
-/// Why `what` is not as it should be behind the first `before` bytes, where CAF has written it.
-[[nodiscard]] std::string unwritten(caf::actor_system& sys, const caf::message& what,
-                                    const byte_buffer& buffer, std::size_t before);
-#endif
 
 /// What `source` has behind the names of nodes. If it cannot be read, `one` says so, and its types.
 [[nodiscard]] caf::message read_content(caf::binary_deserializer& source, stages& behind,

@@ -9,6 +9,7 @@
 
 #include <paxtor/error.hpp>
 
+#include "net/caf/broker.hpp"
 #include "net/links/hello.hpp"
 #include "net/links/hub.hpp"
 
@@ -125,8 +126,11 @@ void user_wires::again(node_id who) {
 
 bool user_wires::on_told(node_id who, const caf::strong_actor_ptr& hub,
                          const caf::strong_actor_ptr& host) {
-  if (!hub || (host && host->node() != hub->node()) || !peers_->find(who))
+  const auto peer = peers_->find(who);
+  if (!hub || (host && host->node() != hub->node()) || !peer)
     return false;
+  name_node(broker_, hub->node(), peer->hello.node_name);
+  name_node(broker_, self_->node(), peers_->self().node_name);
   auto& one = ways_[who];
   if (one.hub != hub) {
     if (one.hub)

@@ -217,7 +217,6 @@ TEST_CASE("floats: a node of 0.2.0, which uses CAF's reader, gets what it got, o
   REQUIRE(!paxtor::net::write_message(*any.sys, usual, ours, trailer));
   REQUIRE(!usual.save(sink));
   CHECK(ours == theirs);
-  CHECK(trailer.empty());
 }
 #endif
 
