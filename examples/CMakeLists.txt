@@ -16,12 +16,12 @@ function(paxtor_example name)
   endif()
 endfunction()
 
-set(examples quickstart carts lock_in_behavior named_counter ten_printers tour)
-# Types are told to CAF 1.x in another way.
+set(examples quickstart carts lock_in_behavior named_counter shop ten_printers tour)
+# CAF 1.x writes typed actors in another way.
 if(CAF_VERSION VERSION_LESS 1)
-  list(APPEND examples shop typed_singleton)
+  list(APPEND examples typed_singleton)
 else()
-  list(APPEND examples shop_caf1 typed_singleton_caf1)
+  list(APPEND examples typed_singleton_caf1)
   # These use nothing that CAF 1.x deprecates, so they show that Paxtor's headers cause no such warning.
   set_source_files_properties(quickstart.cpp typed_singleton_caf1.cpp
                               PROPERTIES COMPILE_OPTIONS -Werror=deprecated-declarations)
@@ -30,7 +30,7 @@ foreach(name ${examples})
   paxtor_example(${name})
   if(PAXTOR_BUILD_TESTS)
     add_test(NAME "examples: ${name}" COMMAND example-${name})
-    if(name MATCHES "^shop")
+    if(name STREQUAL "shop")
       add_test(NAME "examples: ${name} --help" COMMAND example-${name} --help)
     endif()
   endif()
@@ -39,14 +39,14 @@ endforeach()
 # These examples test a service with doctest, which Paxtor's test kit does not need.
 find_package(doctest QUIET)
 if(doctest_FOUND)
-  foreach(name IN ITEMS service_test transfer)
+  foreach(name IN ITEMS deploy_test service_test transfer)
     paxtor_example(${name} doctest::doctest)
     if(PAXTOR_BUILD_TESTS)
       add_test(NAME "examples: ${name}" COMMAND example-${name})
     endif()
   endforeach()
 else()
-  message(STATUS "The examples service_test and transfer are left out: they need doctest (doctest-dev)")
+  message(STATUS "The examples deploy_test, service_test and transfer are left out: they need doctest (doctest-dev)")
 endif()
 
 # They need a cluster: the tests of docs/start.md and docs/guide/state.md run them.

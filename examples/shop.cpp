@@ -8,6 +8,7 @@
 
 #include <chrono>
 #include <iostream>
+#include <memory>
 #include <string>
 
 #include <caf/all.hpp>
@@ -17,14 +18,10 @@ struct sale {
   std::string what;
   int pieces = 0;
 };
+PAXTOR_MESSAGE(sale, what, pieces)
 
-template <class Inspector>
-typename Inspector::result_type inspect(Inspector& f, sale& x) {
-  return f(caf::meta::type_name("sale"), x.what, x.pieces);
-}
-
-caf::behavior till(caf::stateful_actor<int>* self) {
-  return {[self](const sale& x) { return self->state += x.pieces; }};
+caf::behavior till() {
+  return {[sold = std::make_shared<int>(0)](const sale& x) { return *sold += x.pieces; }};
 }
 
 struct config : caf::actor_system_config {
@@ -32,9 +29,8 @@ struct config : caf::actor_system_config {
     // In memory: a voter that is to outlive its process has a data_dir.
     paxtor::load(
       *this, {.name = "a", .listen = "127.0.0.1:0", .voters = {"a=127.0.0.1:0"}, .memory = true});
-    // On all nodes: messages travel under these names, and any node may be the one that starts it.
-    add_message_type<sale>("sale");
-    add_actor_type("till", till);
+    // Any node that has the type may be the one that starts it.
+    paxtor::add_actor_type(*this, "till", till);
   }
 };
 

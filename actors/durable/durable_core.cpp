@@ -261,7 +261,7 @@ void durable_core::on_message(net::handler_call& call, caf::behavior& handlers) 
   const bool had_sender = self_->current_sender() != nullptr;
   const auto request =
     setup_.options->compare_repeats && !rules_.is_drawn(key.key)
-      ? session::request_hash{net::build_hash(), net::content_hash(call.message, 1)}
+      ? session::request_hash{net::build_hash(self_->system()), net::content_hash(call.message, 1)}
       : session::request_hash{};
   if (!check_key(call, key, request, now))
     return;

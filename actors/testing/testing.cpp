@@ -2,8 +2,13 @@
 
 #include "actors/testing/simulated_cluster.hpp"
 #include "actors/testing/simulated_node.hpp"
+#include "net/caf/named_types.hpp"
 
 namespace paxtor::testing {
+
+void use_release(caf::actor_system_config& config, const std::string& name_space) {
+  net::set_release(config, name_space);
+}
 
 const std::string& test_node::name() const {
   return node_.name();

@@ -10,6 +10,7 @@
 
 #include <paxtor/config.hpp>
 
+#include "net/caf/named_types.hpp"
 #include "net/caf/parking_unit.hpp"
 
 namespace paxtor::net {
@@ -73,14 +74,14 @@ caf::strong_actor_ptr make_by_name(caf::actor_system& sys, const std::string& ty
   caf::actor_config cfg{unit};
   cfg.flags |= made_by_name_flag;
   auto [made, messages] = known->second(cfg, args);
-  interface = std::move(messages);
+  interface = portable_interface(sys, messages);
   return made;
 #else
   const auto made = sys.spawn<caf::actor>(type, args, unit, false);
   if (!made)
     return nullptr;
   auto result = caf::actor_cast<caf::strong_actor_ptr>(*made);
-  interface = result->get()->message_types();
+  interface = portable_interface(sys, result->get()->message_types());
   return result;
 #endif
 }

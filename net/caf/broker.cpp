@@ -144,7 +144,8 @@ private:
     one.is_reply_to_stage = behind.empty() && from && from->node() != this_node();
 #endif
     if (!one.types.empty()) {
-      one.why = "CAF does not know this type: register it with add_message_type on all nodes";
+      one.why = "CAF does not know this type: declare it with PAXTOR_MESSAGE, or register it "
+                "with add_message_type on all nodes";
       return one.refuse(refused_, context());
     }
     // A direct route refers to the id that it was looked up by, which must outlive it.

@@ -7,6 +7,7 @@
 
 #include <link.h>
 
+#include <caf/actor_system.hpp>
 #include <caf/config.hpp>
 #if CAF_VERSION_MAJOR >= 1
 #include <caf/binary_serializer.hpp>
@@ -15,6 +16,7 @@
 
 #include "net/caf/counting_serializer.hpp"
 #include "net/caf/message_bytes.hpp"
+#include "net/caf/named_types.hpp"
 
 namespace paxtor::net {
 
@@ -80,13 +82,14 @@ std::uint64_t content_hash(const content& message, std::size_t first) {
   return std::hash<std::string>{}(text);
 }
 
-std::uint32_t build_hash() {
+std::uint32_t build_hash(const caf::actor_system& sys) {
   static const auto hash = [] {
     std::string description;
     dl_iterate_phdr(describe_loaded_file, &description);
-    return static_cast<std::uint32_t>(std::hash<std::string>{}(description)) | 1U;
+    return std::hash<std::string>{}(description);
   }();
-  return hash;
+  const auto release = std::hash<std::string_view>{}(release_prefix(sys.config()));
+  return static_cast<std::uint32_t>(hash ^ release) | 1U;
 }
 
 } // namespace paxtor::net

@@ -15,7 +15,8 @@ namespace paxtor::net {
 [[nodiscard]] std::uint64_t content_hash(const content& message, std::size_t first);
 
 /// Names the build of this program and its libraries. Another build may serialize the same message
-/// in another way, because a struct has gained a field. Never 0.
-[[nodiscard]] std::uint32_t build_hash();
+/// in another way, because a struct has gained a field. Never 0. In a test, the node's release
+/// counts as a part of the build.
+[[nodiscard]] std::uint32_t build_hash(const caf::actor_system& sys);
 
 } // namespace paxtor::net

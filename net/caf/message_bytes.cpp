@@ -10,6 +10,7 @@
 
 #include <caf/binary_serializer.hpp>
 
+#include <paxtor/detail/named_fields.hpp>
 #include <paxtor/error.hpp>
 
 #include "net/caf/message_layout.hpp"
@@ -18,6 +19,7 @@
 #include <caf/detail/ieee_754.hpp>
 
 #include "net/caf/counting_serializer.hpp"
+#include "net/caf/named_types.hpp"
 #endif
 
 namespace paxtor::net {
@@ -314,7 +316,7 @@ bool write_element(const content& message, std::size_t index, byte_buffer& out) 
 namespace {
 
 /// Stops at the first value that CAF's binary form does not keep.
-class float_checker final : public counting_serializer {
+class float_checker final : public counting_serializer, public detail::ignores_strings {
 public:
   using counting_serializer::counting_serializer;
   using counting_serializer::value;
@@ -364,9 +366,12 @@ caf::error write_message(caf::actor_system& sys, const caf::message& message, by
                          std::string& trailer) {
   if (const auto fault = float_fault(sys, message); !fault.empty())
     return make_error(errc::invalid, fault);
+  const auto start = out.size();
   caf::binary_serializer sink{sys, out};
   if (!message.save(sink))
     return error_of(sink);
+  if (const auto prefix = release_prefix(sys.config()); !prefix.empty())
+    convert_type_ids(prefix, out, start, type_numbers::portable);
   if (has_user_type(message))
     append_layout(trailer, written_layout(sys, message));
   return {};
@@ -374,9 +379,17 @@ caf::error write_message(caf::actor_system& sys, const caf::message& message, by
 
 caf::error read_message(caf::binary_deserializer& source, caf::message& out, tail_check is_tail) {
   auto& sys = *source.context();
-  const auto bytes = unread_bytes(source);
-  if (!out.load(source))
-    return error_of(source);
+  caf::binary_deserializer reader{sys, source.remainder()};
+  byte_buffer converted;
+  if (const auto prefix = release_prefix(sys.config()); !prefix.empty()) {
+    converted.assign(source.remainder().begin(), source.remainder().end());
+    convert_type_ids(prefix, converted, 0, type_numbers::local);
+    reader.reset(converted);
+  }
+  const auto bytes = unread_bytes(reader);
+  if (!out.load(reader))
+    return error_of(reader);
+  source.skip(bytes.size() - reader.remaining());
   return check_layout(out, bytes, unread_bytes(source), is_tail, [&](std::uint32_t sent) {
     // A value may differ from the one that was sent, as by the order of an unordered map.
     caf::binary_deserializer again{sys, bytes.data(), bytes.size()};

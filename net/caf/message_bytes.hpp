@@ -35,8 +35,8 @@ namespace paxtor::net {
                                        byte_buffer& out, std::string& trailer);
 
 inline constexpr std::string_view changed_type_text =
-  "a type has other fields here than in the program that wrote it: give a changed struct a new "
-  "name";
+  "a type has other fields here than in the program that wrote it: add a struct with a new name, "
+  "and declare it with PAXTOR_MESSAGE, which lets fields change";
 
 /// Whether these bytes may follow a message.
 using tail_check = bool (*)(std::string_view);

@@ -6,6 +6,7 @@
 #include <caf/deserializer.hpp>
 #include <caf/error.hpp>
 
+#include <paxtor/detail/named_fields.hpp>
 #include <paxtor/once.hpp>
 
 #include "net/caf/counting_serializer.hpp"
@@ -68,9 +69,15 @@ class layout_notes {
 public:
   /// A type id is a position in a list, and may mean another type in the next release.
   [[nodiscard]] std::uint32_t finish(const caf::message& message) {
-    for (std::size_t i = 0; i < message.size(); ++i)
-      if (is_user_type(message, i))
-        layout_.add_name(caf::query_type_name(message.type_at(i)));
+    for (std::size_t i = 0; i < message.size(); ++i) {
+      if (!is_user_type(message, i))
+        continue;
+      auto name = caf::query_type_name(message.type_at(i));
+      // The id of such a type stands for its namespace, which differs between a test's releases.
+      if (message.type_at(i) >= detail::first_named_number)
+        name.remove_prefix(name.rfind(':') + 1);
+      layout_.add_name(name);
+    }
     return layout_.value();
   }
 
@@ -101,7 +108,9 @@ private:
   layout_hash layout_;
 };
 
-class layout_writer final : public counting_serializer, public layout_notes {
+class layout_writer final : public counting_serializer,
+                            public layout_notes,
+                            public detail::ignores_strings {
 public:
   using counting_serializer::counting_serializer;
 

@@ -12,6 +12,7 @@
 
 #include "libpaxtor/base/canary.hpp"
 #include "net/caf/broker.hpp"
+#include "net/caf/named_types.hpp"
 #include "net/transport/descriptors.hpp"
 
 #if CAF_VERSION_MAJOR >= 1
@@ -21,7 +22,7 @@
 
 namespace paxtor::net {
 
-void links_module::init(caf::actor_system_config&) {
+void links_module::init([[maybe_unused]] caf::actor_system_config& cfg) {
   using caf_id = caf::node_id::default_data;
   std::random_device random;
   caf_id::host_id_type host;
@@ -31,6 +32,7 @@ void links_module::init(caf::actor_system_config&) {
 #if CAF_VERSION_MAJOR < 1
   // No actor has copied the id before, and CAF has no other way to set it.
   const_cast<caf::node_id&>(sys_.node()) = std::move(id);
+  add_named_types(cfg);
 #else
   caf::detail::actor_system_access{sys_}.node(std::move(id));
 #endif

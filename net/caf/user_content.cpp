@@ -8,6 +8,7 @@
 #include <paxtor/error.hpp>
 
 #include "net/caf/message_bytes.hpp"
+#include "net/caf/named_types.hpp"
 #include "net/caf/own_actor.hpp"
 #include "net/caf/wire.hpp"
 
@@ -124,7 +125,11 @@ std::string unknown_type(caf::actor_system&, const caf::message&) {
 namespace {
 
 /// Of the types of a message that cannot be read: it begins with their numbers.
-std::string names_in(caf::binary_deserializer& source) {
+std::string names_in(caf::binary_deserializer& sent) {
+  const auto head = sent.remainder().first(std::min<std::size_t>(sent.remaining(), 64));
+  byte_buffer bytes{head.begin(), head.end()};
+  convert_type_ids(release_prefix(sent.context()->config()), bytes, 0, type_numbers::local);
+  caf::binary_deserializer source{bytes};
   std::size_t count = 0;
   std::string result;
   if (!source.begin_sequence(count))
@@ -149,7 +154,8 @@ std::string problem_in(caf::binary_deserializer& source, caf::message& content) 
   if (!problem)
     return {};
   if (problem == caf::sec::unknown_type)
-    return "that node does not know a type: register it there, as with add_message_type";
+    return "that node does not know a type: deploy a release there that has its "
+           "PAXTOR_MESSAGE or add_message_type";
   if (code_of(problem) == errc::invalid)
     return text_of(problem);
   return text_of(problem) + "; perhaps " + std::string{changed_type_text};

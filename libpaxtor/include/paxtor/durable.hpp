@@ -23,6 +23,7 @@
 #include <nlohmann/json.hpp>
 
 #include <paxtor/detail/json_abi.hpp>
+#include <paxtor/message.hpp>
 #include <paxtor/once.hpp>
 #include <paxtor/reports.hpp>
 #include <paxtor/singleton_context.hpp>

@@ -6,7 +6,8 @@
 /// operators do.
 ///
 /// Define PAXTOR_NO_JSON_INCLUDE to compile faster: the headers then only declare nlohmann::json
-/// and `document`. Include <paxtor/document.hpp> in the files that use them.
+/// and `document`. Include <paxtor/document.hpp> in the files that use them, and
+/// <paxtor/message.hpp> for PAXTOR_MESSAGE.
 
 #include <paxtor/cluster.hpp>
 #include <paxtor/config.hpp>
@@ -15,3 +16,7 @@
 #include <paxtor/key.hpp>
 #include <paxtor/options.hpp>
 #include <paxtor/singleton_context.hpp>
+
+#ifndef PAXTOR_NO_JSON_INCLUDE
+#include <paxtor/message.hpp>
+#endif

@@ -61,6 +61,10 @@ struct cluster_options {
   std::chrono::milliseconds timeout{20'000};
 };
 
+/// For a test with two releases of a service, each in a namespace of its own. Call it in
+/// `configure`. The node then sends and receives the PAXTOR_MESSAGE `name_space::order` as `order`.
+void use_release(caf::actor_system_config& config, const std::string& name_space);
+
 /// One node of a test cluster, across all of its restarts. The cluster owns it.
 class test_node {
 public:

@@ -1,0 +1,36 @@
+#pragma once
+
+/// \file
+/// Messages that can change from one release of your program to the next.
+
+#include <paxtor/detail/named_fields.hpp>
+
+/// Lets a struct travel between nodes by the names of its fields, with CAF 0.17 and 1.x:
+///
+///     struct order { std::string item; int pieces = 1; };
+///     PAXTOR_MESSAGE(order, item, pieces)
+///
+/// A field that the sender does not have keeps its default, and one that the receiver does not have
+/// is ignored. The struct needs no `inspect`, no registration and no type id. It also converts to
+/// and from nlohmann::json, so it can be a durable state, or a part of one.
+///
+/// Write it outside of all namespaces, with the qualified name, and before the first use. That name
+/// identifies the type on other nodes. The struct must have a default constructor, and may have up
+/// to 63 fields. Each is a type that nlohmann::json converts, or a std::optional of one.
+// NOLINTBEGIN(bugprone-macro-parentheses): `type` names a type, and `field` a member.
+#define PAXTOR_MESSAGE(type, ...)                                                                  \
+  template <>                                                                                      \
+  struct paxtor::detail::named_fields<::type> {                                                    \
+    static constexpr std::string_view name = #type;                                                \
+    static void each([[maybe_unused]] auto& value, [[maybe_unused]] auto visit) {                  \
+      __VA_OPT__(NLOHMANN_JSON_PASTE(PAXTOR_VISIT_FIELD, __VA_ARGS__))                             \
+    }                                                                                              \
+  };                                                                                               \
+  template <>                                                                                      \
+  struct nlohmann::adl_serializer<::type> : paxtor::detail::named_json<::type> {};                 \
+  template <>                                                                                      \
+  inline const bool paxtor::detail::is_registered<::type> =                                        \
+    paxtor::detail::register_named<::type>();
+
+#define PAXTOR_VISIT_FIELD(field) visit(#field, value.field);
+// NOLINTEND(bugprone-macro-parentheses)

@@ -1,0 +1,77 @@
+#include <paxtor/detail/named_fields.hpp>
+
+#include <exception>
+#include <stdexcept>
+
+#include <paxtor/error.hpp>
+
+#include "libpaxtor/base/cbor.hpp"
+
+namespace paxtor::detail {
+
+void begin_fields(nlohmann::json& object) {
+  object = nlohmann::json::object();
+}
+
+void write_field(nlohmann::json& object, const char* name, const void* field, json_writer write) {
+  write(object[name], field);
+}
+
+void read_field(const nlohmann::json& object, const char* name, void* field, json_reader read) {
+  if (!object.is_object())
+    throw std::runtime_error{std::string{"type must be a struct, but is "} + object.type_name()};
+  const auto found = object.find(name);
+  if (found == object.end())
+    return;
+  try {
+    read(*found, field);
+  } catch (const std::exception& error) {
+    throw std::runtime_error{std::string{"field '"} + name + "': " + error.what()};
+  }
+}
+
+void require_same(const nlohmann::json& sent, const void* value, json_writer write) {
+  nlohmann::json again;
+  write(again, value);
+  // The library takes -1 for equal to the highest unsigned number.
+  if (again != sent || (sent.is_number() && (again.get<double>() < 0) != (sent.get<double>() < 0)))
+    throw std::runtime_error{"its type cannot hold "
+                             + to_plain_json(sent).dump(-1, ' ', true).substr(0, 100)};
+}
+
+caf::error pack_fields(const void* value, json_writer write, std::string& bytes) {
+  try {
+    nlohmann::json object;
+    write(object, value);
+    const auto encoded = encode_cbor(object);
+    if (!encoded)
+      return make_error(errc::invalid, encoded.why());
+    bytes = *encoded;
+    return {};
+  } catch (const std::exception& error) {
+    return make_error(errc::invalid, std::string{"to_json threw: "} + error.what());
+  }
+}
+
+caf::error unpack_fields(const std::string& bytes, void* value, json_reader read) {
+  const auto object = decode_cbor(bytes);
+  if (!object)
+    return make_error(errc::invalid, "only the reader declares the type with PAXTOR_MESSAGE: give "
+                                     "the struct a new name when you convert it");
+  try {
+    read(*object, value);
+    return {};
+  } catch (const std::exception& error) {
+    return make_error(errc::invalid,
+                      std::string{error.what()} + ": deploy the reader first, or use a new field");
+  }
+}
+
+std::string show_fields(std::string_view name, const void* value, json_writer write) {
+  std::string bytes;
+  (void)pack_fields(value, write, bytes);
+  const auto object = decode_cbor(bytes);
+  return std::string{name} + (object ? to_plain_json(*object).dump() : "{?}");
+}
+
+} // namespace paxtor::detail
