@@ -20,3 +20,9 @@ add_test(NAME "docs: the voters' manifest does what the manual asks"
 
 get_property(tests DIRECTORY PROPERTY TESTS)
 set_tests_properties(${tests} PROPERTIES LABELS docs TIMEOUT 300)
+
+set(name "docs: a common mistake gives one compile error that says what to add")
+add_test(NAME "${name}" COMMAND_EXPAND_LISTS
+         COMMAND python3 -B "${CMAKE_CURRENT_SOURCE_DIR}/mistakes.py" "${CMAKE_CXX_COMPILER}"
+                 "$<TARGET_PROPERTY:paxtor_actors,INCLUDE_DIRECTORIES>")
+set_tests_properties("${name}" PROPERTIES LABELS docs TIMEOUT 600)

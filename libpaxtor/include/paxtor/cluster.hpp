@@ -24,6 +24,7 @@
 
 #include <paxtor/config.hpp>
 #include <paxtor/detail/legacy.hpp>
+#include <paxtor/detail/request_checks.hpp>
 #include <paxtor/detail/requests.hpp>
 #include <paxtor/error.hpp>
 #include <paxtor/grant.hpp>
@@ -165,8 +166,11 @@ public:
                                                     std::chrono::years{1});
     auto [relay, key] =
       relay_to(asker->home_system(), caf::actor_cast<caf::strong_actor_ptr>(singleton), timeout);
-    return detail::request_within(asker, caf::actor_cast<Handle>(std::move(relay)), timeout,
-                                  std::move(key), std::forward<Args>(args)...);
+    if constexpr (decltype(detail::check_request<Handle, once, Args...>())::value)
+      return detail::request_within(asker, caf::actor_cast<Handle>(std::move(relay)), timeout,
+                                    std::move(key), std::forward<Args>(args)...);
+    else
+      return detail::no_response{};
   }
 
   /// Where the singleton lives; starts it if needed. Answers `whereabouts`.

@@ -60,6 +60,10 @@ namespace detail {
 
 class durable_core;
 
+template <class Handler>
+concept takes_no_time =
+  !std::is_convertible_v<Handler, std::function<void(wall_time)>> && std::is_invocable_v<Handler>;
+
 /// What one instance is made with.
 struct durable_setup {
   std::shared_ptr<const durable_options> options;
@@ -96,6 +100,11 @@ public:
   /// runs again after a pause of 1 s, which doubles up to 5 minutes. An alarm without a handler
   /// pauses in the same way.
   void on_alarm(std::function<void(wall_time due)> handler);
+  template <detail::takes_no_time Handler>
+  void on_alarm(const Handler& /*handler*/) {
+    static_assert(std::is_void_v<Handler>, "the handler of an alarm gets the time that it was set "
+                                           "to: add the parameter paxtor::wall_time");
+  }
   /// Replaces the singleton's one alarm, which is saved like the state. The cluster starts a
   /// singleton that does not run when its alarm is due. A time after the year 9999 counts as the
   /// end of that year. An alarm that is due at the start rings before one that the actor's function
@@ -186,8 +195,16 @@ public:
   }
 
 private:
-  [[nodiscard]] static nlohmann::json json_of([[maybe_unused]] const T& value) {
+  /// A state that lacks its conversion gets one error, from `spawner_of`.
+  static constexpr bool has_json() {
     if constexpr (std::is_empty_v<T>)
+      return false;
+    else
+      return detail::json_convertible<T>;
+  }
+
+  [[nodiscard]] static nlohmann::json json_of([[maybe_unused]] const T& value) {
+    if constexpr (!has_json())
       return nlohmann::json::object();
     else
       return value;
@@ -197,12 +214,12 @@ private:
   [[nodiscard]] nlohmann::json default_json() const override { return json_of(T()); }
 
   void state_from_json([[maybe_unused]] const nlohmann::json& value) override {
-    if constexpr (!std::is_empty_v<T>)
+    if constexpr (has_json())
       state_ = value.template get<T>();
   }
 
   void check_json([[maybe_unused]] const nlohmann::json& value) const override {
-    if constexpr (!std::is_empty_v<T>)
+    if constexpr (has_json())
       (void)value.template get<T>();
   }
 
@@ -233,6 +250,10 @@ std::set<std::string> interface_of_behavior(caf::actor_system& sys,
 
 template <class Behavior, class T, class... Args>
 durable_spawner spawner_of(std::function<Behavior(durable<T>*, Args...)> function) {
+  static_assert(std::is_empty_v<T> || json_convertible<T>,
+                "the state of a durable singleton must convert to JSON: add "
+                "NLOHMANN_DEFINE_TYPE_NON_INTRUSIVE_WITH_DEFAULT(type, its fields...) behind the "
+                "struct, in its namespace");
   return [function = std::move(function)](caf::actor_system& sys, caf::actor_config& cfg,
                                           caf::message& args,
                                           durable_setup setup) -> caf::strong_actor_ptr {

@@ -99,11 +99,15 @@ public:
   [[nodiscard]] caf::expected<Answer> request(const Handle& receiver, Args&&... args) const {
     require_own(caf::actor_cast<caf::strong_actor_ptr>(receiver));
     const caf::scoped_actor self{system()};
+    if constexpr (decltype(detail::check_request<Handle, Args...>())::value) {
 #ifdef CAF_VERSION_MAJOR
-    return receive<Answer>(self->mail(std::forward<Args>(args)...).request(receiver, timeout()));
+      return receive<Answer>(self->mail(std::forward<Args>(args)...).request(receiver, timeout()));
 #else
-    return receive<Answer>(self->request(receiver, timeout(), std::forward<Args>(args)...));
+      return receive<Answer>(self->request(receiver, timeout(), std::forward<Args>(args)...));
 #endif
+    } else {
+      return receive<Answer>(detail::no_response{});
+    }
   }
 
   /// The same through `cluster::request_once`.

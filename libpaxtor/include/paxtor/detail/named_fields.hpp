@@ -175,6 +175,8 @@ bool add_named_type(const named_type& type);
 
 template <class T>
 bool register_named() {
+  // Instantiated from here, the error about a field names the user's line and none of CAF's.
+  (void)&named_json<T>::to_json;
 #ifdef CAF_VERSION_MAJOR
   return tell_caf<T>() && add_named_type({named_fields<T>::name});
 #else

@@ -1,0 +1,35 @@
+#!/usr/bin/env python3
+"""Compiles common mistakes. Each must give one error, which says what to add and names the user's line.
+
+Usage: mistakes.py COMPILER INCLUDE_FOLDER...
+"""
+
+import os
+import re
+import subprocess
+import sys
+from pathlib import Path
+
+SOURCE = Path(__file__).with_name("mistakes.cpp.txt")
+
+
+def main(compiler: str, *folders: str) -> int:
+    command = [compiler, "-std=c++20", "-fsyntax-only", "-w", *(f"-I{folder}" for folder in folders if folder)]
+    output = subprocess.run([*command, "-x", "c++", SOURCE], capture_output=True, text=True, check=False,
+                            env={**os.environ, "LC_ALL": "C"}).stderr
+    errors = [line for line in output.splitlines() if " error: " in line]
+    faults = []
+    for number, line in enumerate(SOURCE.read_text().splitlines(), 1):
+        if words := re.search(r'// "(.+)"$', line):
+            error = next((error for error in errors if words[1] in error), None)
+            if error is None or f"{SOURCE.name}:{number}:" not in output:
+                faults.append(f"no error names line {number} and says '{words[1]}'")
+            else:
+                errors.remove(error)
+    faults += [f"one error too many: {error}" for error in errors]
+    print(output, *faults, sep="\n")
+    return 1 if faults else 0
+
+
+if __name__ == "__main__":
+    sys.exit(main(*sys.argv[1:]))
