@@ -62,19 +62,25 @@ struct receipt {
   int sold = 0;
   std::string area = "stalls";
 };
+struct refund {
+  int seats = 1;
+};
 } // namespace release2
 PAXTOR_MESSAGE(release2::order, area, seats)
 PAXTOR_MESSAGE(release2::receipt, sold, area)
+PAXTOR_MESSAGE(release2::refund, seats)
 
 namespace release2 {
 
-using office = caf::typed_actor<answers<receipt, paxtor::once, order>>;
+using office =
+  caf::typed_actor<answers<receipt, paxtor::once, order>, answers<int, paxtor::once, refund>>;
 
 office::behavior_type make_office(paxtor::durable<hall>* self) {
   return {
     [self](const paxtor::once&, const order& wanted) {
       return receipt{self->edit().sold += wanted.seats, wanted.area};
     },
+    [self](const paxtor::once&, const refund& back) { return self->edit().sold -= back.seats; },
   };
 }
 
@@ -135,4 +141,25 @@ TEST_CASE_FIXTURE(deployment,
   new_node.drain();
   new_node.restart();
   CHECK(buy() == 2);
+}
+
+TEST_CASE_FIXTURE(deployment, "only the new message fails, and only on an old host") {
+  new_node.drain();
+  const auto gala = new_handle("gala");
+  CHECK(new_node.request_once<release2::receipt>(gala, release2::order{"stalls", 3}));
+  const auto refused = new_node.request_once<int>(gala, release2::refund{1});
+  REQUIRE(!refused);
+  CHECK(paxtor::code_of(refused.error()) == paxtor::errc::type_mismatch);
+
+  upgraded.insert("n3");
+  cluster.add_node("n3");
+  old_node.drain();
+  CHECK((new_node.request_once<int>(gala, release2::refund{1}) == 2));
+}
+
+TEST_CASE_FIXTURE(deployment, "a singleton that a new caller starts goes to a new host") {
+  for (int show = 0; show < 20; ++show) {
+    CHECK(new_node.request_once<int>(new_handle(show), release2::refund{0}));
+    CHECK(old_node.request_once<release1::receipt>(old_handle(show), release1::order{}));
+  }
 }

@@ -17,6 +17,7 @@
 #include "actors/singleton/specs.hpp"
 #include "libpaxtor/base/canary.hpp"
 #include "libpaxtor/base/digest.hpp"
+#include "libpaxtor/registry/interface_codes.hpp"
 #include "libpaxtor/storage/memory_store.hpp"
 #include "libpaxtor/storage/sqlite_store.hpp"
 #include "net/caf/actor_types.hpp"
@@ -331,6 +332,7 @@ caf::error node::start(net::parking_unit* unit, const std::function<void()>& sta
     for (const auto& [type, settings] : durable_types(*sys_))
       setup.info.types.push_back(
         registry::schema_tag(type, static_cast<std::uint64_t>(settings.schema)));
+  add_interface_tags(*sys_, setup.info.types);
   guardian_ = make_guardian();
   if (guardian_)
     setup.info.seal = guardian_->seal();
@@ -443,6 +445,7 @@ caf::strong_actor_ptr node::named(const key& k, const std::string& type, const c
   registry::singleton_spec spec;
   auto problem =
     k.ok() ? make_spec(*sys, type, args, options, spec) : make_error(errc::invalid, k.problem());
+  spec.interface = registry::interface_codes(interface);
   if (!problem)
     return names_->handle(term::from_canonical(k.text()), spec, interface);
   // A handle all the same, so that the caller hears of it where answers are heard.

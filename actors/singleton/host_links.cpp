@@ -50,7 +50,7 @@ void host_links::given(std::uint64_t question, const caf::strong_actor_ptr& acto
       names.not_given(now, question, false);
     else
       names.given(now, question, interface, [&](session::name_proxy& proxy) {
-        static_cast<proxy_state&>(proxy).connect(actor, names_->requests_to(host));
+        static_cast<proxy_state&>(proxy).connect(actor, names_->requests_to(host), &interface);
       });
   });
 }

@@ -1,6 +1,7 @@
 #include "actors/singleton/proxy_state.hpp"
 
 #include <algorithm>
+#include <iterator>
 #include <thread>
 #include <utility>
 
@@ -13,6 +14,7 @@
 #include "actors/singleton/name_table.hpp"
 #include "net/caf/atoms.hpp"
 #include "net/caf/content_bytes.hpp"
+#include "net/caf/interfaces.hpp"
 #include "net/caf/remote_requests.hpp"
 #include "net/caf/types.hpp"
 
@@ -58,6 +60,23 @@ auto proxy_state::take_first() -> waiting_message {
   waiting_.pop_front();
   waiting_bytes_ -= first.bytes;
   return first;
+}
+
+bool proxy_state::refuse_missing(caf::mailbox_element& message, net::executor* context) {
+  const auto signature = std::ranges::find_if(missing_, [&](const std::string& candidate) {
+    return net::matches_signature(table_->system(), message.content(), candidate);
+  });
+  if (signature == missing_.end())
+    return false;
+  const auto why = make_error(
+    errc::type_mismatch, name_.text() + " runs on a host whose type " + spec_.type
+                           + " does not have the message " + *signature
+                           + ": deploy the hosts first, and declare its types on both nodes");
+  auto sender = message.sender; // The answer takes it along, and this may be its last reference.
+  if (!answer_with(why, message, context))
+    table_->count_dropped(name_, 1, describe(why));
+  message.sender = std::move(sender);
+  return true;
 }
 
 bool proxy_state::pass_by_link(caf::actor_control_block* to, caf::mailbox_element_ptr& what,
@@ -107,7 +126,8 @@ void proxy_state::wait_or_refuse(caf::mailbox_element_ptr what, net::executor* c
     table_->count_dropped(name_, 1, describe(why));
 }
 
-void proxy_state::connect(const caf::strong_actor_ptr& target, caf::strong_actor_ptr by) {
+void proxy_state::connect(const caf::strong_actor_ptr& target, caf::strong_actor_ptr by,
+                          const std::set<std::string>* offered) {
   if (!target)
     return;
   disconnect();
@@ -119,6 +139,9 @@ void proxy_state::connect(const caf::strong_actor_ptr& target, caf::strong_actor
     held_ = std::move(behind.actor);
     traffic_ = std::move(behind.counted);
     by_ = std::move(by);
+    missing_.clear();
+    if (offered != nullptr)
+      std::ranges::set_difference(interface_, *offered, std::back_inserter(missing_));
     backlog_ = waiting_.size();
   }
   pass_part();

@@ -14,6 +14,7 @@
 #include <set>
 #include <string>
 #include <utility>
+#include <vector>
 
 #include <caf/actor_control_block.hpp>
 #include <caf/error.hpp>
@@ -66,8 +67,10 @@ public:
   }
 
   /// The singleton lives at `target`: hands over what waits, then everything goes there directly.
-  /// `by`: the remote_requests to its node, if that is another one.
-  void connect(const caf::strong_actor_ptr& target, caf::strong_actor_ptr by = nullptr);
+  /// `by`: the remote_requests to its node, if that is another one. `offered`: its interface;
+  /// null: that of this handle.
+  void connect(const caf::strong_actor_ptr& target, caf::strong_actor_ptr by = nullptr,
+               const std::set<std::string>* offered = nullptr);
   /// Goes on with `connect`. That passes a long backlog in parts, since the caller has a lease to
   /// renew; proxy_news::kind::more asks for the next part.
   void pass_more();
@@ -118,6 +121,8 @@ private:
   /// False: it has ended, or the link to its node is down, and `what` is as it was.
   [[nodiscard]] bool pass_to(caf::actor_control_block* to, caf::mailbox_element_ptr& what,
                              net::executor* context) {
+    if (!missing_.empty() && refuse_missing(*what, context))
+      return true;
     if (by_)
       return pass_by_link(to, what, context);
     if (net::has_ended(to))
@@ -125,6 +130,8 @@ private:
     net::pass_on(std::move(what), to, context, traffic_.get());
     return true;
   }
+  /// I35. True: the target's interface lacks this message, and its sender has been told.
+  [[nodiscard]] bool refuse_missing(caf::mailbox_element& message, net::executor* context);
   [[nodiscard]] bool pass_by_link(caf::actor_control_block* to, caf::mailbox_element_ptr& what,
                                   net::executor* context);
   /// The same for what has waited. A request whose sender has ended meanwhile counts as
@@ -150,6 +157,8 @@ private:
   /// How it is reached; changed only while there is no target and nobody inside.
   caf::strong_actor_ptr by_;
   std::shared_ptr<net::instance_traffic> traffic_;
+  /// The signatures of this handle that the target does not have. Changed like `by_`.
+  std::vector<std::string> missing_;
 
   /// Recursive: a target that is just ending destroys the message that it gets, and a destructor
   /// may send to this name.

@@ -6,7 +6,9 @@
 #include <paxtor/error.hpp>
 
 #include "libpaxtor/base/json.hpp"
+#include "libpaxtor/registry/interface_codes.hpp"
 #include "net/caf/arguments.hpp"
+#include "net/caf/interfaces.hpp"
 
 namespace paxtor::actors {
 
@@ -65,6 +67,16 @@ caf::error make_spec(caf::actor_system& sys, const std::string& type, const caf:
     times.idle_ms = packed(*idle);
   }
   return net::pack_arguments(sys, args, out.args, times);
+}
+
+void add_interface_tags(caf::actor_system& sys, std::vector<std::string>& types) {
+  for (const auto& type : std::vector{types}) {
+    const auto codes = registry::interface_codes(net::interface_of_type(sys, type));
+    const auto tag = registry::interface_tag(type, codes);
+    if (!codes.empty() && tag.size() <= registry::max_text_bytes
+        && types.size() < registry::max_types_per_node)
+      types.push_back(tag);
+  }
 }
 
 } // namespace paxtor::actors

@@ -4,6 +4,7 @@
 /// How a singleton is to be made, from what the caller says.
 
 #include <string>
+#include <vector>
 
 #include <caf/actor_system.hpp>
 #include <caf/error.hpp>
@@ -22,5 +23,9 @@ namespace paxtor::actors {
 [[nodiscard]] caf::error make_spec(caf::actor_system& sys, const std::string& type,
                                    const caf::message& args, const name_options& options,
                                    registry::singleton_spec& out);
+
+/// Appends an `interface_tag` for each typed one of a host's `types`, as far as the registry's
+/// limits allow.
+void add_interface_tags(caf::actor_system& sys, std::vector<std::string>& types);
 
 } // namespace paxtor::actors

@@ -111,10 +111,13 @@ struct singleton_spec {
   activation activate = activation::usual;
   /// The first spec without this flag replaces this one.
   bool provisional = false;
+  /// The `interface_codes` of its callers' typed handle. It only guides the placement, and is no
+  /// setting that callers must agree on. Below level 2 the registry ignores it.
+  std::string interface{};
   bool operator==(const singleton_spec&) const = default;
   void fields(auto& archive) {
     archive(type, args, labels, where, restart, unless_default{note}, unless_default{activate},
-            unless_default{provisional});
+            unless_default{provisional}, unless_default{interface});
   }
 };
 

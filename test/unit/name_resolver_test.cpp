@@ -212,10 +212,18 @@ TEST_CASE("a name's first message has it started, fetched and connected") {
   CHECK(f.one->refused.empty());
 }
 
-TEST_CASE("I35: a handle that may send more than the actor answers is refused") {
+TEST_CASE("I35: a handle is connected to an actor that has a part of its interface") {
   fixture f{{"add", "get"}};
   f.send();
   f.give({"get"});
+  CHECK(f.one->direct);
+  CHECK(f.one->refused.empty());
+}
+
+TEST_CASE("I35: a handle is refused if the actor has none of its messages") {
+  fixture f{{"add", "get"}};
+  f.send();
+  f.give({"put"});
   CHECK_FALSE(f.one->direct);
   CHECK(f.one->refused == std::vector{errc::type_mismatch});
 }

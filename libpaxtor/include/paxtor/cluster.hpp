@@ -142,7 +142,8 @@ public:
   }
 
   /// The same for statically typed actors. A request is answered with type_mismatch, and nothing
-  /// else happens, if the actor that runs does not have this interface.
+  /// else happens, if the actor that runs does not have that message in its interface. The
+  /// cluster prefers a host that has the whole interface.
   template <class Handle>
   [[nodiscard]] Handle name(const key& k, const std::string& type, caf::message args = {},
                             const name_options& options = {}) const {

@@ -5,10 +5,12 @@
 /// (--paxtor.name=a; --long-help shows all), in the program's config file, or set in code. What is
 /// given in none of these is taken from the environment (PAXTOR_NAME), as `paxtor` does.
 
+#include <set>
 #include <string>
 #include <type_traits>
 #include <utility>
 
+#include <caf/actor_system.hpp>
 #include <caf/actor_system_config.hpp>
 #include <caf/expected.hpp>
 
@@ -41,6 +43,30 @@ inline void note_type([[maybe_unused]] caf::actor_system_config& cfg,
 #endif
 }
 
+/// CAF 0.17 knows the names of a handle's messages only when the actor system runs.
+using interface_source = std::set<std::string> (*)(caf::actor_system&);
+
+/// Lets the node tell the cluster which messages its singletons of this type handle.
+void note_interface(caf::actor_system_config& cfg, const std::string& name,
+                    interface_source source);
+
+template <class Handle>
+std::set<std::string> interface_of_handle(caf::actor_system& sys) {
+  return sys.message_types<Handle>();
+}
+
+template <class Function, class... Rest>
+std::set<std::string> interface_of_function(caf::actor_system& sys) {
+#ifdef CAF_VERSION_MAJOR
+  if constexpr (requires { typename Function::handle_type; })
+    return sys.message_types<typename Function::handle_type>();
+  else
+    return sys.message_types<caf::infer_handle_from_fun_t<Function>>();
+#else
+  return sys.message_types<typename caf::infer_handle_from_fun<Function>::type>();
+#endif
+}
+
 #ifdef CAF_VERSION_MAJOR
 /// As `cfg.add_actor_factory`. Its actors get the kind of mailbox that `load` has chosen.
 void add_actor_factory(caf::actor_system_config& cfg, const std::string& name,
@@ -62,6 +88,7 @@ void add_actor_type(caf::actor_system_config& cfg, const std::string& name, Ts&&
   cfg.add_actor_type(name, std::forward<Ts>(xs)...);
 #endif
   detail::note_type(cfg, name);
+  detail::note_interface(cfg, name, detail::interface_of_function<std::decay_t<Ts>...>);
 }
 
 /// As `cfg.add_actor_type<Actor>`, for a class whose constructor takes `Args` behind the config.
@@ -75,6 +102,8 @@ void add_actor_type(caf::actor_system_config& cfg, const std::string& name) {
   cfg.add_actor_type<Actor, const std::remove_cvref_t<Args>&...>(name);
 #endif
   detail::note_type(cfg, name);
+  using handle = typename caf::infer_handle_from_class<Actor>::type;
+  detail::note_interface(cfg, name, detail::interface_of_handle<handle>);
 }
 
 namespace detail {

@@ -22,6 +22,7 @@
 #include <caf/typed_behavior.hpp>
 #include <nlohmann/json.hpp>
 
+#include <paxtor/config.hpp>
 #include <paxtor/detail/json_abi.hpp>
 #include <paxtor/message.hpp>
 #include <paxtor/once.hpp>
@@ -284,6 +285,10 @@ void add_durable_type(caf::actor_system_config& cfg, const std::string& name, Fu
                       durable_options options = {}) {
   detail::durable_spawner spawner = detail::spawner_of(std::function{std::move(function)});
   detail::register_durable_type(cfg, name, std::move(options), std::move(spawner));
+  using behavior = typename decltype(std::function{std::declval<Function>()})::result_type;
+  detail::note_interface(cfg, name, [](caf::actor_system& sys) {
+    return detail::interface_of_behavior(sys, static_cast<const behavior*>(nullptr));
+  });
 }
 
 } // namespace paxtor

@@ -7,6 +7,7 @@
 
 #include "libpaxtor/base/canary.hpp"
 #include "libpaxtor/registry/deadlock.hpp"
+#include "libpaxtor/registry/interface_codes.hpp"
 #include "libpaxtor/registry/machine/machine_impl.hpp"
 
 namespace paxtor::registry {
@@ -165,6 +166,7 @@ member_list machine::impl::ask(const query_members& what, const silences& silent
     member.endpoint = x.endpoint;
     member.open = x.open;
     member.types = x.types;
+    std::erase_if(member.types, is_interface_tag);
     member.labels = x.labels;
     member.capacity = x.capacity;
     const auto has = held.tally(id);

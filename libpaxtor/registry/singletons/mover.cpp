@@ -25,7 +25,8 @@ const session* emptier_host(const sessions& among, const session& from, const ho
   std::size_t peers = 1;
   std::size_t peers_load = settled_load(from);
   for (const auto& [id, host] : among.all()) {
-    if (id == from.id || host.drained || !can_host(host, needs))
+    if (id == from.id || host.drained || !can_host(host, needs)
+        || unhandled_messages(host, needs) > unhandled_messages(from, needs))
       continue;
     if (votes(host) == votes(from)) {
       ++peers;

@@ -13,6 +13,7 @@ std::size_t bytes_of(const name_map::value_type& x) {
   const auto& [name, one] = x;
   auto result =
     name.text().size() + one.spec.type.size() + one.spec.args.size() + one.spec.note.size();
+  result += one.spec.interface.size();
   for (const auto& [key, value] : one.spec.labels)
     result += key.size() + value.size();
   return result;

@@ -8,6 +8,7 @@
 #include <vector>
 
 #include "libpaxtor/registry/image.hpp"
+#include "libpaxtor/registry/interface_codes.hpp"
 #include "libpaxtor/registry/singletons/names.hpp"
 
 namespace paxtor::registry {
@@ -112,6 +113,8 @@ void save_definition(image_writer& out, const singleton_spec& spec) {
   }
   save_enum(out, spec.where);
   save_enum(out, spec.restart);
+  if (out.has(level_2_image))
+    out.text(spec.interface);
 }
 
 singleton_spec load_definition(image_reader& in) {
@@ -126,6 +129,8 @@ singleton_spec load_definition(image_reader& in) {
   }
   spec.where = load_enum(in, placement::fewest);
   spec.restart = load_enum(in, reserved_restart_policy);
+  if (in.has(level_2_image))
+    spec.interface = in.text(max_interface_bytes);
   return spec;
 }
 

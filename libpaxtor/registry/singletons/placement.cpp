@@ -4,6 +4,7 @@
 #include <charconv>
 
 #include "libpaxtor/base/canary.hpp"
+#include "libpaxtor/registry/interface_codes.hpp"
 #include "libpaxtor/registry/sessions.hpp"
 
 namespace paxtor::registry {
@@ -54,6 +55,12 @@ bool can_host(const session& who, const host_needs& needs) {
   return true;
 }
 
+std::size_t unhandled_messages(const session& host, const host_needs& needs) {
+  if (needs.spec.interface.empty() || canary("ANY_INTERFACE_HOSTS"))
+    return 0;
+  return missing_messages(offered_interface(host.types, needs.spec.type), needs.spec.interface);
+}
+
 const session* choose_host(const sessions& among, const term& name, const host_needs& needs,
                            const host_filter& filter) {
   auto name_hash = hash_text(name.text());
@@ -61,6 +68,7 @@ const session* choose_host(const sessions& among, const term& name, const host_n
   std::uint64_t best_score = 0;
   bool best_votes = false;
   std::ptrdiff_t best_rank = 0;
+  std::size_t best_unhandled = 0;
   for (const auto& [id, who] : among.all()) {
     if (who.drained || !can_host(who, needs)
         || std::ranges::find(filter.excluded, id) != filter.excluded.end())
@@ -72,6 +80,9 @@ const session* choose_host(const sessions& among, const term& name, const host_n
     bool better = best == nullptr || score > best_score;
     if (best != nullptr && needs.spec.where == placement::fewest && who.load() != best->load())
       better = who.load() < best->load();
+    const auto unhandled = unhandled_messages(who, needs);
+    if (best != nullptr && unhandled != best_unhandled)
+      better = unhandled < best_unhandled;
     const auto rank = std::ranges::find(filter.avoided, id) - filter.avoided.begin();
     if (best != nullptr && rank != best_rank)
       better = rank > best_rank;
@@ -83,6 +94,7 @@ const session* choose_host(const sessions& among, const term& name, const host_n
       best_score = score;
       best_votes = who_votes;
       best_rank = rank;
+      best_unhandled = unhandled;
     }
   }
   return best;

@@ -32,6 +32,9 @@ struct host_needs {
 /// True if `who` is open, hosts the type, reads the schema, carries the wanted labels and has room.
 [[nodiscard]] bool can_host(const session& who, const host_needs& needs);
 
+/// How many messages of the callers' interface `host` is not known to handle.
+[[nodiscard]] std::size_t unhandled_messages(const session& host, const host_needs& needs);
+
 /// True if `who` runs a voter or a standby.
 [[nodiscard]] bool votes(const session& who);
 
@@ -44,7 +47,8 @@ struct host_filter {
 };
 
 /// The session that shall host `name`, or null if none can. Those that are drained get nothing, and
-/// those that vote only what no other can host. Costs O(sessions).
+/// those that vote only what no other can host. Among the rest, the fewest `unhandled_messages`
+/// win. Costs O(sessions).
 [[nodiscard]] const session* choose_host(const sessions& among, const term& name,
                                          const host_needs& needs, const host_filter& filter = {});
 

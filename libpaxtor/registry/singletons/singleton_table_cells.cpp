@@ -6,6 +6,7 @@
 
 #include "libpaxtor/base/canary.hpp"
 #include "libpaxtor/base/check.hpp"
+#include "libpaxtor/registry/interface_codes.hpp"
 #include "libpaxtor/registry/level.hpp"
 #include "libpaxtor/registry/singletons/singleton_table.hpp"
 
@@ -79,6 +80,7 @@ void singleton_table::wake_due(index at, std::uint64_t unix_ms, std::uint64_t mo
     singleton_spec spec;
     const bool readable = decode(cells_.find(state_kind::singleton, name)->spec.view(), spec);
     PAXTOR_CHECK("I69", readable);
+    spec.interface = heeded_interface(spec.interface, level_);
     const auto entry = names_.define(name, std::move(spec));
     names_.set_woken(entry, !canary("WAKE_ONLY_ONCE"));
     if (canary("WAKE_ONLY_ONCE"))

@@ -5,6 +5,7 @@
 #include <utility>
 
 #include "libpaxtor/base/canary.hpp"
+#include "libpaxtor/registry/interface_codes.hpp"
 #include "libpaxtor/registry/level.hpp"
 #include "libpaxtor/registry/singletons/singleton_table.hpp"
 
@@ -80,17 +81,18 @@ void singleton_table::apply(const resolve& cmd, const command_context& context) 
 
 std::optional<name_it> singleton_table::define_or_adopt(const resolve& cmd,
                                                         const command_context& context) {
+  auto spec = cmd.spec;
+  spec.interface = heeded_interface(cmd.spec.interface, level_);
   if (const auto known = names_.find(cmd.name)) {
     if (!check_type(cmd, (*known)->second, context.reply))
       return std::nullopt;
-    adopt(context.at, *known, cmd.spec, context.effects);
+    adopt(context.at, *known, spec, context.effects);
     return known;
   }
   if (auto refused = check_cell_type(cmd); refused.code != status::ok) {
     refuse_with(context.reply, refused.code, std::move(refused.detail));
     return std::nullopt;
   }
-  auto spec = cmd.spec;
   // A voter of Paxtor 0.1.0 skips this field, and all voters must reach the same state.
   spec.provisional = spec.provisional && level_ > 0;
   const auto entry = names_.define(cmd.name, std::move(spec));
@@ -118,6 +120,13 @@ void singleton_table::adopt(index at, name_it entry, const singleton_spec& wante
   } else if (wanted.activate == activation::always && record.spec.activate != activation::always) {
     auto spec = record.spec;
     spec.activate = activation::always;
+    names_.set_spec(entry, std::move(spec));
+  }
+  // Its next host should also serve this caller.
+  if (interface_grows(record.spec.interface, wanted.interface)
+      && names_.bytes() < max_names_bytes) {
+    auto spec = record.spec;
+    spec.interface = wanted.interface;
     names_.set_spec(entry, std::move(spec));
   }
 }

@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "libpaxtor/registry/interface_codes.hpp"
 #include "libpaxtor/registry/replies.hpp"
 
 namespace paxtor::session {
@@ -113,7 +114,10 @@ bool used_names::is_wanted(const term& name, const use& one) const {
 void used_names::serve(use& one) {
   const auto where = *one.where;
   for (const auto id : requests_.of_name(where.name)) {
-    const auto& wanted = wanted_by(requests_.find(id));
+    auto wanted = wanted_by(requests_.find(id));
+    // Typed and untyped handles of one name must not cost a log entry by turns.
+    if (!registry::interface_grows(one.spec.interface, wanted.interface))
+      wanted.interface = one.spec.interface;
     const auto type = wanted.type;
     // Only the registry knows whether other settings replace those in force, or are ignored.
     if (type == where.type && wanted != one.spec && !one.asked

@@ -323,9 +323,9 @@ void name_resolver::given(time_point now, std::uint64_t question,
   if (one == nullptr)
     return;
   // I35: a typed handle to something else would be answered with garbage, or not at all. An untyped
-  // one may call a typed actor.
+  // one may call a typed actor. If only some messages are missing, the proxy refuses those.
   const auto& wanted = one->proxy->interface();
-  if (!std::includes(interface.begin(), interface.end(), wanted.begin(), wanted.end())) {
+  if (!wanted.empty() && std::ranges::find_first_of(wanted, interface) == wanted.end()) {
     refuse(now, *one, errc::type_mismatch,
            one->proxy->name().text() + " runs as type " + one->where.type
              + ", which does not implement this handle's interface; or one of the interface's "

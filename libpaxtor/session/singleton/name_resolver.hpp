@@ -88,7 +88,7 @@ public:
 /// What happens to a link concerns all names of its host. They hear of it one after the other: one
 /// input never handles more than `at_once`, and `tick` goes on.
 ///
-/// I35 a proxy is connected only if its interface fits.
+/// I35 a proxy is connected only if the actor has a message of its interface.
 /// I57 a singleton that was let go of has no connected proxy here, and gets none again (I58).
 class name_resolver {
 public:

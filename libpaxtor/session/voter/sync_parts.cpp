@@ -22,6 +22,7 @@ std::size_t weight_of(const registry::lock_granted& what) {
 
 std::size_t weight_of(const registry::start_singleton& what) {
   auto result = overhead + what.name.text().size() + what.spec.type.size() + what.spec.args.size();
+  result += what.spec.interface.size();
   for (auto& [name, value] : what.spec.labels)
     result += 2 * text_overhead + name.size() + value.size();
   for (auto& [name, bytes] : what.state.parts)

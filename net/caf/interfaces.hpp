@@ -1,0 +1,24 @@
+#pragma once
+
+/// \file
+/// Typed interfaces, as CAF spells them: a set of signatures, one for each message.
+
+#include <set>
+#include <string>
+#include <string_view>
+
+#include <caf/fwd.hpp>
+
+#include "net/caf/types.hpp"
+
+namespace paxtor::net {
+
+/// Empty if the actor type is not typed, or was registered with CAF alone.
+[[nodiscard]] std::set<std::string> interface_of_type(caf::actor_system& sys,
+                                                      const std::string& type);
+
+/// Whether `message` has the types of the signature's request.
+[[nodiscard]] bool matches_signature(caf::actor_system& sys, const content& message,
+                                     std::string_view signature);
+
+} // namespace paxtor::net
