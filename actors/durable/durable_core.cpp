@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <chrono>
 #include <exception>
+#include <stdexcept>
 #include <string_view>
 #include <utility>
 
@@ -98,11 +99,15 @@ void durable_core::load_value() {
     if (rules_.schema() < options.schema && options.upgrade)
       options.upgrade(value, rules_.schema());
     self_->state_from_json(value);
-    const auto known = self_->state_to_json();
-    if (value.is_object() && known.is_object())
-      for (auto& [field, content] : value.get_ref<nlohmann::json::object_t&>())
-        if (!known.contains(field))
-          unknown_fields_.emplace(field, std::move(content));
+    // An `upgrade` may leave old fields behind, which no release will read again.
+    session::unknown_data::round_trip convert;
+    if (options.keep_unknown && rules_.schema() >= options.schema)
+      convert = [this](const nlohmann::json& other) { return self_->round_trip(other); };
+    const auto unknown = session::unknown_data::find(value, self_->state_to_json(), convert);
+    if (!unknown)
+      throw std::runtime_error{unknown.why()
+                               + " (durable_options::keep_unknown = false accepts that loss)"};
+    unknown_ = *unknown;
   } catch (...) {
     throw unreadable(text_of_exception());
   }
@@ -219,7 +224,7 @@ void durable_core::erase() {
   self_->reset_state();
   note_edit();
   erased_ = true;
-  unknown_fields_.clear();
+  unknown_ = {};
   set_alarm(0);
 }
 
@@ -426,7 +431,7 @@ void durable_core::run_alarm(std::uint64_t now) {
     return;
   }
   const auto state_before = self_->state_to_json();
-  auto unknown_before = unknown_fields_;
+  auto unknown_before = unknown_;
   const bool had_no_value = erased_ || (!rules_.edited() && rules_.value().empty());
   const auto actions_before = actions_.size();
   try {
@@ -436,7 +441,7 @@ void durable_core::run_alarm(std::uint64_t now) {
               "again",
               {{"name", instance_->key()}, {"why", text_of_exception()}});
     self_->state_from_json(state_before);
-    unknown_fields_ = std::move(unknown_before);
+    unknown_ = std::move(unknown_before);
     erased_ = had_no_value;
     actions_.resize(actions_before);
     rules_.on_alarm_failed(now, *due);
@@ -465,7 +470,7 @@ void durable_core::set_timer(std::uint64_t now, bool awaits_replies) {
 
 // -- saves ----------------------------------------------------------------------------------------
 
-result<blob> durable_core::encode_value() const {
+result<blob> durable_core::encode_value() {
   if (!rules_.edited() || erased_)
     return blob{};
   try {
@@ -473,9 +478,7 @@ result<blob> durable_core::encode_value() const {
     // The next instance begins with the default anyway.
     if (rules_.value().empty() && value == self_->default_json())
       return blob{};
-    if (value.is_object())
-      value.get_ref<nlohmann::json::object_t&>().insert(unknown_fields_.begin(),
-                                                        unknown_fields_.end());
+    unknown_.add_to(value);
     const auto bytes = encode_cbor(value);
     if (!bytes)
       return problem{bytes.why()};
@@ -490,7 +493,7 @@ std::string durable_core::read_back(const blob& encoded) const {
   if (!decoded)
     return decoded.why();
   try {
-    self_->check_json(*decoded);
+    (void)self_->round_trip(*decoded);
     return {};
   } catch (...) {
     return "from_json threw: " + text_of_exception();

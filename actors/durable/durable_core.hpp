@@ -25,6 +25,7 @@
 #include "actors/common/instance_state.hpp"
 #include "actors/durable/save_messages.hpp"
 #include "libpaxtor/session/durable/durable_instance.hpp"
+#include "libpaxtor/session/durable/unknown_data.hpp"
 #include "net/caf/handler_call.hpp"
 #include "net/caf/open_request.hpp"
 #include "net/caf/weak_timer.hpp"
@@ -94,7 +95,7 @@ private:
   void settle();
   void run_alarm(std::uint64_t now);
   void set_timer(std::uint64_t now, bool awaits_replies);
-  [[nodiscard]] result<blob> encode_value() const;
+  [[nodiscard]] result<blob> encode_value();
   /// Why the next instance could not start with this value; empty: it can.
   [[nodiscard]] std::string read_back(const blob& encoded) const;
   void save(std::uint64_t now);
@@ -117,8 +118,7 @@ private:
   net::logger log_;
   session::durable_instance rules_;
 
-  /// Saved top-level fields that the state's type does not have.
-  nlohmann::json::object_t unknown_fields_;
+  session::unknown_data unknown_;
   bool erased_ = false;
   std::map<session::reply_id, held> held_;
   std::uint64_t last_reply_ = 0;

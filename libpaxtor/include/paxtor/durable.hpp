@@ -50,6 +50,9 @@ struct durable_options {
   /// Refuses a message as `invalid` if a different one has had its idempotency key. Turn it off if
   /// your repeats differ, for example by a timestamp or the order of an unordered container.
   bool compare_repeats = true;
+  /// Saved fields that T lacks are written back at any depth, and the start fails if such a field is
+  /// in a list, or T lacks an enum value. If false, all of these are dropped but top-level fields.
+  bool keep_unknown = true;
 };
 
 /// The state of a singleton that has only an alarm and idempotency keys.
@@ -164,15 +167,15 @@ private:
   [[nodiscard]] virtual nlohmann::json default_json() const = 0;
   virtual void state_from_json(const nlohmann::json& value) = 0;
   virtual void reset_state() = 0;
-  /// ERRORS: throws what `state_from_json` would.
-  virtual void check_json(const nlohmann::json& value) const = 0;
+  /// Converts to a T and back. ERRORS: throws what `state_from_json` would.
+  [[nodiscard]] virtual nlohmann::json round_trip(const nlohmann::json& value) const = 0;
 
   std::unique_ptr<detail::durable_core> core_;
 };
 
 /// The `self` of a durable singleton. T is default-constructible, and has nlohmann's `to_json` and
 /// `from_json`. With NLOHMANN_DEFINE_TYPE_NON_INTRUSIVE_WITH_DEFAULT, new fields take their
-/// defaults. Saved top-level fields that T does not have are kept.
+/// defaults. For saved fields that T does not have, see `durable_options::keep_unknown`.
 template <class T = no_state>
 class durable final : public durable_actor {
 public:
@@ -219,9 +222,12 @@ private:
       state_ = value.template get<T>();
   }
 
-  void check_json([[maybe_unused]] const nlohmann::json& value) const override {
+  [[nodiscard]] nlohmann::json
+  round_trip([[maybe_unused]] const nlohmann::json& value) const override {
     if constexpr (has_json())
-      (void)value.template get<T>();
+      return json_of(value.template get<T>());
+    else
+      return default_json();
   }
 
   void reset_state() override { state_ = T(); }

@@ -33,7 +33,7 @@ BEGIN {
   drives["answers"] = drives["call"] = " session/client/agent "
   drives["host_links"] = drives["proxy_state"] = " session/singleton/name_resolver "
   drives["host_actor"] = " session/singleton/host "
-  drives["durable_core"] = " session/durable/durable_instance "
+  drives["durable_core"] = " session/durable/durable_instance session/durable/unknown_data "
   drives["once_relay"] = " session/durable/once_caller session/durable/drawn_keys "
   drives["instance_state"] = " session/durable/alarm_pauses "
   drives["save_messages"] = " session/singleton/host_output session/durable/save_queue "
