@@ -3,8 +3,11 @@
 /// docs/guide/deploy.md explains it. It compiles with CAF 0.17.6 and 1.1.
 
 #define DOCTEST_CONFIG_IMPLEMENT_WITH_MAIN
+#include <cstdint>
+#include <functional>
 #include <set>
 #include <string>
+#include <vector>
 
 #include <caf/all.hpp>
 #include <doctest/doctest.h>
@@ -162,4 +165,100 @@ TEST_CASE_FIXTURE(deployment, "a singleton that a new caller starts goes to a ne
     CHECK(new_node.request_once<int>(new_handle(show), release2::refund{0}));
     CHECK(old_node.request_once<release1::receipt>(old_handle(show), release1::order{}));
   }
+}
+
+// -- Saved state ----------------------------------------------------------------------------------
+
+/// One host, whose next start runs whatever `install` has given it.
+struct single_host {
+  template <class Function>
+  void install(Function function, const paxtor::durable_options& options = {}) {
+    add_type = [=](auto& config) { paxtor::add_durable_type(config, "till", function, options); };
+    cluster.node("n1").restart();
+  }
+
+  caf::expected<int> add(int amount, const caf::message& args = {}) {
+    auto& node = cluster.node("n1");
+    return node.request<int>(node.cluster().name("front", "till", args), amount);
+  }
+
+  paxtor::errc error_of_add(int amount) {
+    const auto reply = add(amount);
+    return reply ? paxtor::errc::none : paxtor::code_of(reply.error());
+  }
+
+  std::function<void(caf::actor_system_config&)> add_type = [](auto&) {};
+  test_cluster cluster{
+    {.nodes = 1, .configure = [this](auto& config, auto&) { add_type(config); }}};
+};
+
+namespace release1 {
+struct till {
+  int euros = 0;
+  receipt last;
+  std::vector<receipt> refunds;
+};
+NLOHMANN_DEFINE_TYPE_NON_INTRUSIVE_WITH_DEFAULT(till, euros, last, refunds)
+
+caf::behavior make_till(paxtor::durable<till>* self) {
+  self->set_alarm(self->now() + std::chrono::hours{1});
+  return {[self](int cents) { return (self->edit().euros += cents / 100) * 100; }};
+}
+} // namespace release1
+
+namespace release2 {
+struct till {
+  int cents = 0;
+  receipt last;
+  std::vector<receipt> refunds;
+};
+NLOHMANN_DEFINE_TYPE_NON_INTRUSIVE_WITH_DEFAULT(till, cents, last, refunds)
+
+caf::behavior make_till(paxtor::durable<till>* self) {
+  return {[self](int cents) { return self->edit().cents += cents; }};
+}
+} // namespace release2
+
+TEST_CASE_FIXTURE(single_host,
+                  "old code keeps a nested field, and runs no key that it would damage") {
+  const auto use_areas = [](paxtor::durable<release2::till>* self) {
+    return caf::behavior{[self](int refunds) {
+      self->edit().refunds.resize(static_cast<std::size_t>(refunds));
+      return static_cast<int>((self->edit().last.area += '!').size());
+    }};
+  };
+  install(use_areas);
+  CHECK((add(0) == 7));
+  install(release1::make_till);
+  CHECK((add(100) == 100));
+  install(use_areas);
+  CHECK((add(1) == 8));
+  install(release1::make_till);
+  CHECK(error_of_add(100) == paxtor::errc::start_failed);
+  install(release1::make_till, {.keep_unknown = false});
+  CHECK((add(100) == 200));
+}
+
+TEST_CASE_FIXTURE(single_host, "a new schema has a way back at each step") {
+  paxtor::durable_options options{.schema = 2, .write_schema = 1};
+  options.upgrade = [](nlohmann::json& state, std::uint64_t) {
+    state["cents"] = state.at("euros").get<int>() * 100;
+    state.erase("euros");
+  };
+  options.downgrade = [](nlohmann::json& state, std::uint64_t) {
+    state["euros"] = state.at("cents").get<int>() / 100;
+    state.erase("cents");
+  };
+  install(release2::make_till, options);
+  CHECK((add(200) == 200));
+  CHECK(error_of_add(50) == paxtor::errc::invalid);
+  install(release1::make_till);
+  CHECK((add(100) == 300));
+
+  install(release2::make_till, {.schema = 2, .upgrade = options.upgrade});
+  CHECK((add(50) == 350));
+  install(release2::make_till, options);
+  CHECK((add(1) == 351));
+  install(release1::make_till);
+  CHECK(error_of_add(100) == paxtor::errc::no_host);
 }

@@ -88,7 +88,10 @@ void durable_actor::quit(caf::error reason) {
 
 void detail::register_durable_type(caf::actor_system_config& cfg, const std::string& name,
                                    durable_options options, durable_spawner spawner) {
-  actors::durable_type type{static_cast<std::int64_t>(options.schema), options.remember.count()};
+  actors::durable_type type{
+    static_cast<std::int64_t>(options.schema), options.remember.count(),
+    static_cast<std::int64_t>(options.write_schema.value_or(options.schema)),
+    options.upgrade != nullptr, options.downgrade != nullptr};
   if (options.idle)
     type.idle_ms = options.idle->count();
   actors::note_durable_type(cfg, name, type);

@@ -53,6 +53,13 @@ caf::message error_reply(errc code, std::string text) {
   return caf::make_message(make_error(code, std::move(text)));
 }
 
+/// A value that has left the lower schema may hold data that this one has no place for.
+std::uint64_t schema_to_write(const durable_options& options, const registry::cell& stored) {
+  const auto wanted = options.write_schema.value_or(options.schema);
+  return stored.schema > wanted && stored.parts.contains(registry::value_part) ? options.schema
+                                                                               : wanted;
+}
+
 } // namespace
 
 durable_core::durable_core(durable_actor& self, durable_setup setup,
@@ -69,8 +76,9 @@ durable_core::durable_core(durable_actor& self, durable_setup setup,
       verifies_saves_(start.verifies_saves || setup_.options->verify_saves),
       type_(start.type),
       log_(start.node),
+      write_schema_(schema_to_write(*setup_.options, start.state)),
       rules_(term::from_canonical(instance_->key()), token{instance_->token()}, start.state,
-             {.schema = setup_.options->schema,
+             {.schema = write_schema_,
               .remember_ms = static_cast<std::uint64_t>(setup_.options->remember.count())},
              pauses_->find(term::from_canonical(instance_->key()))) {
   instance_->set_alarm_ms(rules_.alarm_ms());
@@ -101,7 +109,7 @@ void durable_core::load_value() {
     self_->state_from_json(value);
     // An `upgrade` may leave old fields behind, which no release will read again.
     session::unknown_data::round_trip convert;
-    if (options.keep_unknown && rules_.schema() >= options.schema)
+    if (options.keep_unknown && rules_.schema() >= write_schema_)
       convert = [this](const nlohmann::json& other) { return self_->round_trip(other); };
     const auto unknown = session::unknown_data::find(value, self_->state_to_json(), convert);
     if (!unknown)
@@ -479,6 +487,9 @@ result<blob> durable_core::encode_value() {
     if (rules_.value().empty() && value == self_->default_json())
       return blob{};
     unknown_.add_to(value);
+    if (write_schema_ < setup_.options->schema)
+      if (auto why = downgrade(value); !why.empty())
+        return problem{std::move(why)};
     const auto bytes = encode_cbor(value);
     if (!bytes)
       return problem{bytes.why()};
@@ -486,6 +497,25 @@ result<blob> durable_core::encode_value() {
   } catch (...) {
     return problem{"to_json threw: " + text_of_exception()};
   }
+}
+
+std::string durable_core::downgrade(nlohmann::json& value) const {
+  const auto& options = *setup_.options;
+  const auto schema = "schema " + std::to_string(write_schema_);
+  try {
+    const auto before = encode_cbor(self_->round_trip(value));
+    options.downgrade(value, write_schema_);
+    auto restored = value;
+    if (options.upgrade)
+      options.upgrade(restored, write_schema_);
+    const auto after = encode_cbor(self_->round_trip(restored));
+    if (before && after && *before == *after)
+      return {};
+  } catch (...) {
+    return "it cannot be converted to " + schema + " and back: " + text_of_exception();
+  }
+  return "a part of it would be lost in " + schema
+         + ": correct `downgrade`, or remove `write_schema` before you use what is new";
 }
 
 std::string durable_core::read_back(const blob& encoded) const {
@@ -511,7 +541,9 @@ void durable_core::save(std::uint64_t now) {
     release(*replies);
     return;
   }
-  if (const auto why = verifies_saves_ && !value->empty() ? read_back(*value) : ""; !why.empty()) {
+  // `downgrade` has read it back already.
+  const bool verifies = verifies_saves_ && write_schema_ == setup_.options->schema;
+  if (const auto why = verifies && !value->empty() ? read_back(*value) : ""; !why.empty()) {
     on_refused(errc::invalid, "it could not be read back: " + why);
     return;
   }

@@ -96,6 +96,8 @@ private:
   void run_alarm(std::uint64_t now);
   void set_timer(std::uint64_t now, bool awaits_replies);
   [[nodiscard]] result<blob> encode_value();
+  /// Converts `value` to `write_schema_`. Returns why it cannot; empty: it has.
+  [[nodiscard]] std::string downgrade(nlohmann::json& value) const;
   /// Why the next instance could not start with this value; empty: it can.
   [[nodiscard]] std::string read_back(const blob& encoded) const;
   void save(std::uint64_t now);
@@ -116,6 +118,8 @@ private:
   bool verifies_saves_;
   std::string type_;
   net::logger log_;
+  /// The schema of its saves.
+  std::uint64_t write_schema_;
   session::durable_instance rules_;
 
   session::unknown_data unknown_;

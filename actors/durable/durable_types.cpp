@@ -15,7 +15,7 @@ namespace paxtor::actors {
 
 namespace {
 
-/// Each type is a list in this group of the config: schema, remember_ms, and perhaps idle_ms.
+/// Each type is a list in this group of the config, with the members of `durable_type` in their order.
 constexpr const char* durable_group = "paxtor-durable-types";
 constexpr const char* verify_key = "paxtor-verify-saves";
 
@@ -26,6 +26,9 @@ void note_durable_type(caf::actor_system_config& cfg, const std::string& name,
   caf::config_value::list numbers;
   numbers.emplace_back(type.schema);
   numbers.emplace_back(type.remember_ms);
+  numbers.emplace_back(type.write_schema);
+  numbers.emplace_back(std::int64_t{type.has_upgrade});
+  numbers.emplace_back(std::int64_t{type.has_downgrade});
   if (type.idle_ms)
     numbers.emplace_back(*type.idle_ms);
   cfg.content[std::string{durable_group}].as_dictionary().insert_or_assign(
@@ -40,11 +43,13 @@ std::map<std::string, durable_type> durable_types(const caf::actor_system& sys) 
     return types;
   for (const auto& [name, value] : caf::get<caf::config_value::dictionary>(group->second)) {
     const auto& numbers = caf::get<caf::config_value::list>(value);
+    const auto number = [&numbers](std::size_t at) {
+      return caf::get<caf::config_value::integer>(numbers.at(at));
+    };
     auto& type = types[name];
-    type.schema = caf::get<caf::config_value::integer>(numbers.at(0));
-    type.remember_ms = caf::get<caf::config_value::integer>(numbers.at(1));
-    if (numbers.size() > 2)
-      type.idle_ms = caf::get<caf::config_value::integer>(numbers[2]);
+    type = {number(0), number(1), number(2), number(3) != 0, number(4) != 0};
+    if (numbers.size() > 5)
+      type.idle_ms = number(5);
   }
   return types;
 }
@@ -64,6 +69,10 @@ caf::error check_durable_types(const caf::actor_system& sys) {
     };
     if (type.schema < 1 || std::cmp_greater(type.schema, registry::max_schema))
       return refuse("choose a schema from 1 to " + std::to_string(registry::max_schema));
+    if (type.write_schema < 1 || type.write_schema > type.schema)
+      return refuse("choose a `write_schema` from 1 to its schema");
+    if (type.write_schema < type.schema && !type.has_downgrade)
+      return refuse("`write_schema` needs a `downgrade` function");
     if (type.remember_ms < 1)
       return refuse("`remember` must be at least 1 ms");
     if (type.idle_ms.value_or(1) < 1)

@@ -17,6 +17,9 @@ namespace paxtor::actors {
 struct durable_type {
   std::int64_t schema = 1;
   std::int64_t remember_ms = 1;
+  std::int64_t write_schema = 1;
+  bool has_upgrade = false;
+  bool has_downgrade = false;
   std::optional<std::int64_t> idle_ms{};
 };
 

@@ -306,6 +306,11 @@ caf::error node::start(net::parking_unit* unit, const std::function<void()>& sta
     log_.warn("other nodes may refuse this node's certificate", {{"why", plan_.tls_warning}});
   if (auto problem = check_durable_types(*sys_))
     return problem;
+  for (const auto& [type, settings] : durable_types(*sys_))
+    if (settings.schema > 1 && !settings.has_upgrade)
+      log_.warn("a durable type has a raised schema but no upgrade function, so it reads older "
+                "state unconverted: give it one, which may do nothing",
+                {{"type", type}});
   if (const auto warning = loopback_warning(plan_); !warning.empty())
     log_.warn(warning);
   if (plan_.listen)

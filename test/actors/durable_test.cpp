@@ -850,6 +850,9 @@ TEST_CASE("durable: join refuses options that are out of range") {
   };
   CHECK(error_for({.schema = 0})
         == "invalid: durable type 'bell': choose a schema from 1 to 1000000");
+  CHECK(error_for({.write_schema = 0}).ends_with("from 1 to its schema"));
+  CHECK(error_for({.write_schema = 2}).ends_with("from 1 to its schema"));
+  CHECK(error_for({.schema = 2, .write_schema = 1}).ends_with("needs a `downgrade` function"));
   CHECK(error_for({.remember = 0ms}).ends_with("`remember` must be at least 1 ms"));
   CHECK(error_for({.idle = -1ms}).ends_with("to keep its instances running"));
 }

@@ -53,6 +53,12 @@ struct durable_options {
   /// Saved fields that T lacks are written back at any depth, and the start fails if such a field is
   /// in a list, or T lacks an enum value. If false, all of these are dropped but top-level fields.
   bool keep_unknown = true;
+  /// Saves in this lower schema, so that the release before can still run every key. A key that has
+  /// a higher one already is saved in `schema`. It needs `downgrade`.
+  std::optional<std::uint64_t> write_schema{};
+  /// Converts `state` from `schema` to `to`, before each such save. The save is refused as `invalid`
+  /// if this throws, or if `upgrade` does not bring the same state back.
+  std::function<void(nlohmann::json& state, std::uint64_t to)> downgrade{};
 };
 
 /// The state of a singleton that has only an alarm and idempotency keys.
