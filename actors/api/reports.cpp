@@ -309,7 +309,8 @@ void to_json(json& out, const stored_state& state) {
          {"alarm", value_of(state.alarm)},
          {"tidy_at", value_of(state.tidy_at)},
          {"stopped", state.stopped},
-         {"receipts", state.receipts}};
+         {"receipts", state.receipts},
+ {"problem", shown_or_null(state.problem)}};
   if (const auto part = state.parts.find(std::string{registry::value_part});
       part != state.parts.end())
     if (const auto value = decode_cbor(part->second))
@@ -340,6 +341,7 @@ void to_json(json& out, const cluster_counts& what) {
          {"state_quota", what.state_quota},
          {"alarms", what.alarms},
          {"next_alarm", value_of(what.next_alarm)},
+         {"unreadable_states", what.unreadable_states},
          {"last_index", what.last_index},
          {"level", what.level},
          {"granting", what.granting},

@@ -113,7 +113,7 @@ std::vector<answer_sample> answers() {
      "9204dc0012a13102a5636c6f636ba26e3102a3683a3103040891a26e320a96a26e30050605a762792068616e640"
      "7a26d65ce000111709781a47a6f6e65a162c3c3c3c3c309a3776879019302c0a4626f6f6d"},
     {cluster_counts{1, 2, 3, 4, 5, 6, 7, 8, 9, 10, 11, false, 12, 13, 14, 15, 16, 17, at},
-     "9205dc00130102030405060708090a0bc20c0d0e0f1011ce00011170"},
+     "9205dc00140102030405060708090a0bc20c0d0e0f1011ce0001117000"},
     {voter_set{change_state::refused, "why", {voter}, {}, 1, 2, 3, "a, b"},
      "92069b02a37768799198a26e31a3683a3102c3c3cd012c030490010203a4612c2062c0c0c0"},
     {drain_report{"n1", 2, 3, true, 4, 5, 6, {moving}, true, 7, {{"1", "n2", "e"}}},
@@ -134,7 +134,7 @@ std::vector<answer_sample> answers() {
      "9210970102c3a1330493a131a26e32a16581a26e3105"},
     {std::optional{stored_state{
        state_kind::lock, "1", 2, at, 3, "t", 4, at, at, true, 5, {{"value", "v"}}, "s"}},
-     "92119d01a13102ce0001117003a17404ce00011170ce00011170c30581a576616c7565a176a173"},
+     "92119e01a13102ce0001117003a17404ce00011170ce00011170c30581a576616c7565a176a173a0"},
     {state_list{{}, "2"}, "92129290a132"},
     {save_report{1}, "92139101"},
     {bucket_list{{{"b", 1, 2}}, "c"}, "9214929193a1620102a163"},
@@ -276,6 +276,8 @@ TEST_CASE("an answer, and an event that is kept, have the bytes that they always
         ("920193919ea26e310203a3683a31c291a5636c6f636b81a47a6f6e65a16204050607c3cd012ccd0258c39196a"
          "26e30050605a762792068616e6407"),
         "92069802a37768799198a26e31a3683a3102c3c3cd012c030490010203a4612c2062",
+        "9205dc00130102030405060708090a0bc20c0d0e0f1011ce00011170",
+        "92119d01a13102ce0001117003a17404ce00011170ce00011170c30581a576616c7565a176a173",
         "920799a26e310203c30405069195a131a5636c6f636b01a26e32c3c3"}) {
     report read;
     CHECK(decode(unhex(released), read));

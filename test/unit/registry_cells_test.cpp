@@ -254,6 +254,34 @@ TEST_CASE("C2: no host gets a schema that it cannot read") {
   CHECK(w.told_of<start_singleton>(w.hosts.at("stateless")).empty());
 }
 
+TEST_CASE("C2: reports show the keys that no host can run") {
+  state_world w{1};
+  w.put_to_sleep("old", 0);
+  w.ask(w.by_operator(state_kind::lock, "k", "v"));
+  for (const auto* name : {"a", "b", "b"}) {
+    auto cmd = w.by_operator(state_kind::singleton, name, "v");
+    cmd.schema = 2;
+    REQUIRE(w.ask(cmd).code == status::ok);
+  }
+  const auto problem_of = [&](const char* name) {
+    return w.query(query_why{key(name)}).saved.at(0).problem;
+  };
+  CHECK(problem_of("old").empty());
+  CHECK(problem_of("k").empty());
+  CHECK(problem_of("a") == "no host reads schema 2");
+  CHECK(w.query(query_states{}).states.at(0).problem == problem_of("a"));
+  CHECK(w.query(query_counts{}).unreadable_states == 2);
+  SUBCASE("a host reads them") {
+    w.add_reader("h2", 3);
+    CHECK(problem_of("a").empty());
+  }
+  SUBCASE("the service is down") {
+    w.die("h1", killed);
+    CHECK(problem_of("a") == "no node hosts its type");
+  }
+  CHECK(w.query(query_counts{}).unreadable_states == 0);
+}
+
 TEST_CASE("C2: state is not handed to another type") {
   state_world w{1};
   w.put_to_sleep("a", 0);

@@ -41,6 +41,7 @@ struct state_args : query_args {
   std::optional<std::string> from;
   // list
   bool overdue = false;
+  bool no_host = false;
   std::size_t largest = 0;
   // erase
   std::optional<std::uint64_t> if_version;
@@ -105,13 +106,14 @@ int run_state_get(const state_args& args, std::chrono::milliseconds patience) {
 }
 
 void print_states(const std::vector<stored_state>& states, bool as_json) {
-  table out{{"KIND", "KEY", "TYPE", ">SIZE", "SAVED", "ALARM"}};
+  table out{{"KIND", "KEY", "TYPE", ">SIZE", "SAVED", "ALARM", "PROBLEM"}};
   for (const auto& state : states) {
     if (as_json)
       std::cout << json_line(state) << '\n';
     else
       out.add({to_string(state.kind), state.key, show(state.type), show_size(state.bytes),
-               state.at ? show_time(*state.at) : "-", state.alarm ? show_alarm(state) : "-"});
+               state.at ? show_time(*state.at) : "-", state.alarm ? show_alarm(state) : "-",
+               show(state.problem)});
   }
   if (!out.empty())
     out.print(std::cout);
@@ -125,7 +127,8 @@ int run_state_list(const state_args& args, std::chrono::milliseconds patience) {
   bool found = false;
   const auto take = [&](const std::vector<stored_state>& page) {
     for (const auto& state : page)
-      if (!args.overdue || (!state.stopped && is_overdue(state.alarm)))
+      if ((!args.overdue || (!state.stopped && is_overdue(state.alarm)))
+          && (!args.no_host || !state.problem.empty()))
         rows.push_back(state);
     found = found || !rows.empty();
     if (args.largest > 0) {
@@ -380,6 +383,7 @@ void add_state_readers(CLI::App& group, command_line& line) {
       group, line, "list", "List the saved states, with their sizes and alarms", run_state_list);
     add_optional_word(*sub, "PREFIX", args->prefix, state_prefix_help);
     sub->add_flag("--overdue", args->overdue, "only singletons whose alarm is overdue");
+    sub->add_flag("--no-host", args->no_host, "only singletons that no node can run");
     sub->add_option("--largest", args->largest, "only the N largest states")
       ->type_name("N")
       ->check(CLI::Range(1, 10'000));

@@ -149,6 +149,10 @@ int run_status(const query_args& args, std::chrono::milliseconds patience) {
   if (counts.state_bytes > counts.state_quota / 5 * 4)
     warnings.push_back("the saved state is near or at its quota: " + show_state_usage(counts)
                        + "; see paxtor state list --largest 10, and paxtor state quota");
+  if (counts.unreadable_states > 0)
+    warnings.push_back("singletons whose saved schema no host reads: "
+                       + std::to_string(counts.unreadable_states)
+                       + "; deploy a release that does, and see paxtor state list --no-host");
   if (is_overdue(counts.next_alarm))
     warnings.push_back("an alarm is overdue by " + show_age(counts.next_alarm)
                        + "; paxtor state list --overdue shows which");

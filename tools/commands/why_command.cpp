@@ -156,7 +156,10 @@ int run_why(const why_args& args, std::chrono::milliseconds patience) {
     print_singleton(*answer.singleton);
   for (const auto& state : answer.saved) {
     if (state.kind == state_kind::singleton && !answer.singleton)
-      std::cout << "As a singleton it is not running. The next message starts it.\n";
+      std::cout << "As a singleton it is not running. "
+                << (state.problem.empty() ? "The next message starts it"
+                                          : "It cannot start, because " + printable(state.problem))
+                << ".\n";
     print_saved(state);
   }
   flush_output();

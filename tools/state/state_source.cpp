@@ -97,10 +97,13 @@ void state_source::for_each_page(
                       : node_->api().list_states(self, kind, which);
   };
   do {
-    const auto page =
+    auto page =
       node_
         ? ask_cluster<state_list>(*node_, patience_, ask)
         : stored_.ask(registry::query_states{kind, with_parts, prefix, which.after, which.limit});
+    if (!node_) // The hosts in a backup say nothing about those of today.
+      for (auto& state : page.states)
+        state.problem.clear();
     if (!take(page.states))
       return;
     which.after = page.next;

@@ -183,7 +183,7 @@ struct stored_state {
   std::string type;              ///< the singleton's actor type
   std::uint64_t schema = 0;
   std::optional<wall_time> alarm{};
-  /// When the singleton is started to forget old idempotency keys.
+  /// When its last idempotency key expires.
   std::optional<wall_time> tidy_at{};
   /// An operator has stopped the singleton, so its alarm waits until a message starts it.
   bool stopped = false;
@@ -193,11 +193,13 @@ struct stored_state {
   std::map<std::string, std::string> parts{};
   /// How to start the singleton for its alarm, if `parts` were asked for. Opaque bytes.
   std::string spec{};
+  /// Why no node in the cluster can run this singleton. Empty: one can, or `parts` were asked for.
+  std::string problem{};
 
   bool operator==(const stored_state&) const = default;
   void fields(auto& archive) {
     archive(kind, key, version, at, bytes, type, schema, alarm, tidy_at, stopped, receipts, parts,
-            spec);
+            spec, problem);
   }
 };
 
@@ -365,11 +367,13 @@ struct cluster_counts {
   std::uint64_t alarms = 0; ///< that are set, except those of stopped singletons
   /// The earliest of them. If it lies in the past, that alarm is overdue.
   std::optional<wall_time> next_alarm{};
+  /// Saved singletons whose type has hosts, none of which reads their schema.
+  std::uint64_t unreadable_states = 0;
   bool operator==(const cluster_counts&) const = default;
   void fields(auto& archive) {
     archive(sessions, expired_with_strict_locks, locks, owners, waiters, names, entries, last_index,
             round, leader, level, granting, quarantined, waiting_for_host, states, state_bytes,
-            state_quota, alarms, next_alarm);
+            state_quota, alarms, next_alarm, unreadable_states);
   }
 };
 

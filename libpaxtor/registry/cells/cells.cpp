@@ -142,6 +142,8 @@ const kept_cell* cells::find(state_kind kind, const term& key) const {
 void cells::take_out(const cell_map::value_type& entry) {
   const auto& [key, kept] = entry;
   bytes_ -= quota_size(key, kept);
+  if (const auto format = formats_.find({kept.type, kept.content.schema}); --format->second == 0)
+    formats_.erase(format);
   if (sleeps_with_alarm(kept))
     sleepers_by_alarm_.erase({kept.content.alarm_ms, key});
   if (sleeps_with_receipts(kept))
@@ -153,6 +155,7 @@ void cells::take_out(const cell_map::value_type& entry) {
 void cells::put_in(const cell_map::value_type& entry) {
   const auto& [key, kept] = entry;
   bytes_ += quota_size(key, kept);
+  ++formats_[{kept.type, kept.content.schema}];
   if (sleeps_with_alarm(kept))
     sleepers_by_alarm_.emplace(kept.content.alarm_ms, key);
   if (sleeps_with_receipts(kept))

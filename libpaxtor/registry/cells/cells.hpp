@@ -89,6 +89,9 @@ public:
 
   [[nodiscard]] static stored_state report_of(state_kind kind, const term& key,
                                               const kept_cell& kept, bool with_parts);
+  /// How many cells there are of each type and schema. Those of locks have neither.
+  using format_counts = std::map<std::pair<std::string, std::uint64_t>, std::uint64_t>;
+  [[nodiscard]] const format_counts& formats() const { return formats_; }
   /// Sets the members that count state and alarms.
   void count(cluster_counts& counts) const;
 
@@ -115,6 +118,7 @@ private:
   std::uint64_t bytes_ = 0;
   std::uint64_t quota_ = first_quota;
   std::uint64_t level_ = 0;
+  format_counts formats_;
   /// Singletons that sleep, by their alarm and by the expiry of their last receipt.
   sleeper_queue sleepers_by_alarm_;
   sleeper_queue sleepers_by_expiry_;

@@ -1,5 +1,6 @@
-// C1: who may change a cell.
+// Who may change a cell (C1), and who can read it (C2).
 
+#include <algorithm>
 #include <string>
 #include <utility>
 
@@ -7,6 +8,37 @@
 #include "libpaxtor/registry/machine/machine_impl.hpp"
 
 namespace paxtor::registry {
+
+namespace {
+
+/// With schema 0: whether any node hosts the type.
+bool any_host_reads(const sessions& hosts, const std::string& type, std::uint64_t schema) {
+  const singleton_spec spec{type, {}, {}};
+  return std::ranges::any_of(hosts.all(), [&](const auto& entry) {
+    const auto& host = entry.second;
+    return host.open && host.hosts_type(type) && reads_schema(host, {spec, schema});
+  });
+}
+
+} // namespace
+
+stored_state machine::impl::outline_of(state_kind kind, const term& key,
+                                       const kept_cell& kept) const {
+  auto report = cells::report_of(kind, key, kept, false);
+  if (kind == state_kind::singleton && !any_host_reads(who, kept.type, report.schema))
+    report.problem = any_host_reads(who, kept.type, 0)
+                       ? "no host reads schema " + std::to_string(report.schema)
+                       : "no node hosts its type";
+  return report;
+}
+
+std::uint64_t machine::impl::count_unreadable_states() const {
+  std::uint64_t sum = 0;
+  for (const auto& [format, count] : states.formats())
+    if (!any_host_reads(who, format.first, format.second) && any_host_reads(who, format.first, 0))
+      sum += count;
+  return sum;
+}
 
 refusal machine::impl::check_lock_writer(const session& from, const registry::save& cmd) const {
   const auto* lock = held.find(cmd.key);

@@ -139,6 +139,10 @@ struct machine::impl {
   [[nodiscard]] cluster_counts ask(const query_counts&, const silences&) const;
   [[nodiscard]] lock_report report_of(const std::string& key, const lock& x, const silences& silent,
                                       std::size_t most_waiting) const;
+  /// Without its parts, and with the reason why no node can run it, if there is one.
+  [[nodiscard]] stored_state outline_of(state_kind kind, const term& key,
+                                        const kept_cell& kept) const;
+  [[nodiscard]] std::uint64_t count_unreadable_states() const;
   [[nodiscard]] stored_entry report_of(const term& key, const kv::entry& x) const;
 
   [[nodiscard]] event_list ask(const query_events& what, const silences&) const;

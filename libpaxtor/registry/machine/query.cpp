@@ -141,7 +141,7 @@ lock_report machine::impl::ask(const query_why& what, const silences& silent) co
   result.singleton = ask(query_name{what.key}, silent);
   for (const auto kind : {state_kind::singleton, state_kind::lock})
     if (const auto* kept = states.find(kind, what.key))
-      result.saved.push_back(cells::report_of(kind, what.key, *kept, false));
+      result.saved.push_back(outline_of(kind, what.key, *kept));
   return result;
 }
 
@@ -246,6 +246,7 @@ cluster_counts machine::impl::ask(const query_counts&, const silences&) const {
     unhosted.count(unhosted_reason::waiting) + unhosted.count(unhosted_reason::backing_off);
   result.entries = entries.size();
   states.count(result);
+  result.unreadable_states = count_unreadable_states();
   result.last_index = last.value;
   result.round = epoch.round;
   result.leader = epoch.voter.value;

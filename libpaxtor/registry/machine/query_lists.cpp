@@ -150,7 +150,9 @@ lock_list machine::impl::ask(const query_locks& what, const silences& silent) co
 state_list machine::impl::ask(const query_states& what, const silences&) const {
   state_list result;
   const auto look = [&](const term& key, const kept_cell& kept, std::uint64_t& looked) {
-    result.states.push_back(cells::report_of(what.kind, key, kept, what.with_parts));
+    result.states.push_back(what.with_parts ? cells::report_of(what.kind, key, kept, true)
+                                            : outline_of(what.kind, key, kept));
+    looked += who.all().size() / 64;
     looked += (what.with_parts ? result.states.back().bytes : key.text().size()) / 128;
     return true;
   };
