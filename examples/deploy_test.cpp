@@ -262,3 +262,24 @@ TEST_CASE_FIXTURE(single_host, "a new schema has a way back at each step") {
   install(release1::make_till);
   CHECK(error_of_add(100) == paxtor::errc::no_host);
 }
+
+TEST_CASE_FIXTURE(single_host, "an alarm that was set with the old arguments rings") {
+  install(release1::make_till);
+  REQUIRE((add(1000) == 1000));
+  const auto charge_fee = [](paxtor::durable<release1::till>* self, int fee) {
+    self->on_alarm([self, fee](paxtor::wall_time) { self->edit().euros -= fee; });
+    return caf::behavior{[self](int) { return self->state().euros; }};
+  };
+  static constexpr int default_fee = 3;
+  SUBCASE("because the host converts them") {
+    paxtor::durable_options options;
+    options.upgrade_arguments = [](const caf::message&) { return caf::make_message(default_fee); };
+    install(charge_fee, options);
+    cluster.advance_time(std::chrono::hours{1});
+  }
+  SUBCASE("or when a caller brings the new ones") {
+    install(charge_fee);
+    cluster.advance_time(std::chrono::hours{1}, false);
+  }
+  CHECK((add(0, caf::make_message(default_fee)) == 7));
+}

@@ -99,7 +99,11 @@ void detail::register_durable_type(caf::actor_system_config& cfg, const std::str
                    [shared = std::make_shared<const durable_options>(std::move(options)),
                     spawn = std::move(spawner)](caf::actor_system& sys, caf::actor_config& config,
                                                 caf::message& args) {
-                     return spawn(sys, config, args, {shared, {}});
+                     auto instance = spawn(sys, config, args, {shared, {}});
+                     if (instance || !shared->upgrade_arguments)
+                       return instance;
+                     auto upgraded = shared->upgrade_arguments(args);
+                     return spawn(sys, config, upgraded, {shared, {}});
                    });
 }
 

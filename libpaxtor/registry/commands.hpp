@@ -114,6 +114,11 @@ struct singleton_spec {
   /// The `interface_codes` of its callers' typed handle. It only guides the placement, and is no
   /// setting that callers must agree on. Below level 2 the registry ignores it.
   std::string interface{};
+  /// True if an instance needs a restart to follow `other`: its host has its own copy of these
+  /// settings, or may not be the right one any more.
+  [[nodiscard]] bool starts_unlike(const singleton_spec& other) const {
+    return args.view() != other.args.view() || labels != other.labels || restart != other.restart;
+  }
   bool operator==(const singleton_spec&) const = default;
   void fields(auto& archive) {
     archive(type, args, labels, where, restart, unless_default{note}, unless_default{activate},

@@ -23,6 +23,8 @@ inline constexpr std::uint64_t receipt_expiry_level = 2;
 /// R5: from this level on, the singletons that wait for a host get the room that an end frees at
 /// once. Below it, they look for a host every few seconds.
 inline constexpr std::uint64_t freed_room_level = 2;
+/// C10: from this level on, a caller's definition replaces one that runs nowhere.
+inline constexpr std::uint64_t redefinition_level = 2;
 /// R10: from this level on, an always-on singleton runs on when its state is erased.
 inline constexpr std::uint64_t erase_keeps_on_level = 2;
 /// R9: from this level on, a host's end counts only against a singleton that a report names.

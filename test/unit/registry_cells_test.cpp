@@ -528,6 +528,62 @@ TEST_CASE("C8: the time of the cluster is the median of its nodes' clocks") {
   CHECK(proposed == std::vector{encode(command{reap{reaped_at_first, 0, noon + 1}})});
 }
 
+TEST_CASE("C10: a caller replaces a definition that runs nowhere, and its alarm follows") {
+  for (const std::uint64_t level : {1U, 2U}) {
+    for (const std::string state : {"absent", "starting", "backing_off", "running"}) {
+      CAPTURE(state);
+      state_world w{1, level};
+      w.put_to_sleep("a", noon);
+      if (state != "absent")
+        w.tick(noon);
+      if (state == "backing_off")
+        w.broken.insert("h1");
+      if (state != "starting")
+        w.settle();
+      REQUIRE(w.state("a") == state);
+      w.broken.clear();
+      auto wanted = job();
+      wanted.args = blob{"new"};
+      w.use("a", wanted);
+      w.settle();
+      const bool replaced = level == 2 && state != "running";
+      CHECK((w.last_order("a").spec == wanted) == (replaced || state == "absent"));
+      CHECK((w.stored("a").spec == encode(wanted)) == replaced);
+    }
+  }
+}
+
+TEST_CASE("C10: a definition stays for a caller that waits, only uses it, or asks the impossible") {
+  state_world w{1, 2};
+  auto wanted = job(activation::always);
+  wanted.args = blob{"new"};
+  w.broken.insert("h1");
+  w.ask(resolve{w.from(w.caller), key("a"), job(activation::always)});
+  SUBCASE("the first caller waits for the start") {}
+  SUBCASE("it only uses the always-on singleton") {
+    w.settle();
+    wanted.activate = activation::usual;
+  }
+  SUBCASE("no host has its label") {
+    w.settle();
+    wanted.labels = {{"zone", "misspelt"}};
+  }
+  w.broken.clear();
+  w.run("a", wanted);
+  CHECK(w.last_order("a").spec == job(activation::always));
+}
+
+TEST_CASE("C10: an operator starts a sleeping singleton with the definition of its program") {
+  for (const std::uint64_t level : {1U, 2U}) {
+    state_world w{1, level};
+    w.put_to_sleep("a", noon);
+    auto guess = job();
+    guess.provisional = true;
+    w.run("a", guess);
+    CHECK(w.last_order("a").spec == (level == 2 ? job() : guess));
+  }
+}
+
 TEST_CASE("C7: at the quota only growth is refused, and locks go on") {
   state_world w{1};
   w.run("a");

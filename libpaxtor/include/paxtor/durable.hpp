@@ -59,6 +59,9 @@ struct durable_options {
   /// Converts `state` from `schema` to `to`, before each such save. The save is refused as `invalid`
   /// if this throws, or if `upgrade` does not bring the same state back.
   std::function<void(nlohmann::json& state, std::uint64_t to)> downgrade{};
+  /// Called with arguments that the type's function does not take, and returns those to start with.
+  /// An alarm, a move or an old caller may still bring the arguments of an earlier release.
+  std::function<caf::message(const caf::message& args)> upgrade_arguments{};
 };
 
 /// The state of a singleton that has only an alarm and idempotency keys.

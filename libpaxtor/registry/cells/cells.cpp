@@ -221,6 +221,24 @@ void cells::erase(state_kind kind, const term& key) {
   }
 }
 
+std::optional<singleton_spec> cells::spec_of(const term& name) const {
+  const auto* kept = find(state_kind::singleton, name);
+  singleton_spec spec;
+  if (kept == nullptr || kept->spec.empty() || !decode(kept->spec.view(), spec))
+    return std::nullopt;
+  return spec;
+}
+
+void cells::on_started(const term& name, const singleton_spec& spec) {
+  const auto stored = level_ >= redefinition_level ? spec_of(name) : std::nullopt;
+  if (!stored || !stored->starts_unlike(spec))
+    return;
+  auto& entry = *map_of(state_kind::singleton).find(name);
+  take_out(entry);
+  entry.second.spec = spec_to_wake(spec);
+  put_in(entry);
+}
+
 void cells::set_flag(const term& name, bool kept_cell::*flag, bool value) {
   auto& singletons = map_of(state_kind::singleton);
   const auto found = singletons.find(name);

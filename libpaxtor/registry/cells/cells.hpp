@@ -8,6 +8,7 @@
 #include <cstddef>
 #include <cstdint>
 #include <map>
+#include <optional>
 #include <set>
 #include <string>
 #include <utility>
@@ -69,6 +70,11 @@ public:
   void set_quota(std::uint64_t bytes) { quota_ = bytes; }
   /// The cluster has reached this feature level.
   void use_level(std::uint64_t level) { level_ = level; }
+
+  /// The spec with which its alarm would start the singleton. None if it has no wake time.
+  [[nodiscard]] std::optional<singleton_spec> spec_of(const term& name) const;
+  /// C10: the singleton has started with this spec, so its alarm will too, even if it never saves.
+  void on_started(const term& name, const singleton_spec& spec);
 
   /// These two do nothing if the singleton has no cell.
   void set_awake(const term& name, bool awake);

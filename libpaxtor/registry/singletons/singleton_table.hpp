@@ -113,6 +113,8 @@ private:
   /// None: `context.reply` has the refusal.
   std::optional<name_it> define_or_adopt(const resolve& cmd, const command_context& context);
   void adopt(index at, name_it entry, const singleton_spec& wanted, effect_list& out);
+  /// C10: whether a program's definition takes the place of the one in force.
+  [[nodiscard]] bool gives_way(name_it entry, const singleton_spec& wanted) const;
   /// Answers a resolve from the state.
   void locate(const session& from, const resolve& cmd, answer& reply) const;
   /// The singleton, if `from` hosts it under this token. A report about an older run is nobody's.

@@ -77,11 +77,9 @@ void singleton_table::wake_due(index at, std::uint64_t unix_ms, std::uint64_t mo
        most > 0 && is_due() && names_.all().size() < max_names && names_.bytes() < max_names_bytes;
        --most) {
     const auto name = cells_.next_to_wake();
-    singleton_spec spec;
-    const bool readable = decode(cells_.find(state_kind::singleton, name)->spec.view(), spec);
-    PAXTOR_CHECK("I69", readable);
-    spec.interface = heeded_interface(spec.interface, level_);
-    const auto entry = names_.define(name, std::move(spec));
+    auto spec = cells_.spec_of(name);
+    PAXTOR_CHECK("I69", spec.has_value());
+    const auto entry = names_.define(name, std::move(*spec));
     names_.set_woken(entry, !canary("WAKE_ONLY_ONCE"));
     if (canary("WAKE_ONLY_ONCE"))
       cells_.set_stopped(name, true);

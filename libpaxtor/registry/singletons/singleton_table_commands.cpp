@@ -95,6 +95,9 @@ std::optional<name_it> singleton_table::define_or_adopt(const resolve& cmd,
   }
   // A voter of Paxtor 0.1.0 skips this field, and all voters must reach the same state.
   spec.provisional = spec.provisional && level_ > 0;
+  // C10: the next save would store an operator's guess in place of the program's definition.
+  if (spec.provisional && level_ >= redefinition_level && !canary("QUERY_REDEFINES"))
+    spec = cells_.spec_of(cmd.name).value_or(spec);
   const auto entry = names_.define(cmd.name, std::move(spec));
   cells_.set_stopped(cmd.name, false);
   if (names_.all().size() <= max_names && names_.bytes() <= max_names_bytes)
@@ -106,14 +109,27 @@ std::optional<name_it> singleton_table::define_or_adopt(const resolve& cmd,
   return std::nullopt;
 }
 
+bool singleton_table::gives_way(name_it entry, const singleton_spec& wanted) const {
+  const auto& [name, record] = *entry;
+  if (record.spec.provisional)
+    return true;
+  if (level_ < redefinition_level || !record.spec.starts_unlike(wanted)
+      || canary("OLD_DEFINITION_STAYS"))
+    return false;
+  // A caller that only uses an always-on singleton need not know its definition.
+  if (record.spec.activate == activation::always && wanted.activate != activation::always)
+    return false;
+  // A start that another caller waits for goes on, or two releases could restart it for ever.
+  const bool runs_nowhere = !record.actor().valid() && record.watchers.empty();
+  return runs_nowhere
+         && choose_host(sessions_, name, {wanted, names_.needs_of(entry).schema}) != nullptr;
+}
+
 void singleton_table::adopt(index at, name_it entry, const singleton_spec& wanted,
                             effect_list& out) {
   const auto& record = entry->second;
-  if (record.spec.provisional && !wanted.provisional && names_.bytes() < max_names_bytes) {
-    // The host has its own copy of these, or may not be the right one any more.
-    const bool restart = record.spec.args.view() != wanted.args.view()
-                         || record.spec.labels != wanted.labels
-                         || record.spec.restart != wanted.restart;
+  if (!wanted.provisional && gives_way(entry, wanted) && names_.bytes() < max_names_bytes) {
+    const bool restart = record.spec.starts_unlike(wanted);
     names_.set_spec(entry, wanted);
     if (restart && record.host().valid() && !record.is_stopped())
       names_.stop(at, entry, stop_order::restart, out);
@@ -191,6 +207,8 @@ void singleton_table::apply(const started& cmd, const command_context& context) 
   }
   const auto& record = (*entry)->second;
   handle(context.at, *entry, trigger::started{}, context.effects);
+  if (!record.order()) // Otherwise its spec may have been replaced since the start order.
+    cells_.on_started(cmd.name, record.spec);
   names_.run(context.at, *entry, cmd.actor, context.effects);
   events_.add(event_kind::singleton_started, cmd.name, record);
   mover_.move_if_drained(context.at, *entry, context.effects);
