@@ -8,6 +8,7 @@
 #include "libpaxtor/base/check.hpp"
 #include "libpaxtor/base/digest.hpp"
 #include "libpaxtor/paxos/bounds.hpp"
+#include "libpaxtor/paxos/loss_probe.hpp"
 #include "libpaxtor/paxos/visit.hpp"
 
 namespace paxtor::paxos {
@@ -166,12 +167,25 @@ const acceptor::cut& acceptor::cut_from(slot from) {
   return *cut_;
 }
 
+bool acceptor::holds_bulk_from(slot first) const {
+  std::size_t bytes = 0;
+  return std::any_of(accepted_.lower_bound(first), accepted_.end(), [&bytes](const auto& entry) {
+    bytes += entry.second.value.size();
+    return bytes > max_repeated_bytes;
+  });
+}
+
 void acceptor::send_promise(voter_id proposer, const prepare& asked) {
   // Between two questions nothing is accepted below the promise; a truncation cuts anew, and says
   // so.
   const auto& begins = cut_from(asked.from).begins;
   const auto parts = static_cast<std::uint32_t>(begins.size());
   const auto first = asked.part < parts ? asked.part : 0;
+  if (asked.repeated && holds_bulk_from(begins[first]) && !canary("PROMISES_REPEATED_BY_TIME")) {
+    send_after(rests_on(), proposer, role::proposer,
+               promise{asked.at, asked.part, 0, {}, truncated_upto_, asked.from});
+    return;
+  }
   for (auto part = first; part < parts && part - first < promise_parts_at_once; ++part) {
     promise what{asked.at, part, parts, {}, truncated_upto_, asked.from};
     const auto end = part + 1 < parts ? accepted_.lower_bound(begins[part + 1]) : accepted_.end();
@@ -196,10 +210,10 @@ void acceptor::send_after(write_id after, voter_id to, role to_role, message wha
     ++dropped_;
     return;
   }
-  // Kept in order of `after`, so that `persisted` releases a prefix.
-  if (!held_.empty())
-    after = std::max(after, held_.back().after);
-  held_.push_back(held{after, outgoing{{to}, to_role, std::move(what)}});
+  // Kept in order of `after`, so that `persisted` releases a prefix. A confirmation does not wait
+  // for the writes of later accepts (F7).
+  held_.insert(std::ranges::upper_bound(held_, after, {}, &held::after),
+               held{after, outgoing{{to}, to_role, std::move(what)}});
 }
 
 write_id acceptor::rests_on() const {

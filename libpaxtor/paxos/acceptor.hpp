@@ -71,6 +71,7 @@ private:
   void raise_promise(ballot at);
   void reject(voter_id proposer, ballot asked);
   [[nodiscard]] const cut& cut_from(slot from);
+  [[nodiscard]] bool holds_bulk_from(slot first) const;
   void send_promise(voter_id proposer, const prepare& asked);
   void send(voter_id to, role to_role, message what);
   void send_after(write_id after, voter_id to, role to_role, message what);

@@ -54,6 +54,8 @@ public:
   [[nodiscard]] bool add(const entry& what);
 
   [[nodiscard]] bool empty() const { return open_.empty(); }
+  /// The slots that these entries will take.
+  [[nodiscard]] std::size_t batches() const { return open_.size(); }
 
   /// The oldest batch. REQUIRES: !empty().
   [[nodiscard]] ready take();

@@ -36,6 +36,10 @@ inline constexpr std::size_t max_entry_bytes = std::size_t{4} << 20;
 /// limits::entries_waiting.
 inline constexpr std::size_t max_waiting_bytes = std::size_t{256} << 20;
 
+/// With so many undecided bytes, a leader opens no further slot. Its successor must collect and
+/// propose them again before it renews a lease (S2).
+inline constexpr std::size_t max_bytes_in_flight = std::size_t{4} << 20;
+
 /// Parts of a promise that are told at a time: as many as are under way on a link.
 inline constexpr std::uint32_t promise_parts_at_once = 4;
 

@@ -8,6 +8,7 @@
 #include "libpaxtor/base/check.hpp"
 #include "libpaxtor/paxos/batches.hpp"
 #include "libpaxtor/paxos/bounds.hpp"
+#include "libpaxtor/paxos/loss_probe.hpp"
 #include "libpaxtor/paxos/visit.hpp"
 
 namespace paxtor::paxos {
@@ -21,9 +22,6 @@ constexpr int answer_timeouts = 8;
 
 /// The log may grow by so much between two snapshots, however small they are.
 constexpr std::size_t least_snapshot_bytes = std::size_t{16} << 20;
-
-/// Bytes of a snapshot that answer `learn`, which is asked again and again until they are there.
-constexpr std::size_t first_chunk_bytes = 4096;
 
 /// Election timeouts for which what somebody fetches is kept: longer than an answer is awaited.
 constexpr int catching_up_timeouts = 10;
@@ -77,7 +75,9 @@ void learner::step(time_point now, voter_id from, const message& what) {
           [&](const snapshot_chunk& x) { remote([&] { on_chunk(now, from, x); }); },
           [&](const learn_snapshot& x) {
             remote([&] {
-              if (auto part = source_.chunk(x, bounds_.chunk_bytes))
+              const bool small = x.repeated && !canary("CHUNKS_REPEATED_BY_TIME");
+              const auto most = small ? max_repeated_bytes : bounds_.chunk_bytes;
+              if (auto part = source_.chunk(x, std::min(most, bounds_.chunk_bytes)))
                 send(from, role::learner, std::move(*part));
             });
           },
@@ -203,6 +203,7 @@ void learner::advance(time_point now) {
       told_upto_ = decided_upto_.next();
     window_.pop_front();
     hand_out(std::move(value));
+    fetch_next_from_ = {};
     progress_at_ = now;
   }
 }
@@ -246,7 +247,7 @@ void learner::on_learn(voter_id from, const learn& asked) {
     if (canary("LAGGARDS_GET_NO_IMAGE"))
       return;
     // L4: behind our log: only a snapshot helps.
-    const auto bytes = std::min(bounds_.chunk_bytes, first_chunk_bytes);
+    const auto bytes = std::min(bounds_.chunk_bytes, max_repeated_bytes);
     if (auto part = source_.chunk({source_.upto(), 0}, bytes))
       send(from, role::learner, std::move(*part));
     return;
@@ -254,7 +255,7 @@ void learner::on_learn(voter_id from, const learn& asked) {
   // Who is less behind finds what it needs in any case.
   if (decided_upto_.value - asked.from.value > slots_kept_)
     source_.serve_behind(slot{asked.from.value - 1});
-  learned_values answer{asked.from, {}, decided_upto_};
+  learned_values answer{asked.from, {}, decided_upto_, asked.probe};
   std::size_t bytes = 0;
   for (auto i = asked.from.value - log_first_.value; i < log_.size(); ++i) {
     if (bytes >= bounds_.chunk_bytes || answer.values.size() >= max_slots_learned)
@@ -262,12 +263,18 @@ void learner::on_learn(voter_id from, const learn& asked) {
     bytes += log_[i].size();
     answer.values.push_back(log_[i]);
   }
+  if (asked.probe != 0 && bytes > max_repeated_bytes && !canary("SLOTS_REPEATED_BY_TIME"))
+    answer.values.clear();
   send(from, role::learner, std::move(answer));
 }
 
 void learner::on_learned(time_point now, voter_id from, const learned_values& told) {
   if (!told.first.valid() || told.first.value > decided_upto_.value + max_slots_ahead) {
     ++dropped_;
+    return;
+  }
+  if (told.values.empty()) {
+    on_withheld(now, from, told);
     return;
   }
   const auto before = decided_upto_;
@@ -288,7 +295,30 @@ void learner::on_learned(time_point now, voter_id from, const learned_values& to
     behind_upto_ = std::max(behind_upto_, told.decided_upto);
   }
   if (decided_upto_ > before && behind())
-    ask(now, from, patience_ticks * times_.tick);
+    ask(now, from, patience_ticks * times_.tick, told.probe == 0);
+}
+
+void learner::on_withheld(time_point now, voter_id from, const learned_values& told) {
+  if (told.probe != probe_ || told.first != decided_upto_.next() || sink_
+      || fetch_next_from_.valid())
+    return;
+  behind_upto_ = std::max(behind_upto_, told.decided_upto);
+  // F8: this shows only that the slots are not on their way from this very peer. A follower gets
+  // them from its leader, and a standby from the peer that it has asked.
+  const bool follows = heard_.at.voter.valid() && heard_.at.voter != self_
+                       && now - heard_at_ < times_.election_max;
+  const auto sender = voters_.contains(self_) ? voter_id{} : fetching_from_;
+  const auto expected = follows ? heard_.at.voter : sender;
+  const auto waited = now - std::max(progress_at_, caught_up_at_);
+  if (expected.valid() && from != expected && waited < answer_timeouts * times_.election_max)
+    return;
+  if (!follows) {
+    ask(now, from, patience_ticks * times_.tick, true);
+    return;
+  }
+  // The own acceptor may have the slot already. It tells that with the next heartbeat.
+  fetch_next_from_ = from;
+  ask_again_at_ = now + 2 * times_.heartbeat;
 }
 
 void learner::on_chunk(time_point now, voter_id from, const snapshot_chunk& part) {
@@ -324,7 +354,7 @@ void learner::on_chunk(time_point now, voter_id from, const snapshot_chunk& part
       return;
     }
     install(now, std::move(image));
-    ask(now, from, patience_ticks * times_.tick);
+    ask(now, from, patience_ticks * times_.tick, true);
     return;
   }
   ask_for_chunk(now);
@@ -433,8 +463,11 @@ void learner::cut_log() {
 void learner::tick(time_point now) {
   source_.tick(now, catching_up_timeouts * times_.election_max);
   cut_log();
-  if (!behind())
+  if (!behind()) {
     learning_ = {};
+    fetching_from_ = {};
+    caught_up_at_ = now;
+  }
   if (now < ask_again_at_)
     return;
   // Another peer's log may have brought us past the snapshot meanwhile.
@@ -443,13 +476,17 @@ void learner::tick(time_point now) {
     return;
   }
   sink_.reset();
+  if (fetch_next_from_.valid()) {
+    ask(now, fetch_next_from_, patience_ticks * times_.tick, true);
+    return;
+  }
   // Votes that got lost, or slots that were decided without us: somebody else may know.
   const bool stuck = !window_.empty() && now - progress_at_ >= times_.election_min;
   const bool silent = now - heard_at_ >= times_.election_max;
   const bool standby = !voters_.contains(self_);
   if (!behind() && !stuck && !silent && !standby)
     return;
-  ask(now, next_peer(), standby ? times_.heartbeat : times_.election_max);
+  ask(now, next_peer(), standby ? times_.heartbeat : times_.election_max, false);
 }
 
 voter_id learner::next_peer() {
@@ -473,7 +510,7 @@ voter_id learner::next_peer() {
   return {};
 }
 
-void learner::ask(time_point now, voter_id peer, duration patience) {
+void learner::ask(time_point now, voter_id peer, duration patience, bool in_full) {
   if (behind()) {
     learning_.asked(now);
     patience = this->patience(learning_);
@@ -486,7 +523,12 @@ void learner::ask(time_point now, voter_id peer, duration patience) {
       asked_.erase(asked_.begin());
     asked_.push_back(peer);
   }
-  send(peer, role::learner, learn{decided_upto_.next()});
+  if (in_full) {
+    ++probe_;
+    fetching_from_ = peer;
+    fetch_next_from_ = {};
+  }
+  send(peer, role::learner, learn{decided_upto_.next(), in_full ? 0 : probe_});
 }
 
 void learner::send(voter_id to, role to_role, message what) {

@@ -103,6 +103,8 @@ private:
   void on_observed(time_point now, const observed& told);
   void on_learn(voter_id from, const learn& asked);
   void on_learned(time_point now, voter_id from, const learned_values& told);
+  /// A peer has the next slots, but did not send them, because they are bulk data.
+  void on_withheld(time_point now, voter_id from, const learned_values& told);
   void on_chunk(time_point now, voter_id from, const snapshot_chunk& part);
 
   [[nodiscard]] pending* find(time_point now, slot where);
@@ -118,7 +120,8 @@ private:
   void cut_log();
   [[nodiscard]] snapshot_task begin_snapshot();
   /// `patience`: until the next question if this voter does not know that it is behind.
-  void ask(time_point now, voter_id peer, duration patience);
+  /// `in_full`: the answer may be bulk data.
+  void ask(time_point now, voter_id peer, duration patience, bool in_full);
   void ask_for_chunk(time_point now);
   [[nodiscard]] duration patience(const answer_wait& wait) const;
   [[nodiscard]] bool behind() const { return decided_upto_ < behind_upto_; }
@@ -155,6 +158,14 @@ private:
   time_point ask_again_at_;
   answer_wait learning_;
   std::size_t peer_turn_ = 0;
+
+  // F8. The number rises with each question in full, so that an earlier probe proves no loss of it.
+  std::uint64_t probe_ = 1;
+  voter_id fetching_from_;
+  /// The next question goes to this peer, in full, unless a slot is decided first.
+  voter_id fetch_next_from_;
+  /// When this voter last did not know of a slot that it lacks.
+  time_point caught_up_at_;
 
   index handed_index_;
   // What was decided since the last snapshot that is durable, being written or being made.

@@ -96,7 +96,9 @@ struct prepare {
   /// The first part of the promise that is asked for. An acceptor tells a few from there on, and is
   /// asked again for the rest: so nothing waits behind a long log that is on its way.
   std::uint32_t part = 0;
-  void fields(auto& archive) { archive(at, from, part); }
+  /// F8: a timer has sent it. Instead of bulk data, the answer is a promise of zero parts.
+  bool repeated = false;
+  void fields(auto& archive) { archive(at, from, part, unless_default{repeated}); }
 };
 
 /// Phase 1b: all that was accepted at or above `from`. May come in several parts (`part` of
@@ -162,7 +164,9 @@ struct heartbeat_reply {
 /// A learner misses slots from `from` on. learner -> learner (of any voter that has them).
 struct learn {
   slot from;
-  void fields(auto& archive) { archive(from); }
+  /// F8: not 0 if a timer has sent it. The answer then has no values if they are bulk data.
+  std::uint64_t probe = 0;
+  void fields(auto& archive) { archive(from, unless_default{probe}); }
 };
 
 /// Consecutive decided slots from `first` on; `decided_upto` tells how far the sender is. learner
@@ -171,7 +175,9 @@ struct learned_values {
   slot first;
   std::vector<batch> values;
   slot decided_upto;
-  void fields(auto& archive) { archive(first, values, decided_upto); }
+  /// As in the `learn` that it answers.
+  std::uint64_t probe = 0;
+  void fields(auto& archive) { archive(first, values, decided_upto, unless_default{probe}); }
 };
 
 /// A part of a snapshot, for a learner that is behind the sender's log. learner -> learner.
@@ -190,7 +196,9 @@ struct snapshot_chunk {
 struct learn_snapshot {
   slot upto;
   std::uint64_t offset = 0;
-  void fields(auto& archive) { archive(upto, offset); }
+  /// F8: a timer has sent it, so the answer is a small chunk.
+  bool repeated = false;
+  void fields(auto& archive) { archive(upto, offset, unless_default{repeated}); }
 };
 
 /// Local, proposer -> its own learner: what is being proposed, so that counting needs no second

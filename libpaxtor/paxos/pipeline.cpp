@@ -7,6 +7,7 @@
 #include "libpaxtor/base/check.hpp"
 #include "libpaxtor/base/codec.hpp"
 #include "libpaxtor/paxos/bounds.hpp"
+#include "libpaxtor/paxos/loss_probe.hpp"
 
 namespace paxtor::paxos {
 
@@ -49,7 +50,7 @@ bool pipeline::next_is_decided() const {
 }
 
 slot pipeline::bound() const {
-  return std::max(epoch_slot_, slot{next_.value - 1});
+  return slot{std::max(epoch_slot_, next_).value + queue_.batches() - 1};
 }
 
 bool pipeline::idle() const {
@@ -61,7 +62,7 @@ bool pipeline::has_room() const {
   if (next_is_decided() && !in_flight_.empty() && !in_flight_.back().decided
       && !canary("DECIDED_BEFORE_ITS_PAST"))
     return false;
-  return in_flight_.size() < window_
+  return (in_flight_.size() < window_ && bytes_in_flight_ < max_bytes_in_flight)
          || (next_ < epoch_slot_ && in_flight_.size() < recovery_window_
              && bytes_in_flight_ < recovery_bytes_);
 }
@@ -117,17 +118,30 @@ std::vector<pipeline::proposal> pipeline::cut(time_point now) {
   return result;
 }
 
-std::vector<pipeline::proposal> pipeline::overdue(time_point now, duration patience,
-                                                  duration most) {
+std::vector<pipeline::proposal> pipeline::overdue(time_point now, duration patience, duration most,
+                                                  time_point lost_before) {
   std::vector<proposal> result;
+  const bool bulk = bytes_in_flight_ > max_repeated_bytes && !canary("ACCEPTS_REPEATED_BY_TIME");
+  needs_probe_ = false;
   for (auto& open : in_flight_) {
     if (open.patience == duration{})
       open.patience = patience;
     if (open.decided || now - std::max(open.sent_at, decided_at_) < open.patience)
       continue;
+    if (bulk) {
+      if (open.sent_at >= lost_before) {
+        needs_probe_ = true;
+        continue;
+      }
+      // Votes go to the learner, which may still be counting those that came before the probe.
+      open.lost_at = open.lost_at.value_or(now);
+      if (now - *open.lost_at < patience)
+        continue;
+    }
+    result.push_back({open.where, open.value, bulk ? std::optional{open.sent_at} : std::nullopt});
     open.sent_at = now;
+    open.lost_at.reset();
     open.patience = std::min(2 * open.patience, most);
-    result.push_back(proposal{open.where, open.value});
   }
   return result;
 }

@@ -26,6 +26,8 @@ public:
   struct proposal {
     slot where;
     batch value;
+    /// If it is lost bulk data: when it was sent before.
+    std::optional<time_point> lost_copy{};
   };
 
   /// `unix_ms`: see entry.
@@ -46,7 +48,12 @@ public:
 
   /// What has been undecided for too long since it was last sent, and since anything was decided:
   /// `patience`, doubling up to `most`. While decisions come the rest is under way.
-  [[nodiscard]] std::vector<proposal> overdue(time_point now, duration patience, duration most);
+  /// Bulk data must also be lost (F8): a majority has answered a probe of the time `lost_before`.
+  [[nodiscard]] std::vector<proposal> overdue(time_point now, duration patience, duration most,
+                                              time_point lost_before = time_point::min());
+
+  /// True if the last overdue() has held back bulk data that may be lost.
+  [[nodiscard]] bool needs_probe() const { return needs_probe_; }
 
   /// All slots up to `upto` are decided.
   void decided(time_point now, slot upto);
@@ -57,8 +64,7 @@ public:
   /// The slot of the epoch's own entry: what lies before it was taken over.
   [[nodiscard]] slot epoch_slot() const { return epoch_slot_; }
 
-  /// The last slot that anything decided in this epoch so far can be in: the last proposed, at
-  /// least the slot of the epoch's own entry.
+  /// The slot that the last added entry has or will get, at least that of the epoch's own entry.
   [[nodiscard]] slot bound() const;
 
   /// True if nothing waits for a slot or is undecided in one.
@@ -75,6 +81,8 @@ private:
     duration patience{};
     /// Not proposed: the own learner was told of it.
     bool decided = false;
+    /// When a probe showed that it is lost.
+    std::optional<time_point> lost_at{};
   };
 
   /// Short runs of decided slots are proposed like the rest.
@@ -97,6 +105,7 @@ private:
   std::deque<flying> in_flight_;
   std::size_t bytes_in_flight_ = 0;
   time_point decided_at_;
+  bool needs_probe_ = false;
   std::optional<configuration> changing_;
   slot changing_slot_;
 };

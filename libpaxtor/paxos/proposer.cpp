@@ -111,7 +111,7 @@ void proposer::tick(time_point now) {
         stand_down();
         ask_votes();
       } else if (now_ - prepared_at_ >= resend_ticks * times_.tick) {
-        send_prepares();
+        send_prepares(true);
       }
       break;
     case phase::leading:
@@ -210,6 +210,7 @@ void proposer::on_observed(const observed& told) {
 void proposer::stand_down() {
   phase_one_.reset();
   pipeline_.reset();
+  probes_.clear();
   rounds_ = {};
   out_.confirmations.clear();
   phase_ = phase::following;
@@ -315,19 +316,30 @@ void proposer::start_phase_one() {
   send_prepares();
 }
 
-void proposer::send_prepares() {
+void proposer::send_prepares(bool repeated) {
   prepared_at_ = now_;
   // Whoever has begun to answer is asked for the rest.
   std::map<std::uint32_t, std::vector<voter_id>> to;
   for (const auto id : phase_one_->missing(decided_upto_, voters_))
     to[phase_one_->next_part(id)].push_back(id);
   for (auto& [part, ids] : to)
-    send(std::move(ids), role::acceptor, prepare{ballot_, phase_one_->from(), part});
+    send(std::move(ids), role::acceptor, prepare{ballot_, phase_one_->from(), part, repeated});
 }
 
 void proposer::on_promise(voter_id from, const promise& told) {
+  if (loss_probe::is_id(told.from.value)) {
+    if (const auto probe = probes_.find(from); probe != probes_.end() && told.at == ballot_)
+      probe->second.on_answer(told.from.value);
+    return;
+  }
   if (phase_ != phase::preparing)
     return;
+  if (told.parts == 0 && told.at == ballot_ && told.from == phase_one_->from()) {
+    // F8: the part was sent before this answer to a repeated prepare. If it is missing, it is lost.
+    if (!phase_one_->promised(from) && phase_one_->next_part(from) == told.part)
+      send({from}, role::acceptor, prepare{ballot_, told.from, told.part});
+    return;
+  }
   const auto before = phase_one_->missing(decided_upto_, voters_);
   const auto parts = phase_one_->parts();
   if (!phase_one_->add(from, told)) {
@@ -427,8 +439,13 @@ void proposer::start_round() {
         to.push_back(member.id);
     }
   }
-  send(std::move(to), role::acceptor,
-       heartbeat{ballot_, rounds_.start(), decided_upto_, seal_, succession_.offered_to(now_)});
+  const heartbeat plain{ballot_, rounds_.start(), decided_upto_, seal_};
+  // F7: an offer overtakes no accept, so that a follower on a slow link applies late (L7). The
+  // round must not wait with it.
+  if (auto successors = succession_.offered_to(now_); !successors.empty())
+    send(to, role::acceptor,
+         heartbeat{ballot_, plain.round, decided_upto_, seal_, std::move(successors)});
+  send(std::move(to), role::acceptor, plain);
 }
 
 void proposer::on_heartbeat_reply(voter_id from, const heartbeat_reply& told) {
@@ -456,17 +473,37 @@ void proposer::lead_on() {
   // one.
   if (now_ - round_at_ >= times_.heartbeat || announced_upto_ < decided_upto_)
     start_round();
-  send_accepts(pipeline_->overdue(now_, resend_ticks * times_.tick, times_.election_max), false);
+  repeat_lost_accepts();
+}
+
+void proposer::repeat_lost_accepts() {
+  std::vector<time_point> lost_before;
+  lost_before.reserve(voters_.members.size());
+  for (const auto& member : voters_.members)
+    lost_before.push_back(probes_[member.id].lost_before());
+  std::sort(lost_before.begin(), lost_before.end(), std::greater<>{});
+  const auto patience = resend_ticks * times_.tick;
+  send_accepts(
+    pipeline_->overdue(now_, patience, times_.election_max, lost_before[voters_.majority() - 1]),
+    false);
+  if (!pipeline_->needs_probe())
+    return;
+  // A prepare for slots that nobody has. Acceptors of every release answer it behind their votes.
+  for (const auto& member : voters_.members)
+    if (const auto id = probes_[member.id].start(now_, patience))
+      send({member.id}, role::acceptor, prepare{ballot_, slot{*id}});
 }
 
 void proposer::send_accepts(const std::vector<pipeline::proposal>& all, bool first_time) {
   if (all.empty())
     return;
-  std::vector<voter_id> to;
-  for (const auto& member : voters_.members)
-    to.push_back(member.id);
   for (const auto& what : all) {
-    send(to, role::acceptor, accept{ballot_, what.where, what.value, decided_upto_});
+    std::vector<voter_id> to;
+    to.reserve(voters_.members.size());
+    for (const auto& member : voters_.members)
+      if (!what.lost_copy || *what.lost_copy < probes_[member.id].lost_before())
+        to.push_back(member.id);
+    send(std::move(to), role::acceptor, accept{ballot_, what.where, what.value, decided_upto_});
     if (first_time)
       send({self_}, role::learner, proposed{ballot_, what.where, what.value});
   }

@@ -12,6 +12,7 @@
 #include "libpaxtor/base/time.hpp"
 #include "libpaxtor/paxos/config.hpp"
 #include "libpaxtor/paxos/election.hpp"
+#include "libpaxtor/paxos/loss_probe.hpp"
 #include "libpaxtor/paxos/messages.hpp"
 #include "libpaxtor/paxos/output.hpp"
 #include "libpaxtor/paxos/phase_one.hpp"
@@ -131,6 +132,8 @@ public:
   [[nodiscard]] bool settled() const;
   /// True if it leads, and all that was proposed is decided.
   [[nodiscard]] bool idle() const;
+  /// The slot that the last entry from propose() has or will get. REQUIRES: leading.
+  [[nodiscard]] slot last_slot() const { return pipeline_->bound(); }
   [[nodiscard]] slot decided_upto() const { return decided_upto_; }
   [[nodiscard]] std::uint64_t dropped() const { return dropped_; }
 
@@ -151,10 +154,11 @@ private:
   [[nodiscard]] bool may_campaign() const { return voters_.contains(self_) && !retiring_; }
   void ask_votes();
   void start_phase_one();
-  void send_prepares();
+  void send_prepares(bool repeated = false);
   void ask_on(voter_id from);
   void try_finish_phase_one();
   void lead_on();
+  void repeat_lost_accepts();
   void start_round();
   void send_accepts(const std::vector<pipeline::proposal>& all, bool first_time);
   void stand_down();
@@ -184,6 +188,7 @@ private:
   // One epoch.
   std::optional<pipeline> pipeline_;
   rounds rounds_;
+  std::map<voter_id, loss_probe> probes_;
   time_point round_at_;
   time_point majority_at_;
   slot announced_upto_;

@@ -87,7 +87,7 @@ public:
   /// The question for the next chunk, which is sent now.
   [[nodiscard]] learn_snapshot ask(time_point now) {
     wait_.asked(now);
-    return {upto_, image_.size()};
+    return {upto_, image_.size(), wait_.repeats() > 0};
   }
   [[nodiscard]] voter_id source() const { return source_; }
   [[nodiscard]] slot upto() const { return upto_; }

@@ -487,7 +487,7 @@ TEST_CASE("malformed messages to a proposer are dropped") {
   bad = f.answer(asked, {{slot{1}, {asked.at, value("x")}}});
   f.x.step(f.now, b, bad);
   bad = f.answer(asked);
-  bad.parts = 0;
+  bad.parts = max_promise_parts + 1;
   f.x.step(f.now, b, bad);
   f.x.step(f.now, b, rejected{asked.at, at(huge, c)});
   f.x.step(f.now, b, prevote_request{at(huge, b), slot{}});

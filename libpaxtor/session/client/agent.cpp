@@ -175,8 +175,10 @@ void agent::tick(time_point now) {
     inbox_.probe();
   else
     cycle_.drive_if_due();
-  if (session_.connected())
-    io_.commands.send_again_if_due(io_.now, io_.finder.quick(), io_.finder.slow());
+  if (session_.connected()
+      && io_.commands.send_again_if_due(io_.now, io_.finder.quick(), io_.finder.slow(),
+                                        io_.losses.lost_before()))
+    io_.probe_for_losses();
   requests_.tick();
   names_.tick();
 }

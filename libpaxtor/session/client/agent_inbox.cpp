@@ -45,7 +45,10 @@ void agent_inbox::take(voter_id from, const voter_message& what) {
                },
                [&](const read_answer& x) {
                  heard_leader(from);
-                 all_.requests.answered(x);
+                 if (paxos::loss_probe::is_id(x.id))
+                   io_.losses.on_answer(x.id);
+                 else
+                   all_.requests.answered(x);
                },
                [&](const certified& x) {
                  heard_leader(from);
@@ -66,7 +69,9 @@ void agent_inbox::take(voter_id from, const voter_message& what) {
 // -- who leads ------------------------------------------------------------------------------------
 
 void agent_inbox::probe() {
-  all_.requests.ask_again();
+  // F8: a renewal finds the leader too, and its answer is never large.
+  if (!session_.connected())
+    all_.requests.ask_again();
   cycle_.drive();
 }
 

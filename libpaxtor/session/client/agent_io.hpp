@@ -5,6 +5,7 @@
 #include <utility>
 
 #include "libpaxtor/base/time.hpp"
+#include "libpaxtor/paxos/loss_probe.hpp"
 #include "libpaxtor/session/client/agent_messages.hpp"
 #include "libpaxtor/session/client/command_queue.hpp"
 #include "libpaxtor/session/client/leader_finder.hpp"
@@ -25,6 +26,7 @@ struct agent_io {
   std::uint64_t dropped = 0;
   /// Renewals carry the time of day, for the cluster's time (C8) and for operators.
   wall_reading wall{};
+  paxos::loss_probe losses{};
 
   void tell(notice what) { out.notices.push_back(std::move(what)); }
 
@@ -32,6 +34,15 @@ struct agent_io {
   void send(node_message what) {
     if (finder.target().valid())
       out.send.push_back({finder.target(), std::move(what)});
+  }
+
+  /// F8: asks whether the unanswered commands and queries are lost. The probe is a cheap read,
+  /// which the leader answers behind all that came before it.
+  void probe_for_losses() {
+    if (!finder.known())
+      return;
+    if (const auto id = losses.start(now, losses.is_open() ? finder.slow() : finder.quick()))
+      send(read{*id, registry::query_get{"-", term::from_canonical("0")}});
   }
 };
 

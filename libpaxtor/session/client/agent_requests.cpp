@@ -231,7 +231,14 @@ void agent_requests::tick() {
   look_again_at_ = io_.now + io_.finder.quick();
   for (const auto id : table_.asks()) {
     const auto& asked = question(id);
-    if (rule_.due(io_.now, asked.sent_at, asked.tries, io_.finder.quick(), io_.finder.slow()))
+    if (!rule_.due(io_.now, asked.sent_at, asked.tries, io_.finder.quick(), io_.finder.slow()))
+      continue;
+    // F8: the answer to a query may be bulk data that is still on its way.
+    if (std::holds_alternative<registry::query>(asked.what) && asked.tries > 0
+        && session_.connected() && asked.sent_at >= io_.losses.lost_before()
+        && !canary("QUERIES_REPEATED_BY_TIME"))
+      io_.probe_for_losses();
+    else
       to_ask_.insert(id);
   }
 }

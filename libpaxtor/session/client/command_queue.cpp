@@ -4,8 +4,10 @@
 #include <iterator>
 #include <utility>
 
+#include "libpaxtor/base/canary.hpp"
 #include "libpaxtor/base/check.hpp"
 #include "libpaxtor/base/codec.hpp"
+#include "libpaxtor/paxos/loss_probe.hpp"
 
 namespace paxtor::session {
 
@@ -52,6 +54,7 @@ command_queue::take(time_point now, session_id session,
     if (auto* from = registry::origin_of(x.what))
       *from = {session, number, done_below()};
     result.push_back({encode(x.what), patient});
+    x.bytes = result.back().bytes.size();
     x.to_send = false;
     x.ever_sent = true;
     x.sent_at = now;
@@ -69,16 +72,27 @@ void command_queue::send_again() {
     x.to_send = true;
 }
 
-void command_queue::send_again_if_due(time_point now, duration quick, duration slow) {
+bool command_queue::send_again_if_due(time_point now, duration quick, duration slow,
+                                      time_point lost_before) {
   if (open_.empty() || (last_look_ && now < *last_look_ + quick))
-    return;
+    return false;
   last_look_ = now;
+  std::size_t bytes = 0;
+  for (const auto& [number, x] : open_)
+    bytes += x.bytes;
+  const bool bulk = bytes > paxos::max_repeated_bytes && !canary("COMMANDS_REPEATED_BY_TIME");
+  bool needs_probe = false;
   for (auto& [number, x] : open_) {
-    if (!x.to_send && rule_.due(now, x.sent_at, x.tries, quick, slow)) {
+    if (x.to_send || !rule_.due(now, x.sent_at, x.tries, quick, slow))
+      continue;
+    if (bulk && x.sent_at >= lost_before) {
+      needs_probe = true;
+    } else {
       x.to_send = true;
       look_from_ = std::min(look_from_, number);
     }
   }
+  return needs_probe;
 }
 
 const command_queue::item* command_queue::find(seq number) const {

@@ -38,6 +38,8 @@ public:
     bool to_send = true;
     time_point sent_at{};
     unsigned tries = 0;
+    /// As it was last sent.
+    std::size_t bytes = 0;
   };
 
   [[nodiscard]] bool full() const { return waiting() >= max_backlog; }
@@ -62,8 +64,10 @@ public:
 
   /// Another leader: everything that is unanswered goes out again.
   void send_again();
-  /// What has been unanswered for too long goes out again (resend_rule).
-  void send_again_if_due(time_point now, duration quick, duration slow);
+  /// What has been unanswered for too long goes out again (resend_rule). If that is bulk data, it
+  /// must also be lost (see loss_probe). Returns true if a probe must tell that.
+  bool send_again_if_due(time_point now, duration quick, duration slow,
+                         time_point lost_before = time_point::min());
 
   [[nodiscard]] const item* find(seq number) const;
   /// The number of the command that serves `request`, if it has one and is not answered.

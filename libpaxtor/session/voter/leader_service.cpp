@@ -92,6 +92,11 @@ void leader_service::refused(const service_output::proposal& proposal) {
     lessor_.on_expire_refused(*expire);
 }
 
+void leader_service::skipped(const service_output::proposal& proposal) {
+  if (registry::command command; decode(proposal.command, command))
+    proposals_.on_refused(command);
+}
+
 void leader_service::tick(time_point now, std::uint64_t unix_ms) {
   lessor_.time_of_day_is({now, unix_ms});
   proposals_.flush();

@@ -47,6 +47,8 @@ public:
 
   /// The proposer did not take this proposal: its queue is full, or it does not lead.
   void refused(const service_output::proposal& proposal);
+  /// F8: this proposal was dropped, because it is a copy of a pending one.
+  void skipped(const service_output::proposal& proposal);
 
   /// `unix_ms`: the time of day, for alarms (C5) and for people. 0: it is not known.
   void tick(time_point now, std::uint64_t unix_ms = 0);

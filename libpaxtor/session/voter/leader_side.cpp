@@ -109,6 +109,7 @@ void leader_side::applied(time_point now, const std::vector<applied_note>& notes
   now_ = std::max(now_, now);
   for (const auto& note : notes) {
     service_.applied(now_, note);
+    pending_.on_applied(note.upto);
     founding_.applied(note.standing);
   }
   proposer_.epoch_in_force(now_, service_.epoch());
@@ -145,6 +146,7 @@ void leader_side::tick(time_point now, std::uint64_t unix_ms) {
   service_.tick(now_, unix_ms);
   membership_.tick(now_);
   kept_.expire(now_);
+  pending_.prune();
 }
 
 leader_output leader_side::take_output() {
@@ -180,6 +182,7 @@ bool leader_side::pump_proposer() {
     service_.leadership_changed(now_, *proposed.changed);
     membership_.leadership_changed(now_, *proposed.changed);
     founding_.leadership_changed();
+    pending_ = {};
     if (proposed.changed->leader.valid())
       for (auto& frame : kept_.take(now_))
         route(std::move(frame));
@@ -223,9 +226,13 @@ bool leader_side::pump_service() {
   service_.log_is_idle(proposer_.idle());
   auto wanted = service_.take_output();
   for (auto& proposal : wanted.proposals)
-    if (!propose({paxos::entry_kind::command, proposal.command})) {
+    if (pending_.contains(proposal.session, proposal.number) && !canary("COPIES_ARE_PROPOSED")) {
+      service_.skipped(proposal);
+    } else if (!propose({paxos::entry_kind::command, proposal.command})) {
       ++refused_;
       service_.refused(proposal);
+    } else if (proposal.session.valid()) {
+      pending_.add(proposal.session, proposal.number, proposer_.last_slot());
     }
   for (auto id : wanted.confirms)
     if (state().leading)

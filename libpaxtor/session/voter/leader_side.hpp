@@ -14,6 +14,7 @@
 #include "libpaxtor/session/voter/kept_requests.hpp"
 #include "libpaxtor/session/voter/leader_service.hpp"
 #include "libpaxtor/session/voter/membership.hpp"
+#include "libpaxtor/session/voter/pending_commands.hpp"
 #include "libpaxtor/session/voter/voter_news.hpp"
 #include "libpaxtor/session/wire/frame.hpp"
 
@@ -117,6 +118,7 @@ private:
   membership membership_;
   founding founding_;
   kept_requests kept_;
+  pending_commands pending_;
   slot stored_upto_;
   paxos::configuration log_voters_;
   wall_reading wall_;

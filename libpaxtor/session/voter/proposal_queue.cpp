@@ -12,17 +12,22 @@ namespace paxtor::session {
 
 void proposal_queue::propose(const registry::command& command) {
   ends_ += registry::most_ended(command);
-  append(node_id{}, encode(command));
+  append({node_id{}, encode(command)});
 }
 
 void proposal_queue::submit(node_id from, const registry::command& command, std::string bytes,
                             bool deferrable) {
   ends_ += registry::most_ended(command);
+  service_output::proposal next{from, std::move(bytes)};
+  if (const auto* origin = registry::origin_of(command)) {
+    next.session = origin->session;
+    next.number = origin->number;
+  }
   const auto kind = possible_delay(command, deferrable);
   if (!may_delay(kind))
-    return append(from, std::move(bytes));
+    return append(std::move(next));
   delayed_kind_ = kind;
-  delayed_.push_back({from, std::move(bytes)});
+  delayed_.push_back(std::move(next));
 }
 
 void proposal_queue::flush() {
@@ -32,10 +37,10 @@ void proposal_queue::flush() {
   delayed_.clear();
 }
 
-void proposal_queue::append(node_id from, std::string bytes) {
+void proposal_queue::append(service_output::proposal next) {
   flush();
   auto& proposals = io_.out.proposals;
-  proposals.push_back({from, std::move(bytes)});
+  proposals.push_back(std::move(next));
   if (canary("LATER_LEAVES_FIRST"))
     std::rotate(proposals.begin(), std::prev(proposals.end()), proposals.end());
 }

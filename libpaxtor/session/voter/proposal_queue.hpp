@@ -70,7 +70,7 @@ private:
   /// True if another actor owns one of its keys, wherever in the log it will stand.
   [[nodiscard]] bool can_only_queue(const registry::acquire& request) const;
   [[nodiscard]] bool may_delay(delay kind) const;
-  void append(node_id from, std::string bytes);
+  void append(service_output::proposal next);
 
   service_io& io_;
   /// All are of one kind.

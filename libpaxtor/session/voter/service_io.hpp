@@ -21,6 +21,9 @@ struct service_output {
   struct proposal {
     node_id node;
     std::string command; ///< encode(registry::command)
+    /// Not valid(): it is no numbered command of a session.
+    session_id session{};
+    seq number{};
   };
   std::vector<proposal> proposals;
   /// For proposer::confirm.
