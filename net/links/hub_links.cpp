@@ -5,6 +5,7 @@
 
 #include "libpaxtor/base/codec.hpp"
 #include "libpaxtor/registry/commands.hpp"
+#include "libpaxtor/session/wire/urgency.hpp"
 #include "net/caf/version.hpp"
 #include "net/links/hello.hpp"
 #include "net/links/hub_actor.hpp"
@@ -136,6 +137,7 @@ void hub_actor::on_hello(const connection_ptr& from, session::hello_frame hello)
   // Before anybody can send it a frame.
   if (session::joining::needs_greeting(use_of(from)))
     greet(from);
+  from->prioritize(session::is_urgent, session::reads_pieces(hello));
   adopt(from, hello);
   from->admit(hello.node, hello.voter);
 }

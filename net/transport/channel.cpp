@@ -65,6 +65,11 @@ void prepare(int fd) {
   set(IPPROTO_TCP, TCP_KEEPCNT, 3);
 }
 
+void limit_unsent(int fd, std::size_t bytes) {
+  const auto value = static_cast<int>(bytes);
+  ::setsockopt(fd, IPPROTO_TCP, TCP_NOTSENT_LOWAT, &value, sizeof(value));
+}
+
 channel::channel(channel&& other) noexcept
     : tls(std::move(other.tls)), fd_(std::exchange(other.fd_, -1)) {}
 

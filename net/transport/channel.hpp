@@ -23,6 +23,10 @@ namespace paxtor::net {
 /// What is sent leaves at once, and the kernel sees a host that is gone.
 void prepare(int fd);
 
+/// The socket takes no more while about so many bytes have not left this host. That does not limit
+/// the bytes in flight, so a long link stays as fast as it was.
+void limit_unsent(int fd, std::size_t bytes);
+
 /// A connection and its TLS session, if it has one. Owns both.
 class channel {
 public:

@@ -9,8 +9,6 @@ namespace {
 /// Read at once. Who sends more than `max_reads` times as much lets others go first.
 constexpr std::size_t read_bytes = std::size_t{64} << 10;
 constexpr int max_reads = 16;
-/// Frames that have so many bytes together wait for no further one.
-constexpr std::size_t gathered_bytes = std::size_t{16} << 10;
 
 } // namespace
 
@@ -25,33 +23,47 @@ connection::connection(channel socket, std::uint64_t peer, std::size_t most,
       reader_(most),
       socket_(std::move(socket)) {}
 
+void connection::prioritize(urgency_test is_urgent, bool in_pieces) {
+  std::lock_guard guard{mutex_};
+  is_urgent_ = is_urgent;
+  in_pieces_ = in_pieces;
+  // Nothing overtakes in the kernel's buffer, which would grow to megabytes.
+  limit_unsent(socket_.fd(), 2 * piece_bytes);
+}
+
+bool connection::refill() {
+  // Keeps the memory of what is small: there is a frame every few microseconds.
+  if (out_.bytes.capacity() > read_bytes)
+    std::string{}.swap(out_.bytes);
+  out_.bytes.clear();
+  out_.sent = 0;
+  while (!out_.queue.empty() && out_.bytes.size() < piece_bytes)
+    out_.queue.pop(in_pieces_, [this](const auto& frame, const auto& piece) {
+      const auto ending = piece.offset == 0 ? frame_part::whole : frame_part::last_piece;
+      append_framed(out_.bytes, frame.first,
+                    std::string_view{frame.second}.substr(piece.offset, piece.size),
+                    piece.is_last ? ending : frame_part::piece);
+    });
+  return !out_.bytes.empty();
+}
+
 bool connection::flush() {
   if (socket_.tls)
     block_sigpipe();
-  while (out_.sent < out_.bytes.size()) {
+  while (out_.sent < out_.bytes.size() || refill()) {
     std::size_t moved = 0;
     switch (socket_.transmit(out_.bytes.data() + out_.sent, out_.bytes.size() - out_.sent, moved)) {
       case tls_io::moved:
         out_.sent += moved;
         break;
       case tls_io::again:
-        // A peer that is always a little behind: what it has taken need not be kept.
-        if (out_.sent > out_.bytes.size() / 2) {
-          out_.bytes.erase(0, out_.sent);
-          out_.sent = 0;
-        }
         out_.blocked = true;
         return true;
       case tls_io::closed:
         return false;
     }
   }
-  // Keeps the memory of what is small: there is a frame every few microseconds.
-  if (out_.bytes.capacity() > read_bytes)
-    std::string{}.swap(out_.bytes);
   out_.blocked = false;
-  out_.bytes.clear();
-  out_.sent = 0;
   return true;
 }
 
@@ -60,11 +72,15 @@ bool connection::send(mailbox to, std::string_view frame, leaves when) {
   if (socket_.fd() < 0 || cut_)
     return false;
   sent_at_ = clock::now().time_since_epoch();
-  append_framed(out_.bytes, to, frame);
-  if (out_.bytes.size() - out_.sent > most_unsent_) {
+  if (!out_.blocked && out_.queue.empty() && frame.size() <= piece_bytes)
+    append_framed(out_.bytes, to, frame);
+  else // A ticket must arrive before the connection that it announces.
+    out_.queue.push({to, std::string{frame}}, frame.size(),
+                    to == mailbox::users || is_urgent_(frame));
+  if (out_.unsent() > most_unsent_) {
     why_ = "it does not read the data sent to it";
     cut_ = true;
-  } else if (out_.blocked || (when == leaves::with_next && out_.bytes.size() < gathered_bytes)) {
+  } else if (out_.blocked || (when == leaves::with_next && out_.unsent() < piece_bytes)) {
     return true;
   } else if (!flush()) {
     cut_ = true;
@@ -80,7 +96,7 @@ bool connection::ping(clock::time_point silent_since) {
 
 std::size_t connection::unsent() {
   std::lock_guard guard{mutex_};
-  return out_.bytes.size() - out_.sent;
+  return out_.unsent();
 }
 
 void connection::cut(const std::string& why) {

@@ -13,9 +13,11 @@
 #include <optional>
 #include <string>
 #include <string_view>
+#include <utility>
 #include <vector>
 
 #include "libpaxtor/base/ids.hpp"
+#include "libpaxtor/base/send_queue.hpp"
 #include "net/transport/channel.hpp"
 #include "net/transport/link.hpp"
 
@@ -63,6 +65,11 @@ public:
     return certificate_ ? certificate_->recheck(current) : std::string{};
   }
 
+  using urgency_test = bool (*)(std::string_view frame);
+  /// F7: from now on, urgent frames overtake those that wait. `in_pieces`: the other side reads
+  /// pieces, so they also overtake a long frame that has begun to leave.
+  void prioritize(urgency_test is_urgent, bool in_pieces);
+
   /// False: it is closed, or too much waits: then it is cut.
   bool send(mailbox to, std::string_view frame, leaves when = leaves::now);
   /// Says that this side lives, if it has sent nothing since then.
@@ -95,6 +102,9 @@ private:
   [[nodiscard]] look read(receiver& who);
   /// Sends what waits. REQUIRES: mutex_ is locked.
   [[nodiscard]] bool flush();
+  /// Moves about one piece from the queue to the bytes, all of which have left. False: none waits.
+  /// REQUIRES: mutex_ is locked.
+  [[nodiscard]] bool refill();
   [[nodiscard]] bool wants_to_write();
   void close();
 
@@ -115,11 +125,17 @@ private:
 
   std::mutex mutex_;
   channel socket_;
+  urgency_test is_urgent_ = [](std::string_view) { return false; };
+  bool in_pieces_ = false;
   struct {
+    send_queue<std::pair<mailbox, std::string>> queue;
+    /// These leave before the queue, and nothing overtakes them.
     std::string bytes;
     std::size_t sent = 0;
     /// The socket took no more: the transport waits until it does.
     bool blocked = false;
+
+    [[nodiscard]] std::size_t unsent() const { return bytes.size() - sent + queue.bytes(); }
   } out_;
   std::string why_;
   /// Has the transport serve this connection soon. Only the transport's thread changes it.

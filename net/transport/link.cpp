@@ -7,6 +7,8 @@ namespace paxtor::net {
 namespace {
 
 constexpr std::size_t head_bytes = 5;
+/// Of the head's last byte. The others are the frame_part.
+constexpr unsigned mailbox_bits = 0x3f;
 
 std::string little_endian(std::uint64_t value, int bytes) {
   std::string result;
@@ -45,9 +47,9 @@ std::string framed(mailbox to, std::string_view frame) {
   return result;
 }
 
-void append_framed(std::string& out, mailbox to, std::string_view frame) {
+void append_framed(std::string& out, mailbox to, std::string_view frame, frame_part part) {
   out += little_endian(frame.size(), 4);
-  out += static_cast<char>(to);
+  out += static_cast<char>(static_cast<unsigned>(to) | static_cast<unsigned>(part));
   out += frame;
 }
 
@@ -60,21 +62,31 @@ void frame_reader::add(std::string_view bytes) {
 }
 
 auto frame_reader::next(mailbox& to, std::string& frame) -> outcome {
-  const auto left = std::string_view{held_}.substr(taken_);
-  if (left.size() < head_bytes)
-    return outcome::none;
-  const auto size = from_little_endian(left.substr(0, head_bytes - 1));
-  if (size > most_)
-    return outcome::too_long;
-  if (left.size() < head_bytes + size)
-    return outcome::none;
-  const auto number = static_cast<unsigned char>(left[head_bytes - 1]);
-  if (number >= mailbox_count)
-    return outcome::for_nobody;
-  to = static_cast<mailbox>(number);
-  frame = left.substr(head_bytes, size);
-  taken_ += head_bytes + size;
-  return outcome::frame;
+  for (;;) {
+    const auto left = std::string_view{held_}.substr(taken_);
+    if (left.size() < head_bytes)
+      return outcome::none;
+    const auto size = from_little_endian(left.substr(0, head_bytes - 1));
+    const unsigned kind = static_cast<unsigned char>(left[head_bytes - 1]);
+    const auto part = static_cast<frame_part>(kind & ~mailbox_bits);
+    if (size + (part == frame_part::whole ? 0 : pieces_.size()) > most_)
+      return outcome::too_long;
+    if (left.size() < head_bytes + size)
+      return outcome::none;
+    if ((kind & mailbox_bits) >= mailbox_count || part > frame_part::piece)
+      return outcome::for_nobody;
+    to = static_cast<mailbox>(kind & mailbox_bits);
+    taken_ += head_bytes + size;
+    if (part == frame_part::whole) {
+      frame = left.substr(head_bytes, size);
+      return outcome::frame;
+    }
+    pieces_ += left.substr(head_bytes, size);
+    if (part == frame_part::last_piece) {
+      frame = std::exchange(pieces_, {});
+      return outcome::frame;
+    }
+  }
 }
 
 } // namespace paxtor::net

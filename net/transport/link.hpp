@@ -7,6 +7,9 @@
 ///                     (a ticket, for users' messages)
 ///   for users' messages: CAF's from here
 ///   else frames, both ways: length (u32, little-endian), mailbox (u8), that many bytes
+///
+/// A long frame may come in pieces, with whole frames between them. A piece has the same form, and
+/// its `frame_part` is added to the mailbox.
 
 #include <chrono>
 #include <cstddef>
@@ -58,9 +61,12 @@ inline constexpr std::chrono::seconds handshake_timeout{3};
 inline constexpr std::size_t max_node_frame = paxtor::max_frame_bytes;
 inline constexpr std::size_t max_guardian_frame = std::size_t{64} << 10;
 
+enum class frame_part : std::uint8_t { whole = 0, last_piece = 0x40, piece = 0x80 };
+
 /// With its head before it.
 [[nodiscard]] std::string framed(mailbox to, std::string_view frame);
-void append_framed(std::string& out, mailbox to, std::string_view frame);
+void append_framed(std::string& out, mailbox to, std::string_view frame,
+                   frame_part part = frame_part::whole);
 
 /// Takes bytes as they come, gives whole frames, each for a mailbox that there is. Bounded: what is
 /// longer than `most` is never kept.
@@ -73,12 +79,14 @@ public:
   void add(std::string_view bytes);
   [[nodiscard]] outcome next(mailbox& to, std::string& frame);
   /// Bytes that were not taken yet.
-  [[nodiscard]] std::size_t size() const { return held_.size() - taken_; }
+  [[nodiscard]] std::size_t size() const { return held_.size() - taken_ + pieces_.size(); }
 
 private:
   std::size_t most_;
   std::string held_;
   std::size_t taken_ = 0;
+  /// Of the frame whose last piece has not come yet.
+  std::string pieces_;
 };
 
 } // namespace paxtor::net

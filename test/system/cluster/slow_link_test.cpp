@@ -1,5 +1,7 @@
 // Links on which a log takes longer than an election timeout, and links that break all the time.
 
+#include <cstdint>
+#include <fstream>
 #include <thread>
 
 #include <doctest/doctest.h>
@@ -43,6 +45,46 @@ TEST_CASE("slow links: voters that were all killed recover a log that takes seco
   CHECK_MESSAGE(again.status == 0, again.err);
   for (const auto& name : nodes.names)
     nodes.wait_ready(name);
+}
+
+/// The bytes that this thread's loopback has carried.
+std::uint64_t loopback_bytes() {
+  std::ifstream devices{"/proc/thread-self/net/dev"};
+  for (std::string word; devices >> word && word != "lo:";) {
+  }
+  std::uint64_t bytes = 0;
+  devices >> bytes;
+  return bytes;
+}
+
+TEST_CASE("slow links: a large save travels once, and costs neither a lease nor the leader") {
+  const own_loopback net;
+  if (!net.made) {
+    WARN_MESSAGE(net.made, "skipped: a network namespace needs root and ip");
+    return;
+  }
+  three_nodes cluster{"8s"};
+  const auto counts = [&] { return cluster.run("status", {"--json"}).json()["counts"]; };
+  const auto bystander = cluster.start("lock", {"bystander", "--", "sleep", "600"});
+  REQUIRE(eventually(in_time, [&] { return counts()["locks"] == 1; }));
+  // The two accepts share it, and take twice the longest election timeout.
+  REQUIRE(own_loopback::slow_down("16mbit"));
+  const std::string script = R"(head -c 1000000 /dev/zero | tr '\0' v > "$PAXTOR_STATE")";
+  bool was_cheap = false;
+  // A machine that stands still causes an election too, but not each time.
+  for (int attempt = 0; attempt < 4 && !was_cheap; ++attempt) {
+    const auto epoch = counts().at("epoch");
+    const auto before = loopback_bytes();
+    const auto save =
+      cluster.run("lock", {"k" + std::to_string(attempt), "--state", "--", "sh", "-c", script});
+    REQUIRE_MESSAGE(save.status == 0, save.err);
+    // To the leader, and to two followers.
+    const auto copies = (loopback_bytes() - before) / 1'000'000;
+    REQUIRE(copies >= 2);
+    was_cheap = copies <= 3 && counts().at("epoch") == epoch;
+  }
+  CHECK(was_cheap);
+  CHECK(bystander->running());
 }
 
 TEST_CASE("links: reset hundreds of times a second, they cost nobody a lock") {
