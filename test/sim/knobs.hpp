@@ -158,6 +158,9 @@ struct knobs {
   /// have none, and claim one in their frames. It follows from the seed's number: see knobs_of.
   bool require_operator = false;
 
+  /// F7, F8: the run ends with a load_trial. It follows from the seed's number: see knobs_of.
+  bool load = false;
+
   /// Never drawn. The same run with other delays, losses and repetitions, for the minimiser.
   unsigned salt = 0;
 
@@ -277,6 +280,7 @@ void knobs::each(Self& self, F&& f) {
   f("new_options_percent", self.new_options_percent);
   f("level_1", self.level_1);
   f("require_operator", self.require_operator);
+  f("load", self.load);
   f("salt", self.salt);
 }
 

@@ -4,6 +4,7 @@
 #include <chrono>
 #include <string>
 
+#include "libpaxtor/session/wire/urgency.hpp"
 #include "test/sim/describe.hpp"
 
 namespace paxtor::sim {
@@ -39,6 +40,39 @@ void network::calm() {
   how_.loss_percent = 0;
   how_.repeat_percent = 0;
   how_.slow_percent = 0;
+}
+
+void network::throttle(process_number from, process_number to, duration per_piece) {
+  auto& narrow = at(from, to).narrow;
+  if (!narrow)
+    narrow = std::make_unique<bottleneck>();
+  narrow->per_piece = per_piece;
+}
+
+std::size_t network::bulk_bytes_to(process_number to) const {
+  std::size_t bytes = 0;
+  for (process_number from = 0; from < processes_; ++from)
+    if (const auto& narrow = at(from, to).narrow)
+      bytes += narrow->bulk_bytes;
+  return bytes;
+}
+
+void network::transmit_next(process_number from, process_number to) {
+  auto& narrow = *at(from, to).narrow;
+  narrow.busy = !narrow.queue.empty();
+  if (!narrow.busy)
+    return;
+  session::hello_frame peer;
+  peer.newest_level = registry::newest_level;
+  narrow.queue.pop(session::reads_pieces(peer), [&](const packet& frame, const auto& piece) {
+    const auto time = narrow.per_piece * static_cast<duration::rep>(piece.size)
+                      / static_cast<duration::rep>(piece_bytes);
+    events_.after(time, [this, from, to, whole = piece.is_last ? frame : nullptr] {
+      if (whole)
+        deliver_later(from, to, whole);
+      transmit_next(from, to);
+    });
+  });
 }
 
 duration network::delay(direction& by) const {
@@ -93,6 +127,14 @@ void network::send(process_number from, process_number to, session::frame what) 
     });
     return;
   }
+  if (is_throttled(from, to)) {
+    const auto bytes = session::encode_frame(*carried);
+    by.narrow->bulk_bytes += bytes.size() > piece_bytes ? bytes.size() : 0;
+    by.narrow->queue.push(std::move(carried), bytes.size(), session::is_urgent(bytes));
+    if (!by.narrow->busy)
+      transmit_next(from, to);
+    return;
+  }
   if (from != to && by.random.chance(how_.repeat_percent))
     deliver_later(from, to, carried);
   deliver_later(from, to, std::move(carried));
@@ -101,7 +143,7 @@ void network::send(process_number from, process_number to, session::frame what) 
 void network::deliver_later(process_number from, process_number to, packet what) {
   auto& by = at(from, to);
   auto when = events_.now() + (from == to ? draw(by.random, 1us, 50us) : delay(by));
-  if (how_.in_order || from == to) {
+  if (how_.in_order || from == to || by.narrow) {
     when = std::max(when, by.last_arrival);
     by.last_arrival = when;
   }

@@ -3,9 +3,11 @@
 #include <cstdint>
 #include <functional>
 #include <memory>
+#include <utility>
 #include <vector>
 
 #include "libpaxtor/base/random.hpp"
+#include "libpaxtor/base/send_queue.hpp"
 #include "libpaxtor/session/wire/frame.hpp"
 #include "test/sim/checkers.hpp"
 #include "test/sim/event_queue.hpp"
@@ -46,7 +48,26 @@ public:
   /// All faults end here: nothing is cut, lost, repeated or slow from now on.
   void calm();
 
+  /// From now on this direction keeps its order and has a bandwidth: a piece of a frame takes
+  /// `per_piece`. Frames wait in a send_queue, as in a real connection. Zero lifts the limit.
+  void throttle(process_number from, process_number to, duration per_piece);
+
+  [[nodiscard]] bool is_throttled(process_number from, process_number to) const {
+    const auto& narrow = at(from, to).narrow;
+    return narrow && narrow->per_piece != duration{};
+  }
+
+  /// The bytes of long frames that were sent to this process while its links were throttled.
+  [[nodiscard]] std::size_t bulk_bytes_to(process_number to) const;
+
 private:
+  struct bottleneck {
+    duration per_piece{};
+    send_queue<packet> queue;
+    bool busy = false;
+    std::size_t bulk_bytes = 0;
+  };
+
   /// One direction of one link. Each draws by itself: what happens on one does not shift others.
   struct direction {
     generator random{0};
@@ -55,6 +76,8 @@ private:
     moment last_arrival{};
     /// How many faults cut it.
     unsigned cuts = 0;
+    /// Null: the bandwidth has never been limited.
+    std::unique_ptr<bottleneck> narrow;
   };
 
   [[nodiscard]] const direction& at(process_number from, process_number to) const {
@@ -63,6 +86,7 @@ private:
   [[nodiscard]] direction& at(process_number from, process_number to) {
     return directions_[from * processes_ + to];
   }
+  void transmit_next(process_number from, process_number to);
   void deliver_later(process_number from, process_number to, packet what);
   [[nodiscard]] duration delay(direction& by) const;
   [[nodiscard]] bool through_bytes(const session::frame& what, packet& out);

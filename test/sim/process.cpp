@@ -335,7 +335,8 @@ void process::receive(process_number from, const packet& what) {
     return;
   run(life_, [this, from, what] {
     all_.story.note(all_.events.now(), what->index(), [&] {
-      return name() + " <- p" + std::to_string(from) + " " + describe(*what);
+      // Large values would drown the story.
+      return name() + " <- p" + std::to_string(from) + " " + describe(*what).substr(0, 4000);
     });
     if (const auto* x = std::get_if<session::paxos_frame>(what.get())) {
       if (voter_ && accepts(from, x->cluster))

@@ -18,6 +18,7 @@ struct stats {
   std::uint64_t leaves = 0;
   std::uint64_t flaps = 0;
   std::uint64_t blackouts = 0;
+  std::uint64_t load_trials = 0;
   std::uint64_t forgeries = 0;
   std::uint64_t disk_errors = 0;
   std::uint64_t disks_lost = 0;
@@ -67,6 +68,7 @@ struct stats {
     f("leaves", self.leaves);
     f("flaps", self.flaps);
     f("blackouts", self.blackouts);
+    f("load_trials", self.load_trials);
     f("forgeries", self.forgeries);
     f("disk_errors", self.disk_errors);
     f("disks_lost", self.disks_lost);

@@ -106,6 +106,11 @@ void voter_side::receive(const session::paxos_frame& what) {
 
 void voter_side::receive(process_number from, const session::node_frame& what) {
   routes_[what.from] = from;
+  // Production answers a linked node directly. Here answers take the relay, which reorders more,
+  // unless bandwidth counts.
+  if (what.relayed_by.valid() && all_.net.is_throttled(home_.number(), from))
+    if (const auto node = all_.where.nodes.find(what.from); node != all_.where.nodes.end())
+      routes_[what.from] = node->second;
   if (!all_.how.require_operator || what.relayed_by.valid()) {
     voter_->step(home_.read_clock(), what);
   } else if (from % 2 == 0 || !all_.where.nodes.contains(what.from)) {

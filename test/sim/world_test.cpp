@@ -86,6 +86,7 @@ TEST_CASE("world: runs do what they are for") {
   CHECK(all.fences > 0);
   CHECK(all.flaps > 5);
   CHECK(all.blackouts > 0);
+  CHECK(all.load_trials > 2);
   CHECK(all.drains > 5);
   CHECK(all.entries_judged > 5000);
   CHECK(all.answers_checked > 100);
