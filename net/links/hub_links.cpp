@@ -5,7 +5,6 @@
 
 #include "libpaxtor/base/codec.hpp"
 #include "libpaxtor/registry/commands.hpp"
-#include "libpaxtor/session/wire/urgency.hpp"
 #include "net/caf/version.hpp"
 #include "net/links/hello.hpp"
 #include "net/links/hub_actor.hpp"

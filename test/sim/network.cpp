@@ -4,7 +4,6 @@
 #include <chrono>
 #include <string>
 
-#include "libpaxtor/session/wire/urgency.hpp"
 #include "test/sim/describe.hpp"
 
 namespace paxtor::sim {

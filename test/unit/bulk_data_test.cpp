@@ -7,7 +7,7 @@
 #include "libpaxtor/paxos/learner.hpp"
 #include "libpaxtor/paxos/loss_probe.hpp"
 #include "libpaxtor/paxos/proposer.hpp"
-#include "libpaxtor/session/wire/urgency.hpp"
+#include "libpaxtor/session/wire/frame.hpp"
 #include "test/support/ground/voter.hpp"
 #include "test/unit/agent_world.hpp"
 #include "test/unit/paxos_help.hpp"

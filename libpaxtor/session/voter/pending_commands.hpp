@@ -7,9 +7,9 @@
 
 namespace paxtor::session {
 
-/// F8: the commands of sessions that this leader has proposed and not applied yet. Their copies need
-/// no slot, because the first one is answered unless the epoch ends. Owned by the leader side; lives
-/// for one epoch.
+/// F8: the commands of sessions that this leader has proposed and not applied yet. Their copies
+/// need no slot, because the first one is answered unless the epoch ends. Owned by the leader side;
+/// lives for one epoch.
 class pending_commands {
 public:
   [[nodiscard]] bool contains(session_id session, seq number) const;

@@ -4,6 +4,7 @@
 #include <array>
 #include <utility>
 
+#include "libpaxtor/base/canary.hpp"
 #include "libpaxtor/base/check.hpp"
 
 namespace paxtor::session {
@@ -66,6 +67,21 @@ constexpr bool is_greeting(std::size_t which) {
 static_assert(std::is_same_v<
                 std::variant_alternative_t<0, frame>,
                 hello_frame> && std::is_same_v<std::variant_alternative_t<1, frame>, refuse_frame>);
+
+/// Longer frames are not decoded to find out. A relayed renewal has two names from a certificate.
+constexpr std::size_t max_urgent_bytes = 2048;
+
+template <class... Kinds>
+bool is_any_of(const auto& message) {
+  return (std::holds_alternative<Kinds>(message) || ...);
+}
+
+bool keeps_a_leader(const paxos::message& message) {
+  // L7: the offer stays behind the accepts, or a follower would apply before it has caught up.
+  if (const auto* beat = std::get_if<paxos::heartbeat>(&message))
+    return beat->offered_to.empty();
+  return is_any_of<paxos::heartbeat_reply, paxos::prevote_request, paxos::prevote_reply>(message);
+}
 
 } // namespace
 
@@ -131,6 +147,24 @@ frame_error decode_frame(std::string_view bytes, frame& out) {
       || !sane(out))
     return frame_error::malformed;
   return frame_error::none;
+}
+
+bool is_urgent(std::string_view bytes) {
+  frame decoded;
+  if (bytes.size() > max_urgent_bytes || decode_frame(bytes, decoded) != frame_error::none)
+    return false;
+  if (const auto* of_log = std::get_if<paxos_frame>(&decoded))
+    return keeps_a_leader(of_log->what) && !canary("HEARTBEATS_WAIT_IN_LINE");
+  if (canary("RENEWALS_WAIT_IN_LINE"))
+    return false;
+  if (const auto* request = std::get_if<node_frame>(&decoded))
+    return is_any_of<renew, voter_report>(request->what);
+  const auto* reply = std::get_if<voter_frame>(&decoded);
+  return reply != nullptr && is_any_of<renewed>(reply->what);
+}
+
+bool reads_pieces(const hello_frame& hello) {
+  return hello.newest_level != 0 && !canary("LONG_FRAMES_STAY_WHOLE");
 }
 
 std::string_view to_string(frame_error what) {

@@ -144,6 +144,12 @@ enum class frame_error : std::uint8_t { none, too_large, not_ours, other_version
 /// alone. True if it is no frame: its reader says what is wrong with it.
 [[nodiscard]] bool may_come_from(std::string_view bytes, node_id node, voter_id voter);
 
+/// F7: true for an encoded frame that leases depend on, and that overtakes all others on a link.
+[[nodiscard]] bool is_urgent(std::string_view bytes);
+
+/// F7: true if the sender of this hello reads long frames in pieces. Paxtor 0.2.0 does not.
+[[nodiscard]] bool reads_pieces(const hello_frame& hello);
+
 /// The version that these bytes say they have; 0 if they are no frame.
 [[nodiscard]] std::uint8_t version_in(std::string_view bytes);
 
