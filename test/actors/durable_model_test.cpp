@@ -633,9 +633,6 @@ private:
 
   /// The request is saved, and its later tries find no host. Its error must not say "not saved".
   void crash_all_hosts() {
-    // A start that waits for a host may also wait for that host's second renewal, for 10 s here.
-    if (lifetime_ == lifetime::always_on || alarm_is_due())
-      return;
     trace("n1 crashes");
     cluster_.node("n1").crash();
     ended_abruptly_ = true;

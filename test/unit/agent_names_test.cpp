@@ -81,6 +81,28 @@ TEST_CASE("a type that no node hosts") {
   CHECK(x.ended<failed>(0, id)->code == errc::no_host);
 }
 
+TEST_CASE("a start order that comes before the first lease does not wait for the usual renewal") {
+  node_info info;
+  info.id = node_of(0);
+  agent host{info, {}, {voter_id{1}}, generator{1}, time_point{1h}};
+  const auto renewals_at = [&](duration time) {
+    host.tick(time_point{1h} + time);
+    return std::ranges::count_if(host.take_output().send, [](const auto& sent) {
+      return std::holds_alternative<renew>(sent.what);
+    });
+  };
+  registry::answer opened;
+  opened.opened = session_id{5};
+  host.step(time_point{1h}, voter_id{1}, answers{{}, {opened}});
+  REQUIRE(renewals_at(0ms) == 1);
+  registry::effects_for early;
+  early.session = opened.opened;
+  early.node = node_of(0);
+  host.step(time_point{1h}, voter_id{1}, early);
+  host.step(time_point{1h}, voter_id{1}, renewed{opened.opened, 1, {1, voter_id{1}}});
+  CHECK(renewals_at(100ms) == 1);
+}
+
 TEST_CASE("a caller waits a few seconds for a full host of a durable type") {
   world x{1};
   x.join_all();

@@ -156,6 +156,9 @@ void agent_inbox::answered(const registry::answer& what) {
 void agent_inbox::on_effects(voter_id from, const registry::effects_for& what) {
   if (what.session != session_.id || what.node != self_ || !session_.usable(io_.now)) {
     ++io_.dropped; // I18
+    // A host that has just joined may get start orders before its first lease.
+    if (what.session == session_.id && what.node == self_ && session_.at == session_phase::open)
+      cycle_.ask_for_sync();
     return;
   }
   heard_leader(from);
