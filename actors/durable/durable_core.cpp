@@ -4,7 +4,6 @@
 #include <chrono>
 #include <exception>
 #include <stdexcept>
-#include <string_view>
 #include <utility>
 
 #include <caf/actor_cast.hpp>
@@ -37,17 +36,7 @@ constexpr std::uint64_t longest_timer_ms = 30'000;
 /// CAF does not tell when a reply has come, so an instance that waits for one looks this often.
 constexpr std::uint64_t look_for_replies_ms = 250;
 
-constexpr std::size_t max_exception_text = 1000;
-
-std::string text_of_exception(const std::exception_ptr& thrown = std::current_exception()) {
-  try {
-    std::rethrow_exception(thrown);
-  } catch (const std::exception& error) {
-    return std::string{std::string_view{error.what()}.substr(0, max_exception_text)};
-  } catch (...) {
-    return "an exception that is not a std::exception";
-  }
-}
+using actors::text_of_exception;
 
 caf::message error_reply(errc code, std::string text) {
   return caf::make_message(make_error(code, std::move(text)));
@@ -74,8 +63,7 @@ durable_core::durable_core(durable_actor& self, durable_setup setup,
       pauses_(start.pauses),
       reply_patience_(start.reply_patience),
       verifies_saves_(start.verifies_saves || setup_.options->verify_saves),
-      type_(start.type),
-      log_(start.node),
+      mistakes_{net::logger{start.node}, instance_->key(), start.type},
       write_schema_(schema_to_write(*setup_.options, start.state)),
       rules_(term::from_canonical(instance_->key()), token{instance_->token()}, start.state,
              {.schema = write_schema_,
@@ -150,16 +138,18 @@ caf::behavior durable_core::make_behavior() {
       quit(std::move(exit.reason));
   });
   self_->set_exception_handler([this](caf::scheduled_actor*, std::exception_ptr& thrown) {
-    return report(caf::sec::runtime_error, "threw an exception: " + text_of_exception(thrown));
+    return mistakes_.report(caf::sec::runtime_error,
+                            "threw an exception: " + text_of_exception(thrown));
   });
   self_->scheduled_actor::set_default_handler(
     [this](caf::scheduled_actor* self, auto&) -> net::default_answer {
       const auto content = net::take_content(*self->current_mailbox_element());
       if (!content.template match_elements<settle_atom>()
           && !content.template match_elements<session::save_result>())
-        return report(caf::sec::unexpected_message,
-                      "has no handler for (" + net::names_of(self->system(), content)
-                        + "); a handler that begins with paxtor::once needs request_once or a key");
+        return mistakes_.report(
+          caf::sec::unexpected_message,
+          "has no handler for (" + net::names_of(self->system(), content)
+            + "); a handler that begins with paxtor::once needs request_once or a key");
       on_refused(errc::outcome_unknown, "a durable actor must not call `become`");
       return caf::make_message();
     });
@@ -183,12 +173,6 @@ void durable_core::note_own_requests() {
   // At once, because `.await` holds back the message that settles.
   instance_->set_awaits_replies(true);
   settle_soon();
-}
-
-caf::error durable_core::report(caf::sec code, const std::string& mistake) const {
-  log_.warn("a durable singleton " + mistake, {{"name", instance_->key()}, {"type", type_}});
-  return caf::make_error(code,
-                         "the singleton " + instance_->key() + " of type " + type_ + " " + mistake);
 }
 
 void durable_core::quit(caf::error reason) {
@@ -303,10 +287,10 @@ void durable_core::refuse_unmatched_key(net::handler_call& call) {
       || !self_->current_mailbox_element()->mid.is_request())
     return;
   call.outcome = net::handler_call::status::handled;
-  call.reply = error_reply(errc::invalid,
-                           "no handler of the singleton " + instance_->key() + " of type " + type_
-                             + " takes this message with its idempotency key: the handler's first "
-                               "parameter must be paxtor::once");
+  call.reply = error_reply(
+    errc::invalid, "no handler of the singleton " + instance_->key() + " of type " + mistakes_.type
+                     + " takes this message with its idempotency key: the handler's first "
+                       "parameter must be paxtor::once");
 }
 
 bool durable_core::check_key(net::handler_call& call, const once& key,
@@ -334,8 +318,9 @@ bool durable_core::check_key(net::handler_call& call, const once& key,
                                    + std::to_string(session::max_idempotency_key_bytes) + " bytes");
   const bool is_request = self_->current_mailbox_element()->mid.is_request();
   if (!is_request && found != status::repeated)
-    log_.warn("a durable singleton dropped a message",
-              {{"name", instance_->key()}, {"why", describe(call.reply->get_as<caf::error>(0))}});
+    mistakes_.log.warn(
+      "a durable singleton dropped a message",
+      {{"name", instance_->key()}, {"why", describe(call.reply->get_as<caf::error>(0))}});
   // An error would end the sender of a message that is no request.
   if (!is_request && call.reply->match_elements<caf::error>())
     call.reply.reset();
@@ -432,9 +417,10 @@ void durable_core::run_alarm(std::uint64_t now) {
     return;
   const auto handler = alarm_handler_;
   if (!handler) {
-    log_.warn("a durable singleton's alarm is due, but it has no handler, so the alarm stays: call "
-              "on_alarm or cancel_alarm",
-              {{"name", instance_->key()}});
+    mistakes_.log.warn(
+      "a durable singleton's alarm is due, but it has no handler, so the alarm stays: call "
+      "on_alarm or cancel_alarm",
+      {{"name", instance_->key()}});
     rules_.on_alarm_failed(now, *due);
     return;
   }
@@ -445,9 +431,10 @@ void durable_core::run_alarm(std::uint64_t now) {
   try {
     (*handler)(wall_time{std::chrono::milliseconds{*due}});
   } catch (...) {
-    log_.warn("a durable singleton's alarm handler threw: its changes are undone, and it will run "
-              "again",
-              {{"name", instance_->key()}, {"why", text_of_exception()}});
+    mistakes_.log.warn(
+      "a durable singleton's alarm handler threw: its changes are undone, and it will run "
+      "again",
+      {{"name", instance_->key()}, {"why", text_of_exception()}});
     self_->state_from_json(state_before);
     unknown_ = std::move(unknown_before);
     erased_ = had_no_value;
@@ -589,8 +576,8 @@ void durable_core::on_refused(errc code, const std::string& why) {
                             + instance_->key() + ": ")
                        + why);
   if (told != errc::outcome_unknown)
-    log_.warn("a durable singleton ends because its state cannot be saved",
-              {{"name", instance_->key()}, {"why", why}});
+    mistakes_.log.warn("a durable singleton ends because its state cannot be saved",
+                       {{"name", instance_->key()}, {"why", why}});
   pauses_->remember(term::from_canonical(instance_->key()),
                     rules_.pause_after_refusal(now_ms(), code));
   break_promises(error);

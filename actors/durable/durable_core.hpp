@@ -16,20 +16,19 @@
 #include <caf/actor.hpp>
 #include <caf/behavior.hpp>
 #include <caf/response_promise.hpp>
-#include <caf/sec.hpp>
 #include <nlohmann/json.hpp>
 
 #include <paxtor/durable.hpp>
 #include <paxtor/singleton_context.hpp>
 
 #include "actors/common/instance_state.hpp"
+#include "actors/common/mistakes.hpp"
 #include "actors/durable/save_messages.hpp"
 #include "libpaxtor/session/durable/durable_instance.hpp"
 #include "libpaxtor/session/durable/unknown_data.hpp"
 #include "net/caf/handler_call.hpp"
 #include "net/caf/open_request.hpp"
 #include "net/caf/weak_timer.hpp"
-#include "net/telemetry/log.hpp"
 
 namespace paxtor::detail {
 
@@ -74,8 +73,6 @@ private:
   [[nodiscard]] bool run_handler(net::handler_call& call, caf::behavior& handlers);
   /// Tells the host if a handler has sent a request. `settle` notices when all are answered.
   void note_own_requests();
-  /// Logs a mistake of the program, and returns an error that names this singleton.
-  [[nodiscard]] caf::error report(caf::sec code, const std::string& mistake) const;
   /// CAF's own error would not say what is missing.
   void refuse_unmatched_key(net::handler_call& call);
   /// False: no handler may run, and `call` has the reply.
@@ -116,8 +113,7 @@ private:
   std::shared_ptr<actors::shared_alarm_pauses> pauses_;
   std::chrono::milliseconds reply_patience_;
   bool verifies_saves_;
-  std::string type_;
-  net::logger log_;
+  actors::mistake_reporter mistakes_;
   /// The schema of its saves.
   std::uint64_t write_schema_;
   session::durable_instance rules_;
