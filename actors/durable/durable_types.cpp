@@ -15,7 +15,8 @@ namespace paxtor::actors {
 
 namespace {
 
-/// Each type is a list in this group of the config, with the members of `durable_type` in their order.
+/// Each type is a list in this group of the config, with the members of `durable_type` in their
+/// order.
 constexpr const char* durable_group = "paxtor-durable-types";
 constexpr const char* verify_key = "paxtor-verify-saves";
 

@@ -53,22 +53,29 @@ public:
   void init(caf::actor_system& /*system*/) override {}
 
 #if CAF_VERSION_MAJOR < 1
-  void thread_started() override{
+  void thread_started() override {
+    prepare();
+  }
 #else
   void thread_started(caf::thread_owner /*owner*/) override {
+    prepare();
+  }
 #endif
-    (void)caf::logger::current_logger(); // Its first call on a thread allocates.
-  add_signal_stack();
-  is_prepared_for_crash = true;
-}
 
   void thread_terminates() override {
-  is_prepared_for_crash = false;
-  remove_signal_stack();
-}
-}; // namespace
+    is_prepared_for_crash = false;
+    remove_signal_stack();
+  }
 
-} // namespace paxtor::net
+private:
+  static void prepare() {
+    (void)caf::logger::current_logger(); // Its first call on a thread allocates.
+    add_signal_stack();
+    is_prepared_for_crash = true;
+  }
+};
+
+} // namespace
 
 bool running_actor::belongs_to(caf::actor_system& system) const {
   return logger == &system.logger();

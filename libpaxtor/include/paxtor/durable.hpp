@@ -50,14 +50,15 @@ struct durable_options {
   /// Refuses a message as `invalid` if a different one has had its idempotency key. Turn it off if
   /// your repeats differ, for example by a timestamp or the order of an unordered container.
   bool compare_repeats = true;
-  /// Saved fields that T lacks are written back at any depth, and the start fails if such a field is
-  /// in a list, or T lacks an enum value. If false, all of these are dropped but top-level fields.
+  /// Saved fields that T lacks are written back at any depth, and the start fails if such a field
+  /// is in a list, or T lacks an enum value. If false, all of these are dropped but top-level
+  /// fields.
   bool keep_unknown = true;
   /// Saves in this lower schema, so that the release before can still run every key. A key that has
   /// a higher one already is saved in `schema`. It needs `downgrade`.
   std::optional<std::uint64_t> write_schema{};
-  /// Converts `state` from `schema` to `to`, before each such save. The save is refused as `invalid`
-  /// if this throws, or if `upgrade` does not bring the same state back.
+  /// Converts `state` from `schema` to `to`, before each such save. The save is refused as
+  /// `invalid` if this throws, or if `upgrade` does not bring the same state back.
   std::function<void(nlohmann::json& state, std::uint64_t to)> downgrade{};
   /// Called with arguments that the type's function does not take, and returns those to start with.
   /// An alarm, a move or an old caller may still bring the arguments of an earlier release.

@@ -47,9 +47,9 @@ struct durable_settings {
 ///   `record` if it has a key; `admit`.
 /// - At `next_wake_ms`: `tick`, and `take_due_alarm`. If that returns a time: the handler, and then
 ///   `on_alarm_done` or `on_alarm_failed`.
-/// - After any of these, or later: if `wants_save` and not `skip_save`, pass `take_save` to the node's save_queue. Its
-///   result leads to `on_saved`, or else to `pause_after_refusal`, `abandon` and the end of the
-///   instance.
+/// - After any of these, or later: if `wants_save` and not `skip_save`, pass `take_save` to the
+///   node's save_queue. Its result leads to `on_saved`, or else to `pause_after_refusal`, `abandon`
+///   and the end of the instance.
 /// - To end in good order: `close`, and go on saving until `may_exit`.
 class durable_instance {
 public:

@@ -73,7 +73,8 @@ public:
   /// Does nothing unless the key's receipt is in a save before `next_save`.
   void forget(std::string_view key, std::uint64_t next_save);
   /// Forgets the receipts of calls that their node sends no more, under the same condition. A try
-  /// that is still on its way can reach no later instance, so it is enough to keep its key in memory.
+  /// that is still on its way can reach no later instance, so it is enough to keep its key in
+  /// memory.
   void close(const key_range& keys, std::uint64_t next_save);
   /// True if `close` has forgotten the key's receipt before its time.
   [[nodiscard]] bool is_closed(std::string_view key) const { return closed_.contains(key); }

@@ -23,8 +23,8 @@ public:
   /// Converts a value to the user's struct, and back. It may throw.
   using round_trip = std::function<nlohmann::json(const nlohmann::json&)>;
 
-  /// `known` is `saved` after a round trip. Without `convert`, only top-level fields are looked for.
-  /// ERRORS: names the first data that cannot be carried.
+  /// `known` is `saved` after a round trip. Without `convert`, only top-level fields are looked
+  /// for. ERRORS: names the first data that cannot be carried.
   [[nodiscard]] static result<unknown_data>
   find(const nlohmann::json& saved, const nlohmann::json& known, const round_trip& convert);
 
