@@ -87,7 +87,11 @@ void site_operator::correct_options(process& node) {
                           return voter->cluster_of_store() == &all_.clusters.current()
                                  && voter->store().leases().level >= registry::own_ttl_level;
                         });
-  if (!own_ttls && node.leases().ttl != site.ttl && (all_.how.level_1 || node.has_store())) {
+  // A restore may have lowered the limit below a client's ttl.
+  const bool too_long = all_.calm && !all_.how.level_1 && !node.has_store()
+                        && node.leases().ttl > std::max(site.max_ttl, all_.how.ttl);
+  if (too_long
+      || (!own_ttls && node.leases().ttl != site.ttl && (all_.how.level_1 || node.has_store()))) {
     node.keeps_usual_ttl = true;
     node.crash("an operator corrects its ttl");
   } else if (cluster != nullptr && node.votes()
