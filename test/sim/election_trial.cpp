@@ -88,8 +88,9 @@ void election_trial::one_link() {
 }
 
 bool election_trial::is_ready_for_succession(process& leads) const {
-  const auto is_ready = [&leads](const auto& p) {
-    if (!p->alive() || p->node().leaving() || p->node().leader() != leads.voter().id())
+  const auto is_ready = [this, &leads](const auto& p) {
+    if (!p->alive() || p->node().leaving() || p->node().leader() != leads.voter().id()
+        || (all_.how.joins && p->joining().has_broken_connection()))
       return false;
     return !p->votes()
            || (p->level() > 0 && p->voter().disk_idle()

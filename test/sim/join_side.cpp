@@ -295,6 +295,10 @@ void join_side::close(connection_ptr wire, bool refused) {
     found->second.next_try = all_.events.now() + draw(random_, reconnect_min / 2, reconnect_min);
 }
 
+bool join_side::has_broken_connection() const {
+  return std::ranges::any_of(open_, [](const auto& wire) { return wire->broken; });
+}
+
 void join_side::close_silent() {
   for (const auto& wire : std::vector{open_}) {
     const auto& peer = far_end(*wire);

@@ -37,6 +37,8 @@ public:
   [[nodiscard]] bool is_linked(process_number peer) const { return links_.contains(peer); }
   /// Returns whether it is linked with every voter that it calls.
   [[nodiscard]] bool reaches_all_voters() const;
+  /// A cut has broken one of its connections, and it has not noticed that yet.
+  [[nodiscard]] bool has_broken_connection() const;
   /// The node has said that its cluster was replaced.
   [[nodiscard]] bool replaced() const { return replaced_; }
   [[nodiscard]] const session::joining& get() const { return join_; }

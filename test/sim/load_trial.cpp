@@ -51,7 +51,8 @@ void load_trial::run(moment since) {
 bool load_trial::note_state() {
   for (const auto& node : processes_) {
     if (!node->alive() || node->node().leaving() || !node->node().session().valid()
-        || (node->votes() && !node->voter().disk_idle()))
+        || (node->votes() && !node->voter().disk_idle())
+        || (all_.how.joins && node->joining().has_broken_connection()))
       return false;
     sessions_.push_back(node->node().session());
     if (node->votes() && node->voter().leads())

@@ -107,8 +107,8 @@ void voter_side::receive(const session::paxos_frame& what) {
 void voter_side::receive(process_number from, const session::node_frame& what) {
   routes_[what.from] = from;
   // Production answers a linked node directly. Here answers take the relay, which reorders more,
-  // unless bandwidth counts.
-  if (what.relayed_by.valid() && all_.net.is_throttled(home_.number(), from))
+  // unless it is calm: the trials then count time and bandwidth.
+  if (what.relayed_by.valid() && all_.calm)
     if (const auto node = all_.where.nodes.find(what.from); node != all_.where.nodes.end())
       routes_[what.from] = node->second;
   if (!all_.how.require_operator || what.relayed_by.valid()) {
