@@ -257,7 +257,7 @@ void durable_core::on_message(net::handler_call& call, caf::behavior& handlers) 
   const auto now = read_clocks();
   const bool had_sender = self_->current_sender() != nullptr;
   const auto request =
-    setup_.options->compare_repeats && !rules_.is_drawn(key.key)
+    !rules_.is_drawn(key.key)
       ? session::request_hash{net::build_hash(self_->system()), net::content_hash(call.message, 1)}
       : session::request_hash{};
   if (!check_key(call, key, request, now))
@@ -296,7 +296,14 @@ void durable_core::refuse_unmatched_key(net::handler_call& call) {
 bool durable_core::check_key(net::handler_call& call, const once& key,
                              session::request_hash request, std::uint64_t now) {
   using status = session::durable_instance::key_status;
-  const auto found = rules_.check_key(now, key.key, key.expires_ms, request);
+  auto found = rules_.check_key(now, key.key, key.expires_ms, request);
+  if (found == status::reused && !setup_.options->refuse_reused_keys) {
+    found = status::repeated;
+    if (!std::exchange(warned_of_reused_key_, true))
+      mistakes_.log.warn("two different requests have one idempotency key, so the second did not "
+                         "run: give each its own, and set durable_options::refuse_reused_keys",
+                         {{"name", instance_->key()}, {"key", key.key}});
+  }
   if (found == status::fresh)
     return true;
   call.outcome = net::handler_call::status::handled;

@@ -120,6 +120,7 @@ private:
 
   session::unknown_data unknown_;
   bool erased_ = false;
+  bool warned_of_reused_key_ = false;
   std::map<session::reply_id, held> held_;
   std::uint64_t last_reply_ = 0;
   /// Of the request whose handler runs.

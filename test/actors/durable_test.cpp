@@ -433,9 +433,9 @@ TEST_CASE("durable: a key repeats its reply until it is forgotten") {
   CHECK(world.ask(once{"a"}, inc_atom::value, 5) == 15);
 }
 
-TEST_CASE("durable: one key on two different requests is refused, unless the type allows it") {
+TEST_CASE("durable: one key on two different requests is refused if the type asks for that") {
   for (const bool compares : {true, false}) {
-    bank_world world{with_banks({.compare_repeats = compares}, 1)};
+    bank_world world{with_banks({.refuse_reused_keys = compares}, 1)};
     REQUIRE(world.ask(once{"a"}, inc_atom::value, 5) == 5);
     const auto other = world.ask(once{"a"}, inc_atom::value, 6);
     CHECK((compares ? mentions(other, "a different request with the idempotency key 'a'")

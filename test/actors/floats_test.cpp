@@ -124,7 +124,7 @@ const auto added = [] {
 #if CAF_VERSION_MAJOR < 1
     cfg.add_message_type<sample>("sample");
 #endif
-    paxtor::add_durable_type(cfg, "float-mirror", mirror, {.compare_repeats = false});
+    paxtor::add_durable_type(cfg, "float-mirror", mirror);
   });
   return true;
 }();

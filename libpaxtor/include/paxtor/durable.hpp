@@ -47,9 +47,10 @@ struct durable_options {
   /// Reads each value back before it is saved, and refuses the save as `invalid` if `from_json`
   /// throws. That decodes the whole value once more. The test kit always does it.
   bool verify_saves = false;
-  /// Refuses a message as `invalid` if a different one has had its idempotency key. Turn it off if
-  /// your repeats differ, for example by a timestamp or the order of an unordered container.
-  bool compare_repeats = true;
+  /// Refuses a message as `invalid` if a different one has had its idempotency key. Otherwise it
+  /// gets the first one's reply, and the host logs a warning. Turn it on unless your repeats
+  /// differ, for example by a timestamp or the order of an unordered container.
+  bool refuse_reused_keys = false;
   /// Saved fields that T lacks are written back at any depth, and the start fails if such a field
   /// is in a list, or T lacks an enum value. If false, all of these are dropped but top-level
   /// fields.

@@ -18,7 +18,8 @@ namespace paxtor {
 /// An idempotency key. As the first element of a message to a durable singleton, it makes the
 /// message count once: a later message with the same key gets the first one's reply, and no handler
 /// runs. The key is saved together with the handler's changes, and is remembered for
-/// `durable_options::remember`. A different message with the same key is refused as `invalid`.
+/// `durable_options::remember`. For a different message with the same key, see
+/// `durable_options::refuse_reused_keys`.
 struct once {
   /// 1 to 256 bytes.
   std::string key;

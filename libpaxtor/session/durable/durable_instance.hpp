@@ -57,7 +57,7 @@ public:
   enum class key_status : std::uint8_t {
     fresh,    ///< run its handler
     repeated, ///< do not run it: reply with `reply_of`, through `admit_repeat`
-    reused,   ///< refuse it as invalid: another request has had its key
+    reused,   ///< a different request has had its key: refuse it, or treat it as repeated
     no_room,  ///< refuse it as overloaded
     expired,  ///< refuse it: it may have run, and its receipt be gone
     invalid,  ///< the key is empty or too long
