@@ -273,7 +273,9 @@ TEST_CASE_FIXTURE(single_host, "an alarm that was set with the old arguments rin
   static constexpr int default_fee = 3;
   SUBCASE("because the host converts them") {
     paxtor::durable_options options;
-    options.upgrade_arguments = [](const caf::message&) { return caf::make_message(default_fee); };
+    options.upgrade_arguments = [](const caf::message& args) {
+      return args.empty() ? caf::make_message(default_fee) : args;
+    };
     install(charge_fee, options);
     cluster.advance_time(std::chrono::hours{1});
   }

@@ -11,6 +11,7 @@
 #include "actors/durable/durable_core.hpp"
 #include "actors/durable/durable_types.hpp"
 #include "net/caf/actor_types.hpp"
+#include "net/caf/user_content.hpp"
 
 namespace paxtor {
 
@@ -100,10 +101,16 @@ void detail::register_durable_type(caf::actor_system_config& cfg, const std::str
                     spawn = std::move(spawner)](caf::actor_system& sys, caf::actor_config& config,
                                                 caf::message& args) {
                      auto instance = spawn(sys, config, args, {shared, {}});
-                     if (instance || !shared->upgrade_arguments)
-                       return instance;
-                     auto upgraded = shared->upgrade_arguments(args);
-                     return spawn(sys, config, upgraded, {shared, {}});
+                     if (!instance && shared->upgrade_arguments) {
+                       auto upgraded = shared->upgrade_arguments(args);
+                       instance = spawn(sys, config, upgraded, {shared, {}});
+                     }
+                     if (!instance)
+                       throw actors::unreadable_state{
+                         "its function does not take these arguments (" + net::names_of(sys, args)
+                         + "): correct the caller, or convert those of another release with "
+                           "durable_options::upgrade_arguments"};
+                     return instance;
                    });
 }
 

@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <chrono>
+#include <cmath>
 #include <exception>
 #include <stdexcept>
 #include <utility>
@@ -497,19 +498,22 @@ std::string durable_core::downgrade(nlohmann::json& value) const {
   const auto& options = *setup_.options;
   const auto schema = "schema " + std::to_string(write_schema_);
   try {
-    const auto before = encode_cbor(self_->round_trip(value));
+    const auto before = self_->round_trip(value);
     options.downgrade(value, write_schema_);
     auto restored = value;
     if (options.upgrade)
       options.upgrade(restored, write_schema_);
-    const auto after = encode_cbor(self_->round_trip(restored));
-    if (before && after && *before == *after)
-      return {};
+    for (const auto& change : nlohmann::json::diff(self_->round_trip(restored), before)) {
+      // NaN differs from itself.
+      const auto lost = change.value("value", nlohmann::json{});
+      if (!lost.is_number_float() || !std::isnan(lost.get<double>()))
+        return "its part " + change.at("path").get<std::string>() + " would be lost in " + schema
+               + ": correct `downgrade`, or remove `write_schema` before you use what is new";
+    }
   } catch (...) {
     return "it cannot be converted to " + schema + " and back: " + text_of_exception();
   }
-  return "a part of it would be lost in " + schema
-         + ": correct `downgrade`, or remove `write_schema` before you use what is new";
+  return {};
 }
 
 std::string durable_core::read_back(const blob& encoded) const {

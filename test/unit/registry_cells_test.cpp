@@ -541,6 +541,7 @@ TEST_CASE("C10: a caller replaces a definition that runs nowhere, and its alarm 
       if (state != "starting")
         w.settle();
       REQUIRE(w.state("a") == state);
+      CHECK(w.query(query_states{}).states.at(0).problem.empty() == (state != "backing_off"));
       w.broken.clear();
       auto wanted = job();
       wanted.args = blob{"new"};

@@ -143,7 +143,8 @@ int run_state_list(const state_args& args, std::chrono::milliseconds patience) {
     source.for_each_page(kind, args.prefix.value_or(""), false, take);
   print_states(rows, args.given.json);
   if (!found && !args.given.json)
-    mention("no saved state found");
+    mention(args.overdue || args.no_host ? "no singleton has this problem"
+                                         : "no saved state found");
   return exit_ok;
 }
 

@@ -193,7 +193,7 @@ struct stored_state {
   std::map<std::string, std::string> parts{};
   /// How to start the singleton for its alarm, if `parts` were asked for. Opaque bytes.
   std::string spec{};
-  /// Why no node in the cluster can run this singleton. Empty: one can, or `parts` were asked for.
+  /// Why no node can run this singleton, if the cluster knows that. Not set together with `parts`.
   std::string problem{};
 
   bool operator==(const stored_state&) const = default;

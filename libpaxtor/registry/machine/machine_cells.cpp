@@ -25,7 +25,11 @@ bool any_host_reads(const sessions& hosts, const std::string& type, std::uint64_
 stored_state machine::impl::outline_of(state_kind kind, const term& key,
                                        const kept_cell& kept) const {
   auto report = cells::report_of(kind, key, kept, false);
-  if (kind == state_kind::singleton && !any_host_reads(who, kept.type, report.schema))
+  if (kind != state_kind::singleton)
+    return report;
+  if (const auto entry = singletons.records().find(key); entry && !(*entry)->second.host().valid())
+    report.problem = (*entry)->second.problem();
+  if (!any_host_reads(who, kept.type, report.schema))
     report.problem = any_host_reads(who, kept.type, 0)
                        ? "no host reads schema " + std::to_string(report.schema)
                        : "no node hosts its type";
