@@ -235,6 +235,10 @@ TEST_CASE_FIXTURE(single_host,
   CHECK((add(1) == 8));
   install(release1::make_till);
   CHECK(error_of_add(100) == paxtor::errc::start_failed);
+  const auto as_it_is = [](nlohmann::json&, std::uint64_t) {};
+  install(release1::make_till,
+          {.schema = 2, .upgrade = as_it_is, .write_schema = 1, .downgrade = as_it_is});
+  CHECK(error_of_add(100) == paxtor::errc::start_failed);
   install(release1::make_till, {.keep_unknown = false});
   CHECK((add(100) == 200));
 }

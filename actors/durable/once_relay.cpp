@@ -108,8 +108,8 @@ void once_relay::send_try(std::uint64_t number, net::executor* context) {
   const auto target = open->second.target;
   auto request = open->second.request;
   if (!open->second.caller) {
+    auto hint = keys_.close(request.get_as<once>(0).key, open->second.rules.copy_may_exist());
     calls_.erase(open);
-    auto hint = keys_.close(request.get_as<once>(0).key, true);
     guard.unlock();
     return send_hint(target, std::move(hint), context);
   }

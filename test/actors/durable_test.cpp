@@ -106,8 +106,10 @@ caf::result<int> carry_out(account_actor* self, const std::string& order, int nu
     return caf::delegated<int>{};
   }
   if (order == "pass on") {
-    if (number != 0)
+    if (number > 0)
       self->edit().cents += number;
+    else if (number < 0)
+      self->set_alarm(self->now() + 1h);
     self->delegate(paxtor::cluster::of(self->system()).name("bob", "account"), order_atom::value,
                    std::string{"grow"}, 1 << 20);
     return caf::delegated<int>{};
@@ -440,6 +442,7 @@ TEST_CASE("durable: one key on two different requests is refused if the type ask
     const auto other = world.ask(once{"a"}, inc_atom::value, 6);
     CHECK((compares ? mentions(other, "a different request with the idempotency key 'a'")
                     : other == 5));
+    CHECK(code_in(world.ask(once{"a"}, inc_atom::value, 5U)) == code_in(other));
     REQUIRE(world.ask(once{"b"}, hang_atom::value));
     CHECK(code_in(world.ask(once{"b"}, stop_atom::value))
           == (compares ? errc::invalid : errc::outcome_unknown));
@@ -737,6 +740,9 @@ TEST_CASE("durable: the refusal of a delegate names it, and does not deny the ch
   CHECK(mentions(changed, "nothing has changed in \"bob\""));
 #if CAF_VERSION_MAJOR < 1
   CHECK(code_in(changed) == errc::outcome_unknown);
+  world.cluster.wait_until("bob has ended",
+                           [&] { return world.cluster.find_host("bob") == nullptr; });
+  CHECK(code_in(world.order("pass on", -1)) == errc::outcome_unknown);
 #endif
   CHECK(world.read() == 1);
 }

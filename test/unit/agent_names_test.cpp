@@ -119,6 +119,9 @@ TEST_CASE("a caller waits a few seconds for a full host of a durable type") {
     x.run(2s);
     REQUIRE(x.ended<failed>(0, id));
     CHECK(x.ended<failed>(0, id)->code == errc::no_host);
+    const auto next = x.at(0).resolve(x.now, key("apple"), counter());
+    x.run(3s);
+    CHECK_FALSE(x.ended<failed>(0, next));
   }
   SUBCASE("until there is room") {
     add_host(8);
