@@ -182,7 +182,8 @@ verdict registry_checker::looks_at_cells(index at, const registry::machine& stat
   for (const auto& key : touched) {
     auto owner = ownership_of(key);
     const auto record = state.ask(registry::query_name{key.second});
-    owner.certain = owner.certain || !record
+    // R10: an erase leaves an always-on singleton its record, and the same entry may place it anew.
+    owner.certain = owner.certain || !record || (locks_.paused() && record->token == at.value)
                     || (record->state == singleton_state::backing_off && record->session == 0);
     if (auto bad =
           cells_.look_at(at, key, state.ask(registry::query_state{key.first, key.second}), owner))
