@@ -22,7 +22,8 @@ number_after() { # OPTION COMMAND: the number behind this option
   sed -n "s/.*$1 \([0-9]*\).*/\1/p" <<<"$2"
 }
 
-found=$("$canary" sim --seeds 1-200 --expect 1 --lines 0 --progress 0 2>&1 || true)
+# The finding of seed 2 needs most of its run.
+found=$("$canary" sim --seeds 3-200 --expect 1 --lines 0 --progress 0 2>&1 || true)
 first=$(replay_of <<<"$found")
 rule=$(rule_of <<<"$found")
 [ -n "$first" ] || fail "the canary finds nothing: $found"
