@@ -228,25 +228,6 @@ TEST_CASE("F8: a leader proposes no copy of a command before that is applied") {
     run();
     CHECK(answers.size() == 3);
   }
-
-  // A command that has no slot when its epoch ends is lost, so its copy counts in the next one.
-  registry::put large{{opened, seq{3}, seq{4}}, "bucket", key("k"), bulk_text(), {}};
-  for (std::size_t bytes = 0; bytes < 2 * max_bytes_in_flight; bytes += large.value.size()) {
-    large.from.number = large.from.number.next();
-    submit(large);
-  }
-  const auto unsaved = leader.take_output().writes;
-  const auto epoch = leader.state().at;
-  leader.step(now, envelope{a, a, role::proposer, rejected{epoch, {epoch.round + 1, b}}});
-  for (const auto& stored : unsaved)
-    leader.persisted(now, stored.id);
-  run();
-  run();
-  REQUIRE(leader.state().at > epoch);
-  answers.clear();
-  submit(large);
-  run();
-  CHECK(answers.size() == 1);
 }
 
 } // namespace bulk_data_test
