@@ -2,6 +2,7 @@
 
 #include "net/transport/quiet_thread.hpp"
 #include "tools/cli/exit_status.hpp"
+#include "tools/cli/text.hpp"
 
 namespace paxtor::tools {
 
@@ -27,8 +28,10 @@ void progress_reporter::step(const char* name, std::uint64_t done, std::uint64_t
 void progress_reporter::run(std::chrono::milliseconds interval) {
   std::unique_lock guard{mutex_};
   while (!stop_requested_.wait_for(guard, interval, [this] { return stopping_; }))
-    if (name_ != nullptr)
-      mention(name_ + (total_ == 0 ? " ..." : ": " + std::to_string(done_ * 100 / total_) + " %"));
+    if (total_ > 0)
+      mention(name_ + (": " + std::to_string(done_ * 100 / total_) + " %"));
+    else if (name_ != nullptr)
+      mention(name_ + (done_ > 0 ? ": " + show_size(done_) : " ..."));
 }
 
 } // namespace paxtor::tools

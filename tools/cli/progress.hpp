@@ -22,7 +22,8 @@ public:
   progress_reporter(const progress_reporter&) = delete;
   progress_reporter& operator=(const progress_reporter&) = delete;
 
-  /// Sets the current step. With a `total`, the report shows a percentage.
+  /// Sets the current step. With a `total`, the report shows a percentage. Without one, it
+  /// shows `done` as a number of bytes.
   /// REQUIRES: `name` is a string literal.
   void step(const char* name, std::uint64_t done = 0, std::uint64_t total = 0);
 

@@ -267,7 +267,7 @@ int run_state_export(const state_args& args, std::chrono::milliseconds patience)
       std::cout << export_line(state) << '\n';
       done += state.bytes;
     }
-    progress.step("exporting", std::min(done, total), total);
+    progress.step("exporting", total > 0 ? std::min(done, total) : done, total);
     return flush_output().empty();
   };
   for (const auto kind : chosen_kinds(args))
@@ -281,13 +281,13 @@ int run_state_export(const state_args& args, std::chrono::milliseconds patience)
   return exit_ok;
 }
 
-std::vector<stored_state> read_import_file(const std::string& file, progress_reporter& progress) {
+void read_import_file(const std::string& file, state_spool& spool, progress_reporter& progress) {
   const auto report = [&progress](std::uint64_t total) {
     return
       [&progress, total](std::uint64_t done) { progress.step("checking the file", done, total); };
   };
   if (file == "-")
-    return read_export(std::cin, "stdin", report(0));
+    return read_export(std::cin, "stdin", spool, report(0));
   if (std::error_code ignored; std::filesystem::is_directory(file, ignored))
     throw failure{file + " is a directory: give a file that 'paxtor state export' wrote",
                   exit_unavailable};
@@ -296,29 +296,29 @@ std::vector<stored_state> read_import_file(const std::string& file, progress_rep
     throw failure{"cannot read " + file + ": " + std::strerror(errno), exit_unavailable};
   std::error_code no_size;
   const auto size = std::filesystem::file_size(file, no_size);
-  return read_export(input, file, report(no_size ? 0 : size));
+  read_export(input, file, spool, report(no_size ? 0 : size));
 }
 
 int run_state_import(const state_args& args, std::chrono::milliseconds patience) {
   progress_reporter progress;
-  auto states = read_import_file(args.file, progress);
+  state_spool spool;
+  read_import_file(args.file, spool, progress);
   progress.step("joining the cluster");
   state_source target{args.given, patience};
   auto choice = args.overwrite ? on_difference::overwrite : on_difference::refuse;
   if (args.skip_existing)
     choice = on_difference::skip;
-  const auto plan = plan_import(target, std::move(states), choice, patience, progress);
+  const auto plan = plan_import(target, spool, choice, patience, progress);
   if (!args.dry_run)
-    carry_out_import(target.node(), plan, patience, progress);
-  const auto created = plan.steps.size() - plan.replaced;
+    carry_out_import(target.node(), spool, plan, patience, progress);
   if (args.given.json)
-    print_json({{"created", created},
+    print_json({{"created", plan.created},
                 {"replaced", plan.replaced},
                 {"unchanged", plan.unchanged},
                 {"skipped", plan.skipped},
                 {"dry_run", args.dry_run}});
   else
-    std::cout << (args.dry_run ? "Would import: " : "Imported: ") << created << " created, "
+    std::cout << (args.dry_run ? "Would import: " : "Imported: ") << plan.created << " created, "
               << plan.replaced << " replaced, " << plan.unchanged << " unchanged, " << plan.skipped
               << " skipped.\n";
   return exit_ok;
@@ -424,6 +424,7 @@ void add_state_writers(CLI::App& group, command_line& line) {
     sub->footer(
       R"(It first checks the whole file, and changes nothing if a line is wrong, a key has another
 state or an owner, or the quota has no room. An import that was interrupted can be run again.
+A large import needs about as much room in TMPDIR (default: /var/tmp) as the file has.
 
 Example:
   paxtor state export --key alice --from nightly.snap | paxtor state import - --overwrite)");

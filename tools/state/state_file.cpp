@@ -2,7 +2,6 @@
 
 #include <algorithm>
 #include <chrono>
-#include <map>
 #include <optional>
 #include <string_view>
 #include <utility>
@@ -248,12 +247,9 @@ std::string export_line(const stored_state& state) {
   return line + '}';
 }
 
-std::vector<stored_state> read_export(std::istream& input, const std::string& name,
-                                      const std::function<void(std::uint64_t)>& on_progress) {
-  std::vector<stored_state> states;
-  std::map<std::pair<state_kind, std::string>, std::size_t> line_of_key;
+void read_export(std::istream& input, const std::string& name, state_spool& spool,
+                 const std::function<void(std::uint64_t)>& on_progress) {
   json_record_reader records{input, {max_import_line_bytes, max_import_items}};
-  std::uint64_t state_bytes = 0;
   bool lacks_end = false;
   const auto read_line = [&](const json& line) {
     if (text_in(line, "begin") == export_format) {
@@ -264,15 +260,9 @@ std::vector<stored_state> read_export(std::istream& input, const std::string& na
     } else if (text_in(line, "end") == export_format) {
       lacks_end = false;
     } else {
-      const auto& state = states.emplace_back(state_of_line(line));
-      const auto [earlier, is_new] =
-        line_of_key.emplace(std::pair{state.kind, state.key}, records.line());
-      if (!is_new)
-        refuse_line("the key " + state.key + " is also in line " + std::to_string(earlier->second));
-      state_bytes += registry::counted_size(state);
-      if (state_bytes > registry::max_memory_quota)
-        refuse_line("the states up to here exceed " + show_size(registry::max_memory_quota)
-                    + ", the most for one import: split the file");
+      const auto state = state_of_line(line);
+      if (const auto earlier = spool.add(state, records.line()))
+        refuse_line("the key " + state.key + " is also in line " + std::to_string(*earlier));
     }
   };
   try {
@@ -289,7 +279,6 @@ std::vector<stored_state> read_export(std::istream& input, const std::string& na
                     + ". Nothing was imported",
                   error.status};
   }
-  return states;
 }
 
 } // namespace paxtor::tools

@@ -8,9 +8,10 @@
 #include <functional>
 #include <iosfwd>
 #include <string>
-#include <vector>
 
 #include <paxtor/reports.hpp>
+
+#include "tools/state/state_spool.hpp"
 
 namespace paxtor::tools {
 
@@ -21,11 +22,10 @@ namespace paxtor::tools {
 /// One line, without its line break. REQUIRES: `state` has its parts.
 [[nodiscard]] std::string export_line(const stored_state& state);
 
-/// Reads and checks all states, in any layout that `json_record_reader` reads.
+/// Checks all states, in any layout that `json_record_reader` reads, and adds them to `spool`.
 /// `on_progress` gets the bytes that were read so far.
 /// THROWS: a `failure` that names `name` and the first wrong line.
-[[nodiscard]] std::vector<stored_state>
-read_export(std::istream& input, const std::string& name,
-            const std::function<void(std::uint64_t)>& on_progress);
+void read_export(std::istream& input, const std::string& name, state_spool& spool,
+                 const std::function<void(std::uint64_t)>& on_progress);
 
 } // namespace paxtor::tools

@@ -5,12 +5,10 @@
 
 #include <chrono>
 #include <cstdint>
-#include <vector>
-
-#include <paxtor/reports.hpp>
 
 #include "tools/cli/progress.hpp"
 #include "tools/state/state_source.hpp"
+#include "tools/state/state_spool.hpp"
 
 namespace paxtor::tools {
 
@@ -18,29 +16,24 @@ namespace paxtor::tools {
 enum class on_difference : std::uint8_t { refuse, overwrite, skip };
 
 struct import_plan {
-  struct step {
-    stored_state state;
-    /// The version that the save replaces; 0: there is no state yet.
-    std::uint64_t replaces = 0;
-    /// In bytes of the quota.
-    std::int64_t growth = 0;
-  };
-
-  /// Those that shrink come first, so that the others find room.
-  std::vector<step> steps;
-  std::uint64_t replaced = 0;  ///< steps that overwrite a state
+  std::uint64_t created = 0;
+  std::uint64_t replaced = 0;
   std::uint64_t unchanged = 0; ///< keys that have the file's state already
   std::uint64_t skipped = 0;
+  /// Of all saves together, in bytes of the quota.
+  std::int64_t growth = 0;
+  bool any_grows = false;
 };
 
-/// Changes nothing. THROWS: a `failure` if a state differs and `choice` refuses that, if a key that
-/// must change has an owner, or if the quota has no room.
-[[nodiscard]] import_plan plan_import(state_source& cluster_state, std::vector<stored_state> states,
+/// Plans the saves in `spool`, and changes nothing in the cluster. THROWS: a `failure` if a state
+/// differs and `choice` refuses that, if a key that must change has an owner, or if the quota has
+/// no room.
+[[nodiscard]] import_plan plan_import(state_source& cluster_state, state_spool& spool,
                                       on_difference choice, std::chrono::milliseconds patience,
                                       progress_reporter& progress);
 
 /// THROWS: a `failure` that says how far it came. The same import can then be run again.
-void carry_out_import(client& node, const import_plan& plan, std::chrono::milliseconds patience,
-                      progress_reporter& progress);
+void carry_out_import(client& node, state_spool& spool, const import_plan& plan,
+                      std::chrono::milliseconds patience, progress_reporter& progress);
 
 } // namespace paxtor::tools

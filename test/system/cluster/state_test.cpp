@@ -267,6 +267,45 @@ TEST_CASE("state import: nothing changes unless the whole file can be imported")
   CHECK(cluster.must({"state", "get", "job"}) == "2\n");
 }
 
+TEST_CASE("state import: a pipe may bring more than the command keeps in memory") {
+  one_voter cluster;
+  // Sends 160 MB, prints the command's peak memory in KiB, and then repeats the first key.
+  const std::string script = R"(
+    export TMPDIR=$1
+    exec 3> >(exec "$0" state import - --voters "$2")
+    importer=$!
+    value=$(printf %0500000d 0)
+    send() { echo '{"kind":"lock","key":'$1',"value":"'$value'"}' >&3; }
+    for key in {1..320}; do send $key; done
+    awk '/VmHWM/ { print $2 }' /proc/$importer/status
+    send 1
+    exec 3>&-
+    wait $importer)";
+  const scratch spool;
+  const auto shell =
+    cluster.mark.start_under({"/bin/bash", "-c", script}, {spool.file(""), cluster.voters});
+  const auto peak_kib = shell->read_line(in_time);
+  REQUIRE(peak_kib);
+  CHECK(std::stoi(*peak_kib) < 100 << 10);
+  CHECK(shell->wait(in_time) == 64);
+  CHECK(contains(shell->read_errors(1s), "line 321: the key 1 is also in line 1"));
+  CHECK(cluster.exported().empty());
+  CHECK(std::filesystem::is_empty(spool.file("")));
+}
+
+TEST_CASE("state import: states that shrink make room for those before them") {
+  one_voter cluster;
+  const auto line = [](int key, std::size_t bytes) {
+    return R"({"kind":"lock","key":)" + std::to_string(key) + R"(,"value":")"
+           + std::string(bytes, 'x') + "\"}\n";
+  };
+  cluster.must({"state", "quota", "4KiB"});
+  REQUIRE(cluster.import(line(2, 3000)).status == 0);
+  const auto swapped = line(1, 3000) + line(2, 1);
+  CHECK(cluster.import(swapped, {"--overwrite"}).status == 0);
+  CHECK(cluster.exported() == swapped);
+}
+
 TEST_CASE("state import: it reads an export in any layout, and rounds no number") {
   one_voter cluster;
   REQUIRE(cluster.import(sample_states).status == 0);

@@ -1,0 +1,118 @@
+#include "tools/state/state_spool.hpp"
+
+#include <algorithm>
+#include <array>
+#include <cstdlib>
+#include <utility>
+#include <variant>
+
+#include <unistd.h>
+
+#include "libpaxtor/registry/reports.hpp"
+#include "tools/cli/exit_status.hpp"
+
+namespace paxtor::tools {
+
+namespace {
+
+constexpr int spool_cache_kib = 32 << 10;
+
+/// SQLite tries these directories. A read-only container may have none of them.
+bool has_temporary_directory() {
+  const std::array<const char*, 4> paths{std::getenv("TMPDIR"), "/var/tmp", "/tmp", "."};
+  return std::ranges::any_of(
+    paths, [](const char* path) { return path != nullptr && ::access(path, W_OK | X_OK) == 0; });
+}
+
+[[noreturn]] void throw_spool_failure() {
+  throw failure{"the disk for temporary files is full or failing: set TMPDIR to a directory with "
+                "room for the import",
+                exit_unavailable};
+}
+
+template <class Body>
+auto on_spool(Body body) {
+  try {
+    return body();
+  } catch (const storage::db_error&) {
+    throw_spool_failure();
+  }
+}
+
+/// REQUIRES: the columns of `rows` are the fields of `spooled_state`.
+void visit_spooled(storage::statement& rows, const state_spool::visitor& visit) {
+  while (rows.step()) {
+    registry::report decoded;
+    const bool is_valid = registry::decode(rows.bytes(1), decoded);
+    auto* state = std::get_if<std::optional<stored_state>>(&decoded);
+    if (!is_valid || state == nullptr || !*state)
+      throw_spool_failure();
+    visit({rows.number(0), std::move(**state), rows.number(2)});
+  }
+}
+
+} // namespace
+
+state_spool::state_spool() {
+  on_spool([this] {
+    db_.execute(has_temporary_directory() ? "PRAGMA temp_store=FILE" : "PRAGMA temp_store=MEMORY");
+    db_.execute("PRAGMA temp.cache_size=-" + std::to_string(spool_cache_kib));
+    // The transaction never ends, so pages are written only when the cache is full.
+    db_.execute("PRAGMA temp.journal_mode=OFF; BEGIN;"
+                "CREATE TEMP TABLE states(id INTEGER PRIMARY KEY, state);"
+                "CREATE TEMP TABLE keys(kind, key, id, line, PRIMARY KEY(kind, key)) WITHOUT ROWID;"
+                "CREATE TEMP TABLE saves(id INTEGER PRIMARY KEY, replaces, grows)");
+  });
+}
+
+std::optional<std::uint64_t> state_spool::add(const stored_state& state, std::uint64_t line) {
+  return on_spool([&]() -> std::optional<std::uint64_t> {
+    const auto kind = static_cast<std::uint64_t>(state.kind);
+    if (auto earlier = db_.use("SELECT line FROM keys WHERE kind = ? AND key = ?");
+        earlier.bind(kind).bind(state.key).step())
+      return earlier.number(0);
+    const auto id = ++size_;
+    const auto bytes = registry::encode(registry::report{std::optional{state}});
+    db_.use("INSERT INTO states VALUES(?, ?)").bind(id).bind(bytes).run();
+    auto insert = db_.use("INSERT INTO keys VALUES(?, ?, ?, ?)");
+    insert.bind(kind).bind(state.key).bind(id).bind(line).run();
+    return std::nullopt;
+  });
+}
+
+void state_spool::for_each(const visitor& visit) {
+  on_spool([&] {
+    auto rows = db_.use("SELECT id, state, 0 FROM states ORDER BY id");
+    visit_spooled(rows, visit);
+  });
+}
+
+void state_spool::plan_save(std::uint64_t id, std::uint64_t replaces, bool grows) {
+  on_spool([&] {
+    db_.use("INSERT INTO saves VALUES(?, ?, ?)")
+      .bind(id)
+      .bind(replaces)
+      .bind(grows ? 1U : 0U)
+      .run();
+  });
+}
+
+bool state_spool::is_planned(state_kind kind, const std::string& key_text) {
+  return on_spool([&] {
+    auto row = db_.use("SELECT 1 FROM keys CROSS JOIN saves ON saves.id = keys.id"
+                       " WHERE kind = ? AND key = ?");
+    return row.bind(static_cast<std::uint64_t>(kind)).bind(key_text).step();
+  });
+}
+
+void state_spool::for_each_planned(const visitor& visit) {
+  on_spool([&] {
+    for (const auto grows : {0U, 1U}) {
+      auto rows = db_.use("SELECT id, state, replaces FROM saves CROSS JOIN states USING(id)"
+                          " WHERE grows = ? ORDER BY saves.id");
+      visit_spooled(rows.bind(grows), visit);
+    }
+  });
+}
+
+} // namespace paxtor::tools
