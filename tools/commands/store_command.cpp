@@ -27,6 +27,7 @@
 #include "tools/cli/query.hpp"
 #include "tools/cli/text.hpp"
 #include "tools/commands/commands.hpp"
+#include "tools/state/state_inspection.hpp"
 
 namespace paxtor::tools {
 
@@ -82,13 +83,14 @@ bool awaits_first_start(const inspection& found) {
   return found.snapshot && found.snapshot->voters.members.empty();
 }
 
-json to_json(const store_args& args, const inspection& found) {
+json to_json(const store_args& args, const inspection& found, const state_inspection& state) {
   json out{{"file", file_of(args)},
            {"format", found.format},
            {"voter", nullptr},
            {"cluster", nullptr},
            {"promised", nullptr},
            {"snapshot", nullptr},
+           {"state", nullptr},
            {"last_slot", last_slot_of(found).value},
            {"awaits_first_start", awaits_first_start(found)},
            {"stale_parts", found.stale_parts},
@@ -121,6 +123,14 @@ json to_json(const store_args& args, const inspection& found) {
                        {"last_index", x->last.value},
                        {"bytes", found.snapshot_bytes},
                        {"voters", voters_of(x->voters)}};
+  if (state.file_bytes > 0)
+    out["state"] = {{"rows", state.rows.cells},
+                    {"erased_rows", state.rows.erased},
+                    {"copied_rows", state.staged_rows.cells},
+                    {"last_index", state.marks.merged.value},
+                    {"repairing", state.marks.repairing},
+                    {"file_bytes", state.file_bytes},
+                    {"wal_bytes", state.wal_bytes}};
   return out;
 }
 
@@ -135,7 +145,22 @@ std::string show_bytes(std::uint64_t bytes) {
   return std::to_string(bytes) + " bytes";
 }
 
-void print_table(const store_args& args, const inspection& found) {
+void add_state_rows(table& out, const state_inspection& state) {
+  if (state.file_bytes == 0) {
+    out.add({"state.db", "none"});
+    return;
+  }
+  out.add({"state.db", std::to_string(state.rows.cells) + " rows and "
+                         + std::to_string(state.rows.erased) + " erased ones, up to entry "
+                         + std::to_string(state.marks.merged.value)});
+  out.add({"its size", show_bytes(state.file_bytes) + ", and " + show_bytes(state.wal_bytes)
+                         + " in state.db-wal"});
+  if (state.marks.copy || state.marks.repairing)
+    out.add({state.marks.repairing ? "its repair" : "its catch-up",
+             "unfinished, with " + std::to_string(state.staged_rows.cells) + " rows copied"});
+}
+
+void print_table(const store_args& args, const inspection& found, const state_inspection& state) {
   table out{{"FIELD", "VALUE"}};
   out.add({"file", file_of(args)});
   out.add({"format", std::to_string(found.format)});
@@ -178,6 +203,7 @@ void print_table(const store_args& args, const inspection& found) {
   }
   out.add({"size", show_bytes(found.file_bytes) + ", and " + show_bytes(found.log_bytes)
                      + " in voter.db-wal"});
+  add_state_rows(out, state);
   out.add(
     {"last process", found.closed ? "stopped cleanly" : "was killed, or the machine stopped"});
   out.add({"openings", std::to_string(found.openings.number)});
@@ -199,17 +225,25 @@ int run_inspect(const store_args& args) {
     return complain(visit.error());
   if (!has_store(args))
     return complain_no_store(args);
-  const auto found = storage::inspect(args.directory);
+  auto found = storage::inspect(args.directory);
   if (!found.why.empty())
     return complain(found.why, exit_failure);
+  const bool is_log_intact = found.damages.empty();
+  const auto state = inspect_state(args.directory, found.self.value_or(voter_id{}));
+  found.damages.insert(found.damages.end(), state.damages.begin(), state.damages.end());
   if (args.json)
-    print_json(to_json(args, found));
+    print_json(to_json(args, found, state));
   else
-    print_table(args, found);
+    print_table(args, found, state);
   for (const auto& what : found.damages)
     complain("damaged: " + what, exit_failure);
   if (found.damages.empty())
     return exit_ok;
+  if (is_log_intact)
+    return complain(
+      "keep the directory. If another voter's saved state is intact, start this node: "
+      "it copies that state when it finds the damage",
+      exit_failure);
   return complain("if you cannot repair it, and a majority of the voters is intact, move "
                     + args.directory
                     + " away and start the node again: it rejoins as a new voter. Otherwise keep "
@@ -329,7 +363,8 @@ void add_store_command(CLI::App& app, command_line& line) {
   look->footer(
     R"(Changes nothing, and also reads the last writes of a crashed voter from voter.db-wal.
 Use it instead of the sqlite3 shell, which rewrites the files of a crashed voter even if you only
-query. Status 1 if anything is damaged; stderr then has one line for each damaged row.
+query. Status 1 if anything is damaged; stderr then has one line for each damaged row of
+voter.db, and for the first one of state.db.
 
 Example:
   paxtor store inspect data/a)");

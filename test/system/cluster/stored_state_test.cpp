@@ -174,7 +174,16 @@ TEST_CASE("stored state: a voter finds a damaged row that nobody reads, and is r
   };
   const auto before = ids();
   end(nodes, "c", SIGTERM);
+  const auto inspect = [&nodes](const std::string& name) {
+    return nodes.mark.run({"store", "inspect", nodes.dir(name), "--json"});
+  };
+  const auto intact = inspect("c");
+  CHECK_MESSAGE(intact.status == 0, intact.err);
+  CHECK(intact.json()["state"]["rows"] == keys);
   damage_a_row(nodes, "c");
+  const auto damaged = inspect("c");
+  CHECK(damaged.status == 1);
+  CHECK(contains(damaged.json()["damages"].dump(), "does not match its checksum"));
   nodes.begin("c");
   CHECK(nodes.running["c"]->wait(in_time) == 70);
   CHECK(contains(nodes.running["c"]->read_errors(1s), "does not match its checksum"));
@@ -186,6 +195,8 @@ TEST_CASE("stored state: a voter finds a damaged row that nobody reads, and is r
   for (const auto& name : nodes.names)
     end(nodes, name, SIGKILL);
   std::filesystem::remove(nodes.dir("b") + "/state.db");
+  must(inspect("a"));
+  CHECK(contains(inspect("b").err, "state.db, which has the saved state, is missing"));
   restart_all(nodes);
   CHECK((exported_by(nodes, "b") == expected));
   CHECK(ids() == before);

@@ -1,0 +1,63 @@
+#include "tools/state/state_inspection.hpp"
+
+#include <filesystem>
+#include <memory>
+#include <system_error>
+#include <utility>
+
+#include "libpaxtor/registry/cells/cell_scrub.hpp"
+#include "libpaxtor/session/voter/new_cluster.hpp"
+#include "libpaxtor/storage/sqlite_cell_store.hpp"
+#include "libpaxtor/storage/sqlite_store.hpp"
+#include "tools/cli/progress.hpp"
+
+namespace paxtor::tools {
+
+namespace {
+
+std::uint64_t file_size_or_zero(const std::string& file) {
+  std::error_code missing;
+  const auto bytes = std::filesystem::file_size(file, missing);
+  return missing ? 0 : bytes;
+}
+
+/// Empty if they match, and if voter.db is too damaged to tell.
+std::string mismatch_with_snapshot(const std::string& directory,
+                                   const registry::cell_storage& cells) {
+  storage::sqlite_store store{directory, {}, storage::sqlite_store::access::salvage};
+  const auto stored = store.load();
+  return stored.outcome.ok() ? session::check_cell_store(stored.state, cells) : std::string{};
+}
+
+} // namespace
+
+state_inspection inspect_state(const std::string& directory, voter_id owner) {
+  using storage::sqlite_cell_store;
+  const auto file = directory + "/" + sqlite_cell_store::file_name;
+  state_inspection found;
+  found.file_bytes = file_size_or_zero(file);
+  found.wal_bytes = file_size_or_zero(file + "-wal");
+  if (const auto note = sqlite_cell_store::noted_damage(directory); !note.empty())
+    found.damages.push_back("the voter stopped with this finding: " + note);
+  progress_reporter progress;
+  progress.step("checking the saved state");
+  try {
+    const registry::cell_storage cells{
+      std::make_shared<sqlite_cell_store>(directory, owner, sqlite_cell_store::access::read)};
+    found.marks = cells.store->marks();
+    found.rows = cells.store->tally(registry::cell_area::main);
+    found.staged_rows = cells.store->tally(registry::cell_area::staged);
+    if (auto why = mismatch_with_snapshot(directory, cells); !why.empty())
+      found.damages.push_back(
+        found.marks.repairing ? "the repair of the saved state has not finished" : std::move(why));
+    registry::cell_scrub scrub;
+    do
+      scrub.step(cells);
+    while (!scrub.at_start());
+  } catch (const registry::cell_store_error& error) {
+    found.damages.emplace_back(error.what());
+  }
+  return found;
+}
+
+} // namespace paxtor::tools
