@@ -8,6 +8,7 @@
 #include <cstdint>
 #include <functional>
 #include <memory>
+#include <optional>
 #include <string>
 
 #include "test/bench/bench.hpp"
@@ -23,6 +24,12 @@ struct scale_options {
   std::string store_under;
   /// Of each durable singleton's state.
   std::int64_t state_bytes = 1000;
+  /// `sleepers` imports its keys in ascending order, as an export has them.
+  bool sorted = false;
+  /// How often `sleepers` measures its cluster and an empty one in turn.
+  int rounds = 1;
+  /// How many singletons run on the host that `sleepers` kills.
+  std::uint64_t running = 100;
 };
 
 /// One size of a part: its cluster, the client that measures, and the rows that its steps give.
@@ -33,6 +40,8 @@ public:
 
   [[nodiscard]] const scale_options& options() const { return how_; }
   [[nodiscard]] test_cluster& nodes() { return nodes_; }
+  /// A second cluster with the same options, to compare with. The first call starts it.
+  [[nodiscard]] test_cluster& empty_cluster();
   [[nodiscard]] client& here() { return *here_; }
   /// One lock after the other on a key that nobody else wants: what others notice.
   [[nodiscard]] lock_probe& others() { return others_; }
@@ -44,6 +53,10 @@ public:
   /// std::runtime_error.
   void step(const std::string& what, pid_t whose, const std::function<void()>& begin,
             const std::function<std::uint64_t()>& done);
+
+  /// A step that kills all voters, starts them again, and ends with the first grant.
+  /// REQUIRES: they have data directories.
+  void kill_voters(const std::string& label, pid_t measured = 0);
 
   /// Makes so many lock requests wait: `ask(first, count)` sends some of them, and no more than a
   /// node may have under way.
@@ -66,6 +79,8 @@ private:
   const nlohmann::json about_;
   nlohmann::json& rows_;
   test_cluster nodes_;
+  /// Its destructor kills all child processes, so it must outlive the client of `nodes_`.
+  std::optional<test_cluster> empty_;
   std::unique_ptr<client> here_;
   lock_probe others_;
 };
@@ -89,14 +104,18 @@ void scale_state(scale_run& run);
 /// that has handles of all, then on one that has only these.
 void scale_asked(scale_run& run);
 
+/// Starts `count` small durable singletons on the node `host`, and kills it. Adds a row of how long
+/// 100 of them take to answer a node that has only their handles.
+void kill_busy_host(scale_run& run, const std::string& host, std::uint64_t count);
+
 /// A process dies that has locks, and others wait for each of them.
 void scale_heirs(scale_run& run);
 
 /// Many wait for one key, which is handed from one to the next.
 void scale_waiters(scale_run& run);
 
-/// Many durable singletons sleep. A lock is taken, some are woken, and all voters are killed, if
-/// those have data directories.
+/// Many durable singletons sleep. Some are woken, and all voters are killed, if those have data
+/// directories. Locks and saves are compared with an empty cluster's. Then a host is killed.
 void scale_sleepers(scale_run& run);
 
 /// What a lock costs while many are held.

@@ -165,6 +165,13 @@ void add_bench_scale(CLI::App& bench, command_line& line) {
   sub->add_option("--state-bytes", args->how.state_bytes, "size of each saved state")
     ->check(CLI::Range(0, 1'040'000))
     ->capture_default_str();
+  sub->add_flag("--sorted", args->how.sorted, "sleepers: import the keys in order, not at random");
+  sub->add_option("--rounds", args->how.rounds, "sleepers: comparisons with an empty cluster")
+    ->check(CLI::Range(1, 1000))
+    ->capture_default_str();
+  sub->add_option("--running", args->how.running, "sleepers: singletons on the host that is killed")
+    ->check(CLI::Range(1, 1'000'000))
+    ->capture_default_str();
   args->store.add_to(*sub);
   sub->add_flag("--json", args->as_json, "print JSON");
   sub->footer(
@@ -174,7 +181,8 @@ void add_bench_scale(CLI::App& bench, command_line& line) {
   passivate  N singletons retire at once; N others start, answer, and reach their idle timeout
   state      N durable singletons save twice; their host is killed; with --store sqlite, all voters
   asked      the host of N durable singletons is killed; time until 100 that are asked for answer
-  sleepers   N states are imported, and some woken; with --store sqlite, all voters are killed
+  sleepers   N states are imported, and some woken; with --store sqlite, all voters are killed;
+             locks and saves are compared with an empty cluster's; a host is killed
   heirs      a process with N locks is killed; time until the waiter of each lock has it
   waiters    N waiters get one key in turn
   held       cost of one more lock while N are held

@@ -210,11 +210,11 @@ void await_answers(scale_run& run, const roll_call& roll, std::uint64_t count) {
   }
 }
 
-/// Kills the host of all singletons, and asks for a few of them at once. Adds a row of their waits
-/// since the kill, and one for the restart of all.
-void kill_and_ask(scale_run& run, client& caller, const std::string& label,
+/// Kills the host of `count` singletons, and asks for a few of them at once. Adds a row of their
+/// waits since the kill, and one for the restart of all.
+void kill_and_ask(scale_run& run, client& caller, std::uint64_t count, const std::string& label,
                   const std::string& victim, const std::string& next) {
-  const auto asked = spread_counters(caller, std::min<std::uint64_t>(run.size(), 100), run.size());
+  const auto asked = spread_counters(caller, std::min<std::uint64_t>(count, 100), count);
   await_answers(run, roll_call{caller, asked, one_after_the_other}, asked.size());
   auto& doomed = run.nodes().member(victim).child();
   const auto heir = add_host(run, next).child().pid();
@@ -227,7 +227,7 @@ void kill_and_ask(scale_run& run, client& caller, const std::string& label,
       doomed.kill_now();
       roll.emplace(caller, asked, asking{asked.size(), victim, {}, 1});
     },
-    [&] { return placed_on(run.here(), next); });
+    [&] { return placed_on(run.here(), next) * run.size() / count; });
   await_answers(run, *roll, asked.size());
   run.add_waits("asked for, " + label, roll->waits_since(killed_at));
 }
@@ -271,14 +271,7 @@ void scale_state(scale_run& run) {
   ask_all("host killed", second, {all_at_once.at_once, "first", {}, 2}, [&] { first.kill_now(); });
   if (run.options().store_under.empty())
     return;
-  const auto restart = [&] {
-    for (const auto* name : {"a", "b", "c"})
-      run.nodes().member(name).child().kill_now();
-    std::ignore = run.others().take();
-    for (const auto* name : {"a", "b", "c"})
-      run.nodes().start_again(name);
-  };
-  run.step("voters killed", second, restart, [&] { return run.others().heard() ? run.size() : 0; });
+  run.kill_voters("voters killed", second);
   ask_all("read", second, {1000, {}, {}, 2}, [] {});
 }
 
@@ -293,10 +286,19 @@ void scale_asked(scale_run& run) {
         what, host, [&] { roll.emplace(*starter, names, how); }, [&] { return roll->answered(); });
     };
     ask_all("saved", first, {1000, {}, run.options().state_bytes, 1});
-    kill_and_ask(run, *starter, "N handles", "first", "second");
+    kill_and_ask(run, *starter, run.size(), "N handles", "first", "second");
     ask_all("read", 0, {1000, "first", {}, 1});
   }
-  kill_and_ask(run, run.here(), "100 handles", "second", "third");
+  kill_and_ask(run, run.here(), run.size(), "100 handles", "second", "third");
+}
+
+void kill_busy_host(scale_run& run, const std::string& host, std::uint64_t count) {
+  {
+    const auto starter = join_test_cluster(run.nodes(), run.options().ttl);
+    const auto names = spread_counters(*starter, count, count);
+    await_answers(run, roll_call{*starter, names, {1000, {}, 100, 1}}, count);
+  }
+  kill_and_ask(run, run.here(), count, std::to_string(count) + " running", host, "heir");
 }
 
 void scale_drain(scale_run& run) {

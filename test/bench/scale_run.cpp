@@ -60,6 +60,13 @@ scale_run::scale_run(const scale_options& how, const progress_text& say, json ab
       here_(join_test_cluster(nodes_, how.ttl)),
       others_(*here_, json{"scale", "others"}, probe_rest) {}
 
+test_cluster& scale_run::empty_cluster() {
+  using words = std::vector<std::string>;
+  if (!empty_)
+    empty_.emplace(words{"a", "b", "c"}, words{"--ttl", how_.ttl}, -1, how_.store_under);
+  return *empty_;
+}
+
 auto scale_run::look(pid_t whose) -> picture {
   picture result;
   for (const auto& member : nodes_.members()) {
@@ -145,6 +152,17 @@ void scale_run::step(const std::string& what, pid_t whose, const std::function<v
                              + ": " + why);
 }
 
+void scale_run::kill_voters(const std::string& label, pid_t measured) {
+  const auto restart = [this] {
+    for (const auto* name : {"a", "b", "c"})
+      nodes_.member(name).child().kill_now();
+    (void)others_.take();
+    for (const auto* name : {"a", "b", "c"})
+      nodes_.start_again(name);
+  };
+  step(label, measured, restart, [this] { return others_.heard() ? size() : 0; });
+}
+
 std::uint64_t scale_run::waiting() {
   const auto answer =
     await<cluster_counts>(here_->system(), status_patience, [this](caf::event_based_actor* self) {
@@ -180,6 +198,7 @@ void scale_run::add_waits(const std::string& what, const samples& waits, std::ui
   row.update({{"what", what},
               {"done", size()},
               {"others", waits.summary()},
+              {"voter_peak_mib", look(0).voter_peak_bytes / (1 << 20)},
               {"each_us", waits.percentile(0.5) / static_cast<double>(items)}});
   rows_.push_back(row);
 }

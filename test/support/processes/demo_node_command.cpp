@@ -309,6 +309,8 @@ int run_demo_node(const settings& given) {
     if (options.listen.empty() && voter.starts_with(options.name + "="))
       options.listen = voter.substr(options.name.size() + 1);
   }
+  // It also sets up the allocator as `paxtor node` does, whose memory the benchmarks report.
+  check_may_start_enough(stay::node);
   const auto start = clock::now();
   caf::error problem;
   const auto node = client::join(options, problem, [&](auto& config) {
