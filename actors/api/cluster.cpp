@@ -62,7 +62,8 @@ caf::actor cluster::agent(caf::actor_system& asking) const {
 
 std::pair<caf::strong_actor_ptr, once> cluster::relay_to(caf::actor_system& asking,
                                                          caf::strong_actor_ptr singleton,
-                                                         std::chrono::milliseconds timeout) const {
+                                                         std::chrono::milliseconds timeout,
+                                                         caf::actor_id keyless_caller) const {
   // So much may the host's clock be ahead of this node's.
   constexpr std::chrono::minutes clock_error{10};
   const auto relay = impl_ && singleton ? impl_->names().relay() : nullptr;
@@ -79,7 +80,8 @@ std::pair<caf::strong_actor_ptr, once> cluster::relay_to(caf::actor_system& aski
   const auto now_ms = std::max(impl_->clock().now_ms(), impl_->lease().cluster_ms());
   const auto* handle = dynamic_cast<const actors::singleton_proxy*>(singleton->get());
   auto key = static_cast<actors::once_relay*>(relay->get())
-               ->expect(std::move(singleton), handle ? &handle->proxy()->name() : nullptr, timeout);
+               ->expect(std::move(singleton), handle ? &handle->proxy()->name() : nullptr, timeout,
+                        keyless_caller);
   return {relay, {std::move(key), now_ms + valid_for}};
 }
 

@@ -10,10 +10,21 @@
 #include "actors/common/instance_state.hpp"
 #include "actors/durable/durable_core.hpp"
 #include "actors/durable/durable_types.hpp"
+#include "actors/durable/job_pool.hpp"
+#include "libpaxtor/registry/history/event_recorder.hpp"
 #include "net/caf/actor_types.hpp"
 #include "net/caf/user_content.hpp"
 
 namespace paxtor {
+
+namespace {
+
+/// Never 0, which would mean that there is no alarm.
+std::uint64_t ms_of_alarm(wall_time due) {
+  return static_cast<std::uint64_t>(std::max<std::int64_t>(due.time_since_epoch().count(), 1));
+}
+
+} // namespace
 
 durable_actor::durable_actor(caf::actor_config& cfg, detail::durable_setup setup)
     : caf::event_based_actor(cfg) {
@@ -60,9 +71,7 @@ void durable_actor::on_alarm(std::function<void(wall_time due)> handler) {
 }
 
 void durable_actor::set_alarm_to(wall_time due) {
-  // 0 would mean that there is none.
-  core_->set_alarm(
-    static_cast<std::uint64_t>(std::max<std::int64_t>(due.time_since_epoch().count(), 1)));
+  core_->set_alarm(ms_of_alarm(due));
 }
 
 void durable_actor::cancel_alarm() {
@@ -70,9 +79,64 @@ void durable_actor::cancel_alarm() {
 }
 
 std::optional<wall_time> durable_actor::alarm() const {
-  if (core_->alarm_ms() == 0)
-    return std::nullopt;
-  return wall_time{std::chrono::milliseconds{core_->alarm_ms()}};
+  return registry::wall_time_of(core_->alarm_ms());
+}
+
+void durable_actor::on_alarm(const std::string& kind,
+                             std::function<void(const std::string&, wall_time)> handler) {
+  core_->on_alarm(kind, std::move(handler));
+}
+
+void durable_actor::set_alarm_to(const std::string& kind, const std::string& id, wall_time due) {
+  detail::require(core_->edit_rows().set_alarm(core_->now_ms(), {kind, id, ms_of_alarm(due)}));
+}
+
+void durable_actor::cancel_alarm(const std::string& kind, const std::string& id) {
+  detail::require(core_->edit_rows().set_alarm(0, {kind, id, 0}));
+}
+
+std::optional<wall_time> durable_actor::alarm(const std::string& kind,
+                                              const std::string& id) const {
+  return registry::wall_time_of(core_->rows().alarm_ms(kind, id));
+}
+
+state_room durable_actor::room() const {
+  return core_->room();
+}
+
+void durable_actor::set_tag(const std::string& text) {
+  detail::require(core_->edit_rows().set_tag(text));
+}
+
+std::string durable_actor::tag() const {
+  return core_->rows().tag();
+}
+
+void durable_actor::queue_message(const answer_to* answer, const caf::strong_actor_ptr& receiver,
+                                  const caf::message& body) {
+  core_->messages().queue_message(answer, receiver, body);
+}
+
+void durable_actor::queue_job(const answer_to& job, const caf::message& args) {
+  core_->messages().queue_job(job, args);
+}
+
+void durable_actor::set_answer_handlers(const std::string& name,
+                                        std::function<bool(caf::message&)> on_value,
+                                        std::function<void(const caf::error&)> on_error) {
+  core_->messages().on_answer(name, {std::move(on_value), std::move(on_error)});
+}
+
+const std::string& durable_actor::answer_id() const {
+  return core_->messages().answer_id();
+}
+
+bool durable_actor::call_with(caf::behavior handler, caf::message& values) {
+  return !values.empty() && net::handler_call{values}.invoke(handler);
+}
+
+void durable_actor::keep_until_exit(std::shared_ptr<void> object) {
+  core_->keep_until_exit(std::move(object));
 }
 
 wall_time durable_actor::now() const {
@@ -90,20 +154,24 @@ void durable_actor::quit(caf::error reason) {
 void detail::register_durable_type(caf::actor_system_config& cfg, const std::string& name,
                                    durable_options options, durable_spawner spawner) {
   actors::durable_type type{
-    static_cast<std::int64_t>(options.schema), options.remember.count(),
+    static_cast<std::int64_t>(options.schema),
+    options.remember.count(),
     static_cast<std::int64_t>(options.write_schema.value_or(options.schema)),
-    options.upgrade != nullptr, options.downgrade != nullptr};
+    options.upgrade || options.upgrade_row,
+    options.downgrade || options.downgrade_row,
+    static_cast<std::int64_t>(options.job_threads)};
+  const auto jobs = std::make_shared<job_pool>(options.job_threads);
   if (options.idle)
     type.idle_ms = options.idle->count();
   actors::note_durable_type(cfg, name, type);
   net::add_factory(cfg, name,
-                   [shared = std::make_shared<const durable_options>(std::move(options)),
+                   [jobs, shared = std::make_shared<const durable_options>(std::move(options)),
                     spawn = std::move(spawner)](caf::actor_system& sys, caf::actor_config& config,
                                                 caf::message& args) {
-                     auto instance = spawn(sys, config, args, {shared, {}});
+                     auto instance = spawn(sys, config, args, {shared, {}, {}, jobs});
                      if (!instance && shared->upgrade_arguments) {
                        auto upgraded = shared->upgrade_arguments(args);
-                       instance = spawn(sys, config, upgraded, {shared, {}});
+                       instance = spawn(sys, config, upgraded, {shared, {}, {}, jobs});
                      }
                      if (!instance)
                        throw actors::unreadable_state{

@@ -8,14 +8,18 @@ namespace paxtor {
 
 key::key(std::string_view text) : key(of(nlohmann::json(text))) {}
 
-key key::of(const nlohmann::json& value) {
-  const auto canonical = term::from_json(value);
+template <class Term>
+key key::of_term(const Term& canonical) {
   key result;
   if (canonical)
     result.text_ = canonical->text();
   else
     result.problem_ = canonical.why();
   return result;
+}
+
+key key::of(const nlohmann::json& value) {
+  return of_term(term::from_json(value));
 }
 
 key key::of(bool value) {
@@ -35,13 +39,11 @@ key key::of(double value) {
 }
 
 key key::from_user(std::string_view text) {
-  const auto canonical = term::from_user(text);
-  key result;
-  if (canonical)
-    result.text_ = canonical->text();
-  else
-    result.problem_ = canonical.why();
-  return result;
+  return of_term(term::from_user(text));
+}
+
+key key::from_text(std::string_view json) {
+  return of_term(term::parse(json));
 }
 
 } // namespace paxtor

@@ -318,7 +318,12 @@ void to_json(json& out, const stored_state& state) {
          {"tidy_at", value_of(state.tidy_at)},
          {"stopped", state.stopped},
          {"receipts", state.receipts},
- {"problem", shown_or_null(state.problem)}};
+         {"extended", state.extended},
+         {"tag", shown_or_null(state.tag)},
+         {"wake_at", value_of(state.wake_at)},
+         {"stuck", shown_or_null(state.stuck)},
+         {"near_limit", state.near_limit},
+         {"problem", shown_or_null(state.problem)}};
   if (const auto part = state.parts.find(std::string{registry::value_part});
       part != state.parts.end())
     if (const auto value = decode_cbor(part->second))
@@ -350,6 +355,8 @@ void to_json(json& out, const cluster_counts& what) {
          {"alarms", what.alarms},
          {"next_alarm", value_of(what.next_alarm)},
          {"unreadable_states", what.unreadable_states},
+         {"states_near_limit", what.states_near_limit},
+         {"stuck_outboxes", what.stuck_outboxes},
          {"last_index", what.last_index},
          {"level", what.level},
          {"granting", what.granting},

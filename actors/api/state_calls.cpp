@@ -41,7 +41,7 @@ result<registry::save> actors::import_command(const stored_state& state) {
     return problem{"the key: " + name.why()};
   if (state.parts.empty() && !state.alarm && !state.tidy_at)
     return problem{"the state has no value; a list has none, so take it from an export"};
-  for (const auto& time : {state.alarm, state.tidy_at})
+  for (const auto& time : {state.alarm, state.tidy_at, state.wake_at})
     if (time && *time <= wall_time{})
       return problem{"an alarm must be after the start of 1970"};
   auto content = registry::cell_of(state);
@@ -51,6 +51,7 @@ result<registry::save> actors::import_command(const stored_state& state) {
   command.schema = content.schema;
   command.alarm_ms = content.alarm_ms;
   command.tidy_ms = content.tidy_ms;
+  command.extension = content.extension;
   command.type = state.type;
   command.spec = blob{state.spec};
   if (state.kind == state_kind::singleton) {
@@ -58,7 +59,7 @@ result<registry::save> actors::import_command(const stored_state& state) {
     if (state.type.empty() || state.schema == 0)
       return problem{"a singleton's state needs its type, and a schema from 1"};
     registry::singleton_spec spec;
-    if ((state.alarm || state.tidy_at)
+    if ((state.alarm || state.tidy_at || state.wake_at)
         && (!registry::decode(state.spec, spec) || spec.type != state.type
             || spec.activate == registry::activation::always))
       return problem{"an alarm needs the spec of its type, as an export has it"};
@@ -111,20 +112,37 @@ call get_state_call(state_kind kind, const key& k, const ask_options& options) {
                    options.deadline);
 }
 
+call get_state_page_call(const stored_state& page, const ask_options& options) {
+  const auto name = term::parse(page.key);
+  if (!name || page.next_part.empty())
+    return invalid_call("this state has no next page");
+  return make_call(registry::query{registry::query_state{page.kind, *name, page.next_part}},
+                   options.deadline);
+}
+
 call list_states_call(state_kind kind, bool with_parts, const list_options& page) {
   if (!is_utf8(page.prefix))
     return invalid_call("the prefix is not UTF-8");
   return make_call(
-    registry::query{registry::query_states{kind, with_parts, page.prefix, page.after, page.limit}},
+    registry::query{registry::query_states{
+      kind, with_parts, page.prefix, page.after, page.limit, {page.type, page.tag, page.warnings}}},
     page.deadline);
 }
 
 call import_state_call(const stored_state& state, const state_options& options) {
+  if (!state.next_part.empty() && !options.page)
+    return invalid_call("this is only a page of the state: import each with state_options::page");
   const auto checked = actors::import_command(state);
   if (!checked)
     return invalid_call(checked.why());
   auto command = *checked;
   command.if_version = options.if_version.value_or(0);
+  command.replace = options.page.value_or(0) == 0;
+  if (!state.next_part.empty()) {
+    command.schema = registry::unfinished_import_schema;
+    command.alarm_ms = command.tidy_ms = 0;
+    command.extension.emplace();
+  }
   return make_call(registry::command{std::move(command)}, options.deadline);
 }
 

@@ -334,6 +334,7 @@ void agent_actor::take(const session::completion& what) {
 }
 
 void agent_actor::take(session::save_result& outcome) {
+  tell_host_level();
   const auto saver = savers_.extract(outcome.instance);
   auto instance = caf::actor_cast<caf::strong_actor_ptr>(saver.mapped());
   if (instance)
@@ -341,13 +342,18 @@ void agent_actor::take(session::save_result& outcome) {
   const net::guest last{std::move(instance)};
 }
 
+void agent_actor::tell_host_level() {
+  if (std::exchange(host_level_, agent().level()) != agent().level())
+    send(host_, level_atom::value, host_level_);
+}
+
 void agent_actor::take(session::load_result& outcome) {
+  tell_host_level();
   send(host_, std::move(outcome));
 }
 
 void agent_actor::take(const registry::start_singleton& what) {
-  if (std::exchange(host_level_, agent().level()) != agent().level())
-    send(host_, level_atom::value, host_level_);
+  tell_host_level();
   send(host_, what);
 }
 

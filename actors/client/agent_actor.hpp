@@ -132,6 +132,7 @@ private:
   void take(const session::session_left& what);
   void take(const session::settings_ignored& notice);
   void take(session::save_result& outcome);
+  void tell_host_level();
   void take(session::load_result& outcome);
   void link_changed(time_point now, const session::hello_frame& hello, bool up);
   void frame(time_point now, const std::string& bytes);

@@ -54,6 +54,9 @@ struct durable_start {
   std::chrono::milliseconds reply_patience{};
   /// Whatever durable_options::verify_saves says.
   bool verifies_saves = false;
+  /// The cluster's feature level, as far as the host has heard.
+  std::shared_ptr<std::atomic<std::uint64_t>> level =
+    std::make_shared<std::atomic<std::uint64_t>>();
   std::string type{};
   registry::cell state{};
 };

@@ -2,8 +2,8 @@
 
 #include <algorithm>
 #include <chrono>
-#include <cmath>
 #include <exception>
+#include <random>
 #include <stdexcept>
 #include <utility>
 
@@ -15,7 +15,6 @@
 
 #include "actors/common/boot_clock.hpp"
 #include "actors/durable/once_relay.hpp"
-#include "libpaxtor/base/cbor.hpp"
 #include "net/caf/arguments.hpp"
 #include "net/caf/atoms.hpp"
 #include "net/caf/content_hash.hpp"
@@ -37,6 +36,9 @@ constexpr std::uint64_t longest_timer_ms = 30'000;
 /// CAF does not tell when a reply has come, so an instance that waits for one looks this often.
 constexpr std::uint64_t look_for_replies_ms = 250;
 
+/// So long an instance that ends goes on sending. The rest waits for its next start.
+constexpr std::chrono::milliseconds last_sends{200};
+
 using actors::text_of_exception;
 
 caf::message error_reply(errc code, std::string text) {
@@ -46,8 +48,14 @@ caf::message error_reply(errc code, std::string text) {
 /// A value that has left the lower schema may hold data that this one has no place for.
 std::uint64_t schema_to_write(const durable_options& options, const registry::cell& stored) {
   const auto wanted = options.write_schema.value_or(options.schema);
-  return stored.schema > wanted && stored.parts.contains(registry::value_part) ? options.schema
-                                                                               : wanted;
+  return stored.schema > wanted && (stored.parts.contains(registry::value_part) || stored.extension)
+           ? options.schema
+           : wanted;
+}
+
+std::uint64_t draw_nonce() {
+  thread_local std::random_device random;
+  return std::uniform_int_distribution<std::uint64_t>{1}(random);
 }
 
 } // namespace
@@ -62,15 +70,20 @@ durable_core::durable_core(durable_actor& self, durable_setup setup,
       agent_(caf::actor_cast<caf::actor>(start.agent)),
       clock_(start.clock),
       pauses_(start.pauses),
+      level_(start.level),
       reply_patience_(start.reply_patience),
       verifies_saves_(start.verifies_saves || setup_.options->verify_saves),
       mistakes_{net::logger{start.node}, instance_->key(), start.type},
       write_schema_(schema_to_write(*setup_.options, start.state)),
       rules_(term::from_canonical(instance_->key()), token{instance_->token()}, start.state,
              {.schema = write_schema_,
-              .remember_ms = static_cast<std::uint64_t>(setup_.options->remember.count())},
-             pauses_->find(term::from_canonical(instance_->key()))) {
-  instance_->set_alarm_ms(rules_.alarm_ms());
+              .remember_ms = static_cast<std::uint64_t>(setup_.options->remember.count()),
+              .nonce = draw_nonce()},
+             pauses_->find(term::from_canonical(instance_->key()))),
+      courier_(self, *this),
+      was_too_large_(now_ms()
+                     < pauses_->find(term::from_canonical(instance_->key())).checks_size_until_ms) {
+  instance_->set_alarm_ms(rules_.first_alarm_ms());
 }
 
 // -- start and end --------------------------------------------------------------------------------
@@ -86,25 +99,11 @@ void durable_core::load_value() {
       + "; the state is kept: correct the program or its upgrade function, or repair the state "
         "with 'paxtor state'"};
   };
-  if (rules_.schema() > options.schema)
-    throw unreadable("it is newer");
-  const auto decoded = decode_cbor(rules_.value().view());
-  if (!decoded)
-    throw unreadable(decoded.why());
   try {
-    auto value = *decoded;
-    if (rules_.schema() < options.schema && options.upgrade)
-      options.upgrade(value, rules_.schema());
+    const auto format = format_of_struct();
+    const auto value = format.decode(rules_.value(), rules_.schema());
     self_->state_from_json(value);
-    // An `upgrade` may leave old fields behind, which no release will read again.
-    session::unknown_data::round_trip convert;
-    if (options.keep_unknown && rules_.schema() >= write_schema_)
-      convert = [this](const nlohmann::json& other) { return self_->round_trip(other); };
-    const auto unknown = session::unknown_data::find(value, self_->state_to_json(), convert);
-    if (!unknown)
-      throw std::runtime_error{unknown.why()
-                               + " (durable_options::keep_unknown = false accepts that loss)"};
-    unknown_ = *unknown;
+    unknown_ = format.find_unknown(value, self_->state_to_json(), rules_.schema());
   } catch (...) {
     throw unreadable(text_of_exception());
   }
@@ -117,6 +116,10 @@ caf::behavior durable_core::own_handlers() {
       settle();
     },
     [this](const session::save_result& outcome) { on_save_result(outcome); },
+    [this](const actors::try_ended& ended) {
+      courier_.on_try_ended(ended);
+      settle_soon();
+    },
     [this](net::forget_key_atom, const std::string& hint) { rules_.forget(hint); },
     [this](alarm_timer_atom, std::uint64_t number) {
       if (number != timer_number_)
@@ -159,6 +162,7 @@ caf::behavior durable_core::make_behavior() {
   // Without a handler, the alarm only wakes the singleton, and the function sets the next one.
   if (alarm_handler_)
     rules_.on_started(now_ms());
+  rows().on_started();
   note_own_requests();
   return net::intercept(handlers,
                         [this, handlers, own = own_handlers()](net::handler_call& call) mutable {
@@ -182,6 +186,7 @@ void durable_core::quit(caf::error reason) {
   exit_reason_ = std::move(reason);
   const bool was_asked = instance_->reason() != stop_reason::none;
   rules_.close(was_asked ? actors::boot_now() + reply_patience_ : time_point{});
+  sends_until_ = actors::boot_now() + std::min(last_sends, reply_patience_);
   settle_soon();
 }
 
@@ -193,6 +198,9 @@ void durable_core::on_exit() {
   answer_path_ = {};
   actions_.clear();
   alarm_handler_ = nullptr;
+  named_alarm_handlers_.clear();
+  kept_.reset();
+  courier_.on_exit();
   setup_.make_behavior = nullptr;
   agent_ = nullptr;
 }
@@ -204,41 +212,6 @@ void durable_core::break_promises(const caf::error& why) {
   held_.clear();
 }
 
-// -- what handlers call ---------------------------------------------------------------------------
-
-void durable_core::note_edit() {
-  erased_ = false;
-  rules_.on_edit();
-  answer_path_.set_has_changed(true);
-  settle_soon();
-}
-
-void durable_core::erase() {
-  self_->reset_state();
-  note_edit();
-  erased_ = true;
-  unknown_ = {};
-  set_alarm(0);
-}
-
-void durable_core::after_save(std::function<void()> action) {
-  if (!action)
-    return;
-  actions_.push_back(std::move(action));
-  settle_soon();
-}
-
-void durable_core::on_alarm(std::function<void(wall_time)> handler) {
-  alarm_handler_ =
-    handler ? std::make_shared<std::function<void(wall_time)>>(std::move(handler)) : nullptr;
-}
-
-void durable_core::set_alarm(std::uint64_t due_ms) {
-  rules_.set_alarm(due_ms);
-  answer_path_.set_has_changed(true);
-  settle_soon();
-}
-
 // -- messages -------------------------------------------------------------------------------------
 
 void durable_core::on_message(net::handler_call& call, caf::behavior& handlers) {
@@ -248,6 +221,15 @@ void durable_core::on_message(net::handler_call& call, caf::behavior& handlers) 
       call.reply = error_reply(errc::not_delivered, "the singleton was ending: resend the request");
     return;
   }
+  if (rules_.is_backlogged() && self_->current_mailbox_element()->mid.is_request()) {
+    call.outcome = net::handler_call::status::handled;
+    call.reply = error_reply(errc::overloaded, "the singleton changes its state faster than the "
+                                               "cluster saves it: send fewer requests at once");
+    return;
+  }
+  begin_turn(false);
+  if (call.message.match_elements<delivery_atom, std::string>())
+    return on_delivery(call, handlers);
   if (call.message.empty() || !call.message.match_element<once>(0)) {
     if (run_handler(call, handlers))
       admit_reply(call);
@@ -273,14 +255,46 @@ void durable_core::on_message(net::handler_call& call, caf::behavior& handlers) 
   admit_reply(call);
 }
 
+void durable_core::on_delivery(net::handler_call& call, caf::behavior& handlers) {
+  call.outcome = net::handler_call::status::handled;
+  // The promise takes the sender, so that no handler can answer in its place.
+  held answer{self_->make_response_promise()};
+  answer.reply = courier_.receive(call.message.get_as<std::string>(1), handlers);
+  settle_soon();
+  admit_actions();
+  if (const session::reply_id id{++last_reply_}; rules_.admit(id, instance_->valid()))
+    answer.promise.deliver(std::move(answer.reply));
+  else
+    held_.emplace_hint(held_.end(), id, std::move(answer));
+}
+
 bool durable_core::run_handler(net::handler_call& call, caf::behavior& handlers) {
   answer_path_ = net::answer_path{*self_->current_mailbox_element()};
-  const bool handled = call.invoke(handlers);
+  bool handled = false;
+  caf::error refusal;
+  try {
+    handled = call.invoke(handlers);
+    check_turn_size();
+  } catch (const state_error& error) {
+    if (!undo_turn())
+      throw;
+    refusal =
+      make_error(error.code(), "nothing has changed in " + instance_->key() + ": " + error.what());
+  }
   // The gate answers unless the handler has taken the sender, and the gate's errors are true.
   if (self_->current_sender())
     answer_path_.set_has_changed(false);
   answer_path_ = {};
-  return handled;
+  if (!refusal)
+    return handled;
+  call.outcome = net::handler_call::status::handled;
+  call.reply.reset();
+  if (self_->current_sender() && self_->current_mailbox_element()->mid.is_request())
+    call.reply = caf::make_message(std::move(refusal));
+  else
+    warn("a durable singleton dropped a message", describe(refusal));
+  admit_reply(call);
+  return false;
 }
 
 void durable_core::refuse_unmatched_key(net::handler_call& call) {
@@ -382,7 +396,7 @@ void durable_core::admit_actions() {
   for (auto& action : std::exchange(actions_, {})) {
     const session::reply_id id{++last_reply_};
     if (rules_.admit(id, instance_->valid()))
-      action();
+      run_action(action);
     else
       held_.emplace_hint(held_.end(), id, held{.action = std::move(action)});
   }
@@ -393,6 +407,8 @@ void durable_core::admit_actions() {
 std::uint64_t durable_core::read_clocks() {
   const auto now = now_ms();
   rules_.on_clocks_read(now, instance_->cluster_ms());
+  if (*level_ >= registry::extended_cells_level)
+    rules_.allow_extension();
   return now;
 }
 
@@ -408,50 +424,20 @@ void durable_core::settle() {
   const auto now = read_clocks();
   rules_.tick(now);
   run_alarm(now);
-  instance_->set_alarm_ms(rules_.alarm_ms());
-  const bool awaits_replies = net::awaits_replies(*self_);
-  instance_->set_awaits_replies(awaits_replies);
-  set_timer(now, awaits_replies);
+  run_named_alarms(now);
+  rules_.end_turn();
+  courier_.send_due(now, !rules_.closing());
+  instance_->set_alarm_ms(rules_.first_alarm_ms());
+  const bool awaits_replies = net::awaits_replies(*self_) || rows().runs_jobs();
+  const bool sends =
+    rows().is_sending() && (!rules_.closing() || actors::boot_now() < sends_until_);
+  instance_->set_awaits_replies(awaits_replies || sends);
+  set_timer(now, net::awaits_replies(*self_) || (rules_.closing() && (awaits_replies || sends)));
   if (rules_.wants_save())
     save(now);
   else if (rules_.closing() && rules_.may_exit(actors::boot_now(), awaits_replies)
-           && actions_.empty())
+           && actions_.empty() && !sends)
     self_->scheduled_actor::quit(exit_reason_);
-}
-
-void durable_core::run_alarm(std::uint64_t now) {
-  const auto due = rules_.take_due_alarm(now);
-  if (!due)
-    return;
-  const auto handler = alarm_handler_;
-  if (!handler) {
-    mistakes_.log.warn(
-      "a durable singleton's alarm is due, but it has no handler, so the alarm stays: call "
-      "on_alarm or cancel_alarm",
-      {{"name", instance_->key()}});
-    rules_.on_alarm_failed(now, *due);
-    return;
-  }
-  const auto state_before = self_->state_to_json();
-  auto unknown_before = unknown_;
-  const bool had_no_value = erased_ || (!rules_.edited() && rules_.value().empty());
-  const auto actions_before = actions_.size();
-  try {
-    (*handler)(wall_time{std::chrono::milliseconds{*due}});
-  } catch (...) {
-    mistakes_.log.warn(
-      "a durable singleton's alarm handler threw: its changes are undone, and it will run "
-      "again",
-      {{"name", instance_->key()}, {"why", text_of_exception()}});
-    self_->state_from_json(state_before);
-    unknown_ = std::move(unknown_before);
-    erased_ = had_no_value;
-    actions_.resize(actions_before);
-    rules_.on_alarm_failed(now, *due);
-    return;
-  }
-  rules_.on_alarm_done();
-  admit_actions();
 }
 
 void durable_core::set_timer(std::uint64_t now, bool awaits_replies) {
@@ -473,58 +459,30 @@ void durable_core::set_timer(std::uint64_t now, bool awaits_replies) {
 
 // -- saves ----------------------------------------------------------------------------------------
 
+actors::value_format durable_core::format_of(const std::string* map,
+                                             session::unknown_data::round_trip convert) const {
+  return {*setup_.options, write_schema_, verifies_saves_, std::move(convert), map};
+}
+
+actors::value_format durable_core::format_of_struct() const {
+  return format_of(nullptr,
+                   [this](const nlohmann::json& value) { return self_->round_trip(value); });
+}
+
 result<blob> durable_core::encode_value() {
   if (!rules_.edited() || erased_)
     return blob{};
+  if (encoded_)
+    return *encoded_;
   try {
     auto value = self_->state_to_json();
     // The next instance begins with the default anyway.
     if (rules_.value().empty() && value == self_->default_json())
       return blob{};
     unknown_.add_to(value);
-    if (write_schema_ < setup_.options->schema)
-      if (auto why = downgrade(value); !why.empty())
-        return problem{std::move(why)};
-    const auto bytes = encode_cbor(value);
-    if (!bytes)
-      return problem{bytes.why()};
-    return blob{*bytes};
+    return format_of_struct().encode(std::move(value));
   } catch (...) {
     return problem{"to_json threw: " + text_of_exception()};
-  }
-}
-
-std::string durable_core::downgrade(nlohmann::json& value) const {
-  const auto& options = *setup_.options;
-  const auto schema = "schema " + std::to_string(write_schema_);
-  try {
-    const auto before = self_->round_trip(value);
-    options.downgrade(value, write_schema_);
-    auto restored = value;
-    if (options.upgrade)
-      options.upgrade(restored, write_schema_);
-    for (const auto& change : nlohmann::json::diff(self_->round_trip(restored), before)) {
-      // NaN differs from itself.
-      const auto lost = change.value("value", nlohmann::json{});
-      if (!lost.is_number_float() || !std::isnan(lost.get<double>()))
-        return "its part " + change.at("path").get<std::string>() + " would be lost in " + schema
-               + ": correct `downgrade`, or remove `write_schema` before you use what is new";
-    }
-  } catch (...) {
-    return "it cannot be converted to " + schema + " and back: " + text_of_exception();
-  }
-  return {};
-}
-
-std::string durable_core::read_back(const blob& encoded) const {
-  const auto decoded = decode_cbor(encoded.view());
-  if (!decoded)
-    return decoded.why();
-  try {
-    (void)self_->round_trip(*decoded);
-    return {};
-  } catch (...) {
-    return "from_json threw: " + text_of_exception();
   }
 }
 
@@ -539,16 +497,16 @@ void durable_core::save(std::uint64_t now) {
     release(*replies);
     return;
   }
-  // `downgrade` has read it back already.
-  const bool verifies = verifies_saves_ && write_schema_ == setup_.options->schema;
-  if (const auto why = verifies && !value->empty() ? read_back(*value) : ""; !why.empty()) {
-    on_refused(errc::invalid, "it could not be read back: " + why);
-    return;
-  }
-  if (const auto command = rules_.take_save(now, *value); !command)
+  if (const auto command = rules_.take_save(now, *value))
+    send_save(*command);
+  else
     on_refused(errc::invalid, command.why());
-  else if (agent_) // Without an agent the node has ended, and its host kills this instance.
-    caf::anon_send(agent_, actors::save_request{self_->address(), *command});
+}
+
+void durable_core::send_save(std::optional<registry::save> command) {
+  // Without an agent the node has ended, and its host kills this instance.
+  if (command && agent_)
+    caf::anon_send(agent_, actors::save_request{self_->address(), std::move(*command)});
 }
 
 void durable_core::on_save_result(const session::save_result& outcome) {
@@ -556,7 +514,9 @@ void durable_core::on_save_result(const session::save_result& outcome) {
     on_refused(outcome.code, outcome.detail);
     return;
   }
-  release(rules_.on_saved(outcome.version));
+  const auto replies = rules_.on_saved(outcome.version);
+  send_save(rules_.take_queued());
+  release(replies);
   settle();
 }
 
@@ -567,7 +527,7 @@ void durable_core::release(const std::vector<session::reply_id>& replies) {
     auto released = std::move(held_.extract(id).mapped());
     try {
       if (released.action)
-        released.action();
+        run_action(released.action);
       else
         released.promise.deliver(std::move(released.reply));
     } catch (...) {

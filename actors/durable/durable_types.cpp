@@ -30,6 +30,7 @@ void note_durable_type(caf::actor_system_config& cfg, const std::string& name,
   numbers.emplace_back(type.write_schema);
   numbers.emplace_back(std::int64_t{type.has_upgrade});
   numbers.emplace_back(std::int64_t{type.has_downgrade});
+  numbers.emplace_back(type.job_threads);
   if (type.idle_ms)
     numbers.emplace_back(*type.idle_ms);
   cfg.content[std::string{durable_group}].as_dictionary().insert_or_assign(
@@ -48,9 +49,9 @@ std::map<std::string, durable_type> durable_types(const caf::actor_system& sys) 
       return caf::get<caf::config_value::integer>(numbers.at(at));
     };
     auto& type = types[name];
-    type = {number(0), number(1), number(2), number(3) != 0, number(4) != 0};
-    if (numbers.size() > 5)
-      type.idle_ms = number(5);
+    type = {number(0), number(1), number(2), number(3) != 0, number(4) != 0, number(5)};
+    if (numbers.size() > 6)
+      type.idle_ms = number(6);
   }
   return types;
 }
@@ -76,6 +77,8 @@ caf::error check_durable_types(const caf::actor_system& sys) {
       return refuse("`write_schema` needs a `downgrade` function");
     if (type.remember_ms < 1)
       return refuse("`remember` must be at least 1 ms");
+    if (type.job_threads < 1 || type.job_threads > 1024)
+      return refuse("choose `job_threads` from 1 to 1024");
     if (type.idle_ms.value_or(1) < 1)
       return refuse("`idle` must be at least 1 ms, or std::nullopt to keep its instances running");
   }

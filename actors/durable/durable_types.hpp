@@ -20,6 +20,7 @@ struct durable_type {
   std::int64_t write_schema = 1;
   bool has_upgrade = false;
   bool has_downgrade = false;
+  std::int64_t job_threads = 1;
   std::optional<std::int64_t> idle_ms{};
 };
 

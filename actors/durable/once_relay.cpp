@@ -31,6 +31,8 @@ time_point once_relay_now() {
 }
 
 constexpr unsigned call_number_bits = session::drawn_keys::number_bits;
+/// Marks the message id of a `post`. It lies above the number of a try.
+constexpr std::uint64_t post_id_mark = std::uint64_t{1} << (call_number_bits + 8);
 
 std::uint64_t random_caller() {
   std::random_device random;
@@ -56,14 +58,47 @@ caf::error no_room_for_key() {
 once_relay::once_relay(caf::actor_config& cfg) : net::passive_actor(cfg), keys_(random_caller()) {}
 
 std::string once_relay::expect(caf::strong_actor_ptr target, const term* singleton,
-                               std::chrono::milliseconds timeout) {
+                               std::chrono::milliseconds timeout, caf::actor_id keyless_caller) {
   const std::lock_guard guard{mutex_};
   if (closed_)
     return {};
-  auto key = keys_.open(singleton);
+  auto key = keys_.open(keyless_caller == 0 ? singleton : nullptr);
+  if (keyless_caller != 0)
+    keyless_calls_[keyless_caller] = keys_.number_of(key);
   calls_.emplace_hint(calls_.end(), keys_.number_of(key),
-                      call{std::move(target), session::once_caller{once_relay_now() + timeout}});
+                      call{std::move(target), session::once_caller{once_relay_now() + timeout},
+                           keyless_caller != 0 ? key : ""});
   return key;
+}
+
+std::string once_relay::close_key(const call& open) {
+  if (open.unsent_key.empty())
+    return keys_.close(open.request.get_as<once>(0).key, open.rules.copy_may_exist());
+  (void)keys_.close(open.unsent_key, true);
+  return {};
+}
+
+void once_relay::post(const caf::strong_actor_ptr& target, caf::message request,
+                      std::function<void(caf::message)> done) {
+  std::unique_lock guard{mutex_};
+  // The node has left, and has killed the instance.
+  if (closed_)
+    return;
+  const auto id = ++last_post_ | post_id_mark;
+  posts_.emplace(id, std::move(done));
+  guard.unlock();
+  target->enqueue(net::make_element(ctrl(), caf::make_message_id(id), std::move(request)), nullptr);
+}
+
+bool once_relay::on_post_reply(std::uint64_t id, caf::message& reply) {
+  if ((id & post_id_mark) == 0)
+    return false;
+  std::unique_lock guard{mutex_};
+  const auto posted = posts_.extract(id);
+  guard.unlock();
+  if (posted)
+    posted.mapped()(std::move(reply));
+  return true;
 }
 
 void once_relay::take(caf::mailbox_element_ptr element, net::executor* context) {
@@ -81,6 +116,9 @@ void once_relay::on_request(caf::mailbox_element& element, net::executor* contex
   if (const auto& content = element.content(); !content.empty() && content.match_element<once>(0))
     number = keys_.number_of(content.get_as<once>(0).key);
   std::unique_lock guard{mutex_};
+  if (element.sender->node() == node())
+    if (const auto keyless = keyless_calls_.extract(element.sender->id()))
+      number = keyless.mapped();
   const auto expected = calls_.find(number);
   if (expected == calls_.end() || !expected->second.request.empty()) {
     const bool closed = closed_;
@@ -108,7 +146,7 @@ void once_relay::send_try(std::uint64_t number, net::executor* context) {
   const auto target = open->second.target;
   auto request = open->second.request;
   if (!open->second.caller) {
-    auto hint = keys_.close(request.get_as<once>(0).key, open->second.rules.copy_may_exist());
+    auto hint = close_key(open->second);
     calls_.erase(open);
     guard.unlock();
     return send_hint(target, std::move(hint), context);
@@ -120,11 +158,13 @@ void once_relay::send_try(std::uint64_t number, net::executor* context) {
 
 void once_relay::on_reply(caf::mailbox_element& element, net::executor* context) {
   auto reply = net::take_content(element);
+  const auto id = element.mid.request_id().integer_value();
+  if (on_post_reply(id, reply))
+    return;
   const auto error =
     reply.match_elements<caf::error>() ? reply.get_as<caf::error>(0) : caf::error{};
   const auto code = code_of(error);
   const bool no_room = code == errc::overloaded && describe(error) == describe(no_room_for_key());
-  const auto id = element.mid.request_id().integer_value();
   const auto number = id & ((std::uint64_t{1} << call_number_bits) - 1);
   std::unique_lock guard{mutex_};
   const auto found = calls_.find(number);
@@ -132,14 +172,15 @@ void once_relay::on_reply(caf::mailbox_element& element, net::executor* context)
       || found->second.try_number != id >> call_number_bits)
     return;
   auto& open = found->second;
-  const auto& key = open.request.get_as<once>(0).key;
   const bool caller_waits = open.caller && !net::has_ended(open.caller.get());
   const auto step = net::is_lost_reply(error) ? session::once_caller::on_reply_lost()
                     : no_room ? open.rules.on_no_room(once_relay_now(), caller_waits)
                               : open.rules.on_reply(once_relay_now(), code, caller_waits);
   if (const auto* retry = std::get_if<session::once_caller::retry>(&step)) {
     ++open.try_number;
-    auto hints = no_room ? keys_.hints_around(key) : std::vector<std::string>{};
+    auto hints = no_room && open.unsent_key.empty()
+                   ? keys_.hints_around(open.request.get_as<once>(0).key)
+                   : std::vector<std::string>{};
     const auto target = open.target;
     guard.unlock();
     for (auto& hint : hints)
@@ -147,7 +188,7 @@ void once_relay::on_reply(caf::mailbox_element& element, net::executor* context)
     retry_after(number, retry->pause);
     return;
   }
-  auto hint = keys_.close(key, open.rules.copy_may_exist());
+  auto hint = close_key(open);
   const auto done = std::move(calls_.extract(found).mapped());
   guard.unlock();
   send_hint(done.target, std::move(hint), context);
@@ -203,6 +244,7 @@ void once_relay::close() {
     if (std::exchange(closed_, true))
       return;
     refused.swap(calls_);
+    posts_.clear();
   }
   for (const auto& [number, open] : refused)
     give_up(open, "this node has left the cluster", nullptr);

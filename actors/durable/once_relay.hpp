@@ -5,6 +5,7 @@
 
 #include <chrono>
 #include <cstdint>
+#include <functional>
 #include <map>
 #include <mutex>
 #include <string>
@@ -37,9 +38,15 @@ public:
   explicit once_relay(caf::actor_config& cfg);
 
   /// Returns a new idempotency key. A request to this actor that begins with it goes to `target`.
-  /// `singleton` is null unless `target` is one of this node's handles for that name.
+  /// `singleton` is null unless `target` is one of this node's handles for that name. If
+  /// `keyless_caller` is not 0, that actor's next request goes to `target`, and needs no key.
   [[nodiscard]] std::string expect(caf::strong_actor_ptr target, const term* singleton,
-                                   std::chrono::milliseconds timeout);
+                                   std::chrono::milliseconds timeout,
+                                   caf::actor_id keyless_caller = 0);
+  /// Sends one try of a durable message (C14). Any thread may call `done` with its reply or error,
+  /// once. Unlike a request of the instance itself, this does not keep the instance from moving.
+  void post(const caf::strong_actor_ptr& target, caf::message request,
+            std::function<void(caf::message)> done);
 
   void take(caf::mailbox_element_ptr element, net::executor* context) override;
 
@@ -54,6 +61,8 @@ private:
   struct call {
     caf::strong_actor_ptr target;
     session::once_caller rules;
+    /// Not empty: the request lacks its key, which is this one.
+    std::string unsent_key{};
     /// Null before the request has come, and after `refuse_requests_of`.
     caf::strong_actor_ptr caller{};
     caf::message_id id{};
@@ -63,6 +72,10 @@ private:
     std::uint8_t try_number = 0;
   };
 
+  /// Returns the hint for its singleton. REQUIRES: the mutex is held.
+  [[nodiscard]] std::string close_key(const call& open);
+  /// False: the reply is not for `post`.
+  bool on_post_reply(std::uint64_t id, caf::message& reply);
   void on_request(caf::mailbox_element& element, net::executor* context);
   void on_reply(caf::mailbox_element& element, net::executor* context);
   void send_try(std::uint64_t number, net::executor* context);
@@ -71,6 +84,9 @@ private:
 
   std::mutex mutex_;
   std::map<std::uint64_t, call> calls_;
+  std::map<caf::actor_id, std::uint64_t> keyless_calls_;
+  std::map<std::uint64_t, std::function<void(caf::message)>> posts_;
+  std::uint64_t last_post_ = 0;
   session::drawn_keys keys_;
   bool closed_ = false;
 };

@@ -4,12 +4,14 @@
 /// What durable instances, their host and the agent tell each other, within one process.
 
 #include <cstdint>
+#include <string>
 
 #include <caf/actor_addr.hpp>
 
 #include <paxtor/message_type.hpp>
 
 #include "libpaxtor/registry/commands.hpp"
+#include "libpaxtor/session/durable/delivery.hpp"
 #include "libpaxtor/session/durable/save_queue.hpp"
 #include "libpaxtor/session/singleton/host_output.hpp"
 
@@ -22,6 +24,13 @@ struct save_request {
   registry::save command;
 };
 
+/// The relay or a job's thread -> instance: a try of its outbox has ended.
+struct try_ended {
+  std::string lane;
+  result<session::delivery_reply> reply = problem{};
+  bool is_job = false;
+};
+
 /// Agent -> host: (level_atom, the cluster's feature level).
 using level_atom = detail::atom<"pxLevel">;
 /// Test kit -> host -> its durable instances: the time of day has jumped.
@@ -30,6 +39,7 @@ using time_moved_atom = detail::atom<"pxTimeMove">;
 } // namespace paxtor::actors
 
 PAXTOR_MESSAGE_TYPE(paxtor::actors::save_request)
+PAXTOR_MESSAGE_TYPE(paxtor::actors::try_ended)
 PAXTOR_MESSAGE_TYPE(paxtor::session::save_result)
 // Host -> agent, and its answer.
 PAXTOR_MESSAGE_TYPE(paxtor::session::host_output::load_state)

@@ -149,7 +149,7 @@ const api::route api::routes[] = {
   {"names", "", "prefix node after limit", &api::names},
   {"entries", "BUCKET", "bucket prefix after limit", &api::entries},
   {"buckets", "", "prefix after limit", &api::buckets},
-  {"states", "", "kind prefix after limit", &api::states},
+  {"states", "", "kind prefix after limit type tag", &api::states},
   {"why", "KEY", "key", &api::why},
   {"history", "KEY", "key since", &api::history},
   {"graph", "", "", &api::graph},
@@ -219,6 +219,8 @@ reply api::states(const std::string&, const request& what) {
   if (!typed.empty() && typed != "singleton" && typed != "lock")
     return refusal(400, "kind must be singleton or lock, not '" + typed + "'");
   const auto kind = typed == "lock" ? state_kind::lock : state_kind::singleton;
+  page.type = parameter(what, "type");
+  page.tag = parameter(what, "tag");
   return ask<state_list>([&](auto& self) { return door_.list_states(self, kind, page); });
 }
 

@@ -248,6 +248,11 @@ void add_stored_data(page& to, const net::metrics& from) {
           learner.state_bytes);
   to.show("paxtor_cluster_state_quota_bytes", "Size at which saved state can no longer grow",
           learner.state_quota);
+  to.show("paxtor_cluster_states_near_limit",
+          "Keys whose saved state has more than 80 % of its size limit", learner.states_near_limit);
+  to.show("paxtor_cluster_stuck_outboxes",
+          "Singletons with a durable message or job that has waited for more than a minute",
+          learner.stuck_outboxes);
   to.show("paxtor_cluster_alarms", "Alarms that are set, except those of stopped singletons",
           learner.alarms);
   const std::chrono::milliseconds due{learner.next_alarm.value()};

@@ -340,6 +340,9 @@ caf::error node::start(net::parking_unit* unit, const std::function<void()>& sta
     for (const auto& [type, settings] : durable_types(*sys_))
       setup.info.types.push_back(
         registry::schema_tag(type, static_cast<std::uint64_t>(settings.schema)));
+  if (hosts_singletons_ && !durable_types(*sys_).empty()
+      && setup.info.types.size() < registry::max_types_per_node)
+    setup.info.types.emplace_back(registry::extended_cells_tag);
   add_interface_tags(*sys_, setup.info.types);
   guardian_ = make_guardian();
   if (guardian_)

@@ -256,6 +256,8 @@ void learner_actor::count() const {
   to.waiting_for_host.set(static_cast<std::int64_t>(all.waiting_for_host));
   to.states.set(static_cast<std::int64_t>(all.states));
   to.state_bytes.set(static_cast<std::int64_t>(all.state_bytes));
+  to.states_near_limit.set(static_cast<std::int64_t>(all.states_near_limit));
+  to.stuck_outboxes.set(static_cast<std::int64_t>(all.stuck_outboxes));
   to.state_quota.set(static_cast<std::int64_t>(all.state_quota));
   to.alarms.set(static_cast<std::int64_t>(all.alarms));
   to.next_alarm.set(all.next_alarm.value_or(wall_time{}).time_since_epoch().count());

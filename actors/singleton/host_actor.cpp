@@ -79,7 +79,10 @@ caf::behavior host_actor::make_behavior() {
       }
     },
     [this](check_io_atom) { check_io(); },
-    [this](level_atom, std::uint64_t level) { host_.on_level(level); },
+    [this](level_atom, std::uint64_t level) {
+      *durable_start_.level = level;
+      host_.on_level(level);
+    },
     [this](session::load_result& loaded) {
       if (loaded.problem.empty())
         host_.on_state_loaded(boot_now(), loaded.name, loaded.grant, std::move(loaded.state));

@@ -88,6 +88,11 @@ public:
 
   /// This node leaves: refuses everything from now on.
   void close(const caf::error& why);
+  /// What `close` was given, if it was called.
+  [[nodiscard]] caf::error closed() const {
+    const std::lock_guard guard{mutex_};
+    return closed_;
+  }
 
   [[nodiscard]] bool connected() const override;
   [[nodiscard]] std::size_t waiting() const override;

@@ -3,6 +3,8 @@
 #include <algorithm>
 #include <optional>
 
+#include "libpaxtor/base/canary.hpp"
+
 namespace paxtor::registry {
 
 std::size_t counted_size(const stored_state& state) {
@@ -19,7 +21,17 @@ cell cell_of(const stored_state& report) {
   cell result{index{report.version}, report.schema, in_ms(report.alarm), in_ms(report.tidy_at)};
   for (const auto& [name, bytes] : report.parts)
     result.parts.emplace_hint(result.parts.end(), name, blob{bytes});
+  if (report.extended)
+    result.extension = {in_ms(report.wake_at), report.tag, report.stuck};
   return result;
+}
+
+bool append_page(stored_state& pages, const std::optional<stored_state>& next) {
+  if (!next || (next->version != pages.version && !canary("PAGES_OF_TWO_VERSIONS")))
+    return false;
+  pages.parts.insert(next->parts.begin(), next->parts.end());
+  pages.next_part = next->next_part;
+  return true;
 }
 
 std::uint64_t wake_time(std::uint64_t alarm_ms, std::uint64_t tidy_ms) {

@@ -8,12 +8,14 @@
 #include <cstdint>
 #include <functional>
 #include <map>
+#include <optional>
 #include <string>
 #include <string_view>
 
 #include <paxtor/reports.hpp>
 
 #include "libpaxtor/base/blob.hpp"
+#include "libpaxtor/base/fields.hpp"
 #include "libpaxtor/base/ids.hpp"
 
 namespace paxtor::registry {
@@ -22,12 +24,21 @@ namespace paxtor::registry {
 inline constexpr std::string_view value_part = "value";
 /// The receipt of a request that counts once (C6) is a part of this name, followed by its key.
 inline constexpr std::string_view receipt_prefix = "once:";
+/// The rows of maps and the named alarms (C12) are parts whose names begin so.
+inline constexpr std::string_view map_prefix = "map:";
 
 /// What each cell and each part counts beside its texts: about what a voter needs to keep it.
 inline constexpr std::size_t cell_overhead = 256;
 inline constexpr std::size_t part_overhead = 128;
-/// The most that the parts of one cell may count together.
+/// The most that one part may count, and all parts of a cell that is not extended.
 inline constexpr std::size_t max_cell_bytes = std::size_t{1} << 20U;
+/// C11: users' data may fill an extended cell up to the first size. The rest is for receipts, so
+/// that a full singleton still takes the requests that free room.
+inline constexpr std::size_t max_singleton_bytes = std::size_t{64} << 20U;
+inline constexpr std::size_t max_extended_bytes = std::size_t{72} << 20U;
+/// The sum of `wire_size` in one extended save. The rest of a log entry is for its key and spec.
+inline constexpr std::size_t max_save_bytes = std::size_t{3968} << 10U;
+inline constexpr std::size_t max_tag_bytes = 64;
 /// The quota of all cells until an operator sets another, in a cluster that was founded below level
 /// 2, and in one that was founded at level 2. Never change them: a build that began with another
 /// number would make another state of the same log.
@@ -39,9 +50,24 @@ inline constexpr std::uint64_t max_quota = std::uint64_t{256} << 30U;
 /// The end of the year 9999, in ms since 1970.
 inline constexpr std::uint64_t latest_alarm_ms = 253'402'300'799'999;
 inline constexpr std::uint64_t max_schema = 1'000'000;
+/// An extended cell has this schema until its last page is imported, so that no host starts it.
+inline constexpr std::uint64_t unfinished_import_schema = max_schema + 1;
 
 /// By name. No part of a cell is empty.
 using cell_parts = std::map<std::string, blob, std::less<>>;
+
+/// C11: only an extended cell may be large, or have maps and messages. A host of 0.2.0 would
+/// corrupt it, and so never gets it.
+struct cell_extension {
+  /// When a named alarm or a message next needs the singleton to run. 0: never.
+  std::uint64_t wake_ms = 0;
+  std::string tag{};
+  /// Describes the oldest message that is stuck. Empty: none is.
+  std::string stuck{};
+
+  bool operator==(const cell_extension&) const = default;
+  void fields(auto& archive) { archive(wake_ms, tag, stuck); }
+};
 
 /// What the owner of a key gets of its cell. A key without a cell has the defaults.
 struct cell {
@@ -53,15 +79,41 @@ struct cell {
   std::uint64_t alarm_ms = 0;
   std::uint64_t tidy_ms = 0;
   cell_parts parts{};
+  std::optional<cell_extension> extension{};
 
   bool operator==(const cell&) const = default;
-  void fields(auto& archive) { archive(version, schema, alarm_ms, tidy_ms, parts); }
+  void fields(auto& archive) {
+    archive(version, schema, alarm_ms, tidy_ms, parts, unless_default{extension});
+  }
 };
+
+/// What a host must understand to run a singleton with its cell.
+struct cell_format {
+  /// 0: there is no cell.
+  std::uint64_t schema = 0;
+  bool extended = false;
+};
+
+/// A host lists this among its types if it reads extended cells.
+inline constexpr const char* extended_cells_tag = "@extended";
 
 /// What a part counts towards `max_cell_bytes` and the quota.
 [[nodiscard]] constexpr std::size_t part_size(std::string_view name, std::size_t bytes) {
   return part_overhead + name.size() + bytes;
 }
+
+/// The most that a part takes in an encoded save.
+[[nodiscard]] constexpr std::size_t wire_size(std::string_view name, std::size_t bytes) {
+  return 8 + name.size() + bytes;
+}
+
+/// Whether a value or a whole cell has more than 80 % of its limit.
+[[nodiscard]] constexpr bool is_near_limit(std::size_t value_bytes, std::size_t all_bytes) {
+  return value_bytes > max_cell_bytes / 5 * 4 || all_bytes > max_singleton_bytes / 5 * 4;
+}
+
+/// Adds the next page of a state to the pages before. False: it was changed or erased in between.
+[[nodiscard]] bool append_page(stored_state& pages, const std::optional<stored_state>& next);
 
 /// The earlier of the times that are not 0.
 [[nodiscard]] std::uint64_t wake_time(std::uint64_t alarm_ms, std::uint64_t tidy_ms);

@@ -18,7 +18,8 @@
 namespace paxtor::registry {
 
 struct cell_row {
-  /// One letter for the kind, and the canonical text of the key. Rows are ordered by its bytes.
+  /// One letter for the kind, and the canonical text of the key; or a `part_row_key`. Rows are
+  /// ordered by its bytes.
   std::string key;
   /// The log entry that last changed or erased the cell. It is the same on all voters.
   index stamp;
@@ -33,6 +34,29 @@ struct cell_row {
   [[nodiscard]] std::size_t size() const { return key.size() + head.size() + parts.size(); }
   bool operator==(const cell_row&) const = default;
   void fields(auto& archive) { archive(key, stamp, alarm_ms, expiry_ms, head, parts); }
+};
+
+/// A store has an index for each of these, so that a list costs what it returns. They follow from
+/// a row's head (`labels_of`). In a filter, a member with its default matches every row.
+struct row_labels {
+  std::string type{};
+  std::string tag{};
+  /// The cell is near its limit, or has a stuck message.
+  bool warning = false;
+
+  [[nodiscard]] bool empty() const { return type.empty() && tag.empty() && !warning; }
+  [[nodiscard]] bool matches(const row_labels& filter) const {
+    return (filter.type.empty() || type == filter.type) && (filter.tag.empty() || tag == filter.tag)
+           && (warning || !filter.warning);
+  }
+  /// The filter of the one index that a store uses for this filter.
+  [[nodiscard]] row_labels narrowest() const {
+    if (warning)
+      return {.warning = true};
+    return tag.empty() ? row_labels{.type = type} : row_labels{.tag = tag};
+  }
+  bool operator==(const row_labels&) const = default;
+  void fields(auto& archive) { archive(type, tag, warning); }
 };
 
 /// A place among rows that are ordered by a stamp or a time, and then by their key.

@@ -93,6 +93,8 @@ struct scan_limit {
   std::size_t bytes = 0;
   /// False: the rows come without their parts.
   bool with_parts = true;
+  /// `scan_keys` returns only the rows that match its `narrowest()`.
+  row_labels filter{};
 
   [[nodiscard]] bool reached_by(std::span<const cell_row> found) const {
     std::size_t sum = 0;

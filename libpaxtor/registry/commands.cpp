@@ -154,6 +154,25 @@ bool check_parts(const cell_parts& parts, std::string& why) {
          || refuse(why, "the state of one key is over 1 MiB; spread it over several keys");
 }
 
+bool check_extended(const save& cmd, const cell_extension& extension, std::string& why) {
+  if (cmd.kind != state_kind::singleton)
+    return refuse(why, "only a singleton's state has maps, messages or a tag");
+  if (extension.wake_ms > latest_alarm_ms)
+    return refuse(why, "an alarm after the year 9999");
+  if (extension.tag.size() > max_tag_bytes || !is_utf8(extension.tag))
+    return refuse(why, "a tag is UTF-8 text of 64 bytes at most");
+  std::size_t sum = 0;
+  for (const auto& [name, bytes] : cmd.parts) {
+    if (!check_text(name, why))
+      return false;
+    if (part_size(name, bytes.size()) > max_cell_bytes)
+      return refuse(why, "a value or a row is over 1 MiB; spread it over several rows");
+    sum += wire_size(name, bytes.size());
+  }
+  return check_text(extension.stuck, why)
+         && (sum <= max_save_bytes || refuse(why, "one save is over 3,968 KiB"));
+}
+
 // -- commands -------------------------------------------------------------------------------------
 
 struct validator {
@@ -303,11 +322,13 @@ struct validator {
   bool operator()(const save& x) const {
     if (std::max(x.alarm_ms, x.tidy_ms) > latest_alarm_ms)
       return refuse(why, "an alarm after the year 9999");
-    if (x.schema > max_schema || x.spec.size() > max_cell_bytes)
+    if (x.schema > (x.extension ? unfinished_import_schema : max_schema)
+        || x.spec.size() > max_cell_bytes)
       return refuse(why, "a schema above 1,000,000, or a spec over 1 MiB");
     return check_origin(x.from, why) && check_enum(x.kind, state_kind::lock, why)
            && check_term(x.key, why) && check_text(x.type, why) && check_writer(x, why)
-           && check_parts(x.parts, why) && check_enum(x.room, disk_room::none, why);
+           && (x.extension ? check_extended(x, *x.extension, why) : check_parts(x.parts, why))
+           && check_enum(x.room, disk_room::none, why);
   }
 
   bool operator()(const erase_entry& x) const {

@@ -424,11 +424,13 @@ struct save {
   std::optional<bool> stopped{};
   /// D5: the least room on any voter's disk. The leader sets it. Below level 2 it is ignored.
   disk_room room = disk_room::enough;
+  /// As in `cell`. Each save sets or removes it.
+  std::optional<cell_extension> extension{};
 
   /// A strict holder keeps its lock when its session is lost, and may save in the next one.
   [[nodiscard]] bool repeatable() const { return actor.valid() && replace && !if_version; }
   [[nodiscard]] const term* overwritten_key() const { return actor.valid() ? &key : nullptr; }
-  [[nodiscard]] static std::uint64_t level() { return 1; }
+  [[nodiscard]] std::uint64_t level() const { return extension ? extended_cells_level : 1; }
   [[nodiscard]] local_actor_id owning_actor() const { return actor; }
   void own_by(local_actor_id caller) { actor = caller; }
   [[nodiscard]] bool needs_operator() const { return by_operator; }
@@ -436,7 +438,7 @@ struct save {
   void fields(auto& archive) {
     archive(from, kind, key, grant, actor, by_operator, if_version, replace, parts, schema,
             alarm_ms, tidy_ms, unless_default{type}, unless_default{spec}, unless_default{stopped},
-            unless_default{room});
+            unless_default{room}, unless_default{extension});
   }
 };
 

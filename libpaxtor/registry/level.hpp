@@ -37,6 +37,9 @@ inline constexpr std::uint64_t quota_reserve_level = 2;
 /// `reap` keeps few start orders open. Below it, all of them restart in the order of their names.
 inline constexpr std::uint64_t asked_first_level = 2;
 
+/// C11: from this level on, a singleton's cell may be extended.
+inline constexpr std::uint64_t extended_cells_level = 2;
+
 /// The number of each phase is stored in images.
 enum class cluster_phase : std::uint8_t {
   serving,

@@ -8,6 +8,7 @@
 
 #include "libpaxtor/base/codec.hpp"
 #include "libpaxtor/base/text.hpp"
+#include "libpaxtor/registry/cells/kept_cell.hpp"
 
 namespace paxtor::storage {
 
@@ -94,12 +95,17 @@ cell_tables::row_query::row_query(const std::string& from_clause) {
 cell_tables::area_sql::area_sql(const std::string& table)
     : find(table + " WHERE key = ?1"),
       scan(table + " WHERE key >= ?1 ORDER BY key"),
+      by_type(table + " WHERE key >= ?1 AND type = ?2 ORDER BY key"),
+      by_tag(table + " WHERE key >= ?1 AND tag = ?2 ORDER BY key"),
+      warnings(table + " WHERE key >= ?1 AND warning = 1 ORDER BY key"),
       before(table + " WHERE key < ?1 ORDER BY key DESC LIMIT 1"),
       remove("DELETE FROM " + table + " WHERE id = ?1") {
-  const std::string columns = "stamp, alarm, expiry, head_sum, parts_sum, head, parts";
-  const std::string values = "?1, nullif(?2, 1 << 63), nullif(?3, 1 << 63), ?4, ?5, ?6, ?7";
-  insert = "INSERT INTO " + table + "(" + columns + ", key) VALUES(" + values + ", ?8)";
-  update = "UPDATE " + table + " SET (" + columns + ") = (" + values + ") WHERE id = ?8";
+  const std::string columns =
+    "stamp, alarm, expiry, head_sum, parts_sum, head, parts, type, tag, warning";
+  const std::string values = "?1, nullif(?2, 1 << 63), nullif(?3, 1 << 63), ?4, ?5, ?6, ?7,"
+                             " nullif(?8, x''), nullif(?9, x''), nullif(?10, 0)";
+  insert = "INSERT INTO " + table + "(" + columns + ", key) VALUES(" + values + ", ?11)";
+  update = "UPDATE " + table + " SET (" + columns + ") = (" + values + ") WHERE id = ?11";
 }
 
 cell_tables::cell_tables(const std::string& file, bool writable, std::size_t cache_bytes)
@@ -138,11 +144,15 @@ void cell_tables::create_table(registry::cell_area area, cell_summary& summary) 
   const auto on_table = "_" + std::to_string(++summary.tables_created) + " ON " + table;
   db_.execute("CREATE TABLE " + table
               + "(id INTEGER PRIMARY KEY, key BLOB, stamp INTEGER, alarm INTEGER, expiry INTEGER,"
+                " type BLOB, tag BLOB, warning INTEGER,"
                 " head_sum INTEGER, parts_sum INTEGER, head BLOB, parts BLOB)");
   db_.execute("CREATE UNIQUE INDEX by_key" + on_table + "(key)");
   db_.execute("CREATE INDEX by_stamp" + on_table + "(stamp, key)");
   db_.execute("CREATE INDEX by_alarm" + on_table + "(alarm, key) WHERE alarm IS NOT NULL");
   db_.execute("CREATE INDEX by_expiry" + on_table + "(expiry, key) WHERE expiry IS NOT NULL");
+  db_.execute("CREATE INDEX by_type" + on_table + "(type, key) WHERE type IS NOT NULL");
+  db_.execute("CREATE INDEX by_tag" + on_table + "(tag, key) WHERE tag IS NOT NULL");
+  db_.execute("CREATE INDEX warnings" + on_table + "(warning, key) WHERE warning IS NOT NULL");
   db_.execute("CREATE INDEX erased" + on_table + "(stamp, key) WHERE length(head) = 0");
   summary.tally(area) = {};
 }
@@ -225,7 +235,18 @@ std::optional<registry::cell_row> cell_tables::find(std::string_view key) {
 std::vector<registry::cell_row> cell_tables::scan_keys(registry::cell_area area,
                                                        std::string_view from,
                                                        const registry::scan_limit& limit) {
-  auto query = db_.use(sql_of(area).scan.text(limit.with_parts));
+  const auto& sql = sql_of(area);
+  if (const auto filter = limit.filter.narrowest(); !filter.empty()) {
+    const auto& chosen = filter.warning       ? sql.warnings
+                         : filter.tag.empty() ? sql.by_type
+                                              : sql.by_tag;
+    auto query = db_.use(chosen.text(limit.with_parts));
+    query.bind(from);
+    if (!filter.warning)
+      query.bind(filter.tag.empty() ? filter.type : filter.tag);
+    return read_rows(query, limit);
+  }
+  auto query = db_.use(sql.scan.text(limit.with_parts));
   auto rows = read_rows(query.bind(from), limit);
   if (rows.empty() || rows.front().key != from)
     check_row_before(area, from);
@@ -268,10 +289,12 @@ void cell_tables::put_row(registry::cell_area area, const registry::cell_row& ro
     id.reset();
   }
   const auto head_sum = head_sum_of(row);
+  const auto labels = registry::labels_of(row);
   auto put = db_.use((id ? sql.update : sql.insert).c_str());
   put.bind(flip_sign(row.stamp.value)).bind(flip_sign(row.alarm_ms)).bind(flip_sign(row.expiry_ms));
   put.bind(head_sum).bind(add_bytes_to_sum(head_sum, row.parts.view()));
   put.bind(row.head.view()).bind(row.parts.view());
+  put.bind(labels.type).bind(labels.tag).bind(std::uint64_t{labels.warning});
   (id ? put.bind(*id) : put.bind(row.key)).run();
   add_to_tally(summary.tally(area), row);
 }

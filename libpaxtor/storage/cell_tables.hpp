@@ -85,6 +85,9 @@ private:
 
     row_query find;
     row_query scan;
+    row_query by_type;
+    row_query by_tag;
+    row_query warnings;
     row_query before;
     std::string insert;
     std::string update;

@@ -155,6 +155,8 @@ struct metrics {
     gauge states;
     gauge state_bytes;
     gauge state_quota;
+    gauge states_near_limit;
+    gauge stuck_outboxes;
     gauge alarms;
     gauge next_alarm; ///< milliseconds since 1970; 0: none is set
     gauge entries;

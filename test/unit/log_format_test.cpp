@@ -113,7 +113,7 @@ std::vector<answer_sample> answers() {
      "9204dc0012a13102a5636c6f636ba26e3102a3683a3103040891a26e320a96a26e30050605a762792068616e640"
      "7a26d65ce000111709781a47a6f6e65a162c3c3c3c3c309a3776879019302c0a4626f6f6d"},
     {cluster_counts{1, 2, 3, 4, 5, 6, 7, 8, 9, 10, 11, false, 12, 13, 14, 15, 16, 17, at},
-     "9205dc00140102030405060708090a0bc20c0d0e0f1011ce0001117000"},
+     "9205dc00160102030405060708090a0bc20c0d0e0f1011ce00011170000000"},
     {voter_set{change_state::refused, "why", {voter}, {}, 1, 2, 3, "a, b"},
      "92069b02a3776879919ca26e31a3683a3102c3c3cd012c030400c0c0c090010203a4612c2062c0c0c0"},
     {drain_report{"n1", 2, 3, true, 4, 5, 6, {moving}, true, 7, {{"1", "n2", "e"}}},
@@ -134,7 +134,8 @@ std::vector<answer_sample> answers() {
      "9210970102c3a1330493a131a26e32a16581a26e3105"},
     {std::optional{stored_state{
        state_kind::lock, "1", 2, at, 3, "t", 4, at, at, true, 5, {{"value", "v"}}, "s"}},
-     "92119e01a13102ce0001117003a17404ce00011170ce00011170c30581a576616c7565a176a173a0"},
+     "9211dc001401a13102ce0001117003a17404ce00011170ce00011170c30581a576616c7565a176a173a0"
+     "c2a0c0a0c2a0"},
     {state_list{{}, "2"}, "92129290a132"},
     {save_report{1}, "92139101"},
     {bucket_list{{{"b", 1, 2}}, "c"}, "9214929193a1620102a163"},

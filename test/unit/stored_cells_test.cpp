@@ -48,7 +48,7 @@ struct history {
                                           1,
                                           "h",
                                           {},
-                                          {"job", schema_tag("job", 1)},
+                                          {"job", schema_tag("job", 1), extended_cells_tag},
                                           {},
                                           0,
                                           sha256(cluster_world::secret())})
@@ -69,6 +69,13 @@ struct history {
         cmd.parts[part] = blob{std::string(random.chance(5) ? 20'000 : random.below(9), 'v')};
     cmd.alarm_ms = random.chance(40) ? now_ms + random.below(50) : 0;
     cmd.tidy_ms = random.chance(40) ? now_ms + random.below(50) : 0;
+    if (random.chance(50))
+      return cmd;
+    cmd.extension = {random.chance(30) ? now_ms + random.below(50) : 0,
+                     random.chance(50) ? "open" : "", random.chance(30) ? "stuck" : ""};
+    for (auto left = random.below(5); left > 0; --left)
+      cmd.parts["map:" + std::to_string(random.below(6))] =
+        blob{std::string(random.below(3) * 4100, static_cast<char>(random.next()))};
     return cmd;
   }
 
@@ -197,11 +204,13 @@ void check_same_answers(const machine& stored, const machine& plain, generator& 
   for (const query& question :
        {query{query_counts{}}, query{query_state{kind, name}}, query{query_why{name}}})
     REQUIRE(encode(stored.ask(question)) == encode(plain.ask(question)));
+  const row_labels wanted{random.chance(30) ? "job" : "", random.chance(20) ? "open" : "",
+                          random.chance(20)};
   // A page may end early at erased rows, so only whole lists are equal.
   const auto list = [with_parts = random.chance(50), prefix = random.chance(50) ? "k1" : "",
-                     limit = random.between(1, 5), kind](const machine& from) {
+                     limit = random.between(1, 5), kind, &wanted](const machine& from) {
     state_list all;
-    query_states page{kind, with_parts, prefix, {}, limit};
+    query_states page{kind, with_parts, prefix, {}, limit, wanted};
     do {
       const auto found = from.ask(page);
       all.states.insert(all.states.end(), found.states.begin(), found.states.end());

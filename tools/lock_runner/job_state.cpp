@@ -71,9 +71,9 @@ void job_options::check_level(client& node) const {
   const auto counts =
     await<cluster_counts>(node.system(), std::chrono::seconds{2},
                           [api = node.api()](auto* self) { return api.counts(self); });
-  if (counts && counts->level < registry::save::level())
+  if (counts && counts->level < registry::save{}.level())
     throw failure{"the command was not run: "
-                    + registry::describe_low_level(registry::save::level(), counts->level),
+                    + registry::describe_low_level(registry::save{}.level(), counts->level),
                   exit_failure};
 }
 

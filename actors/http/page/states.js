@@ -8,7 +8,8 @@ import {byteSize, isOverdue, jsonText, plural} from './words.js';
 const shownOfEachKind = 10;
 
 function row(state) {
-  const overdue = !state.stopped && isOverdue(state.alarm, now());
+  const alarm = [state.alarm, state.wake_at].filter(Boolean).sort()[0] ?? null;
+  const overdue = !state.stopped && isOverdue(alarm, now());
   return el(
     'tr',
     null,
@@ -22,9 +23,9 @@ function row(state) {
     el(
       'td',
       {class: 'time'},
-      moment(state.alarm),
+      moment(alarm),
       overdue && [' ', el('span', {class: 'tag warn'}, 'overdue')],
-      state.stopped && state.alarm && [' ', el('span', {class: 'tag'}, 'stopped')],
+      state.stopped && alarm && [' ', el('span', {class: 'tag'}, 'stopped')],
     ),
   );
 }

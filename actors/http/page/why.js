@@ -169,10 +169,13 @@ function savedState(state) {
     el(
       'dl',
       null,
-      fact('Size', byteSize(state.bytes)),
+      fact('Size', byteSize(state.bytes), state.near_limit && ', over 80 % of its limit'),
       fact('Version', String(state.version), state.at && [', saved ', since(state.at), ' ago']),
       state.type && fact('Type', el('bdi', null, visible(state.type)), `, schema ${state.schema}`),
       state.alarm && fact('Alarm', moment(state.alarm), ` (${alarmText(state, now())})`),
+      state.wake_at && fact('Next named alarm or message', moment(state.wake_at)),
+      state.tag && fact('Tag', el('bdi', null, visible(state.tag))),
+      state.stuck && fact('Stuck', el('bdi', {class: 'bad-text'}, visible(state.stuck))),
       state.receipts > 0 && fact('Remembers', plural(state.receipts, 'idempotency key')),
     ),
   );

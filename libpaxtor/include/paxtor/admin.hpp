@@ -74,14 +74,22 @@ public:
   }
 
   /// Reads a saved state with its parts, and starts no singleton. Answers a
-  /// `std::optional<stored_state>`. This and the next six calls need feature level 1.
+  /// `std::optional<stored_state>`. This and the next seven calls need feature level 1.
   template <class Self>
   auto get_state(Self&& self, state_kind kind, const key& k,
                  const ask_options& options = {}) const {
     return of_.submit(self, detail::get_state_call(kind, k, options));
   }
 
-  /// As cluster::list_states, but with the parts. A page has about 1 MiB at most.
+  /// A state of more than 1 MiB comes in pages. Answers the one after `page`, as get_state does.
+  /// If its `version` differs, the state has changed in between, and you must begin again.
+  template <class Self>
+  auto get_state_page(Self&& self, const stored_state& page,
+                      const ask_options& options = {}) const {
+    return of_.submit(self, detail::get_state_page_call(page, options));
+  }
+
+  /// As cluster::list_states, but each state has the first page of its parts.
   template <class Self>
   auto export_states(Self&& self, state_kind kind, const list_options& page = {}) const {
     return of_.submit(self, detail::list_states_call(kind, true, page));

@@ -163,13 +163,29 @@ public:
   auto request_once(Self&& self, const Handle& singleton, std::chrono::milliseconds timeout,
                     Args&&... args) const {
     auto* asker = detail::self_pointer(self);
-    timeout = std::clamp<std::chrono::milliseconds>(timeout, std::chrono::milliseconds{1},
-                                                    std::chrono::years{1});
+    timeout = within_limits(timeout);
     auto [relay, key] =
       relay_to(asker->home_system(), caf::actor_cast<caf::strong_actor_ptr>(singleton), timeout);
     if constexpr (decltype(detail::check_request<Handle, once, Args...>())::value)
       return detail::request_within(asker, caf::actor_cast<Handle>(std::move(relay)), timeout,
                                     std::move(key), std::forward<Args>(args)...);
+    else
+      return detail::no_response{};
+  }
+
+  /// As request_once, but without a key, and for any singleton. The handler may run several times,
+  /// so use it for reads, and for requests that are harmless to repeat.
+  template <class Self, class Handle, class... Args>
+  auto request_retrying(Self&& self, const Handle& singleton, std::chrono::milliseconds timeout,
+                        Args&&... args) const {
+    auto* asker = detail::self_pointer(self);
+    timeout = within_limits(timeout);
+    auto relay = relay_to(asker->home_system(), caf::actor_cast<caf::strong_actor_ptr>(singleton),
+                          timeout, asker->id())
+                   .first;
+    if constexpr (decltype(detail::check_request<Handle, Args...>())::value)
+      return detail::request_within(asker, caf::actor_cast<Handle>(std::move(relay)), timeout,
+                                    std::forward<Args>(args)...);
     else
       return detail::no_response{};
   }
@@ -322,10 +338,15 @@ private:
   [[nodiscard]] caf::actor_system* system() const;
   /// Answers not_joined to `asking` if there is no node, or none any more.
   [[nodiscard]] caf::actor agent(caf::actor_system& asking) const;
-  /// An actor that takes one request with this key, and passes it on to `singleton`.
+  [[nodiscard]] static std::chrono::milliseconds within_limits(std::chrono::milliseconds timeout) {
+    return std::clamp<std::chrono::milliseconds>(timeout, std::chrono::milliseconds{1},
+                                                 std::chrono::years{1});
+  }
+  /// An actor that takes one request with this key, and passes it on to `singleton`. If
+  /// `keyless_caller` is not 0, it takes that actor's next request instead.
   [[nodiscard]] std::pair<caf::strong_actor_ptr, once>
   relay_to(caf::actor_system& asking, caf::strong_actor_ptr singleton,
-           std::chrono::milliseconds timeout) const;
+           std::chrono::milliseconds timeout, caf::actor_id keyless_caller = 0) const;
   /// `source` is null, or gives no message, for a handle that is not typed.
   [[nodiscard]] caf::strong_actor_ptr named(const key& k, const std::string& type,
                                             caf::message args, const name_options& options,

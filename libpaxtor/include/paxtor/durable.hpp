@@ -4,8 +4,10 @@
 /// Durable singletons: actors whose state is saved in the cluster's log, and outlives any crash.
 
 #include <chrono>
+#include <cstddef>
 #include <cstdint>
 #include <functional>
+#include <map>
 #include <memory>
 #include <optional>
 #include <set>
@@ -24,6 +26,10 @@
 
 #include <paxtor/config.hpp>
 #include <paxtor/detail/json_abi.hpp>
+#include <paxtor/detail/request_checks.hpp>
+#include <paxtor/durable_job.hpp>
+#include <paxtor/durable_map.hpp>
+#include <paxtor/key.hpp>
 #include <paxtor/message.hpp>
 #include <paxtor/once.hpp>
 #include <paxtor/reports.hpp>
@@ -64,6 +70,32 @@ struct durable_options {
   /// Called with arguments that the type's function does not take, and returns those to start with.
   /// An alarm, a move or an old caller may still bring the arguments of an earlier release.
   std::function<caf::message(const caf::message& args)> upgrade_arguments{};
+  /// As `upgrade` and `downgrade`, for one row of a map. A row keeps its schema until it is put
+  /// again, so the first runs at each read of an older row. Without them, rows need no conversion.
+  std::function<void(const std::string& map, nlohmann::json& row, std::uint64_t from)>
+    upgrade_row{};
+  std::function<void(const std::string& map, nlohmann::json& row, std::uint64_t to)>
+    downgrade_row{};
+  /// What `run_job` can run, by name.
+  std::map<std::string, durable_job> jobs{};
+  /// So many jobs of this type run at once on one host, and the others wait. 1 to 1,024.
+  std::size_t job_threads = 8;
+};
+
+/// Says which handler of `on_answer` gets an answer. That handler can read `id` by `answer_id`.
+struct answer_to {
+  answer_to(const char* name) : handler(name) {}
+  answer_to(std::string name, std::string answer_id = {})
+      : handler(std::move(name)), id(std::move(answer_id)) {}
+
+  std::string handler;
+  std::string id;
+};
+
+/// How many more bytes a singleton may save. The first is as of the struct's last save.
+struct state_room {
+  std::size_t value = 0;
+  std::size_t rows = 0;
 };
 
 /// The state of a singleton that has only an alarm and idempotency keys.
@@ -71,9 +103,12 @@ struct no_state {};
 
 class durable_actor;
 
+template <class Class, class T, class... Args>
+struct durable_class;
+
 namespace detail {
 
-class durable_core;
+class job_pool;
 
 template <class Handler>
 concept takes_no_time =
@@ -84,6 +119,7 @@ struct durable_setup {
   std::shared_ptr<const durable_options> options;
   std::set<std::string> interface;
   std::function<caf::behavior(durable_actor*)> make_behavior{};
+  std::shared_ptr<job_pool> jobs{};
 };
 
 } // namespace detail
@@ -96,7 +132,8 @@ struct durable_setup {
 /// your own response promises, or any other side effect: put those into `after_save`.
 ///
 /// A returned error undoes nothing. An exception ends the actor, and drops its unsaved changes. So
-/// does a refused save: then the callers that wait hear `full` or `invalid`.
+/// does a refused save: then the callers that wait hear `full` or `invalid`. The calls for maps,
+/// named alarms, the tag, durable messages and jobs need feature level 2, and throw `state_error`.
 class durable_actor : public caf::event_based_actor {
 public:
   ~durable_actor() override;
@@ -126,24 +163,81 @@ public:
   /// sets.
   template <class Duration>
   void set_alarm(std::chrono::sys_time<Duration> due) {
-    // In milliseconds, a time such as sys_days::max() would overflow.
-    const std::chrono::duration<double, std::milli> since_1970 = due.time_since_epoch();
-    if (since_1970.count() > 1e15)
-      set_alarm_to(wall_time::max());
-    else if (since_1970.count() > 0)
-      set_alarm_to(std::chrono::ceil<std::chrono::milliseconds>(due));
-    else
-      set_alarm_to(wall_time{});
+    set_alarm_to(alarm_time(due));
   }
   void cancel_alarm();
   [[nodiscard]] std::optional<wall_time> alarm() const;
   /// The host's time of day. The test kit can advance it.
   [[nodiscard]] wall_time now() const;
 
-  /// Resets the state to its default, erases the saved value, and cancels the alarm. Idempotency
-  /// keys stay until they expire.
+  /// Named alarms: one for each kind and id, with the guarantees of the one above. Each runs in a
+  /// turn of its own, and one that fails pauses only itself.
+  void on_alarm(const std::string& kind,
+                std::function<void(const std::string& id, wall_time due)> handler);
+  template <class Duration>
+  void set_alarm(const std::string& kind, const std::string& id,
+                 std::chrono::sys_time<Duration> due) {
+    set_alarm_to(kind, id, alarm_time(due));
+  }
+  void cancel_alarm(const std::string& kind, const std::string& id);
+  [[nodiscard]] std::optional<wall_time> alarm(const std::string& kind,
+                                               const std::string& id) const;
+
+  /// The map with this name, which is empty at first. The name is saved with its rows.
+  template <class Key, class Value>
+  [[nodiscard]] durable_map<Key, Value> map(std::string name) {
+    return {*core_, std::move(name)};
+  }
+  [[nodiscard]] state_room room() const;
+
+  /// Saves a short text, such as "open", by which `cluster::list_states` finds this singleton. An
+  /// empty one removes it.
+  void set_tag(const std::string& text);
+  [[nodiscard]] std::string tag() const;
+
+  /// Saves a message with this handler's changes. It then takes effect exactly once in `receiver`,
+  /// a durable singleton's handle from `cluster::name`, through any crash, sleep or deploy. The
+  /// messages to one receiver keep their order. If its handler returns an error, that is logged.
+  template <class Handle, class... Args>
+  void send_durably(const Handle& receiver, Args&&... args) {
+    send_checked(nullptr, receiver, std::forward<Args>(args)...);
+  }
+  /// The same, and what the receiver's handler returns takes effect here exactly once.
+  template <class Handle, class... Args>
+  void request_durably(const answer_to& answer, const Handle& receiver, Args&&... args) {
+    send_checked(&answer, receiver, std::forward<Args>(args)...);
+  }
+  /// Once this handler's changes are saved, runs the job of `durable_options::jobs` with this name.
+  /// Its result takes effect exactly once, in the handler of `on_answer` with the same name.
+  template <class... Args>
+  void run_job(const answer_to& job, Args&&... args) {
+    if constexpr (decltype(detail::check_request<caf::actor, Args...>())::value)
+      queue_job(job, caf::make_message(std::forward<Args>(args)...));
+  }
+  /// Sets the handlers of the answers with this name. Call it in the actor's function, because an
+  /// answer may reach a later instance. If they throw, their changes are undone, and they run again.
+  template <class OnValue>
+  void on_answer(const std::string& name, OnValue on_value,
+                 std::function<void(const caf::error&)> on_error) {
+    auto take = [on_value = std::move(on_value)]([[maybe_unused]] caf::message& values) mutable {
+      if constexpr (std::is_invocable_v<OnValue>) {
+        on_value();
+        return true;
+      } else {
+        return call_with(caf::behavior{on_value}, values);
+      }
+    };
+    set_answer_handlers(name, std::move(take), std::move(on_error));
+  }
+  /// In such a handler: the `answer_to::id` of its request.
+  [[nodiscard]] const std::string& answer_id() const;
+
+  /// Resets the state to its default, erases the saved value, all maps and the tag, and cancels all
+  /// alarms. Idempotency keys stay until they expire, and durable messages until they have arrived.
   void erase();
 
+  /// The singleton's key: `self->key().as<std::string>()`.
+  [[nodiscard]] paxtor::key key() const { return paxtor::key::from(singleton()); }
   /// The instance's key, lease and reason to stop, and `retire`.
   [[nodiscard]] const singleton_context& singleton() const;
   /// The fencing token, for other systems. Saves are fenced without it.
@@ -170,9 +264,39 @@ protected:
 
 private:
   friend class detail::durable_core;
+  template <class, class, class...>
+  friend struct durable_class;
 
   caf::behavior make_behavior() final;
   void set_alarm_to(wall_time due);
+  void set_alarm_to(const std::string& kind, const std::string& id, wall_time due);
+
+  template <class Duration>
+  [[nodiscard]] static wall_time alarm_time(std::chrono::sys_time<Duration> due) {
+    // In milliseconds, a time such as sys_days::max() would overflow.
+    const std::chrono::duration<double, std::milli> since_1970 = due.time_since_epoch();
+    if (since_1970.count() > 1e15)
+      return wall_time::max();
+    return since_1970.count() > 0 ? std::chrono::ceil<std::chrono::milliseconds>(due) : wall_time{};
+  }
+
+  template <class Handle, class... Args>
+  void send_checked(const answer_to* answer, const Handle& receiver, Args&&... args) {
+    static_assert(
+      sizeof...(Args) > 0 && !(std::is_same_v<std::decay_t<Args>, once> || ...),
+      "a durable message is not empty, and needs no paxtor::once: it counts once anyway");
+    if constexpr (decltype(detail::check_request<Handle, Args...>())::value)
+      queue_message(answer, caf::actor_cast<caf::strong_actor_ptr>(receiver),
+                    caf::make_message(std::forward<Args>(args)...));
+  }
+  void queue_message(const answer_to* answer, const caf::strong_actor_ptr& receiver,
+                     const caf::message& body);
+  void queue_job(const answer_to& job, const caf::message& args);
+  void set_answer_handlers(const std::string& name, std::function<bool(caf::message&)> on_value,
+                           std::function<void(const caf::error&)> on_error);
+  /// False: the handler does not take these values.
+  [[nodiscard]] static bool call_with(caf::behavior handler, caf::message& values);
+  void keep_until_exit(std::shared_ptr<void> object);
 
   [[nodiscard]] virtual nlohmann::json state_to_json() const = 0;
   [[nodiscard]] virtual nlohmann::json default_json() const = 0;
@@ -293,6 +417,18 @@ durable_spawner spawner_of(std::function<Behavior(durable<T>*, Args...)> functio
 }
 
 } // namespace detail
+
+/// For a singleton that is a state class, as in CAF 1.x: give `durable_class<Class, T, Args...>{}`
+/// to `add_durable_type`. At each start it makes a `Class` from a `durable<T>*` and the arguments,
+/// and calls its `make_behavior`. The object lives until the actor ends. Only T is saved.
+template <class Class, class T = no_state, class... Args>
+struct durable_class {
+  auto operator()(durable<T>* self, const Args&... args) const {
+    const auto object = std::make_shared<Class>(self, args...);
+    self->keep_until_exit(object);
+    return object->make_behavior();
+  }
+};
 
 /// Lets this program host durable singletons of the type `name`. `function` takes a `durable<T>*`,
 /// and then the arguments that callers give to `cluster::name`. It returns a `caf::behavior`, or

@@ -64,6 +64,28 @@ public:
   /// `1.50`) or `true`, `false`, `null`; else `text` as a JSON string: `12e4` and `007` are text.
   [[nodiscard]] static key from_user(std::string_view text);
 
+  /// The inverse of `text`.
+  [[nodiscard]] static key from_text(std::string_view json);
+
+  /// The key of a report, an event or a singleton_context. These hold it as JSON text, which the
+  /// constructor would take for a string, and so for another key.
+  template <class Report>
+  [[nodiscard]] static key from(const Report& report) {
+    if constexpr (requires { report.key(); })
+      return from_text(report.key());
+    else if constexpr (requires { report.key; })
+      return from_text(report.key);
+    else
+      return from_text(report.name);
+  }
+
+  /// Its value, such as `as<std::string>()` or `as<std::pair<std::string, int>>()`. Throws
+  /// nlohmann::json::exception if it has another type, or is not ok().
+  template <class T, class Json = nlohmann::json>
+  [[nodiscard]] T as() const {
+    return Json::parse(text_).template get<T>();
+  }
+
   /// Canonical JSON text.
   [[nodiscard]] const std::string& text() const { return text_; }
 
@@ -81,6 +103,9 @@ private:
                        std::conditional_t<std::is_signed_v<T>, std::int64_t, std::uint64_t>>;
 
   key() = default;
+  /// `Term` is a result<term>.
+  template <class Term>
+  static key of_term(const Term& canonical);
 
   static key of(bool value);
   static key of(std::int64_t value);

@@ -87,6 +87,11 @@ struct list_options {
   std::string after{};       ///< `next` of the page before
   std::uint64_t limit = 100; ///< at most 1000
   std::optional<std::chrono::milliseconds> deadline{};
+  /// Saved states: only those of this singleton type, and with this tag. They need feature level 2.
+  std::string type{};
+  std::string tag{};
+  /// Saved states: only those that are `near_limit` or `stuck`. It needs feature level 2.
+  bool warnings = false;
 };
 
 /// Which events a list has: those that fit the prefix, behind a place in the log.
@@ -167,6 +172,9 @@ struct state_options {
   /// The `stored_state::version` that it must have, or else errc::conflict. 0: it must not exist.
   std::optional<std::uint64_t> if_version{};
   std::optional<std::chrono::milliseconds> deadline{};
+  /// import_state: this is the page with this number, from 0, of a state that came in pages. Give
+  /// each the version that the one before has saved. The singleton cannot start before the last.
+  std::optional<std::uint64_t> page{};
 };
 
 } // namespace paxtor

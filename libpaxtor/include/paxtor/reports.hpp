@@ -195,11 +195,23 @@ struct stored_state {
   std::string spec{};
   /// Why no node can run this singleton, if the cluster knows that. Not set together with `parts`.
   std::string problem{};
+  /// It has maps, named alarms, messages, a tag, or more than 1 MiB. Its host needs Paxtor 0.3.0.
+  bool extended = false;
+  /// See durable_actor::set_tag.
+  std::string tag{};
+  /// When its earliest named alarm is due, or its messages are next looked at.
+  std::optional<wall_time> wake_at{};
+  /// Describes its oldest durable message or job, if that has waited for more than a minute.
+  std::string stuck{};
+  /// Its value, or all of it, has more than 80 % of its size limit.
+  bool near_limit = false;
+  /// Not empty: `parts` is only a page. Get the next one with admin::get_state_page.
+  std::string next_part{};
 
   bool operator==(const stored_state&) const = default;
   void fields(auto& archive) {
     archive(kind, key, version, at, bytes, type, schema, alarm, tidy_at, stopped, receipts, parts,
-            spec, problem);
+            spec, problem, extended, tag, wake_at, stuck, near_limit, next_part);
   }
 };
 
@@ -369,11 +381,14 @@ struct cluster_counts {
   std::optional<wall_time> next_alarm{};
   /// Saved singletons whose type has hosts, none of which reads their schema.
   std::uint64_t unreadable_states = 0;
+  /// Keys with `stored_state::near_limit`, and with `stored_state::stuck`.
+  std::uint64_t states_near_limit = 0;
+  std::uint64_t stuck_outboxes = 0;
   bool operator==(const cluster_counts&) const = default;
   void fields(auto& archive) {
     archive(sessions, expired_with_strict_locks, locks, owners, waiters, names, entries, last_index,
             round, leader, level, granting, quarantined, waiting_for_host, states, state_bytes,
-            state_quota, alarms, next_alarm, unreadable_states);
+            state_quota, alarms, next_alarm, unreadable_states, states_near_limit, stuck_outboxes);
   }
 };
 

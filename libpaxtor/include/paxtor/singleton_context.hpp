@@ -38,7 +38,7 @@ public:
   /// empty, the token is 0, `valid` is false, and `retire` does nothing.
   [[nodiscard]] explicit operator bool() const { return state_ != nullptr; }
 
-  /// The singleton's key, as canonical JSON.
+  /// The singleton's key, as canonical JSON. `paxtor::key::from(context)` makes a key of it.
   [[nodiscard]] const std::string& key() const;
 
   /// The fencing token. It is larger than that of every earlier instance of this key, except that a

@@ -32,6 +32,8 @@ void add_to_totals(cell_totals& totals, state_kind kind, const term& key, index 
   ++totals.cells;
   totals.bytes += quota_size(key, kept);
   totals.alarms += kept.active_alarm_ms() != 0 ? 1 : 0;
+  totals.near_limit += kept.near_limit() ? 1 : 0;
+  totals.stuck += kept.stuck() ? 1 : 0;
   totals.checksum += checksum_term(row_key(kind, key.text()), stamp);
   ++totals.formats[{kept.type, kept.content.schema}];
 }
@@ -41,6 +43,8 @@ void take_from_totals(cell_totals& totals, state_kind kind, const term& key, ind
   --totals.cells;
   totals.bytes -= quota_size(key, kept);
   totals.alarms -= kept.active_alarm_ms() != 0 ? 1 : 0;
+  totals.near_limit -= kept.near_limit() ? 1 : 0;
+  totals.stuck -= kept.stuck() ? 1 : 0;
   totals.checksum -= checksum_term(row_key(kind, key.text()), stamp);
   const auto format = totals.formats.find({kept.type, kept.content.schema});
   if (format != totals.formats.end() && --format->second == 0)
@@ -97,8 +101,8 @@ void cell_cache::account(const term& key, entry& held, bool unmerged, std::size_
   held.unmerged = unmerged;
   held.bytes =
     entry_overhead + more + (held.kept ? quota_size(key, *held.kept) : key.text().size());
-  if (held.kept && !held.has_parts)
-    held.bytes -= held.kept->part_bytes;
+  if (held.kept)
+    held.bytes -= held.has_parts ? held.kept->spilled_bytes : held.kept->part_bytes;
   (unmerged ? unmerged_bytes_ : cached_bytes_) += held.bytes;
 }
 
@@ -165,7 +169,7 @@ bool cell_cache::needs_read(state_kind kind, const term& key) const {
 }
 
 void cell_cache::scan_rows(state_kind kind, const std::string& from, bool with_parts,
-                           const row_visitor& visit) const {
+                           const row_labels& filter, const row_visitor& visit) const {
   const auto& in_memory = map_of(kind);
   auto next = in_memory.lower_bound(term::from_canonical(from));
   // Visits the unmerged cells up to `key`, and returns false if the visitor has had enough.
@@ -176,7 +180,7 @@ void cell_cache::scan_rows(state_kind kind, const std::string& from, bool with_p
     return true;
   };
   // A short list should not pay for a whole batch.
-  scan_limit limit{1, storage_.limits.batch_bytes, with_parts};
+  scan_limit limit{1, storage_.limits.batch_bytes, with_parts, filter};
   auto cursor = row_key(kind, from);
   for (bool more = stored_upto_.valid(); more;) {
     limit.rows = std::min(limit.rows * 16, storage_.limits.batch_rows);
@@ -199,15 +203,16 @@ void cell_cache::scan_rows(state_kind kind, const std::string& from, bool with_p
 }
 
 void cell_cache::scan(state_kind kind, const std::string& from, bool with_parts,
-                      const visitor& visit) const {
-  scan_rows(kind, from, with_parts, [&](const term& key, const entry* held, const cell_row* row) {
-    if (held != nullptr)
-      return visit(key, held->kept ? &*held->kept : nullptr);
-    if (row->erased())
-      return visit(key, nullptr);
-    const auto kept = decode_stored(key, *row, with_parts);
-    return visit(key, &kept);
-  });
+                      const row_labels& filter, const visitor& visit) const {
+  scan_rows(kind, from, with_parts, filter,
+            [&](const term& key, const entry* held, const cell_row* row) {
+              if (held != nullptr)
+                return visit(key, held->kept ? &*held->kept : nullptr);
+              if (row->erased())
+                return visit(key, nullptr);
+              const auto kept = decode_stored(key, *row, with_parts);
+              return visit(key, &kept);
+            });
 }
 
 const row_position* cell_cache::first(cell_order order) {
@@ -240,6 +245,48 @@ void cell_cache::for_each_in_memory(
       visit(key, *held.kept);
 }
 
+// -- spilled parts --------------------------------------------------------------------------------
+
+const cell_store* cell_cache::store_in_use() const {
+  return stored_upto_.valid() ? storage_.store.get() : nullptr;
+}
+
+bool cell_cache::has_spill(state_kind kind, const term& key) const {
+  if (totals_.part_rows == 0)
+    return false;
+  const auto pos = map_of(kind).find(key);
+  return pos != map_of(kind).end() && pos->second.kept && pos->second.kept->spill.valid();
+}
+
+cell_row cell_cache::find_part(index spill, std::string_view name) {
+  const auto key = part_row_key(spill, name);
+  reads_ += stored_upto_.valid() && !spilled_.is_unmerged(key) ? 1 : 0;
+  return spilled_.find(store_in_use(), key);
+}
+
+void cell_cache::scan_parts(index spill, std::string_view prefix, std::string_view from,
+                            bool with_parts, const spilled_parts::visitor& visit) const {
+  if (spill.valid())
+    spilled_.scan(store_in_use(), storage_.limits, part_row_key(spill, prefix),
+                  part_row_key(spill, std::max(prefix, from)), with_parts, visit);
+}
+
+void cell_cache::replace_part(const cell_row& before, index stamp, const blob& bytes) {
+  spilled_.replace(before, stamp, bytes, may_merge_, totals_);
+}
+
+void cell_cache::save_part_rows(image_writer& out, bool whole, bool with_erased) const {
+  const auto save = [&](const cell_row& row) {
+    if (with_erased || !row.erased())
+      save_section_row(out, row);
+    return true;
+  };
+  if (!whole)
+    return spilled_.for_each_unmerged(save);
+  const auto first = part_row_key({}, {});
+  spilled_.scan(store_in_use(), storage_.limits, first.substr(0, 1), first, true, save);
+}
+
 // -- changing -------------------------------------------------------------------------------------
 
 void cell_cache::edit(state_kind kind, const term& key, index stamp,
@@ -247,7 +294,7 @@ void cell_cache::edit(state_kind kind, const term& key, index stamp,
   const auto found = lookup(kind, key);
   const auto pos = found ? *found : insert(kind, key);
   auto& held = pos->second;
-  const auto size_before = held.kept ? quota_size(key, *held.kept) : 0;
+  const auto size_before = held.kept ? quota_size(key, *held.kept) - held.kept->spilled_bytes : 0;
   if (held.kept) {
     take_from_totals(totals_, kind, key, held.stamp, *held.kept);
     for_each_timer(key, *held.kept, &timer_queue::remove);
@@ -280,6 +327,7 @@ void cell_cache::set_awake(const term& name, bool awake) {
 void cell_cache::on_merged(index upto, bool any_rows) {
   PAXTOR_CHECK("I180", may_merge_ && upto >= stored_upto_);
   stored_upto_ = any_rows ? upto : index{};
+  spilled_.on_merged(upto);
   for (auto next = unmerged_.begin(); next != unmerged_.end();) {
     auto& [key, held] = *(next++)->second;
     if (held.stamp <= upto || canary("UNMERGED_CELLS_LEAVE"))
@@ -324,6 +372,10 @@ bool cell_cache::is_consistent() const {
       }
     }
   }
+  spilled_.for_each_unmerged([&counted](const cell_row& row) {
+    counted.part_rows += row.erased() ? 0 : 1;
+    counted.checksum += row.erased() ? 0 : checksum_term(row.key, row.stamp);
+  });
   const auto has_no_others = [&](cell_order order) {
     return queue_of(order).in_memory().size() == timers.at(static_cast<std::size_t>(order));
   };
@@ -333,10 +385,10 @@ bool cell_cache::is_consistent() const {
 
 void cell_cache::save_section(image_writer& out, bool whole) const {
   // An image without cells needs no store, so a cluster that only has locks never copies rows.
-  const auto stored_upto = whole || totals_.cells == 0 ? index{} : stored_upto_;
+  const auto stored_upto = whole || totals_.rows() == 0 ? index{} : stored_upto_;
   save_section_front(out, stored_upto, totals_);
   // Pages that stay unused cost no memory, and the image is not copied while it grows.
-  out.reserve(stored_upto.valid() ? unmerged_bytes_ : totals_.bytes);
+  out.reserve(stored_upto.valid() ? unmerged_bytes() : totals_.bytes);
   for (const auto kind : {state_kind::lock, state_kind::singleton}) {
     const auto save = [&](const term& key, const entry* held, const cell_row* row) {
       if (held != nullptr && (held->kept || stored_upto.valid()))
@@ -345,8 +397,11 @@ void cell_cache::save_section(image_writer& out, bool whole) const {
         save_section_row(out, *row);
       return true;
     };
+    // The keys of part rows lie between those of the two kinds.
+    if (kind == state_kind::singleton)
+      save_part_rows(out, whole, stored_upto.valid());
     if (whole) {
-      scan_rows(kind, {}, true, save);
+      scan_rows(kind, {}, true, {}, save);
       continue;
     }
     for (const auto& [key, held] : map_of(kind))
@@ -363,7 +418,7 @@ bool cell_cache::load_section(const cell_section& section) {
   stored_upto_ = section.stored_upto;
   const auto marks = may_merge_ ? storage_.store->marks() : store_marks{};
   const bool merged = marks.merged == section.last && marks.reach == section.last;
-  if (merged && totals_.cells > 0)
+  if (merged && totals_.rows() > 0)
     stored_upto_ = section.last;
   if (stored_upto_.valid())
     for (auto& queue : queues_)
@@ -373,6 +428,10 @@ bool cell_cache::load_section(const cell_section& section) {
   for (const auto& row : section.rows) {
     if (!is_valid_row(row))
       return false;
+    if (is_part_row(row.key)) {
+      spilled_.load(row);
+      continue;
+    }
     const auto kind = kind_of_row(row.key);
     auto& [key, held] = *insert(kind, key_of_row(row.key));
     held.stamp = row.stamp;

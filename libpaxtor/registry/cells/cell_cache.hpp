@@ -18,6 +18,7 @@
 #include "libpaxtor/registry/cell_store.hpp"
 #include "libpaxtor/registry/cells/cell_section.hpp"
 #include "libpaxtor/registry/cells/kept_cell.hpp"
+#include "libpaxtor/registry/cells/spilled_parts.hpp"
 #include "libpaxtor/registry/cells/timer_queue.hpp"
 
 namespace paxtor::registry {
@@ -51,8 +52,10 @@ public:
   [[nodiscard]] const kept_cell* find(state_kind kind, const term& key, bool with_parts);
   /// True if `find` would read the store.
   [[nodiscard]] bool needs_read(state_kind kind, const term& key) const;
-  /// Visits the cells from the canonical text `from` on, and keeps none of them in memory.
-  void scan(state_kind kind, const std::string& from, bool with_parts, const visitor& visit) const;
+  /// Visits the cells from the canonical text `from` on, and keeps none of them in memory. It leaves
+  /// out most of those that do not match `filter`, but not all.
+  void scan(state_kind kind, const std::string& from, bool with_parts, const row_labels& filter,
+            const visitor& visit) const;
   /// The first cell in this order; null if there is none. It lives until the next change.
   [[nodiscard]] const row_position* first(cell_order order);
   /// As timer_queue::earliest_ms.
@@ -66,6 +69,14 @@ public:
             const std::function<void(std::optional<kept_cell>&)>& change);
   /// This is no change of the cell's row.
   void set_awake(const term& name, bool awake);
+
+  /// D8: whether the cell is in memory and has spilled parts, so that using it may read the store.
+  [[nodiscard]] bool has_spill(state_kind kind, const term& key) const;
+  /// These three are as in `spilled_parts`. `prefix` and `from` are names of parts.
+  [[nodiscard]] cell_row find_part(index spill, std::string_view name);
+  void scan_parts(index spill, std::string_view prefix, std::string_view from, bool with_parts,
+                  const spilled_parts::visitor& visit) const;
+  void replace_part(const cell_row& before, index stamp, const blob& bytes);
 
   /// From now on snapshots may leave cells to the store, if there is one.
   void allow_merges() { may_merge_ = storage_.store != nullptr; }
@@ -81,7 +92,9 @@ public:
   [[nodiscard]] std::uint64_t reads() const { return reads_; }
   /// The memory of unmerged cells, and the size of those among them that were erased. 0 if nothing
   /// is ever merged.
-  [[nodiscard]] std::size_t unmerged_bytes() const { return may_merge_ ? unmerged_bytes_ : 0; }
+  [[nodiscard]] std::size_t unmerged_bytes() const {
+    return may_merge_ ? unmerged_bytes_ + spilled_.unmerged_bytes() : 0;
+  }
   [[nodiscard]] std::size_t cached_bytes() const { return cached_bytes_; }
   [[nodiscard]] const cell_totals& totals() const { return totals_; }
   void for_each_in_memory(state_kind kind,
@@ -126,7 +139,10 @@ private:
   void evict(state_kind kind, entry_map::iterator pos);
   /// Gets each unmerged cell as an entry, and each other one as a row.
   void scan_rows(state_kind kind, const std::string& from, bool with_parts,
-                 const row_visitor& visit) const;
+                 const row_labels& filter, const row_visitor& visit) const;
+  /// Null while no row is stored.
+  [[nodiscard]] const cell_store* store_in_use() const;
+  void save_part_rows(image_writer& out, bool whole, bool with_erased) const;
 
   /// `more`: bytes that it counts beside its own.
   void account(const term& key, entry& held, bool unmerged, std::size_t more = 0);
@@ -140,6 +156,7 @@ private:
   index stored_upto_;
   cell_totals totals_;
   std::array<entry_map, 2> all_;
+  spilled_parts spilled_;
   entry_list unmerged_;
   /// The least recently used first.
   entry_list cached_;

@@ -115,10 +115,10 @@ cell_merge::phase cell_merge::write_rows() {
 
 cell_merge::phase cell_merge::finish() {
   const auto stored = storage_.store->tally(cell_area::main);
-  if (stored.cells != image_.totals.cells || stored.checksum != image_.totals.checksum)
+  if (stored.cells != image_.totals.rows() || stored.checksum != image_.totals.checksum)
     throw cell_damage{"the saved state on this voter's disk is not what the log has made: it has "
                       + std::to_string(stored.cells) + " keys in place of "
-                      + std::to_string(image_.totals.cells) + ", or their checksum is wrong"};
+                      + std::to_string(image_.totals.rows()) + ", or their checksum is wrong"};
   return phase::tidy;
 }
 

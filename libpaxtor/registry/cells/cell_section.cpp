@@ -7,8 +7,8 @@
 namespace paxtor::registry {
 
 void save_section_front(image_writer& out, index stored_upto, const cell_totals& totals) {
-  for (const auto number :
-       {stored_upto.value, totals.cells, totals.bytes, totals.alarms, totals.checksum})
+  for (const auto number : {stored_upto.value, totals.cells, totals.bytes, totals.alarms,
+                            totals.checksum, totals.part_rows, totals.near_limit, totals.stuck})
     out.number(number);
   out.number(totals.formats.size());
   for (const auto& [format, count] : totals.formats) {
@@ -33,11 +33,12 @@ void save_section_end(image_writer& out) {
 cell_section load_section(image_reader& in, index last, bool with_rows) {
   cell_section section{last, index{in.number_upto(last.value)}, {}, {}};
   auto& totals = section.totals;
-  for (auto* number : {&totals.cells, &totals.bytes, &totals.alarms, &totals.checksum})
+  for (auto* number : {&totals.cells, &totals.bytes, &totals.alarms, &totals.checksum,
+                       &totals.part_rows, &totals.near_limit, &totals.stuck})
     *number = in.number();
   for (auto left = in.count(); left > 0 && in.ok(); --left) {
     std::pair format{std::string{in.text(max_text_bytes)}, std::uint64_t{0}};
-    format.second = in.number_upto(max_schema);
+    format.second = in.number_upto(unfinished_import_schema);
     const auto count = in.number();
     if (count == 0 || (!totals.formats.empty() && totals.formats.rbegin()->first >= format))
       in.fail();

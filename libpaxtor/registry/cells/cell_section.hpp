@@ -29,7 +29,13 @@ struct cell_totals {
   /// As in `row_tally`.
   std::uint64_t checksum = 0;
   format_counts formats{};
+  /// D8: with those of erased cells that are not removed yet.
+  std::uint64_t part_rows = 0;
+  /// As in `kept_cell`.
+  std::uint64_t near_limit = 0;
+  std::uint64_t stuck = 0;
 
+  [[nodiscard]] std::uint64_t rows() const { return cells + part_rows; }
   bool operator==(const cell_totals&) const = default;
 };
 

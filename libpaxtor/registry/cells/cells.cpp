@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <string_view>
+#include <vector>
 
 #include "libpaxtor/base/canary.hpp"
 #include "libpaxtor/base/check.hpp"
@@ -20,10 +21,10 @@ blob spec_to_wake(singleton_spec spec) {
   return blob{encode(spec)};
 }
 
-/// The cell after a save, without its parts.
+/// The cell after a save, without its parts. Its sums lack the changes of the parts.
 kept_cell outline_after(const kept_cell& before, const save& cmd, const cell_source& source) {
   kept_cell after;
-  after.content = {{}, cmd.schema, cmd.alarm_ms, cmd.tidy_ms};
+  after.content = {{}, cmd.schema, cmd.alarm_ms, cmd.tidy_ms, {}, cmd.extension};
   after.awake = source.awake;
   after.stopped = cmd.stopped ? *cmd.stopped && !source.awake : before.stopped;
   const auto& given_type = source.spec != nullptr ? source.spec->type : cmd.type;
@@ -38,17 +39,57 @@ kept_cell outline_after(const kept_cell& before, const save& cmd, const cell_sou
   if (!cmd.replace) {
     after.part_bytes = before.part_bytes;
     after.receipts = before.receipts;
-  }
-  for (const auto& [name, bytes] : cmd.parts) {
-    if (!bytes.empty())
-      after.count_part(name, bytes.size());
-    const auto old = before.content.parts.find(name);
-    if (!cmd.replace && old != before.content.parts.end()) {
-      after.part_bytes -= part_size(name, old->second.size());
-      after.receipts -= name.starts_with(receipt_prefix) ? 1 : 0;
-    }
+    after.value_bytes = before.value_bytes;
+    after.spilled_bytes = before.spilled_bytes;
+    after.spill = before.spill;
   }
   return after;
+}
+
+/// D8: a small singleton stays one row, which its start order can carry. Receipts and messages get
+/// more room there than maps, because each erased part row stays in the store for a long time.
+/// Never change these numbers: all voters must make the same rows.
+bool stays_in_cell_row(std::string_view name, const kept_cell& with_part) {
+  const std::size_t most = name.starts_with(map_prefix) ? 8U << 10U : 128U << 10U;
+  return !with_part.content.extension || name == value_part
+         || with_part.part_bytes - with_part.spilled_bytes - with_part.value_bytes <= most;
+}
+
+/// A part of a save that has a row of its own before the save, or after it.
+struct spill_change {
+  cell_row before;
+  /// Empty: it is erased, or moves into the cell's row.
+  blob bytes;
+};
+
+/// Brings the sums of `after` up to date, and changes nothing else.
+std::vector<spill_change> plan_parts(index at, const kept_cell& before, const save& cmd,
+                                     kept_cell& after, cell_cache& cache) {
+  std::vector<spill_change> changes;
+  const auto spill = after.spill.valid() ? after.spill : at;
+  for (const auto& [name, bytes] : cmd.parts) {
+    cell_row old_row;
+    if (const auto old = before.content.parts.find(name);
+        !cmd.replace && old != before.content.parts.end())
+      after.uncount_part(name, old->second.size());
+    else if (after.spill.valid())
+      old_row = cache.find_part(spill, name);
+    if (!old_row.erased()) {
+      after.uncount_part(name, size_of_part(old_row));
+      after.spilled_bytes -= part_size(name, size_of_part(old_row));
+    }
+    if (!bytes.empty())
+      after.count_part(name, bytes.size());
+    if (!bytes.empty() && !stays_in_cell_row(name, after)) {
+      after.spilled_bytes += part_size(name, bytes.size());
+      old_row.key = part_row_key(spill, name);
+      changes.push_back({std::move(old_row), bytes});
+    } else if (!old_row.erased()) {
+      changes.push_back({std::move(old_row), {}});
+    }
+  }
+  after.spill = after.spilled_bytes != 0 ? spill : index{};
+  return changes;
 }
 
 } // namespace
@@ -71,12 +112,15 @@ refusal cells::write(index at, std::uint64_t now_ms, const registry::save& cmd,
                                      : "the key has no state"};
 
   auto after = outline_after(before, cmd, source);
+  const auto spills = plan_parts(at, before, cmd, after, cache_);
   if (after.part_bytes == 0 && after.wake_ms() == 0) {
     erase(cmd.kind, cmd.key);
     return {};
   }
-  if (after.part_bytes > max_cell_bytes)
-    return {status::invalid, "the state of one key is over 1 MiB; spread it over several keys"};
+  if (after.part_bytes > after.max_bytes())
+    return {status::invalid, "the state of one key is over "
+                               + std::to_string(after.max_bytes() >> 20U)
+                               + " MiB; spread it over several keys"};
   if (cmd.by_operator && !is_well_formed(cmd.kind, after))
     return {status::invalid, "a singleton's state needs its type and schema, and for an alarm the "
                              "spec of that type; take them from paxtor state export"};
@@ -103,6 +147,8 @@ refusal cells::write(index at, std::uint64_t now_ms, const registry::save& cmd,
 
   after.content.version = at;
   after.at = now_ms;
+  if (cmd.replace)
+    discard_spill(before);
   cache_.edit(cmd.kind, cmd.key, at, [&](std::optional<kept_cell>& kept) {
     auto& parts = after.content.parts;
     if (kept && !cmd.replace)
@@ -113,14 +159,45 @@ refusal cells::write(index at, std::uint64_t now_ms, const registry::save& cmd,
       else
         parts.insert_or_assign(name, bytes);
     }
+    for (const auto& change : spills) {
+      if (!change.bytes.empty())
+        parts.erase(parts.find(name_of_part(change.before)));
+      cache_.replace_part(change.before, at, change.bytes);
+    }
     kept = std::move(after);
   });
   return {};
 }
 
 void cells::erase(state_kind kind, const term& key) {
-  if (find(kind, key) != nullptr)
-    cache_.edit(kind, key, entry_, [](std::optional<kept_cell>& kept) { kept.reset(); });
+  const auto* known = find(kind, key);
+  if (known == nullptr)
+    return;
+  discard_spill(*known);
+  cache_.edit(kind, key, entry_, [](std::optional<kept_cell>& kept) { kept.reset(); });
+}
+
+void cells::discard_spill(const kept_cell& kept) {
+  if (kept.spill.valid() && !canary("SPILLED_PARTS_STAY"))
+    discarded_.try_emplace(kept.spill);
+}
+
+void cells::remove_discarded_parts(std::uint64_t most) {
+  while (most > 0 && !discarded_.empty()) {
+    auto& [spill, next_name] = *discarded_.begin();
+    std::vector<cell_row> rows;
+    cache_.scan_parts(spill, {}, next_name, false, [&rows, most](const cell_row& row) {
+      rows.push_back(row);
+      return rows.size() < most;
+    });
+    for (const auto& row : rows)
+      cache_.replace_part(row, entry_, {});
+    if (rows.size() < most)
+      discarded_.erase(discarded_.begin());
+    else
+      next_name = name_of_part(rows.back());
+    most -= std::max<std::uint64_t>(rows.size(), 1);
+  }
 }
 
 void cells::amend(const term& name, const std::function<void(kept_cell&)>& change) {
@@ -181,6 +258,7 @@ std::uint64_t cells::next_receipt_expiry_ms() const {
 
 void cells::expire_receipts(index at, std::uint64_t now_ms, std::uint64_t most) {
   constexpr std::size_t receipts_per_step = 16;
+  constexpr std::size_t max_spilled_at_once = 1024;
   constexpr std::size_t bytes_per_step = std::size_t{8} << 10U;
   while (most > 0 && level_ >= receipt_expiry_level) {
     const auto* first = cache_.first(cell_order::sleepers_by_expiry);
@@ -191,14 +269,21 @@ void cells::expire_receipts(index at, std::uint64_t now_ms, std::uint64_t most) 
     const auto* found = cache_.find(cmd.kind, cmd.key, true);
     PAXTOR_CHECK("I69", found != nullptr);
     const auto& kept = *found;
-    most -= std::min<std::uint64_t>(most, 1 + kept.receipts / receipts_per_step
-                                            + kept.part_bytes / bytes_per_step);
-    cmd.replace = true;
+    most -=
+      std::min<std::uint64_t>(most, 1 + kept.receipts / receipts_per_step
+                                      + (kept.part_bytes - kept.spilled_bytes) / bytes_per_step);
     cmd.schema = kept.content.schema;
     cmd.alarm_ms = kept.content.alarm_ms;
-    for (const auto& part : kept.content.parts)
-      if (!part.first.starts_with(receipt_prefix))
-        cmd.parts.insert(part);
+    cmd.extension = kept.content.extension;
+    cache_.scan_parts(kept.spill, receipt_prefix, {}, false, [&cmd](const cell_row& row) {
+      cmd.parts.emplace(name_of_part(row), blob{});
+      return cmd.parts.size() < max_spilled_at_once;
+    });
+    if (cmd.parts.size() == max_spilled_at_once)
+      cmd.tidy_ms = kept.content.tidy_ms;
+    for (const auto& [name, bytes] : kept.content.parts)
+      if (name.starts_with(receipt_prefix))
+        cmd.parts.emplace(name, blob{});
     if (write(at, kept.at, cmd, {}).code != status::ok)
       return; // Only a canary refuses a cell that shrinks.
   }
@@ -209,8 +294,9 @@ void cells::complete(start_singleton& order, std::size_t& budget) const {
   if (kept == nullptr || canary("STARTS_WITHOUT_STATE"))
     return;
   const auto& content = kept->content;
-  if (kept->part_bytes > std::min(budget, max_cell_in_order)) {
-    order.state = {content.version, content.schema, content.alarm_ms, content.tidy_ms};
+  if (kept->spill.valid() || kept->part_bytes > std::min(budget, max_cell_in_order)) {
+    order.state = {content.version,  content.schema, content.alarm_ms, content.tidy_ms, {},
+                   content.extension};
     order.bytes_to_fetch = kept->part_bytes;
     return;
   }
@@ -218,8 +304,7 @@ void cells::complete(start_singleton& order, std::size_t& budget) const {
   budget -= kept->part_bytes;
 }
 
-stored_state cells::report_of(state_kind kind, const term& key, const kept_cell& kept,
-                              bool with_parts) {
+stored_state cells::report_of(state_kind kind, const term& key, const kept_cell& kept) {
   stored_state report;
   report.kind = kind;
   report.key = key.text();
@@ -232,11 +317,36 @@ stored_state cells::report_of(state_kind kind, const term& key, const kept_cell&
   report.tidy_at = wall_time_of(kept.content.tidy_ms);
   report.stopped = kept.stopped;
   report.receipts = kept.receipts;
-  if (with_parts) {
-    report.spec = kept.spec.view();
+  report.near_limit = kept.near_limit();
+  if (const auto& extension = kept.content.extension) {
+    report.extended = true;
+    report.tag = extension->tag;
+    report.wake_at = wall_time_of(extension->wake_ms);
+    report.stuck = extension->stuck;
+  }
+  return report;
+}
+
+stored_state cells::page_of(state_kind kind, const term& key, const kept_cell& kept,
+                            std::string_view next_part, std::size_t page_bytes) const {
+  auto report = report_of(kind, key, kept);
+  report.spec = kept.spec.view();
+  if (next_part.empty()) {
     for (const auto& [name, bytes] : kept.content.parts)
       report.parts.emplace_hint(report.parts.end(), name, bytes.view());
   }
+  const auto most = page_bytes != 0 ? std::min(page_bytes, max_cell_bytes) : max_cell_bytes;
+  std::size_t bytes = 0;
+  cache_.scan_parts(kept.spill, {}, next_part, true, [&](const cell_row& row) {
+    const auto name = name_of_part(row);
+    if (bytes >= most) {
+      report.next_part = name;
+      return false;
+    }
+    bytes += part_size(name, row.parts.size());
+    report.parts.emplace(name, row.parts.view());
+    return true;
+  });
   return report;
 }
 
@@ -245,6 +355,8 @@ void cells::count(cluster_counts& counts) const {
   counts.states = totals.cells;
   counts.state_bytes = totals.bytes;
   counts.state_quota = quota_;
+  counts.states_near_limit = totals.near_limit;
+  counts.stuck_outboxes = totals.stuck;
   counts.alarms = totals.alarms;
   const auto* next = cache_.first(cell_order::all_by_alarm);
   counts.next_alarm = wall_time_of(next != nullptr ? next->number : 0);
@@ -265,8 +377,14 @@ void cells::save(image_writer& out) const {
   if (!out.has(level_1_image))
     return;
   out.number(quota_);
-  if (out.has(level_2_image))
+  if (out.has(level_2_image)) {
+    out.number(discarded_.size());
+    for (const auto& [spill, next_name] : discarded_) {
+      out.id(spill);
+      out.text(next_name);
+    }
     return;
+  }
   // The quota counts more than is written. Pages that stay unused cost no memory, and the image is
   // not copied while it grows.
   out.reserve(cache_.totals().bytes);
@@ -285,8 +403,15 @@ bool cells::load(image_reader& in) {
   if (!in.has(level_1_image))
     return true;
   quota_ = in.number_upto(in.has(level_2_image) ? max_quota : max_memory_quota);
-  if (in.has(level_2_image))
+  if (in.has(level_2_image)) {
+    for (auto left = in.count(); left > 0 && in.ok(); --left) {
+      const auto spill = in.id<index>();
+      if (!spill.valid() || (!discarded_.empty() && discarded_.rbegin()->first >= spill))
+        return false;
+      discarded_.emplace(spill, in.text(max_text_bytes));
+    }
     return in.ok();
+  }
   for (const auto kind : {state_kind::singleton, state_kind::lock}) {
     std::optional<term> before;
     for (auto left = in.count(); left > 0 && in.ok(); --left) {

@@ -7,6 +7,7 @@
 #include <cstddef>
 #include <cstdint>
 #include <functional>
+#include <map>
 #include <optional>
 #include <string>
 #include <utility>
@@ -76,11 +77,19 @@ public:
   /// Starting them for it would run users' code, which may write a state that was erased.
   void expire_receipts(index at, std::uint64_t now_ms, std::uint64_t most);
 
+  /// D8: removes at most `most` spilled parts of cells that were erased or replaced.
+  void remove_discarded_parts(std::uint64_t most);
+  [[nodiscard]] bool has_discarded_parts() const { return !discarded_.empty(); }
+
   /// C2: puts the singleton's cell into its start order, and takes its size from `budget`.
   void complete(start_singleton& order, std::size_t& budget) const;
 
   [[nodiscard]] static stored_state report_of(state_kind kind, const term& key,
-                                              const kept_cell& kept, bool with_parts);
+                                              const kept_cell& kept);
+  /// The same with a page of its parts, as `query_state` says. REQUIRES: `kept` has its parts.
+  [[nodiscard]] stored_state page_of(state_kind kind, const term& key, const kept_cell& kept,
+                                     std::string_view next_part = {},
+                                     std::size_t page_bytes = 0) const;
   [[nodiscard]] const cell_totals::format_counts& formats() const {
     return cache_.totals().formats;
   }
@@ -97,6 +106,7 @@ public:
   [[nodiscard]] bool load(image_reader& in);
 
 private:
+  void discard_spill(const kept_cell& kept);
   /// Changes a singleton's cell without a save. REQUIRES: it has one.
   void amend(const term& name, const std::function<void(kept_cell&)>& change);
   [[nodiscard]] bool wakes_for_expiry() const;
@@ -105,6 +115,8 @@ private:
   mutable cell_cache cache_;
   std::uint64_t quota_ = first_quota;
   std::uint64_t level_ = 0;
+  /// The spills that no cell has any more, each with the name from which its parts are left.
+  std::map<index, std::string> discarded_;
 };
 
 } // namespace paxtor::registry

@@ -2,6 +2,7 @@
 
 #include <utility>
 
+#include "libpaxtor/registry/cells/spilled_parts.hpp"
 #include "libpaxtor/registry/commands.hpp"
 #include "libpaxtor/registry/image.hpp"
 
@@ -27,7 +28,7 @@ void save_times(image_writer& out, const kept_cell& kept) {
 
 void load_times(image_reader& in, kept_cell& kept) {
   kept.content.version = in.id<index>();
-  kept.content.schema = in.number_upto(max_schema);
+  kept.content.schema = in.number_upto(unfinished_import_schema);
   kept.content.alarm_ms = in.number_upto(latest_alarm_ms);
   kept.content.tidy_ms = in.number_upto(latest_alarm_ms);
   kept.at = in.number();
@@ -43,6 +44,22 @@ void load_definition(image_reader& in, kept_cell& kept) {
   kept.stopped = in.number_upto(1) == 1;
   kept.type = in.text(max_text_bytes);
   kept.spec = in.bytes(max_cell_bytes);
+}
+
+void save_extension(image_writer& out, const std::optional<cell_extension>& extension) {
+  out.number(extension ? 1 : 0);
+  if (!extension)
+    return;
+  out.number(extension->wake_ms);
+  out.text(extension->tag);
+  out.text(extension->stuck);
+}
+
+std::optional<cell_extension> load_extension(image_reader& in) {
+  if (in.number_upto(1) == 0)
+    return std::nullopt;
+  return cell_extension{in.number_upto(latest_alarm_ms), std::string{in.text(max_tag_bytes)},
+                        std::string{in.text(max_text_bytes)}};
 }
 
 void save_parts(image_writer& out, const cell_parts& parts) {
@@ -70,7 +87,10 @@ bool sums_fit_parts(const kept_cell& kept) {
   kept_cell counted;
   for (const auto& [name, part] : kept.content.parts)
     counted.count_part(name, part.size());
-  return counted.part_bytes == kept.part_bytes && counted.receipts == kept.receipts;
+  return counted.part_bytes + kept.spilled_bytes == kept.part_bytes
+         && counted.value_bytes == kept.value_bytes
+         && (kept.spill.valid() ? counted.receipts <= kept.receipts
+                                : counted.receipts == kept.receipts);
 }
 
 } // namespace
@@ -78,6 +98,13 @@ bool sums_fit_parts(const kept_cell& kept) {
 void kept_cell::count_part(std::string_view name, std::size_t bytes) {
   part_bytes += part_size(name, bytes);
   receipts += name.starts_with(receipt_prefix) ? 1 : 0;
+  value_bytes += name == value_part ? part_size(name, bytes) : 0;
+}
+
+void kept_cell::uncount_part(std::string_view name, std::size_t bytes) {
+  part_bytes -= part_size(name, bytes);
+  receipts -= name.starts_with(receipt_prefix) ? 1 : 0;
+  value_bytes -= name == value_part ? part_size(name, bytes) : 0;
 }
 
 std::size_t quota_size(const term& key, const kept_cell& kept) {
@@ -87,13 +114,14 @@ std::size_t quota_size(const term& key, const kept_cell& kept) {
 bool is_well_formed(state_kind kind, const kept_cell& kept) {
   if (kind == state_kind::lock)
     return kept.type.empty() && kept.content.schema == 0 && kept.wake_ms() == 0 && kept.spec.empty()
-           && !kept.awake && !kept.stopped;
+           && !kept.awake && !kept.stopped && !kept.content.extension && !kept.spill.valid();
   return !kept.type.empty() && kept.content.schema != 0
          && (kept.wake_ms() == 0 ? kept.spec.empty() : can_be_woken(kept));
 }
 
 bool is_sound(state_kind kind, const kept_cell& kept, bool with_parts) {
-  return (!with_parts || sums_fit_parts(kept)) && kept.part_bytes <= max_cell_bytes
+  return (!with_parts || sums_fit_parts(kept)) && kept.part_bytes <= kept.max_bytes()
+         && kept.spill.valid() == (kept.spilled_bytes != 0)
          && (kept.part_bytes != 0 || kept.wake_ms() != 0) && kept.content.version.valid()
          && is_well_formed(kind, kept);
 }
@@ -138,11 +166,13 @@ cell_row row_of(state_kind kind, const term& key, index stamp, const kept_cell* 
   image_writer head;
   save_times(head, *kept);
   save_definition(head, *kept);
-  head.number(kept->part_bytes);
-  head.number(kept->receipts);
+  for (const auto sum : {kept->part_bytes, kept->receipts, kept->value_bytes, kept->spilled_bytes})
+    head.number(sum);
+  head.number(kept->spill.value);
+  save_extension(head, kept->content.extension);
   row.head = blob{head.take()};
   image_writer parts;
-  parts.reserve(kept->part_bytes);
+  parts.reserve(kept->part_bytes - kept->spilled_bytes);
   save_parts(parts, kept->content.parts);
   row.parts = blob{parts.take()};
   return row;
@@ -153,8 +183,11 @@ std::optional<kept_cell> cell_of_row(const cell_row& row, bool with_parts) {
   image_reader head{row.head.view()};
   load_times(head, kept);
   load_definition(head, kept);
-  kept.part_bytes = head.number_upto(max_cell_bytes);
-  kept.receipts = head.number_upto(max_cell_bytes);
+  kept.part_bytes = head.number_upto(max_extended_bytes);
+  for (auto* sum : {&kept.receipts, &kept.value_bytes, &kept.spilled_bytes})
+    *sum = head.number_upto(kept.part_bytes);
+  kept.spill = index{head.number()};
+  kept.content.extension = load_extension(head);
   if (!head.done())
     return std::nullopt;
   if (with_parts) {
@@ -166,7 +199,18 @@ std::optional<kept_cell> cell_of_row(const cell_row& row, bool with_parts) {
   return kept;
 }
 
+row_labels labels_of(const cell_row& row) {
+  if (row.erased())
+    return {};
+  if (is_part_row(row.key))
+    return part_row_labels();
+  const auto kept = cell_of_row(row, false);
+  return kept ? kept->labels() : row_labels{};
+}
+
 bool is_valid_row(const cell_row& row) {
+  if (is_part_row(row.key))
+    return is_valid_part_row(row);
   if (!(row.key.starts_with(lock_row_mark) || row.key.starts_with(singleton_row_mark))
       || row.key.size() > 1 + max_term_bytes || !row.stamp.valid())
     return false;

@@ -20,6 +20,7 @@ class image_reader;
 class image_writer;
 
 struct kept_cell {
+  /// Without the spilled parts.
   cell content;
   std::string type;
   /// The encoded spec of its singleton. It is kept only while there is a wake time.
@@ -28,18 +29,41 @@ struct kept_cell {
   /// The sum of `part_size`.
   std::size_t part_bytes = 0;
   std::size_t receipts = 0;
+  /// The shares of `part_bytes` that the value has, and the spilled parts.
+  std::size_t value_bytes = 0;
+  std::size_t spilled_bytes = 0;
+  /// Names its spilled parts (spilled_parts.hpp). Not valid(): it has none.
+  index spill;
   /// The table of singletons has its singleton, so no alarm needs to start that. No row has this.
   bool awake = false;
   /// An operator has stopped its singleton. Only a message starts it again.
   bool stopped = false;
 
-  [[nodiscard]] std::uint64_t wake_ms() const {
-    return wake_time(content.alarm_ms, content.tidy_ms);
+  /// The earliest time for which its singleton has set an alarm of any kind.
+  [[nodiscard]] std::uint64_t first_alarm_ms() const {
+    return wake_time(content.alarm_ms, content.extension ? content.extension->wake_ms : 0);
   }
-  /// Adds a part to `part_bytes` and `receipts`.
+  [[nodiscard]] std::uint64_t wake_ms() const {
+    return wake_time(first_alarm_ms(), content.tidy_ms);
+  }
+  [[nodiscard]] cell_format format() const {
+    return {content.schema, content.extension.has_value()};
+  }
+  [[nodiscard]] std::size_t max_bytes() const {
+    return content.extension ? max_extended_bytes : max_cell_bytes;
+  }
+  [[nodiscard]] bool near_limit() const { return is_near_limit(value_bytes, part_bytes); }
+  [[nodiscard]] bool stuck() const {
+    return content.extension && !content.extension->stuck.empty();
+  }
+  [[nodiscard]] row_labels labels() const {
+    return {type, content.extension ? content.extension->tag : "", near_limit() || stuck()};
+  }
+  /// These add a part to the sums, and take it from them. They leave out `spilled_bytes`.
   void count_part(std::string_view name, std::size_t bytes);
+  void uncount_part(std::string_view name, std::size_t bytes);
   /// The alarm, and the expiry of the receipts. 0: there is none, or the singleton is stopped.
-  [[nodiscard]] std::uint64_t active_alarm_ms() const { return stopped ? 0 : content.alarm_ms; }
+  [[nodiscard]] std::uint64_t active_alarm_ms() const { return stopped ? 0 : first_alarm_ms(); }
   [[nodiscard]] std::uint64_t active_expiry_ms() const { return stopped ? 0 : content.tidy_ms; }
 };
 
@@ -64,6 +88,8 @@ void save_cell(image_writer& out, const kept_cell& kept);
 [[nodiscard]] cell_row row_of(state_kind kind, const term& key, index stamp, const kept_cell* kept);
 /// None if the row is erased or malformed. Without `with_parts`, its parts are not read.
 [[nodiscard]] std::optional<kept_cell> cell_of_row(const cell_row& row, bool with_parts);
+/// An erased or malformed row has none.
+[[nodiscard]] row_labels labels_of(const cell_row& row);
 /// Whether `row_of` could have made this. Rows from a peer or a file must pass.
 [[nodiscard]] bool is_valid_row(const cell_row& row);
 

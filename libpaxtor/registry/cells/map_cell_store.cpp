@@ -3,6 +3,8 @@
 #include <algorithm>
 #include <utility>
 
+#include "libpaxtor/registry/cells/kept_cell.hpp"
+
 namespace paxtor::registry {
 
 namespace {
@@ -15,6 +17,8 @@ struct scanned_rows {
 
   /// False: this row has reached a limit.
   bool add(const cell_row& row) {
+    if (!limit.filter.empty() && !labels_of(row).matches(limit.filter.narrowest()))
+      return true;
     rows.push_back(row);
     if (!limit.with_parts)
       rows.back().parts = {};

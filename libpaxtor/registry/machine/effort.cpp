@@ -14,7 +14,7 @@ namespace {
 template <class Command>
 bool may_read(const cell_cache& cache, const Command& cmd) {
   if constexpr (std::is_same_v<Command, save>)
-    return cache.needs_read(cmd.kind, cmd.key);
+    return cache.needs_read(cmd.kind, cmd.key) || cache.has_spill(cmd.kind, cmd.key);
   else if constexpr (requires { cmd.from, cmd.name; })
     return !std::is_same_v<Command, forget> && cache.needs_read(state_kind::singleton, cmd.name);
   // These place any singletons, or count alarms.
@@ -31,7 +31,9 @@ bool may_read(const cell_cache& cache, const Command& cmd) {
 std::uint64_t machine::effort(const query& what) const {
   const auto* state = std::get_if<query_state>(&what);
   // All other questions that read cells have a high effort anyway.
-  if (state != nullptr && impl_->states.cache().needs_read(state->kind, state->key))
+  const auto& cache = impl_->states.cache();
+  if (state != nullptr
+      && (cache.needs_read(state->kind, state->key) || cache.has_spill(state->kind, state->key)))
     return effort_of_reading;
   return registry::effort(what);
 }

@@ -51,7 +51,7 @@ void machine::apply(index at, const command& what, outcome& out) {
 
 void machine::on_merged(const cell_section& merged) {
   PAXTOR_CHECK("I180", merged.last <= impl_->last);
-  impl_->states.cache().on_merged(merged.last, merged.totals.cells > 0);
+  impl_->states.cache().on_merged(merged.last, merged.totals.rows() > 0);
 }
 
 void machine::trim_cache() {
@@ -279,7 +279,8 @@ std::uint64_t machine::waiting() const {
 }
 
 bool machine::has_to_reap() const {
-  return impl_->next_to_reap().valid() || impl_->singletons.has_due();
+  return impl_->next_to_reap().valid() || impl_->singletons.has_due()
+         || impl_->states.has_discarded_parts();
 }
 
 bool machine::needs_clock() const {

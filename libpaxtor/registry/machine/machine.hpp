@@ -113,13 +113,19 @@ struct query_history {
   std::uint64_t limit = 100;
   void fields(auto& archive) { archive(key, since_ms, limit); }
 };
-/// The cell of a key, with its parts.
+/// The cell of a key, with a page of its parts. One page holds a cell of up to 1 MiB.
 struct query_state {
   using reply = std::optional<stored_state>;
   state_kind kind = state_kind::singleton;
   term key;
+  /// `stored_state::next_part` of the page before.
+  std::string next_part{};
+  /// Not 0: asks for a smaller page.
+  std::uint64_t page_bytes = 0;
   [[nodiscard]] static std::uint64_t level() { return 1; }
-  void fields(auto& archive) { archive(kind, key); }
+  void fields(auto& archive) {
+    archive(kind, key, unless_default{next_part}, unless_default{page_bytes});
+  }
 };
 /// As list_options says. With parts, a page has about 1 MiB and at least one cell.
 struct query_states {
@@ -129,8 +135,11 @@ struct query_states {
   std::string prefix{};
   std::string after{};
   std::uint64_t limit = 100;
-  [[nodiscard]] static std::uint64_t level() { return 1; }
-  void fields(auto& archive) { archive(kind, with_parts, prefix, after, limit); }
+  row_labels wanted{};
+  [[nodiscard]] std::uint64_t level() const { return wanted.empty() ? 1 : extended_cells_level; }
+  void fields(auto& archive) {
+    archive(kind, with_parts, prefix, after, limit, unless_default{wanted});
+  }
 };
 /// The buckets whose name begins with `prefix`; `after` is a name.
 struct query_buckets {

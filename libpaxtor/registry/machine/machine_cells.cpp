@@ -12,11 +12,11 @@ namespace paxtor::registry {
 namespace {
 
 /// With schema 0: whether any node hosts the type.
-bool any_host_reads(const sessions& hosts, const std::string& type, std::uint64_t schema) {
+bool any_host_reads(const sessions& hosts, const std::string& type, cell_format format) {
   const singleton_spec spec{type, {}, {}};
   return std::ranges::any_of(hosts.all(), [&](const auto& entry) {
     const auto& host = entry.second;
-    return host.open && host.hosts_type(type) && reads_schema(host, {spec, schema});
+    return host.open && host.hosts_type(type) && reads_schema(host, {spec, format});
   });
 }
 
@@ -24,13 +24,19 @@ bool any_host_reads(const sessions& hosts, const std::string& type, std::uint64_
 
 stored_state machine::impl::outline_of(state_kind kind, const term& key,
                                        const kept_cell& kept) const {
-  auto report = cells::report_of(kind, key, kept, false);
+  auto report = cells::report_of(kind, key, kept);
   if (kind != state_kind::singleton)
     return report;
   if (const auto entry = singletons.records().find(key); entry && !(*entry)->second.host().valid())
     report.problem = (*entry)->second.problem();
-  if (!any_host_reads(who, kept.type, report.schema))
-    report.problem = any_host_reads(who, kept.type, 0)
+  if (any_host_reads(who, kept.type, kept.format()))
+    return report;
+  if (report.schema == unfinished_import_schema)
+    report.problem = "its import has not finished";
+  else if (any_host_reads(who, kept.type, {report.schema}))
+    report.problem = "it needs a host with Paxtor 0.3.0";
+  else
+    report.problem = any_host_reads(who, kept.type, {})
                        ? "no host reads schema " + std::to_string(report.schema)
                        : "no node hosts its type";
   return report;
@@ -39,7 +45,8 @@ stored_state machine::impl::outline_of(state_kind kind, const term& key,
 std::uint64_t machine::impl::count_unreadable_states() const {
   std::uint64_t sum = 0;
   for (const auto& [format, count] : states.formats())
-    if (!any_host_reads(who, format.first, format.second) && any_host_reads(who, format.first, 0))
+    if (!any_host_reads(who, format.first, {format.second})
+        && any_host_reads(who, format.first, {}))
       sum += count;
   return sum;
 }
@@ -73,9 +80,10 @@ void machine::impl::run(index at, session& from, const registry::save& cmd, answ
                          && !canary("SAVES_SWAP");
   const auto* before = states.find(cmd.kind, cmd.key);
   const auto woke_at = before != nullptr ? before->wake_ms() : 0;
+  const auto alarm_ms = wake_time(cmd.alarm_ms, cmd.extension ? cmd.extension->wake_ms : 0);
   // Receipts may expire before the alarm that the singleton was started for.
   const bool alarm_moves =
-    level >= receipt_expiry_level && before != nullptr && before->content.alarm_ms != cmd.alarm_ms;
+    level >= receipt_expiry_level && before != nullptr && before->first_alarm_ms() != alarm_ms;
   if (refused.code == status::ok && !overtaken)
     refused = states.write(at, events.now(), cmd, source);
   if (refused.code != status::ok)
@@ -83,7 +91,7 @@ void machine::impl::run(index at, session& from, const registry::save& cmd, answ
 
   if (of_lock && cmd.repeatable() && from.applied.first_gap() < cmd.from.number)
     from.saved.add(cmd.key, cmd.from.number);
-  if (!of_lock && woke_at != 0 && (alarm_moves || woke_at != wake_time(cmd.alarm_ms, cmd.tidy_ms)))
+  if (!of_lock && woke_at != 0 && (alarm_moves || woke_at != wake_time(alarm_ms, cmd.tidy_ms)))
     singletons.wake_time_moved(at, cmd.key, out);
   // The window remembers a token for each command, so a repeat is told the same version.
   if (const auto* after = states.find(cmd.kind, cmd.key))

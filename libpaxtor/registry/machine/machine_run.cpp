@@ -185,6 +185,7 @@ void machine::impl::run(index at, const reap& what, outcome& out) {
   note_grants(notes, effects);
   forget_if_over(next);
   states.expire_receipts(at, what.cluster_ms, what.most);
+  states.remove_discarded_parts(what.most);
   singletons.run_due(at, what.unix_ms, what.most, effects);
   out.events.emplace_back(reaped{});
   send(at, effects, out);

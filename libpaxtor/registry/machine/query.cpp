@@ -149,7 +149,7 @@ std::optional<stored_state> machine::impl::ask(const query_state& what, const si
   const auto* kept = states.cache().find(what.kind, what.key, true);
   if (kept == nullptr)
     return std::nullopt;
-  return cells::report_of(what.kind, what.key, *kept, true);
+  return states.page_of(what.kind, what.key, *kept, what.next_part, what.page_bytes);
 }
 
 member_list machine::impl::ask(const query_members& what, const silences& silent) const {
@@ -167,6 +167,7 @@ member_list machine::impl::ask(const query_members& what, const silences& silent
     member.open = x.open;
     member.types = x.types;
     std::erase_if(member.types, is_interface_tag);
+    std::erase(member.types, extended_cells_tag);
     member.labels = x.labels;
     member.capacity = x.capacity;
     const auto has = held.tally(id);

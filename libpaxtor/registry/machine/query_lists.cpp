@@ -172,14 +172,16 @@ state_list machine::impl::ask(const query_states& what, const silences&) const {
       looked += 4; // An erased cell, which is read like any other.
       return false;
     }
-    result.states.push_back(what.with_parts ? cells::report_of(what.kind, key, *kept, true)
+    if (!kept->labels().matches(what.wanted))
+      return false;
+    result.states.push_back(what.with_parts ? states.page_of(what.kind, key, *kept)
                                             : outline_of(what.kind, key, *kept));
     looked += who.all().size() / 64;
     looked += (what.with_parts ? result.states.back().bytes : key.text().size()) / 128;
     return true;
   };
   const auto scan = [&](const std::string& from, const cell_cache::visitor& visit) {
-    states.cache().scan(what.kind, from, what.with_parts, visit);
+    states.cache().scan(what.kind, from, what.with_parts, what.wanted, visit);
   };
   result.next = walk_by(scan, what, look);
   return result;

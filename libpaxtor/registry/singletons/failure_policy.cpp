@@ -28,7 +28,7 @@ std::string within_limit(std::string text) {
 /// R5: the host that keeps room for the singleton, or the best other one. Null: none can host it.
 const session* find_host(const singleton& record, const policy_context& context,
                          const host_filter& filter = {}) {
-  const host_needs needs{record.spec, context.schema};
+  const host_needs needs{record.spec, context.format};
   // Its last save may have raised the schema above what its next host reads.
   const auto* reserved = context.hosts.find_open(record.next_host());
   return reserved != nullptr && reads_schema(*reserved, needs)
@@ -264,7 +264,7 @@ public:
 private:
   static constexpr bool by_report = Blame == blame::by_report;
 
-  [[nodiscard]] host_needs needs() const { return {record_.spec, context_.schema}; }
+  [[nodiscard]] host_needs needs() const { return {record_.spec, context_.format}; }
   [[nodiscard]] const session& host() const { return *context_.hosts.find(record_.host()); }
 
   [[nodiscard]] const session* best_host() const {

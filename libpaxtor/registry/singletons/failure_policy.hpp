@@ -144,8 +144,8 @@ struct policy_context {
   const term& name;
   /// A singleton that has left its host no longer counts for any session's load.
   const sessions& hosts;
-  /// Of its saved state. 0: it has none.
-  std::uint64_t schema = 0;
+  /// Of its saved state.
+  cell_format format{};
   /// The registry's clock.
   std::uint64_t now_ms = 0;
 };

@@ -54,7 +54,7 @@ location names::where(const term& name, const singleton& record) const {
 
 host_needs names::needs_of(name_it entry) const {
   const auto* kept = cells_.find(state_kind::singleton, entry->first);
-  return {entry->second.spec, kept != nullptr ? kept->content.schema : 0};
+  return {entry->second.spec, kept != nullptr ? kept->format() : cell_format{}};
 }
 
 name_it names::insert(const term& name) {

@@ -25,7 +25,9 @@ std::uint64_t rendezvous_score(std::uint64_t name_hash, std::uint64_t node_hash)
 }
 
 bool reads_schema(const session& who, const host_needs& needs) {
-  if (needs.schema == 0 || canary("ANY_SCHEMA_HOSTS"))
+  if (needs.format.extended && !who.hosts_type(extended_cells_tag) && !canary("OLD_HOSTS_GET_MAPS"))
+    return false;
+  if (needs.format.schema == 0 || canary("ANY_SCHEMA_HOSTS"))
     return true;
   const auto head = needs.spec.type + "@";
   for (auto tag = std::ranges::lower_bound(who.types, head);
@@ -33,7 +35,7 @@ bool reads_schema(const session& who, const host_needs& needs) {
     std::uint64_t highest = 0;
     const auto* end = tag->data() + tag->size();
     if (std::from_chars(tag->data() + head.size(), end, highest).ptr == end
-        && highest >= needs.schema)
+        && highest >= needs.format.schema)
       return true;
   }
   return false;
@@ -102,14 +104,17 @@ const session* choose_host(const sessions& among, const term& name, const host_n
 
 std::string describe_no_host(const sessions& among, const host_needs& needs) {
   const auto& spec = needs.spec;
+  if (needs.format.schema == unfinished_import_schema)
+    return "the import of its state has not finished; wait, or run it again";
   const auto too_old = [&](const auto& entry) {
     return !entry.second.drained && can_host(entry.second, {spec})
            && !can_host(entry.second, needs);
   };
   if (std::ranges::any_of(among.all(), too_old))
-    return "its saved state has the schema " + std::to_string(needs.schema)
+    return "its saved state has the schema " + std::to_string(needs.format.schema)
            + ", and no node that can host the type " + spec.type
-           + " reads that; start a build whose add_durable_type has this schema or a later one";
+           + " reads that; start a build whose add_durable_type has this schema or a later one"
+           + (needs.format.extended ? ", with Paxtor 0.3.0 or later" : "");
   auto result = "no node in the cluster hosts the type " + spec.type
                 + (spec.labels.empty() ? "" : " with the required labels")
                 + " and has free capacity";

@@ -22,11 +22,10 @@ class sessions;
 /// What a singleton asks of its host.
 struct host_needs {
   const singleton_spec& spec;
-  /// Of its cell. 0: it has none.
-  std::uint64_t schema = 0;
+  cell_format format{};
 };
 
-/// See `schema_tag`.
+/// See `schema_tag` and `extended_cells_tag`.
 [[nodiscard]] bool reads_schema(const session& who, const host_needs& needs);
 
 /// True if `who` is open, hosts the type, reads the schema, carries the wanted labels and has room.

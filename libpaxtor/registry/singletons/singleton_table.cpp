@@ -69,7 +69,7 @@ bool remembers_failures(const failure_record& failures) {
 
 next_step::any singleton_table::decide(name_it entry, const trigger::any& event) {
   const auto& [name, record] = *entry;
-  const policy_context context{name, sessions_, names_.needs_of(entry).schema,
+  const policy_context context{name, sessions_, names_.needs_of(entry).format,
                                names_.timers().now_ms()};
   auto decision = policy_of_level(level_)(record, event, context);
   names_.set_failures(entry, std::move(decision.failures));

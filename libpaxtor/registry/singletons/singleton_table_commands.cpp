@@ -47,7 +47,7 @@ bool is_full_host(const session& host) {
 /// Only a durable type has a schema, and only its instances are known to be passivated.
 bool has_full_durable_host(const sessions& hosts, const singleton_spec& spec) {
   return std::ranges::any_of(hosts.all(), [&spec](const auto& entry) {
-    return is_full_host(entry.second) && reads_schema(entry.second, {spec, 1});
+    return is_full_host(entry.second) && reads_schema(entry.second, {spec, {1}});
   });
 }
 
@@ -122,7 +122,7 @@ bool singleton_table::gives_way(name_it entry, const singleton_spec& wanted) con
   // A start that another caller waits for goes on, or two releases could restart it for ever.
   const bool runs_nowhere = !record.actor().valid() && record.watchers.empty();
   return runs_nowhere
-         && choose_host(sessions_, name, {wanted, names_.needs_of(entry).schema}) != nullptr;
+         && choose_host(sessions_, name, {wanted, names_.needs_of(entry).format}) != nullptr;
 }
 
 void singleton_table::adopt(index at, name_it entry, const singleton_spec& wanted,

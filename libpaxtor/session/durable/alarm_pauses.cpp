@@ -8,7 +8,8 @@ namespace paxtor::session {
 void alarm_pauses::remember(const term& name, const alarm_pause& pause) {
   const auto key = registry::key_number(name);
   pauses_.erase(key);
-  if (pause.length_ms == 0 || canary("REFUSED_ALARM_RUNS_AT_ONCE"))
+  if ((pause.length_ms == 0 && pause.rows.length_ms == 0 && pause.checks_size_until_ms == 0)
+      || canary("REFUSED_ALARM_RUNS_AT_ONCE"))
     return;
   if (pauses_.size() >= max_kept) {
     // The neighbour of a hash is as good as a random one.

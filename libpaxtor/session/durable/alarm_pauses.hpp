@@ -11,11 +11,20 @@
 
 namespace paxtor::session {
 
+struct retry_pause {
+  std::uint64_t length_ms = 0;
+  std::uint64_t until_ms = 0;
+};
+
 /// The alarm that is set for `due_ms` has failed, and does not run again before `until_ms`.
 struct alarm_pause {
   std::uint64_t due_ms = 0;
   std::uint64_t length_ms = 0;
   std::uint64_t until_ms = 0;
+  /// Holds back all named alarms and durable messages, whatever `due_ms` is.
+  retry_pause rows{};
+  /// A value was too large. An instance that starts before this time checks each turn's size.
+  std::uint64_t checks_size_until_ms = 0;
 };
 
 /// An instance ends when its save is refused. If an alarm's changes are the cause, every new

@@ -7,27 +7,47 @@
 
 namespace paxtor::session {
 
+namespace {
+
+/// `size_of` is `part_size` or `wire_size`.
+std::size_t sum_of_parts(const registry::cell_parts& parts, const auto& size_of) {
+  std::size_t sum = 0;
+  for (const auto& [name, bytes] : parts)
+    sum += size_of(name, bytes.size());
+  return sum;
+}
+
+std::size_t size_of_value(const blob& encoded) {
+  return encoded.empty() ? 0 : registry::part_size(registry::value_part, encoded.size());
+}
+
+} // namespace
+
 durable_instance::durable_instance(term name, token grant, const registry::cell& stored,
                                    durable_settings settings, const alarm_pause& pause)
     : name_(std::move(name)),
       grant_(grant),
       settings_(settings),
       receipts_(stored),
+      rows_(stored, settings, pause.rows),
       version_(stored.version),
       schema_(settings.schema),
       alarm_ms_(stored.alarm_ms),
       saved_alarm_ms_(stored.alarm_ms),
       tidy_ms_(stored.tidy_ms),
+      saved_extension_(stored.extension),
       pause_(pause.due_ms == stored.alarm_ms ? pause : alarm_pause{}),
       committed_alarm_ms_(stored.alarm_ms) {
   for (const auto& [part, bytes] : stored.parts) {
-    if (part == registry::value_part) {
+    if (part == registry::value_part)
       value_ = bytes;
-      schema_ = std::max<std::uint64_t>(stored.schema, 1);
-    } else if (!part.starts_with(registry::receipt_prefix)) {
+    else if (!part.starts_with(registry::receipt_prefix) && !is_row_name(part))
       foreign_bytes_ += registry::part_size(part, bytes.size());
-    }
   }
+  if (!value_.empty() || stored.extension)
+    schema_ = std::max<std::uint64_t>(stored.schema, 1);
+  may_extend_ = stored.extension.has_value();
+  end_turn();
 }
 
 void durable_instance::on_edit() {
@@ -44,12 +64,57 @@ void durable_instance::set_alarm(std::uint64_t due_ms) {
   gate_.on_change();
 }
 
-// -- requests that count once ---------------------------------------------------------------------
+void durable_instance::end_turn() {
+  if (rows_.end_turn()) {
+    only_alarm_changed_ = false;
+    gate_.on_change();
+  }
+  if (rows_.needs_proof())
+    gate_.demand_proof();
+  rows_.set_other_bytes(foreign_bytes_ + size_of_value(value_) + receipts_.bytes());
+  turn_ = {alarm_ms_, later_alarm_ms_, edited_};
+}
+
+void durable_instance::undo_turn() {
+  rows_.undo_turn();
+  alarm_ms_ = turn_.alarm_ms;
+  later_alarm_ms_ = turn_.later_alarm_ms;
+  edited_ = turn_.edited;
+}
+
+// -- sizes ----------------------------------------------------------------------------------------
 
 std::size_t durable_instance::bytes_beside_receipts(const blob& encoded) const {
-  return foreign_bytes_
-         + (encoded.empty() ? 0 : registry::part_size(registry::value_part, encoded.size()));
+  return foreign_bytes_ + rows_.table().bytes() + size_of_value(encoded);
 }
+
+std::string durable_instance::check_size(const blob& encoded) const {
+  const auto bytes =
+    may_extend() ? size_of_value(encoded) : bytes_beside_receipts(encoded) + receipts_.bytes();
+  if (bytes <= registry::max_cell_bytes)
+    return {};
+  return "the state would have " + std::to_string(bytes) + " bytes, "
+         + (may_extend() ? ""
+                         : std::to_string(receipts_.bytes()) + " of them for idempotency keys, ")
+         + "but the limit is " + std::to_string(registry::max_cell_bytes)
+         + ": spread it over several singletons"
+         + (may_extend() ? ", or over the rows of a map" : "");
+}
+
+bool durable_instance::is_near_limit() const {
+  return registry::is_near_limit(size_of_value(value_),
+                                 bytes_beside_receipts(value_) + receipts_.bytes());
+}
+
+std::optional<registry::cell_extension> durable_instance::extension() const {
+  if (rows_.table().bytes() == 0
+      && (!may_extend()
+          || bytes_beside_receipts(value_) + receipts_.bytes() <= registry::max_cell_bytes))
+    return std::nullopt;
+  return rows_.extension();
+}
+
+// -- requests that count once ---------------------------------------------------------------------
 
 void durable_instance::on_clocks_read(std::uint64_t now_ms, std::uint64_t cluster_ms) {
   if (cluster_ms == 0 || canary("HOSTS_CLOCK_DECIDES"))
@@ -71,10 +136,13 @@ auto durable_instance::check_key(std::uint64_t now_ms, std::string_view key,
   if ((expires_ms != 0 && now_ms - ahead_ms_ >= expires_ms) || receipts_.is_closed(key))
     return key_status::expired;
   // The last quarter of the room stays free, so that the value can grow.
-  const auto room =
-    registry::max_cell_bytes - std::min(registry::max_cell_bytes, bytes_beside_receipts(value_));
+  const auto limit = may_extend() ? registry::max_singleton_bytes : registry::max_cell_bytes;
+  // An extended cell always has some, because the request may be one that frees room.
+  const auto room = std::max(limit - std::min(limit, bytes_beside_receipts(value_)),
+                             may_extend() ? registry::max_cell_bytes : 0);
   // Drawn keys are freed at once, so they get a little of it, and users' keys cannot block them.
-  const auto most = room / 4 * 3 + (closed ? room / 32 : 0);
+  const auto reserve = may_extend() ? room / 4 + registry::max_cell_bytes : room / 32;
+  const auto most = room / 4 * 3 + (closed ? reserve : 0);
   return receipts_.bytes() > most ? key_status::no_room : key_status::fresh;
 }
 
@@ -102,6 +170,7 @@ const std::optional<blob>& durable_instance::reply_of(std::string_view key) cons
 // -- replies --------------------------------------------------------------------------------------
 
 bool durable_instance::admit(reply_id reply, bool lease_valid) {
+  end_turn();
   return gate_.admit(reply, lease_valid);
 }
 
@@ -125,16 +194,24 @@ std::uint64_t durable_instance::alarm_runs_at() const {
 }
 
 alarm_pause durable_instance::longer_pause(std::uint64_t now_ms, std::uint64_t due_ms) const {
-  const auto length_ms = std::min(std::max(pause_.length_ms * 2, settings_.first_alarm_pause_ms),
-                                  settings_.longest_alarm_pause_ms);
+  const auto length_ms = settings_.pause_after(pause_.length_ms);
   return {due_ms, length_ms, now_ms + length_ms};
 }
 
 std::uint64_t durable_instance::next_wake_ms() const {
-  return registry::wake_time(alarm_runs_at(), tidy_ms_ != 0 ? tidy_ms_ + ahead_ms_ : 0);
+  // The next `on_saved` comes first.
+  if (is_backlogged())
+    return 0;
+  return registry::wake_time(
+    registry::wake_time(alarm_runs_at(), closing_ ? 0 : rows_.next_wake_ms()),
+    tidy_ms_ != 0 ? tidy_ms_ + ahead_ms_ : 0);
 }
 
 void durable_instance::tick(std::uint64_t now_ms) {
+  end_turn();
+  rows_.tick(now_ms, ahead_ms_);
+  if (!closing_ && (rows_.table().has_changes() || extension() != saved_extension_))
+    gate_.on_change();
   // The clock may have been set back since the pause began.
   pause_.until_ms = std::min(pause_.until_ms, now_ms + pause_.length_ms);
   if (tidy_ms_ == 0 || now_ms - ahead_ms_ < tidy_ms_)
@@ -148,23 +225,21 @@ std::optional<std::uint64_t> durable_instance::take_due_alarm(std::uint64_t now_
   const auto at = alarm_runs_at();
   if (at == 0 || now_ms < at)
     return std::nullopt;
-  alarm_is_alone_ = !edited_ || only_alarm_changed_;
-  later_before_handler_ms_ = later_alarm_ms_;
-  edited_before_handler_ = edited_;
+  end_turn();
+  alarm_is_alone_ = (!edited_ && rows_.table().changed_bytes() == 0) || only_alarm_changed_;
   return std::exchange(alarm_ms_, 0);
 }
 
 void durable_instance::on_alarm_done() {
   if (later_alarm_ms_ != 0)
     alarm_ms_ = std::exchange(later_alarm_ms_, 0);
+  end_turn();
   only_alarm_changed_ = alarm_is_alone_;
   gate_.on_change();
 }
 
 void durable_instance::on_alarm_failed(std::uint64_t now_ms, std::uint64_t due_ms) {
-  alarm_ms_ = due_ms;
-  later_alarm_ms_ = later_before_handler_ms_;
-  edited_ = edited_before_handler_;
+  undo_turn();
   pause_ = longer_pause(now_ms, due_ms);
 }
 
@@ -175,27 +250,43 @@ bool durable_instance::changes_value(const blob& encoded) const {
 }
 
 std::optional<std::vector<reply_id>> durable_instance::skip_save(const blob& encoded) {
-  if (receipts_.has_changes() || alarm_ms_ != saved_alarm_ms_ || tidy_is_due_
-      || changes_value(encoded) || (gate_.needs_proof() && !canary("PROOF_IS_SKIPPED")))
+  end_turn();
+  if (receipts_.has_changes() || rows_.table().has_changes() || extension() != saved_extension_
+      || alarm_ms_ != saved_alarm_ms_ || tidy_is_due_ || changes_value(encoded)
+      || (gate_.needs_proof() && !canary("PROOF_IS_SKIPPED")))
     return std::nullopt;
   edited_ = only_alarm_changed_ = false;
   gate_.on_save_sent();
-  return gate_.on_saved();
+  auto replies = gate_.on_saved();
+  tell_progress();
+  return replies;
+}
+
+void durable_instance::tell_progress() {
+  rows_.on_progress({gate_.next_save(), gate_.last_saved(), version_});
+  end_turn();
+}
+
+bool durable_instance::is_save_full() const {
+  return rows_.table().changed_bytes() + receipts_.added_bytes() >= settings_.full_save_bytes;
 }
 
 result<registry::save> durable_instance::take_save(std::uint64_t now_ms, const blob& encoded) {
+  queue_save(now_ms, encoded);
+  if (auto command = take_queued())
+    return std::move(*command);
+  return problem{check_size(changes_value(encoded) ? encoded : value_)};
+}
+
+void durable_instance::queue_save(std::uint64_t now_ms, const blob& encoded) {
+  end_turn();
   const bool writes_value = changes_value(encoded);
   receipts_.forget_expired(now_ms - ahead_ms_, gate_.next_save());
-  const auto bytes = bytes_beside_receipts(writes_value ? encoded : value_) + receipts_.bytes();
-  if (bytes > registry::max_cell_bytes)
-    return problem{
-      "the state would have " + std::to_string(bytes) + " bytes, "
-      + std::to_string(receipts_.bytes()) + " of them for idempotency keys, but the limit is "
-      + std::to_string(registry::max_cell_bytes) + ": spread it over several singletons"};
+  if (!check_size(writes_value ? encoded : value_).empty())
+    return;
   registry::save command;
   command.key = name_;
   command.grant = grant_;
-  command.if_version = version_.value;
   if (!writes_value || !canary("RECEIPT_SAVED_APART"))
     command.parts = receipts_.take_changes();
   if (writes_value) {
@@ -206,6 +297,15 @@ result<registry::save> durable_instance::take_save(std::uint64_t now_ms, const b
   }
   if (!writes_value || !canary("ALARM_SAVED_APART"))
     saved_alarm_ms_ = alarm_ms_;
+  if (!writes_value || !canary("ROWS_SAVED_APART"))
+    command.parts.merge(rows_.take_changes());
+  rows_.tick(now_ms, ahead_ms_);
+  saved_extension_ = extension();
+  // Only an extended save may erase so much. The next one then removes the extension.
+  if (!saved_extension_ && may_extend_
+      && sum_of_parts(command.parts, registry::part_size) > registry::max_cell_bytes)
+    saved_extension_.emplace();
+  command.extension = saved_extension_;
   tidy_ms_ = receipts_.last_expiry_ms();
   command.schema = schema_;
   command.alarm_ms = saved_alarm_ms_;
@@ -216,23 +316,42 @@ result<registry::save> durable_instance::take_save(std::uint64_t now_ms, const b
   // Only the canaries leave something behind.
   if (receipts_.has_changes() || saved_alarm_ms_ != alarm_ms_)
     gate_.on_change();
+  tell_progress();
+  queued_bytes_ += sum_of_parts(command.parts, registry::wire_size);
+  queued_.push_back(std::move(command));
+}
+
+std::optional<registry::save> durable_instance::take_queued() {
+  if (queued_.empty() || open_alarm_ms_)
+    return std::nullopt;
+  auto command = std::move(queued_.front());
+  queued_.pop_front();
+  queued_bytes_ -= sum_of_parts(command.parts, registry::wire_size);
+  command.if_version = version_.value;
+  open_alarm_ms_ = command.alarm_ms;
   return command;
 }
 
 std::vector<reply_id> durable_instance::on_saved(index version) {
   version_ = version;
-  only_alarm_sent_ = false;
-  committed_alarm_ms_ = saved_alarm_ms_;
+  only_alarm_sent_ = only_alarm_sent_ && !queued_.empty();
+  committed_alarm_ms_ = std::exchange(open_alarm_ms_, std::nullopt).value_or(0);
   if (pause_.due_ms != committed_alarm_ms_ && pause_.due_ms != alarm_ms_)
     pause_ = {};
-  return gate_.on_saved();
+  auto replies = gate_.on_saved();
+  tell_progress();
+  return replies;
 }
 
 alarm_pause durable_instance::pause_after_refusal(std::uint64_t now_ms, errc code) const {
   // Otherwise the next instance runs the alarm before any request, and so finds out.
-  const bool by_alarm = (only_alarm_sent_ || only_alarm_changed_) && committed_alarm_ms_ != 0
-                        && code_for_callers(code) != errc::outcome_unknown;
-  return by_alarm ? longer_pause(now_ms, committed_alarm_ms_) : pause_;
+  const bool refused = code_for_callers(code) != errc::outcome_unknown;
+  const bool by_alarm = (only_alarm_sent_ || only_alarm_changed_) && committed_alarm_ms_ != 0;
+  auto next = refused && by_alarm ? longer_pause(now_ms, committed_alarm_ms_) : pause_;
+  next.rows = rows_.pause_after(now_ms, refused);
+  if (code == errc::invalid)
+    next.checks_size_until_ms = now_ms + settings_.longest_alarm_pause_ms;
+  return next;
 }
 
 errc durable_instance::code_for_callers(errc code) {

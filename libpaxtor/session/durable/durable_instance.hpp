@@ -5,6 +5,7 @@
 
 #include <cstddef>
 #include <cstdint>
+#include <list>
 #include <optional>
 #include <string>
 #include <string_view>
@@ -20,28 +21,18 @@
 #include "libpaxtor/registry/cell.hpp"
 #include "libpaxtor/registry/commands.hpp"
 #include "libpaxtor/session/durable/alarm_pauses.hpp"
+#include "libpaxtor/session/durable/collections.hpp"
 #include "libpaxtor/session/durable/receipts.hpp"
 #include "libpaxtor/session/durable/reply_gate.hpp"
 
 namespace paxtor::session {
 
-struct durable_settings {
-  /// Of the values that this build writes.
-  std::uint64_t schema = 1;
-  /// How long an idempotency key is remembered.
-  std::uint64_t remember_ms = 3'600'000;
-  /// The pause after an alarm's handler has failed. It doubles up to the second value.
-  std::uint64_t first_alarm_pause_ms = 1000;
-  std::uint64_t longest_alarm_pause_ms = 300'000;
-  /// The leader starts a singleton for its alarm by its own clock, which may be so far ahead
-  /// before operators get a warning.
-  std::uint64_t clock_tolerance_ms = 5000;
-};
-
 /// The driver keeps the user's value, and encodes it only when a save needs it. It runs one *turn*
 /// (a handler) at a time, and takes a save only between turns. So a turn is saved whole or not at
 /// all. Times in `_ms` are the host's time of day, since 1970.
 ///
+/// - Before each turn: `end_turn`. If `is_save_full`: `queue_save`, and send what `take_queued`
+///   returns. Call that after each `on_saved` too.
 /// - At the start: the actor's function, which may do what a handler may; `on_started`.
 /// - A request: `check_key` if it has a key; the handler, which may call `on_edit` and `set_alarm`;
 ///   `record` if it has a key; `admit`.
@@ -76,6 +67,22 @@ public:
   /// 0 cancels the alarm.
   void set_alarm(std::uint64_t due_ms);
   [[nodiscard]] std::uint64_t alarm_ms() const { return alarm_ms_; }
+  [[nodiscard]] collections& rows() { return rows_; }
+  [[nodiscard]] const collections& rows() const { return rows_; }
+  /// Keeps the changes of the turn. `admit`, `tick` and the calls that take a save do that too.
+  void end_turn();
+  /// Drops them, except those of the value, which the driver must undo. REQUIRES: no `record`.
+  void undo_turn();
+
+  // -- sizes (C7, C11) ----------------------------------------------------------------------------
+  /// The cluster's feature level has extended cells, so receipts may take more than 1 MiB.
+  void allow_extension() { may_extend_ = true; }
+  /// Why a save with this value would be refused. Empty: it fits.
+  [[nodiscard]] std::string check_size(const blob& encoded) const;
+  /// As registry::is_near_limit.
+  [[nodiscard]] bool is_near_limit() const;
+  /// So many saves are queued that the driver should refuse requests, and run no other turns.
+  [[nodiscard]] bool is_backlogged() const { return queued_bytes_ >= max_queued_save_bytes; }
 
   // -- requests that count once (C6) --------------------------------------------------------------
   /// C8: call it with each reading of the host's clock. A receipt is then kept until both clocks
@@ -108,11 +115,15 @@ public:
   void on_started(std::uint64_t now_ms);
   /// 0: never.
   [[nodiscard]] std::uint64_t next_wake_ms() const;
+  /// The earliest time for which the cluster would start the singleton. 0: none.
+  [[nodiscard]] std::uint64_t first_alarm_ms() const {
+    return registry::wake_time(alarm_ms_, rows_.extension().wake_ms);
+  }
   void tick(std::uint64_t now_ms);
   /// Unsets an alarm that is due, and returns its time.
   [[nodiscard]] std::optional<std::uint64_t> take_due_alarm(std::uint64_t now_ms);
   void on_alarm_done();
-  /// Sets the alarm again, and pauses. REQUIRES: the driver has undone the handler's edits.
+  /// Undoes the turn, and pauses. REQUIRES: the driver has undone the handler's edits.
   void on_alarm_failed(std::uint64_t now_ms, std::uint64_t due_ms);
 
   // -- saves (C3) ---------------------------------------------------------------------------------
@@ -125,6 +136,13 @@ public:
   /// Call it before `take_save`, with the same value. If that save would change nothing, this takes
   /// its place, and returns the replies that leave now. They rest on the lease, like a read's.
   [[nodiscard]] std::optional<std::vector<reply_id>> skip_save(const blob& encoded);
+  /// Another turn might not fit into the next save.
+  [[nodiscard]] bool is_save_full() const;
+  /// As `take_save`, also while a save is open. If the cell would be too large, it does nothing:
+  /// a refusal now would also reach the callers of the open save.
+  void queue_save(std::uint64_t now_ms, const blob& encoded);
+  /// The oldest queued save, unless one is open.
+  [[nodiscard]] std::optional<registry::save> take_queued();
   /// Returns the replies that leave now.
   [[nodiscard]] std::vector<reply_id> on_saved(index version);
   /// A save has failed with `code`. Returns the pause with which the next instance begins. It is a
@@ -143,6 +161,16 @@ public:
   [[nodiscard]] bool may_exit(time_point now = {}, bool awaits_replies = false) const;
 
 private:
+  /// What `undo_turn` brings back beside the rows.
+  struct turn_start {
+    std::uint64_t alarm_ms = 0;
+    std::uint64_t later_alarm_ms = 0;
+    bool edited = false;
+  };
+
+  [[nodiscard]] bool may_extend() const { return may_extend_ || rows_.table().bytes() > 0; }
+  [[nodiscard]] std::optional<registry::cell_extension> extension() const;
+  void tell_progress();
   [[nodiscard]] std::size_t bytes_beside_receipts(const blob& encoded) const;
   [[nodiscard]] bool changes_value(const blob& encoded) const;
   [[nodiscard]] std::uint64_t alarm_runs_at() const;
@@ -153,6 +181,13 @@ private:
   durable_settings settings_;
   reply_gate gate_;
   receipts receipts_;
+  collections rows_;
+  turn_start turn_;
+  std::list<registry::save> queued_;
+  std::size_t queued_bytes_ = 0;
+  /// Set while a save is open: the alarm that it has.
+  std::optional<std::uint64_t> open_alarm_ms_;
+  bool may_extend_ = false;
   index version_;
   blob value_;
   std::uint64_t schema_;
@@ -164,12 +199,10 @@ private:
   std::uint64_t alarm_ms_;
   /// What the actor's function has set, while `alarm_ms_` is the alarm of the start. 0: nothing.
   std::uint64_t later_alarm_ms_ = 0;
-  /// The same, before the handler that runs: a failure undoes what the handler has set.
-  std::uint64_t later_before_handler_ms_ = 0;
-  bool edited_before_handler_ = false;
   /// As in the last save that was taken.
   std::uint64_t saved_alarm_ms_;
   std::uint64_t tidy_ms_;
+  std::optional<registry::cell_extension> saved_extension_;
   /// That time has passed, and the next save must move it.
   bool tidy_is_due_ = false;
   /// How far the host's clock is ahead of the cluster's time, or behind it. One of them is 0.

@@ -48,6 +48,7 @@ void receipts::add(const std::string& key, receipt content, std::uint64_t save) 
   auto name = receipt_part(key);
   blob bytes{paxtor::encode(content)};
   insert(key, {std::move(content), save, registry::part_size(name, bytes.size())});
+  added_bytes_ += registry::wire_size(name, bytes.size());
   changes_.insert_or_assign(std::move(name), std::move(bytes));
 }
 
@@ -58,8 +59,9 @@ void receipts::forget(std::string_view key, std::uint64_t next_save) {
     return;
   }
   const auto known = by_key_.find(key);
-  if (known == by_key_.end() || known->second.save >= next_save)
+  if (known == by_key_.end() || known->second.save >= next_save || !may_erase())
     return;
+  erased_bytes_ += registry::wire_size(registry::receipt_prefix, key.size());
   changes_.insert_or_assign(receipt_part(key), blob{});
   bytes_ -= known->second.bytes;
   by_expiry_.erase({known->second.content.until_ms, known->first});
@@ -67,8 +69,9 @@ void receipts::forget(std::string_view key, std::uint64_t next_save) {
 }
 
 void receipts::close(const key_range& keys, std::uint64_t next_save) {
-  for (auto next = by_key_.lower_bound(keys.first);
-       next != by_key_.end() && next->first < keys.end && closed_.size() < max_closed_keys;) {
+  for (auto next = by_key_.lower_bound(keys.first); next != by_key_.end() && next->first < keys.end
+                                                    && closed_.size() < max_closed_keys
+                                                    && may_erase();) {
     const auto known = next++;
     if (known->second.save >= next_save)
       continue;
@@ -83,7 +86,8 @@ void receipts::close(const key_range& keys, std::uint64_t next_save) {
 void receipts::forget_expired(std::uint64_t now_ms, std::uint64_t next_save) {
   while (!closed_by_expiry_.empty() && closed_by_expiry_.begin()->first <= now_ms)
     forget(closed_by_expiry_.begin()->second, next_save);
-  for (auto next = by_expiry_.begin(); next != by_expiry_.end() && next->first <= now_ms;)
+  for (auto next = by_expiry_.begin();
+       next != by_expiry_.end() && next->first <= now_ms && may_erase();)
     forget((next++)->second, next_save);
 }
 

@@ -88,9 +88,16 @@ public:
   [[nodiscard]] std::uint64_t last_expiry_ms() const;
   [[nodiscard]] bool has_changes() const { return !changes_.empty(); }
   /// The parts that the next save writes or erases.
-  [[nodiscard]] registry::cell_parts take_changes() { return std::exchange(changes_, {}); }
+  [[nodiscard]] registry::cell_parts take_changes() {
+    added_bytes_ = erased_bytes_ = 0;
+    return std::exchange(changes_, {});
+  }
+  /// The `wire_size` of the receipts that it writes.
+  [[nodiscard]] std::size_t added_bytes() const { return added_bytes_; }
 
 private:
+  /// False: the next save erases as many as fit, so the others must stay for now.
+  [[nodiscard]] bool may_erase() const { return erased_bytes_ < std::size_t{256} << 10U; }
   void insert(const std::string& key, entry added);
 
   std::map<std::string, entry, std::less<>> by_key_;
@@ -101,6 +108,8 @@ private:
   std::set<std::pair<std::uint64_t, std::string_view>> closed_by_expiry_;
   registry::cell_parts changes_;
   std::size_t bytes_ = 0;
+  std::size_t added_bytes_ = 0;
+  std::size_t erased_bytes_ = 0;
 };
 
 } // namespace paxtor::session

@@ -11,34 +11,32 @@ bool reply_gate::admit(reply_id reply, bool lease_valid) {
   // Another instance may have saved since. The open save proves nothing, because it may have been
   // committed long ago. Only one that is sent after this handler shows who owns the key.
   if (!lease_valid && !canary("READ_WITHOUT_LEASE"))
-    changed_ = needs_proof_ = true;
+    demand_proof();
   return admit_after(reply, changed_ ? next_save() : sent_);
 }
 
 bool reply_gate::admit_after(reply_id reply, std::uint64_t save) {
   if (save <= saved_ || canary("ANSWER_BEFORE_SAVE"))
     return true;
-  (save == sent_ ? after_open_ : after_next_).push_back(reply);
+  waiting_[save].push_back(reply);
   return false;
 }
 
 void reply_gate::on_save_sent() {
-  PAXTOR_CHECK("I170", wants_save() && after_open_.empty());
   changed_ = needs_proof_ = false;
   ++sent_;
-  after_open_.swap(after_next_);
 }
 
 std::vector<reply_id> reply_gate::on_saved() {
-  PAXTOR_CHECK("I170", saved_ + 1 == sent_);
-  saved_ = sent_;
-  return std::exchange(after_open_, {});
+  PAXTOR_CHECK("I170", saved_ < sent_);
+  auto released = waiting_.extract(++saved_);
+  return released ? std::move(released.mapped()) : std::vector<reply_id>{};
 }
 
 std::vector<reply_id> reply_gate::abandon() {
-  auto all = std::exchange(after_open_, {});
-  all.insert(all.end(), after_next_.begin(), after_next_.end());
-  after_next_.clear();
+  std::vector<reply_id> all;
+  for (const auto& [save, replies] : std::exchange(waiting_, {}))
+    all.insert(all.end(), replies.begin(), replies.end());
   return all;
 }
 

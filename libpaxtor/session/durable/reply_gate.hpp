@@ -4,6 +4,7 @@
 /// When a durable singleton saves (C3), and when its replies leave (C4).
 
 #include <cstdint>
+#include <map>
 #include <vector>
 
 namespace paxtor::session {
@@ -12,14 +13,16 @@ namespace paxtor::session {
 enum class reply_id : std::uint64_t {};
 
 /// An instance has at most one *open* save, which is sent and not answered. All that changes
-/// meanwhile is merged into the *next* save. A reply waits for the last save that contains
-/// something which its handler could see.
+/// meanwhile is merged into the *next* save. If that grows too large, it is taken early, and
+/// counts as sent. A reply waits for the last save that has something which its handler could see.
 ///
 /// I170 replies that pass `admit` leave in that order.
 class reply_gate {
 public:
   /// The state in memory is ahead of all saves so far.
   void on_change() { changed_ = true; }
+  /// The next save must reach the log, even if it changes nothing.
+  void demand_proof() { changed_ = needs_proof_ = true; }
 
   /// A handler has returned. True: its reply leaves now. False: `on_saved` or `abandon` names it.
   /// REQUIRES: `lease_valid` was read after the handler returned.
@@ -29,13 +32,13 @@ public:
 
   /// Saves count from 1. Number 0 is the cell that the instance started with.
   [[nodiscard]] std::uint64_t next_save() const { return sent_ + 1; }
+  [[nodiscard]] std::uint64_t last_saved() const { return saved_; }
   [[nodiscard]] bool wants_save() const { return changed_ && saved_ == sent_; }
   /// A reply had no lease, so the next save must reach the log even if it changes nothing.
   [[nodiscard]] bool needs_proof() const { return needs_proof_; }
   /// Nothing is unsaved, so no reply waits.
   [[nodiscard]] bool settled() const { return !changed_ && saved_ == sent_; }
 
-  /// REQUIRES: wants_save().
   void on_save_sent();
   /// The open save is committed. Returns the replies that leave now.
   [[nodiscard]] std::vector<reply_id> on_saved();
@@ -47,8 +50,8 @@ private:
   bool needs_proof_ = false;
   std::uint64_t sent_ = 0;
   std::uint64_t saved_ = 0;
-  std::vector<reply_id> after_open_;
-  std::vector<reply_id> after_next_;
+  /// By the number of the save that they wait for.
+  std::map<std::uint64_t, std::vector<reply_id>> waiting_;
 };
 
 } // namespace paxtor::session

@@ -1,5 +1,7 @@
 #include "libpaxtor/session/durable/save_queue.hpp"
 
+#include <algorithm>
+
 #include "libpaxtor/base/canary.hpp"
 
 namespace paxtor::session {
@@ -21,7 +23,7 @@ void save_queue::save(time_point now, local_actor_id instance, registry::save co
 }
 
 void save_queue::load(time_point now, const term& name, token grant, std::uint64_t bytes) {
-  job added{name, grant, static_cast<std::size_t>(bytes)};
+  job added{name, grant, std::min<std::size_t>(bytes, 2 * registry::max_cell_bytes)};
   const auto under_way = saving_.find({grant, name});
   if (under_way != saving_.end() && !canary("RESTART_BEFORE_SAVE"))
     under_way->second = std::move(added);
@@ -51,10 +53,12 @@ void save_queue::advance(time_point now, lane& jobs) {
     if (!jobs.open.empty()
         && (jobs.open.size() >= limits_.requests || jobs.open_bytes + next.bytes > limits_.bytes))
       return;
-    const auto id =
-      next.command
-        ? agent_.submit(now, *next.command, std::nullopt)
-        : agent_.ask(now, registry::query_state{state_kind::singleton, next.name}, std::nullopt);
+    const auto id = next.command
+                      ? agent_.submit(now, *next.command, std::nullopt)
+                      : agent_.ask(now,
+                                   registry::query_state{state_kind::singleton, next.name,
+                                                         next.pages.next_part, limits_.page_bytes},
+                                   std::nullopt);
     jobs.open_bytes += next.bytes;
     jobs.open.emplace(id, std::move(next));
   }
@@ -86,18 +90,31 @@ bool save_queue::on_failed(time_point now, const failed& outcome) {
 }
 
 bool save_queue::on_replied(time_point now, const replied& outcome) {
-  const auto ended = take_open(outcome.id);
+  auto ended = take_open(outcome.id);
   if (!ended)
     return false;
   if (ended->command) {
     finish_save(*ended, {ended->instance, index{std::get<save_report>(*outcome.what).version}});
   } else {
-    const auto& stored = std::get<std::optional<stored_state>>(*outcome.what);
-    output_.emplace_back(load_result{ended->name, ended->grant,
-                                     stored ? registry::cell_of(*stored) : registry::cell{}});
+    on_page(std::move(*ended), std::get<std::optional<stored_state>>(*outcome.what));
   }
   tick(now);
   return true;
+}
+
+void save_queue::on_page(job load, const std::optional<stored_state>& page) {
+  auto& pages = load.pages;
+  if (pages.next_part.empty())
+    pages = page.value_or(stored_state{});
+  else if (!registry::append_page(pages, page))
+    return fail(load, errc::ownership_lost, "another instance has changed it");
+  if (!pages.next_part.empty())
+    // Behind the others, so that a large singleton holds up no small ones.
+    loads_.waiting.push_back(std::move(load));
+  else if (page && registry::counted_size(pages) != pages.bytes)
+    fail(load, errc::invalid, "a part is missing on the leader's disk; move the leader");
+  else
+    output_.emplace_back(load_result{load.name, load.grant, registry::cell_of(pages)});
 }
 
 void save_queue::on_session_down(time_point now) {

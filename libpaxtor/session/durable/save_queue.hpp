@@ -26,6 +26,8 @@ struct save_limits {
   std::size_t requests = registry::max_window / 2;
   /// The pause after the agent has refused one as overloaded.
   duration retry = std::chrono::milliseconds{10};
+  /// As in registry::query_state.
+  std::size_t page_bytes = 0;
 };
 
 /// For the instance that saved: `durable_instance::on_saved`, unless `code` says why not.
@@ -80,6 +82,8 @@ private:
     local_actor_id instance{};
     /// nullopt: it is a load.
     std::optional<registry::save> command{};
+    /// The pages that a load has got so far.
+    stored_state pages{};
   };
 
   struct lane {
@@ -90,6 +94,7 @@ private:
 
   void advance(time_point now, lane& jobs);
   [[nodiscard]] std::optional<job> take_open(request_id id);
+  void on_page(job load, const std::optional<stored_state>& page);
   void fail(const job& ended, errc code, std::string detail);
   void finish_save(const job& ended, save_result outcome);
 

@@ -41,7 +41,7 @@ row_ranges rows_for(const registry::query& query) {
   if (const auto* list = std::get_if<registry::query_states>(&query)) {
     const auto from = std::max(list->after, registry::key_head(list->prefix));
     return {{registry::row_key(list->kind, from), std::min(list->limit, registry::max_listed) + 2,
-             list->with_parts}};
+             list->with_parts, list->wanted}};
   }
   return {};
 }

@@ -67,8 +67,9 @@ cell_read_output read_cells(const registry::cell_storage& cells, const cell_read
     return send_page(cells, *page);
   const auto& prefetch = std::get<prefetch_order>(order);
   for (const auto& range : prefetch.ranges)
-    std::ignore = cells.store->scan_keys(registry::cell_area::main, range.from,
-                                         {range.rows, max_prefetch_bytes, range.with_parts});
+    std::ignore =
+      cells.store->scan_keys(registry::cell_area::main, range.from,
+                             {range.rows, max_prefetch_bytes, range.with_parts, range.filter});
   return {.ticket = prefetch.ticket};
 }
 

@@ -73,6 +73,7 @@ struct prefetch_order {
     std::string from;
     std::size_t rows = 1;
     bool with_parts = false;
+    registry::row_labels filter{};
   };
   std::vector<range> ranges{};
   /// 0: nobody waits for it.

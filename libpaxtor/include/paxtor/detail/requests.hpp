@@ -79,6 +79,7 @@ PAXTOR_JSON_ABI
 [[nodiscard]] call save_call(const grant* held, const key& k, const nlohmann::json& value,
                              const ask_options& options);
 [[nodiscard]] call get_state_call(state_kind kind, const key& k, const ask_options& options);
+[[nodiscard]] call get_state_page_call(const stored_state& page, const ask_options& options);
 [[nodiscard]] call list_states_call(state_kind kind, bool with_parts, const list_options& page);
 [[nodiscard]] call import_state_call(const stored_state& state, const state_options& options);
 [[nodiscard]] call erase_state_call(state_kind kind, const key& k, const state_options& options);

@@ -1,0 +1,92 @@
+#include "actors/durable/value_format.hpp"
+
+#include <cmath>
+#include <stdexcept>
+#include <utility>
+
+#include "actors/common/mistakes.hpp"
+#include "libpaxtor/base/cbor.hpp"
+
+namespace paxtor::actors {
+
+void value_format::upgrade(nlohmann::json& value, std::uint64_t from) const {
+  if (map == nullptr && options.upgrade)
+    options.upgrade(value, from);
+  else if (map != nullptr && options.upgrade_row)
+    options.upgrade_row(*map, value, from);
+}
+
+nlohmann::json value_format::decode(const blob& bytes, std::uint64_t saved_schema) const {
+  if (saved_schema > options.schema)
+    throw std::runtime_error{"it is newer"};
+  const auto decoded = decode_cbor(bytes.view());
+  if (!decoded)
+    throw std::runtime_error{decoded.why()};
+  auto value = *decoded;
+  if (saved_schema < options.schema)
+    upgrade(value, saved_schema);
+  return value;
+}
+
+session::unknown_data value_format::find_unknown(const nlohmann::json& decoded,
+                                                 const nlohmann::json& known,
+                                                 std::uint64_t saved_schema) const {
+  // An `upgrade` may leave old fields behind, which no release will read again.
+  const bool at_any_depth = options.keep_unknown && saved_schema >= write_schema;
+  const auto unknown =
+    session::unknown_data::find(decoded, known, at_any_depth ? round_trip : nullptr);
+  if (!unknown)
+    throw std::runtime_error{unknown.why()
+                             + " (durable_options::keep_unknown = false accepts that loss)"};
+  return *unknown;
+}
+
+result<blob> value_format::encode(nlohmann::json value) const {
+  const bool downgrades = write_schema < options.schema;
+  if (auto why = downgrades ? downgrade(value) : ""; !why.empty())
+    return problem{std::move(why)};
+  const auto bytes = encode_cbor(value);
+  if (!bytes)
+    return problem{bytes.why()};
+  // `downgrade` has read it back already.
+  if (const auto why = verifies && !downgrades ? read_back(*bytes) : ""; !why.empty())
+    return problem{"it could not be read back: " + why};
+  return blob{*bytes};
+}
+
+std::string value_format::downgrade(nlohmann::json& value) const {
+  const auto schema = "schema " + std::to_string(write_schema);
+  try {
+    const auto before = round_trip(value);
+    if (map == nullptr && options.downgrade)
+      options.downgrade(value, write_schema);
+    else if (map != nullptr && options.downgrade_row)
+      options.downgrade_row(*map, value, write_schema);
+    auto restored = value;
+    upgrade(restored, write_schema);
+    for (const auto& change : nlohmann::json::diff(round_trip(restored), before)) {
+      // NaN differs from itself.
+      const auto lost = change.value("value", nlohmann::json{});
+      if (!lost.is_number_float() || !std::isnan(lost.get<double>()))
+        return "its part " + change.at("path").get<std::string>() + " would be lost in " + schema
+               + ": correct `downgrade`, or remove `write_schema` before you use what is new";
+    }
+  } catch (...) {
+    return "it cannot be converted to " + schema + " and back: " + text_of_exception();
+  }
+  return {};
+}
+
+std::string value_format::read_back(const std::string& encoded) const {
+  const auto decoded = decode_cbor(encoded);
+  if (!decoded)
+    return decoded.why();
+  try {
+    (void)round_trip(*decoded);
+    return {};
+  } catch (...) {
+    return "from_json threw: " + text_of_exception();
+  }
+}
+
+} // namespace paxtor::actors

@@ -1,0 +1,47 @@
+#pragma once
+
+/// \file
+/// Converts a user's value to and from its saved bytes, across schemas. The struct of a singleton
+/// and the rows of its maps follow the same rules.
+
+#include <cstdint>
+#include <functional>
+#include <string>
+
+#include <nlohmann/json.hpp>
+
+#include <paxtor/durable.hpp>
+
+#include "libpaxtor/base/blob.hpp"
+#include "libpaxtor/base/result.hpp"
+#include "libpaxtor/session/durable/unknown_data.hpp"
+
+namespace paxtor::actors {
+
+/// It refers to its options, and is cheap to make.
+struct value_format {
+  const durable_options& options;
+  std::uint64_t write_schema = 1;
+  /// As durable_options::verify_saves.
+  bool verifies = false;
+  session::unknown_data::round_trip round_trip{};
+  /// The name of the map. Null: the value is the struct.
+  const std::string* map = nullptr;
+
+  /// Returns the value in the schema of the options. These two throw if they cannot.
+  [[nodiscard]] nlohmann::json decode(const blob& bytes, std::uint64_t saved_schema) const;
+  /// `known` is `decoded` after a round trip.
+  [[nodiscard]] session::unknown_data find_unknown(const nlohmann::json& decoded,
+                                                   const nlohmann::json& known,
+                                                   std::uint64_t saved_schema) const;
+  /// ERRORS: it is too deep, or the next instance could not read the same value back.
+  [[nodiscard]] result<blob> encode(nlohmann::json value) const;
+
+private:
+  void upgrade(nlohmann::json& value, std::uint64_t from) const;
+  /// Both return why they cannot, or an empty text.
+  [[nodiscard]] std::string downgrade(nlohmann::json& value) const;
+  [[nodiscard]] std::string read_back(const std::string& encoded) const;
+};
+
+} // namespace paxtor::actors

@@ -1,0 +1,70 @@
+#pragma once
+
+/// \file
+/// D8: most parts of a large cell are *spilled*: each has a row of its own in the store. So a
+/// change of one part costs the same however large its cell is.
+
+#include <cstddef>
+#include <cstdint>
+#include <functional>
+#include <map>
+#include <string>
+#include <string_view>
+
+#include "libpaxtor/registry/cell_store.hpp"
+#include "libpaxtor/registry/cells/cell_section.hpp"
+
+namespace paxtor::registry {
+
+/// `spill` is the log entry that spilled the first part of the cell. A cell that is erased and made
+/// again has another one, so the old rows can be removed at leisure.
+[[nodiscard]] std::string part_row_key(index spill, std::string_view name);
+[[nodiscard]] bool is_part_row(std::string_view key);
+/// These two REQUIRE a valid part row. The size is known without `row.parts`, and is 0 if erased.
+[[nodiscard]] std::string_view name_of_part(const cell_row& row);
+[[nodiscard]] std::size_t size_of_part(const cell_row& row);
+/// All part rows that are not erased have these, so a scan skips the erased ones at no cost.
+[[nodiscard]] row_labels part_row_labels();
+[[nodiscard]] bool is_valid_part_row(const cell_row& row);
+
+/// Keeps the part rows that changed after the last merge. They hide the store's rows, as unmerged
+/// cells do (D1). It caches no others, because a running singleton has its own copy.
+///
+/// Each `store` is null while no row is stored.
+class spilled_parts {
+public:
+  /// Returns whether to go on.
+  using visitor = std::function<bool(const cell_row& row)>;
+
+  /// It may lack its `parts`. An erased row if there is none.
+  [[nodiscard]] cell_row find(const cell_store* store, const std::string& key) const;
+  [[nodiscard]] bool is_unmerged(const std::string& key) const { return unmerged_.contains(key); }
+  /// Visits the rows from the key `from` on that begin with `prefix`, but no erased ones.
+  void scan(const cell_store* store, const cell_limits& limits, std::string_view prefix,
+            std::string from, bool with_parts, const visitor& visit) const;
+  void for_each_unmerged(const std::function<void(const cell_row&)>& visit) const;
+
+  /// Replaces `before`, which is from `find` or `scan`. Empty `bytes` erase it. Without `merges`,
+  /// that leaves nothing.
+  void replace(const cell_row& before, index stamp, const blob& bytes, bool merges,
+               cell_totals& totals);
+  /// Adds a row of an image.
+  void load(const cell_row& row);
+  void on_merged(index upto);
+
+  /// Their memory, and the former size of the erased ones.
+  [[nodiscard]] std::size_t unmerged_bytes() const { return bytes_; }
+
+private:
+  struct entry {
+    cell_row row;
+    std::size_t bytes = 0;
+  };
+
+  void keep(cell_row row, std::size_t counted_bytes);
+
+  std::map<std::string, entry, std::less<>> unmerged_;
+  std::size_t bytes_ = 0;
+};
+
+} // namespace paxtor::registry

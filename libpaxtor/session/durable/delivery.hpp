@@ -1,0 +1,47 @@
+#pragma once
+
+/// \file
+/// What the outbox of one durable singleton and the inbox of another tell each other (C14).
+
+#include <cstdint>
+#include <string>
+#include <vector>
+
+#include "libpaxtor/base/blob.hpp"
+#include "libpaxtor/base/ids.hpp"
+
+namespace paxtor::session {
+
+/// It may be lost, repeated, or delayed for any time.
+struct delivery {
+  struct message {
+    /// No other message has it, of whichever sender.
+    std::string id;
+    blob body;
+    void fields(auto& archive) { archive(id, body); }
+  };
+
+  /// A version of the sender's cell in which `messages` had no answers, and `answered` had theirs.
+  index as_of;
+  /// The sender's oldest messages to this receiver that have no answer, in their order.
+  std::vector<message> messages{};
+  /// The ids of messages whose answers the sender has saved. It never sends them again.
+  std::vector<std::string> answered{};
+  /// A challenge that the sender had heard before it took the save `as_of`. 0: none.
+  std::uint64_t challenge = 0;
+
+  void fields(auto& archive) { archive(as_of, messages, answered, challenge); }
+};
+
+/// It passes the receiver's reply gate, and also confirms `delivery::answered`.
+struct delivery_reply {
+  /// For the first messages of the delivery. The next two may say why the others have none.
+  std::vector<blob> answers{};
+  std::string problem{};
+  /// Not 0: the delivery may be an old copy. The sender must save, and then send it again.
+  std::uint64_t challenge = 0;
+
+  void fields(auto& archive) { archive(answers, problem, challenge); }
+};
+
+} // namespace paxtor::session

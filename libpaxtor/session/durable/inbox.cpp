@@ -1,0 +1,78 @@
+#include "libpaxtor/session/durable/inbox.hpp"
+
+#include <algorithm>
+
+#include "libpaxtor/base/canary.hpp"
+
+namespace paxtor::session {
+
+namespace {
+
+constexpr std::size_t max_message_id_bytes = 64;
+/// The sender asks again for the answers that a reply has no room for.
+constexpr std::size_t max_reply_bytes = std::size_t{256} << 10U;
+/// The rest of an extended cell is for the value and the idempotency keys.
+constexpr std::size_t max_bytes_with_answers = registry::max_singleton_bytes + (2U << 20U);
+
+std::string name_of_answer(const std::string& id) {
+  return std::string{inbox_prefix} + id;
+}
+
+} // namespace
+
+delivery_reply inbox::receive(row_table& rows, const delivery& arrived, const handler& run) {
+  for (const auto& id : arrived.answered)
+    forget(rows, id, arrived.as_of);
+  delivery_reply reply;
+  std::size_t bytes = 0;
+  for (const auto& [id, body] : arrived.messages) {
+    bytes += reply.answers.empty() ? 0 : reply.answers.back().size();
+    if (bytes >= max_reply_bytes)
+      break;
+    if (const auto* known = rows.find(name_of_answer(id)); known && !canary("REPEAT_RUNS_AGAIN")) {
+      reply.answers.push_back(known->content);
+      continue;
+    }
+    if (may_be_old(arrived, id)) {
+      reply.challenge = nonce_;
+      break;
+    }
+    const auto answer = id.size() > max_message_id_bytes ? problem{"its id is too long"}
+                        : rows.bytes() > max_bytes_with_answers
+                          ? result<blob>{problem{"the receiver is full"}}
+                          : run(body);
+    if (!answer) {
+      reply.problem = answer.why();
+      break;
+    }
+    rows.put(name_of_answer(id), *answer);
+    reply.answers.push_back(*answer);
+  }
+  return reply;
+}
+
+void inbox::on_saved(index version) {
+  if (!first_version_.valid())
+    first_version_ = version;
+}
+
+void inbox::forget(row_table& rows, const std::string& id, index as_of) {
+  if (!rows.erase(name_of_answer(id)))
+    return;
+  forgotten_.insert(id);
+  forgotten_in_order_.emplace_back(id, as_of);
+  for (; forgotten_in_order_.size() > max_forgotten_; forgotten_in_order_.pop_front()) {
+    forgotten_.erase(forgotten_in_order_.front().first);
+    floor_ = std::max(floor_, forgotten_in_order_.front().second);
+  }
+}
+
+bool inbox::may_be_old(const delivery& arrived, const std::string& id) const {
+  if ((forgotten_.contains(id) || arrived.as_of < floor_) && !canary("OLD_COPY_RUNS_AGAIN"))
+    return true;
+  const bool after_earlier_instances =
+    arrived.challenge == nonce_ || (first_version_.valid() && arrived.as_of >= first_version_);
+  return !after_earlier_instances && !canary("OLD_COPY_RUNS_AFTER_RESTART");
+}
+
+} // namespace paxtor::session

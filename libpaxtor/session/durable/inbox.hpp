@@ -1,0 +1,57 @@
+#pragma once
+
+/// \file
+/// The receiver's side of durable messages (C14, C15).
+
+#include <cstddef>
+#include <cstdint>
+#include <functional>
+#include <list>
+#include <set>
+#include <string>
+#include <utility>
+
+#include "libpaxtor/base/result.hpp"
+#include "libpaxtor/session/durable/delivery.hpp"
+#include "libpaxtor/session/durable/row_table.hpp"
+
+namespace paxtor::session {
+
+/// A message leaves a row with its answer, in the turn of its handler, so that a repeat runs
+/// nothing. The row goes when the sender has saved the answer: otherwise an event with a million
+/// orders would keep a million rows.
+///
+/// An old copy of the message may still arrive after that, even from a sender that was frozen for a
+/// week. It must not run again. The inbox tells such a copy by its log index, and uses no clock.
+class inbox {
+public:
+  /// Begins a turn, and runs the handler for this body. Returns its answer, and leaves the turn
+  /// open. ERRORS: it has undone the turn.
+  using handler = std::function<result<blob>(const blob& body)>;
+
+  /// `version` is that of the cell at the start. `nonce` is random and not 0. It remembers the
+  /// latest `max_forgotten` messages whose rows it has erased.
+  inbox(index version, std::uint64_t nonce, std::size_t max_forgotten)
+      : first_version_(version), nonce_(nonce), max_forgotten_(max_forgotten) {}
+
+  [[nodiscard]] delivery_reply receive(row_table& rows, const delivery& arrived,
+                                       const handler& run);
+  void on_saved(index version);
+
+private:
+  void forget(row_table& rows, const std::string& id, index as_of);
+  [[nodiscard]] bool may_be_old(const delivery& arrived, const std::string& id) const;
+
+  /// Earlier instances have erased rows only before this version. Not valid(): it is not known,
+  /// because there is no cell.
+  index first_version_;
+  std::uint64_t nonce_;
+  std::size_t max_forgotten_;
+  std::set<std::string> forgotten_;
+  /// The same, oldest first. Each copy of such a message has an `as_of` below the index.
+  std::list<std::pair<std::string, index>> forgotten_in_order_;
+  /// The highest index that has left that list.
+  index floor_;
+};
+
+} // namespace paxtor::session

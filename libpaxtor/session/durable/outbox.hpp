@@ -1,0 +1,172 @@
+#pragma once
+
+/// \file
+/// The sender's side of durable messages and jobs (C14).
+
+#include <cstddef>
+#include <cstdint>
+#include <functional>
+#include <map>
+#include <optional>
+#include <set>
+#include <string>
+#include <utility>
+#include <vector>
+
+#include "libpaxtor/session/durable/delivery.hpp"
+#include "libpaxtor/session/durable/row_table.hpp"
+
+namespace paxtor::session {
+
+/// What a row of the outbox holds.
+struct outgoing_message {
+  /// The canonical key of a singleton, or the name of a job.
+  std::string receiver;
+  /// The encoded spec of that singleton. Empty: this is a job.
+  blob spec{};
+  blob body{};
+  /// The name of the sender's handler for the answer, and what that handler is told. Empty: none.
+  std::string answer_handler{};
+  std::string answer_id{};
+  std::uint64_t queued_ms = 0;
+  /// The outbox sets these two. An answered message stays until its receiver has been told so.
+  std::string id{};
+  bool answered = false;
+
+  [[nodiscard]] bool is_job() const { return spec.empty(); }
+  void fields(auto& archive) {
+    archive(receiver, spec, body, answer_handler, answer_id, queued_ms, id, answered);
+  }
+};
+
+/// The names of the rows are in the order of their numbers, which is the order of sending.
+[[nodiscard]] std::string name_of_message(std::uint64_t number);
+[[nodiscard]] blob content_of_message(const outgoing_message& message);
+/// None if there is no such row, or it is no message.
+[[nodiscard]] std::optional<outgoing_message> read_message(const row_table& rows,
+                                                           const std::string& name);
+
+struct outbox_limits {
+  /// Of one delivery, which has one message at least.
+  std::size_t delivery_messages = 256;
+  std::size_t delivery_bytes = std::size_t{256} << 10U;
+  /// Tries that are under way at once. Messages and jobs each get so many.
+  std::size_t open_tries = 256;
+  /// The pause after a try has failed doubles from the first value to the second.
+  std::uint64_t first_pause_ms = 10;
+  std::uint64_t longest_pause_ms = 30'000;
+  /// A sender that has ended is started again after at most so long. Each time costs a save.
+  std::uint64_t wake_every_ms = 10'000;
+  std::uint64_t stuck_after_ms = 60'000;
+};
+
+/// How far an instance's saves have come. The numbers are those of reply_gate.
+struct save_progress {
+  std::uint64_t next = 1;
+  std::uint64_t committed = 0;
+  /// Of the cell after the committed save.
+  index version{};
+};
+
+/// The messages to one receiver form a *lane*, and so does each job. A lane has one try under way
+/// at most, which begins with its oldest message. So messages keep their order without sequence
+/// numbers, which would go back when the sender is erased or imported.
+///
+/// It follows the rows as they are at the end of each turn. A message leaves only when it is saved.
+class outbox {
+public:
+  /// The driver answers each with one call of `on_reply` or `on_failed`.
+  struct attempt {
+    std::string lane;
+    /// As in `outgoing_message`.
+    std::string receiver;
+    blob spec;
+    delivery content;
+  };
+  /// Begins a turn, runs the sender's handler for this answer, and leaves the turn open. Returns
+  /// why it has undone the turn instead, or an empty text.
+  using answer_handler = std::function<std::string(const outgoing_message&, const blob& answer)>;
+
+  /// `nonce` is random, and makes the ids of this instance's messages unique.
+  outbox(std::uint64_t nonce, outbox_limits limits) : nonce_(nonce), limits_(limits) {}
+
+  /// Returns the name and content of the row for a new message.
+  [[nodiscard]] std::pair<std::string, blob> make_row(outgoing_message message);
+  /// Call it for each row at the start, and for each that a turn has changed. `save` has the row.
+  void on_changed(const row_table& rows, const std::string& name, std::uint64_t save);
+  void on_progress(const save_progress& progress);
+
+  /// When `take_try` has work. 0: not before the next save or reply.
+  [[nodiscard]] std::uint64_t next_try_ms() const;
+  [[nodiscard]] std::optional<attempt> take_try(std::uint64_t now_ms, bool with_jobs);
+  void on_reply(row_table& rows, std::uint64_t now_ms, const std::string& lane_name,
+                const delivery_reply& reply, const answer_handler& run);
+  void on_failed(std::uint64_t now_ms, const std::string& lane_name, const std::string& why);
+  [[nodiscard]] bool runs_jobs() const { return jobs_.open > 0; }
+  /// A try is under way, or waits only for a save.
+  [[nodiscard]] bool is_sending() const {
+    return messages_.open > 0 || !lanes_awaiting_save_.empty();
+  }
+  /// A receiver has challenged it, so the next save must reach the log even if it changes nothing.
+  [[nodiscard]] bool needs_proof() const { return proof_save_ >= progress_.next; }
+
+  /// Brings the next three up to date. The host's clock is `ahead_ms` ahead of the cluster's.
+  void tick(std::uint64_t now_ms, std::uint64_t ahead_ms);
+  [[nodiscard]] std::uint64_t next_tick_ms() const { return next_tick_ms_; }
+  /// These two are as in registry::cell_extension.
+  [[nodiscard]] std::uint64_t wake_ms() const { return wake_ms_; }
+  [[nodiscard]] const std::string& stuck() const { return stuck_; }
+
+private:
+  struct entry {
+    outgoing_message message;
+    std::uint64_t save = 0;
+  };
+
+  struct lane {
+    bool is_job = false;
+    /// The names of its rows. The answered ones come first.
+    std::set<std::string> rows{};
+    /// Those of the try that is under way. Empty: there is none.
+    std::vector<std::string> sent{};
+    std::uint64_t retry_ms = 1;
+    std::uint64_t pause_ms = 0;
+    std::string last_error{};
+    std::uint64_t challenge = 0;
+    /// No try leaves before this save is committed.
+    std::uint64_t challenge_save = 0;
+  };
+
+  /// Slow jobs must not hold up messages, so each kind of lane has one of these.
+  struct lane_queue {
+    /// The lanes that may have something to send, by `retry_ms`.
+    std::set<std::pair<std::uint64_t, std::string>> ready;
+    std::size_t open = 0;
+  };
+
+  [[nodiscard]] lane_queue& queue_of(const lane& known) { return known.is_job ? jobs_ : messages_; }
+  [[nodiscard]] std::uint64_t next_try_ms(const lane_queue& queue) const;
+  /// Its `sent` stays empty if nothing is saved that it could send.
+  [[nodiscard]] attempt fill_try(const std::string& lane_name, lane& known) const;
+  /// `why` is empty unless the try has failed.
+  void close_try(std::uint64_t now_ms, const std::string& lane_name, const std::string& why);
+  /// Puts it into its queue, or erases it if it is empty, unless a try is under way.
+  void schedule(const std::string& lane_name);
+  [[nodiscard]] std::string describe_oldest(std::uint64_t now_ms) const;
+
+  std::uint64_t nonce_;
+  outbox_limits limits_;
+  save_progress progress_;
+  std::uint64_t last_number_ = 0;
+  std::uint64_t proof_save_ = 0;
+  std::map<std::string, entry> entries_;
+  std::map<std::string, lane> lanes_;
+  lane_queue messages_;
+  lane_queue jobs_;
+  std::set<std::string> lanes_awaiting_save_;
+  std::uint64_t next_tick_ms_ = 0;
+  std::uint64_t wake_ms_ = 0;
+  std::string stuck_;
+};
+
+} // namespace paxtor::session
