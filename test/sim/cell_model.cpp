@@ -13,7 +13,8 @@ constexpr const char* handed_on = "state handed on";
 constexpr const char* bounded_state = "bounded state";
 
 bool has_wake_time(const registry::cell& content) {
-  return content.alarm_ms != 0 || content.tidy_ms != 0;
+  return content.alarm_ms != 0 || content.tidy_ms != 0
+         || (content.extension && content.extension->wake_ms != 0);
 }
 
 bool is_empty_cell(const registry::cell& content) {
@@ -39,7 +40,8 @@ cell_model::kept after_save(cell_model::kept cell, index at, const registry::sav
   for (const auto& [name, bytes] : command.parts)
     parts[name] = bytes;
   std::erase_if(parts, [](const auto& part) { return part.second.empty(); });
-  cell.content = {at, command.schema, command.alarm_ms, command.tidy_ms, std::move(parts)};
+  cell.content = {
+    at, command.schema, command.alarm_ms, command.tidy_ms, std::move(parts), command.extension};
   if (command.grant.valid()) {
     cell.type = spec.type;
     auto to_wake = spec;
@@ -58,6 +60,8 @@ registry::cell content_of(const stored_state& report) {
                          in_ms(report.tidy_at)};
   for (const auto& [name, bytes] : report.parts)
     content.parts[name] = blob{bytes};
+  if (report.extended)
+    content.extension = {in_ms(report.wake_at), report.tag, report.stuck};
   return content;
 }
 
@@ -97,7 +101,7 @@ registry::status cell_model::expected(const registry::save& command, const kept&
                                       const kept& after) const {
   if (command.if_version && *command.if_version != before.content.version.value)
     return registry::status::conflict;
-  if (size_of_parts(after.content) > std::uint64_t{1} << 20U)
+  if (size_of_parts(after.content) > std::uint64_t{command.extension ? 72U : 1U} << 20U)
     return registry::status::invalid;
   const auto old_size = size_in_quota(command.key, before);
   const auto new_size = size_in_quota(command.key, after);
@@ -141,7 +145,8 @@ verdict cell_model::saved(index at, const registry::save& command, const ownersh
     all_[key] = after;
   const auto value = after.content.parts.find("value");
   changes_.push_back({at, key, value != after.content.parts.end() ? value->second : blob{},
-                      after.content.alarm_ms, command.by_operator, command.grant});
+                      after.content.alarm_ms, command.by_operator, command.grant, 0,
+                      command.parts});
   return {};
 }
 

@@ -35,6 +35,8 @@ struct cell_change {
   token grant{};
   /// Not 0: the registry has only erased receipts, by this time.
   std::uint64_t expired_ms = 0;
+  /// The parts that a save has named.
+  registry::cell_parts written{};
 };
 
 /// Judges the registry's cells entry by entry. It is naive, and shares no code with the registry.

@@ -16,8 +16,22 @@ std::uint64_t whole_ms(duration time) {
   return static_cast<std::uint64_t>(std::chrono::ceil<std::chrono::milliseconds>(time).count());
 }
 
-session::durable_settings durable_settings_of(const knobs& how, const process& home) {
-  return {home.schema(), whole_ms(how.remember), whole_ms(how.hold), whole_ms(how.hold * 4)};
+session::durable_settings durable_settings_of(const knobs& how, const process& home,
+                                              generator& random) {
+  session::durable_settings settings{home.schema(), whole_ms(how.remember), whole_ms(how.hold),
+                                     whole_ms(how.hold * 4)};
+  if (how.rows_percent == 0)
+    return settings;
+  settings.nonce = random.next() | 1U;
+  settings.full_save_bytes = random.between(1, 5000);
+  settings.sweep_bytes = random.between(1, 40);
+  settings.max_forgotten = random.below(4);
+  settings.messages = {.delivery_messages = random.between(1, 8),
+                       .open_tries = random.between(1, 4),
+                       .longest_pause_ms = whole_ms(how.hold) + 10,
+                       .wake_every_ms = whole_ms(how.ttl),
+                       .stuck_after_ms = whole_ms(how.ttl)};
+  return settings;
 }
 
 } // namespace
@@ -51,16 +65,19 @@ bool durable_model::at_rest() const {
 
 void durable_model::begin(local_actor_id id, const registry::start_singleton& order) {
   session::durable_instance rules{order.name, order.grant, order.state,
-                                  durable_settings_of(all_.how, home_), pauses_.find(order.name)};
+                                  durable_settings_of(all_.how, home_, random_),
+                                  pauses_.find(order.name)};
   const state_checker::place where{home_.cluster(), {state_kind::singleton, order.name}};
   const auto value = rules.value();
   const auto state = turn_of_value(value.view());
   const auto padding = value.empty() ? 0 : value.size() - value_of_turn(state, 0).size();
-  instances_.emplace(id,
-                     instance{std::move(rules), where, order.grant, state, value.empty(), padding});
+  instances_.emplace(
+    id, instance{id, std::move(rules), where, order.grant, state, value.empty(), padding});
+  open_inbox(instances_.at(id));
   // An instance whose session is over in the log may begin with anything: it is fenced.
   if (home_.record().log.judged().names().runs_under(order.name, order.grant)) {
     all_.judge.hear(all_.states.begins(where, state));
+    check_map(instances_.at(id));
     if (order.state.schema > home_.schema())
       all_.judge.hear(wrong("state handed on", home_.name() + " gets " + order.name.text()
                                                  + " in a schema that it does not read"));
@@ -88,6 +105,8 @@ void durable_model::wake(local_actor_id id, duration delay) {
       return;
     auto& self = found->second;
     run_alarm(self);
+    run_named_alarms(self);
+    send_messages(self);
     if (self.rules.may_exit()) {
       all_.judge.hear(all_.states.ends_in_order(self.where, self.state));
       return host_.end(id, false, self.quits_because);
@@ -132,12 +151,14 @@ void durable_model::change(instance& self, const state_call& call, std::uint64_t
   all_.note(self.state, home_.name() + " " + name_of_cell(self.where.key) + " turn "
                           + std::to_string(self.state) + " after " + std::to_string(before)
                           + ", alarm " + std::to_string(self.rules.alarm_ms()) + " " + call.key);
+  change_rows(self, before, now_ms);
 }
 
 void durable_model::handle(local_actor_id id, const state_call& call, reply answer) {
   using key_status = session::durable_instance::key_status;
   auto& self = instances_.at(id);
   const auto now_ms = read_clock(self);
+  begin_turn(self);
   if (!call.forget.empty())
     self.rules.forget(call.forget);
   const auto status =
@@ -190,12 +211,13 @@ void durable_model::release(const instance& self, const held_reply& held) {
 // -- alarms ---------------------------------------------------------------------------------------
 
 std::uint64_t durable_model::alarm_ms(local_actor_id id) const {
-  return has(id) ? instances_.at(id).rules.alarm_ms() : 0;
+  return has(id) ? instances_.at(id).rules.first_alarm_ms() : 0;
 }
 
 void durable_model::run_alarm(instance& self) {
   const auto now_ms = read_clock(self);
   self.rules.tick(now_ms);
+  begin_turn(self);
   const auto due_ms = self.rules.take_due_alarm(now_ms);
   if (!due_ms)
     return;
@@ -243,8 +265,27 @@ void durable_model::save(local_actor_id id, instance& self) {
   const auto command = self.rules.take_save(read_clock(self), value);
   if (!command)
     return give_up(id, errc::invalid);
-  all_.states.saves(self.where.key, self.grant, self.state);
-  host_.tell_agent([this, id, taken = *command](session::agent&, time_point now) {
+  self.queued_states.push_back(self.state);
+  send_save(self, *command);
+}
+
+void durable_model::begin_turn(instance& self) {
+  self.rules.end_turn();
+  if (!self.rules.is_save_full())
+    return;
+  self.rules.queue_save(read_clock(self),
+                        self.erased ? blob{} : value_of_turn(self.state, self.padding));
+  if (!self.rules.is_save_full())
+    self.queued_states.push_back(self.saved_state = self.state);
+  send_save(self, self.rules.take_queued());
+}
+
+void durable_model::send_save(instance& self, const std::optional<registry::save>& command) {
+  if (!command)
+    return;
+  all_.states.saves(self.where.key, self.grant, self.queued_states.front());
+  self.queued_states.pop_front();
+  host_.tell_agent([this, id = self.id, taken = *command](session::agent&, time_point now) {
     node_.core().saves().save(now, id, taken);
   });
 }
@@ -258,6 +299,7 @@ void durable_model::saved(const session::save_result& outcome) {
   auto& self = found->second;
   for (const auto number : self.rules.on_saved(outcome.version))
     release(self, self.held.extract(number).mapped());
+  send_save(self, self.rules.take_queued());
   wake(outcome.instance, 0us);
 }
 

@@ -5,8 +5,11 @@
 
 #include <cstddef>
 #include <cstdint>
+#include <deque>
 #include <functional>
 #include <map>
+#include <memory>
+#include <optional>
 #include <string>
 
 #include "libpaxtor/base/random.hpp"
@@ -69,6 +72,7 @@ private:
   };
 
   struct instance {
+    local_actor_id id;
     session::durable_instance rules;
     state_checker::place where;
     token grant;
@@ -80,6 +84,11 @@ private:
     moment wake_at = moment::max();
     /// As of the last save that was sent.
     turn_id saved_state = state;
+    /// Of the saves that are queued.
+    std::deque<turn_id> queued_states{};
+    /// The latest durable message to each receiver.
+    std::map<std::string, deed_id> last_sent{};
+    std::shared_ptr<bool> alive = std::make_shared<bool>();
   };
 
   [[nodiscard]] std::uint64_t read_clock(instance& self);
@@ -97,6 +106,22 @@ private:
   void save(local_actor_id id, instance& self);
   void saved(const session::save_result& outcome);
   void give_up(local_actor_id id, errc code);
+  void begin_turn(instance& self);
+  void send_save(instance& self, const std::optional<registry::save>& command);
+
+  // -- durable_model_rows.cpp ---------------------------------------------------------------------
+  [[nodiscard]] bool uses_rows();
+  [[nodiscard]] deed_id record(instance& self, row_checker::deed done);
+  /// Now and then a handler throws, and its turn is undone.
+  [[nodiscard]] bool fails_turn(instance& self);
+  void check_map(const instance& self);
+  void change_rows(instance& self, turn_id before, std::uint64_t now_ms);
+  void run_named_alarms(instance& self);
+  void open_inbox(const instance& self);
+  void receive(local_actor_id id, const session::delivery& arrived, const delivery_answer& answer);
+  void send_messages(instance& self);
+  void end_try(local_actor_id id, const std::string& lane,
+               const std::optional<session::delivery_reply>& outcome);
 
   sim_context& all_;
   process& home_;

@@ -230,6 +230,8 @@ knobs knobs::draw(generator random) {
   if (auto own = generator{random}.fork(); own.chance(30))
     k.gather_for = sim::draw(own, 100us, 5ms);
   draw_cell_store(generator{random}.fork().fork(), k);
+  if (auto own = generator{random}.fork().fork().fork(); own.chance(35))
+    k.rows_percent = static_cast<unsigned>(own.between(10, 100));
   return k;
 }
 

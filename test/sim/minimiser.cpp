@@ -38,6 +38,7 @@ const calmer all_calmer[] = {
   {"quota_weight", "0"},
   {"keep_percent", "0"},
   {"large_percent", "0"},
+  {"rows_percent", "0"},
   {"new_schema_percent", "0"},
   {"standbys", "0"},
   {"clients", "0"},

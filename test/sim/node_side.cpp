@@ -31,6 +31,8 @@ session::node_info describe_node(generator& random, node_id id, const std::strin
     if (durable_types(home.schema()).contains(type))
       info.types.push_back(registry::schema_tag(type, home.schema()));
   }
+  if (home.schema() != 0)
+    info.types.emplace_back(registry::extended_cells_tag);
   info.capacity = random.chance(70) ? 0 : random.between(1, 3);
   // Not by all: singletons live beside voters, too.
   if (home.has_store() && random.chance(50))
@@ -50,7 +52,7 @@ node_side::node_side(sim_context& all, process& home, generator random)
   session::node_setup setup{describe_node(random_, id_, secret_, home_), home_.leases()};
   capacity_ = setup.info.capacity;
   // Few at once, so that saves and loads wait for each other.
-  setup.saves = {.bytes = 30'000, .requests = all_.how.reaped_at_once};
+  setup.saves = {.bytes = 30'000, .requests = all_.how.reaped_at_once, .page_bytes = 3000};
   const auto for_core = random_.fork();
   actors_ = std::make_unique<actor_model>(all_, home_, *this, random_.fork());
   setup.names_linger = draw(random_, 0us, all_.how.hold * 4);

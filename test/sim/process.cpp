@@ -57,8 +57,10 @@ void process::on_durable(const paxos::write& what) {
         cluster->agreement.accepted(store_id(), x->where, x->value.at, x->value.value));
   all_.judge.hear(cluster->durability.wrote(store_id(), what));
   all_.judge.hear(cluster->log.follow());
-  for (const auto& change : cluster->log.take_cell_changes())
+  for (const auto& change : cluster->log.take_cell_changes()) {
     all_.judge.hear(all_.states.saved(cluster->id, change));
+    all_.judge.hear(all_.rows.saved(cluster->id, change));
+  }
 }
 
 std::uint64_t process::wall_ms(bool jumps) const {

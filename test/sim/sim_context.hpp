@@ -12,6 +12,7 @@
 
 #include "libpaxtor/base/ids.hpp"
 #include "libpaxtor/paxos/config.hpp"
+#include "libpaxtor/session/durable/delivery.hpp"
 #include "libpaxtor/session/wire/lease_options.hpp"
 #include "test/sim/checkers.hpp"
 #include "test/sim/cluster_records.hpp"
@@ -22,11 +23,16 @@
 #include "test/sim/mail.hpp"
 #include "test/sim/network.hpp"
 #include "test/sim/outcome_checker.hpp"
+#include "test/sim/row_checker.hpp"
 #include "test/sim/schedule.hpp"
 #include "test/sim/state_checker.hpp"
 #include "test/sim/stats.hpp"
 
 namespace paxtor::sim {
+
+using delivery_answer = std::function<void(const session::delivery_reply&)>;
+/// Hands a delivery to one durable instance. False: that has ended.
+using instance_inbox = std::function<bool(const session::delivery&, const delivery_answer&)>;
 
 /// What happens by itself after a thaw (timers, queued messages) happens within this time.
 inline constexpr duration thaw_jitter = std::chrono::milliseconds{5};
@@ -108,6 +114,8 @@ struct sim_context {
   exclusion_checker exclusion;
   outcome_checker outcomes;
   state_checker states;
+  row_checker rows;
+  std::map<state_checker::place, std::vector<instance_inbox>> inboxes;
   cluster_records clusters;
   network net;
   mail_checker letters;

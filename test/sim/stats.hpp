@@ -56,6 +56,7 @@ struct stats {
   std::uint64_t state_answers = 0;
   std::uint64_t repeats = 0;
   std::uint64_t alarms = 0;
+  std::uint64_t row_effects = 0;
 
   /// Calls `f(name, number)` for each.
   template <class Self, class F>
@@ -109,6 +110,7 @@ struct stats {
     f("state_answers", self.state_answers);
     f("repeats", self.repeats);
     f("alarms", self.alarms);
+    f("row_effects", self.row_effects);
   }
 };
 
