@@ -71,14 +71,27 @@ bool is_overdue(const std::optional<wall_time>& alarm) {
   return alarm && now() - *alarm > std::chrono::seconds{10};
 }
 
+std::optional<wall_time> first_alarm(const stored_state& state) {
+  return state.alarm && state.wake_at ? std::min(state.alarm, state.wake_at)
+                                      : std::max(state.alarm, state.wake_at);
+}
+
+std::string warning_of(const stored_state& state) {
+  if (!state.near_limit)
+    return state.stuck;
+  return "it has more than 80 % of its size limit"
+         + (state.stuck.empty() ? "" : "; " + state.stuck);
+}
+
 std::string show_alarm(const stored_state& state) {
-  const auto left = *state.alarm - now();
+  const auto alarm = first_alarm(state);
+  const auto left = *alarm - now();
   std::string when = left.count() > 0 ? "in " + show_duration(left) : "due";
   if (state.stopped)
     when = "stopped: it waits for a message";
-  else if (is_overdue(state.alarm))
+  else if (is_overdue(alarm))
     when = "overdue by " + show_duration(-left);
-  return show_time(*state.alarm) + " (" + when + ")";
+  return show_time(*alarm) + " (" + when + ")";
 }
 
 std::string show_state_usage(const cluster_counts& counts) {

@@ -36,6 +36,10 @@ namespace paxtor::tools {
 
 /// "03:12:11 (in 4 min 12 s)", or "(overdue by ...)". REQUIRES: the state has an alarm.
 [[nodiscard]] std::string show_alarm(const stored_state& state);
+/// The earliest of its alarms, named or not.
+[[nodiscard]] std::optional<wall_time> first_alarm(const stored_state& state);
+/// Says that it is near its limit, or has a stuck message. Empty: neither.
+[[nodiscard]] std::string warning_of(const stored_state& state);
 
 /// "12 keys, 3.2 KiB of 256 MiB (0 %)".
 [[nodiscard]] std::string show_state_usage(const cluster_counts& counts);

@@ -27,6 +27,7 @@
 #include "tools/commands/commands.hpp"
 #include "tools/state/state_file.hpp"
 #include "tools/state/state_import.hpp"
+#include "tools/state/state_rows.hpp"
 #include "tools/state/state_source.hpp"
 
 namespace paxtor::tools {
@@ -39,7 +40,12 @@ struct state_args : query_args {
   bool only_locks = false;
   bool only_singletons = false;
   std::optional<std::string> from;
+  // get
+  std::optional<std::string> map;
   // list
+  std::optional<std::string> type;
+  std::optional<std::string> tag;
+  bool warnings = false;
   bool overdue = false;
   bool no_host = false;
   std::size_t largest = 0;
@@ -58,6 +64,13 @@ std::vector<state_kind> chosen_kinds(const state_args& args) {
   if (args.only_locks || args.only_singletons)
     return {args.only_locks ? state_kind::lock : state_kind::singleton};
   return {state_kind::singleton, state_kind::lock};
+}
+
+list_options filter_of(const state_args& args) {
+  return {.prefix = args.prefix.value_or(""),
+          .type = args.type.value_or(""),
+          .tag = args.tag.value_or(""),
+          .warnings = args.warnings};
 }
 
 state_source open_source(const state_args& args, std::chrono::milliseconds patience) {
@@ -97,6 +110,13 @@ int run_state_get(const state_args& args, std::chrono::milliseconds patience) {
   const auto name = typed_key(*args.key);
   auto source = open_source(args, patience);
   const auto state = only_state(source, args, name);
+  if (args.map) {
+    const auto whole = source.with_all_parts(state).value_or(stored_state{});
+    for (const auto& row : rows_of_map(whole, *args.map))
+      std::cout << json_line(row) << '\n';
+    flush_output();
+    return exit_ok;
+  }
   const nlohmann::json shown = state;
   if (state.parts.contains(std::string{registry::value_part}) && !shown.contains("value"))
     return complain("the value is not valid CBOR; 'paxtor state export' shows its bytes",
@@ -106,14 +126,14 @@ int run_state_get(const state_args& args, std::chrono::milliseconds patience) {
 }
 
 void print_states(const std::vector<stored_state>& states, bool as_json) {
-  table out{{"KIND", "KEY", "TYPE", ">SIZE", "SAVED", "ALARM", "PROBLEM"}};
+  table out{{"KIND", "KEY", "TYPE", ">SIZE", "SAVED", "ALARM", "PROBLEM", "TAG"}};
   for (const auto& state : states) {
     if (as_json)
       std::cout << json_line(state) << '\n';
     else
       out.add({to_string(state.kind), state.key, show(state.type), show_size(state.bytes),
-               state.at ? show_time(*state.at) : "-", state.alarm ? show_alarm(state) : "-",
-               show(state.problem)});
+               state.at ? show_time(*state.at) : "-", first_alarm(state) ? show_alarm(state) : "-",
+               show(state.problem.empty() ? warning_of(state) : state.problem), show(state.tag)});
   }
   if (!out.empty())
     out.print(std::cout);
@@ -127,7 +147,7 @@ int run_state_list(const state_args& args, std::chrono::milliseconds patience) {
   bool found = false;
   const auto take = [&](const std::vector<stored_state>& page) {
     for (const auto& state : page)
-      if ((!args.overdue || (!state.stopped && is_overdue(state.alarm)))
+      if ((!args.overdue || (!state.stopped && is_overdue(first_alarm(state))))
           && (!args.no_host || !state.problem.empty()))
         rows.push_back(state);
     found = found || !rows.empty();
@@ -140,11 +160,11 @@ int run_state_list(const state_args& args, std::chrono::milliseconds patience) {
     return std::cout.good();
   };
   for (const auto kind : chosen_kinds(args))
-    source.for_each_page(kind, args.prefix.value_or(""), false, take);
+    source.for_each_page(kind, filter_of(args), false, take);
   print_states(rows, args.given.json);
   if (!found && !args.given.json)
-    mention(args.overdue || args.no_host ? "no singleton has this problem"
-                                         : "no saved state found");
+    mention(args.overdue || args.no_host || args.warnings ? "no singleton has this problem"
+                                                          : "no saved state found");
   return exit_ok;
 }
 
@@ -216,7 +236,7 @@ int erase_states_by_prefix(const state_args& args, std::chrono::milliseconds pat
     return true;
   };
   for (const auto kind : chosen_kinds(args))
-    source.for_each_page(kind, *args.prefix, false, take);
+    source.for_each_page(kind, filter_of(args), false, take);
   if (args.given.json)
     print_json({{"erased", erased}, {"kept", kept}});
   else
@@ -239,6 +259,11 @@ int run_state_erase(const state_args& args, std::chrono::milliseconds patience) 
 
 // -- export and import ----------------------------------------------------------------------------
 
+void print_export(state_source& source, const stored_state& first_page) {
+  if (const auto state = source.with_all_parts(first_page))
+    std::cout << export_line(*state) << '\n';
+}
+
 int export_one_key(const state_args& args, std::chrono::milliseconds patience) {
   const auto name = typed_key(*args.key);
   auto source = open_source(args, patience);
@@ -246,7 +271,7 @@ int export_one_key(const state_args& args, std::chrono::milliseconds patience) {
   const auto states = states_of_key(source, args, name);
   std::cout << first_export_line() << '\n';
   for (const auto& state : states)
-    std::cout << export_line(state) << '\n';
+    print_export(source, state);
   std::cout << last_export_line() << '\n';
   flush_output();
   return exit_ok;
@@ -264,14 +289,14 @@ int run_state_export(const state_args& args, std::chrono::milliseconds patience)
   std::cout << first_export_line() << '\n';
   const auto take = [&](const std::vector<stored_state>& page) {
     for (const auto& state : page) {
-      std::cout << export_line(state) << '\n';
+      print_export(source, state);
       done += state.bytes;
     }
     progress.step("exporting", total > 0 ? std::min(done, total) : done, total);
     return flush_output().empty();
   };
   for (const auto kind : chosen_kinds(args))
-    source.for_each_page(kind, args.prefix.value_or(""), true, take);
+    source.for_each_page(kind, filter_of(args), true, take);
   std::cout << last_export_line() << '\n';
   flush_output();
   if (done == 0 && args.prefix)
@@ -375,6 +400,9 @@ void add_state_readers(CLI::App& group, command_line& line) {
     const auto [sub, args] = add_query(
       group, line, "get", "Print the saved value of a key; status 1 if it has none", run_state_get);
     add_optional_word(*sub, "KEY", args->key, typed_help)->required();
+    add_optional_word(*sub, "--map", args->map,
+                      "print the rows of this map instead, one on each line")
+      ->type_name("NAME");
     add_source_flags(*sub, *args);
     sub->footer("It does not start the singleton. --json adds the version, size and alarm.\n\n"
                 "Example:\n  paxtor state get alice");
@@ -383,6 +411,11 @@ void add_state_readers(CLI::App& group, command_line& line) {
     const auto [sub, args] = add_query(
       group, line, "list", "List the saved states, with their sizes and alarms", run_state_list);
     add_optional_word(*sub, "PREFIX", args->prefix, state_prefix_help);
+    add_optional_word(*sub, "--type", args->type, "only singletons of this type")
+      ->type_name("TYPE");
+    add_optional_word(*sub, "--tag", args->tag, "only singletons with this tag")->type_name("TAG");
+    sub->add_flag("--warnings", args->warnings,
+                  "only keys near their size limit, or with a stuck message");
     sub->add_flag("--overdue", args->overdue, "only singletons whose alarm is overdue");
     sub->add_flag("--no-host", args->no_host, "only singletons that no node can run");
     sub->add_option("--largest", args->largest, "only the N largest states")

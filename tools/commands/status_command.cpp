@@ -128,6 +128,31 @@ std::string token_floor_warning(std::uint64_t last_known) {
          + std::to_string(std::min(last_known + generous, session::max_token_base));
 }
 
+/// Names the first few keys that are near their limit, or have a stuck message.
+std::vector<std::string> key_warnings(client& node, const cluster_counts& counts,
+                                      std::chrono::milliseconds patience) {
+  constexpr std::size_t max_named = 5;
+  std::vector<std::string> lines;
+  if (counts.states_near_limit + counts.stuck_outboxes == 0
+      || counts.level < registry::extended_cells_level)
+    return lines;
+  for (const auto kind : {state_kind::singleton, state_kind::lock}) {
+    list_options which{.limit = max_named + 1, .deadline = patience, .warnings = true};
+    do {
+      const auto page = ask_cluster<state_list>(
+        node, patience, [&](auto* self) { return node.api().list_states(self, kind, which); });
+      for (const auto& state : page.states)
+        lines.push_back(to_string(kind) + " " + shortened(state.key) + ": " + warning_of(state));
+      which.after = page.next;
+    } while (!which.after.empty() && lines.size() <= max_named);
+  }
+  if (lines.size() > max_named) {
+    lines.resize(max_named);
+    lines.emplace_back("more keys have such warnings: see paxtor state list --warnings");
+  }
+  return lines;
+}
+
 int run_status(const query_args& args, std::chrono::milliseconds patience) {
   const auto node = join_for_command(args.given, "status");
   const auto& api = node->api();
@@ -180,6 +205,7 @@ int run_status(const query_args& args, std::chrono::milliseconds patience) {
     warnings.push_back("singletons whose saved schema no host reads: "
                        + std::to_string(counts.unreadable_states)
                        + "; deploy a release that does, and see paxtor state list --no-host");
+  std::ranges::move(key_warnings(*node, counts, patience), std::back_inserter(warnings));
   if (is_overdue(counts.next_alarm))
     warnings.push_back("an alarm is overdue by " + show_age(counts.next_alarm)
                        + "; paxtor state list --overdue shows which");

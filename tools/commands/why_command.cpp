@@ -126,8 +126,14 @@ void print_saved(const stored_state& state) {
   if (state.kind == state_kind::singleton)
     std::cout << "  Type " << printable(state.type) << ", schema " << state.schema
               << ", idempotency keys: " << state.receipts << ".\n";
-  if (state.alarm)
-    std::cout << "  Its alarm is set for " << show_alarm(state) << ".\n";
+  if (!state.tag.empty())
+    std::cout << "  Its tag is " << printable(state.tag) << ".\n";
+  if (first_alarm(state))
+    std::cout << (first_alarm(state) == state.alarm ? "  Its alarm is set for "
+                                                    : "  A named alarm or a message needs it at ")
+              << show_alarm(state) << ".\n";
+  if (const auto warning = warning_of(state); !warning.empty())
+    std::cout << "  Warning: " << printable(warning) << ".\n";
 }
 
 int run_why(const why_args& args, std::chrono::milliseconds patience) {

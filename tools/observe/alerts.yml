@@ -174,6 +174,22 @@ groups:
           action: >-
             'paxtor state list --overdue' shows which one, and 'paxtor why NAME' says whether it lacks a host or fails to
             start. If it runs, read its host's log, and compare the clocks of that host and the leader.
+      - alert: PaxtorMessageStuck
+        expr: min by (job) (paxtor_cluster_stuck_outboxes) > 0
+        for: 1m
+        labels: {severity: warning}
+        annotations:
+          summary: A durable message or job has waited for more than a minute. Later messages to its receiver wait too.
+          action: >-
+            'paxtor state list --warnings' names the sender, the receiver and the last error.
+      - alert: PaxtorKeyNearLimit
+        expr: min by (job) (paxtor_cluster_states_near_limit) > 0
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: The saved state of a key has more than 80 % of its size limit. At the limit, it cannot grow.
+          action: >-
+            'paxtor state list --warnings' names it. Move data from its struct into a map, or spread it over more keys.
       - alert: PaxtorOldWaiter
         expr: paxtor_oldest_request_seconds > 600
         labels: {severity: warning}

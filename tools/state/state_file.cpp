@@ -1,7 +1,6 @@
 #include "tools/state/state_file.hpp"
 
 #include <algorithm>
-#include <chrono>
 #include <optional>
 #include <string_view>
 #include <utility>
@@ -19,7 +18,9 @@
 #include "tools/cli/owners.hpp"
 #include "tools/cli/query.hpp"
 #include "tools/cli/text.hpp"
+#include "tools/state/export_fields.hpp"
 #include "tools/state/json_records.hpp"
+#include "tools/state/state_rows.hpp"
 
 namespace paxtor::tools {
 
@@ -33,67 +34,6 @@ constexpr int export_version = 1;
 constexpr std::size_t max_import_line_bytes = std::size_t{16} << 20;
 /// More than the value, the key and the fields of any state that a cluster can store.
 constexpr std::size_t max_import_items = registry::max_cell_bytes + max_term_bytes;
-
-/// Returns the value as plain JSON, if that gives the same bytes back.
-std::optional<json> exact_plain_value(const std::string& bytes) {
-  const auto value = decode_cbor(bytes);
-  if (!value)
-    return std::nullopt;
-  auto plain = to_plain_json(*value);
-  const auto again = encode_cbor(from_plain_json(plain));
-  if (!again || *again != bytes)
-    return std::nullopt;
-  return std::optional<json>{std::in_place, std::move(plain)};
-}
-
-[[noreturn]] void refuse_line(const std::string& why) {
-  throw failure{why, exit_usage};
-}
-
-const std::string& string_field(const std::string& name, const json& field) {
-  if (!field.is_string())
-    refuse_line('"' + name + "\" must be a string");
-  return field.get_ref<const std::string&>();
-}
-
-std::string hex_field(const std::string& name, const json& field) {
-  auto bytes = from_hex(string_field(name, field));
-  if (!bytes)
-    refuse_line('"' + name + "\" must be lower-case hexadecimal digits, two for each byte");
-  return std::move(*bytes);
-}
-
-/// Reads what `to_string(wall_time)` writes, also without the milliseconds.
-std::optional<wall_time> time_field(const std::string& name, const json& field) {
-  if (field.is_null())
-    return std::nullopt;
-  auto text = string_field(name, field);
-  if (text.size() == 20)
-    text.insert(19, ".000");
-  constexpr std::string_view pattern = "0000-00-00T00:00:00.000Z";
-  const auto fits = [](char found, char wanted) {
-    return wanted == '0' ? found >= '0' && found <= '9' : found == wanted;
-  };
-  if (std::ranges::equal(text, pattern, fits)) {
-    namespace chrono = std::chrono;
-    const auto number = [&text](std::size_t at, std::size_t digits) {
-      return std::stoi(text.substr(at, digits));
-    };
-    const auto time = chrono::sys_days{chrono::year{number(0, 4)} / number(5, 2) / number(8, 2)}
-                      + chrono::hours{number(11, 2)} + chrono::minutes{number(14, 2)}
-                      + chrono::seconds{number(17, 2)} + chrono::milliseconds{number(20, 3)};
-    if (to_string(time) == text) // not so for February 30
-      return time;
-  }
-  refuse_line('"' + name + "\" must be a time in UTC, such as 2026-01-31T03:12:11Z");
-}
-
-void add_part(stored_state& state, const std::string& name, std::string bytes) {
-  if (bytes.empty())
-    refuse_line("the part '" + name + "' is empty");
-  if (!state.parts.emplace(name, std::move(bytes)).second)
-    refuse_line("the part '" + name + "' is given twice");
-}
 
 void read_parts(stored_state& state, const std::string& name, const json& field) {
   if (!field.is_object())
@@ -128,6 +68,8 @@ void read_field(stored_state& state, const std::string& name, const json& field)
     state.stopped = field.get<bool>();
   } else if (name == "type") {
     state.type = string_field(name, field);
+  } else if (name == "tag") {
+    state.tag = string_field(name, field);
   } else if (name == "alarm") {
     state.alarm = time_field(name, field);
   } else if (name == "tidy_at") {
@@ -149,11 +91,17 @@ stored_state state_of_line(const json& line) {
   stored_state state;
   for (auto field = line.begin(); field != line.end(); ++field)
     read_field(state, field.key(), *field);
-  if (!state.alarm && !state.tidy_at)
-    state.spec.clear(); // The cluster keeps it only for these two.
-  if (const auto command = actors::import_command(state); !command)
-    refuse_line(command.why());
   return state;
+}
+
+/// All its rows have been read.
+void complete_state(stored_state& state) {
+  normalize_rows(state);
+  if (!state.alarm && !state.tidy_at && !state.wake_at)
+    state.spec.clear(); // The cluster keeps it only for these.
+  for (const auto& page : pages_of(state))
+    if (const auto command = actors::import_command(page); !command)
+      refuse_line(command.why());
 }
 
 /// Quotes the text around a syntax error, and names its line if the record begins in another.
@@ -222,6 +170,8 @@ std::string export_line(const stored_state& state) {
   json parts;
   json hex_parts;
   for (const auto& [name, bytes] : state.parts) {
+    if (state.extended && name != registry::value_part)
+      continue;
     if (const auto value = name == registry::value_part ? exact_plain_value(bytes) : std::nullopt)
       add("value", *value);
     else if (is_utf8(name))
@@ -229,6 +179,8 @@ std::string export_line(const stored_state& state) {
     else
       hex_parts[to_hex(name)] = to_hex(bytes);
   }
+  if (!state.tag.empty())
+    add("tag", state.tag);
   if (state.alarm)
     add("alarm", to_string(*state.alarm));
   if (state.stopped)
@@ -244,14 +196,32 @@ std::string export_line(const stored_state& state) {
     add("hex_parts", hex_parts);
   if (!state.spec.empty())
     add("spec", to_hex(state.spec));
-  return line + '}';
+  return line + '}' + (state.extended ? row_lines(state) : "");
 }
 
 void read_export(std::istream& input, const std::string& name, state_spool& spool,
                  const std::function<void(std::uint64_t)>& on_progress) {
   json_record_reader records{input, {max_import_line_bytes, max_import_items}};
   bool lacks_end = false;
+  // The state whose rows may follow, and its line. 0: there is none.
+  stored_state state;
+  std::size_t state_line = 0;
+  bool state_is_wrong = false;
+  const auto end_state = [&] {
+    if (state_line == 0)
+      return;
+    state_is_wrong = true;
+    complete_state(state);
+    if (const auto earlier = spool.add(state, state_line))
+      refuse_line("the key " + state.key + " is also in line " + std::to_string(*earlier));
+    state_is_wrong = false;
+    state_line = 0;
+    state = {};
+  };
   const auto read_line = [&](const json& line) {
+    if (is_row_line(line))
+      return add_row_line(state, line);
+    end_state();
     if (text_in(line, "begin") == export_format) {
       if (lacks_end)
         refuse_line("the export before this line is truncated");
@@ -260,9 +230,8 @@ void read_export(std::istream& input, const std::string& name, state_spool& spoo
     } else if (text_in(line, "end") == export_format) {
       lacks_end = false;
     } else {
-      const auto state = state_of_line(line);
-      if (const auto earlier = spool.add(state, records.line()))
-        refuse_line("the key " + state.key + " is also in line " + std::to_string(*earlier));
+      state = state_of_line(line);
+      state_line = records.line();
     }
   };
   try {
@@ -270,13 +239,14 @@ void read_export(std::istream& input, const std::string& name, state_spool& spoo
       read_line(*parse_record(*record, records.line()));
       on_progress(records.bytes_read());
     }
+    end_state();
     if (lacks_end)
       refuse_line("the export is truncated: its last line, " + last_export_line() + ", is missing");
     if (records.bytes_read() == 0)
       refuse_line("it is empty");
   } catch (const failure& error) {
-    throw failure{name + ", line " + std::to_string(records.line()) + ": " + shortened(error.what())
-                    + ". Nothing was imported",
+    throw failure{name + ", line " + std::to_string(state_is_wrong ? state_line : records.line())
+                    + ": " + shortened(error.what()) + ". Nothing was imported",
                   error.status};
   }
 }

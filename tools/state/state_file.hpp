@@ -19,7 +19,7 @@ namespace paxtor::tools {
 [[nodiscard]] std::string first_export_line();
 [[nodiscard]] std::string last_export_line();
 
-/// One line, without its line break. REQUIRES: `state` has its parts.
+/// Its line, and those of its rows, without the last line break. REQUIRES: `state` has its parts.
 [[nodiscard]] std::string export_line(const stored_state& state);
 
 /// Checks all states, in any layout that `json_record_reader` reads, and adds them to `spool`.

@@ -16,6 +16,7 @@
 #include "tools/cli/exit_status.hpp"
 #include "tools/cli/query.hpp"
 #include "tools/cli/text.hpp"
+#include "tools/state/state_rows.hpp"
 
 namespace paxtor::tools {
 
@@ -30,7 +31,8 @@ std::string state_name(state_kind kind, const std::string& key_text) {
   return to_string(kind) + " " + registry::brief(key_text);
 }
 
-bool has_same_content(const stored_state& wanted, const stored_state& found) {
+bool has_same_content(const stored_state& wanted, stored_state found) {
+  normalize_rows(found);
   const auto content = [](const stored_state& state) {
     return std::tie(state.type, state.schema, state.alarm, state.tidy_at, state.stopped,
                     state.parts, state.spec);
@@ -136,8 +138,13 @@ std::vector<caf::expected<save_report>> save_batch(client& node,
                                                    const std::vector<spooled_state>& batch,
                                                    std::chrono::milliseconds patience) {
   const auto save = [&](caf::scoped_actor& self, const spooled_state& wanted) {
-    return admin{node.api()}.import_state(self, wanted.state,
-                                          {.if_version = wanted.replaces, .deadline = patience});
+    const auto pages = pages_of(wanted.state);
+    state_options options{.if_version = wanted.replaces, .deadline = patience, .page = 0};
+    for (auto& page = *options.page; page + 1 < pages.size(); ++page)
+      options.if_version = ask_cluster<save_report>(node, patience, [&](auto* asker) {
+                             return admin{node.api()}.import_state(asker, pages[page], options);
+                           }).version;
+    return admin{node.api()}.import_state(self, pages.back(), options);
   };
   return ask_all<save_report>(node, batch, save);
 }
@@ -151,8 +158,9 @@ import_plan plan_import(state_source& cluster_state, state_spool& spool, on_diff
   import_plan plan;
   blocking_keys differing;
   const auto add = [&](const spooled_state& wanted, const stored_state& found) {
-    const bool exists = found.version != 0;
-    if (exists && has_same_content(wanted.state, found)) {
+    const bool exists = found.version != 0 && found.schema != registry::unfinished_import_schema;
+    if (exists
+        && has_same_content(wanted.state, cluster_state.with_all_parts(found).value_or(found))) {
       ++plan.unchanged;
     } else if (exists && choice == on_difference::skip) {
       ++plan.skipped;

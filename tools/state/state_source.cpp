@@ -86,6 +86,32 @@ std::optional<stored_state> state_source::get(state_kind kind, const key& name) 
   });
 }
 
+std::optional<stored_state> state_source::with_all_parts(stored_state first_page) {
+  const auto page_after = [this](const stored_state& page) {
+    if (!node_)
+      return stored_.ask(
+        registry::query_state{page.kind, term::from_canonical(page.key), page.next_part});
+    return ask_cluster<std::optional<stored_state>>(*node_, patience_, [&](auto* self) {
+      return admin{node_->api()}.get_state_page(self, page, {.deadline = patience_});
+    });
+  };
+  constexpr int max_tries = 5;
+  std::optional state{std::move(first_page)};
+  for (int tries = 1; state && !state->next_part.empty();) {
+    if (registry::append_page(*state, page_after(*state)))
+      continue;
+    if (++tries > max_tries)
+      throw failure{"the state of " + state->key
+                      + " changes faster than it can be read: run 'paxtor snapshot save FILE', and "
+                        "read that with --from FILE",
+                    exit_busy};
+    state = get(state->kind, key::from(*state));
+  }
+  if (state && registry::counted_size(*state) != state->bytes)
+    complain("warning: the state of " + state->key + " lacks rows that cannot be read", 0);
+  return state;
+}
+
 cluster_counts state_source::counts() {
   if (!node_)
     return stored_.ask(registry::query_counts{});
@@ -95,18 +121,23 @@ cluster_counts state_source::counts() {
 }
 
 void state_source::for_each_page(
-  state_kind kind, const std::string& prefix, bool with_parts,
+  state_kind kind, list_options which, bool with_parts,
   const std::function<bool(const std::vector<stored_state>&)>& take) {
-  list_options which{.prefix = prefix, .limit = registry::max_listed, .deadline = patience_};
+  which.limit = registry::max_listed;
+  which.deadline = patience_;
   const auto ask = [&](caf::event_based_actor* self) {
     return with_parts ? admin{node_->api()}.export_states(self, kind, which)
                       : node_->api().list_states(self, kind, which);
   };
   do {
-    auto page =
-      node_
-        ? ask_cluster<state_list>(*node_, patience_, ask)
-        : stored_.ask(registry::query_states{kind, with_parts, prefix, which.after, which.limit});
+    auto page = node_
+                  ? ask_cluster<state_list>(*node_, patience_, ask)
+                  : stored_.ask(registry::query_states{kind,
+                                                       with_parts,
+                                                       which.prefix,
+                                                       which.after,
+                                                       which.limit,
+                                                       {which.type, which.tag, which.warnings}});
     if (!node_) // The hosts in a backup say nothing about those of today.
       for (auto& state : page.states)
         state.problem.clear();

@@ -25,12 +25,14 @@ public:
   /// Loads a snapshot file or a data directory, and changes neither.
   state_source(const std::string& path, progress_reporter& progress);
 
-  /// Returns the state with its parts.
+  /// Returns the state with the first page of its parts.
   [[nodiscard]] std::optional<stored_state> get(state_kind kind, const key& name);
+  /// Adds the other pages. None: the state was erased meanwhile.
+  [[nodiscard]] std::optional<stored_state> with_all_parts(stored_state first_page);
   [[nodiscard]] cluster_counts counts();
 
   /// Calls `take` with each page, in the order of the keys, until it returns false.
-  void for_each_page(state_kind kind, const std::string& prefix, bool with_parts,
+  void for_each_page(state_kind kind, list_options which, bool with_parts,
                      const std::function<bool(const std::vector<stored_state>&)>& take);
 
   /// REQUIRES: the source is the running cluster.

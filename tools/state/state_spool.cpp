@@ -8,8 +8,11 @@
 
 #include <unistd.h>
 
+#include "libpaxtor/registry/cell.hpp"
+#include "libpaxtor/registry/image.hpp"
 #include "libpaxtor/registry/reports.hpp"
 #include "tools/cli/exit_status.hpp"
+#include "tools/state/state_rows.hpp"
 
 namespace paxtor::tools {
 
@@ -39,15 +42,32 @@ auto on_spool(Body body) {
   }
 }
 
+/// In pages, because no single encoded value may be as large as a state.
+std::string encode_spooled(const stored_state& state) {
+  registry::image_writer out;
+  for (auto& page : pages_of(state))
+    out.text(registry::encode(registry::report{std::optional{std::move(page)}}));
+  return out.take();
+}
+
+stored_state next_spooled_page(registry::image_reader& in) {
+  registry::report decoded;
+  const bool is_valid = registry::decode(in.text(registry::max_extended_bytes), decoded);
+  auto* page = std::get_if<std::optional<stored_state>>(&decoded);
+  if (!is_valid || page == nullptr || !*page)
+    throw_spool_failure();
+  return std::move(**page);
+}
+
 /// REQUIRES: the columns of `rows` are the fields of `spooled_state`.
 void visit_spooled(storage::statement& rows, const state_spool::visitor& visit) {
   while (rows.step()) {
-    registry::report decoded;
-    const bool is_valid = registry::decode(rows.bytes(1), decoded);
-    auto* state = std::get_if<std::optional<stored_state>>(&decoded);
-    if (!is_valid || state == nullptr || !*state)
-      throw_spool_failure();
-    visit({rows.number(0), std::move(**state), rows.number(2)});
+    registry::image_reader in{rows.bytes(1)};
+    auto state = next_spooled_page(in);
+    while (!state.next_part.empty())
+      if (!registry::append_page(state, next_spooled_page(in)))
+        throw_spool_failure();
+    visit({rows.number(0), std::move(state), rows.number(2)});
   }
 }
 
@@ -72,7 +92,7 @@ std::optional<std::uint64_t> state_spool::add(const stored_state& state, std::ui
         earlier.bind(kind).bind(state.key).step())
       return earlier.number(0);
     const auto id = ++size_;
-    const auto bytes = registry::encode(registry::report{std::optional{state}});
+    const auto bytes = encode_spooled(state);
     db_.use("INSERT INTO states VALUES(?, ?)").bind(id).bind(bytes).run();
     auto insert = db_.use("INSERT INTO keys VALUES(?, ?, ?, ?)");
     insert.bind(kind).bind(state.key).bind(id).bind(line).run();

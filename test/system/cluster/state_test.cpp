@@ -435,4 +435,50 @@ TEST_CASE("erase: one entry if it is unchanged, or many, and buckets shows the r
   CHECK(cluster.must({"buckets"}).empty());
 }
 
+TEST_CASE("state: a large singleton with rows goes through import, a backup and export") {
+  const one_voter cluster;
+  const std::string head = R"({"kind":"singleton","key":"hall","type":"bank","schema":2,)"
+                           R"("tag":"open","spec":"95a462616e6bc400800000","value":")"
+                           + std::string(900'000, 'v') + "\"}\n";
+  const auto row = [](int number, const std::string& value) {
+    return R"({"kind":"row","key":"hall","map":"seats","row":["a",)" + std::to_string(number)
+           + R"(],"schema":1,"value":")" + value + "\"}\n";
+  };
+  std::string rows =
+    R"({"kind":"alarm","key":"hall","alarm":"expire","due":"2999-01-01T00:00:00.000Z","id":"7"})"
+    "\n";
+  for (int number = 0; number < 30; ++number)
+    rows += row(number, std::string(100'000, 'x'));
+  rows +=
+    R"({"kind":"message","key":"hall","answered":false,"bytes":"91a16a","job":"j","queued":"1970-01-01T00:00:00.000Z"})"
+    "\n"
+    R"({"kind":"part","key":"hall","bytes":"01","hex_name":"6f6e63653a61"})"
+    "\n";
+  check_refused(cluster.import(row(1, "")), 64, "line 1: this line must follow");
+  check_refused(cluster.import(head + row(1, "") + row(1, "")), 64,
+                "line 3: this row is given twice");
+  check_refused(
+    cluster.import(head + R"({"kind":"row","key":"hall","map":"m","row":1.5,"value":1})"), 64,
+    "a row's key");
+  check_refused(
+    cluster.import(head + R"({"kind":"message","key":"hall","bytes":"91a16a","job":"k"})"), 64,
+    "cannot be edited");
+
+  CHECK(cluster.import(head + rows).json()["created"] == 1);
+  CHECK(contains(cluster.must({"state", "export"}), rows));
+  const auto backup = cluster.files.file("backup");
+  cluster.must({"snapshot", "save", backup});
+  CHECK(cluster.import(cluster.must({"state", "export", "--from", backup})).json()["unchanged"]
+        == 1);
+  CHECK(contains(cluster.must({"status"}), R"(singleton "hall": it has more than 80 %)"));
+  CHECK(contains(cluster.must({"state", "list", "--type", "bank", "--tag", "open", "--warnings"}),
+                 "hall"));
+  CHECK(cluster.must({"state", "list", "--tag", "done"}).empty());
+
+  CHECK(cluster.import(head + row(29, "y"), {"--overwrite"}).json()["replaced"] == 1);
+  CHECK(cluster.must({"state", "get", "hall", "--map", "seats"})
+        == "{\"row\":[\"a\",29],\"schema\":1,\"value\":\"y\"}\n");
+  check_refused(cluster.run({"state", "get", "hall", "--map", "seat"}), 1, "its maps: seats");
+}
+
 } // namespace state_test
