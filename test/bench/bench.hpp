@@ -66,6 +66,10 @@ private:
 [[nodiscard]] nlohmann::json bench_saves(client& node, const std::string& type, int singletons,
                                          int callers, std::chrono::milliseconds time);
 
+/// Requests that change one row of a singleton of 10 MiB against those that save a small struct.
+[[nodiscard]] nlohmann::json bench_rows(client& node, const std::string& type,
+                                        std::chrono::milliseconds time);
+
 /// Requests that read a durable counter against those that read a plain one, in blocks that
 /// alternate.
 [[nodiscard]] nlohmann::json bench_reads(client& node, const std::string& durable_type,

@@ -90,8 +90,22 @@ bool run_saves(client& node, std::chrono::milliseconds time, json& result) {
     }
     result["reads"][where] =
       bench_reads(node, prefix + "durable-counter", prefix + "counter", time);
+    result["rows"][where] = bench_rows(node, prefix + "durable-counter", time);
   }
   return good;
+}
+
+void print_compared(const json& rows, std::vector<std::string> headings, const char* first,
+                    const char* second) {
+  table compared{std::move(headings)};
+  for (const auto& [where, row] : rows.items()) {
+    if (row.contains("skipped"))
+      compared.add({where, row["skipped"].get<std::string>()});
+    else
+      compared.add({where, fixed(row[first], 2) + " us", fixed(row[second], 2) + " us",
+                    fixed(row["ratio"], 2)});
+  }
+  compared.print(std::cout);
 }
 
 void print_saves(const json& result) {
@@ -106,15 +120,11 @@ void print_saves(const json& result) {
   }
   saves.print(std::cout);
   heading("a read: durable singleton compared with a plain one");
-  table reads{{"ACTOR LIVES", ">PLAIN", ">DURABLE", ">RATIO"}};
-  for (const auto& [where, row] : result["reads"].items()) {
-    if (row.contains("skipped"))
-      reads.add({where, row["skipped"].get<std::string>()});
-    else
-      reads.add({where, fixed(row["plain_us"], 2) + " us", fixed(row["durable_us"], 2) + " us",
-                 fixed(row["ratio"], 2)});
-  }
-  reads.print(std::cout);
+  print_compared(result["reads"], {"ACTOR LIVES", ">PLAIN", ">DURABLE", ">RATIO"}, "plain_us",
+                 "durable_us");
+  heading("a save: one row of 10 MiB compared with a small struct");
+  print_compared(result["rows"], {"ACTOR LIVES", ">STRUCT", ">ROW", ">RATIO"}, "struct_us",
+                 "row_us");
 }
 
 /// Guardians on and off side by side, as far as they were measured.

@@ -9,6 +9,7 @@
 #include <vector>
 
 #include "test/bench/bench.hpp"
+#include "test/support/processes/durable_counter.hpp"
 
 namespace paxtor::tools {
 
@@ -99,6 +100,42 @@ caf::actor counter_named(client& node, const std::string& type, int row, int num
   return node.api().name(nlohmann::json{"bench", node.options().name, type, row, number}, type);
 }
 
+template <class Atom>
+auto order_counter(client& node, const caf::actor& counter) {
+  return await<bool>(node.system(), save_patience, [&](caf::event_based_actor* self) {
+    return self->request(counter, save_patience, Atom::value);
+  });
+}
+
+struct compared_side {
+  const char* field;
+  caf::actor counter;
+};
+
+/// The median times of two kinds of requests and of their ratio, from blocks that alternate.
+template <class FirstAtom, class SecondAtom>
+nlohmann::json compare_in_turn(client& node, const compared_side& first,
+                               const compared_side& second, milliseconds time) {
+  constexpr int blocks = 10;
+  samples of_first;
+  samples of_second;
+  samples ratio;
+  for (int i = 0; i < blocks; ++i) {
+    const double first_us =
+      run_callers<FirstAtom>(node, {first.counter}, 1, time / blocks / 2)["p50_us"];
+    const double second_us =
+      run_callers<SecondAtom>(node, {second.counter}, 1, time / blocks / 2)["p50_us"];
+    if (std::min(first_us, second_us) <= 0)
+      continue; // The machine stood still.
+    of_first.add(first_us);
+    of_second.add(second_us);
+    ratio.add(second_us / first_us);
+  }
+  return {{first.field, of_first.percentile(0.5)},
+          {second.field, of_second.percentile(0.5)},
+          {"ratio", ratio.percentile(0.5)}};
+}
+
 } // namespace
 
 nlohmann::json bench_saves(client& node, const std::string& type, int singletons, int callers,
@@ -115,9 +152,7 @@ nlohmann::json bench_saves(client& node, const std::string& type, int singletons
     const auto count = count_of(node, counter);
     counted += count ? *count : 0;
     // The cluster may be one that goes on.
-    std::ignore = await<bool>(node.system(), save_patience, [&](caf::event_based_actor* self) {
-      return self->request(counter, save_patience, passivate_atom::value);
-    });
+    std::ignore = order_counter<passivate_atom>(node, counter);
   }
   if (counted != row["answered"] && !row.contains("error"))
     row["error"] = "the counts are not the number of requests that were answered";
@@ -131,25 +166,21 @@ nlohmann::json bench_reads(client& node, const std::string& durable_type,
   for (const auto& counter : {durable, plain})
     if (const auto started = count_of(node, counter); !started)
       return {{"skipped", describe(started.error())}};
-  constexpr int blocks = 10;
-  const auto median_us = [&](const caf::actor& counter) {
-    return run_callers<get_atom>(node, {counter}, 1, time / blocks / 2)["p50_us"].get<double>();
-  };
-  samples of_durable;
-  samples of_plain;
-  samples ratio;
-  for (int i = 0; i < blocks; ++i) {
-    const auto first = median_us(plain);
-    const auto second = median_us(durable);
-    if (std::min(first, second) <= 0)
-      continue; // The machine stood still.
-    of_plain.add(first);
-    of_durable.add(second);
-    ratio.add(second / first);
-  }
-  return {{"plain_us", of_plain.percentile(0.5)},
-          {"durable_us", of_durable.percentile(0.5)},
-          {"ratio", ratio.percentile(0.5)}};
+  return compare_in_turn<get_atom, get_atom>(node, {"plain_us", plain}, {"durable_us", durable},
+                                             time);
+}
+
+nlohmann::json bench_rows(client& node, const std::string& type, milliseconds time) {
+  const auto small = counter_named(node, type, 1, 0);
+  const auto large = counter_named(node, type, 1, 1);
+  for (int mib = 0; mib < 10; ++mib)
+    if (const auto added = order_counter<add_rows_atom>(node, large); !added)
+      return {{"skipped", describe(added.error())}};
+  auto row =
+    compare_in_turn<inc_atom, change_row_atom>(node, {"struct_us", small}, {"row_us", large}, time);
+  for (const auto& counter : {small, large})
+    std::ignore = order_counter<passivate_atom>(node, counter);
+  return row;
 }
 
 } // namespace paxtor::tools

@@ -41,9 +41,12 @@ void order_transfer(caf::event_based_actor* self, const cluster& api, const std:
   const auto cents = static_cast<std::int64_t>(random.between(1, 100));
   write("bank order " + id + " " + from + " " + to + " " + std::to_string(cents));
   const auto go_on = [self] { self->delayed_send(self, between_transfers, order_atom::value); };
-  api
-    .request_once(self, tools::account_of(api, from), transfer_timeout, tools::transfer_atom::value,
-                  id, to, cents, std::int64_t{0})
+  const auto payer = tools::account_of(api, from);
+  const auto order = [&](const auto&... message) {
+    return api.request_once(self, payer, transfer_timeout, message...);
+  };
+  (random.chance(75) ? order(tools::durable_transfer_atom::value, id, to, cents)
+                     : order(tools::transfer_atom::value, id, to, cents, std::int64_t{0}))
     .then(
       [=](std::uint64_t booking) {
         write("bank answer " + id + " " + std::to_string(booking) + " " + ns_now());

@@ -66,7 +66,27 @@ void send_payment(durable<account>* self, const payment& owed) {
       [](const caf::error&) {}); // The alarm sends it again.
 }
 
+using payment_map = durable_map<std::string, payment>;
+
+payment_map durable_payments(durable<account>* self) {
+  auto payments = self->map<std::string, payment>("payments");
+  self->on_alarm("pay", [=](const std::string& id, wall_time) {
+    const auto owed = payments.get(id).value();
+    self->request_durably({"paid", id}, account_of(cluster::of(self->system()), owed.to),
+                          credit_atom::value, id, owed.cents);
+  });
+  self->on_answer(
+    "paid",
+    [=](std::uint64_t) {
+      if (!payments.erase(self->answer_id()))
+        self->edit().book(self->answer_id(), -1);
+    },
+    [](const caf::error&) {}); // The payment stays, which fails the audit.
+  return payments;
+}
+
 caf::behavior bank_account(durable<account>* self) {
+  const auto payments = durable_payments(self);
   self->on_alarm([self](wall_time) {
     for (const auto& owed : self->state().outbox)
       if (owed.held_in != getpid())
@@ -86,7 +106,23 @@ caf::behavior bank_account(durable<account>* self) {
     [self](const once&, credit_atom, const std::string& id, std::int64_t cents) {
       return self->edit().book(id, cents);
     },
-    [self](statement_atom) { return nlohmann::json(self->state()).dump(); },
+    [=](const once&, durable_transfer_atom, const std::string& id, const std::string& to,
+        std::int64_t cents) -> std::uint64_t {
+      if (self->state().cents < cents)
+        return 0;
+      payments.put(id, {id, to, cents});
+      self->set_alarm("pay", id, self->now() + pay_after);
+      return self->edit().book(id, -cents);
+    },
+    [self](credit_atom, const std::string& id, std::int64_t cents) {
+      return self->edit().book(id, cents);
+    },
+    [=](statement_atom) {
+      nlohmann::json statement = self->state();
+      for (const auto& row : payments.scan())
+        statement["outbox"].push_back(row.second);
+      return statement.dump();
+    },
     [self](archive_atom, std::uint64_t number) {
       std::erase_if(self->edit().journal, [&](const booking& old) { return old.number <= number; });
       return true;

@@ -3,7 +3,7 @@
 /// \file
 /// A bank whose accounts are durable singletons. A transfer is booked out together with a payment
 /// in the account's outbox. The account's alarm sends that payment, under an idempotency key, until
-/// the other account has booked it in.
+/// the other account has booked it in. `durable_transfer_atom` leaves all that to Paxtor.
 
 #include <cstdint>
 #include <functional>
@@ -23,6 +23,9 @@ namespace paxtor::tools {
 /// booking, as a uint64; 0: the account has too little. The process with this pid does not send the
 /// payment, so the alarm stays set for as long as the account lives there.
 using transfer_atom = paxtor::detail::atom<"transfer">;
+/// The same without the pid, at feature level 2. The payment waits in a map until a named alarm
+/// sends it as a durable request. An answer for a payment that is gone would book it out again.
+using durable_transfer_atom = paxtor::detail::atom<"transferD">;
 /// (statement_atom) answers JSON as a string: `cents`, the number of bookings `booked`, the latest
 /// of them as `journal`, and the `outbox`.
 using statement_atom = paxtor::detail::atom<"statement">;

@@ -1,6 +1,7 @@
 #include "test/support/processes/durable_counter.hpp"
 
 #include <cstdint>
+#include <random>
 
 #include <caf/result.hpp>
 
@@ -30,6 +31,16 @@ caf::behavior durable_counter(durable<saved_count>* self, const std::string& nod
     [=](pad_atom, std::int64_t bytes) {
       self->edit().padding.assign(static_cast<std::size_t>(bytes), 'x');
       return reply{++self->edit().count, node};
+    },
+    [=](add_rows_atom) {
+      const auto rows = self->map<std::size_t, saved_count>("rows");
+      for (const auto room = self->room().rows; room - self->room().rows < 1U << 20U;)
+        rows.put(rows.size(), {0, std::string(100, 'x')});
+      return true;
+    },
+    [=, random = std::minstd_rand{}](change_row_atom) mutable {
+      const auto rows = self->map<std::size_t, saved_count>("rows");
+      return reply{rows.update(random() % rows.size(), [](auto& row) { ++row.count; }).count, node};
     },
     [=](get_atom) {
       return reply{self->state().count, node};

@@ -15,6 +15,10 @@ namespace paxtor::tools {
 
 /// (pad_atom, bytes) adds one as inc_atom does, and makes the state so much larger than a count.
 using pad_atom = paxtor::detail::atom<"padState">;
+/// (add_rows_atom) adds 1 MiB of rows to a map, and answers true. (change_row_atom) changes one of
+/// them, and answers as inc_atom does.
+using add_rows_atom = paxtor::detail::atom<"addRows">;
+using change_row_atom = paxtor::detail::atom<"changeRow">;
 
 /// Registers a counter that answers inc_atom and get_atom as `counter` does, and keeps its count.
 /// inc_atom may follow an idempotency key.
