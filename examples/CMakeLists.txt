@@ -39,19 +39,20 @@ endforeach()
 # These examples test a service with doctest, which Paxtor's test kit does not need.
 find_package(doctest QUIET)
 if(doctest_FOUND)
-  foreach(name IN ITEMS deploy_test service_test transfer)
+  foreach(name IN ITEMS deploy_test service_test ticket_shop_test transfer)
     paxtor_example(${name} doctest::doctest)
     if(PAXTOR_BUILD_TESTS)
       add_test(NAME "examples: ${name}" COMMAND example-${name})
     endif()
   endforeach()
 else()
-  message(STATUS "The examples deploy_test, service_test and transfer are left out: they need doctest (doctest-dev)")
+  message(STATUS "The examples that are tests are left out: they need doctest (doctest-dev)")
 endif()
 
-# They need a cluster: the tests of docs/start.md and docs/guide/state.md run them.
+# They need a cluster: the tests of the manual run them.
 paxtor_example(tickets)
 paxtor_example(account)
+paxtor_example(ticket_shop)
 
 # This example serves HTTP with cpp-httplib, which Paxtor does not need.
 list(APPEND CMAKE_MODULE_PATH "${CMAKE_CURRENT_SOURCE_DIR}")

@@ -5,9 +5,6 @@
 #define DOCTEST_CONFIG_IMPLEMENT_WITH_MAIN
 #include <chrono>
 #include <cstdint>
-#include <map>
-#include <memory>
-#include <random>
 #include <string>
 
 #include <caf/all.hpp>
@@ -23,49 +20,21 @@ using paxtor::testing::test_node;
 
 // -- The service ----------------------------------------------------------------------------------
 
-struct transfer {
-  std::string to;
-  std::int64_t cents = 0;
-};
-NLOHMANN_DEFINE_TYPE_NON_INTRUSIVE_WITH_DEFAULT(transfer, to, cents)
-
 struct account {
   std::int64_t cents = 0;
-  /// Money that has left this account, and may not have arrived. By idempotency key.
-  std::map<std::string, transfer> outbox;
 };
-NLOHMANN_DEFINE_TYPE_NON_INTRUSIVE_WITH_DEFAULT(account, cents, outbox)
-
-/// The receiver must never get one id for two transfers, from whichever sender.
-std::string random_id() {
-  std::random_device random;
-  std::uniform_int_distribution<std::uint64_t> number;
-  return std::to_string(number(random)) + '-' + std::to_string(number(random));
-}
-
-void deliver(paxtor::durable<account>* self, const std::string& id, const transfer& order) {
-  const auto receiver = paxtor::cluster::of(self->system()).name(order.to, "account");
-  self->request(receiver, 30s, paxtor::once{id}, caf::add_atom_v, order.cents)
-    .then([=](std::int64_t) { self->edit().outbox.erase(id); },
-          [](const caf::error&) { /* The alarm sends it again. */ });
-}
+NLOHMANN_DEFINE_TYPE_NON_INTRUSIVE_WITH_DEFAULT(account, cents)
 
 caf::behavior bank(paxtor::durable<account>* self) {
-  self->on_alarm([=](paxtor::wall_time) {
-    for (const auto& [id, order] : self->state().outbox)
-      self->after_save([self, id = id, order = order] { deliver(self, id, order); });
-    if (!self->state().outbox.empty())
-      self->set_alarm(self->now() + 1min);
-  });
   return {
     [=](caf::put_atom, const std::string& to, std::int64_t cents) -> caf::result<std::int64_t> {
       if (cents <= 0 || cents > self->state().cents)
         return caf::make_error(caf::sec::invalid_argument);
-      auto& mine = self->edit();
-      mine.outbox[random_id()] = {to, cents};
-      self->set_alarm(self->now());
-      return mine.cents -= cents;
+      const auto payee = paxtor::cluster::of(self->system()).name(to, "account");
+      self->send_durably(payee, caf::add_atom_v, cents);
+      return self->edit().cents -= cents;
     },
+    [=](caf::add_atom, std::int64_t cents) { self->edit().cents += cents; },
     [=](const paxtor::once&, caf::add_atom, std::int64_t cents) {
       return self->edit().cents += cents;
     },
@@ -81,8 +50,7 @@ void add_accounts(caf::actor_system_config& config) {
       state.erase("euros");
     }
   };
-  paxtor::add_durable_type(config, "account", bank,
-                           {.remember = 7 * 24h, .schema = 2, .upgrade = upgrade});
+  paxtor::add_durable_type(config, "account", bank, {.schema = 2, .upgrade = upgrade});
 }
 
 // -- Its tests ------------------------------------------------------------------------------------
@@ -114,7 +82,7 @@ TEST_CASE("a transfer survives a crash half-way") {
   cluster.add_node("n2");
   cluster.add_node("n3");
 
-  // Nobody sends alice a message. Her alarm starts her.
+  // Nobody sends alice a message. The cluster starts her, because she has one to send.
   cluster.advance_time(1min);
   cluster.wait_until("bob is paid", [&] { return ask(caller, "bob", caf::get_atom_v) == 30; });
   CHECK(ask(caller, "alice", caf::get_atom_v) == 70);
