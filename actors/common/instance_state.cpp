@@ -57,6 +57,7 @@ struct instance_directory {
   std::condition_variable making_ended;
   std::map<actor_key, std::shared_ptr<detail::instance_state>> running;
   std::map<std::thread::id, const instance_in_making*> making;
+  std::map<std::thread::id, std::shared_ptr<detail::instance_state>> jobs;
 };
 
 /// Never destroyed: a program's actor system may be a global that ends after this would.
@@ -99,6 +100,18 @@ void instance_in_making::made(const caf::strong_actor_ptr& actor) {
   actor->get()->attach_functor([entry] {});
 }
 
+working_for::working_for(std::shared_ptr<detail::instance_state> state) {
+  auto& directory = directory_of_instances();
+  const std::lock_guard guard{directory.mutex};
+  directory.jobs[std::this_thread::get_id()] = std::move(state);
+}
+
+working_for::~working_for() {
+  auto& directory = directory_of_instances();
+  const std::lock_guard guard{directory.mutex};
+  directory.jobs.erase(std::this_thread::get_id());
+}
+
 std::shared_ptr<detail::instance_state> find_instance(caf::actor_control_block* actor) {
   if (actor == nullptr || !net::may_be_made_by_name(*actor->get()))
     return nullptr;
@@ -129,6 +142,8 @@ std::shared_ptr<detail::instance_state> find_crashed_instance(const caf::actor_s
   std::unique_lock guard{directory.mutex};
   if (const auto making = directory.making.find(thread); making != directory.making.end())
     return making->second->state_;
+  if (const auto job = directory.jobs.find(thread); job != directory.jobs.end())
+    return job->second;
   // An actor with a thread of its own can crash before its starter has entered it.
   directory.making_ended.wait_for(guard, registration_patience, [&] {
     return directory.running.contains(key) || directory.making.empty();

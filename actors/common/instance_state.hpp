@@ -158,12 +158,21 @@ private:
   std::shared_ptr<detail::instance_state> state_;
 };
 
+/// Lives while this thread runs a job of an instance. A crash meanwhile counts against it (R9).
+class working_for {
+public:
+  explicit working_for(std::shared_ptr<detail::instance_state> state);
+  ~working_for();
+  working_for(const working_for&) = delete;
+  working_for& operator=(const working_for&) = delete;
+};
+
 /// Null if `actor` is no instance of a singleton. Any thread.
 [[nodiscard]] std::shared_ptr<detail::instance_state>
 find_instance(caf::actor_control_block* actor);
 
-/// The instance that `thread` constructs, or else the one with this id. Null if there is none. It
-/// allocates nothing.
+/// The instance that `thread` constructs or works for, or else the one with this id. Null if there
+/// is none. It allocates nothing.
 [[nodiscard]] std::shared_ptr<detail::instance_state>
 find_crashed_instance(const caf::actor_system& system, std::thread::id thread, caf::actor_id actor);
 

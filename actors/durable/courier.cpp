@@ -50,10 +50,13 @@ blob answer_saved_message(caf::actor_system& sys, caf::behavior& handlers, const
   if (values.empty() || !call.invoke(handlers))
     throw std::runtime_error{"no handler takes (" + net::names_of(sys, values)
                              + "), which comes without a paxtor::once"};
+  // Another try would delegate it again.
+  if (!call.reply)
+    call.reply =
+      caf::make_message(net::lost_reply("was not returned: the handler of a durable message must "
+                                        "not delegate it, or make a promise"));
   // A sender would take an error here for a refusal, although the handler has changed the state.
-  const auto packed = call.reply
-                        ? pack_saved_message(sys, *call.reply)
-                        : problem{"the handler must return it, and not delegate or make a promise"};
+  const auto packed = pack_saved_message(sys, *call.reply);
   if (!packed)
     throw std::runtime_error{"its answer cannot be saved: " + packed.why()};
   return *packed;
@@ -153,15 +156,20 @@ std::string courier::send(const session::outbox::attempt& next) {
 }
 
 std::string courier::start_job(const session::outbox::attempt& next) {
+  if (next.known_result) {
+    tell_end_of_try(self_->address(), {next.lane, session::delivery_reply{{*next.known_result}}});
+    return {};
+  }
   const auto& setup = core_->setup();
   if (!setup.options->jobs.contains(next.receiver) || next.content.messages.empty())
     return "this host's durable_options::jobs lacks it";
-  auto task = [next, options = setup.options, context = core_->context(),
+  auto task = [next, options = setup.options, state = actors::find_instance(self_->ctrl()),
                instance = self_->address(), sys = &self_->system()] {
     actors::try_ended ended{next.lane, problem{"its host has lost its lease"}, true};
     try {
       // Otherwise the next instance runs it.
-      if (context.valid()) {
+      if (state && state->valid()) {
+        const actors::working_for culprit{state};
         const auto& job = next.content.messages.front();
         auto function = options->jobs.at(next.receiver).bind(once{job.id});
         ended.reply = session::delivery_reply{{answer_saved_message(*sys, function, job.body)}};
@@ -222,15 +230,17 @@ caf::message courier::receive(const std::string& bytes, caf::behavior& handlers)
   session::delivery arrived;
   if (!paxtor::decode(bytes, arrived))
     return caf::make_message(make_error(errc::invalid, "a durable message is malformed"));
-  const auto reply = core_->rows().receive(arrived, [&](const blob& body) -> result<blob> {
-    blob answer;
-    const auto why =
-      core_->run_turn([&] { answer = answer_saved_message(self_->system(), handlers, body); });
-    if (why.empty())
-      return answer;
-    core_->warn("a durable singleton cannot handle a durable message, which will come again", why);
-    return problem{"its receiver failed: " + why};
-  });
+  const auto reply =
+    core_->rows().receive(core_->now_ms(), arrived, [&](const blob& body) -> result<blob> {
+      blob answer;
+      const auto why =
+        core_->run_turn([&] { answer = answer_saved_message(self_->system(), handlers, body); });
+      if (why.empty())
+        return answer;
+      core_->warn("a durable singleton cannot handle a durable message, which will come again",
+                  why);
+      return problem{"its receiver failed: " + why};
+    });
   return caf::make_message(delivery_atom::value, paxtor::encode(reply));
 }
 

@@ -82,7 +82,8 @@ durable_core::durable_core(durable_actor& self, durable_setup setup,
              pauses_->find(term::from_canonical(instance_->key()))),
       courier_(self, *this),
       was_too_large_(now_ms()
-                     < pauses_->find(term::from_canonical(instance_->key())).checks_size_until_ms) {
+                     < pauses_->find(term::from_canonical(instance_->key())).checks_size_until_ms),
+      uses_rows_(start.state.extension.has_value()) {
   instance_->set_alarm_ms(rules_.first_alarm_ms());
 }
 
@@ -431,7 +432,7 @@ void durable_core::settle() {
   const bool awaits_replies = net::awaits_replies(*self_) || rows().runs_jobs();
   const bool sends =
     rows().is_sending() && (!rules_.closing() || actors::boot_now() < sends_until_);
-  instance_->set_awaits_replies(awaits_replies || sends);
+  instance_->set_awaits_replies(awaits_replies);
   set_timer(now, net::awaits_replies(*self_) || (rules_.closing() && (awaits_replies || sends)));
   if (rules_.wants_save())
     save(now);

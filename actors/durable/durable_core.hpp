@@ -75,7 +75,7 @@ public:
   /// The same, for a change by the user's code.
   [[nodiscard]] session::collections& edit_rows();
   /// The user's code may get a state_error from now on, so each turn must be ready to be undone.
-  void use_rows() { uses_rows_ = true; }
+  void use_rows() { turn_.keeps_copy = uses_rows_ = true; }
   /// A row has the schema of this build's saves. The cell needs it too, to keep older hosts away.
   void raise_schema();
   [[nodiscard]] actors::value_format format_of(const std::string* map,
@@ -173,7 +173,7 @@ private:
   courier courier_;
   /// A save of an instance just before this one was too large.
   bool was_too_large_;
-  bool uses_rows_ = false;
+  bool uses_rows_;
   turn turn_;
   /// The struct, if it was encoded after its last edit.
   std::optional<blob> encoded_;

@@ -6,6 +6,7 @@
 #include <future>
 #include <mutex>
 #include <string>
+#include <thread>
 #include <tuple>
 #include <vector>
 
@@ -431,6 +432,67 @@ TEST_CASE_FIXTURE(world, "rows: request_retrying repeats a request whose instanc
           return starts.load();
         })
         == 2);
+}
+
+TEST_CASE_FIXTURE(world, "turns: what is undone or checked leaves the other edits to be saved") {
+  on_start = [](actor self) { (void)texts(self); };
+  const auto wrong = add([](actor self) {
+    self->erase();
+    self->set_tag(std::string(65, 't'));
+  });
+  run([wrong](actor self) {
+    caf::anon_send(caf::actor{self}, wrong);
+    self->edit().assign(900'000, 'x');
+  });
+  CHECK(list().size() == 1);
+  for (int i = 0; i < 2; ++i)
+    run([](actor self) { self->edit() += "x"; });
+  crash();
+  CHECK(run([](actor self) { return self->state().size(); }) == 900'002);
+}
+
+TEST_CASE_FIXTURE(world, "jobs: a job runs again only if its instance was killed meanwhile") {
+  std::promise<void> release;
+  std::atomic<int> runs = 0;
+  std::atomic<int> answers = 0;
+  options.job_threads = 1;
+  options.jobs.emplace("slow", [&runs, released = release.get_future().share()](const once&, int) {
+    ++runs;
+    released.wait_for(patience);
+  });
+  int failures = 0;
+  on_start = [&](actor self) {
+    self->on_answer(
+      "slow",
+      [&, self] {
+        if (++answers <= failures)
+          throw std::runtime_error{"not yet"};
+        self->edit() += "x";
+      },
+      [](const caf::error&) {});
+  };
+  for (int i = 0; i < 2; ++i)
+    run([](actor self) { self->run_job("slow", 1); });
+  cluster->wait_until("one runs", [&] { return runs == 1; });
+  int expected = 2;
+  SUBCASE("the handler of its answer throws") {
+    failures = 2;
+  }
+  SUBCASE("the instance retires") {
+    std::optional<paxtor::singleton_context> context;
+    run([&](actor self) { context.emplace(self->singleton()).retire(); });
+    // Time is what is tested: the instance must stay.
+    std::this_thread::sleep_for(500ms);
+    CHECK(context->valid());
+  }
+  SUBCASE("the instance is killed, so the job that waits is dropped") {
+    caf::anon_send_exit(handle("a"), caf::exit_reason::kill);
+    cluster->wait_until("it runs again", [&] { return text().is_string() && starts == 2; });
+    expected = 3;
+  }
+  release.set_value();
+  await_text("a", "xx");
+  CHECK(runs == expected);
 }
 
 } // namespace durable_rows_test

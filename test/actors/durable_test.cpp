@@ -726,7 +726,7 @@ TEST_CASE("durable: a failure or a refused save changes nothing") {
   fails_alone(world.order("nest", 100), errc::invalid, "nested deeper than 100");
   world.call<paxtor::cluster_counts>(paxtor::registry::set_quota{{}, 1});
   fails_alone(world.order("grow", 100), errc::full, "nothing has changed");
-  CHECK(seen->starts == 6);
+  CHECK(seen->starts == 5); // After "grow", each handler is checked, so "nest" is only undone.
   CHECK(world.ask(inc_atom::value, 1) == 6); // It does not grow.
 }
 
@@ -740,8 +740,6 @@ TEST_CASE("durable: the refusal of a delegate names it, and does not deny the ch
   CHECK(mentions(changed, "nothing has changed in \"bob\""));
 #if CAF_VERSION_MAJOR < 1
   CHECK(code_in(changed) == errc::outcome_unknown);
-  world.cluster.wait_until("bob has ended",
-                           [&] { return world.cluster.find_host("bob") == nullptr; });
   CHECK(code_in(world.order("pass on", -1)) == errc::outcome_unknown);
 #endif
   CHECK(world.read() == 1);

@@ -30,6 +30,7 @@ session::durable_settings durable_settings_of(const knobs& how, const process& h
                        .open_tries = random.between(1, 4),
                        .longest_pause_ms = whole_ms(how.hold) + 10,
                        .wake_every_ms = whole_ms(how.ttl),
+                       .longest_sleep_ms = whole_ms(how.ttl * 2),
                        .stuck_after_ms = whole_ms(how.ttl)};
   return settings;
 }

@@ -128,13 +128,14 @@ void durable_model::receive(local_actor_id id, const session::delivery& arrived,
   if (found == instances_.end() || found->second.rules.closing() || all_.calm)
     return;
   auto& self = found->second;
-  const auto outcome = self.rules.rows().receive(arrived, [&](const blob& body) -> result<blob> {
-    begin_turn(self);
-    const auto done = record(self, {deed_kind::received, turn_of_value(body.view())});
-    if (fails_turn(self))
-      return problem{"its handler throws"};
-    return value_of_turn(done, 0);
-  });
+  const auto outcome =
+    self.rules.rows().receive(read_clock(self), arrived, [&](const blob& body) -> result<blob> {
+      begin_turn(self);
+      const auto done = record(self, {deed_kind::received, turn_of_value(body.view())});
+      if (fails_turn(self))
+        return problem{"its handler throws"};
+      return value_of_turn(done, 0);
+    });
   // The reply passes the gate as that of a read does.
   handle(id, {.asked = all_.states.now()}, [answer, outcome](errc code) {
     if (code == errc::none)

@@ -100,7 +100,7 @@ struct message_world : rows_world {
   }
 
   paxtor::session::delivery_reply arrive(const paxtor::session::delivery& copy) {
-    auto reply = receiver.rows().receive(copy, [this](const blob& body) -> result<blob> {
+    auto reply = receiver.rows().receive(now_ms, copy, [this](const blob& body) -> result<blob> {
       if (body.view() == failing)
         return problem{"a bug"};
       received += body.view();
@@ -424,6 +424,67 @@ TEST_CASE_FIXTURE(message_world, "C15: no old copy of a message runs again after
   send("y");
   deliver_all();
   CHECK(received == "xy");
+}
+
+TEST_CASE_FIXTURE(message_world,
+                  "outbox: new messages follow many that an earlier instance has left") {
+  for (const char body : std::string{"abcdefghijklmnopq"})
+    send({body});
+  save_once(sender);
+  sender = load("a");
+  send("!");
+  deliver_all();
+  CHECK(received == "abcdefghijklmnopq!");
+}
+
+TEST_CASE_FIXTURE(message_world,
+                  "outbox: a message of an imported sender runs again, and blocks nothing") {
+  send("x");
+  auto copy = deliver_all().at(1);
+  copy.as_of = at;
+  CHECK(arrive(copy).answers.size() == 1);
+}
+
+TEST_CASE_FIXTURE(message_world,
+                  "outbox: the wake time is the cluster's, and further off for old messages") {
+  const auto sleep_ms = [&] { return registry::cell_of(stored("a")).extension->wake_ms - now_ms; };
+  send("x");
+  sender.on_clocks_read(now_ms, now_ms - 4000);
+  save_once(sender);
+  CHECK(sleep_ms() == 6000);
+  now_ms += 3'600'000;
+  save_once(sender);
+  CHECK(sleep_ms() == 296'000);
+  send("y");
+  save_once(sender);
+  CHECK(sleep_ms() == 6000);
+}
+
+TEST_CASE_FIXTURE(message_world,
+                  "outbox: after a refused save, neither side takes the same turn at once") {
+  fill(receiver, 1);
+  send("x");
+  save_once(sender);
+  const auto copy = sender.rows().take_try(now_ms).value().content;
+  (void)receiver.rows().receive(now_ms, copy, [](const blob& body) { return body; });
+  receiver = load("b", receiver.pause_after_refusal(now_ms, errc::full));
+  CHECK(arrive(copy).answers.empty());
+  now_ms += 1000;
+  sender = load("a");
+  exchange();
+  CHECK(answered == "x");
+  sender = load("a", sender.pause_after_refusal(now_ms, errc::full));
+  CHECK_FALSE(sender.rows().take_try(now_ms + 999));
+}
+
+TEST_CASE_FIXTURE(rows_world,
+                  "turns: an alarm that shares its time with a cancelled one still wakes") {
+  auto instance = load("a");
+  for (const auto& [id, due_ms] : {std::pair{"1", noon}, {"2", noon}, {"1", 0}}) {
+    (void)instance.rows().set_alarm(now_ms, {"kind", id, due_ms});
+    instance.end_turn();
+  }
+  CHECK(instance.first_alarm_ms() == noon);
 }
 
 } // namespace collections_test

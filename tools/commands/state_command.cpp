@@ -260,7 +260,9 @@ int run_state_erase(const state_args& args, std::chrono::milliseconds patience) 
 // -- export and import ----------------------------------------------------------------------------
 
 void print_export(state_source& source, const stored_state& first_page) {
-  if (const auto state = source.with_all_parts(first_page))
+  if (first_page.schema == registry::unfinished_import_schema)
+    complain("warning: " + first_page.key + " is left out, because its import has not finished", 0);
+  else if (const auto state = source.with_all_parts(first_page))
     std::cout << export_line(*state) << '\n';
 }
 

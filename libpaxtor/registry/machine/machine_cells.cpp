@@ -84,6 +84,8 @@ void machine::impl::run(index at, session& from, const registry::save& cmd, answ
   // Receipts may expire before the alarm that the singleton was started for.
   const bool alarm_moves =
     level >= receipt_expiry_level && before != nullptr && before->first_alarm_ms() != alarm_ms;
+  const bool ends_import = before != nullptr && before->content.schema == unfinished_import_schema
+                           && cmd.schema != unfinished_import_schema;
   if (refused.code == status::ok && !overtaken)
     refused = states.write(at, events.now(), cmd, source);
   if (refused.code != status::ok)
@@ -93,6 +95,8 @@ void machine::impl::run(index at, session& from, const registry::save& cmd, answ
     from.saved.add(cmd.key, cmd.from.number);
   if (!of_lock && woke_at != 0 && (alarm_moves || woke_at != wake_time(alarm_ms, cmd.tidy_ms)))
     singletons.wake_time_moved(at, cmd.key, out);
+  if (ends_import)
+    singletons.on_imported();
   // The window remembers a token for each command, so a repeat is told the same version.
   if (const auto* after = states.find(cmd.kind, cmd.key))
     reply.grant = token{after->content.version.value};

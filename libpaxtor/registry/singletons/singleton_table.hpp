@@ -103,6 +103,8 @@ public:
                                      cell_source& source) const;
   /// A save has changed the wake time, so the old one wants the singleton no more.
   void wake_time_moved(index at, const term& name, effect_list& out);
+  /// The last page of an import has come, so a singleton that waits for a host may have one now.
+  void on_imported() { names_.retry_waiting(); }
 
 private:
   // -- singleton_table.cpp: from an event to a transition ----------------------------------------

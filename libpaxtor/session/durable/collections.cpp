@@ -141,6 +141,17 @@ void collections::on_reply(std::uint64_t now_ms, const std::string& lane,
     unrequested_save_ = progress_.next;
 }
 
+delivery_reply collections::receive(std::uint64_t now_ms, const delivery& arrived,
+                                    const inbox::handler& run) {
+  return inbox_.receive(rows_, arrived, [&](const blob& body) -> result<blob> {
+    if (now_ms < pause_.until_ms)
+      return problem{"its receiver's last save was refused: see paxtor status"};
+    auto answer = run(body);
+    unrequested_save_ = progress_.next;
+    return answer;
+  });
+}
+
 // -- for the durable_instance ---------------------------------------------------------------------
 
 bool collections::end_turn() {
@@ -179,7 +190,8 @@ registry::cell_extension collections::extension() const {
 retry_pause collections::pause_after(std::uint64_t now_ms, bool refused) const {
   if (!refused || unrequested_save_ <= progress_.committed)
     return pause_;
-  const auto length_ms = settings_.pause_after(pause_.length_ms);
+  const auto length_ms =
+    std::min(settings_.pause_after(pause_.length_ms), settings_.messages.longest_pause_ms);
   return {length_ms, now_ms + length_ms};
 }
 

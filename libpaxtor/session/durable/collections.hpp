@@ -67,9 +67,8 @@ public:
   void on_try_failed(std::uint64_t now_ms, const std::string& lane, const std::string& why) {
     outbox_.on_failed(now_ms, lane, why);
   }
-  [[nodiscard]] delivery_reply receive(const delivery& arrived, const inbox::handler& run) {
-    return inbox_.receive(rows_, arrived, run);
-  }
+  [[nodiscard]] delivery_reply receive(std::uint64_t now_ms, const delivery& arrived,
+                                       const inbox::handler& run);
   [[nodiscard]] bool runs_jobs() const { return outbox_.runs_jobs(); }
   [[nodiscard]] bool is_sending() const { return outbox_.is_sending(); }
 
@@ -87,7 +86,7 @@ public:
   [[nodiscard]] std::uint64_t next_wake_ms() const;
   /// As of the last `tick`.
   [[nodiscard]] registry::cell_extension extension() const;
-  /// The pause for the next instance. It grows if a named alarm or an answer was `refused`, which
+  /// The pause for the next instance. It grows if a turn that nobody has requested was `refused`, which
   /// would otherwise end every new instance before its first request.
   [[nodiscard]] retry_pause pause_after(std::uint64_t now_ms, bool refused) const;
 
@@ -102,7 +101,7 @@ private:
   inbox inbox_;
   retry_pause pause_;
   save_progress progress_;
-  /// The last save with the changes of a named alarm or an answer.
+  /// The last save with the changes of a named alarm, a message or an answer.
   std::uint64_t unrequested_save_ = 0;
   /// Not 0: hidden rows are left, and the singleton must run by then to erase them.
   std::uint64_t sweep_ms_ = 0;

@@ -59,16 +59,18 @@ void inbox::on_saved(index version) {
 void inbox::forget(row_table& rows, const std::string& id, index as_of) {
   if (!rows.erase(name_of_answer(id)))
     return;
-  forgotten_.insert(id);
-  forgotten_in_order_.emplace_back(id, as_of);
-  for (; forgotten_in_order_.size() > max_forgotten_; forgotten_in_order_.pop_front()) {
-    forgotten_.erase(forgotten_in_order_.front().first);
-    floor_ = std::max(floor_, forgotten_in_order_.front().second);
-  }
+  const auto [known, is_new] = forgotten_.try_emplace(id);
+  known->second = std::max(known->second, as_of);
+  if (is_new)
+    forgotten_in_order_.push_back(id);
+  for (; forgotten_in_order_.size() > max_forgotten_; forgotten_in_order_.pop_front())
+    floor_ = std::max(floor_, forgotten_.extract(forgotten_in_order_.front()).mapped());
 }
 
 bool inbox::may_be_old(const delivery& arrived, const std::string& id) const {
-  if ((forgotten_.contains(id) || arrived.as_of < floor_) && !canary("OLD_COPY_RUNS_AGAIN"))
+  const auto known = forgotten_.find(id);
+  if (arrived.as_of < (known != forgotten_.end() ? known->second : floor_)
+      && !canary("OLD_COPY_RUNS_AGAIN"))
     return true;
   const bool after_earlier_instances =
     arrived.challenge == nonce_ || (first_version_.valid() && arrived.as_of >= first_version_);

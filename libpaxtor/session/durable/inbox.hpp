@@ -7,9 +7,8 @@
 #include <cstdint>
 #include <functional>
 #include <list>
-#include <set>
+#include <map>
 #include <string>
-#include <utility>
 
 #include "libpaxtor/base/result.hpp"
 #include "libpaxtor/session/durable/delivery.hpp"
@@ -47,9 +46,10 @@ private:
   index first_version_;
   std::uint64_t nonce_;
   std::size_t max_forgotten_;
-  std::set<std::string> forgotten_;
-  /// The same, oldest first. Each copy of such a message has an `as_of` below the index.
-  std::list<std::pair<std::string, index>> forgotten_in_order_;
+  /// Each copy of such a message has an `as_of` below the index. An imported sender's is higher.
+  std::map<std::string, index> forgotten_;
+  /// Their ids, oldest first.
+  std::list<std::string> forgotten_in_order_;
   /// The highest index that has left that list.
   index floor_;
 };

@@ -96,7 +96,11 @@ std::uint64_t outbox::next_try_ms() const {
 
 auto outbox::fill_try(const std::string& lane_name, lane& known) const -> attempt {
   const auto& first = entries_.at(*known.rows.begin()).message;
-  attempt next{lane_name, first.receiver, first.spec, {progress_.version, {}, {}, known.challenge}};
+  attempt next{lane_name,
+               first.receiver,
+               first.spec,
+               {progress_.version, {}, {}, known.challenge},
+               known.job_result};
   if (known.challenge_save > progress_.committed && !canary("CHALLENGE_NEEDS_NO_SAVE"))
     return next;
   std::size_t bytes = 0;
@@ -142,6 +146,8 @@ auto outbox::take_try(std::uint64_t now_ms, bool with_jobs) -> std::optional<att
 void outbox::on_reply(row_table& rows, std::uint64_t now_ms, const std::string& lane_name,
                       const delivery_reply& reply, const answer_handler& run) {
   auto& known = lanes_.at(lane_name);
+  if (known.is_job && !reply.answers.empty())
+    known.job_result = reply.answers.front();
   auto answer = reply.answers.begin();
   for (const auto& name : known.sent) {
     auto message = entries_.at(name).message;
@@ -176,6 +182,9 @@ void outbox::close_try(std::uint64_t now_ms, const std::string& lane_name, const
   auto& known = lanes_.at(lane_name);
   --queue_of(known).open;
   known.sent.clear();
+  // An instance that began with a stuck message has only now heard why.
+  if (known.last_error.empty() && !why.empty() && !stuck_.empty())
+    next_tick_ms_ = 0;
   known.last_error = why;
   known.pause_ms =
     why.empty() ? 0
@@ -204,8 +213,13 @@ void outbox::tick(std::uint64_t now_ms, std::uint64_t ahead_ms) {
     stuck_.clear();
   if (entries_.empty() || canary("MESSAGES_WAKE_NOBODY")) {
     next_tick_ms_ = wake_ms_ = 0;
-  } else if (next_tick_ms_ <= now_ms || next_tick_ms_ > now_ms + limits_.wake_every_ms) {
-    next_tick_ms_ = now_ms + limits_.wake_every_ms;
+    return;
+  }
+  const auto newest_age_ms = now_ms - std::min(now_ms, entries_.rbegin()->second.message.queued_ms);
+  const auto sleep_ms =
+    std::clamp(newest_age_ms / 6, limits_.wake_every_ms, limits_.longest_sleep_ms);
+  if (next_tick_ms_ <= now_ms || next_tick_ms_ > now_ms + sleep_ms) {
+    next_tick_ms_ = now_ms + sleep_ms;
     // A host whose clock is years ahead must not let the messages sleep for years.
     wake_ms_ = next_tick_ms_ - ahead_ms;
     if (is_stuck)

@@ -55,8 +55,10 @@ struct outbox_limits {
   /// The pause after a try has failed doubles from the first value to the second.
   std::uint64_t first_pause_ms = 10;
   std::uint64_t longest_pause_ms = 30'000;
-  /// A sender that has ended is started again after at most so long. Each time costs a save.
+  /// A sender that has ended is started again after at most so long. Each time costs a save, so
+  /// it grows to the second value while the newest message gets older.
   std::uint64_t wake_every_ms = 10'000;
+  std::uint64_t longest_sleep_ms = 300'000;
   std::uint64_t stuck_after_ms = 60'000;
 };
 
@@ -82,6 +84,8 @@ public:
     std::string receiver;
     blob spec;
     delivery content;
+    /// Of a job that has run, but whose handler has failed. The driver replies with it.
+    std::optional<blob> known_result{};
   };
   /// Begins a turn, runs the sender's handler for this answer, and leaves the turn open. Returns
   /// why it has undone the turn instead, or an empty text.
@@ -132,6 +136,7 @@ private:
     std::uint64_t retry_ms = 1;
     std::uint64_t pause_ms = 0;
     std::string last_error{};
+    std::optional<blob> job_result{};
     std::uint64_t challenge = 0;
     /// No try leaves before this save is committed.
     std::uint64_t challenge_save = 0;
