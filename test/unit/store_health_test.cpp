@@ -12,6 +12,7 @@
 #include "libpaxtor/base/codec.hpp"
 #include "libpaxtor/paxos/batches.hpp"
 #include "libpaxtor/session/voter/applier.hpp"
+#include "libpaxtor/session/voter/backup.hpp"
 #include "libpaxtor/session/voter/membership.hpp"
 #include "libpaxtor/session/voter/new_cluster.hpp"
 #include "libpaxtor/session/voter/state_comparison.hpp"
@@ -95,12 +96,15 @@ struct stored_applier {
       scrub_steps += std::holds_alternative<scrub_order>(*out.write_cells) ? 1 : 0;
       for (cell_writer writer{cells, *out.write_cells}; !writer.step();) {
       }
-      log.cells_written(now);
+      if (!disk_hangs)
+        log.cells_written(now);
     }
   }
 
-  void offer(std::uint64_t upto) {
-    const auto [last_slot, last, voters, image, since] = snapshot_at(upto, three());
+  void offer(std::uint64_t upto) { offer(snapshot_at(upto, three())); }
+
+  void offer(const paxos::write_snapshot& snapshot) {
+    const auto& [last_slot, last, voters, image, since] = snapshot;
     log.step(now, b, paxos::snapshot_chunk{last_slot, last, voters, 0, image.size(), image});
     run(0ms);
   }
@@ -113,6 +117,7 @@ struct stored_applier {
   std::vector<paxos::outgoing> send{};
   store_condition told{};
   int scrub_steps = 0;
+  bool disk_hangs = false;
 };
 
 paxos::compare_state checksum_at(std::uint64_t entry, std::uint64_t checksum) {
@@ -281,6 +286,36 @@ TEST_CASE("D7: a repair by the log makes its snapshot when it has reached the lo
     const auto out = log.take_output();
     CHECK_FALSE(out.install);
     CHECK(out.want_snapshot.has_value() == (next == 3));
+  }
+}
+
+TEST_CASE("D2: a merge that ends after a later snapshot was installed brings no cell back") {
+  stored_applier voter;
+  voter.disk_hangs = true;
+  voter.log.step(voter.now, b, paxos::learned_values{slot{11}, {}, slot{20}});
+  for (int turn = 0; turn < 4; ++turn)
+    voter.run(1s);
+  const registry::test::cluster_world without_cells{3, false, 2};
+  voter.offer({slot{20}, without_cells.at, three(), without_cells.reg.image()});
+  REQUIRE(voter.log.applied() == without_cells.at);
+  voter.log.cells_written(voter.now);
+  CHECK_FALSE(
+    voter.log.machine().ask(registry::query_state{state_kind::lock, term::from_canonical("7")}));
+}
+
+TEST_CASE("D4: a backup takes no snapshot from before it began") {
+  const auto snapshot = snapshot_at(10, three());
+  for (const auto began_at : {snapshot.last, snapshot.last.next()}) {
+    backup_download download;
+    registry::backup_part part;
+    part.decided_last = began_at;
+    download.add(part);
+    part.snapshot = snapshot.upto;
+    part.snapshot_last = snapshot.last;
+    part.snapshot_bytes = snapshot.image.size();
+    part.chunk = snapshot.image;
+    download.add(part);
+    CHECK(download.complete() == (began_at == snapshot.last));
   }
 }
 

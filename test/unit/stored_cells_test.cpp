@@ -370,6 +370,18 @@ TEST_CASE("D4: a page that is reported as staged survives a power cut") {
   }
 }
 
+TEST_CASE("D4: a voter that has copied all rows sends no changes from before its copy") {
+  const merged_world world{3};
+  const cell_storage blank{std::make_shared<map_cell_store>()};
+  const auto image = section_of(world.state.snapshot_image());
+  while (fit_of(blank.store->marks(), image) == store_fit::unfit)
+    stage_page(*blank.store, serve_cells(*world.cells.store,
+                                         {copy_of(blank.store->marks()).cursor, {}, 100'000}, {}));
+  merge_cells(blank, image);
+  CHECK(serve_cells(*blank.store, {{std::nullopt, {1}}, {}, 100'000}, {}).kind
+        == page_kind::too_old);
+}
+
 TEST_CASE("D4: a page that no voter would send is refused") {
   const merged_world world{3};
   auto page = serve_cells(*world.cells.store, {copy_progress{}.cursor, {}, 100'000}, {});
