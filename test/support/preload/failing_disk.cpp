@@ -1,6 +1,8 @@
-// A disk whose syncs fail or hang on command: README.md.
+// A disk whose syncs fail, hang or kill on command: README.md.
 
+#include <atomic>
 #include <cerrno>
+#include <csignal>
 #include <cstdio>
 #include <cstdlib>
 #include <cstring>
@@ -12,7 +14,7 @@ namespace {
 
 using sync_function = int (*)(int);
 
-bool has_fault(const char* variable, int fd) {
+bool has_fault(const char* variable, int fd, const char* file = "voter.db") {
   const char* switched_on = std::getenv(variable);
   if (switched_on == nullptr || access(switched_on, F_OK) != 0)
     return false;
@@ -23,10 +25,22 @@ bool has_fault(const char* variable, int fd) {
   if (size <= 0)
     return false;
   path[size] = '\0';
-  return std::strstr(path, "voter.db") != nullptr;
+  return std::strstr(path, file) != nullptr;
+}
+
+void kill_at_fatal_sync(int fd) {
+  static std::atomic<long> syncs{0};
+  const char* point = std::getenv("PAXTOR_TEST_FATAL_SYNC");
+  if (point == nullptr)
+    return;
+  char* colon = nullptr;
+  const auto fatal = std::strtol(point, &colon, 10);
+  if (*colon == ':' && has_fault("PAXTOR_TEST_FATAL_DISK", fd, colon + 1) && ++syncs == fatal)
+    std::raise(SIGKILL);
 }
 
 int pass_on(const char* name, int fd) {
+  kill_at_fatal_sync(fd);
   while (has_fault("PAXTOR_TEST_HUNG_DISK", fd))
     usleep(10'000);
   if (has_fault("PAXTOR_TEST_BAD_DISK", fd)) {

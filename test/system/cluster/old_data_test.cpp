@@ -151,6 +151,71 @@ void open_020fd0a6(const std::string& kind) {
   CHECK(contains(nodes.run("history", {"finished"}).out, "true"));
 }
 
+/// The export of a directory, without its first line, which has the time, and without alice, whose
+/// idempotency key expires at level 2.
+std::string lasting_states(const marked& mark, const std::string& directory) {
+  const auto exported = mark.run({"state", "export", "--from", directory});
+  REQUIRE_MESSAGE(exported.status == 0, exported.err);
+  CHECK(contains(exported.out, R"("cents":970)"));
+  const auto carol = exported.out.find(R"("key":"carol")");
+  REQUIRE(exported.out.find(R"("key":"alice")") < carol);
+  return exported.out.substr(carol);
+}
+
+/// Raises the level. Each voter is killed at its own sync, given as "N:FILE", and started again.
+void kill_during_raise(const std::string& kind, std::map<std::string, std::string> fatal_syncs) {
+  const stored_cluster stored{"020fd0a6-" + kind};
+  const auto expected = lasting_states(marked{}, stored.directories().at("a"));
+  kept_nodes nodes{{}, "node", stored.directories()};
+  for (const auto& [name, sync] : fatal_syncs) {
+    nodes.running[name]->signal(SIGTERM);
+    REQUIRE(nodes.running[name]->wait(in_time) == 0);
+    nodes.begin(name, {},
+                {"LD_PRELOAD=" PAXTOR_FAILING_DISK, "PAXTOR_TEST_FATAL_SYNC=" + sync,
+                 "PAXTOR_TEST_FATAL_DISK=" + nodes.files.file("armed")});
+    nodes.wait_ready(name);
+  }
+  // A repair from the other voters would hide a loss, so each directory must be whole by itself.
+  const auto check_directory = [&](const std::string& name) {
+    CAPTURE(name);
+    const auto store = nodes.mark.run({"store", "inspect", nodes.dir(name)});
+    CHECK_MESSAGE(store.status == 0, store.err);
+    CHECK(lasting_states(nodes.mark, nodes.dir(name)) == expected);
+  };
+  (void)nodes.files.write("armed", "");
+  std::unique_ptr<process> raising;
+  REQUIRE(eventually(in_time, [&] {
+    const auto raised = raising ? raising->wait(0ms) : 1;
+    if (raised == 0 && fatal_syncs.empty())
+      return true;
+    // Also after a success: a voter that has batched its syncs needs more of them.
+    if (raised)
+      raising = nodes.mark.start(nodes.args("members", {"raise-level"}));
+    for (const auto& name : nodes.names) {
+      if (const auto status = nodes.running[name]->wait(0ms)) {
+        REQUIRE(status == 128 + SIGKILL);
+        fatal_syncs.erase(name);
+        check_directory(name);
+        nodes.begin(name);
+      }
+    }
+    return false;
+  }));
+  CHECK(nodes.run("status", {"--json"}).json()["level"] == 2);
+  for (const auto& name : nodes.names) {
+    nodes.wait_ready(name);
+    CHECK(
+      eventually(in_time, [&] { return std::filesystem::exists(nodes.dir(name) + "/state.db"); }));
+  }
+  CHECK(state(nodes, "get", {"alice"}).json()["cents"] == 970);
+  for (const auto& name : nodes.names) {
+    REQUIRE(nodes.running[name]->running());
+    nodes.running[name]->kill_now();
+    CHECK_FALSE(contains(nodes.running[name]->read_errors(100ms), "saved state aside"));
+    check_directory(name);
+  }
+}
+
 } // namespace
 
 TEST_CASE("old data: 19d7842 without a snapshot") {
@@ -179,6 +244,14 @@ TEST_CASE("old data: 020fd0a6 without a snapshot") {
 
 TEST_CASE("old data: 020fd0a6 with a snapshot") {
   open_020fd0a6("snapshot");
+}
+
+TEST_CASE("old data: 020fd0a6 survives kill -9 at each step of the raise to level 2") {
+  // Around the log entry and the first snapshot.
+  kill_during_raise("log", {{"a", "2:voter.db"}, {"b", "3:voter.db"}, {"c", "4:voter.db"}});
+  // While state.db is made, before its first rows, and after them.
+  kill_during_raise("snapshot",
+                    {{"a", "1:state.db.new"}, {"b", "1:state.db-wal"}, {"c", "2:state.db-wal"}});
 }
 
 TEST_CASE("old data: a backup of 020fd0a6") {
