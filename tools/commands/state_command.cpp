@@ -45,6 +45,8 @@ struct state_args : query_args {
   std::size_t largest = 0;
   // erase
   std::optional<std::uint64_t> if_version;
+  // export
+  bool skip_damaged = false;
   // import
   std::string file;
   bool overwrite = false;
@@ -66,7 +68,7 @@ state_source open_source(const state_args& args, std::chrono::milliseconds patie
   if (!args.from)
     return {args.given, patience};
   progress_reporter progress;
-  return {*args.from, progress};
+  return {*args.from, args.skip_damaged, progress};
 }
 
 /// The states of the chosen kinds under this key. THROWS: a `failure` if there is none.
@@ -399,6 +401,10 @@ void add_state_readers(CLI::App& group, command_line& line) {
       ->type_name("KEY")
       ->excludes(prefix);
     add_source_flags(*sub, *args);
+    sub
+      ->add_flag("--skip-damaged", args->skip_damaged,
+                 "leave out the states of a data directory that cannot be read")
+      ->needs("--from");
     sub->remove_option(sub->get_option("--json"));
     sub->footer(
       R"(From a running cluster, each state is whole, but the states are of different moments. With

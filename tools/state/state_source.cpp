@@ -13,6 +13,7 @@
 #include "tools/cli/exit_status.hpp"
 #include "tools/cli/query.hpp"
 #include "tools/state/backup_file.hpp"
+#include "tools/state/state_salvage.hpp"
 
 namespace paxtor::tools {
 
@@ -23,7 +24,7 @@ std::shared_ptr<const std::string> make_scratch_directory() {
   std::error_code error;
   auto path = (std::filesystem::temp_directory_path(error) / "paxtor-backup-XXXXXX").string();
   if (error || ::mkdtemp(path.data()) == nullptr)
-    throw failure{"cannot make a directory to unpack the backup in: set TMPDIR", exit_unavailable};
+    throw failure{"cannot make a temporary directory: set TMPDIR", exit_unavailable};
   return {new std::string{path}, [](const std::string* made) {
             std::error_code ignored;
             std::filesystem::remove_all(*made, ignored);
@@ -31,7 +32,10 @@ std::shared_ptr<const std::string> make_scratch_directory() {
           }};
 }
 
-registry::machine registry_of_directory(const std::string& path, progress_reporter& progress) {
+/// With `make_salvage`, the registry reads a copy of the rows that are not damaged.
+registry::machine registry_of_directory(const std::string& path,
+                                        const cell_store_maker& make_salvage,
+                                        progress_reporter& progress) {
   const auto file = path + "/" + storage::sqlite_store::file_name;
   if (std::error_code ignored; !std::filesystem::exists(file, ignored))
     throw failure{"there is no " + file + ": give the data directory of a voter or standby",
@@ -43,9 +47,18 @@ registry::machine registry_of_directory(const std::string& path, progress_report
     throw failure{stored.outcome.why, exit_failure};
   for (const auto& loss : store.losses())
     complain("warning: the latest saves may be missing, because this is lost: " + loss, 0);
+  auto cells = store.cells(storage::sqlite_cell_store::default_cache_bytes);
+  if (make_salvage) {
+    // A voter that waits for a repair has set its file aside.
+    if (cells->marks().repairing)
+      cells = std::make_shared<storage::sqlite_cell_store>(
+        path + "/damaged", stored.state.self, storage::sqlite_cell_store::access::read);
+    const auto salvage = make_salvage();
+    copy_readable_rows(*cells, *salvage, progress);
+    cells = salvage;
+  }
   progress.step("replaying the log");
-  auto replayed = session::replay_store(
-    stored.state, {store.cells(storage::sqlite_cell_store::default_cache_bytes)});
+  auto replayed = session::replay_store(stored.state, {cells});
   if (!replayed.why.empty())
     throw failure{path + ": " + replayed.why, exit_failure};
   if (replayed.left_out > 0)
@@ -60,21 +73,24 @@ registry::machine registry_of_directory(const std::string& path, progress_report
 state_source::state_source(const settings& given, std::chrono::milliseconds patience)
     : node_(join_for_command(given, "state")), patience_(patience) {}
 
-state_source::state_source(const std::string& path, progress_reporter& progress) {
+state_source::state_source(const std::string& path, bool skip_damaged,
+                           progress_reporter& progress) {
+  const cell_store_maker make_store = [this] {
+    scratch_ = make_scratch_directory();
+    return std::make_shared<storage::sqlite_cell_store>(*scratch_, voter_id{1},
+                                                        storage::sqlite_cell_store::access::write);
+  };
   std::error_code ignored;
   if (std::filesystem::is_directory(path, ignored)) {
     auto visit = actors::visit_data_dir(path);
     if (!visit)
       throw failure{visit.error()};
     visit_ = std::move(*visit);
-    stored_ = registry_of_directory(path, progress);
+    stored_ = registry_of_directory(path, skip_damaged ? make_store : cell_store_maker{}, progress);
     return;
   }
-  const auto make_store = [this] {
-    scratch_ = make_scratch_directory();
-    return std::make_shared<storage::sqlite_cell_store>(*scratch_, voter_id{1},
-                                                        storage::sqlite_cell_store::access::write);
-  };
+  if (skip_damaged)
+    throw failure{"--skip-damaged needs a data directory, and " + path + " is none", exit_usage};
   stored_ = load_backup(path, progress, make_store).state;
 }
 

@@ -22,8 +22,9 @@ class state_source {
 public:
   /// Joins the cluster. `patience` applies to each request.
   state_source(const settings& given, std::chrono::milliseconds patience);
-  /// Loads a snapshot file or a data directory, and changes neither.
-  state_source(const std::string& path, progress_reporter& progress);
+  /// Loads a snapshot file or a data directory, and changes neither. With `skip_damaged`, it leaves
+  /// out the rows of a directory's saved state that it cannot read.
+  state_source(const std::string& path, bool skip_damaged, progress_reporter& progress);
 
   /// Returns the state with its parts.
   [[nodiscard]] std::optional<stored_state> get(state_kind kind, const key& name);
@@ -41,7 +42,7 @@ private:
   std::chrono::milliseconds patience_{};
   /// Keeps nodes out of the data directory that is read.
   net::channel visit_;
-  /// The cells of a large backup are unpacked here. It is removed with this pointer.
+  /// Has the cells of a large backup, or of a damaged directory. It is removed with this pointer.
   std::shared_ptr<const std::string> scratch_;
   /// Answers if there is no `node_`.
   registry::machine stored_;

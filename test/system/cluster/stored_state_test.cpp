@@ -3,7 +3,9 @@
 #include <csignal>
 #include <filesystem>
 #include <fstream>
+#include <set>
 #include <string>
+#include <tuple>
 
 #include <doctest/doctest.h>
 
@@ -65,15 +67,20 @@ void restart_all(kept_nodes& nodes) {
     nodes.wait_ready(name);
 }
 
-/// Changes one byte in the value of some key.
-void damage_a_row(const kept_nodes& nodes, const std::string& name) {
+/// Changes one byte in the first value after this share of the file, or wipes its whole page.
+void damage_a_row(const kept_nodes& nodes, const std::string& name, std::size_t percent = 50,
+                  bool whole_page = false) {
+  constexpr std::size_t page_bytes = 4096;
   const auto path = nodes.dir(name) + "/state.db";
   std::string bytes(std::filesystem::file_size(path), '\0');
   std::fstream file{path, std::ios::binary | std::ios::in | std::ios::out};
   file.read(bytes.data(), std::ssize(bytes));
-  const auto at = bytes.find(std::string(1000, 'g'), bytes.size() / 2);
+  const auto at = bytes.find(std::string(1000, 'g'), bytes.size() * percent / 100);
   REQUIRE(at != std::string::npos);
-  file.seekp(static_cast<std::streamoff>(at + 500)).put('h');
+  if (whole_page)
+    file.seekp(static_cast<std::streamoff>(at - at % page_bytes)) << std::string(page_bytes, '\0');
+  else
+    file.seekp(static_cast<std::streamoff>(at + 500)).put('h');
 }
 
 /// The export of the cluster when this voter leads.
@@ -200,6 +207,50 @@ TEST_CASE("stored state: a voter finds a damaged row that nobody reads, and is r
   restart_all(nodes);
   CHECK((exported_by(nodes, "b") == expected));
   CHECK(ids() == before);
+}
+
+TEST_CASE("stored state: the exports of damaged voters fill each other's gaps") {
+  kept_nodes nodes{small_cache};
+  import_all(nodes, 'g');
+  // Other keys follow, until no snapshot has a copy of the first ones.
+  for (const auto* key : {"1", "2", "3", "4"}) {
+    const auto line =
+      R"({"kind":"lock","value":")" + std::string(300'000, 'x') + R"(","key":)" + key + "}";
+    must(nodes.mark.run(
+      {"state", "import", nodes.files.write("in.jsonl", line), "--voters", nodes.voters}));
+  }
+  // A leader has all saves.
+  std::ignore = exported_by(nodes, "a");
+  std::ignore = exported_by(nodes, "b");
+  const auto expected = nodes.files.lines("out.jsonl");
+  for (const auto& name : nodes.names)
+    end(nodes, name, SIGTERM);
+  damage_a_row(nodes, "a", 2);
+  damage_a_row(nodes, "b", 10, true);
+  REQUIRE(nodes.mark.run({"store", "inspect", nodes.dir("a")}).status == 1);
+  // Voter a finds its damage, sets its file aside, and waits for a repair.
+  nodes.begin("a");
+  nodes.begin("c");
+  REQUIRE(nodes.running["a"]->wait(in_time) == 70);
+  end(nodes, "c", SIGKILL);
+  nodes.begin("a");
+  REQUIRE(eventually(in_time,
+                     [&] { return !std::filesystem::exists(nodes.dir("a") + "/state.damage"); }));
+  end(nodes, "a", SIGKILL);
+
+  std::set<std::string> salvaged;
+  for (const auto* name : {"a", "b"}) {
+    const auto command =
+      "paxtor state export >" + nodes.files.file("out.jsonl") + " --from " + nodes.dir(name);
+    CHECK(shell(nodes, command).status != 0);
+    const auto result = shell(nodes, command + " --skip-damaged");
+    must(result);
+    CHECK_MESSAGE(contains(result.err, "warning: 1 of "), result.err);
+    const auto lines = nodes.files.lines("out.jsonl");
+    REQUIRE(lines.size() == expected.size() - 1);
+    salvaged.insert(lines.begin() + 1, lines.end());
+  }
+  CHECK((salvaged == std::set<std::string>{expected.begin() + 1, expected.end()}));
 }
 
 TEST_CASE("stored state: while one voter's disk is below its reserve, only growth is refused") {
