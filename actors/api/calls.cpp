@@ -63,6 +63,10 @@ call lock_call(const keys& wanted, const lock_options& options) {
   }
   if (auto problem = actors::check_note(options.note))
     return make_call(std::move(problem), {});
+  if (options.holders == 0 || options.holders > registry::max_holders)
+    return invalid_call("holders is " + std::to_string(options.holders)
+                        + ": use 1 to 4096, or paxtor::shared for a reader");
+  command.co_holders = options.holders - 1;
   const bool may_wait = !options.try_once && (!options.deadline || options.deadline->count() > 0);
   command.mode = may_wait ? registry::acquire_mode::wait : registry::acquire_mode::try_once;
   command.kind = options.kind;
@@ -200,8 +204,10 @@ call voters_call(voter_wish wish, const ask_options& options) {
                    options.deadline);
 }
 
-call force_release_call(const key& k, std::string by, const ask_options& options) {
-  return call_about(k, forced_release{term_of(k), std::move(by)}, options.deadline);
+call force_release_call(const key& k, std::string by, const ask_options& options,
+                        std::string node) {
+  return call_about(k, forced_release{term_of(k), std::move(by), std::move(node)},
+                    options.deadline);
 }
 
 call drain_call(std::string node, const drain_options& options) {

@@ -11,13 +11,14 @@ namespace paxtor {
 
 grant::grant(std::uint64_t token, std::vector<std::string> keys,
              std::shared_ptr<const detail::lease_view> lease, std::uint64_t session, bool strict,
-             caf::actor_addr owner)
+             caf::actor_addr owner, std::vector<std::uint32_t> slots)
     : token_(token),
       keys_(std::move(keys)),
       lease_(std::move(lease)),
       session_(session),
       strict_(strict),
-      owner_(std::move(owner)) {}
+      owner_(std::move(owner)),
+      slots_(std::move(slots)) {}
 
 bool grant::valid() const {
   const auto owner = caf::actor_cast<caf::strong_actor_ptr>(owner_);

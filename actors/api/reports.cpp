@@ -76,6 +76,10 @@ json value_of(const lock_holder& x) {
   result["silent_ms"] = value_of(x.silent);
   result["release_due_in_ms"] = value_of(x.release_due_in);
   result["taken_from"] = x.taken_from ? value_of(*x.taken_from) : json(nullptr);
+  if (x.max_holders > 1) {
+    result["slot"] = x.slot;
+    result["max_holders"] = x.max_holders;
+  }
   return result;
 }
 
@@ -83,6 +87,8 @@ json value_of(const lock_waiter& x) {
   json result = value_of(static_cast<const owner_info&>(x));
   result["position"] = x.position;
   result["since"] = x.since;
+  if (x.max_holders > 1)
+    result["max_holders"] = x.max_holders;
   result["at"] = value_of(x.at);
   return result;
 }
@@ -278,6 +284,10 @@ void to_json(json& out, const lock_report& what) {
          {"cycle", nullptr}, // I15: what would close one is refused.
          {"singleton", what.singleton ? json(*what.singleton) : json(nullptr)},
          {"saved", what.saved}};
+  if (what.shared_count > 0) {
+    out["shared_by"] = list_of(what.shared_by);
+    out["shared_count"] = what.shared_count;
+  }
 }
 
 void to_json(json& out, const lock_list& what) {

@@ -110,8 +110,8 @@ caf::result<caf::message> agent_actor::on_call(time_point now, const detail::cal
   if (const auto* change = std::get_if<session::change_voters>(&call.request))
     return wait_for(agent().change(now, *change, deadline, asker));
   if (const auto* release = std::get_if<detail::forced_release>(&call.request))
-    return wait_for(
-      node_->force_release(now, release->key, release->by, patience_for(call.deadline), asker));
+    return wait_for(node_->force_release(now, release->key, release->by,
+                                         patience_for(call.deadline), asker, release->node));
   return std::get<caf::error>(call.request);
 }
 

@@ -23,6 +23,7 @@ namespace paxtor::detail {
 struct forced_release {
   term key;
   std::string by;
+  std::string node;
 };
 
 struct call_body {

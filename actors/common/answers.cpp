@@ -27,6 +27,8 @@ std::string deadlock_text(const registry::deadlock_cycle& cycle) {
     const auto& next = waits[(i + 1) % waits.size()];
     if (cycle.omitted > 0 && i + 2 == waits.size())
       result += "; " + std::to_string(cycle.omitted) + " more waits follow; ";
+    else if (next.shares)
+      result += ", which " + actor_in(next) + " shares (a waiter waits for each holder); ";
     else
       result += ", which " + actor_in(next) + (next.holds ? " has; " : " gets first; ");
   }
@@ -58,7 +60,8 @@ grant grant_for(const session::granted& what, caf::actor_addr owner, session_id 
           std::move(lease),
           session.value,
           what.kind == ownership::strict,
-          std::move(owner)};
+          std::move(owner),
+          what.slots};
 }
 
 whereabouts whereabouts_for(const registry::location& what) {

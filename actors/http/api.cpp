@@ -108,14 +108,17 @@ bool add_edges(const lock_report& from, json& edges) {
   const auto& waiting = lock.at("waiting");
   // While nobody holds it, it is kept for the first.
   const auto& holder = lock.at("holder").is_null() ? waiting.at(0) : lock.at("holder");
+  const auto holders = lock.value("shared_by", json::array({holder}));
   for (const auto& one : waiting) {
-    if (edges.size() >= max_edges)
-      return false;
-    if (&one != &holder)
-      edges.push_back(
-        {{"waiter", owner_in(one)}, {"holder", owner_in(holder)}, {"key", lock.at("key")}});
+    for (const auto& awaited : holders) {
+      if (edges.size() >= max_edges)
+        return false;
+      if (&one != &holder)
+        edges.push_back(
+          {{"waiter", owner_in(one)}, {"holder", owner_in(awaited)}, {"key", lock.at("key")}});
+    }
   }
-  return from.waiting_count == waiting.size();
+  return from.waiting_count == waiting.size() && from.shared_count == from.shared_by.size();
 }
 
 } // namespace

@@ -224,7 +224,8 @@ void add_log(page& to, const net::metrics& from) {
           "Time since this process took a snapshot; 0 if it has taken none",
           seconds_since(learner.snapshot_at));
   to.show("paxtor_snapshot_bytes", "Size of the last snapshot", learner.snapshot_bytes);
-  to.show("paxtor_cluster_locks", "Locks held in the cluster, as seen by this voter",
+  to.show("paxtor_cluster_locks",
+          "Locks held in the cluster, as seen by this voter; each shared holder counts",
           learner.locks);
   to.show("paxtor_cluster_waiters", "Waiting lock requests in the cluster", learner.waiters);
   to.show("paxtor_cluster_nodes", "Nodes with a session", learner.sessions);

@@ -200,6 +200,8 @@ struct validator {
   bool operator()(const acquire& x) const {
     if (x.keys.empty() || x.keys.size() > max_keys_per_acquire)
       return refuse(why, "an acquire has 1 to 64 keys");
+    if (x.co_holders >= max_holders)
+      return refuse(why, "a key has 1 to 4096 holders");
     if (!check_origin(x.from, why) || !check_actor(x.actor, why)
         || !check_enum(x.mode, acquire_mode::try_once, why)
         || !check_enum(x.kind, ownership::strict, why))

@@ -41,6 +41,8 @@ namespace paxtor::registry {
 
 /// Bounds of what one command may carry. Beyond them a command is refused as `status::invalid`.
 inline constexpr std::size_t max_keys_per_acquire = 64;
+inline constexpr std::uint32_t max_holders = 4096;
+static_assert(max_holders == paxtor::shared);
 inline constexpr std::size_t max_types_per_node = 1024;
 inline constexpr std::size_t max_value_bytes = std::size_t{64} << 10;
 inline constexpr std::size_t max_text_bytes = 1024;
@@ -196,9 +198,14 @@ struct acquire {
   acquire_mode mode = acquire_mode::wait;
   ownership kind = ownership::bounded;
   std::string note{}; ///< what its owner says of itself, for people
+  /// R12: how many other owners may hold each key at the same time.
+  std::uint32_t co_holders = 0;
+  [[nodiscard]] std::uint64_t level() const { return co_holders != 0 ? shared_locks_level : 0; }
   [[nodiscard]] local_actor_id owning_actor() const { return actor; }
   void own_by(local_actor_id caller) { actor = caller; }
-  void fields(auto& archive) { archive(from, actor, keys, mode, kind, unless_default{note}); }
+  void fields(auto& archive) {
+    archive(from, actor, keys, mode, kind, unless_default{note}, unless_default{co_holders});
+  }
 };
 
 /// A deadline or a cancel of the acquire numbered `of`. Answers withdrawn, or granted if the grant

@@ -22,6 +22,8 @@ nlohmann::json encode_wait(const deadlock_wait& wait) {
   result["node"] = wait.node ? nlohmann::json(*wait.node) : nlohmann::json(nullptr);
   result["waits_for"] = key.is_discarded() ? nlohmann::json(wait.key) : key;
   result["token"] = wait.holds ? nlohmann::json(wait.holds->value) : nlohmann::json(nullptr);
+  if (wait.shares)
+    result["shares"] = true;
   return result;
 }
 
@@ -46,6 +48,7 @@ std::optional<deadlock_wait> decode_wait(const nlohmann::json& item) {
     wait.node = node->get<std::string>();
   if (const auto held = item.find("token"); held != item.end() && held->is_number_unsigned())
     wait.holds = token{held->get<std::uint64_t>()};
+  wait.shares = item.contains("shares");
   return wait;
 }
 

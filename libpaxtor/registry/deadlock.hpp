@@ -23,6 +23,8 @@ struct deadlock_wait {
   /// The token under which it holds the key of the wait before. Not set if it only stands ahead in
   /// that key's queue.
   std::optional<token> holds{};
+  /// R12: it holds that key together with others, or may.
+  bool shares = false;
 
   bool operator==(const deadlock_wait&) const = default;
 };

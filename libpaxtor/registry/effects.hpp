@@ -77,8 +77,11 @@ struct answer {
   std::vector<location> where; ///< zero or one
   /// resolve, with `no_host`: a host of this durable type is full, and may make room soon.
   bool hosts_are_full = false;
+  /// With `granted`: as in `lock_granted`.
+  std::vector<std::uint32_t> slots{};
   void fields(auto& archive) {
-    archive(number, code, grant, opened, value, detail, where, unless_default{hosts_are_full});
+    archive(number, code, grant, opened, value, detail, where, unless_default{hosts_are_full},
+            unless_default{slots});
   }
 };
 
@@ -89,7 +92,9 @@ struct lock_granted {
   seq of; ///< the acquire
   token grant;
   std::vector<term> keys;
-  void fields(auto& archive) { archive(actor, of, grant, keys); }
+  /// R12: the owner's slot for each key. Empty if it shares none of them.
+  std::vector<std::uint32_t> slots{};
+  void fields(auto& archive) { archive(actor, of, grant, keys, unless_default{slots}); }
 };
 
 /// Start this singleton now and answer with `started` or `start_failed` under the same token.

@@ -321,7 +321,10 @@ void event_tables::add_past(const event& what, std::vector<past_owner>& owners) 
   }
   const auto kind = began_as(what.kind);
   const auto known = std::find_if(owners.begin(), owners.end(), [&](const past_owner& x) {
-    return x.token == what.token && x.kind == kind;
+    // Shared holders that one entry has granted have the same token.
+    const bool same_owner = x.session == what.who.session && x.actor == what.who.actor;
+    return x.token == what.token && x.kind == kind
+           && (same_owner || kind != event_kind::lock_granted);
   });
   if (is_end(what.kind)) {
     if (known != owners.end())

@@ -282,6 +282,9 @@ acquire make_acquire(reader& in) {
   what.mode = static_cast<acquire_mode>(in.below(3));
   what.kind = static_cast<ownership>(in.below(3));
   what.note = in.text(2);
+  // From the note, so that the inputs in the corpus keep their length.
+  if (what.note.size() == 2)
+    what.co_holders = static_cast<unsigned char>(what.note[0]) % 4U;
   return what;
 }
 

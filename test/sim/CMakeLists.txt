@@ -47,6 +47,8 @@ set_tests_properties(sim.seeds PROPERTIES PROCESSORS 2)
 math(EXPR PAXTOR_SIM_STATE_SEEDS "${PAXTOR_SIM_SEEDS} / 5")
 paxtor_sim_test(sim.state paxtor-sim --seeds "1-${PAXTOR_SIM_STATE_SEEDS}" --set state=1 --jobs 2)
 set_tests_properties(sim.state PROPERTIES PROCESSORS 2)
+math(EXPR PAXTOR_SIM_SHARING_SEEDS "${PAXTOR_SIM_SEEDS} / 10")
+paxtor_sim_test(sim.sharing paxtor-sim --seeds "1-${PAXTOR_SIM_SHARING_SEEDS}" --set sharing=1)
 paxtor_sim_test(sim.repeatable paxtor-sim --seeds "1-${PAXTOR_SIM_REPEATED}" --twice)
 paxtor_sim_test(sim.forever "${CMAKE_CURRENT_SOURCE_DIR}/forever.sh" $<TARGET_FILE:paxtor-sim>)
 paxtor_sim_test(sim.usage "${CMAKE_COMMAND}" -DEXPECTED=64 "-DCOMMAND=$<TARGET_FILE:paxtor-sim> --seeds 9-1"

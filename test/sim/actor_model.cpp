@@ -76,15 +76,17 @@ void actor_model::run(local_actor_id id) {
       do_ask(id, who, what);
       break;
     case step::kind::keep:
-      keeper_.keep(id, what.keys.front(), !who.owns.empty(), who.random.fork(),
-                   [this, id] { run(id); });
+      keeper_.keep(id, what.keys.front(), !who.owns.empty() && who.holders == 1,
+                   who.random.fork(), [this, id] { run(id); });
       break;
   }
 }
 
 void actor_model::do_acquire(local_actor_id id, actor& who, const step& what) {
+  who.holders = what.holders;
   who.known_to_agent = true;
   registry::acquire command{{}, id, what.keys, what.mode, what.ownership};
+  command.co_holders = what.holders - 1;
   if (id.value % 4 == 0)
     command.note = "actor " + to_string(id);
   std::optional<time_point> deadline;
@@ -218,13 +220,22 @@ void actor_model::received(local_actor_id id, session::request_id request,
 
 void actor_model::granted(local_actor_id id, actor& who, const session::granted& what) {
   // Read before delivery: what a user's actor sees of grant.valid() may have changed since.
-  for (const auto& key : what.keys) {
+  for (std::size_t i = 0; i < what.keys.size(); ++i) {
+    const auto& key = what.keys[i];
     all_.note(what.grant.value, home_.name() + " a" + to_string(id) + " owns " + key.text()
                                   + " token " + to_string(what.grant));
-    all_.judge.hear(
-      all_.exclusion.granted(all_.events.now(), "key " + key.text(), me(id), what.grant));
-    if (std::find(who.owns.begin(), who.owns.end(), key.text()) == who.owns.end())
-      who.owns.push_back(key.text());
+    const auto slot = what.slots.empty() ? 0 : what.slots.at(i);
+    if (slot >= who.holders)
+      all_.judge.hear(wrong("one holder", key.text() + " has no slot " + std::to_string(slot)));
+    // R12: each slot is a resource. An exclusive holder excludes the first few of them.
+    const auto end = who.holders == 1 && all_.how.sharing ? 8 : slot + 1;
+    for (auto claimed = slot; claimed < end; ++claimed) {
+      const auto resource = key.text() + (claimed > 0 ? " slot " + std::to_string(claimed) : "");
+      all_.judge.hear(
+        all_.exclusion.granted(all_.events.now(), "key " + resource, me(id), what.grant));
+      if (std::find(who.owns.begin(), who.owns.end(), resource) == who.owns.end())
+        who.owns.push_back(resource);
+    }
   }
 }
 

@@ -56,6 +56,8 @@ private:
     std::size_t next = 0;
     session::request_id waits_for;
     std::vector<std::string> owns;
+    /// Of its latest acquire.
+    std::uint32_t holders = 1;
     /// It called acquire or an owned put: its end is reported.
     bool known_to_agent = false;
     bool dying = false;

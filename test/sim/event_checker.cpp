@@ -1,5 +1,7 @@
 #include "test/sim/event_checker.hpp"
 
+#include <algorithm>
+
 #include "libpaxtor/registry/reports.hpp"
 
 namespace paxtor::sim {
@@ -40,9 +42,21 @@ void event_checker::changed(const std::string& key, std::optional<holder> now) {
     held_.erase(key);
 }
 
+void event_checker::shared_by(const std::string& key, const std::vector<holder>& now) {
+  std::vector<std::string> gone;
+  for (auto i = held_.lower_bound(key + '\n'); i != held_.lower_bound(key + '\v'); ++i)
+    if (std::ranges::count(now, i->second) == 0)
+      gone.push_back(i->first);
+  for (const auto& seat : gone)
+    changed(seat, std::nullopt);
+  for (const auto& one : now)
+    changed(key + '\n' + to_string(one.who), one);
+}
+
 verdict event_checker::lock_event(const event& what) {
-  auto& changes = expected_[what.key];
   const owner_id who{session_id{what.who.session}, local_actor_id{what.who.actor}};
+  const auto seat = what.key + '\n' + to_string(who);
+  auto& changes = expected_[expected_.contains(seat) ? seat : what.key];
   while (!changes.empty()) {
     const auto next = changes.front();
     changes.pop_front();

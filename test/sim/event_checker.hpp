@@ -31,6 +31,9 @@ public:
   /// An entry has changed who holds the key.
   void changed(const std::string& key, std::optional<holder> now);
 
+  /// The same for its shared holders (R12). Each of them is granted and freed in turn.
+  void shared_by(const std::string& key, const std::vector<holder>& now);
+
   /// What the entry told. `all_reaped`: all that has ended is freed (S5).
   [[nodiscard]] verdict told(const std::vector<registry::told_event>& events, bool all_reaped);
 

@@ -238,6 +238,10 @@ void knobs::add_state() {
   name_percent += 30;
   // At level 0 a durable type never starts. Only an effect tells callers that, and no sync does.
   effect_bytes = std::max(effect_bytes, 300U);
+  add_new_builds();
+}
+
+void knobs::add_new_builds() {
   if (new_build_percent != 0)
     return;
   new_build_percent = 100;

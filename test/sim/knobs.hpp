@@ -99,6 +99,8 @@ struct knobs {
   unsigned try_percent = 0;
   unsigned deadline_percent = 0;
   unsigned strict_percent = 0;
+  /// R12: actors also take semaphores and shared locks. It follows from the seed's number.
+  bool sharing = false;
   unsigned put_percent = 0;
   unsigned ask_percent = 0;
   unsigned why_percent = 0; ///< of questions are about a lock or a name
@@ -187,6 +189,8 @@ struct knobs {
 
   /// Makes this a run with saved state. That needs feature level 1, and callers of singletons.
   void add_state();
+  /// Makes sure that some builds have a feature level above 0.
+  void add_new_builds();
 
   /// One line, `name=value` each. Durations are in microseconds.
   [[nodiscard]] std::string text() const;
@@ -256,6 +260,7 @@ void knobs::each(Self& self, F&& f) {
   f("try_percent", self.try_percent);
   f("deadline_percent", self.deadline_percent);
   f("strict_percent", self.strict_percent);
+  f("sharing", self.sharing);
   f("put_percent", self.put_percent);
   f("ask_percent", self.ask_percent);
   f("why_percent", self.why_percent);

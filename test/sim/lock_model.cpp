@@ -28,6 +28,17 @@ std::string more_than_shown(std::size_t all) {
   return all > most_shown ? " of " + std::to_string(all) : "";
 }
 
+std::string holders_text(const std::vector<lock_model::holding>& holders) {
+  std::string out;
+  for (const auto& held : holders) {
+    out += (out.empty() ? "" : " and ") + to_string(held.who) + " token " + to_string(held.grant)
+           + (held.strict ? " strict" : "");
+    if (held.limit > 1)
+      out += " slot " + std::to_string(held.slot) + " of " + std::to_string(held.limit);
+  }
+  return out;
+}
+
 std::string line(const std::string& holder, const std::string& waiters) {
   return (holder.empty() ? "free" : "held by " + holder)
          + (waiters.empty() ? "" : ", wanted by" + waiters);
@@ -35,22 +46,41 @@ std::string line(const std::string& holder, const std::string& waiters) {
 
 } // namespace
 
-bool lock_model::mine(const std::string& key, owner_id who) const {
-  auto i = keys_.find(key);
-  return i != keys_.end() && i->second.held && i->second.held->who == who;
+const lock_model::holding* lock_model::mine(const std::string& key, owner_id who) const {
+  if (auto i = keys_.find(key); i != keys_.end())
+    for (const auto& held : i->second.held)
+      if (held.who == who)
+        return &held;
+  return nullptr;
 }
 
-bool lock_model::may_take(const std::string& key, owner_id who) const {
+std::uint32_t lock_model::limit_of(const std::string& key, owner_id who,
+                                   std::uint32_t asked) const {
+  if (const auto* held = mine(key, who))
+    return held->limit;
   auto i = keys_.find(key);
-  if (i == keys_.end())
-    return true;
-  const auto& x = i->second;
-  return !x.held && (x.queue.empty() || x.queue.front() == who);
+  const bool waits = i != keys_.end() && std::ranges::count(i->second.queue, who) != 0;
+  return waits ? i->second.limits.at(who) : asked;
 }
 
-bool lock_model::can_have(const std::vector<std::string>& keys, owner_id who) const {
+bool lock_model::may_take(const std::string& key, owner_id who, std::uint32_t asked) const {
+  auto i = keys_.find(key);
+  if (i != keys_.end() && !i->second.queue.empty() && i->second.queue.front() != who)
+    return false;
+  const auto others = holders_of(key);
+  return others.size() < limit_of(key, who, asked)
+         && std::ranges::all_of(others, [&](const holding& x) { return others.size() < x.limit; });
+}
+
+bool lock_model::can_have(const std::vector<std::string>& keys, owner_id who,
+                          std::uint32_t asked) const {
   return std::all_of(keys.begin(), keys.end(),
-                     [&](const auto& key) { return mine(key, who) || may_take(key, who); });
+                     [&](const auto& key) { return mine(key, who) || may_take(key, who, asked); });
+}
+
+bool lock_model::has_turn(owner_id who, seq of) const {
+  return std::ranges::any_of(
+    waits_, [&](const request& x) { return x.who == who && x.of == of && can_have(x.keys, who); });
 }
 
 void lock_model::add_waited_for(const std::string& key, owner_id who,
@@ -58,8 +88,8 @@ void lock_model::add_waited_for(const std::string& key, owner_id who,
   auto i = keys_.find(key);
   if (i == keys_.end() || mine(key, who))
     return;
-  if (i->second.held)
-    out.push_back(i->second.held->who);
+  for (const auto& held : i->second.held)
+    out.push_back(held.who);
   for (const auto& earlier : i->second.queue) {
     if (earlier == who)
       break;
@@ -92,22 +122,24 @@ verdict lock_model::acquired(index at, owner_id who, const registry::acquire& wh
   using registry::status;
   const auto keys = texts(what.keys);
   const auto about = [&] { return to_string(who) + " for " + joined(keys); };
-  const auto free = can_have(keys, who);
+  const auto limit = what.co_holders + 1;
+  const bool upgrades =
+    std::ranges::any_of(keys, [&](const auto& key) { return limit < limit_of(key, who, limit); });
+  if (upgrades && reply.code != status::invalid)
+    return wrong("upgrade", about() + " asks for fewer holders than before, and is not refused");
+  const auto free = can_have(keys, who, limit);
   const auto tries = what.mode == registry::acquire_mode::try_once;
   switch (reply.code) {
     case status::granted: {
-      if (paused_ && !holds(who, what.keys, reply.grant))
+      if (paused_ && !holds(who, what.keys, reply.grant, reply.slots))
         return wrong("new cluster", about() + " was granted before `begin`");
       if (!free)
         return wrong("first come, first served",
                      about() + " was granted at once, out of turn: " + text(keys.front()));
-      token highest;
-      for (const auto& key : keys) {
-        if (!mine(key, who))
-          take(key, who, token{at.value}, what.kind == registry::ownership::strict);
-        highest = std::max(highest, keys_[key].held->grant);
-      }
-      if (reply.grant != highest)
+      const bool strict = what.kind == registry::ownership::strict;
+      if (auto bad = take(keys, {who, token{at.value}, strict, limit}, reply.slots))
+        return bad;
+      if (!holds(who, what.keys, reply.grant, reply.slots))
         return wrong("token order", about() + " was granted with token " + to_string(reply.grant)
                                       + " at index " + to_string(at));
       return {};
@@ -130,6 +162,7 @@ verdict lock_model::acquired(index at, owner_id who, const registry::acquire& wh
       for (const auto& key : keys) {
         auto& x = keys_[key];
         touched_.insert(key);
+        x.limits[who] = limit_of(key, who, limit);
         if (!mine(key, who) && std::find(x.queue.begin(), x.queue.end(), who) == x.queue.end())
           x.queue.push_back(who);
       }
@@ -158,17 +191,30 @@ verdict lock_model::granted(index at, owner_id who, const registry::lock_granted
                                   + " at index " + to_string(at));
   const auto done = *wait;
   waits_.erase(wait);
-  for (const auto& key : done.keys)
-    if (!mine(key, who))
-      take(key, who, what.grant, done.strict);
-  return {};
+  return take(done.keys, {who, what.grant, done.strict}, what.slots);
 }
 
-void lock_model::take(const std::string& key, owner_id who, token grant, bool strict) {
-  auto& x = keys_[key];
-  std::erase(x.queue, who);
-  x.held = holding{who, grant, strict};
-  touched_.insert(key);
+verdict lock_model::take(const std::vector<std::string>& keys, const holding& asked,
+                         const slot_list& slots) {
+  for (std::size_t n = 0; n < keys.size(); ++n) {
+    const auto& key = keys[n];
+    if (mine(key, asked.who))
+      continue;
+    auto next = asked;
+    next.limit = limit_of(key, asked.who, asked.limit);
+    next.slot = slots.empty() ? 0 : slots.at(n);
+    if (next.slot >= next.limit || std::ranges::count(holders_of(key), next.slot, &holding::slot))
+      return wrong("one holder", key + " is given to " + holders_text({next}) + ": " + text(key));
+    auto& x = keys_[key];
+    std::erase(x.queue, next.who);
+    x.held.push_back(next);
+    std::ranges::sort(x.held, {}, [](const holding& y) { return std::pair{y.grant, y.slot}; });
+    touched_.insert(key);
+    // The next waiter may fit too, and one entry grants only so many.
+    if (next.limit > 1)
+      to_reap_.insert(key);
+  }
+  return {};
 }
 
 verdict lock_model::withdrawn(owner_id who, seq of, registry::status code) {
@@ -201,7 +247,7 @@ void lock_model::leave(owner_id who, const std::vector<std::string>& keys) {
 
 void lock_model::forget_if_free(const std::string& key) {
   auto i = keys_.find(key);
-  if (i != keys_.end() && !i->second.held && i->second.queue.empty())
+  if (i != keys_.end() && i->second.held.empty() && i->second.queue.empty())
     keys_.erase(i);
 }
 
@@ -209,14 +255,13 @@ void lock_model::end_owner(owner_id who) {
   std::erase_if(waits_, [&](const request& x) { return x.who == who; });
   for (auto i = keys_.begin(); i != keys_.end();) {
     auto& x = i->second;
-    const auto changed = std::erase(x.queue, who) != 0 || (x.held && x.held->who == who);
-    if (x.held && x.held->who == who)
-      x.held.reset();
+    const auto its_own = [who](const holding& held) { return held.who == who; };
+    const auto changed = std::erase(x.queue, who) + std::erase_if(x.held, its_own) != 0;
     if (changed) {
       touched_.insert(i->first);
       to_reap_.insert(i->first);
     }
-    i = !x.held && x.queue.empty() ? keys_.erase(i) : std::next(i);
+    i = x.held.empty() && x.queue.empty() ? keys_.erase(i) : std::next(i);
   }
 }
 
@@ -225,16 +270,15 @@ void lock_model::end_session(session_id who, bool keep_strict) {
   std::erase_if(waits_, [&](const request& x) { return of_it(x.who); });
   for (auto i = keys_.begin(); i != keys_.end();) {
     auto& x = i->second;
-    auto changed = std::erase_if(x.queue, of_it) != 0;
-    if (x.held && of_it(x.held->who) && !(keep_strict && x.held->strict)) {
-      x.held.reset();
-      changed = true;
-    }
+    const auto ends = [&](const holding& held) {
+      return of_it(held.who) && !(keep_strict && held.strict);
+    };
+    const auto changed = std::erase_if(x.queue, of_it) + std::erase_if(x.held, ends) != 0;
     if (changed) {
       touched_.insert(i->first);
       to_reap_.insert(i->first);
     }
-    i = !x.held && x.queue.empty() ? keys_.erase(i) : std::next(i);
+    i = x.held.empty() && x.queue.empty() ? keys_.erase(i) : std::next(i);
   }
 }
 
@@ -253,26 +297,27 @@ verdict lock_model::settled(bool all_reaped) {
   return {};
 }
 
-std::optional<std::pair<owner_id, token>> lock_model::holder_of(const std::string& key) const {
+std::vector<lock_model::holding> lock_model::holders_of(const std::string& key) const {
   const auto known = keys_.find(key);
-  if (known == keys_.end() || !known->second.held)
-    return std::nullopt;
-  return std::pair{known->second.held->who, known->second.held->grant};
+  return known != keys_.end() ? known->second.held : std::vector<holding>{};
 }
 
-bool lock_model::holds(owner_id who, const std::vector<term>& keys, token grant) const {
+bool lock_model::holds(owner_id who, const std::vector<term>& keys, token grant,
+                       const slot_list& slots) const {
   token highest;
-  for (const auto& key : keys) {
-    if (!mine(key.text(), who))
+  for (std::size_t n = 0; n < keys.size(); ++n) {
+    const auto* held = mine(keys[n].text(), who);
+    if (held == nullptr || held->slot != (slots.empty() ? 0 : slots.at(n)))
       return false;
-    highest = std::max(highest, keys_.at(key.text()).held->grant);
+    highest = std::max(highest, held->grant);
   }
   return highest == grant;
 }
 
 bool lock_model::holds_any(session_id who) const {
   return std::any_of(keys_.begin(), keys_.end(), [who](const auto& x) {
-    return x.second.held && x.second.held->who.session == who;
+    return std::ranges::any_of(x.second.held,
+                               [who](const auto& y) { return y.who.session == who; });
   });
 }
 
@@ -280,9 +325,9 @@ lock_model::sizes lock_model::count() const {
   sizes out;
   std::set<owner_id> owners;
   for (const auto& [key, x] : keys_)
-    if (x.held) {
+    for (const auto& held : x.held) {
       ++out.held;
-      owners.insert(x.held->who);
+      owners.insert(held.who);
     }
   for (const auto& x : waits_)
     owners.insert(x.who);
@@ -295,10 +340,7 @@ std::string lock_model::text(const std::string& key) const {
   auto i = keys_.find(key);
   if (i == keys_.end())
     return line("", "");
-  std::string holder;
-  if (const auto& held = i->second.held)
-    holder =
-      to_string(held->who) + " token " + to_string(held->grant) + (held->strict ? " strict" : "");
+  const auto holder = holders_text(i->second.held);
   std::string waiters;
   const auto& queue = i->second.queue;
   for (std::size_t n = 0; n < std::min(queue.size(), most_shown); ++n)
@@ -310,10 +352,14 @@ std::string text_of(const lock_report& what) {
   const auto text = [](const owner_info& x) {
     return to_string(owner_id{session_id{x.session}, local_actor_id{x.actor}});
   };
-  std::string holder;
-  if (const auto& held = what.holder)
-    holder = text(*held) + " token " + std::to_string(held->token)
-             + (held->kind == ownership::strict ? " strict" : "");
+  std::vector<lock_model::holding> holders;
+  for (const auto& held : what.holders())
+    holders.push_back({{session_id{held.session}, local_actor_id{held.actor}},
+                       token{held.token},
+                       held.kind == ownership::strict,
+                       held.max_holders,
+                       held.slot});
+  const auto holder = holders_text(holders);
   std::string waiters;
   for (const auto& who : what.waiting)
     waiters += " " + text(who);

@@ -19,15 +19,29 @@ namespace paxtor::sim {
 /// Who holds and who waits for what, as the log says: naive, and written apart from the registry.
 /// It judges what the registry answers: one owner per key, first come first served among those that
 /// wait (R2), all keys of a request at once, a deadlock refused if and only if there is a cycle
-/// (R3), nobody left waiting for what is free.
+/// (R3), nobody left waiting for what is free. A shared key has no more owners than any of them
+/// accepts, each in a slot of its own (R12).
 class lock_model {
 public:
+  struct holding {
+    owner_id who;
+    token grant;
+    bool strict = false;
+    /// The most holders that it accepts.
+    std::uint32_t limit = 1;
+    std::uint32_t slot = 0;
+  };
+  using slot_list = std::vector<std::uint32_t>;
+
   /// The registry answered an acquire of an open session, decided for the first time.
   [[nodiscard]] verdict acquired(index at, owner_id who, const registry::acquire& what,
                                  const registry::answer& reply);
 
   /// The registry ended a wait with a grant.
   [[nodiscard]] verdict granted(index at, owner_id who, const registry::lock_granted& what);
+
+  /// True if this request waits, and may be granted now.
+  [[nodiscard]] bool has_turn(owner_id who, seq of) const;
 
   [[nodiscard]] verdict withdrawn(owner_id who, seq of, registry::status code);
 
@@ -43,11 +57,12 @@ public:
   /// somebody had who has ended may be given later.
   [[nodiscard]] verdict settled(bool all_reaped = true);
 
-  /// Who holds the key, and under which token.
-  [[nodiscard]] std::optional<std::pair<owner_id, token>> holder_of(const std::string& key) const;
+  /// Who holds the key, the oldest first.
+  [[nodiscard]] std::vector<holding> holders_of(const std::string& key) const;
 
   /// Does this owner hold all of `keys`, under this token or earlier ones?
-  [[nodiscard]] bool holds(owner_id who, const std::vector<term>& keys, token grant) const;
+  [[nodiscard]] bool holds(owner_id who, const std::vector<term>& keys, token grant,
+                           const slot_list& slots = {}) const;
   [[nodiscard]] bool holds_any(session_id who) const;
 
   /// One line: who holds the key and who waits, in order. Equal to that of the answer to `why`.
@@ -66,15 +81,12 @@ public:
   [[nodiscard]] std::set<std::string> take_touched() { return std::exchange(touched_, {}); }
 
 private:
-  struct holding {
-    owner_id who;
-    token grant;
-    bool strict = false;
-  };
   struct key_state {
-    std::optional<holding> held;
+    std::vector<holding> held;
     /// One place per owner, in the order of the log.
     std::vector<owner_id> queue;
+    /// The limit that each owner in the queue came with.
+    std::map<owner_id, std::uint32_t> limits;
   };
   struct request {
     owner_id who;
@@ -83,15 +95,21 @@ private:
     bool strict = false;
   };
 
-  [[nodiscard]] bool mine(const std::string& key, owner_id who) const;
-  /// Free, and nobody else comes first.
-  [[nodiscard]] bool may_take(const std::string& key, owner_id who) const;
-  [[nodiscard]] bool can_have(const std::vector<std::string>& keys, owner_id who) const;
+  [[nodiscard]] const holding* mine(const std::string& key, owner_id who) const;
+  /// The limit with which the owner holds the key or waits for it; otherwise `asked`.
+  [[nodiscard]] std::uint32_t limit_of(const std::string& key, owner_id who,
+                                       std::uint32_t asked) const;
+  /// It has room, and nobody else comes first.
+  [[nodiscard]] bool may_take(const std::string& key, owner_id who, std::uint32_t asked) const;
+  [[nodiscard]] bool can_have(const std::vector<std::string>& keys, owner_id who,
+                              std::uint32_t asked = 1) const;
   /// For whom `who` waits at the key: its holder and all that stand before it.
   void add_waited_for(const std::string& key, owner_id who, std::vector<owner_id>& out) const;
   [[nodiscard]] bool is_to_reap(const std::vector<std::string>& keys) const;
   [[nodiscard]] bool closes_cycle(const std::vector<std::string>& keys, owner_id who) const;
-  void take(const std::string& key, owner_id who, token grant, bool strict);
+  /// Gives the owner those of the keys that it lacks.
+  [[nodiscard]] verdict take(const std::vector<std::string>& keys, const holding& asked,
+                             const slot_list& slots);
   void leave(owner_id who, const std::vector<std::string>& keys);
   void forget_if_free(const std::string& key);
 

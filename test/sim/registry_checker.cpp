@@ -1,5 +1,6 @@
 #include "test/sim/registry_checker.hpp"
 
+#include <algorithm>
 #include <cstdint>
 #include <limits>
 #include <variant>
@@ -165,7 +166,7 @@ verdict registry_checker::carried_out(index at, const registry::command& what,
 
 cell_model::ownership registry_checker::ownership_of(const cell_key& key) const {
   if (key.first == state_kind::lock)
-    return {locks_.holder_of(key.second.text()).has_value()};
+    return {!locks_.holders_of(key.second.text()).empty()};
   const auto* life = names_.find(key.second);
   return {life != nullptr, false, all_reaped_ && !locks_.paused(),
           life != nullptr ? life->spec : registry::singleton_spec{}};
@@ -176,9 +177,10 @@ verdict registry_checker::saved(index at, const registry::save& command,
   auto owner = ownership_of({command.kind, command.key});
   if (owner.has_owner && command.kind == state_kind::lock) {
     // F5: a strict holder may have got the lock in an earlier session of its node.
-    const auto holder = locks_.holder_of(command.key.text())->first;
+    const auto first = locks_.holders_of(command.key.text()).front();
+    const auto holder = first.who;
     owner.writer_owns =
-      holder.actor == command.actor
+      first.limit == 1 && holder.actor == command.actor
       && sessions_.find(holder.session)->node == sessions_.find(command.from.session)->node;
   } else if (owner.has_owner) {
     const auto& life = *names_.find(command.key);
@@ -223,6 +225,15 @@ verdict registry_checker::effects(index at, const registry::outcome& out) {
       if (auto bad = effect_of(at, to, one))
         return bad;
   }
+  // Effects are sorted by session, and shared holders are granted in the order of their queues.
+  for (auto left = std::exchange(grants_, {}); !left.empty();) {
+    auto next = std::ranges::find_if(
+      left, [this](const auto& x) { return locks_.has_turn(x.first, x.second.of); });
+    next = next != left.end() ? next : left.begin();
+    if (auto bad = locks_.granted(at, next->first, next->second))
+      return bad;
+    left.erase(next);
+  }
   return {};
 }
 
@@ -230,7 +241,8 @@ verdict registry_checker::effect_of(index at, const registry::effects_for& to,
                                     const registry::effect& what) {
   return std::visit(cases{
                       [&](const registry::lock_granted& x) {
-                        return locks_.granted(at, {to.session, x.actor}, x);
+                        grants_.emplace_back(owner_id{to.session, x.actor}, x);
+                        return verdict{};
                       },
                       [&](const registry::start_singleton& x) {
                         if (locks_.paused())
@@ -255,9 +267,16 @@ void registry_checker::keep_versions(index at) {
   last_key_.clear();
   for (const auto& key : locks_.take_touched()) {
     reads_.changed(at, "why " + key, locks_.text(key));
-    const auto holder = locks_.holder_of(key);
-    told_.changed(key, holder ? std::optional{event_checker::holder{holder->first, holder->second}}
-                              : std::nullopt);
+    std::optional<event_checker::holder> exclusive;
+    std::vector<event_checker::holder> sharing;
+    for (const auto& held : locks_.holders_of(key)) {
+      if (held.limit == 1)
+        exclusive = {held.who, held.grant};
+      else
+        sharing.push_back({held.who, held.grant});
+    }
+    told_.changed(key, exclusive);
+    told_.shared_by(key, sharing);
     last_key_ = key;
   }
   for (const auto& name : names_.take_touched())
@@ -294,7 +313,7 @@ verdict registry_checker::delivered(session_id session, const session::granted& 
                      + to_string(what.grant);
   if (!sessions_.is_open(session))
     return wrong("a grant only to an open session", about + ", but its session is over");
-  if (!locks_.holds({session, what.actor}, what.keys, what.grant))
+  if (!locks_.holds({session, what.actor}, what.keys, what.grant, what.slots))
     return wrong("a grant that was asked for", about + ", but the log does not say so");
   return {};
 }

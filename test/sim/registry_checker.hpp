@@ -2,6 +2,8 @@
 
 #include <cstdint>
 #include <string>
+#include <utility>
+#include <vector>
 
 #include "libpaxtor/base/ids.hpp"
 #include "libpaxtor/registry/machine/machine.hpp"
@@ -80,6 +82,8 @@ private:
 
   session_model sessions_;
   lock_model locks_;
+  /// The grants among the effects of the entry at hand.
+  std::vector<std::pair<owner_id, registry::lock_granted>> grants_;
   name_model names_;
   entry_model entries_;
   cell_model cells_;

@@ -39,6 +39,11 @@ std::string knobs_of(const run_options& options, knobs& out) {
     with_state = name == "state" ? value == "1" : with_state;
   if (with_state)
     out.add_state();
+  out.sharing = options.seed > 100'000 && options.seed % 3 == 0;
+  for (const auto& [name, value] : options.differs.set)
+    out.sharing = name == "sharing" ? value == "1" : out.sharing;
+  if (out.sharing)
+    out.add_new_builds();
   for (const auto& [name, value] : options.differs.set)
     if (!out.set(name, value))
       return "no knob takes " + name + "=" + value + "; a trace begins with all of them";

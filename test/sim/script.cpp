@@ -1,6 +1,7 @@
 #include "test/sim/script.hpp"
 
 #include <algorithm>
+#include <array>
 #include <chrono>
 #include <set>
 
@@ -23,6 +24,10 @@ step draw_acquire(generator& random, const knobs& how, bool strict) {
   out.ownership = strict ? registry::ownership::strict : registry::ownership::bounded;
   if (random.chance(how.deadline_percent))
     out.deadline = draw(random, 0us, how.ttl);
+  if (how.sharing) {
+    constexpr std::array<std::uint32_t, 7> holders{1, 2, 3, 3, shared, shared, shared};
+    out.holders = holders[random.below(holders.size())];
+  }
   return out;
 }
 

@@ -20,6 +20,7 @@ struct step {
   std::vector<term> keys; ///< acquire: sorted, distinct. put, ask, keep: one
   registry::acquire_mode mode = registry::acquire_mode::wait;
   registry::ownership ownership = registry::ownership::bounded;
+  std::uint32_t holders = 1;
   std::optional<duration> deadline;
   duration time{};    ///< work
   bool owned = false; ///< put; ask about an entry

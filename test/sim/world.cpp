@@ -199,11 +199,9 @@ process* world::leader() {
 
 std::string world::held_keys(const registry::machine& state) const {
   std::string out;
-  for (unsigned i = 0; i < all_.how.keys; ++i)
-    if (auto held = state.holder_of(lock_key(i)))
-      out += (out.empty() ? "" : ", ") + lock_key(i).text() + " by s" + to_string(held->owner)
-             + (held->kind == registry::ownership::strict ? " strict" : "") + " token "
-             + to_string(held->grant);
+  for (const auto& lock : state.ask(registry::query_locks{}).locks)
+    if (lock.holder)
+      out += (out.empty() ? "" : ", ") + lock.key + " " + text_of(lock);
   return out;
 }
 

@@ -114,6 +114,7 @@ private:
     how.deadline_percent = 25;
     how.deadline = std::chrono::milliseconds{1500};
     how.strict_percent = strict_ ? 30 : 0;
+    how.shared_percent = 60;
     load_ = std::make_unique<tools::steady_load>(node_, how);
     callers_ = std::make_unique<callers>(node_, 2, args_.names, std::chrono::milliseconds{80});
     teller_ = std::make_unique<teller>(node_, args_.author, write_);

@@ -142,6 +142,7 @@ TEST_CASE("a key's history: who had it, from when to when, and who has it") {
   now.key = R"("k")";
   auto& holder = now.owners.emplace_back();
   holder.actor = 2;
+  holder.session = second.what.who.session;
   holder.token = second.what.token;
   const auto told = ask(store, R"("k")", now);
   REQUIRE(told.owners.size() == 2);

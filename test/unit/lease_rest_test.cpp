@@ -129,6 +129,20 @@ TEST_CASE(
   CHECK(x.keeper.take_output().proposals.size() == 1);
 }
 
+TEST_CASE("I62: a shared acquire does not rest, because it may fit beside the holders") {
+  resting_lessor x;
+  x.wanted(3, 0);
+  applied_note at_level_2;
+  at_level_2.standing.level = registry::shared_locks_level;
+  x.keeper.applied(x.now, at_level_2);
+  registry::command reader;
+  REQUIRE(decode(acquire_bytes(session, 1), reader));
+  std::get<registry::acquire>(reader).co_holders = 3;
+  x.keeper.step(x.now, node, submit{{encode(reader)}, {0}});
+  CHECK(x.keeper.take_output().proposals.size() == 1);
+  CHECK(x.patient(2) == 0);
+}
+
 TEST_CASE("I62: an acquire does not rest if what is under way may free its key") {
   resting_lessor x;
   x.wanted(2, 0);

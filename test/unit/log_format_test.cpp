@@ -102,8 +102,8 @@ std::vector<answer_sample> answers() {
                         "done"};
   return {
     {lock,
-     "920097a132019ca26e310203040801c2cd012ccd025896a26e30050605a762792068616e6407a26d65ce0001117"
-     "09198a26e31020304010ba26d65ce000111700cc090"},
+     "920099a132019ea26e310203040801c2cd012ccd025896a26e30050605a762792068616e6407a26d65ce0001117"
+     "000019199a26e31020304010ba26d65ce00011170010cc0909000"},
     {member_list{{some_node(ms)}, true, {end}},
      "92019391dc0010a26e310203a3683a31c291a5636c6f636b81a47a6f6e65a16204050607c3cd012ccd0258c0c0c3"
      "9196a26e30050605a762792068616e6407"},
@@ -118,7 +118,7 @@ std::vector<answer_sample> answers() {
      "92069b02a3776879919ca26e31a3683a3102c3c3cd012c030400c0c0c090010203a4612c2062c0c0c0"},
     {drain_report{"n1", 2, 3, true, 4, 5, 6, {moving}, true, 7, {{"1", "n2", "e"}}},
      "92079ba26e310203c30405069195a131a5636c6f636b01a26e32c3c3079193a131a26e32a165"},
-    {release_report{1, {}}, "920892019ca00000000000c3c0c0c0a0c0"},
+    {release_report{1, {}}, "920892019ea00000000000c3c0c0c0a0c00001"},
     {singleton_failures{1, ms, "no file"}, "92099301cd012ca76e6f2066696c65"},
     {lock_list{{}, "2"}, "920a9290a132"},
     {name_list{{}, "2"}, "920b9290a132"},
@@ -232,6 +232,8 @@ TEST_CASE("notes and times are behind what there was before, and only if there a
   const std::vector<sample> with_notes{
     {acquire{from, local_actor_id{8}, {name}, {}, {}, "me"},
      "92039693cd012cce00011170070891a1310000a26d65"},
+    {acquire{from, local_actor_id{8}, {name}, {}, {}, "", 3},
+     "92039793cd012cce00011170070891a1310000a003"},
     {resolve{from, name, singleton_spec{"t", blob{""}, {}, {}, {}, "me"}},
      "92069393cd012cce0001117007a13196a174c40080"
      "0000a26d65"},
@@ -275,6 +277,8 @@ TEST_CASE("an answer, and an event that is kept, have the bytes that they always
         "26d65ce00011170",
         ("920193919ea26e310203a3683a31c291a5636c6f636b81a47a6f6e65a16204050607c3cd012ccd0258c39196a"
          "26e30050605a762792068616e6407"),
+        ("920097a132019ca26e310203040801c2cd012ccd025896a26e30050605a762792068616e6407a26d65ce00011"
+         "1709198a26e31020304010ba26d65ce000111700cc090"),
         "92069802a37768799198a26e31a3683a3102c3c3cd012c030490010203a4612c2062",
         "9205dc00130102030405060708090a0bc20c0d0e0f1011ce00011170",
         "92119d01a13102ce0001117003a17404ce00011170ce00011170c30581a576616c7565a176a173",

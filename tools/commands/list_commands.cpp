@@ -91,6 +91,13 @@ void print_locks(const std::vector<lock_report>& all, bool json) {
                holder ? holder->node + (holder->session_open ? "" : " (gone)") : "-",
                holder ? show_age(holder->at) : "-",
                one.waiting_count > 0 ? std::to_string(one.waiting_count) : "-"});
+      for (std::size_t i = 1; i < one.shared_by.size(); ++i) {
+        const auto& other = one.shared_by[i];
+        out.add({one.key, name_of(other), other.node + (other.session_open ? "" : " (gone)"),
+                 show_age(other.at), ""});
+      }
+      if (const auto more = one.shared_count - one.shared_by.size(); more > 0)
+        out.add({one.key, "(" + std::to_string(more) + " more)", "-", "-", ""});
     }
     return out;
   };

@@ -45,6 +45,9 @@ struct lock_args {
   std::string note;
   bool try_once = false;
   bool strict = false;
+  bool reader = false;
+  /// 0: not given.
+  std::uint32_t holders = 0;
   job_options job;
 };
 
@@ -150,6 +153,19 @@ std::string variable_of(const std::vector<key>& wanted) {
   return result;
 }
 
+/// The slot of each key, in the order of PAXTOR_KEY. Without a grant, it has its greatest length.
+std::string slot_variable(const std::vector<key>& wanted, const grant* held = nullptr) {
+  std::vector<std::string> slots;
+  for (const auto& one : wanted) {
+    auto slot = registry::max_holders - 1;
+    if (held != nullptr)
+      slot = held->slot(static_cast<std::size_t>(std::ranges::find(held->keys(), one.text())
+                                                 - held->keys().begin()));
+    slots.push_back(std::to_string(slot));
+  }
+  return "PAXTOR_SLOT=" + join_text(slots, "\n");
+}
+
 /// The keys of all enclosing `paxtor lock` commands, one on each line, the outermost first.
 std::string enclosing_keys() {
   std::vector<std::string> parts;
@@ -160,12 +176,13 @@ std::string enclosing_keys() {
 }
 
 /// A lock within the command of a lock on the same key waits until that command ends: for ever.
-void warn_of_own_parent(const std::vector<key>& wanted) {
+void warn_of_own_parent(const std::vector<key>& wanted, bool exclusive) {
   for (const auto& text : split(enclosing_keys(), '\n')) {
     if (std::any_of(wanted.begin(), wanted.end(),
                     [&](const key& one) { return one.text() == text; }))
       complain("an enclosing 'paxtor lock' already holds " + text
-                 + ": if both use the same cluster, this is a deadlock",
+                 + ": if both use the same cluster, this "
+                 + (exclusive ? "is a deadlock" : "can be a deadlock"),
                0);
   }
 }
@@ -178,7 +195,9 @@ std::optional<bool> is_freed(client& node, const key& wanted, const grant& held)
   });
   if (!now)
     return std::nullopt;
-  return !now->holder || now->holder->token != held.token();
+  return std::ranges::none_of(now->holders(), [&](const lock_holder& holder) {
+    return holder.token == held.token() && holder.node == node.api().node_name();
+  });
 }
 
 /// The end of the session would free the lock too, but without the owner's summary. That is worth a
@@ -212,6 +231,7 @@ int run_lock(const lock_args& args, const command_line& line) {
   lock_options options;
   options.try_once = args.try_once;
   options.kind = args.strict ? ownership::strict : ownership::bounded;
+  options.holders = args.reader ? paxtor::shared : std::max(args.holders, 1U);
   options.note = args.note.empty() ? note_of(line.tail.front()) : args.note;
   if (!args.timeout.empty()) {
     const auto deadline = parse_duration(args.timeout);
@@ -229,6 +249,9 @@ int run_lock(const lock_args& args, const command_line& line) {
     return complain(line_not_run(command, problem), status_not_run(problem));
   // The token is filled in after the grant; until then this is the longest one.
   std::vector<std::string> variables{"PAXTOR_TOKEN=18446744073709551615", key_variable};
+  const bool has_slot = args.reader || args.holders != 0;
+  if (has_slot)
+    variables.push_back(slot_variable(wanted));
   if (args.job.with_file)
     variables.push_back(job_options::sample_variable());
   if (const auto why = why_too_long(line.tail, variables); !why.empty())
@@ -240,7 +263,7 @@ int run_lock(const lock_args& args, const command_line& line) {
       variables.pop_back();
   }
   if (!options.try_once && options.deadline != std::chrono::milliseconds{0})
-    warn_of_own_parent(wanted);
+    warn_of_own_parent(wanted, options.holders == 1);
   check_may_start_enough();
   signals incoming{true};
   // Before any thread is there: see guard.hpp.
@@ -276,6 +299,8 @@ int run_lock(const lock_args& args, const command_line& line) {
   std::string summary;
   if (held) {
     variables.front() = "PAXTOR_TOKEN=" + std::to_string(held->token());
+    if (has_slot)
+      std::ranges::replace(variables, slot_variable(wanted), slot_variable(wanted, &*held));
     job_state job{args.job, *node, incoming, *held, wanted.front()};
     if (auto not_run = job.begin(variables))
       end = std::move(*not_run);
@@ -359,6 +384,18 @@ void add_lock_command(CLI::App& app, command_line& line) {
     ->needs(once);
   sub->add_flag("--state", args->job.with_file,
                 "give COMMAND the file $PAXTOR_STATE, and save it if COMMAND succeeds");
+  auto* holders =
+    sub
+      ->add_option("--holders", args->holders,
+                   "a semaphore: let N commands hold the key at once, each with its $PAXTOR_SLOT")
+      ->type_name("N")
+      ->check(CLI::Range(1U, registry::max_holders));
+  auto* reader =
+    sub->add_flag("--shared", args->reader, "a reader: share the key with other readers")
+      ->excludes(holders);
+  // Only an exclusive holder can save the lock's state.
+  for (auto* sharing : {holders, reader})
+    sharing->excludes(once)->excludes("--state");
   args->given.add_to(*sub, stay::owner);
   // It prints no data of its own.
   sub->remove_option(sub->get_option("--json"));
@@ -375,6 +412,7 @@ The cluster keeps the last 64 marks and the state file, under the first KEY.
 
 Examples:
   paxtor lock stock/42 --timeout 30s -- sh -c './deploy --fence $PAXTOR_TOKEN'
+  paxtor lock payments --holders 4 -- ./charge.sh
   paxtor lock backup --once "2026-01-31" -- ./backup.sh)");
   sub->callback([args, sub, &line] {
     args->keys = other_words(*sub);

@@ -20,6 +20,7 @@ namespace {
 struct release_args : query_args {
   std::string key;
   std::string by;
+  std::string node;
   bool force = false;
 };
 
@@ -44,7 +45,8 @@ int run_release(const release_args& args, std::chrono::milliseconds patience) {
   const auto by = args.by.empty() ? operator_name() : args.by;
   const auto answer =
     ask_cluster<release_report>(*node, patience, [&](caf::event_based_actor* self) {
-      return admin{node->api()}.force_release(self, about, by, {.deadline = patience});
+      return admin{node->api()}.force_release_of(self, about, args.node, by,
+                                                 {.deadline = patience});
     });
   if (args.given.json) {
     print_json(answer);
@@ -67,6 +69,8 @@ void add_release_command(CLI::App& app, command_line& line) {
   sub->add_flag("--force", args->force, "confirm that the owner has ended");
   sub->add_option("--by", args->by, "operator name for the logs (default: user@host)")
     ->type_name("WHO");
+  sub->add_option("--node", args->node, "the owner's node; required if the key has shared holders")
+    ->type_name("NAME");
   add_query_flags(*sub, *args);
   sub->footer(
     R"(Only for locks taken with --strict: every other lock is freed at most a ttl after its owner's

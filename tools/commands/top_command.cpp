@@ -120,8 +120,10 @@ void print(std::ostream& out, view now, const view& before, std::size_t rows) {
     if (wanted.size() == most_locks)
       break;
     const auto& holder = one.holder;
+    const auto others =
+      one.shared_count > 1 ? " and " + std::to_string(one.shared_count - 1) + " more" : "";
     wanted.add({one.key, std::to_string(one.waiting_count),
-                holder ? name_of(*holder) : "(" + to_string(one.state) + ")",
+                holder ? name_of(*holder) + others : "(" + to_string(one.state) + ")",
                 holder ? holder->node : "-", holder ? show_age(holder->at) : "-"});
   }
   wanted.print(out);

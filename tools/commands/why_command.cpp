@@ -59,6 +59,26 @@ void print_holder(const std::string& name, const lock_holder& holder) {
   std::cout << ".\n";
 }
 
+std::string show_sharing(std::uint32_t max_holders) {
+  if (max_holders == paxtor::shared)
+    return ", shared";
+  return max_holders > 1 ? ", one of at most " + std::to_string(max_holders) : "";
+}
+
+void print_shared(const std::string& name, const std::vector<lock_holder>& holders) {
+  std::cout << name << " has " << holders.size() << (holders.size() == 1 ? " holder" : " holders")
+            << ":\n";
+  for (const auto& holder : holders) {
+    std::cout << "  slot " << holder.slot << ": " << show_owner(holder) << show_since(holder.at)
+              << ", token " << holder.token << show_sharing(holder.max_holders)
+              << (holder.kind == ownership::strict ? ", strict" : "") << '\n';
+    if (!holder.session_open)
+      std::cout << "    Its node is gone, but the owner may still run. If you know that it has "
+                   "ended: paxtor release --force --node "
+                << printable(holder.node) << ' ' << name << '\n';
+  }
+}
+
 void print_waiting(const lock_report& answer) {
   const auto count = answer.waiting_count;
   if (count == 0)
@@ -67,7 +87,7 @@ void print_waiting(const lock_report& answer) {
   for (const auto& waiter : answer.waiting)
     if (waiter.position <= most_shown)
       std::cout << "  " << waiter.position << ". " << show_owner(waiter) << show_since(waiter.at)
-                << '\n';
+                << show_sharing(waiter.max_holders) << '\n';
   if (count > most_shown)
     std::cout << "  and " << count - most_shown << " more\n";
 }
@@ -141,7 +161,9 @@ int run_why(const why_args& args, std::chrono::milliseconds patience) {
     return exit_ok;
   }
   const auto name = printable(about.text());
-  if (answer.holder)
+  if (!answer.shared_by.empty())
+    print_shared(name, answer.shared_by);
+  else if (answer.holder)
     print_holder(name, *answer.holder);
   else if (answer.state == lock_state::reserved)
     std::cout << name

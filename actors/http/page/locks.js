@@ -141,6 +141,7 @@ function lockRow(lock) {
         {class: 'dim'},
         lock.state === 'reserved' ? 'reserved for its first waiter' : 'nobody',
       );
+  if (lock.shared_count > 1) holder.append(` and ${count(lock.shared_count - 1)} more`);
   return el(
     'tr',
     null,

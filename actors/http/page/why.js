@@ -49,6 +49,7 @@ function verdict(why) {
       ? ['No lock with this key is held, but a singleton has this name.']
       : ['Free. ', queue];
   }
+  if (why.shared_count > 1) return [`Shared by ${count(why.shared_count)} holders. `, queue];
   return [
     'Held by ',
     el('bdi', {class: 'strong'}, shorten(ownerName(holder), 300)),
@@ -65,7 +66,7 @@ function outlook(holder) {
   if (!holder.session_open) {
     return (
       'Its node is lost. It is a strict lock: it stays held until there is proof that its owner has ended. ' +
-      'If you know that it has ended: paxtor release --force KEY.'
+      `If you know that it has ended: paxtor release --force ${holder.max_holders ? '--node NODE ' : ''}KEY.`
     );
   }
   if (holder.ownership === 'strict')
@@ -108,6 +109,25 @@ function holderFacts(holder) {
         ),
       fact('Lease', outlook(holder) ?? 'not known'),
     ),
+  );
+}
+
+function sharedHolders(holders) {
+  const item = holder =>
+    el(
+      'li',
+      {value: String(holder.slot)},
+      ownerCell(holder),
+      holder.at && [' for ', since(holder.at)],
+      `, token ${holder.token}, one of at most ${count(holder.max_holders)}`,
+      (holder.ownership === 'strict' || holder.silent_ms > 1500) &&
+        el('p', {class: 'hint'}, outlook(holder)),
+    );
+  return el(
+    'section',
+    null,
+    el('h3', null, `Holders, by slot (${count(holders.length)})`),
+    el('ol', {class: 'waiters'}, [...holders].sort((a, b) => a.slot - b.slot).map(item)),
   );
 }
 
@@ -264,7 +284,8 @@ async function refresh() {
   if (path === null) return;
   const asked = path;
   const why = await get(`why?key=${asked}`);
-  const owner = `${asked} ${why.holder?.token} ${why.singleton?.token}`;
+  const tokens = why.shared_by?.map(holder => holder.token) ?? why.holder?.token;
+  const owner = `${asked} ${tokens} ${why.singleton?.token}`;
   if (owner !== pastOf) {
     // What this is for is seen before the history has come.
     if (drawn !== asked) show(why, null, asked);
@@ -281,7 +302,7 @@ function show(why, told, asked) {
     body,
     title(keyWord(why.key)),
     el('p', {class: 'verdict'}, verdict(why)),
-    why.holder && holderFacts(why.holder),
+    why.shared_by ? sharedHolders(why.shared_by) : why.holder && holderFacts(why.holder),
     queue(why),
     singleton(why.singleton),
     why.saved.map(savedState),

@@ -138,6 +138,13 @@ public:
     return of_.submit(self, detail::force_release_call(k, std::move(by), options));
   }
 
+  /// The same for the holder on this node. A key with shared holders needs this call.
+  template <class Self>
+  auto force_release_of(Self&& self, const key& k, std::string node, std::string by,
+                        const ask_options& options = {}) const {
+    return of_.submit(self, detail::force_release_call(k, std::move(by), options, std::move(node)));
+  }
+
   /// Changes who votes, one voter at a time. Answers a `voter_set`, as things stand: ask again
   /// while its `state` is `waiting`. `done`: a majority of the new voters has stored all that the
   /// old ones had decided. `refused`: `why` says what to do.

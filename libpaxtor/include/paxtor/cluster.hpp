@@ -60,6 +60,7 @@ public:
   [[nodiscard]] static cluster of(caf::actor_system& sys);
 
   /// Waits until `self` is the only owner of the key (or of all keys, atomically) in the cluster.
+  /// With `lock_options::holders`, it is one of at most that many.
   /// Answers a `grant`. Reentrant; first come, first served; released only by the end of `self`.
   /// `self` must be an actor of the actor system that joined. If the node loses the cluster, `self`
   /// is killed before its lease ends. An actor that blocks (scoped_actor, blocking_actor) cannot be

@@ -4,6 +4,7 @@
 /// What the owner of a lock gets, and where a singleton lives.
 
 #include <chrono>
+#include <cstddef>
 #include <cstdint>
 #include <memory>
 #include <string>
@@ -33,15 +34,21 @@ public:
   grant() = default;
   grant(std::uint64_t token, std::vector<std::string> keys,
         std::shared_ptr<const detail::lease_view> lease, std::uint64_t session, bool strict,
-        caf::actor_addr owner = {});
+        caf::actor_addr owner = {}, std::vector<std::uint32_t> slots = {});
 
   /// The fencing token: larger than that of every earlier owner of these keys. Store it with what
   /// you write, and refuse writes with a smaller one: the only defence against a process that was
-  /// frozen and thawed.
+  /// frozen and thawed. With shared holders, tokens grow only for each `slot`.
   [[nodiscard]] std::uint64_t token() const { return token_; }
 
   /// The keys, canonical JSON.
   [[nodiscard]] const std::vector<std::string>& keys() const { return keys_; }
+
+  /// A number below `lock_options::holders` that no other holder of `keys()[position]` has now.
+  /// It is 0 for an exclusive lock.
+  [[nodiscard]] std::uint32_t slot(std::size_t position = 0) const {
+    return position < slots_.size() ? slots_[position] : 0;
+  }
 
   /// False once the owner has ended, or the node's session has been fenced: then the owner is being
   /// stopped. Reads local memory and clock: call it as often as you like, from any thread. Silence
@@ -62,6 +69,7 @@ private:
   std::uint64_t session_ = 0;
   bool strict_ = false;
   caf::actor_addr owner_;
+  std::vector<std::uint32_t> slots_;
 };
 
 /// Where a singleton lives.

@@ -21,6 +21,9 @@ namespace paxtor {
 /// The log has these numbers: append only.
 enum class ownership : std::uint8_t { bounded, strict };
 
+/// For `lock_options::holders`: a reader, which shares the key with as many owners as it can have.
+inline constexpr std::uint32_t shared = 4096;
+
 struct lock_options {
   /// Give up after this time (errc::timed_out). None: wait for ever. Zero or less: wait for no
   /// other owner, as with try_once (errc::busy).
@@ -30,6 +33,9 @@ struct lock_options {
   ownership kind = ownership::bounded;
   /// What the owner says of itself, at most 256 bytes: `why`, lists and history show it.
   std::string note{};
+  /// How many owners may hold each key at once, this one included: 1 for an exclusive lock, N for a
+  /// semaphore, `shared` for a reader. Above 1, it needs feature level 2.
+  std::uint32_t holders = 1;
 };
 
 /// Why a singleton's instance is asked to end. Voters send these numbers to hosts: append only.

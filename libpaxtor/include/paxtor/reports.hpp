@@ -83,10 +83,12 @@ struct lock_holder : owner_info {
   std::optional<node_end> taken_from{};
   /// When it got the lock. None: a voter of an older version led then.
   std::optional<wall_time> at{};
+  std::uint32_t slot = 0;        ///< as grant::slot
+  std::uint32_t max_holders = 1; ///< its lock_options::holders
   bool operator==(const lock_holder&) const = default;
   void fields(auto& archive) {
     archive(node, node_id, session, actor, token, kind, session_open, silent, release_due_in,
-            taken_from, note, at);
+            taken_from, note, at, slot, max_holders);
   }
 };
 
@@ -94,8 +96,11 @@ struct lock_waiter : owner_info {
   std::uint64_t position = 0; ///< 1: next
   std::uint64_t since = 0;
   std::optional<wall_time> at{}; ///< when it asked
+  std::uint32_t max_holders = 1; ///< its lock_options::holders
   bool operator==(const lock_waiter&) const = default;
-  void fields(auto& archive) { archive(node, node_id, session, actor, position, since, note, at); }
+  void fields(auto& archive) {
+    archive(node, node_id, session, actor, position, since, note, at, max_holders);
+  }
 };
 
 /// How often a singleton with restart_on_failure has failed in a row, by its host.
@@ -235,9 +240,17 @@ struct lock_report {
   std::optional<singleton_report> singleton{};
   /// The saved states of the singleton and of the lock with this key, without their parts.
   std::vector<stored_state> saved{};
+  /// The holders of a semaphore or shared lock, the oldest first; `holder` is that one. A list has
+  /// only the first 10. Empty for an exclusive lock.
+  std::vector<lock_holder> shared_by{};
+  std::uint64_t shared_count = 0;
+  /// The exclusive holder, or else `shared_by`.
+  [[nodiscard]] std::vector<lock_holder> holders() const {
+    return holder && shared_by.empty() ? std::vector<lock_holder>(1, *holder) : shared_by;
+  }
   bool operator==(const lock_report&) const = default;
   void fields(auto& archive) {
-    archive(key, state, holder, waiting, waiting_count, singleton, saved);
+    archive(key, state, holder, waiting, waiting_count, singleton, saved, shared_by, shared_count);
   }
 };
 

@@ -35,6 +35,8 @@ struct place {
   owner_it who;
   index since;
   std::uint32_t requests = 0;
+  /// R12: as in `seat`. The owner's first request for the key decides.
+  std::uint32_t holders = 1;
   std::uint64_t at = 0; ///< when that was; as event_recorder::now
 };
 using place_list = std::list<place>;
@@ -76,12 +78,12 @@ struct owner_extra {
 struct owner {
   lock_it held;                       ///< head of the list of its locks, latest first
   std::unique_ptr<owner_extra> extra; ///< null unless it waits or has mixed grants
-  std::uint32_t contended = 0;        ///< how many of its locks somebody waits for
+  std::uint32_t contended = 0;        ///< its locks that somebody waits for, and all its seats
   std::uint32_t followed = 0;         ///< how many of its places somebody stands behind
 };
 
 struct lock {
-  owner_it who;             ///< none: free, and somebody waits (for another key as well)
+  owner_it who;             ///< none: shared, or free while somebody waits (for another key too)
   std::uint64_t grant : 63; ///< the token
   std::uint64_t strict : 1;
   lock_it next;                      ///< the owner's next lock

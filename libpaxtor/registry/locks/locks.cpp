@@ -32,11 +32,16 @@ owner_it locks::ensure_owner(owner_id who) {
 
 lock_it locks::add(lock_it before, const std::string& key) {
   key_bytes_ += key.size();
-  return locks_.try_emplace(before, key);
+  const auto added = locks_.try_emplace(before, key);
+  added->second.who = owners_.end();
+  added->second.next = locks_.end();
+  return added;
 }
 
 void locks::drop(lock_it key) {
   key_bytes_ -= key->first.size();
+  if (!unserved_.empty())
+    unserved_.erase(key->first);
   locks_.erase(key);
 }
 
@@ -76,19 +81,21 @@ std::optional<place_it> locks::own_place(lock_it key, owner_it me) const {
 bool locks::may_take(lock_it key, owner_it me) const {
   const auto& x = key->second;
   return !paused_ && x.who == const_cast<owner_map&>(owners_).end() && x.queue
-         && x.queue->front().who == me;
+         && x.queue->front().who == me && seats_.has_room(x, x.queue->front().holders);
 }
 
 /// Free, or it will be when what has ended is reaped (S5), and nobody who lives comes before `me`.
-bool locks::is_next(lock_it key, owner_it me) const {
+bool locks::is_next(lock_it key, owner_it me, std::uint32_t holders) const {
   const auto& x = key->second;
   if (!is_free(x))
     return false;
   if (!x.queue)
-    return true;
+    return has_room_after_reaping(key, holders);
   auto first = std::find_if(x.queue->begin(), x.queue->end(),
                             [this](const place& p) { return !has_ended(remains_, p.who->first); });
-  return first == x.queue->end() || first->who == me;
+  if (first == x.queue->end())
+    return has_room_after_reaping(key, holders);
+  return first->who == me && has_room_after_reaping(key, first->holders);
 }
 
 bool locks::ready(const request& req, owner_it me) const {
@@ -114,8 +121,8 @@ void locks::make_strict(lock_it key, ownership wanted) {
     key->second.strict = 1;
 }
 
-/// `me` owns `key` from here on: it leaves the queue with all its requests.
-void locks::take(lock_it key, owner_it me, token grant, seq of, ownership kind) {
+/// `me` owns `key` from here on: it leaves the queue with all its requests. Returns its record.
+lock_it locks::take(lock_it key, owner_it me, token grant, seq of, ownership kind) {
   PAXTOR_CHECK("I14", may_take(key, me));
   auto& x = key->second;
   auto& waits = me->second.extra->waits;
@@ -124,12 +131,14 @@ void locks::take(lock_it key, owner_it me, token grant, seq of, ownership kind) 
     others -= static_cast<std::uint32_t>(
       std::erase_if((*req)->missing, [&](const wait& w) { return w.key == key; }));
   note_place(*x.queue, x.queue->begin(), -1);
+  const auto holders = x.queue->front().holders;
+  shared_places_ -= holders > 1 ? 1 : 0;
   x.queue->pop_front();
   if (x.queue->empty())
     x.queue.reset();
-  else
-    ++me->second.contended;
-  link(key, me, grant, of, kind);
+  const auto record = record_for(key, me, holders);
+  link(record, me, grant, of, kind);
+  return record;
 }
 
 void locks::forget_if_idle(owner_it me) {
@@ -153,7 +162,7 @@ void locks::drop_tally(session_id who) {
 // -- acquire --------------------------------------------------------------------------------------
 
 acquire_result locks::acquire(index at, owner_id who, seq of, const std::vector<term>& keys,
-                              acquire_mode mode, ownership kind, std::vector<grant_note>& notes) {
+                              acquire_mode mode, lock_terms terms, std::vector<grant_note>& notes) {
   // For each key: its lock, or where a new one goes.
   found_.clear();
   auto me = owners_.find(who);
@@ -167,12 +176,19 @@ acquire_result locks::acquire(index at, owner_id who, seq of, const std::vector<
       now = now && !paused_;
       continue; // free, nobody waits
     }
-    bool mine = me != owners_.end() && (pos->second.who == me || may_take(pos, me));
+    // R12: nothing is released before its owner ends, so two such owners would wait for each other.
+    if (is_upgrade(pos, me, terms.holders))
+      return {.code = status::invalid,
+              .grant = {},
+              .cycle = {},
+              .detail = "a shared lock cannot be upgraded: this actor has asked for the key with "
+                        "more holders before; end it, and lock from a new actor"};
+    bool mine = holding(pos, me) || may_take(pos, me) || may_join(pos, terms.holders);
     now = now && mine;
-    reaped_soon = reaped_soon && (mine || is_next(pos, me));
+    reaped_soon = reaped_soon && (mine || is_next(pos, me, terms.holders));
   }
   if (now)
-    return grant_now(at, who, of, keys, kind, notes);
+    return grant_now(at, who, of, keys, terms, notes);
   if (mode == acquire_mode::try_once && !reaped_soon)
     return {.code = status::busy, .grant = {}, .cycle = {}, .detail = ""};
   if (me != owners_.end()) {
@@ -186,12 +202,12 @@ acquire_result locks::acquire(index at, owner_id who, seq of, const std::vector<
     std::vector<lock_it> wanted;
     for (std::size_t i = 0; i < keys.size(); ++i) {
       auto pos = found_[i];
-      if (pos != locks_.end() && pos->first == keys[i].text() && pos->second.who != me
+      if (pos != locks_.end() && pos->first == keys[i].text() && !holding(pos, me)
           && !own_place(pos, me))
         wanted.push_back(pos);
     }
     // R3: refuse what would close a cycle.
-    auto cycle = find_cycle({locks_.end(), owners_.end(), &remains_}, me, wanted);
+    auto cycle = find_cycle({locks_.end(), owners_.end(), &remains_, &seats_}, me, wanted);
     if (!cycle)
       return {.code = status::invalid,
               .grant = {},
@@ -201,11 +217,11 @@ acquire_result locks::acquire(index at, owner_id who, seq of, const std::vector<
     if (!cycle->empty())
       return {.code = status::deadlock, .grant = {}, .cycle = std::move(*cycle), .detail = ""};
   }
-  return enqueue(at, who, of, keys, kind);
+  return enqueue(at, who, of, keys, terms);
 }
 
 acquire_result locks::grant_now(index at, owner_id who, seq of, const std::vector<term>& keys,
-                                ownership kind, std::vector<grant_note>& notes) {
+                                lock_terms terms, std::vector<grant_note>& notes) {
   if (const auto* why = no_room(who.session, keys))
     return {.code = status::invalid, .grant = {}, .cycle = {}, .detail = why};
   auto me = ensure_owner(who);
@@ -216,15 +232,20 @@ acquire_result locks::grant_now(index at, owner_id who, seq of, const std::vecto
     if (pos == locks_.end() || pos->first != keys[i].text()) {
       pos = add(pos, keys[i].text());
       found_[i] = pos;
-      link(pos, me, token{at.value}, of, kind);
+    }
+    if (const auto held = holding(pos, me)) {
+      pos = held->record;
+    } else if (may_take(pos, me)) {
+      pos = take(pos, me, token{at.value}, of, terms.kind);
       note_granted(pos, events_.now());
       ++fresh;
-    } else if (pos->second.who != me) {
-      take(pos, me, token{at.value}, of, kind);
+    } else {
+      pos = record_for(pos, me, terms.holders);
+      link(pos, me, token{at.value}, of, terms.kind);
       note_granted(pos, events_.now());
       ++fresh;
     }
-    make_strict(pos, kind);
+    make_strict(pos, terms.kind);
     highest = std::max<std::uint64_t>(highest, pos->second.grant);
   }
   if (fresh != 0 && fresh < keys.size())
@@ -232,11 +253,12 @@ acquire_result locks::grant_now(index at, owner_id who, seq of, const std::vecto
   // A key that came by the owner's own place may complete its other requests.
   if (me->second.extra)
     settle(at, me, notes);
+  serve_advanced(at, notes);
   return {.code = status::granted, .grant = token{highest}, .cycle = {}, .detail = ""};
 }
 
 acquire_result locks::enqueue(index at, owner_id who, seq of, const std::vector<term>& keys,
-                              ownership kind) {
+                              lock_terms terms) {
   const auto* why = no_room(who.session, keys);
   if (why == nullptr && tally(who.session).waits >= max_waits_per_session)
     why = "this node has reached its limit of pending lock requests";
@@ -246,18 +268,15 @@ acquire_result locks::enqueue(index at, owner_id who, seq of, const std::vector<
   auto req = std::make_unique<request>();
   req->id = at;
   req->of = of;
-  req->kind = kind;
+  req->kind = terms.kind;
   req->at = events_.now();
   for (std::size_t i = 0; i < keys.size(); ++i) {
     auto key = found_[i];
-    if (key == locks_.end() || key->first != keys[i].text()) {
+    if (key == locks_.end() || key->first != keys[i].text())
       key = add(key, keys[i].text());
-      key->second.who = owners_.end();
-      key->second.next = locks_.end();
-    }
     req->keys.push_back(key);
     auto& x = key->second;
-    if (x.who == me)
+    if (holding(key, me))
       continue;
     if (auto where = own_place(key, me)) {
       ++(*where)->requests;
@@ -270,7 +289,9 @@ acquire_result locks::enqueue(index at, owner_id who, seq of, const std::vector<
         ++x.who->second.contended;
     }
     const auto before = canary("NEWEST_FIRST") ? x.queue->begin() : x.queue->end();
-    req->missing.push_back({key, x.queue->insert(before, place{me, at, 1, events_.now()})});
+    req->missing.push_back(
+      {key, x.queue->insert(before, place{me, at, 1, terms.holders, events_.now()})});
+    shared_places_ += terms.holders > 1 ? 1 : 0;
     note_place(*x.queue, req->missing.back().where, 1);
   }
   PAXTOR_CHECK("I14", !ready(*req, me));
@@ -297,11 +318,11 @@ void locks::grant_request(index at, owner_it me, std::size_t which,
       continue;
     }
     --x.where->requests; // This one has left `waits` already.
-    take(x.key, me, token{at.value}, req->of, req->kind);
-    note_granted(x.key, req->at);
+    note_granted(take(x.key, me, token{at.value}, req->of, req->kind), req->at);
   }
   for (auto key : req->keys)
-    make_strict(key, req->kind);
+    if (const auto held = holding(key, me))
+      make_strict(held->record, req->kind);
   // R4: what the locks alone cannot tell is kept, so that a sync can say it again.
   if (missing.size() < req->keys.size())
     me->second.extra->mixed.push_back({req->of, token{at.value}, req->keys});
@@ -326,21 +347,22 @@ void locks::settle(index at, owner_it me, std::vector<grant_note>& notes) {
     forget_if_idle(me);
 }
 
-/// Serves the queues of keys that became free or whose first waiter left. A grant frees no key and
-/// moves no queue of a free one, so one pass is enough. In the order of the keys: the same
-/// everywhere.
+/// Serves the queues of keys that became free or whose first waiter left. An exclusive grant frees
+/// no key and moves no queue of a free one, so one pass is enough for those. In the order of the
+/// keys: the same everywhere.
 void locks::serve(index at, std::vector<lock_it>& touched, std::vector<grant_note>& notes) {
   std::sort(touched.begin(), touched.end(),
             [](lock_it x, lock_it y) { return x->first < y->first; });
   touched.erase(std::unique(touched.begin(), touched.end()), touched.end());
   for (auto key : touched) {
-    if (key->second.who != owners_.end())
+    if (key->second.who != owners_.end() || (!key->second.queue && seats_.in_use(key->second)))
       continue;
     if (!key->second.queue)
       drop(key); // R6
     else if (auto first = key->second.queue->front().who; !has_ended(remains_, first->first))
       settle(at, first, notes);
   }
+  serve_advanced(at, notes);
 }
 
 void locks::serve_all(index at, std::vector<grant_note>& notes) {
@@ -359,6 +381,7 @@ void locks::leave(const wait& from, owner_it me, std::vector<lock_it>& touched) 
   if (--from.where->requests > 0)
     return;
   note_place(*x.queue, from.where, -1);
+  shared_places_ -= from.where->holders > 1 ? 1 : 0;
   x.queue->erase(from.where);
   if (x.queue->empty()) {
     x.queue.reset();
@@ -426,9 +449,17 @@ bool locks::release(owner_it me, remains& what, std::uint64_t& left,
       continue;
     }
     *link = x.next;
+    const bool shared = is_seat_name(key->first);
+    key = seats_.key_of(key);
     events_.freed(key->first, me->first, note_of(me->first), x.grant, x.at, x.told == 1);
     --held_;
     --tallies_[me->first.session].held;
+    if (shared) {
+      seats_.release_slot(key->second, seats_.remove(key->second, me->first));
+      --me->second.contended;
+      touched.push_back(key);
+      continue;
+    }
     if (has_spare_keys_ && pass_to_other_holder(key, me))
       continue;
     if (!x.queue) {

@@ -4,11 +4,13 @@
 /// Locks: who owns what, who waits for what. Ends only with the owner: there is no release of one
 /// key.
 
+#include <algorithm>
 #include <cstdint>
 #include <functional>
 #include <limits>
 #include <map>
 #include <optional>
+#include <set>
 #include <string>
 #include <vector>
 
@@ -17,6 +19,7 @@
 #include "libpaxtor/registry/effects.hpp"
 #include "libpaxtor/registry/history/event_recorder.hpp"
 #include "libpaxtor/registry/locks/lock_state.hpp"
+#include "libpaxtor/registry/locks/seats.hpp"
 #include "libpaxtor/registry/locks/wait_graph.hpp"
 
 namespace paxtor::registry {
@@ -50,6 +53,20 @@ struct acquire_result {
   const char* detail = "";
 };
 
+/// One holder of a key. `record` has its owner and token. The rest is as in `seat`.
+struct key_holder {
+  const lock* record = nullptr;
+  std::uint32_t slot = 0;
+  std::uint32_t holders = 1;
+};
+
+/// What an acquire asks for beside its keys.
+struct lock_terms {
+  ownership kind = ownership::bounded;
+  /// As in `seat`.
+  std::uint32_t holders = 1;
+};
+
 /// How much a session has.
 struct lock_tally {
   std::uint64_t held = 0;
@@ -66,7 +83,7 @@ public:
   /// REQUIRES: `keys` are sorted and distinct, at least one; `at` is above all before. `notes`: the
   /// owner's earlier requests that were granted with this one.
   acquire_result acquire(index at, owner_id who, seq of, const std::vector<term>& keys,
-                         acquire_mode mode, ownership kind, std::vector<grant_note>& notes);
+                         acquire_mode mode, lock_terms terms, std::vector<grant_note>& notes);
 
   /// What an owner says of itself, for people: until it has nothing any more. Before its acquire;
   /// if that was refused, `drop_note` forgets it unless the owner has something.
@@ -94,6 +111,12 @@ public:
   /// S5: goes on with an end in this session that was too large for its entry. Whose it was (actor
   /// 0: the session's); not valid: nobody's.
   owner_id reap(index at, session_id who, std::vector<grant_note>& notes);
+
+  /// R12: more waiters could share a key than one entry may grant. `serve_rest` goes on with them.
+  [[nodiscard]] bool has_to_serve() const { return !unserved_.empty(); }
+  void serve_rest(index at, std::vector<grant_note>& notes);
+  /// The most waiters that one entry grants a seat.
+  [[nodiscard]] std::uint64_t most_seated() const { return std::min(shared_places_, most_); }
 
   /// Ends that are not done yet, by owner (lock_state.hpp).
   [[nodiscard]] const remains_map& to_reap() const { return remains_; }
@@ -133,12 +156,21 @@ public:
 
   /// Null if nobody holds or waits for it.
   [[nodiscard]] const lock* find(const term& key) const;
-  /// Nobody who lives holds it (or has ended silently and held it strictly, F5).
+  /// The exclusive or shared holders that are not `is_free`, the oldest first.
+  [[nodiscard]] std::vector<key_holder> holders_of(const lock& key) const;
+  /// The owner's slot for each of the keys, or for each key of its granted acquire. Empty if it
+  /// shares none of them.
+  [[nodiscard]] std::vector<std::uint32_t> slots_of(owner_id owner,
+                                                    const std::vector<term>& keys) const;
+  [[nodiscard]] std::vector<std::uint32_t> slots_of(owner_id owner, seq acquire) const;
+  [[nodiscard]] const seat_table& seats() const { return seats_; }
+  /// Nobody who lives holds it (or has ended silently and held it strictly, F5). This concerns one
+  /// record, so it is true for the key of shared holders.
   [[nodiscard]] bool is_free(const lock& x) const;
   /// True if all that `x` holds is held strictly.
   [[nodiscard]] bool all_strict(const owner& x) const;
   [[nodiscard]] const owner_map& all_owners() const { return owners_; }
-  /// What is held, waited for or still to be reaped, by key.
+  /// What is held, waited for or still to be reaped, by key. It begins with the seats' records.
   [[nodiscard]] const lock_map& all() const { return locks_; }
 
   /// The cheap part of I11 and I13.
@@ -152,7 +184,18 @@ public:
 
 private:
   [[nodiscard]] bool may_take(lock_it key, owner_it me) const;
-  [[nodiscard]] bool is_next(lock_it key, owner_it me) const;
+  [[nodiscard]] bool is_next(lock_it key, owner_it me, std::uint32_t holders) const;
+  /// How `me` holds the key, if it does. An exclusive lock counts as the seat in slot 0.
+  [[nodiscard]] std::optional<seat> holding(lock_it key, owner_map::const_iterator me) const;
+  /// True if an owner without a place may take the key now.
+  [[nodiscard]] bool may_join(lock_it key, std::uint32_t holders) const;
+  [[nodiscard]] bool has_room_after_reaping(lock_it key, std::uint32_t holders) const;
+  /// True if `me` holds the key, or waits for it, with more holders than these.
+  [[nodiscard]] bool is_upgrade(lock_it key, owner_it me, std::uint32_t holders) const;
+  /// Returns the record that a new holder is linked with: the key's own, or that of a new seat.
+  lock_it record_for(lock_it key, owner_it me, std::uint32_t holders);
+  /// Grants the waiters that have come to the front of `advanced_`, as far as one entry may.
+  void serve_advanced(index at, std::vector<grant_note>& notes);
   [[nodiscard]] owner_map::const_iterator find_alive(owner_id who) const;
   [[nodiscard]] bool ready(const request& req, owner_it me) const;
   [[nodiscard]] std::optional<place_it> own_place(lock_it key, owner_it me) const;
@@ -165,11 +208,11 @@ private:
   void note_granted(lock_it key, std::uint64_t asked);
   void link(lock_it key, owner_it me, token grant, seq of, ownership kind);
   static void make_strict(lock_it key, ownership wanted);
-  void take(lock_it key, owner_it me, token grant, seq of, ownership kind);
+  lock_it take(lock_it key, owner_it me, token grant, seq of, ownership kind);
   acquire_result grant_now(index at, owner_id who, seq of, const std::vector<term>& keys,
-                           ownership kind, std::vector<grant_note>& notes);
+                           lock_terms terms, std::vector<grant_note>& notes);
   acquire_result enqueue(index at, owner_id who, seq of, const std::vector<term>& keys,
-                         ownership kind);
+                         lock_terms terms);
   void grant_request(index at, owner_it me, std::size_t which, std::vector<grant_note>& notes);
   void settle(index at, owner_it me, std::vector<grant_note>& notes);
   void leave(const wait& from, owner_it me, std::vector<lock_it>& touched);
@@ -191,6 +234,9 @@ private:
   [[nodiscard]] const char* audit_queues() const;
   [[nodiscard]] const char* audit_cycles() const;
   [[nodiscard]] const char* audit_remains() const;
+  /// Returns the record of a key, which may be new; `locks_.end()` if the text is no key.
+  lock_it load_key(std::string_view text);
+  [[nodiscard]] bool load_unserved(image_reader& in);
   [[nodiscard]] bool load_owners(image_reader& in);
   [[nodiscard]] bool load_queues(image_reader& in);
   [[nodiscard]] bool load_requests(image_reader& in);
@@ -202,6 +248,13 @@ private:
   event_recorder& events_;
   lock_map locks_;
   owner_map owners_;
+  seat_table seats_{locks_};
+  /// Places whose `holders` is above 1.
+  std::uint64_t shared_places_ = 0;
+  /// Keys whose first waiter has taken a seat in this entry, so that the next one may fit too.
+  std::vector<lock_it> advanced_;
+  /// Such keys that are left to `reap`.
+  std::set<std::string, std::less<>> unserved_;
   std::map<session_id, lock_tally> tallies_;
   std::size_t key_bytes_ = 0;
   std::uint64_t held_ = 0;

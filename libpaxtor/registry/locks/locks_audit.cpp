@@ -41,7 +41,7 @@ const char* locks::audit() const {
   }
   std::size_t bytes = 0;
   for (const auto& [key, x] : locks_)
-    bytes += key.size();
+    bytes += is_seat_name(key) ? 0 : key.size();
   if (bytes != key_bytes_)
     return "I13";
   if (tallies.size() != tallies_.size() || held != held_ || waiting != waiting_)
@@ -49,6 +49,8 @@ const char* locks::audit() const {
   if (std::any_of(notes_.begin(), notes_.end(),
                   [this](const auto& x) { return x.second.empty() || !owners_.contains(x.first); }))
     return "I13";
+  if (!seats_.is_within_limits(owners_.end()))
+    return "I11";
   for (const char* broken : {audit_queues(), audit_cycles(), audit_remains()}) {
     if (broken != nullptr)
       return broken;
@@ -89,7 +91,7 @@ const char* locks::audit_owner(owner_map::const_iterator me) const {
         || ++steps > held_)
       return "I11";
     later = key->second.grant;
-    contended += key->second.queue ? 1 : 0;
+    contended += key->second.queue || is_seat_name(key->first) ? 1 : 0;
   }
   if (contended != x.contended)
     return "I13";
@@ -99,14 +101,16 @@ const char* locks::audit_owner(owner_map::const_iterator me) const {
     return "I13";
   for (const auto& grant : x.extra->mixed) {
     for (auto key : grant.keys) {
-      if (key->second.who != mine)
+      if (!holding(key, mine))
         return "I11";
     }
   }
   index before;
   for (const auto& req : x.extra->waits) {
+    const bool left_to_reap = std::ranges::any_of(
+      req->missing, [this](const wait& w) { return unserved_.contains(w.key->first); });
     if (req->missing.empty() || req->id <= before
-        || (ready(*req, mine) && !has_ended(remains_, me->first)))
+        || (ready(*req, mine) && !left_to_reap && !has_ended(remains_, me->first)))
       return "I14";
     before = req->id;
     std::size_t missing = 0;
@@ -114,7 +118,7 @@ const char* locks::audit_owner(owner_map::const_iterator me) const {
       auto key = req->keys[i];
       if (i > 0 && !(req->keys[i - 1]->first < key->first))
         return "I14";
-      if (key->second.who == mine)
+      if (holding(key, mine))
         continue;
       if (missing >= req->missing.size() || req->missing[missing].key != key
           || req->missing[missing].where->who != mine)
@@ -142,7 +146,7 @@ const char* locks::audit_queues() const {
   const auto nobody = const_cast<owner_map&>(owners_).end();
   for (const auto& [key, x] : locks_) {
     held += x.who != nobody ? 1 : 0;
-    if (key.empty() || (x.who == nobody && !x.queue))
+    if (key.empty() || (x.who == nobody && !x.queue && !seats_.in_use(x)))
       return "I13";
     if (!x.queue)
       continue;
@@ -185,8 +189,9 @@ const char* locks::audit_cycles() const {
         continue; // It waits for nobody.
       if (before != nullptr)
         waits_for[p.who->first].insert(before->who->first);
-      else if (!is_free(x))
-        waits_for[p.who->first].insert(x.who->first);
+      else
+        for (const auto& holder : holders_of(x))
+          waits_for[p.who->first].insert(holder.record->who->first);
       before = &p;
     }
   }

@@ -39,7 +39,7 @@ bool load_keys(image_reader& in, lock_map& among, std::vector<lock_it>& keys) {
     return false;
   for (std::size_t i = 0; in.ok() && i < size; ++i) {
     auto key = among.find(in.text(max_term_bytes));
-    if (key == among.end())
+    if (key == among.end() || is_seat_name(key->first))
       return false;
     keys.push_back(key);
   }
@@ -58,9 +58,14 @@ void locks::save(image_writer& out) const {
       ++count;
     out.number(count);
     for (auto key = x.held; key != none; key = key->second.next) {
-      out.text(key->first);
+      const auto held = seats_.key_of(key);
+      const auto how = held == key ? seat{key} : *seats_.find(held->second, id);
+      out.text(held->first);
       out.number(key->second.grant);
-      out.number(key->second.strict);
+      // In one number, so that an exclusive lock has the same bytes in all versions.
+      out.number(std::uint64_t{how.holders - 1} << 1 | key->second.strict);
+      if (how.holders > 1)
+        out.number(how.slot);
       out.id(key->second.of);
       out.number(key->second.at << 1 | key->second.told);
     }
@@ -78,6 +83,8 @@ void locks::save(image_writer& out) const {
       save_owner(out, p.who->first);
       out.id(p.since);
       out.number(p.at);
+      if (out.has(level_2_image))
+        out.number(p.holders - 1);
     }
   }
   std::uint64_t extras = 0;
@@ -105,6 +112,27 @@ void locks::save(image_writer& out) const {
   }
   save_remains(out);
   save_notes(out);
+  if (!out.has(level_2_image))
+    return;
+  out.number(unserved_.size());
+  for (const auto& key : unserved_)
+    out.text(key);
+}
+
+bool locks::load_unserved(image_reader& in) {
+  for (auto left = in.count(); in.ok() && left > 0; --left) {
+    const auto key = in.text(max_term_bytes);
+    if (is_seat_name(key) || !locks_.contains(key) || !unserved_.emplace(key).second)
+      return false;
+  }
+  return in.ok();
+}
+
+lock_it locks::load_key(std::string_view text) {
+  if (is_seat_name(text))
+    return locks_.end();
+  const auto key = locks_.lower_bound(text);
+  return key != locks_.end() && key->first == text ? key : add(key, std::string{text});
 }
 
 void locks::save_remains(image_writer& out) const {
@@ -115,7 +143,8 @@ void locks::save_remains(image_writer& out) const {
     save_owner(out, id);
     out.number(what.keep_strict ? 1 : 0);
     out.id(what.next);
-    out.text(what.after != none ? std::string_view{what.after->first} : std::string_view{});
+    out.text(what.after != none ? std::string_view{seats_.key_of(what.after)->first}
+                                : std::string_view{});
   }
 }
 
@@ -127,8 +156,10 @@ bool locks::load_remains(image_reader& in) {
     remains what{in.number_upto(1) == 1, in.id<local_actor_id>(), locks_.end()};
     if (const auto after = in.text(max_term_bytes); !after.empty()) {
       what.after = locks_.find(after);
-      if (what.after == locks_.end())
+      if (what.after == locks_.end() || is_seat_name(after))
         return false;
+      if (const auto* shared = seats_.find(what.after->second, {id.session, what.next}))
+        what.after = shared->record;
     }
     if (!remains_.emplace(id, what).second)
       return false;
@@ -150,6 +181,8 @@ bool locks::load_owners(image_reader& in) {
       std::string_view key;
       std::uint64_t grant;
       std::uint64_t strict;
+      std::uint32_t holders;
+      std::uint32_t slot;
       seq of;
       std::uint64_t at;
     };
@@ -159,16 +192,24 @@ bool locks::load_owners(image_reader& in) {
       line x{};
       x.key = in.text(max_term_bytes);
       x.grant = in.number_upto(max_token);
-      x.strict = in.number_upto(1);
+      const auto terms = in.number_upto(in.has(level_2_image) ? 2 * max_holders - 1 : 1);
+      x.strict = terms & 1;
+      x.holders = static_cast<std::uint32_t>(terms >> 1) + 1;
+      x.slot = static_cast<std::uint32_t>(x.holders > 1 ? in.number_upto(x.holders - 1) : 0);
       x.of = in.id<seq>();
       x.at = in.number_since(level_0_image);
       lines.push_back(x);
     }
     for (auto x = lines.rbegin(); in.ok() && x != lines.rend(); ++x) {
-      auto [key, fresh] = locks_.try_emplace(std::string{x->key});
-      if (!fresh)
+      auto key = load_key(x->key);
+      if (key == locks_.end() || key->second.who != owners_.end() || holding(key, me))
         return false; // I11: one owner per key
-      key_bytes_ += key->first.size();
+      if (x->holders > 1) {
+        if (!seats_.take_slot(key->second, x->slot, x->holders))
+          return false;
+        key = seats_.add(key, id, x->slot);
+        ++me->second.contended;
+      }
       link(key, me, token{x->grant}, x->of,
            x->strict == 1 ? ownership::strict : ownership::bounded);
       key->second.at = x->at >> 1;
@@ -181,15 +222,10 @@ bool locks::load_owners(image_reader& in) {
 bool locks::load_queues(image_reader& in) {
   auto queues = in.count();
   for (std::size_t i = 0; in.ok() && i < queues; ++i) {
-    auto [key, fresh] = locks_.try_emplace(std::string{in.text(max_term_bytes)});
-    auto& x = key->second;
-    if (fresh) {
-      key_bytes_ += key->first.size();
-      x.who = owners_.end();
-      x.next = locks_.end();
-    } else if (x.queue) {
+    const auto key = load_key(in.text(max_term_bytes));
+    if (key == locks_.end() || key->second.queue)
       return false;
-    }
+    auto& x = key->second;
     x.queue = std::make_unique<place_list>();
     auto places = in.count();
     for (std::size_t k = 0; in.ok() && k < places; ++k) {
@@ -197,7 +233,10 @@ bool locks::load_queues(image_reader& in) {
       if (who == owners_.end())
         return false;
       const auto since = in.id<index>();
-      x.queue->push_back({who, since, 0, in.number_since(level_0_image)});
+      const auto at = in.number_since(level_0_image);
+      const auto others = in.has(level_2_image) ? in.number_upto(max_holders - 1) : 0;
+      x.queue->push_back({who, since, 0, static_cast<std::uint32_t>(others) + 1, at});
+      shared_places_ += others > 0 ? 1 : 0;
       note_place(*x.queue, std::prev(x.queue->end()), 1);
     }
     if (x.who != owners_.end())
@@ -230,7 +269,7 @@ bool locks::load_requests(image_reader& in) {
       if (!load_keys(in, locks_, req->keys))
         return false;
       for (auto key : req->keys) {
-        if (key->second.who == me)
+        if (holding(key, me))
           continue;
         auto where = places.find({&key->second, me->first});
         if (where == places.end())
@@ -259,7 +298,9 @@ bool locks::load(image_reader& in) {
     return false;
   const auto spare = locks_.lower_bound(spare_key_head);
   has_spare_keys_ = spare != locks_.end() && spare->first.starts_with(spare_key_head);
-  return !in.has(level_0_image) || (load_remains(in) && load_notes(in));
+  if (in.has(level_0_image) && (!load_remains(in) || !load_notes(in)))
+    return false;
+  return !in.has(level_2_image) || load_unserved(in);
 }
 
 } // namespace paxtor::registry

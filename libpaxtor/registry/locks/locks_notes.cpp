@@ -22,7 +22,8 @@ void locks::drop_note(owner_id who) {
 void locks::note_granted(lock_it key, std::uint64_t asked) {
   auto& x = key->second;
   x.at = events_.now();
-  x.told = events_.granted(key->first, x.who->first, note_of(x.who->first), asked) ? 1 : 0;
+  const auto& text = seats_.key_of(key)->first;
+  x.told = events_.granted(text, x.who->first, note_of(x.who->first), asked) ? 1 : 0;
 }
 
 void locks::save_notes(image_writer& out) const {

@@ -55,7 +55,7 @@ std::vector<grant_note> locks::grants(session_id who, token above) const {
       const auto& x = key->second;
       auto& note =
         mine.try_emplace(x.of, grant_note{me->first, x.of, token{x.grant}, {}}).first->second;
-      note.keys.push_back(term::from_canonical(key->first));
+      note.keys.push_back(term::from_canonical(seats_.key_of(key)->first));
     }
     if (me->second.extra) {
       for (const auto& x : me->second.extra->mixed) {

@@ -63,6 +63,12 @@ public:
     if (!here.holder_done) {
       here.holder_done = true;
       next = here.key->second.who;
+      const auto& seats = graph_.seats->of(here.key->second);
+      here.next_seat = seats.begin();
+      here.seats_left = canary("CYCLES_SKIP_SEATS") ? 0 : seats.size();
+    } else if (here.seats_left > 0) {
+      --here.seats_left;
+      next = (here.next_seat++)->second.record->second.who;
     } else if (here.key->second.queue && here.at != here.stop) {
       next = here.at->who;
       ++here.at;
@@ -111,6 +117,8 @@ private:
     place_it at;
     place_it stop;
     bool holder_done = false;
+    seat_map::const_iterator next_seat{};
+    std::size_t seats_left = 0;
   };
 
   struct mark {
@@ -161,7 +169,7 @@ public:
       if (has_ended(*graph_.ended, next->first) || !seen_.insert(next->first).second)
         return progress::more;
       for (auto key : wanted_) {
-        if (key->second.who == next)
+        if (key->second.who == next || graph_.seats->find(key->second, next->first) != nullptr)
           return progress::met;
       }
       expand(next);
@@ -175,10 +183,11 @@ public:
         return progress::more;
       }
       here.next = key->second.next;
-      if (key->second.queue) {
+      if (key->second.queue || is_seat_name(key->first))
         --here.contended;
+      key = graph_.seats->key_of(key);
+      if (key->second.queue)
         add_segment(key, key->second.queue->begin(), index{0});
-      }
       return progress::more;
     }
     if (!waits_.empty()) {

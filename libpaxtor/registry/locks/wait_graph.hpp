@@ -10,6 +10,7 @@
 
 #include "libpaxtor/base/ids.hpp"
 #include "libpaxtor/registry/locks/lock_state.hpp"
+#include "libpaxtor/registry/locks/seats.hpp"
 
 namespace paxtor::registry {
 
@@ -24,6 +25,7 @@ struct lock_graph {
   lock_it no_lock;
   owner_it no_owner;
   const remains_map* ended;
+  const seat_table* seats;
 };
 
 /// Steps of one search: some milliseconds, in which no lease is served.

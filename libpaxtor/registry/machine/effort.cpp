@@ -64,7 +64,8 @@ std::uint64_t machine::impl::effort_of_end(const session& whose) const {
   const auto has = held.tally(whose.id);
   const auto at_once = [this](std::uint64_t all) { return std::min(all, held.reaped_at_once()); };
   const auto judged = whose.hosted.size() / 64; // R9: a short look at each
-  return 1 + judged + at_once(has.held + has.waits) + at_once(whose.hosted.size())
+  const auto seated = has.held + has.waits > 0 ? held.most_seated() : 0;
+  return 1 + judged + seated + at_once(has.held + has.waits) + at_once(whose.hosted.size())
          + whose.incoming.size() + whose.watching.size() + at_once(entries.count({whose.id, {}}));
 }
 
@@ -90,9 +91,13 @@ std::uint64_t machine::effort(const command& what) const {
     const auto most = impl_->held.reaped_at_once();
     const auto has = std::max(impl_->held.wanted_of(ended), impl_->held.held_by(ended, most));
     result += std::min(has, most) + std::min(impl_->entries.count(ended), most);
+    if (impl_->held.wanted_of(ended) > 0)
+      result += impl_->held.most_seated();
   } else if (const auto* w = std::get_if<withdraw>(&what)) {
     // If it waits no more, its grant is looked for among its owner's.
     result += impl_->held.held_by({w->from.session, w->actor}, reaped_at_first);
+    if (impl_->held.wanted_of({w->from.session, w->actor}) > 0)
+      result += impl_->held.most_seated();
   } else if (const auto* a = std::get_if<acquire>(&what)) {
     // Who has something already may close a cycle: it is looked for among all who wait.
     if (impl_->held.wanted_of({a->from.session, a->actor}) > 0)

@@ -228,8 +228,11 @@ std::optional<effects_for> machine::sync(session_id session, index watermark) co
   result.at = to->last_effect;
   result.previous = watermark;
   result.complete = true;
-  for (auto& x : impl_->held.grants(session, token{watermark.value}))
-    result.effects.emplace_back(lock_granted{x.who.actor, x.of, x.grant, std::move(x.keys)});
+  for (auto& x : impl_->held.grants(session, token{watermark.value})) {
+    auto slots = impl_->held.slots_of(x.who, x.keys);
+    result.effects.emplace_back(
+      lock_granted{x.who.actor, x.of, x.grant, std::move(x.keys), std::move(slots)});
+  }
   auto budget = max_cells_in_orders;
   for (auto what : to->hosted) {
     const auto& x = what->second;
@@ -279,7 +282,7 @@ std::uint64_t machine::waiting() const {
 }
 
 bool machine::has_to_reap() const {
-  return impl_->next_to_reap().valid() || impl_->singletons.has_due();
+  return impl_->next_to_reap().valid() || impl_->singletons.has_due() || impl_->held.has_to_serve();
 }
 
 bool machine::needs_clock() const {

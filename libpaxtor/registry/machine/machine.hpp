@@ -215,7 +215,8 @@ inline constexpr std::uint64_t effort_of_reading = 1000;
 /// With a store, every function may read it, and throw cell_store_error. The machine is of no use
 /// after that. No function writes it.
 ///
-/// I11 at most one owner per key; an owner's session is open, or expired with a strict lock.
+/// I11 no key has more owners than one of them accepts; an owner's session is open, or expired with
+/// a strict lock.
 /// I12 a token granted now is larger than any granted before.
 /// I13 nothing refers to an owner, a session or a key that has nothing: no residue (R6).
 /// I14 each waiting request stands in the queue of each key that it waits for, in log order, and is
@@ -317,7 +318,7 @@ public:
   /// checked after every command.
   void check_all() const;
 
-  /// For checkers: the owner of a key, if any.
+  /// For checkers: the exclusive owner of a key, if any.
   struct holder {
     owner_id owner;
     token grant;

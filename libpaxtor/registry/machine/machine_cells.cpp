@@ -47,6 +47,9 @@ std::uint64_t machine::impl::count_unreadable_states() const {
 refusal machine::impl::check_lock_writer(const session& from, const registry::save& cmd) const {
   const auto* lock = held.find(cmd.key);
   const auto* owner = lock != nullptr && !held.is_free(*lock) ? &lock->who->first : nullptr;
+  if (lock != nullptr && owner == nullptr && !held.holders_of(*lock).empty())
+    return {cmd.by_operator ? status::busy : status::not_owner,
+            "the lock has shared holders, and only an exclusive holder can change its state"};
   if (cmd.by_operator) {
     if (owner == nullptr)
       return {};

@@ -69,6 +69,8 @@ struct machine::impl {
   void run(index at, session& from, const owner_exited& what, answer& reply, effect_list& out);
   void run(index at, session& from, const resolve& cmd, answer& reply, effect_list& out);
   void run(index at, session& from, const put& what, answer& reply, effect_list& out);
+  void repeat(const acquire& cmd, const session& from, answer& reply) const;
+  void repeat(const withdraw& cmd, const session& from, answer& reply) const;
   void repeat(const put& cmd, const session& from, answer& reply) const;
 
   // machine_cells.cpp
@@ -148,7 +150,7 @@ struct machine::impl {
   [[nodiscard]] std::optional<stored_state> ask(const query_state& what, const silences&) const;
   [[nodiscard]] cluster_counts ask(const query_counts&, const silences&) const;
   [[nodiscard]] lock_report report_of(const std::string& key, const lock& x, const silences& silent,
-                                      std::size_t most_waiting) const;
+                                      std::size_t most_waiting, std::size_t most_holders) const;
   /// Without its parts, and with the reason why no node can run it, if there is one.
   [[nodiscard]] stored_state outline_of(state_kind kind, const term& key,
                                         const kept_cell& kept) const;

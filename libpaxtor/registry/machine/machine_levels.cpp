@@ -98,7 +98,7 @@ std::unique_ptr<machine::impl> machine::impl::carry_over(index at, outcome& out)
     next->who.shut(*kept);
     for (const auto& lock : strict)
       next->held.acquire(index{lock.grant.value}, lock.who, lock.of, lock.keys, acquire_mode::wait,
-                         ownership::strict, no_waiters);
+                         {ownership::strict}, no_waiters);
   }
   for (const auto& [id, kept] : next->who.all())
     next->who.note_end(kept, at, end_reason::expired, why);

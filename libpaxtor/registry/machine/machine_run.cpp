@@ -182,6 +182,7 @@ void machine::impl::run(index at, const reap& what, outcome& out) {
     taken = reap_hosted(at, *whose, effects) > 0 || taken;
   if (taken)
     who.note_reaped(next, at);
+  held.serve_rest(at, notes);
   note_grants(notes, effects);
   forget_if_over(next);
   states.expire_receipts(at, what.cluster_ms, what.most);
@@ -221,7 +222,7 @@ void machine::impl::note_grants(const std::vector<grant_note>& notes, effect_lis
       known->code = status::granted;
       known->grant = x.grant;
     }
-    out.add(to->id, lock_granted{x.who.actor, x.of, x.grant, x.keys});
+    out.add(to->id, lock_granted{x.who.actor, x.of, x.grant, x.keys, held.slots_of(x.who, x.keys)});
   }
 }
 
@@ -238,13 +239,26 @@ void machine::impl::run(index at, session& from, const acquire& what, answer& re
   if (!what.note.empty())
     held.describe(me, what.note);
   std::vector<grant_note> notes;
-  auto result = held.acquire(at, me, what.from.number, what.keys, what.mode, what.kind, notes);
+  const lock_terms terms{what.kind, what.co_holders + 1};
+  auto result = held.acquire(at, me, what.from.number, what.keys, what.mode, terms, notes);
   if (!what.note.empty())
     held.drop_note(me);
   reply.code = result.code;
   reply.grant = result.grant;
   reply.detail = result.cycle.empty() ? std::string{result.detail} : describe(result.cycle);
+  repeat(what, from, reply);
   note_grants(notes, out);
+}
+
+// The window remembers no slots. A holder keeps them until it ends, so the state has them.
+void machine::impl::repeat(const acquire& cmd, const session& from, answer& reply) const {
+  if (reply.code == status::granted && cmd.co_holders != 0)
+    reply.slots = held.slots_of({from.id, cmd.actor}, cmd.keys);
+}
+
+void machine::impl::repeat(const withdraw& cmd, const session& from, answer& reply) const {
+  if (reply.code == status::granted && !canary("LATE_GRANT_LACKS_SLOT"))
+    reply.slots = held.slots_of({from.id, cmd.actor}, cmd.of);
 }
 
 void machine::impl::note_wanted(const term& key, outcome& out) const {
@@ -267,6 +281,7 @@ void machine::impl::run(index at, session& from, const withdraw& what, answer& r
   if (auto grant = held.granted(me, what.of)) {
     reply.code = status::granted;
     reply.grant = *grant;
+    repeat(what, from, reply);
     return;
   }
   auto* known = from.applied.find(what.of);

@@ -72,6 +72,10 @@ std::string machine::impl::describe(const std::vector<cycle_hop>& cycle) const {
       wait.node = of->name;
     if (!held.is_free(wanted) && wanted.who->first == hop.who)
       wait.holds = token{wanted.grant};
+    if (const auto* shared = held.seats().find(wanted, hop.who)) {
+      wait.holds = token{shared->record->second.grant};
+      wait.shares = true;
+    }
     result.waits.push_back(std::move(wait));
   }
   return encode_cycle(result);
@@ -90,22 +94,32 @@ std::optional<stored_entry> machine::impl::ask(const query_get& what, const sile
 }
 
 lock_report machine::impl::report_of(const std::string& key, const lock& x, const silences& silent,
-                                     std::size_t most_waiting) const {
+                                     std::size_t most_waiting, std::size_t most_holders) const {
   lock_report result;
   result.key = key;
-  if (!held.is_free(x)) {
+  for (const auto& [record, slot, holders] : held.holders_of(x)) {
     result.state = lock_state::held;
-    const auto* of = who.find(x.who->first.session);
-    auto& holder = result.holder.emplace(
-      lock_holder{describe_owner(x.who->first, of, held.note_of(x.who->first))});
-    holder.token = x.grant;
-    holder.at = wall_time_of(x.at);
-    holder.kind = x.strict == 1 ? ownership::strict : ownership::bounded;
-    holder.taken_from = taken_from(token{x.grant}, who);
+    if (holders > 1 && ++result.shared_count > most_holders)
+      continue;
+    const auto& id = record->who->first;
+    const auto* of = who.find(id.session);
+    lock_holder holder{describe_owner(id, of, held.note_of(id))};
+    holder.token = record->grant;
+    holder.at = wall_time_of(record->at);
+    holder.kind = record->strict == 1 ? ownership::strict : ownership::bounded;
+    // With the texts of thousands of ends, the answer might not fit into a frame.
+    if (result.shared_count <= max_waiting_shown)
+      holder.taken_from = taken_from(token{record->grant}, who);
     holder.session_open = of != nullptr && who.is_here(of->node);
+    holder.slot = slot;
+    holder.max_holders = holders;
     if (canary("WHY_LIES"))
       holder.actor = 0;
-    add_silence(holder, x.who->first.session, silent, x.strict == 1);
+    add_silence(holder, id.session, silent, record->strict == 1);
+    if (!result.holder)
+      result.holder = holder;
+    if (holders > 1)
+      result.shared_by.push_back(std::move(holder));
   }
   if (x.queue) {
     // S5: who has ended does not wait, though its place is still to be reaped.
@@ -123,11 +137,12 @@ lock_report machine::impl::report_of(const std::string& key, const lock& x, cons
       waiter.position = result.waiting.size() + 1;
       waiter.since = p->since.value;
       waiter.at = wall_time_of(p->at);
+      waiter.max_holders = p->holders;
       result.waiting.push_back(std::move(waiter));
     }
   }
   // Its first waiter waits for another key as well, or for the reaping.
-  if (held.is_free(x) && !result.waiting.empty())
+  if (!result.holder && !result.waiting.empty())
     result.state = lock_state::reserved;
   return result;
 }
@@ -135,7 +150,7 @@ lock_report machine::impl::report_of(const std::string& key, const lock& x, cons
 lock_report machine::impl::ask(const query_why& what, const silences& silent) const {
   lock_report result;
   if (const auto* x = held.find(what.key))
-    result = report_of(what.key.text(), *x, silent, max_waiting_shown);
+    result = report_of(what.key.text(), *x, silent, max_waiting_shown, max_holders);
   else
     result.key = what.key.text();
   result.singleton = ask(query_name{what.key}, silent);
@@ -211,11 +226,11 @@ key_history machine::impl::ask(const query_history& what, const silences& silent
   const auto now = ask(query_why{what.key}, silent);
   key_history result;
   result.key = what.key.text();
-  if (now.holder) {
+  for (const auto& present : now.holders()) {
     auto& holder = result.owners.emplace_back();
-    static_cast<owner_info&>(holder) = *now.holder;
-    holder.token = now.holder->token;
-    holder.from = now.holder->at;
+    static_cast<owner_info&>(holder) = present;
+    holder.token = present.token;
+    holder.from = present.at;
   }
   if (now.singleton && now.singleton->actor != 0) {
     const auto& x = *now.singleton;

@@ -15,6 +15,7 @@ namespace paxtor::registry {
 namespace {
 
 constexpr std::size_t max_waiting_listed = 10;
+constexpr std::size_t max_holders_listed = 10;
 
 /// Keys in canonical form, from one up to before another; no `to`: up to the last.
 struct key_range {
@@ -145,20 +146,26 @@ lock_list machine::impl::ask(const query_locks& what, const silences& silent) co
     if (what.node.empty() || (!held.is_free(x) && is_there(x.who->first)))
       return true;
     const bool first = looked == 1;
+    for (const auto& [id, shared] : held.seats().of(x))
+      if (++looked; is_there(id))
+        return true;
     return x.queue && std::any_of(x.queue->begin(), x.queue->end(), [&](const place& p) {
              return (++looked <= max_looked_at || first) && is_there(p.who->first);
            });
   };
   lock_list result;
+  auto page = what;
+  page.after = std::max(what.after, std::string{seat_names_end});
   result.next =
-    walk(held.all(), what, [&](const std::string& key, const lock& x, std::uint64_t& looked) {
+    walk(held.all(), page, [&](const std::string& key, const lock& x, std::uint64_t& looked) {
       if (!fits(x, looked))
         return false;
-      auto told = report_of(key, x, silent, max_waiting_listed);
+      auto told = report_of(key, x, silent, max_waiting_listed, max_holders_listed);
       // S5: what an owner had who has ended is free before it is reaped.
       if (told.state == lock_state::free || (what.waited && told.waiting_count == 0))
         return false;
       looked += 4 * told.waiting.size(); // Their notes make a page long.
+      looked += 4 * told.shared_by.size() + told.shared_count;
       result.locks.push_back(std::move(told));
       return true;
     });

@@ -53,6 +53,8 @@ struct granted {
   token grant;
   std::vector<term> keys;
   registry::ownership kind = registry::ownership::bounded;
+  /// As in registry::lock_granted.
+  std::vector<std::uint32_t> slots{};
 };
 struct located {
   request_id id;

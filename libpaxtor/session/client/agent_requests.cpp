@@ -129,12 +129,13 @@ void agent_requests::heard_level(std::uint64_t renewal) {
   }
 }
 
-void agent_requests::grant(request_id id, token with) {
+void agent_requests::grant(request_id id, token with, std::vector<std::uint32_t> slots) {
   auto& what = std::get<acquire_request>(*table_.find(id)).command;
   // I18: checked when each message is decoded, and here.
   PAXTOR_CHECK("I18", session_.usable(io_.now));
   owners_.granted(what.actor, with, what.kind);
-  table_.complete(id, session::granted{id, what.actor, with, std::move(what.keys), what.kind});
+  table_.complete(
+    id, session::granted{id, what.actor, with, std::move(what.keys), what.kind, std::move(slots)});
 }
 
 void agent_requests::owner_ended(local_actor_id actor) {
@@ -306,7 +307,7 @@ void agent_requests::answered(request_id id, const registry::acquire& was,
   }
   auto& lock = std::get<acquire_request>(*asked);
   if (what.code == registry::status::granted) {
-    grant(id, what.grant);
+    grant(id, what.grant, what.slots);
   } else if (what.code == registry::status::queued) {
     table_.queued(id, what.number);
     withdraw_if_queued(id, lock);
@@ -326,7 +327,7 @@ void agent_requests::answered(request_id id, const registry::withdraw&,
   if (asked == nullptr)
     return; // The grant was told already, or the patience had ended.
   if (what.code == registry::status::granted)
-    grant(id, what.grant);
+    grant(id, what.grant, what.slots);
   else
     table_.fail(id, errc::timed_out, std::get<acquire_request>(*asked).why);
 }
@@ -357,7 +358,7 @@ void agent_requests::granted(const registry::lock_granted& what) {
     id = item->request;
   const auto* asked = table_.find(id);
   if (asked != nullptr && std::holds_alternative<acquire_request>(*asked))
-    grant(id, what.grant);
+    grant(id, what.grant, what.slots);
   // Else it was told already, or its owner has ended and its report is on its way.
 }
 

@@ -5,6 +5,7 @@
 #include <cstdint>
 #include <set>
 #include <string>
+#include <vector>
 
 #include "libpaxtor/base/ids.hpp"
 #include "libpaxtor/base/time.hpp"
@@ -79,7 +80,7 @@ private:
   /// R11: it reads data that an earlier command in `unsettled_` may still change.
   [[nodiscard]] bool waits_for_unsettled(request_id id);
   void ask_unsent();
-  void grant(request_id id, token with);
+  void grant(request_id id, token with, std::vector<std::uint32_t> slots);
   void withdraw_if_queued(request_id id, acquire_request& what);
   /// Notes whose command is sent, and returns whether the leader may let it rest for a tick
   /// (submit::patient).

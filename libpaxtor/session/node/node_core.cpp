@@ -42,9 +42,11 @@ request_id node_core::submit(time_point now, registry::command command,
 }
 
 request_id node_core::force_release(time_point now, const term& key, std::string operator_name,
-                                    std::optional<duration> patience, local_actor_id asker) {
+                                    std::optional<duration> patience, local_actor_id asker,
+                                    std::string node) {
   const auto id = agent_.ask(now, registry::query_why{key}, deadline_after(now, patience), asker);
-  releases_.emplace(id, open_release{id, key, std::move(operator_name), patience, asker});
+  releases_.emplace(
+    id, open_release{id, key, std::move(operator_name), patience, asker, std::move(node)});
   return id;
 }
 
@@ -56,9 +58,23 @@ void node_core::continue_release(time_point now, open_release release,
     driver.on_notice(replied{release.id, std::make_shared<registry::report>(std::move(result))});
     return;
   }
-  release.holder = std::get<lock_report>(report).holder;
-  if (!release.holder) {
+  const auto& lock = std::get<lock_report>(report);
+  if (!lock.holder) {
     driver.on_notice(nothing_to_release{release.id, std::move(release.key)});
+    return;
+  }
+  // The operator vouches for one node. A call that chose among shared holders would free another
+  // one each time that it is repeated. The oldest comes first, so a later process is not chosen.
+  for (auto& holder : lock.holders())
+    if (!release.holder
+        && (release.node.empty() ? lock.shared_by.empty() : holder.node == release.node))
+      release.holder = std::move(holder);
+  if (!release.holder) {
+    driver.on_notice(failed{
+      release.id, errc::invalid,
+      release.node.empty()
+        ? lock.key + " has shared holders: name the node that has ended (--node, force_release_of)"
+        : "node " + release.node + " does not hold " + lock.key + ": there is nothing to release"});
     return;
   }
   // The registry accepts it only if silence has ended that session.

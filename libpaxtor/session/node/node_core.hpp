@@ -59,8 +59,10 @@ public:
   /// F4: gives an operator's word that the holder of `key` has ended. The node asks who that is,
   /// and then sends the proof for that session. Each of the two steps may take `patience`. The
   /// request ends as `replied` with a release_report, as `failed`, or as `nothing_to_release`.
+  /// `node` names the holder's node. It may be empty, unless the key has shared holders.
   request_id force_release(time_point now, const term& key, std::string operator_name,
-                           std::optional<duration> patience, local_actor_id asker = {});
+                           std::optional<duration> patience, local_actor_id asker = {},
+                           std::string node = {});
   /// F4: proves that an earlier process of this node has ended. `proof_settled` follows, unless
   /// this node leaves first or its cluster is replaced. The next start then needs the proof again.
   void prove_earlier_end(time_point now, registry::certify_end proof);
@@ -116,6 +118,7 @@ private:
     std::string operator_name;
     std::optional<duration> patience;
     local_actor_id asker;
+    std::string node;
     /// Set in the second step.
     std::optional<lock_holder> holder{};
   };

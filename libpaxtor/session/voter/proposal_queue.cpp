@@ -82,6 +82,9 @@ proposal_queue::delay proposal_queue::possible_delay(const registry::command& co
 }
 
 bool proposal_queue::can_only_queue(const registry::acquire& request) const {
+  // R12: it may get the key beside the owners that are counted here.
+  if (request.co_holders != 0)
+    return false;
   return std::any_of(request.keys.begin(), request.keys.end(), [this](const term& key) {
     const auto number = registry::key_number(key);
     const auto& known = contended_[number % max_contended];

@@ -14,7 +14,7 @@ constexpr std::size_t overhead = 96;
 constexpr std::size_t text_overhead = 8;
 
 std::size_t weight_of(const registry::lock_granted& what) {
-  auto result = overhead;
+  auto result = overhead + 3 * what.slots.size();
   for (auto& key : what.keys)
     result += text_overhead + key.text().size();
   return result;

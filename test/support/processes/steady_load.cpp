@@ -1,5 +1,6 @@
 #include "test/support/processes/steady_load.hpp"
 
+#include <algorithm>
 #include <atomic>
 #include <cerrno>
 #include <chrono>
@@ -26,6 +27,7 @@ using go_atom = paxtor::detail::atom<"go">;
 
 /// After a failure, so that an error that stays does not spin.
 constexpr std::chrono::milliseconds calm{20};
+constexpr std::uint32_t load_slots = 3;
 
 std::int64_t now_ns(const load_options& how) {
   return how.boottime ? actors::kernel_clock_ns(CLOCK_BOOTTIME) : boot_now().count();
@@ -102,7 +104,21 @@ lock_options options_of(const load_options& how, std::uint64_t number) {
   // Spread over those that take two keys, that have a deadline, and the others.
   if (number * 37 % 100 < how.strict_percent)
     result.kind = ownership::strict;
+  if (number * 53 % 100 < how.shared_percent)
+    result.holders = load_slots;
   return result;
+}
+
+/// The names under which a grant is recorded if the load has shared owners.
+std::vector<std::string> slot_names(const grant& held, std::uint32_t holders) {
+  std::vector<std::string> names;
+  for (std::size_t i = 0; i < held.keys().size(); ++i)
+    for (std::uint32_t slot = 0; slot < load_slots; ++slot)
+      // A slot beyond the limit counts as the last one, so that the judge finds two owners there.
+      if (holders == 1 || slot == std::min(held.slot(i), load_slots - 1))
+        names.push_back(json::parse(held.keys()[i]).get<std::string>()
+                        + (slot > 0 ? "#" + std::to_string(slot) : ""));
+  return names;
 }
 
 void write_end(const load_ptr& load, const tenure& mine) {
@@ -118,7 +134,9 @@ caf::behavior owner(caf::event_based_actor* self, const load_ptr& load, std::uin
                     int place) {
   const auto mine = std::make_shared<tenure>();
   mine->keys = keys_of(load->how, number, place);
-  const auto options = options_of(load->how, number);
+  auto options = options_of(load->how, number);
+  if (mine->keys.front() == load->how.own_key)
+    options.holders = 1;
   const std::string strict = options.kind == ownership::strict ? " strict" : "";
   self->attach_functor([=](const caf::error&) { next_owner(load, place); });
   self->delayed_send(self, load->how.rest, start_atom::value);
@@ -132,6 +150,8 @@ caf::behavior owner(caf::event_based_actor* self, const load_ptr& load, std::uin
         .then(
           [=](const grant& held) {
             mine->token = held.token();
+            if (load->how.shared_percent > 0 && mine->keys.front() != load->how.own_key)
+              mine->keys = slot_names(held, options.holders);
             const auto now = now_ns(load->how);
             for (const auto& key : mine->keys)
               load->write_line("begin " + key + " " + std::to_string(mine->token) + " "

@@ -44,6 +44,9 @@ struct load_options {
   unsigned strict_percent = 0;
   /// Records CLOCK_BOOTTIME instead of the lease clock, as the loads of the release a24e44a do.
   bool boottime = false;
+  /// So many of 100 owners take their keys as a semaphore of 3. Each slot is recorded as a key of
+  /// its own, and an exclusive owner records all of them.
+  unsigned shared_percent = 0;
 };
 
 /// Runs until it is told to end. One per process.

@@ -63,7 +63,8 @@ PAXTOR_JSON_ABI
 [[nodiscard]] call members_call(const ask_options& options);
 [[nodiscard]] call counts_call(const ask_options& options);
 [[nodiscard]] call voters_call(voter_wish wish, const ask_options& options);
-[[nodiscard]] call force_release_call(const key& k, std::string by, const ask_options& options);
+[[nodiscard]] call force_release_call(const key& k, std::string by, const ask_options& options,
+                                      std::string node = {});
 [[nodiscard]] call drain_call(std::string node, const drain_options& options);
 [[nodiscard]] call stop_singleton_call(const key& name, const ask_options& options);
 [[nodiscard]] call restart_singleton_call(const key& name, const ask_options& options);

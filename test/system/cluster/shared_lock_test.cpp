@@ -1,0 +1,78 @@
+// Semaphores and shared locks from the shell.
+
+#include <csignal>
+
+#include <doctest/doctest.h>
+
+#include "test/system/cluster/support.hpp"
+
+namespace shared_lock_test {
+
+using namespace paxtor::test;
+
+/// Starts a `paxtor lock` whose command prints its slots, and then stays.
+std::unique_ptr<process> hold(const three_nodes& nodes, words args) {
+  args.insert(args.end(), {"--", "sh", "-c", "echo slot $PAXTOR_SLOT; exec sleep 1000"});
+  return nodes.start("lock", args);
+}
+
+void await_waiters(const three_nodes& nodes, int count) {
+  REQUIRE(eventually(in_time, [&] {
+    return nodes.run("why", {"k", "--json"}).json()["waiting_count"] == count;
+  }));
+}
+
+void finish(process& command) {
+  command.signal(SIGTERM);
+  CHECK(command.wait(in_time) == 128 + SIGTERM);
+}
+
+TEST_CASE("lock: --holders admits that many, and each report shows them all") {
+  three_nodes nodes;
+  const auto writer = hold(nodes, {"k"});
+  REQUIRE(writer->read_line(in_time) == "slot");
+  const auto first = hold(nodes, {"k", "--holders", "2", "--note", "first"});
+  await_waiters(nodes, 1);
+  const auto second = hold(nodes, {"k", "another", "--holders", "2", "--note", "second"});
+  await_waiters(nodes, 2);
+  CHECK_FALSE(nodes.run("why", {"k", "--json"}).json().contains("shared_by"));
+  finish(*writer);
+  CHECK(first->read_line(in_time) == "slot 0");
+  CHECK(second->read_line(in_time) == "slot 1 0");
+  CHECK(nodes.run("lock", {"k", "--shared", "--try", "--", "true"}).status == 77);
+  CHECK(contains(nodes.run("why", {"k"}).out, "slot 1: second"));
+  CHECK(contains(nodes.run("locks", {"k"}).out, "second"));
+  second->kill_now();
+  CHECK(nodes.run("lock", {"k", "--shared", "--", "printenv", "PAXTOR_SLOT"}).out == "1\n");
+  finish(*first);
+  // The first and the second have the same token.
+  CHECK(nodes.run("history", {"k", "--json"}).json()["owners"].size() == 4);
+
+  for (auto wrong : std::vector<words>{{"--holders=0"},
+                                       {"--holders=4097"},
+                                       {"--shared", "--holders=2"},
+                                       {"--shared", "--state"},
+                                       {"--holders=2", "--once=x"}}) {
+    wrong.insert(wrong.end(), {"k", "--", "true"});
+    CHECK(nodes.run("lock", wrong).status == 64);
+  }
+}
+
+TEST_CASE("release: frees only the shared holder whose node is named") {
+  three_nodes nodes;
+  const auto stays = hold(nodes, {"k", "--shared", "--strict"});
+  REQUIRE(stays->read_line(in_time) == "slot 0");
+  const auto dies = hold(nodes, {"k", "--shared", "--strict", "--guardian", "off"});
+  REQUIRE(dies->read_line(in_time) == "slot 1");
+  const auto holders = [&] { return nodes.run("why", {"k", "--json"}).json()["shared_by"]; };
+  const auto node = holders().at(1).at("node").get<std::string>();
+  dies->kill_now();
+  REQUIRE(eventually(in_time, [&] { return holders().at(1).at("session_open") == false; }));
+  CHECK(contains(nodes.run("release", {"--force", "k"}).err, "--node"));
+  CHECK(nodes.run("release", {"--force", "k", "--node", node}).status == 0);
+  CHECK(contains(nodes.run("release", {"--force", "k", "--node", node}).err, "does not hold"));
+  CHECK(holders().size() == 1);
+  finish(*stays);
+}
+
+} // namespace shared_lock_test
