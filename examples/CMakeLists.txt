@@ -16,7 +16,7 @@ function(paxtor_example name)
   endif()
 endfunction()
 
-set(examples quickstart carts lock_in_behavior named_counter pool shop ten_printers tour)
+set(examples quickstart carts election lock_in_behavior named_counter pool shop ten_printers tour)
 # CAF 1.x writes typed actors in another way.
 if(CAF_VERSION VERSION_LESS 1)
   list(APPEND examples typed_singleton)

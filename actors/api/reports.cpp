@@ -290,6 +290,13 @@ void to_json(json& out, const lock_report& what) {
   }
 }
 
+void to_json(json& out, const holder_report& report) {
+  out = {{"key", term_of(report.key)},
+         {"holders", list_of(report.holders)},
+         {"current", report.current},
+         {"problem", shown_or_null(report.problem)}};
+}
+
 void to_json(json& out, const lock_list& what) {
   out = {{"locks", what.locks}, {"next", shown_or_null(what.next)}};
 }

@@ -232,6 +232,7 @@ caf::message_handler agent_actor::local() {
       input turn{this};
       send(host_, no_starts_atom::value);
       node_->leave(turn.now);
+      end_observers();
     },
     [this](const registry::certify_end& proof) {
       input turn{this};
@@ -247,11 +248,17 @@ caf::message_handler agent_actor::local() {
   };
 }
 
+void agent_actor::end_observers() {
+  for (auto& [id, observer] : std::exchange(observers_, {}))
+    observer.promise.deliver(has_left());
+}
+
 void agent_actor::on_exit() {
   const auto why = has_left();
   for (auto& [id, one] : waiting_)
     one.promise.deliver(why);
   waiting_.clear();
+  end_observers();
   setup_.names->close(why);
   setup_.lease->leave();
   setup_.progress->left(false);
@@ -525,6 +532,8 @@ void agent_actor::owner_down(time_point now, const caf::down_msg& what) {
   if (known->second.granted)
     setup_.peers->numbers().agent.hold.observe(now - *known->second.granted);
   owners_.erase(known);
+  observers_.erase(id);
+  node_->observers().stop(id);
   agent().owner_exited(now, local_actor_id{id},
                        what.reason ? describe(what.reason) : std::string{});
 }

@@ -124,6 +124,9 @@ private:
   void take(const session::completion& what);
   void take(const session::nothing_to_release& outcome);
   void take(const session::proof_settled& outcome);
+  void take(session::observed& news);
+  /// Tells all observers that this node has left.
+  void end_observers();
   void take(const registry::start_singleton& what);
   void take(const registry::hand_over& what);
   void take(const session::fence& what);
@@ -184,6 +187,8 @@ private:
 
   std::map<session::request_id, pending> waiting_;
   std::map<caf::actor_id, owner> owners_;
+  /// The observers that wait for their next report.
+  std::map<caf::actor_id, pending> observers_;
   std::vector<std::string> slow_starts_;
   /// Set from the loss of a session until the next one opens.
   std::optional<time_point> next_lease_report_;

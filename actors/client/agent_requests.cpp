@@ -112,6 +112,13 @@ caf::result<caf::message> agent_actor::on_call(time_point now, const detail::cal
   if (const auto* release = std::get_if<detail::forced_release>(&call.request))
     return wait_for(node_->force_release(now, release->key, release->by,
                                          patience_for(call.deadline), asker, release->node));
+  if (const auto* next = std::get_if<detail::next_holders>(&call.request)) {
+    if (node_->is_leaving() || !watch_sender())
+      return make_error(errc::not_joined, "the observer's node is not in the cluster");
+    observers_.emplace(asker.value, pending{net::guest{current_sender()}, make_response_promise()});
+    node_->observers().next(now, asker.value, next->key);
+    return caf::delegated<caf::message>{};
+  }
   return std::get<caf::error>(call.request);
 }
 
@@ -150,6 +157,11 @@ void agent_actor::take(const session::proof_settled& outcome) {
               {{"why", outcome.problem}});
   if (setup_.proof_settled)
     setup_.proof_settled(outcome.node);
+}
+
+void agent_actor::take(session::observed& news) {
+  if (auto asked = observers_.extract(news.observer))
+    asked.mapped().promise.deliver(std::move(news.report));
 }
 
 void agent_actor::take(const session::nothing_to_release& outcome) {

@@ -26,10 +26,15 @@ struct forced_release {
   std::string node;
 };
 
+/// R13: asks for the sender's next `holder_report`. The sender observes this one key until it ends.
+struct next_holders {
+  term key;
+};
+
 struct call_body {
   /// An error is the answer itself: the arguments are invalid.
   using content = std::variant<caf::error, registry::command, registry::query,
-                               session::change_voters, forced_release>;
+                               session::change_voters, forced_release, next_holders>;
 
   content request;
   std::optional<std::chrono::milliseconds> deadline{};

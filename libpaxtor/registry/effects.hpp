@@ -257,8 +257,11 @@ using session_event = std::variant<session_opened, session_closed, epoch_began, 
                                    lock_wanted, reaped, key_collision>;
 
 /// A hash of a key, for who keeps no keys: two keys seldom have the same.
+[[nodiscard]] inline std::uint64_t key_number(std::string_view key) {
+  return std::hash<std::string_view>{}(key);
+}
 [[nodiscard]] inline std::uint64_t key_number(const term& key) {
-  return std::hash<std::string_view>{}(key.text());
+  return key_number(std::string_view{key.text()});
 }
 
 /// Everything that some commands caused, in order. Callers pass the same object for many commands.

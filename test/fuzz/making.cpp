@@ -463,6 +463,8 @@ query make_query(reader& in) {
                           in.number()};
     case 12:
       return query_buckets{in.text(2), in.text(2), in.number()};
+    case 13:
+      return query_holders{make_term(in), in.number()};
     default:
       return query_counts{in.number()};
   }

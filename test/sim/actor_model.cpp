@@ -18,13 +18,16 @@ actor_model::actor_model(sim_context& all, process& home, node_side& node, gener
       random_(random),
       host_(all, home, node, random_.fork()),
       names_(all, home, node, random_.fork()),
-      keeper_(all, home, node) {}
+      keeper_(all, home, node),
+      observer_(all, home, node) {}
 
 claimant actor_model::me(local_actor_id id) const {
   return {home_.number(), home_.life(), id};
 }
 
 void actor_model::start() {
+  if (all_.how.sharing)
+    observer_.start(random_.fork());
   spawn_later();
 }
 
@@ -295,6 +298,8 @@ std::string actor_model::unsettled_names() const {
   // R6: all handles are dropped in the end.
   if (node_.core().names().size() != 0 && !node_.leaving())
     return "it follows names for which it has no handle";
+  if (auto stale = observer_.unsettled(); !stale.empty())
+    return stale;
   return host_.unsettled();
 }
 

@@ -9,6 +9,7 @@
 #include "libpaxtor/session/client/agent.hpp"
 #include "test/sim/exclusion_checker.hpp"
 #include "test/sim/name_user.hpp"
+#include "test/sim/observer_model.hpp"
 #include "test/sim/script.hpp"
 #include "test/sim/sim_context.hpp"
 #include "test/sim/singleton_host.hpp"
@@ -35,6 +36,7 @@ public:
   void start_singleton(const registry::start_singleton& what) { host_.start(what); }
   void hand_over(const registry::hand_over& what) { host_.hand_over(what); }
   void fenced(const session::fence& what);
+  void observed(const holder_report& report) { observer_.on_report(report); }
 
   void receive(process_number from, const letter& what);
 
@@ -97,6 +99,7 @@ private:
   singleton_host host_;
   name_user names_;
   state_keeper keeper_;
+  observer_model observer_;
   std::uint64_t puts_ = 0;
   local_actor_id last_actor_;
   std::map<local_actor_id, actor> actors_;

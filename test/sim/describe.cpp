@@ -183,6 +183,7 @@ std::string describe(const session::voter_message& what) {
         return "not_leading, try " + to_string(x.leader) + " at " + to_string(x.at);
       },
       [](const session::overloaded&) { return std::string{"overloaded"}; },
+      [](const session::holders_changed&) { return std::string{"holders_changed"}; },
       [](const session::certified& x) {
         return "certified: closed " + std::to_string(x.closed)
                + (x.problem.empty() ? std::string{} : ", " + x.problem);

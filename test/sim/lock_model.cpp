@@ -28,17 +28,6 @@ std::string more_than_shown(std::size_t all) {
   return all > most_shown ? " of " + std::to_string(all) : "";
 }
 
-std::string holders_text(const std::vector<lock_model::holding>& holders) {
-  std::string out;
-  for (const auto& held : holders) {
-    out += (out.empty() ? "" : " and ") + to_string(held.who) + " token " + to_string(held.grant)
-           + (held.strict ? " strict" : "");
-    if (held.limit > 1)
-      out += " slot " + std::to_string(held.slot) + " of " + std::to_string(held.limit);
-  }
-  return out;
-}
-
 std::string line(const std::string& holder, const std::string& waiters) {
   return (holder.empty() ? "free" : "held by " + holder)
          + (waiters.empty() ? "" : ", wanted by" + waiters);
@@ -204,7 +193,8 @@ verdict lock_model::take(const std::vector<std::string>& keys, const holding& as
     next.limit = limit_of(key, asked.who, asked.limit);
     next.slot = slots.empty() ? 0 : slots.at(n);
     if (next.slot >= next.limit || std::ranges::count(holders_of(key), next.slot, &holding::slot))
-      return wrong("one holder", key + " is given to " + holders_text({next}) + ": " + text(key));
+      return wrong("one holder", key + " is given to " + to_string(next.who) + " in slot "
+                                   + std::to_string(next.slot) + ": " + text(key));
     auto& x = keys_[key];
     std::erase(x.queue, next.who);
     x.held.push_back(next);
@@ -348,18 +338,33 @@ std::string lock_model::text(const std::string& key) const {
   return line(holder, waiters + more_than_shown(queue.size()));
 }
 
-std::string text_of(const lock_report& what) {
-  const auto text = [](const owner_info& x) {
-    return to_string(owner_id{session_id{x.session}, local_actor_id{x.actor}});
-  };
+std::string holders_text(const std::vector<lock_model::holding>& holders) {
+  std::string out;
+  for (const auto& held : holders) {
+    out += (out.empty() ? "" : " and ") + to_string(held.who) + " token " + to_string(held.grant)
+           + (held.strict ? " strict" : "");
+    if (held.limit > 1)
+      out += " slot " + std::to_string(held.slot) + " of " + std::to_string(held.limit);
+  }
+  return out;
+}
+
+std::string holders_text(const std::vector<lock_holder>& reported) {
   std::vector<lock_model::holding> holders;
-  for (const auto& held : what.holders())
+  for (const auto& held : reported)
     holders.push_back({{session_id{held.session}, local_actor_id{held.actor}},
                        token{held.token},
                        held.kind == ownership::strict,
                        held.max_holders,
                        held.slot});
-  const auto holder = holders_text(holders);
+  return holders_text(holders);
+}
+
+std::string text_of(const lock_report& what) {
+  const auto text = [](const owner_info& x) {
+    return to_string(owner_id{session_id{x.session}, local_actor_id{x.actor}});
+  };
+  const auto holder = holders_text(what.holders());
   std::string waiters;
   for (const auto& who : what.waiting)
     waiters += " " + text(who);

@@ -123,5 +123,8 @@ private:
 
 /// The same line, of the answer to a query_why.
 [[nodiscard]] std::string text_of(const lock_report& what);
+/// Its part that names the holders.
+[[nodiscard]] std::string holders_text(const std::vector<lock_model::holding>& holders);
+[[nodiscard]] std::string holders_text(const std::vector<lock_holder>& reported);
 
 } // namespace paxtor::sim

@@ -267,6 +267,7 @@ void registry_checker::keep_versions(index at) {
   last_key_.clear();
   for (const auto& key : locks_.take_touched()) {
     reads_.changed(at, "why " + key, locks_.text(key));
+    reads_.changed(at, "holders " + key, holders_text(locks_.holders_of(key)));
     std::optional<event_checker::holder> exclusive;
     std::vector<event_checker::holder> sharing;
     for (const auto& held : locks_.holders_of(key)) {

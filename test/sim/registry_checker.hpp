@@ -55,6 +55,7 @@ public:
 
   [[nodiscard]] versions& reads() { return reads_; }
   [[nodiscard]] const versions& reads() const { return reads_; }
+  [[nodiscard]] const lock_model& locks() const { return locks_; }
   [[nodiscard]] const session_model& sessions() const { return sessions_; }
   [[nodiscard]] const name_model& names() const { return names_; }
   [[nodiscard]] cell_model& cells() { return cells_; }

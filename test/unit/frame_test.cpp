@@ -82,6 +82,7 @@ std::vector<frame> samples() {
                                   session_over{session_id{1}},
                                   read_answer{1, registry::encode(cluster_counts{})},
                                   not_leading{voter_id{2}, at},
+                                  holders_changed{7},
                                   overloaded{}};
   for (auto& x : down)
     result.emplace_back(voter_frame{cluster_id{1}, voter_id{2}, node_id{3}, x});

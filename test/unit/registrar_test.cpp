@@ -82,6 +82,34 @@ TEST_CASE("a page of large entries is as long as a link can bear, and the next g
   CHECK(seen.size() == count);
 }
 
+TEST_CASE("R13: the leader tells an observer of one change for each query, until it forgets it") {
+  bench x;
+  x.self.lead(true);
+  const auto session = x.open();
+  const auto observe = [&](const char* key) {
+    x.self.read({node, 1, registry::query_holders{term::from_canonical(key), 7}, slot{}, {}});
+  };
+  const auto told_after = [&](const registry::command& command) {
+    x.self.apply({x.command(command)});
+    return all<holders_changed>(x.self.take_output()).size();
+  };
+  const auto end_of = [&](std::uint64_t number, std::uint64_t actor) {
+    return registry::owner_exited{{session, seq{number}, seq{1}}, session, local_actor_id{actor},
+                                  {}};
+  };
+  observe("1");
+  observe("2");
+  CHECK(told_after(x.acquire(session, 1, 1)) == 1);
+  observe("1");
+  CHECK(told_after(x.acquire(session, 2, 2)) == 0); // It only waits.
+  CHECK(told_after(end_of(3, 1)) == 1);
+  CHECK(told_after(end_of(4, 2)) == 0);
+  observe("1");
+  for (unsigned i = 0; i < 2 * observed_keys::sweep_ticks; ++i)
+    x.self.tick();
+  CHECK(told_after(x.acquire(session, 5, 3)) == 0);
+}
+
 TEST_CASE("answers of one turn go out together, and only from the leader") {
   bench x;
   auto session = x.open();

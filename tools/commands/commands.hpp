@@ -26,6 +26,7 @@ void add_entry_commands(CLI::App& app, command_line& line);
 void add_list_commands(CLI::App& app, command_line& line);
 void add_history_command(CLI::App& app, command_line& line);
 void add_watch_command(CLI::App& app, command_line& line);
+void add_observe_command(CLI::App& app, command_line& line);
 void add_top_command(CLI::App& app, command_line& line);
 void add_why_command(CLI::App& app, command_line& line);
 void add_release_command(CLI::App& app, command_line& line);

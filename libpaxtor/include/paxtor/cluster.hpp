@@ -265,6 +265,16 @@ public:
                         std::move(prefix));
   }
 
+  /// Sends `self` a `holder_report` with the holders of the lock `k`: now, after each change, and
+  /// when this node loses or regains the cluster. Reports never go back. The next one comes when
+  /// `self` has handled the one before, so it may skip a holder. This ends with `self`, or with a
+  /// report that is not `current` if the key is invalid or this node leaves. Needs feature level 2.
+  template <class Self>
+  void observe(Self&& self, const key& k) const {
+    auto* asker = detail::self_pointer(self);
+    detail::start_observing(agent(asker->home_system()), caf::actor_cast<caf::actor>(asker), k);
+  }
+
   /// The nodes in the cluster. Answers a `member_list`.
   template <class Self>
   auto members(Self&& self, const ask_options& options = {}) const {

@@ -254,6 +254,19 @@ struct lock_report {
   }
 };
 
+/// The message that cluster::observe sends.
+struct holder_report {
+  std::string key{};
+  /// The oldest first, without `silent`, `release_due_in` and `taken_from`. Empty: it has none.
+  std::vector<lock_holder> holders{};
+  /// False: this node cannot ask the cluster, and `holders` are the last that it knew.
+  bool current = false;
+  /// Why it is not current, for people.
+  std::string problem{};
+
+  bool operator==(const holder_report&) const = default;
+};
+
 /// Answer of cluster::list_locks: what is held or waited for, by key.
 struct lock_list {
   /// Each with its first 10 waiters, and without the singleton of that name.
@@ -668,6 +681,7 @@ struct key_history {
 [[nodiscard]] std::string to_string(wall_time when);
 
 PAXTOR_JSON_ABI void to_json(nlohmann::json& out, const lock_report& what);
+PAXTOR_JSON_ABI void to_json(nlohmann::json& out, const holder_report& report);
 PAXTOR_JSON_ABI void to_json(nlohmann::json& out, const singleton_report& what);
 PAXTOR_JSON_ABI void to_json(nlohmann::json& out, const lock_list& what);
 PAXTOR_JSON_ABI void to_json(nlohmann::json& out, const name_list& what);

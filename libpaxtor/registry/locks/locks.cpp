@@ -233,6 +233,7 @@ acquire_result locks::grant_now(index at, owner_id who, seq of, const std::vecto
       pos = add(pos, keys[i].text());
       found_[i] = pos;
     }
+    note_change(pos); // Also if the owner has it already: its note may be new.
     if (const auto held = holding(pos, me)) {
       pos = held->record;
     } else if (may_take(pos, me)) {
@@ -319,6 +320,7 @@ void locks::grant_request(index at, owner_it me, std::size_t which,
     }
     --x.where->requests; // This one has left `waits` already.
     note_granted(take(x.key, me, token{at.value}, req->of, req->kind), req->at);
+    note_change(x.key);
   }
   for (auto key : req->keys)
     if (const auto held = holding(key, me))
@@ -451,6 +453,7 @@ bool locks::release(owner_it me, remains& what, std::uint64_t& left,
     *link = x.next;
     const bool shared = is_seat_name(key->first);
     key = seats_.key_of(key);
+    note_change(key);
     events_.freed(key->first, me->first, note_of(me->first), x.grant, x.at, x.told == 1);
     --held_;
     --tallies_[me->first.session].held;

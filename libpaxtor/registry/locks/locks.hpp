@@ -12,6 +12,7 @@
 #include <optional>
 #include <set>
 #include <string>
+#include <utility>
 #include <vector>
 
 #include "libpaxtor/base/ids.hpp"
@@ -118,6 +119,10 @@ public:
   /// The most waiters that one entry grants a seat.
   [[nodiscard]] std::uint64_t most_seated() const { return std::min(shared_places_, most_); }
 
+  /// R13: while this is on, each key that is granted or freed is noted by its `key_number`.
+  void track_changes(bool on) { tracks_changes_ = on; }
+  [[nodiscard]] std::vector<std::uint64_t> take_changes() { return std::exchange(changes_, {}); }
+
   /// Ends that are not done yet, by owner (lock_state.hpp).
   [[nodiscard]] const remains_map& to_reap() const { return remains_; }
   [[nodiscard]] std::uint64_t reaped_at_once() const {
@@ -206,6 +211,7 @@ private:
   owner_extra& extra_of(owner_it me);
   owner_it ensure_owner(owner_id who);
   void note_granted(lock_it key, std::uint64_t asked);
+  void note_change(lock_it key);
   void link(lock_it key, owner_it me, token grant, seq of, ownership kind);
   static void make_strict(lock_it key, ownership wanted);
   lock_it take(lock_it key, owner_it me, token grant, seq of, ownership kind);
@@ -263,6 +269,8 @@ private:
   std::uint64_t most_ = reaped_at_first;
   bool paused_ = false;
   bool unlimited_ = false;
+  bool tracks_changes_ = false;
+  std::vector<std::uint64_t> changes_;
   /// False only if no lock has a spare key. It saves each release a look-up.
   bool has_spare_keys_ = false;
   std::map<owner_id, std::string> notes_; ///< of those who have said something

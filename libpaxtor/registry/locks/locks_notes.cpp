@@ -26,6 +26,11 @@ void locks::note_granted(lock_it key, std::uint64_t asked) {
   x.told = events_.granted(text, x.who->first, note_of(x.who->first), asked) ? 1 : 0;
 }
 
+void locks::note_change(lock_it key) {
+  if (tracks_changes_)
+    changes_.push_back(key_number(key->first));
+}
+
 void locks::save_notes(image_writer& out) const {
   out.number(notes_.size());
   for (const auto& [who, note] : notes_) {

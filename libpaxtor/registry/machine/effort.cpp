@@ -29,6 +29,9 @@ bool may_read(const cell_cache& cache, const Command& cmd) {
 } // namespace
 
 std::uint64_t machine::effort(const query& what) const {
+  if (const auto* observed = std::get_if<query_holders>(&what))
+    if (const auto* key = impl_->held.find(observed->key))
+      return 1 + impl_->held.seats().of(*key).size();
   const auto* state = std::get_if<query_state>(&what);
   // All other questions that read cells have a high effort anyway.
   if (state != nullptr && impl_->states.cache().needs_read(state->kind, state->key))

@@ -218,6 +218,14 @@ void machine::tell_events(bool on) {
   impl_->events.tell(on);
 }
 
+void machine::track_holders(bool on) {
+  impl_->held.track_changes(on);
+}
+
+std::vector<std::uint64_t> machine::take_changed_locks() {
+  return impl_->held.take_changes();
+}
+
 std::optional<effects_for> machine::sync(session_id session, index watermark) const {
   const auto* to = impl_->who.find_open(session);
   if (to == nullptr)

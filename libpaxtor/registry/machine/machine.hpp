@@ -67,6 +67,15 @@ struct query_why {
   term key;
   void fields(auto& archive) { archive(key); }
 };
+/// R13: only the holders of a key. The leader then tells this observer of the next change.
+struct query_holders {
+  using reply = lock_report;
+  term key;
+  /// Unique on its node.
+  std::uint64_t observer = 0;
+  [[nodiscard]] static std::uint64_t level() { return shared_locks_level; }
+  void fields(auto& archive) { archive(key, observer); }
+};
 /// Sessions: name, node, types, how many locks, waits and singletons.
 struct query_members {
   using reply = member_list;
@@ -144,7 +153,7 @@ struct query_buckets {
 /// Append only. A leader drops a question that it does not know, so a new one has a `level()`.
 using query = std::variant<query_get, query_entries, query_why, query_members, query_name,
                            query_counts, query_locks, query_names, query_events, query_history,
-                           query_state, query_states, query_buckets>;
+                           query_state, query_states, query_buckets, query_holders>;
 
 [[nodiscard]] inline bool is_of_the_past(const query& what) {
   return std::holds_alternative<query_events>(what) || std::holds_alternative<query_history>(what);
@@ -271,6 +280,10 @@ public:
   void voters_are(index at, std::string names, outcome& out);
   /// False: outcomes have no events. The image does not differ.
   void tell_events(bool on);
+  /// R13: while this is on, the machine collects the `key_number` of each lock whose holders may
+  /// have changed. The image does not differ, and `restore` turns it off.
+  void track_holders(bool on);
+  [[nodiscard]] std::vector<std::uint64_t> take_changed_locks();
 
   /// R4: what `session` should know and may have missed since `watermark`, from state. nullopt: it
   /// is not open.

@@ -145,6 +145,7 @@ struct machine::impl {
   // query.cpp
   [[nodiscard]] std::optional<stored_entry> ask(const query_get& what, const silences&) const;
   [[nodiscard]] lock_report ask(const query_why& what, const silences& silent) const;
+  [[nodiscard]] lock_report ask(const query_holders& query, const silences&) const;
   [[nodiscard]] member_list ask(const query_members& what, const silences& silent) const;
   [[nodiscard]] std::optional<singleton_report> ask(const query_name& what, const silences&) const;
   [[nodiscard]] std::optional<stored_state> ask(const query_state& what, const silences&) const;

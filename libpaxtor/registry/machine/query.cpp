@@ -121,7 +121,7 @@ lock_report machine::impl::report_of(const std::string& key, const lock& x, cons
     if (holders > 1)
       result.shared_by.push_back(std::move(holder));
   }
-  if (x.queue) {
+  if (x.queue && most_waiting > 0) {
     // S5: who has ended does not wait, though its place is still to be reaped.
     const auto& ended = held.to_reap();
     const auto waits = [&](const place& p) { return !has_ended(ended, p.who->first); };
@@ -145,6 +145,11 @@ lock_report machine::impl::report_of(const std::string& key, const lock& x, cons
   if (!result.holder && !result.waiting.empty())
     result.state = lock_state::reserved;
   return result;
+}
+
+lock_report machine::impl::ask(const query_holders& query, const silences&) const {
+  const auto* x = held.find(query.key);
+  return x != nullptr ? report_of(query.key.text(), *x, {}, 0, max_holders) : lock_report{};
 }
 
 lock_report machine::impl::ask(const query_why& what, const silences& silent) const {

@@ -57,6 +57,7 @@ void agent_inbox::take(voter_id from, const voter_message& what) {
                  if (x.problem.empty() && session_.at == session_phase::opening)
                    cycle_.drive();
                },
+               [](const holders_changed&) {}, // It is for the node's `key_observers`.
                [&](const not_leading& x) { on_not_leading(from, x); },
                [&](const overloaded&) {
                  heard_leader(from);

@@ -28,9 +28,10 @@ struct node_setup {
   duration names_linger = name_lingers;
 };
 
-/// Owns a node's session agent, name resolver and save queue. The last two make requests of the
-/// agent, and this class returns each outcome to the part that asked. It also holds the rules that
-/// concern all of them: a replaced cluster (L5), a stalled host (R8), and proofs of ends (F4).
+/// Owns a node's session agent, name resolver, save queue and observers. The others make requests
+/// of the agent, and this class returns each outcome to the part that asked. It also holds the
+/// rules that concern all of them: a replaced cluster (L5), a stalled host (R8), and proofs of ends
+/// (F4).
 ///
 /// There is one per node. The agent's actor owns it in production, and test/sim/node_side.hpp in
 /// the simulator. The driver gives it inputs, calls `flush` after each turn, and calls `tick` at
@@ -49,6 +50,7 @@ public:
   [[nodiscard]] name_resolver& names() { return names_; }
   [[nodiscard]] const name_resolver& names() const { return names_; }
   [[nodiscard]] save_queue& saves() { return saves_; }
+  [[nodiscard]] key_observers& observers() { return observers_; }
 
   // -- requests -----------------------------------------------------------------------------------
 
@@ -66,7 +68,7 @@ public:
   /// F4: proves that an earlier process of this node has ended. `proof_settled` follows, unless
   /// this node leaves first or its cluster is replaced. The next start then needs the proof again.
   void prove_earlier_end(time_point now, registry::certify_end proof);
-  /// As `agent::leave`.
+  /// As `agent::leave`. It also stops all observers.
   void leave(time_point now);
 
   // -- the cluster --------------------------------------------------------------------------------
@@ -136,6 +138,7 @@ private:
   agent agent_;
   name_resolver names_;
   save_queue saves_;
+  key_observers observers_;
 
   cluster_id cluster_;
   voters_now voters_;

@@ -55,6 +55,7 @@ registrar::registrar(std::size_t effect_bytes, registry::cell_storage cells)
 
 void registrar::tick() {
   events_due_ = !events_.empty();
+  observed_.tick();
   machine_.trim_cache();
 }
 
@@ -68,6 +69,7 @@ void registrar::lead(bool leading) {
   // their unanswered commands again when they learn of the new leader (R1).
   leading_ = leading;
   lags_.clear();
+  observed_ = {};
 }
 
 void registrar::install(const paxos::write_snapshot& snapshot) {
@@ -108,6 +110,7 @@ void registrar::apply(const std::vector<paxos::decided_entry>& entries) {
   registry::outcome result;
   if (leading_)
     result.answers.reserve(entries.size());
+  machine_.track_holders(!observed_.empty());
   for (auto& entry : entries) {
     if (!apply_entry(machine_, entry, result))
       cannot_read(entry);
@@ -124,6 +127,8 @@ void registrar::apply(const std::vector<paxos::decided_entry>& entries) {
   }
   note_progress(entries.back().where, entries.back().at);
   gather(std::move(result));
+  for (const auto key : machine_.take_changed_locks())
+    observed_.on_changed(key, out_.send);
   answer_reads();
 }
 
@@ -227,6 +232,8 @@ void registrar::answer(const ready_read& what) {
     out_.backups.push_back(what);
     return;
   }
+  if (const auto* query = std::get_if<registry::query_holders>(&what.what))
+    observed_.add(what.node, *query);
   const registry::silences none;
   const auto& silent = what.silent ? *what.silent : none;
   auto known = machine_.ask(what.what, silent);

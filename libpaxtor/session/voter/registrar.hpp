@@ -10,6 +10,7 @@
 #include "libpaxtor/paxos/config.hpp"
 #include "libpaxtor/paxos/output.hpp"
 #include "libpaxtor/registry/machine/machine.hpp"
+#include "libpaxtor/session/voter/observed_keys.hpp"
 #include "libpaxtor/session/voter/state_comparison.hpp"
 #include "libpaxtor/session/voter/voter_news.hpp"
 #include "libpaxtor/session/wire/messages.hpp"
@@ -113,6 +114,7 @@ private:
   state_comparison comparison_;
   bool leading_ = false;
   std::map<session_id, lag> lags_;
+  observed_keys observed_;
   slot applied_;
   index last_;
   std::multimap<slot, ready_read> reads_;

@@ -1,4 +1,4 @@
-// Semaphores and shared locks from the shell.
+// Semaphores, shared locks and observers from the shell.
 
 #include <csignal>
 
@@ -73,6 +73,35 @@ TEST_CASE("release: frees only the shared holder whose node is named") {
   CHECK(contains(nodes.run("release", {"--force", "k", "--node", node}).err, "does not hold"));
   CHECK(holders().size() == 1);
   finish(*stays);
+}
+
+TEST_CASE("observe: follows the holder through the leader's death, and says when it cannot") {
+  three_nodes nodes;
+  const auto observer = nodes.start("observe", {"k", "--json"});
+  const auto next = [&](bool current = true) {
+    for (;;) // A busy machine may lose the cluster for a moment.
+      if (auto report = nlohmann::json::parse(observer->read_line(in_time).value());
+          report.at("current") == current)
+        return report.at("holders");
+  };
+  CHECK(next().empty());
+  const auto first = hold(nodes, {"k", "--note", "first"});
+  const auto before = next();
+  CHECK(before.at(0).at("note") == "first");
+  const auto second = hold(nodes, {"k", "--note", "second"});
+  await_waiters(nodes, 1);
+  const auto leader = nodes.leader();
+  nodes.node(leader).kill_now();
+  first->kill_now();
+  auto after = next();
+  while (after == before)
+    after = next();
+  CHECK(after.at(0).at("note") == "second");
+  CHECK(after.at(0).at("token") > before.at(0).at("token"));
+  nodes.node(leader == "a" ? "b" : "a").kill_now();
+  CHECK(next(false) == after);
+  finish(*observer);
+  CHECK(second->wait(in_time) == 76);
 }
 
 } // namespace shared_lock_test

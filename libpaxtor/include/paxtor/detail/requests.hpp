@@ -87,6 +87,8 @@ PAXTOR_JSON_ABI
 
 /// Sends `event_list`s to `watcher` until it ends, or this node has left.
 void start_watch(caf::actor agent, const caf::actor& watcher, std::string prefix);
+/// The same with `holder_report`s.
+void start_observing(caf::actor agent, const caf::actor& observer, const key& k);
 
 template <class Self>
 Self* self_pointer(Self* self) {
@@ -131,6 +133,7 @@ caf::blocking_actor* self_pointer(const Other&) {
 
 PAXTOR_MESSAGE_TYPE(paxtor::detail::call)
 PAXTOR_MESSAGE_TYPE(paxtor::lock_report)
+PAXTOR_MESSAGE_TYPE(paxtor::holder_report)
 PAXTOR_MESSAGE_TYPE(paxtor::lock_list)
 PAXTOR_MESSAGE_TYPE(paxtor::name_list)
 PAXTOR_MESSAGE_TYPE(paxtor::member_list)

@@ -1,0 +1,95 @@
+// R13 on the observer's node. This world's leader announces no change unless the test does.
+
+#include "test/unit/node_world.hpp"
+
+namespace paxtor::session::agent_test::observing {
+
+/// Node 0 observes the key "k", and node 1 locks it.
+struct observing_world : node_world {
+  explicit observing_world(std::uint64_t level = 2) : node_world(2) {
+    join_all();
+    apply(registry::set_level{level, machine.epoch()});
+    first = next_within(1s).value();
+  }
+
+  void ask() { members[0].core.observers().next(now, 7, key("k")); }
+  void announce() { members[0].receive(now, leader, holders_changed{7}); }
+
+  std::optional<holder_report> report_within(duration time) {
+    if (!until([this] { return notices<observed>(0).size() > taken; }, time))
+      return std::nullopt;
+    return notices<observed>(0).at(taken++).report;
+  }
+
+  std::optional<holder_report> next_within(duration time) {
+    ask();
+    return report_within(time);
+  }
+
+  std::size_t taken = 0;
+  holder_report first;
+};
+
+TEST_CASE("R13: an observer learns of a change that nobody announces, and of nothing twice") {
+  observing_world w;
+  CHECK(w.first == holder_report{key("k").text(), {}, true});
+  CHECK_FALSE(w.next_within(3s));
+  w.lock(1, 5, "k");
+  CHECK(w.report_within(1100ms).value().holders.at(0).actor == 5);
+}
+
+TEST_CASE("R13: news of a change counts also if it overtakes an older answer") {
+  observing_world w;
+  w.latency = 50ms;
+  w.ask();
+  w.announce();
+  w.run(25ms);
+  w.lock(1, 5, "k");
+  w.settle();
+  w.announce();
+  CHECK(w.report_within(200ms).value().holders.size() == 1);
+}
+
+TEST_CASE("R13: an observer asks a new leader at once") {
+  observing_world w;
+  w.lock(1, 5, "k");
+  CHECK_FALSE(w.next_within(50ms));
+  w.new_leader(voter_id{2});
+  w.members[0].receive(w.now, w.leader, renewed{w.at(0).session(), 0, w.by});
+  CHECK(w.report_within(50ms).value().holders.size() == 1);
+}
+
+TEST_CASE("R13: an observer hears within a ttl that the cluster is lost, and when it is back") {
+  observing_world w;
+  w.lock(1, 5, "k");
+  const auto held = w.next_within(2s).value();
+  w.members[0].cut = true;
+  const auto lost = w.next_within(3010ms).value();
+  CHECK_FALSE(lost.current);
+  CHECK(lost.holders == held.holders);
+  CHECK_FALSE(w.next_within(5s));
+  w.members[0].cut = false;
+  CHECK(w.report_within(5s) == held);
+}
+
+TEST_CASE("R13: a slow observer gets only the latest holder, and a stopped one nothing") {
+  observing_world w;
+  w.lock(1, 5, "k");
+  w.lock(1, 6, "k");
+  CHECK_FALSE(w.report_within(2s));
+  w.exit(1, 5);
+  CHECK(w.next_within(50ms).value().holders.at(0).actor == 6);
+  w.ask();
+  w.members[0].core.observers().stop(7);
+  w.exit(1, 6);
+  CHECK_FALSE(w.report_within(2s));
+}
+
+TEST_CASE("R13: below level 2 a report says so, and reports begin when the level is raised") {
+  observing_world w{1};
+  CHECK(w.first.problem.find("raise-level") != std::string::npos);
+  w.apply(registry::set_level{2, w.machine.epoch()});
+  CHECK(w.next_within(2s).value().current);
+}
+
+} // namespace paxtor::session::agent_test::observing
