@@ -67,6 +67,9 @@ call lock_call(const keys& wanted, const lock_options& options) {
     return invalid_call("holders is " + std::to_string(options.holders)
                         + ": use 1 to 4096, or paxtor::shared for a reader");
   command.co_holders = options.holders - 1;
+  command.delay_ms = static_cast<std::uint64_t>(options.lock_delay.count());
+  if (command.delay_ms > registry::max_lock_delay_ms)
+    return invalid_call("lock_delay is out of range: use 0 to 10 minutes");
   const bool may_wait = !options.try_once && (!options.deadline || options.deadline->count() > 0);
   command.mode = may_wait ? registry::acquire_mode::wait : registry::acquire_mode::try_once;
   command.kind = options.kind;

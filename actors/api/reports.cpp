@@ -288,6 +288,10 @@ void to_json(json& out, const lock_report& what) {
     out["shared_by"] = list_of(what.shared_by);
     out["shared_count"] = what.shared_count;
   }
+  if (what.delayed_count > 0) {
+    out["delayed_count"] = what.delayed_count;
+    out["delay_left_ms"] = value_of(what.delay_left);
+  }
 }
 
 void to_json(json& out, const holder_report& report) {

@@ -202,6 +202,8 @@ struct validator {
       return refuse(why, "an acquire has 1 to 64 keys");
     if (x.co_holders >= max_holders)
       return refuse(why, "a key has 1 to 4096 holders");
+    if (x.delay_ms > max_lock_delay_ms)
+      return refuse(why, "a lock delay is at most 10 minutes");
     if (!check_origin(x.from, why) || !check_actor(x.actor, why)
         || !check_enum(x.mode, acquire_mode::try_once, why)
         || !check_enum(x.kind, ownership::strict, why))

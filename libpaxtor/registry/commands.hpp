@@ -43,6 +43,7 @@ namespace paxtor::registry {
 inline constexpr std::size_t max_keys_per_acquire = 64;
 inline constexpr std::uint32_t max_holders = 4096;
 static_assert(max_holders == paxtor::shared);
+inline constexpr std::uint64_t max_lock_delay_ms = 600'000;
 inline constexpr std::size_t max_types_per_node = 1024;
 inline constexpr std::size_t max_value_bytes = std::size_t{64} << 10;
 inline constexpr std::size_t max_text_bytes = 1024;
@@ -200,11 +201,16 @@ struct acquire {
   std::string note{}; ///< what its owner says of itself, for people
   /// R12: how many other owners may hold each key at the same time.
   std::uint32_t co_holders = 0;
-  [[nodiscard]] std::uint64_t level() const { return co_holders != 0 ? shared_locks_level : 0; }
+  /// R14: how long the keys stay taken if the owner ends with its session.
+  std::uint64_t delay_ms = 0;
+  [[nodiscard]] std::uint64_t level() const {
+    return co_holders != 0 || delay_ms != 0 ? shared_locks_level : 0;
+  }
   [[nodiscard]] local_actor_id owning_actor() const { return actor; }
   void own_by(local_actor_id caller) { actor = caller; }
   void fields(auto& archive) {
-    archive(from, actor, keys, mode, kind, unless_default{note}, unless_default{co_holders});
+    archive(from, actor, keys, mode, kind, unless_default{note}, unless_default{co_holders},
+            unless_default{delay_ms});
   }
 };
 
@@ -336,7 +342,7 @@ struct set_level {
 };
 
 /// R9: time has passed by the leader's monotonic clock. Only a leader proposes it, and only while a
-/// singleton's timer runs. It does nothing unless `at` is the epoch in force.
+/// singleton's or lock's timer runs. It does nothing unless `at` is the epoch in force.
 struct advance_clock {
   ballot at;
   std::uint64_t elapsed_ms = 0;

@@ -17,7 +17,7 @@ namespace paxtor::registry {
 inline constexpr std::uint64_t newest_level = 2;
 /// S8: from this level on, the log knows the ttl of each session.
 inline constexpr std::uint64_t own_ttl_level = 2;
-/// R12: from this level on, several owners may hold a key.
+/// R12 to R14: from this level on, locks can be shared, observed and delayed.
 inline constexpr std::uint64_t shared_locks_level = 2;
 /// C6: from this level on, the registry itself erases the expired receipts of a singleton that
 /// sleeps. Below it, the singleton is started to do that.

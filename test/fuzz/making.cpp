@@ -283,8 +283,10 @@ acquire make_acquire(reader& in) {
   what.kind = static_cast<ownership>(in.below(3));
   what.note = in.text(2);
   // From the note, so that the inputs in the corpus keep their length.
-  if (what.note.size() == 2)
+  if (what.note.size() == 2) {
     what.co_holders = static_cast<unsigned char>(what.note[0]) % 4U;
+    what.delay_ms = static_cast<unsigned char>(what.note[1]) % 4U;
+  }
   return what;
 }
 

@@ -90,6 +90,7 @@ void actor_model::do_acquire(local_actor_id id, actor& who, const step& what) {
   who.known_to_agent = true;
   registry::acquire command{{}, id, what.keys, what.mode, what.ownership};
   command.co_holders = what.holders - 1;
+  command.delay_ms = what.delay_ms;
   if (id.value % 4 == 0)
     command.note = "actor " + to_string(id);
   std::optional<time_point> deadline;

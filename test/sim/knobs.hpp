@@ -99,7 +99,7 @@ struct knobs {
   unsigned try_percent = 0;
   unsigned deadline_percent = 0;
   unsigned strict_percent = 0;
-  /// R12, R13: actors also share locks, and observe them. It follows from the seed's number.
+  /// R12 to R14: actors also share, observe and delay locks. It follows from the seed's number.
   bool sharing = false;
   unsigned put_percent = 0;
   unsigned ask_percent = 0;

@@ -56,7 +56,7 @@ bool lock_model::may_take(const std::string& key, owner_id who, std::uint32_t as
   auto i = keys_.find(key);
   if (i != keys_.end() && !i->second.queue.empty() && i->second.queue.front() != who)
     return false;
-  const auto others = holders_of(key);
+  const auto others = occupants(key);
   return others.size() < limit_of(key, who, asked)
          && std::ranges::all_of(others, [&](const holding& x) { return others.size() < x.limit; });
 }
@@ -126,7 +126,8 @@ verdict lock_model::acquired(index at, owner_id who, const registry::acquire& wh
         return wrong("first come, first served",
                      about() + " was granted at once, out of turn: " + text(keys.front()));
       const bool strict = what.kind == registry::ownership::strict;
-      if (auto bad = take(keys, {who, token{at.value}, strict, limit}, reply.slots))
+      if (auto bad = take(keys, {who, token{at.value}, strict, limit, 0, what.delay_ms},
+                          reply.slots))
         return bad;
       if (!holds(who, what.keys, reply.grant, reply.slots))
         return wrong("token order", about() + " was granted with token " + to_string(reply.grant)
@@ -134,7 +135,7 @@ verdict lock_model::acquired(index at, owner_id who, const registry::acquire& wh
       return {};
     }
     case status::busy:
-      if (!tries || free)
+      if (!tries || (free && !may_be_delayed(keys)))
         return wrong("first come, first served",
                      about() + " was told busy, " + (free ? "but may have it" : "but waits"));
       return {};
@@ -155,7 +156,8 @@ verdict lock_model::acquired(index at, owner_id who, const registry::acquire& wh
         if (!mine(key, who) && std::find(x.queue.begin(), x.queue.end(), who) == x.queue.end())
           x.queue.push_back(who);
       }
-      waits_.push_back({who, what.from.number, keys, what.kind == registry::ownership::strict});
+      waits_.push_back(
+        {who, what.from.number, keys, what.kind == registry::ownership::strict, what.delay_ms});
       return {};
     default:
       return {}; // refused for other reasons: nothing was done
@@ -180,19 +182,22 @@ verdict lock_model::granted(index at, owner_id who, const registry::lock_granted
                                   + " at index " + to_string(at));
   const auto done = *wait;
   waits_.erase(wait);
-  return take(done.keys, {who, what.grant, done.strict}, what.slots);
+  return take(done.keys, {who, what.grant, done.strict, 1, 0, done.delay_ms}, what.slots);
 }
 
 verdict lock_model::take(const std::vector<std::string>& keys, const holding& asked,
                          const slot_list& slots) {
   for (std::size_t n = 0; n < keys.size(); ++n) {
     const auto& key = keys[n];
+    for (auto& held : keys_[key].held)
+      if (held.who == asked.who)
+        held.delay_ms = std::max(held.delay_ms, asked.delay_ms);
     if (mine(key, asked.who))
       continue;
     auto next = asked;
     next.limit = limit_of(key, asked.who, asked.limit);
     next.slot = slots.empty() ? 0 : slots.at(n);
-    if (next.slot >= next.limit || std::ranges::count(holders_of(key), next.slot, &holding::slot))
+    if (next.slot >= next.limit || std::ranges::count(occupants(key), next.slot, &holding::slot))
       return wrong("one holder", key + " is given to " + to_string(next.who) + " in slot "
                                    + std::to_string(next.slot) + ": " + text(key));
     auto& x = keys_[key];
@@ -263,6 +268,9 @@ void lock_model::end_session(session_id who, bool keep_strict) {
     const auto ends = [&](const holding& held) {
       return of_it(held.who) && !(keep_strict && held.strict);
     };
+    for (const auto& held : x.held)
+      if (ends(held) && held.delay_ms != 0)
+        dead_.push_back({i->first, held});
     const auto changed = std::erase_if(x.queue, of_it) + std::erase_if(x.held, ends) != 0;
     if (changed) {
       touched_.insert(i->first);
@@ -274,12 +282,40 @@ void lock_model::end_session(session_id who, bool keep_strict) {
 
 bool lock_model::is_to_reap(const std::vector<std::string>& keys) const {
   return std::any_of(keys.begin(), keys.end(),
-                     [this](const auto& key) { return to_reap_.contains(key); });
+                     [this](const auto& key) { return to_reap_.contains(key); })
+         || may_be_delayed(keys);
+}
+
+void lock_model::advance_clock(std::uint64_t elapsed_ms) {
+  clock_ms_ += elapsed_ms;
+  for (auto& dead : dead_) {
+    dead.earliest = dead.earliest.value_or(clock_ms_ + dead.held.delay_ms);
+    if (dead.reaped)
+      dead.latest = dead.latest.value_or(clock_ms_ + dead.held.delay_ms);
+  }
+}
+
+std::vector<lock_model::holding> lock_model::occupants(const std::string& key) const {
+  auto all = holders_of(key);
+  for (const auto& dead : dead_)
+    if (dead.key == key && (!dead.earliest || clock_ms_ < *dead.earliest))
+      all.push_back(dead.held);
+  return all;
+}
+
+bool lock_model::may_be_delayed(const std::vector<std::string>& keys) const {
+  return std::ranges::any_of(dead_, [&](const dead_holder& dead) {
+    return dead.earliest && *dead.earliest <= clock_ms_ && std::ranges::count(keys, dead.key) != 0;
+  });
 }
 
 verdict lock_model::settled(bool all_reaped) {
-  if (all_reaped)
+  if (all_reaped) {
     to_reap_.clear();
+    std::erase_if(dead_, [this](const auto& x) { return x.latest && *x.latest <= clock_ms_; });
+    for (auto& dead : dead_)
+      dead.reaped = true;
+  }
   for (const auto& x : waits_)
     if (!paused_ && can_have(x.keys, x.who) && !is_to_reap(x.keys))
       return wrong("first come, first served",

@@ -30,6 +30,7 @@ public:
     /// The most holders that it accepts.
     std::uint32_t limit = 1;
     std::uint32_t slot = 0;
+    std::uint64_t delay_ms = 0;
   };
   using slot_list = std::vector<std::uint32_t>;
 
@@ -52,6 +53,8 @@ public:
   void end_owner(owner_id who);
   /// All owners of the session end; with `keep_strict` what is held strictly stays.
   void end_session(session_id who, bool keep_strict);
+  /// R14: the log says that this much time has passed.
+  void advance_clock(std::uint64_t elapsed_ms);
 
   /// After each command: does anybody wait for what it could have? Unless all is reaped (S5), what
   /// somebody had who has ended may be given later.
@@ -93,6 +96,16 @@ private:
     seq of;
     std::vector<std::string> keys;
     bool strict = false;
+    std::uint64_t delay_ms = 0;
+  };
+  /// R14: a holder that has ended with its session. It must count until `earliest`, and may until
+  /// `latest`, because the registry starts its timer only when the lock is reaped.
+  struct dead_holder {
+    std::string key;
+    holding held;
+    bool reaped = false;
+    std::optional<std::uint64_t> earliest{};
+    std::optional<std::uint64_t> latest{};
   };
 
   [[nodiscard]] const holding* mine(const std::string& key, owner_id who) const;
@@ -105,6 +118,10 @@ private:
                               std::uint32_t asked = 1) const;
   /// For whom `who` waits at the key: its holder and all that stand before it.
   void add_waited_for(const std::string& key, owner_id who, std::vector<owner_id>& out) const;
+  /// The holders, and the dead ones that must still count.
+  [[nodiscard]] std::vector<holding> occupants(const std::string& key) const;
+  /// True if a dead holder of one of the keys may count or not.
+  [[nodiscard]] bool may_be_delayed(const std::vector<std::string>& keys) const;
   [[nodiscard]] bool is_to_reap(const std::vector<std::string>& keys) const;
   [[nodiscard]] bool closes_cycle(const std::vector<std::string>& keys, owner_id who) const;
   /// Gives the owner those of the keys that it lacks.
@@ -115,6 +132,8 @@ private:
 
   std::map<std::string, key_state> keys_;
   std::vector<request> waits_;
+  std::vector<dead_holder> dead_;
+  std::uint64_t clock_ms_ = 0;
   /// What those had, or waited for, who have ended since all was reaped.
   std::set<std::string> to_reap_;
   std::set<std::string> touched_;

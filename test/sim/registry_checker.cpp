@@ -32,6 +32,9 @@ verdict registry_checker::applied(index at, const registry::command& what,
     return bad;
   if (const auto* step = std::get_if<registry::reap>(&what))
     cells_.reaped(at, step->cluster_ms);
+  if (const auto* step = std::get_if<registry::advance_clock>(&what))
+    if (step->at == sessions_.epoch())
+      locks_.advance_clock(step->elapsed_ms);
   if (from) {
     if (out.answers.size() != 1 || out.answers.front().what.number != from->number)
       return wrong("every request answered", "entry " + to_string(at) + " has "

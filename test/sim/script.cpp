@@ -27,6 +27,7 @@ step draw_acquire(generator& random, const knobs& how, bool strict) {
   if (how.sharing) {
     constexpr std::array<std::uint32_t, 7> holders{1, 2, 3, 3, shared, shared, shared};
     out.holders = holders[random.below(holders.size())];
+    out.delay_ms = random.chance(40) ? random.between(1, 2000) : 0;
   }
   return out;
 }

@@ -21,6 +21,7 @@ struct step {
   registry::acquire_mode mode = registry::acquire_mode::wait;
   registry::ownership ownership = registry::ownership::bounded;
   std::uint32_t holders = 1;
+  std::uint64_t delay_ms = 0;
   std::optional<duration> deadline;
   duration time{};    ///< work
   bool owned = false; ///< put; ask about an entry

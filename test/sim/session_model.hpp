@@ -33,6 +33,7 @@ public:
   };
 
   void began_epoch(ballot at) { epoch_ = std::max(epoch_, at); }
+  [[nodiscard]] ballot epoch() const { return epoch_; }
 
   /// True if a command with this origin takes effect: its session is open, and it is new there.
   /// Notes it as applied.

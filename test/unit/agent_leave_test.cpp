@@ -22,6 +22,24 @@ session_id end_unheard(world& x) {
 
 } // namespace
 
+TEST_CASE("R14: a node that leaves delays only the locks of the owners that it has to stop") {
+  world w{1};
+  w.join_all();
+  w.apply(registry::set_level{2, w.machine.epoch()});
+  for (const std::uint64_t actor : {1U, 2U}) {
+    registry::acquire command{{}, local_actor_id{actor}, {key(std::to_string(actor))}};
+    command.delay_ms = 1000;
+    w.at(0).submit(w.now, command, {});
+  }
+  REQUIRE(w.until([&] { return w.notices<granted>(0).size() == 2; }));
+  w.exit(0, 1);
+  w.at(0).leave(w.now);
+  w.exit(0, 2);
+  REQUIRE(w.until([&] { return w.machine.open_sessions().empty(); }));
+  CHECK(w.machine.ask(registry::query_why{key("1")}).delayed_count == 0);
+  CHECK(w.machine.ask(registry::query_why{key("2")}).delayed_count == 1);
+}
+
 TEST_CASE("leave: everything is stopped, the session is closed, nothing is left") {
   world x{1};
   x.join_all();

@@ -102,8 +102,8 @@ std::vector<answer_sample> answers() {
                         "done"};
   return {
     {lock,
-     "920099a132019ea26e310203040801c2cd012ccd025896a26e30050605a762792068616e6407a26d65ce0001117"
-     "000019199a26e31020304010ba26d65ce00011170010cc0909000"},
+     "92009ba132019ea26e310203040801c2cd012ccd025896a26e30050605a762792068616e6407a26d65ce0001117"
+     "000019199a26e31020304010ba26d65ce00011170010cc090900000c0"},
     {member_list{{some_node(ms)}, true, {end}},
      "92019391dc0010a26e310203a3683a31c291a5636c6f636b81a47a6f6e65a16204050607c3cd012ccd0258c0c0c3"
      "9196a26e30050605a762792068616e6407"},
@@ -232,8 +232,8 @@ TEST_CASE("notes and times are behind what there was before, and only if there a
   const std::vector<sample> with_notes{
     {acquire{from, local_actor_id{8}, {name}, {}, {}, "me"},
      "92039693cd012cce00011170070891a1310000a26d65"},
-    {acquire{from, local_actor_id{8}, {name}, {}, {}, "", 3},
-     "92039793cd012cce00011170070891a1310000a003"},
+    {acquire{from, local_actor_id{8}, {name}, {}, {}, "", 3, 9},
+     "92039893cd012cce00011170070891a1310000a00309"},
     {resolve{from, name, singleton_spec{"t", blob{""}, {}, {}, {}, "me"}},
      "92069393cd012cce0001117007a13196a174c40080"
      "0000a26d65"},

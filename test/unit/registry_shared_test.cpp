@@ -1,4 +1,4 @@
-// R12: semaphores and shared locks in the registry.
+// R12, R14: semaphores, shared locks and lock delays in the registry.
 
 #include <algorithm>
 
@@ -26,6 +26,13 @@ struct sharing_world : cluster_world {
   status take(session_id session, std::uint64_t actor, std::uint32_t holders,
               std::vector<std::string> keys = {"k"}) {
     return ask(make(session, actor, holders, std::move(keys))).code;
+  }
+
+  status take_delayed(std::uint64_t actor, std::uint32_t holders, ownership kind = {}) {
+    auto command = make(a, actor, holders);
+    command.delay_ms = 1000;
+    command.kind = kind;
+    return ask(command).code;
   }
 
   status try_once(session_id session, std::uint64_t actor, std::uint32_t holders) {
@@ -183,8 +190,63 @@ TEST_CASE("R12: a list has a shared key once, and finds it by any holder's node"
 TEST_CASE("R12: sharing needs level 2, and has a limit") {
   sharing_world old{1};
   CHECK(old.take(old.a, 1, 2) == status::invalid);
+  CHECK(old.take_delayed(1, 1) == status::invalid);
   sharing_world w;
   CHECK(w.take(w.a, 1, shared + 1) == status::invalid);
+}
+
+TEST_CASE("R14: a dead owner keeps its slot for its delay, from the next step of the clock") {
+  for (const std::uint32_t holders : {1U, 2U}) {
+    sharing_world w;
+    w.take_delayed(1, holders);
+    w.die("h1", killed);
+    const auto why = w.query(query_why{key("k")});
+    CHECK(why.state == lock_state::reserved);
+    CHECK(why.delay_left.value().count() == 1000);
+    CHECK(w.try_once(w.b, 2, 1) == status::busy);
+    w.take(w.b, 2, holders);
+    w.take(w.b, 3, holders);
+    w.pass(1000);
+    w.apply(advance_clock{ballot{}, 5000, ttl_ms}); // Of an old leader.
+    w.reap_all();
+    CHECK(w.seated() == (holders == 1 ? "" : "2@1"));
+    w.pass(500);
+    CHECK(w.seated() == (holders == 1 ? "2@0" : "2@1 3@0"));
+    CHECK_FALSE(w.reg.needs_clock());
+  }
+}
+
+TEST_CASE("R14: an end that its node reports causes no delay") {
+  sharing_world w;
+  w.take_delayed(1, 1);
+  w.exit(w.a, 1);
+  CHECK(w.take(w.b, 2, 1) == status::granted);
+}
+
+TEST_CASE("R14: the delay of a strict lock begins with the proof, and outlives all sessions") {
+  sharing_world w;
+  w.take_delayed(1, 1, ownership::strict);
+  w.expire("h1");
+  CHECK_FALSE(w.reg.needs_clock());
+  w.apply(close_session{w.caller, end_reason::left, {}});
+  w.die("h2", killed);
+  w.die("h1", killed);
+  CHECK(w.query(query_locks{}).locks.at(0).delayed_count == 1);
+  w.pass(1500);
+  CHECK(w.reg.nothing_left());
+}
+
+TEST_CASE("R14: a lock that waits for reap keeps its delay, and try_once does not wait for it") {
+  sharing_world w;
+  w.apply(reap{1});
+  w.take(w.a, 1, 1, {"a", "b", "c"});
+  w.take_delayed(2, 1);
+  w.apply(expire_session{w.a, w.reg.epoch()});
+  const auto next = w.ask(open_session{w.nodes.at("h1"), 2, "h1", {}, {}, {}, 0, {}}).opened;
+  CHECK(w.ask(owner_exited{w.from(next), w.a, local_actor_id{2}, {}}).code == status::ok);
+  CHECK(w.try_once(w.b, 3, 1) == status::busy);
+  w.reap_all();
+  CHECK(w.query(query_why{key("k")}).delayed_count == 1);
 }
 
 // Unlike the simulator's actors, these owners have several requests open, and mix both kinds.
@@ -207,6 +269,8 @@ TEST_CASE("R12: random commands keep the invariants, and a restored copy decides
         step(expire_session{w.a, w.reg.epoch()});
       } else if (random.chance(15)) {
         step(reap{random.between(1, 2)});
+      } else if (i > 80 && random.chance(20)) {
+        step(advance_clock{w.reg.epoch(), 400, ttl_ms});
       } else if (random.chance(20)) {
         step(owner_exited{w.from(session), session, local_actor_id{actor}, {}});
       } else if (random.chance(15)) {
@@ -217,12 +281,14 @@ TEST_CASE("R12: random commands keep the invariants, and a restored copy decides
         std::erase_if(keys, [&random](const auto&) { return random.chance(60); });
         auto next = w.make(session, actor, static_cast<std::uint32_t>(random.between(1, 5)), keys);
         next.kind = random.chance(40) ? ownership::strict : ownership::bounded;
+        next.delay_ms = 300 * random.below(3);
         step(next);
       }
     }
     w.apply(close_session{w.caller, end_reason::left, {}});
     w.die("h1", killed);
     w.die("h2", killed);
+    w.pass(1500);
     CHECK(w.reg.nothing_left());
   }
 }

@@ -42,6 +42,7 @@ struct lock_args {
   std::string first_key;
   std::vector<std::string> keys;
   std::string timeout;
+  std::string lock_delay = "0s";
   std::string note;
   bool try_once = false;
   bool strict = false;
@@ -239,6 +240,11 @@ int run_lock(const lock_args& args, const command_line& line) {
       return complain("--timeout: " + deadline.why(), exit_usage);
     options.deadline = *deadline;
   }
+  const auto delay = parse_duration(args.lock_delay);
+  if (!delay || *delay > std::chrono::milliseconds{registry::max_lock_delay_ms})
+    return complain("--lock-delay: " + (delay ? "use at most 10 minutes" : delay.why()),
+                    exit_usage);
+  options.lock_delay = *delay;
   std::vector<key> wanted;
   for (const auto& text : args.keys)
     wanted.push_back(typed_key(text));
@@ -318,13 +324,15 @@ int run_lock(const lock_args& args, const command_line& line) {
   }
   {
     impatience quit{incoming};
+    // If the node left before it has seen this end, the lock delay would begin.
+    const bool reports_end = held && held->valid() && options.lock_delay.count() > 0;
     actor.end(summary);
     if (end.status == exit_lock_lost && !end.line.empty())
       if (const auto cause = node->api().status().problem; net::is_certificate_refusal(cause))
         end.line += "; " + cause;
     if (held && args.strict)
       see_it_freed(*node, wanted.front(), *held);
-    else if (!summary.empty())
+    else if (!summary.empty() || reports_end)
       await_summary(*node, wanted.front(), *held);
     node.reset();
   }
@@ -384,6 +392,10 @@ void add_lock_command(CLI::App& app, command_line& line) {
     ->needs(once);
   sub->add_flag("--state", args->job.with_file,
                 "give COMMAND the file $PAXTOR_STATE, and save it if COMMAND succeeds");
+  sub
+    ->add_option("--lock-delay", args->lock_delay,
+                 "if this process dies or loses the cluster, nobody takes its place for this time")
+    ->type_name("TIME");
   auto* holders =
     sub
       ->add_option("--holders", args->holders,

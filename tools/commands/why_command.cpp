@@ -165,6 +165,8 @@ int run_why(const why_args& args, std::chrono::milliseconds patience) {
     print_shared(name, answer.shared_by);
   else if (answer.holder)
     print_holder(name, *answer.holder);
+  else if (answer.delayed_count > 0)
+    std::cout << name << " is not held.\n";
   else if (answer.state == lock_state::reserved)
     std::cout << name
               << " is not held, but reserved: its first waiter also waits for another key, or is "
@@ -173,6 +175,9 @@ int run_why(const why_args& args, std::chrono::milliseconds patience) {
     std::cout << "No lock " << name << " is held.\n";
   else
     std::cout << name << " is free.\n";
+  if (answer.delayed_count > 0)
+    std::cout << "  Lock delays of dead holders: " << answer.delayed_count
+              << ". The first ends in about " << show(answer.delay_left) << ".\n";
   print_waiting(answer);
   if (answer.singleton)
     print_singleton(*answer.singleton);

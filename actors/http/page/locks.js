@@ -134,12 +134,13 @@ function queue(lock) {
 }
 
 function lockRow(lock) {
+  const reserved = lock.delayed_count ? 'in a lock delay' : 'reserved for its first waiter';
   const holder = lock.holder
     ? ownerCell(lock.holder)
     : el(
         'span',
         {class: 'dim'},
-        lock.state === 'reserved' ? 'reserved for its first waiter' : 'nobody',
+        lock.state === 'reserved' ? reserved : 'nobody',
       );
   if (lock.shared_count > 1) holder.append(` and ${count(lock.shared_count - 1)} more`);
   return el(

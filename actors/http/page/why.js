@@ -37,6 +37,7 @@ function verdict(why) {
       ? `${plural(waiting, 'request is waiting', 'requests are waiting')} for it.`
       : 'It has no waiters.';
   if (!holder) {
+    if (why.delayed_count) return ['Not held. ', queue];
     if (why.state === 'reserved') {
       return [
         'Free, but reserved for its first waiter, which also waits for another key or is about to get the lock. ',
@@ -302,6 +303,12 @@ function show(why, told, asked) {
     body,
     title(keyWord(why.key)),
     el('p', {class: 'verdict'}, verdict(why)),
+    why.delayed_count > 0 &&
+      el(
+        'p',
+        {class: 'hint'},
+        `Lock delays of dead holders: ${count(why.delayed_count)}. The first ends in about ${duration(why.delay_left_ms)}.`,
+      ),
     why.shared_by ? sharedHolders(why.shared_by) : why.holder && holderFacts(why.holder),
     queue(why),
     singleton(why.singleton),

@@ -36,6 +36,9 @@ struct lock_options {
   /// How many owners may hold each key at once, this one included: 1 for an exclusive lock, N for a
   /// semaphore, `shared` for a reader. Above 1, it needs feature level 2.
   std::uint32_t holders = 1;
+  /// If the owner's process dies or loses the cluster, nobody takes its place for this long, so
+  /// that its calls to other services can end. At most 10 minutes. Needs feature level 2.
+  std::chrono::milliseconds lock_delay{0};
 };
 
 /// Why a singleton's instance is asked to end. Voters send these numbers to hosts: append only.

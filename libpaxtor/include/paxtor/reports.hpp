@@ -226,7 +226,7 @@ struct save_report {
 };
 
 /// `reserved`: nobody holds it, but its first waiter waits for another key too, or gets it in a
-/// moment.
+/// moment, or a lock delay runs.
 enum class lock_state : std::uint8_t { free, held, reserved };
 
 /// Answer of cluster::why.
@@ -244,13 +244,17 @@ struct lock_report {
   /// only the first 10. Empty for an exclusive lock.
   std::vector<lock_holder> shared_by{};
   std::uint64_t shared_count = 0;
+  /// Dead holders whose lock_options::lock_delay runs, and about when the first of them is over.
+  std::uint64_t delayed_count = 0;
+  std::optional<std::chrono::milliseconds> delay_left{};
   /// The exclusive holder, or else `shared_by`.
   [[nodiscard]] std::vector<lock_holder> holders() const {
     return holder && shared_by.empty() ? std::vector<lock_holder>(1, *holder) : shared_by;
   }
   bool operator==(const lock_report&) const = default;
   void fields(auto& archive) {
-    archive(key, state, holder, waiting, waiting_count, singleton, saved, shared_by, shared_count);
+    archive(key, state, holder, waiting, waiting_count, singleton, saved, shared_by, shared_count,
+            delayed_count, delay_left);
   }
 };
 

@@ -60,6 +60,7 @@ struct request {
   std::uint64_t at = 0;      ///< when that was; as event_recorder::now
   std::vector<lock_it> keys; ///< all of them, in order
   std::vector<wait> missing; ///< those that its owner does not hold, in order
+  std::uint64_t delay_ms = 0;
 };
 
 /// An acquire whose keys were not all new to its owner when it was granted, so that the grant can

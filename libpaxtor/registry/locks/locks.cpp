@@ -247,6 +247,7 @@ acquire_result locks::grant_now(index at, owner_id who, seq of, const std::vecto
       ++fresh;
     }
     make_strict(pos, terms.kind);
+    want_delay(found_[i], who, terms.delay_ms);
     highest = std::max<std::uint64_t>(highest, pos->second.grant);
   }
   if (fresh != 0 && fresh < keys.size())
@@ -270,6 +271,7 @@ acquire_result locks::enqueue(index at, owner_id who, seq of, const std::vector<
   req->id = at;
   req->of = of;
   req->kind = terms.kind;
+  req->delay_ms = terms.delay_ms;
   req->at = events_.now();
   for (std::size_t i = 0; i < keys.size(); ++i) {
     auto key = found_[i];
@@ -323,8 +325,10 @@ void locks::grant_request(index at, owner_it me, std::size_t which,
     note_change(x.key);
   }
   for (auto key : req->keys)
-    if (const auto held = holding(key, me))
+    if (const auto held = holding(key, me)) {
       make_strict(held->record, req->kind);
+      want_delay(key, me->first, req->delay_ms);
+    }
   // R4: what the locks alone cannot tell is kept, so that a sync can say it again.
   if (missing.size() < req->keys.size())
     me->second.extra->mixed.push_back({req->of, token{at.value}, req->keys});
@@ -457,21 +461,26 @@ bool locks::release(owner_it me, remains& what, std::uint64_t& left,
     events_.freed(key->first, me->first, note_of(me->first), x.grant, x.at, x.told == 1);
     --held_;
     --tallies_[me->first.session].held;
+    const auto delayed = has_delay(key, me->first) ? holding(key, me) : std::nullopt;
     if (shared) {
       seats_.release_slot(key->second, seats_.remove(key->second, me->first));
+      if (delayed)
+        start_delay(key, me->first, *delayed);
       --me->second.contended;
       touched.push_back(key);
       continue;
     }
-    if (has_spare_keys_ && pass_to_other_holder(key, me))
+    if (delayed)
+      start_delay(key, me->first, *delayed);
+    else if (has_spare_keys_ && pass_to_other_holder(key, me))
       continue;
-    if (!x.queue) {
+    if (!x.queue && !delayed) {
       drop(key);
       continue;
     }
     x.who = owners_.end();
     x.next = none;
-    --me->second.contended;
+    me->second.contended -= x.queue ? 1 : 0;
     touched.push_back(key);
   }
   what.after = none;
@@ -537,6 +546,7 @@ void locks::end_owner(index at, owner_id who, std::vector<seq>& dropped,
   }
   if (canary("ENDED_WAITERS_STAY") && me->second.extra && !me->second.extra->waits.empty())
     return;
+  waive_delays(me);
   end(at, who, false, notes);
 }
 

@@ -19,6 +19,7 @@
 #include "libpaxtor/base/term.hpp"
 #include "libpaxtor/registry/effects.hpp"
 #include "libpaxtor/registry/history/event_recorder.hpp"
+#include "libpaxtor/registry/locks/delays.hpp"
 #include "libpaxtor/registry/locks/lock_state.hpp"
 #include "libpaxtor/registry/locks/seats.hpp"
 #include "libpaxtor/registry/locks/wait_graph.hpp"
@@ -66,6 +67,8 @@ struct lock_terms {
   ownership kind = ownership::bounded;
   /// As in `seat`.
   std::uint32_t holders = 1;
+  /// R14. It is the longest that the owner has asked for, key by key.
+  std::uint64_t delay_ms = 0;
 };
 
 /// How much a session has.
@@ -118,6 +121,12 @@ public:
   void serve_rest(index at, std::vector<grant_note>& notes);
   /// The most waiters that one entry grants a seat.
   [[nodiscard]] std::uint64_t most_seated() const { return std::min(shared_places_, most_); }
+
+  /// R14: the slots that stay taken after their owners' sessions have ended.
+  [[nodiscard]] const delay_timers& delays() const { return delays_; }
+  void advance_clock(std::uint64_t elapsed_ms) { delays_.advance(elapsed_ms); }
+  /// Frees those that are due, as many as one entry may.
+  void end_delays(index at, std::vector<grant_note>& notes);
 
   /// R13: while this is on, each key that is granted or freed is noted by its `key_number`.
   void track_changes(bool on) { tracks_changes_ = on; }
@@ -236,6 +245,16 @@ private:
   /// V2: hands a key that `from` has let go to the owner of one of its spare keys, if there is one.
   [[nodiscard]] bool pass_to_other_holder(lock_it key, owner_it from);
 
+  /// REQUIRES: the owner holds the key.
+  void want_delay(lock_it key, owner_id owner, std::uint64_t delay_ms);
+  [[nodiscard]] bool has_delay(lock_it key, owner_id owner) const;
+  /// The owner's node has reported its end.
+  void waive_delays(owner_it me);
+  /// Takes the slot again that the owner has just lost. REQUIRES: `has_delay`.
+  void start_delay(lock_it key, owner_id owner, const seat& held);
+  void save_delays(image_writer& out) const;
+  [[nodiscard]] bool load_delays(image_reader& in);
+
   [[nodiscard]] const char* audit_owner(owner_map::const_iterator me) const;
   [[nodiscard]] const char* audit_queues() const;
   [[nodiscard]] const char* audit_cycles() const;
@@ -261,6 +280,9 @@ private:
   std::vector<lock_it> advanced_;
   /// Such keys that are left to `reap`.
   std::set<std::string, std::less<>> unserved_;
+  /// By holder and key, in ms.
+  std::map<owner_id, std::map<std::string_view, std::uint64_t>> wanted_delays_;
+  delay_timers delays_;
   std::map<session_id, lock_tally> tallies_;
   std::size_t key_bytes_ = 0;
   std::uint64_t held_ = 0;

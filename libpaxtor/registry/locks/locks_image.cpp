@@ -101,6 +101,8 @@ void locks::save(image_writer& out) const {
       out.id(req->of);
       out.number(static_cast<std::uint64_t>(req->kind));
       out.number(req->at);
+      if (out.has(level_2_image))
+        out.number(req->delay_ms);
       save_keys(out, req->keys);
     }
     out.number(x.extra->mixed.size());
@@ -114,6 +116,7 @@ void locks::save(image_writer& out) const {
   save_notes(out);
   if (!out.has(level_2_image))
     return;
+  save_delays(out);
   out.number(unserved_.size());
   for (const auto& key : unserved_)
     out.text(key);
@@ -266,6 +269,7 @@ bool locks::load_requests(image_reader& in) {
       req->of = in.id<seq>();
       req->kind = static_cast<ownership>(in.number_upto(1));
       req->at = in.number_since(level_0_image);
+      req->delay_ms = in.has(level_2_image) ? in.number_upto(max_lock_delay_ms) : 0;
       if (!load_keys(in, locks_, req->keys))
         return false;
       for (auto key : req->keys) {
@@ -300,7 +304,7 @@ bool locks::load(image_reader& in) {
   has_spare_keys_ = spare != locks_.end() && spare->first.starts_with(spare_key_head);
   if (in.has(level_0_image) && (!load_remains(in) || !load_notes(in)))
     return false;
-  return !in.has(level_2_image) || load_unserved(in);
+  return !in.has(level_2_image) || (load_delays(in) && load_unserved(in));
 }
 
 } // namespace paxtor::registry

@@ -118,8 +118,8 @@ bool locks::is_free(const lock& x) const {
 }
 
 bool locks::counts_agree() const {
-  return held_ <= locks_.size() && (held_ != 0 || waiting_ != 0 || locks_.empty())
-         && owners_.size() <= held_ + waiting_ && locks_.empty() == owners_.empty();
+  return held_ <= locks_.size() && owners_.size() <= held_ + waiting_
+         && locks_.empty() == (owners_.empty() && delays_.empty());
 }
 
 } // namespace paxtor::registry

@@ -25,9 +25,15 @@ bool locks::may_join(lock_it key, std::uint32_t holders) const {
 }
 
 bool locks::has_room_after_reaping(lock_it key, std::uint32_t holders) const {
+  if (const auto last = key->second.who; last != owners_.end() && has_delay(key, last->first))
+    return false;
   std::uint32_t staying = 0;
+  for (const auto& delayed : delays_.list(key->first)) {
+    ++staying;
+    holders = std::min(holders, delayed.holders);
+  }
   for (const auto& [owner, held] : seats_.of(key->second)) {
-    if (is_free(held.record->second))
+    if (is_free(held.record->second) && !has_delay(key, owner))
       continue;
     ++staying;
     holders = std::min(holders, held.holders);

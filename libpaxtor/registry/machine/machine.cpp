@@ -290,11 +290,12 @@ std::uint64_t machine::waiting() const {
 }
 
 bool machine::has_to_reap() const {
-  return impl_->next_to_reap().valid() || impl_->singletons.has_due() || impl_->held.has_to_serve();
+  return impl_->next_to_reap().valid() || impl_->singletons.has_due() || impl_->held.has_to_serve()
+         || impl_->held.delays().has_due();
 }
 
 bool machine::needs_clock() const {
-  return impl_->singletons.needs_clock();
+  return impl_->singletons.needs_clock() || !impl_->held.delays().empty();
 }
 
 std::uint64_t machine::next_receipt_expiry_ms() const {
@@ -364,7 +365,8 @@ bool machine::nothing_left() const {
 
 void machine::impl::check_quick() const {
   PAXTOR_CHECK("I13", held.counts_agree());
-  PAXTOR_CHECK("I13", !who.all().empty() || (held.empty() && !singletons.records().any_hosted()));
+  PAXTOR_CHECK("I13",
+               !who.all().empty() || (held.owners() == 0 && !singletons.records().any_hosted()));
 }
 
 const char* machine::impl::audit() const {

@@ -300,7 +300,7 @@ public:
   /// S5: an end, or a drain, left more than one entry does; `reap` goes on with it.
   [[nodiscard]] bool has_to_reap() const;
   [[nodiscard]] std::uint64_t reaped_at_once() const;
-  /// R9: a singleton's timer runs, so the leader should propose `advance_clock`.
+  /// R9, R14: a timer runs, so the leader should propose `advance_clock`.
   [[nodiscard]] bool needs_clock() const;
   /// C5: from this time of day on, the leader should propose a `reap` with its time. 0: never.
   [[nodiscard]] std::uint64_t next_wake_ms() const;

@@ -182,6 +182,7 @@ void machine::impl::run(index at, const reap& what, outcome& out) {
     taken = reap_hosted(at, *whose, effects) > 0 || taken;
   if (taken)
     who.note_reaped(next, at);
+  held.end_delays(at, notes);
   held.serve_rest(at, notes);
   note_grants(notes, effects);
   forget_if_over(next);
@@ -193,8 +194,10 @@ void machine::impl::run(index at, const reap& what, outcome& out) {
 
 void machine::impl::run(index, const advance_clock& command, outcome&) {
   // What becomes due is left to `reap`, which does a bounded amount in each entry.
-  if (command.at == epoch)
-    singletons.advance_clock(command.elapsed_ms, command.ttl_ms);
+  if (command.at != epoch)
+    return;
+  singletons.advance_clock(command.elapsed_ms, command.ttl_ms);
+  held.advance_clock(command.elapsed_ms);
 }
 
 void machine::impl::run(index, const record_call& call, outcome&) {
@@ -239,7 +242,7 @@ void machine::impl::run(index at, session& from, const acquire& what, answer& re
   if (!what.note.empty())
     held.describe(me, what.note);
   std::vector<grant_note> notes;
-  const lock_terms terms{what.kind, what.co_holders + 1};
+  const lock_terms terms{what.kind, what.co_holders + 1, what.delay_ms};
   auto result = held.acquire(at, me, what.from.number, what.keys, what.mode, terms, notes);
   if (!what.note.empty())
     held.drop_note(me);

@@ -141,8 +141,13 @@ lock_report machine::impl::report_of(const std::string& key, const lock& x, cons
       result.waiting.push_back(std::move(waiter));
     }
   }
+  for (const auto& delayed : held.delays().list(key)) {
+    const std::chrono::milliseconds left{delayed.left_ms};
+    ++result.delayed_count;
+    result.delay_left = std::min(result.delay_left.value_or(left), left);
+  }
   // Its first waiter waits for another key as well, or for the reaping.
-  if (!result.holder && !result.waiting.empty())
+  if (!result.holder && (!result.waiting.empty() || result.delayed_count > 0))
     result.state = lock_state::reserved;
   return result;
 }

@@ -165,7 +165,7 @@ lock_list machine::impl::ask(const query_locks& what, const silences& silent) co
       if (told.state == lock_state::free || (what.waited && told.waiting_count == 0))
         return false;
       looked += 4 * told.waiting.size(); // Their notes make a page long.
-      looked += 4 * told.shared_by.size() + told.shared_count;
+      looked += 4 * told.shared_by.size() + told.shared_count + told.delayed_count;
       result.locks.push_back(std::move(told));
       return true;
     });

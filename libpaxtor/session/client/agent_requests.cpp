@@ -367,6 +367,8 @@ void agent_requests::granted(const registry::lock_granted& what) {
 bool agent_requests::first_sent(const command_queue::item& one) {
   if (const auto* lock = std::get_if<registry::acquire>(&one.what)) {
     const bool first = owners_.sent(lock->actor, lock->kind);
+    if (lock->delay_ms != 0 && !canary("LEAVE_DELAYS_ENDED_OWNERS"))
+      owners_.note_delay();
     const auto* asked = table_.find(one.request);
     if (!first || asked == nullptr)
       return false;

@@ -312,7 +312,8 @@ void session_cycle::leave() {
   // then only an owner's own end frees what it held strictly (F5).
   io_.commands.keep_if([this, was_up](const registry::command& what) {
     const auto* exited = std::get_if<registry::owner_exited>(&what);
-    const bool left_out = exited != nullptr && was_up && exited->owner_session == session_.id;
+    const bool left_out = exited != nullptr && was_up && exited->owner_session == session_.id
+                          && !all_.owners.uses_delays();
     if (left_out)
       left_to_closing_.push_back(what);
     return exited != nullptr && !left_out;

@@ -36,6 +36,11 @@ public:
   /// The cluster may know of it in this session.
   [[nodiscard]] bool is_known(local_actor_id actor) const { return owners_.count(actor) != 0; }
 
+  /// R14: an owner asks for a lock delay. From then on, closing a session does not stand for the
+  /// report of an owner's end, because it would start that delay.
+  void note_delay() { uses_delays_ = true; }
+  [[nodiscard]] bool uses_delays() const { return uses_delays_; }
+
   /// F1: adds to `order` those that must end with the session. Strict owners are spared unless
   /// `strict_too`.
   void stop(fence& order, bool strict_too);
@@ -67,6 +72,7 @@ private:
   std::set<local_actor_id> ending_;  ///< told to end, and have not
   /// F5: owners that may hold strictly in a session that is lost, and have not ended.
   std::set<owner_id> old_strict_;
+  bool uses_delays_ = false;
 };
 
 /// The singletons that a node was told to start, until the cluster has heard of their end. Owned by

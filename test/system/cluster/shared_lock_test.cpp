@@ -1,4 +1,4 @@
-// Semaphores, shared locks and observers from the shell.
+// Semaphores, shared locks, lock delays and observers from the shell.
 
 #include <csignal>
 
@@ -56,6 +56,18 @@ TEST_CASE("lock: --holders admits that many, and each report shows them all") {
     wrong.insert(wrong.end(), {"k", "--", "true"});
     CHECK(nodes.run("lock", wrong).status == 64);
   }
+}
+
+TEST_CASE("lock: --lock-delay holds back the next owner after a kill, and only then") {
+  three_nodes nodes;
+  CHECK(nodes.run("lock", {"k", "--lock-delay", "601s", "--", "true"}).status == 64);
+  CHECK(nodes.run("lock", {"k", "--lock-delay", "600s", "--", "false"}).status == 1);
+  const auto holder = hold(nodes, {"k", "--lock-delay", "1s"});
+  REQUIRE(holder->read_line(in_time) == "slot");
+  const auto killed_at = paxtor::test::clock::now();
+  holder->kill_now();
+  CHECK(nodes.run("lock", {"k", "--", "true"}).status == 0);
+  CHECK(seconds_since(killed_at) >= 1);
 }
 
 TEST_CASE("release: frees only the shared holder whose node is named") {
