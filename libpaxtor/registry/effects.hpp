@@ -77,8 +77,11 @@ struct answer {
   std::vector<location> where; ///< zero or one
   /// resolve, with `no_host`: a host of this durable type is full, and may make room soon.
   bool hosts_are_full = false;
+  /// With `granted`: as in `lock_granted`.
+  std::vector<std::uint32_t> slots{};
   void fields(auto& archive) {
-    archive(number, code, grant, opened, value, detail, where, unless_default{hosts_are_full});
+    archive(number, code, grant, opened, value, detail, where, unless_default{hosts_are_full},
+            unless_default{slots});
   }
 };
 
@@ -89,7 +92,9 @@ struct lock_granted {
   seq of; ///< the acquire
   token grant;
   std::vector<term> keys;
-  void fields(auto& archive) { archive(actor, of, grant, keys); }
+  /// R12: the owner's slot for each key. Empty if it shares none of them.
+  std::vector<std::uint32_t> slots{};
+  void fields(auto& archive) { archive(actor, of, grant, keys, unless_default{slots}); }
 };
 
 /// Start this singleton now and answer with `started` or `start_failed` under the same token.
@@ -252,8 +257,11 @@ using session_event = std::variant<session_opened, session_closed, epoch_began, 
                                    lock_wanted, reaped, key_collision>;
 
 /// A hash of a key, for who keeps no keys: two keys seldom have the same.
+[[nodiscard]] inline std::uint64_t key_number(std::string_view key) {
+  return std::hash<std::string_view>{}(key);
+}
 [[nodiscard]] inline std::uint64_t key_number(const term& key) {
-  return std::hash<std::string_view>{}(key.text());
+  return key_number(std::string_view{key.text()});
 }
 
 /// Everything that some commands caused, in order. Callers pass the same object for many commands.

@@ -282,6 +282,11 @@ acquire make_acquire(reader& in) {
   what.mode = static_cast<acquire_mode>(in.below(3));
   what.kind = static_cast<ownership>(in.below(3));
   what.note = in.text(2);
+  // From the note, so that the inputs in the corpus keep their length.
+  if (what.note.size() == 2) {
+    what.co_holders = static_cast<unsigned char>(what.note[0]) % 4U;
+    what.delay_ms = static_cast<unsigned char>(what.note[1]) % 4U;
+  }
   return what;
 }
 
@@ -460,6 +465,8 @@ query make_query(reader& in) {
                           in.number()};
     case 12:
       return query_buckets{in.text(2), in.text(2), in.number()};
+    case 13:
+      return query_holders{make_term(in), in.number()};
     default:
       return query_counts{in.number()};
   }

@@ -2,6 +2,8 @@
 
 #include <cstdint>
 #include <string>
+#include <utility>
+#include <vector>
 
 #include "libpaxtor/base/ids.hpp"
 #include "libpaxtor/registry/machine/machine.hpp"
@@ -53,6 +55,7 @@ public:
 
   [[nodiscard]] versions& reads() { return reads_; }
   [[nodiscard]] const versions& reads() const { return reads_; }
+  [[nodiscard]] const lock_model& locks() const { return locks_; }
   [[nodiscard]] const session_model& sessions() const { return sessions_; }
   [[nodiscard]] const name_model& names() const { return names_; }
   [[nodiscard]] cell_model& cells() { return cells_; }
@@ -80,6 +83,8 @@ private:
 
   session_model sessions_;
   lock_model locks_;
+  /// The grants among the effects of the entry at hand.
+  std::vector<std::pair<owner_id, registry::lock_granted>> grants_;
   name_model names_;
   entry_model entries_;
   cell_model cells_;

@@ -37,6 +37,7 @@ function verdict(why) {
       ? `${plural(waiting, 'request is waiting', 'requests are waiting')} for it.`
       : 'It has no waiters.';
   if (!holder) {
+    if (why.delayed_count) return ['Not held. ', queue];
     if (why.state === 'reserved') {
       return [
         'Free, but reserved for its first waiter, which also waits for another key or is about to get the lock. ',
@@ -49,6 +50,7 @@ function verdict(why) {
       ? ['No lock with this key is held, but a singleton has this name.']
       : ['Free. ', queue];
   }
+  if (why.shared_count > 1) return [`Shared by ${count(why.shared_count)} holders. `, queue];
   return [
     'Held by ',
     el('bdi', {class: 'strong'}, shorten(ownerName(holder), 300)),
@@ -65,7 +67,7 @@ function outlook(holder) {
   if (!holder.session_open) {
     return (
       'Its node is lost. It is a strict lock: it stays held until there is proof that its owner has ended. ' +
-      'If you know that it has ended: paxtor release --force KEY.'
+      `If you know that it has ended: paxtor release --force ${holder.max_holders ? '--node NODE ' : ''}KEY.`
     );
   }
   if (holder.ownership === 'strict')
@@ -108,6 +110,25 @@ function holderFacts(holder) {
         ),
       fact('Lease', outlook(holder) ?? 'not known'),
     ),
+  );
+}
+
+function sharedHolders(holders) {
+  const item = holder =>
+    el(
+      'li',
+      {value: String(holder.slot)},
+      ownerCell(holder),
+      holder.at && [' for ', since(holder.at)],
+      `, token ${holder.token}, one of at most ${count(holder.max_holders)}`,
+      (holder.ownership === 'strict' || holder.silent_ms > 1500) &&
+        el('p', {class: 'hint'}, outlook(holder)),
+    );
+  return el(
+    'section',
+    null,
+    el('h3', null, `Holders, by slot (${count(holders.length)})`),
+    el('ol', {class: 'waiters'}, [...holders].sort((a, b) => a.slot - b.slot).map(item)),
   );
 }
 
@@ -267,7 +288,8 @@ async function refresh() {
   if (path === null) return;
   const asked = path;
   const why = await get(`why?key=${asked}`);
-  const owner = `${asked} ${why.holder?.token} ${why.singleton?.token}`;
+  const tokens = why.shared_by?.map(holder => holder.token) ?? why.holder?.token;
+  const owner = `${asked} ${tokens} ${why.singleton?.token}`;
   if (owner !== pastOf) {
     // What this is for is seen before the history has come.
     if (drawn !== asked) show(why, null, asked);
@@ -284,7 +306,13 @@ function show(why, told, asked) {
     body,
     title(keyWord(why.key)),
     el('p', {class: 'verdict'}, verdict(why)),
-    why.holder && holderFacts(why.holder),
+    why.delayed_count > 0 &&
+      el(
+        'p',
+        {class: 'hint'},
+        `Lock delays of dead holders: ${count(why.delayed_count)}. The first ends in about ${duration(why.delay_left_ms)}.`,
+      ),
+    why.shared_by ? sharedHolders(why.shared_by) : why.holder && holderFacts(why.holder),
     queue(why),
     singleton(why.singleton),
     why.saved.map(savedState),

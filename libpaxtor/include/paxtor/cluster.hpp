@@ -60,6 +60,7 @@ public:
   [[nodiscard]] static cluster of(caf::actor_system& sys);
 
   /// Waits until `self` is the only owner of the key (or of all keys, atomically) in the cluster.
+  /// With `lock_options::holders`, it is one of at most that many.
   /// Answers a `grant`. Reentrant; first come, first served; released only by the end of `self`.
   /// `self` must be an actor of the actor system that joined. If the node loses the cluster, `self`
   /// is killed before its lease ends. An actor that blocks (scoped_actor, blocking_actor) cannot be
@@ -278,6 +279,16 @@ public:
     auto* asker = detail::self_pointer(self);
     detail::start_watch(agent(asker->home_system()), caf::actor_cast<caf::actor>(asker),
                         std::move(prefix));
+  }
+
+  /// Sends `self` a `holder_report` with the holders of the lock `k`: now, after each change, and
+  /// when this node loses or regains the cluster. Reports never go back. The next one comes when
+  /// `self` has handled the one before, so it may skip a holder. This ends with `self`, or with a
+  /// report that is not `current` if the key is invalid or this node leaves. Needs feature level 2.
+  template <class Self>
+  void observe(Self&& self, const key& k) const {
+    auto* asker = detail::self_pointer(self);
+    detail::start_observing(agent(asker->home_system()), caf::actor_cast<caf::actor>(asker), k);
   }
 
   /// The nodes in the cluster. Answers a `member_list`.

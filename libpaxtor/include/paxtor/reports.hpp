@@ -83,10 +83,12 @@ struct lock_holder : owner_info {
   std::optional<node_end> taken_from{};
   /// When it got the lock. None: a voter of an older version led then.
   std::optional<wall_time> at{};
+  std::uint32_t slot = 0;        ///< as grant::slot
+  std::uint32_t max_holders = 1; ///< its lock_options::holders
   bool operator==(const lock_holder&) const = default;
   void fields(auto& archive) {
     archive(node, node_id, session, actor, token, kind, session_open, silent, release_due_in,
-            taken_from, note, at);
+            taken_from, note, at, slot, max_holders);
   }
 };
 
@@ -94,8 +96,11 @@ struct lock_waiter : owner_info {
   std::uint64_t position = 0; ///< 1: next
   std::uint64_t since = 0;
   std::optional<wall_time> at{}; ///< when it asked
+  std::uint32_t max_holders = 1; ///< its lock_options::holders
   bool operator==(const lock_waiter&) const = default;
-  void fields(auto& archive) { archive(node, node_id, session, actor, position, since, note, at); }
+  void fields(auto& archive) {
+    archive(node, node_id, session, actor, position, since, note, at, max_holders);
+  }
 };
 
 /// How often a singleton with restart_on_failure has failed in a row, by its host.
@@ -233,7 +238,7 @@ struct save_report {
 };
 
 /// `reserved`: nobody holds it, but its first waiter waits for another key too, or gets it in a
-/// moment.
+/// moment, or a lock delay runs.
 enum class lock_state : std::uint8_t { free, held, reserved };
 
 /// Answer of cluster::why.
@@ -247,10 +252,35 @@ struct lock_report {
   std::optional<singleton_report> singleton{};
   /// The saved states of the singleton and of the lock with this key, without their parts.
   std::vector<stored_state> saved{};
+  /// The holders of a semaphore or shared lock, the oldest first; `holder` is that one. A list has
+  /// only the first 10. Empty for an exclusive lock.
+  std::vector<lock_holder> shared_by{};
+  std::uint64_t shared_count = 0;
+  /// Dead holders whose lock_options::lock_delay runs, and about when the first of them is over.
+  std::uint64_t delayed_count = 0;
+  std::optional<std::chrono::milliseconds> delay_left{};
+  /// The exclusive holder, or else `shared_by`.
+  [[nodiscard]] std::vector<lock_holder> holders() const {
+    return holder && shared_by.empty() ? std::vector<lock_holder>(1, *holder) : shared_by;
+  }
   bool operator==(const lock_report&) const = default;
   void fields(auto& archive) {
-    archive(key, state, holder, waiting, waiting_count, singleton, saved);
+    archive(key, state, holder, waiting, waiting_count, singleton, saved, shared_by, shared_count,
+            delayed_count, delay_left);
   }
+};
+
+/// The message that cluster::observe sends.
+struct holder_report {
+  std::string key{};
+  /// The oldest first, without `silent`, `release_due_in` and `taken_from`. Empty: it has none.
+  std::vector<lock_holder> holders{};
+  /// False: this node cannot ask the cluster, and `holders` are the last that it knew.
+  bool current = false;
+  /// Why it is not current, for people.
+  std::string problem{};
+
+  bool operator==(const holder_report&) const = default;
 };
 
 /// Answer of cluster::list_locks: what is held or waited for, by key.
@@ -670,6 +700,7 @@ struct key_history {
 [[nodiscard]] std::string to_string(wall_time when);
 
 PAXTOR_JSON_ABI void to_json(nlohmann::json& out, const lock_report& what);
+PAXTOR_JSON_ABI void to_json(nlohmann::json& out, const holder_report& report);
 PAXTOR_JSON_ABI void to_json(nlohmann::json& out, const singleton_report& what);
 PAXTOR_JSON_ABI void to_json(nlohmann::json& out, const lock_list& what);
 PAXTOR_JSON_ABI void to_json(nlohmann::json& out, const name_list& what);

@@ -218,6 +218,14 @@ void machine::tell_events(bool on) {
   impl_->events.tell(on);
 }
 
+void machine::track_holders(bool on) {
+  impl_->held.track_changes(on);
+}
+
+std::vector<std::uint64_t> machine::take_changed_locks() {
+  return impl_->held.take_changes();
+}
+
 std::optional<effects_for> machine::sync(session_id session, index watermark) const {
   const auto* to = impl_->who.find_open(session);
   if (to == nullptr)
@@ -228,8 +236,11 @@ std::optional<effects_for> machine::sync(session_id session, index watermark) co
   result.at = to->last_effect;
   result.previous = watermark;
   result.complete = true;
-  for (auto& x : impl_->held.grants(session, token{watermark.value}))
-    result.effects.emplace_back(lock_granted{x.who.actor, x.of, x.grant, std::move(x.keys)});
+  for (auto& x : impl_->held.grants(session, token{watermark.value})) {
+    auto slots = impl_->held.slots_of(x.who, x.keys);
+    result.effects.emplace_back(
+      lock_granted{x.who.actor, x.of, x.grant, std::move(x.keys), std::move(slots)});
+  }
   auto budget = max_cells_in_orders;
   for (auto what : to->hosted) {
     const auto& x = what->second;
@@ -279,12 +290,12 @@ std::uint64_t machine::waiting() const {
 }
 
 bool machine::has_to_reap() const {
-  return impl_->next_to_reap().valid() || impl_->singletons.has_due()
-         || impl_->states.has_discarded_parts();
+  return impl_->next_to_reap().valid() || impl_->singletons.has_due() || impl_->held.has_to_serve()
+         || impl_->held.delays().has_due() || impl_->states.has_discarded_parts();
 }
 
 bool machine::needs_clock() const {
-  return impl_->singletons.needs_clock();
+  return impl_->singletons.needs_clock() || !impl_->held.delays().empty();
 }
 
 std::uint64_t machine::next_receipt_expiry_ms() const {
@@ -354,7 +365,8 @@ bool machine::nothing_left() const {
 
 void machine::impl::check_quick() const {
   PAXTOR_CHECK("I13", held.counts_agree());
-  PAXTOR_CHECK("I13", !who.all().empty() || (held.empty() && !singletons.records().any_hosted()));
+  PAXTOR_CHECK("I13",
+               !who.all().empty() || (held.owners() == 0 && !singletons.records().any_hosted()));
 }
 
 const char* machine::impl::audit() const {

@@ -67,6 +67,15 @@ struct query_why {
   term key;
   void fields(auto& archive) { archive(key); }
 };
+/// R13: only the holders of a key. The leader then tells this observer of the next change.
+struct query_holders {
+  using reply = lock_report;
+  term key;
+  /// Unique on its node.
+  std::uint64_t observer = 0;
+  [[nodiscard]] static std::uint64_t level() { return shared_locks_level; }
+  void fields(auto& archive) { archive(key, observer); }
+};
 /// Sessions: name, node, types, how many locks, waits and singletons.
 struct query_members {
   using reply = member_list;
@@ -153,7 +162,7 @@ struct query_buckets {
 /// Append only. A leader drops a question that it does not know, so a new one has a `level()`.
 using query = std::variant<query_get, query_entries, query_why, query_members, query_name,
                            query_counts, query_locks, query_names, query_events, query_history,
-                           query_state, query_states, query_buckets>;
+                           query_state, query_states, query_buckets, query_holders>;
 
 [[nodiscard]] inline bool is_of_the_past(const query& what) {
   return std::holds_alternative<query_events>(what) || std::holds_alternative<query_history>(what);
@@ -224,7 +233,8 @@ inline constexpr std::uint64_t effort_of_reading = 1000;
 /// With a store, every function may read it, and throw cell_store_error. The machine is of no use
 /// after that. No function writes it.
 ///
-/// I11 at most one owner per key; an owner's session is open, or expired with a strict lock.
+/// I11 no key has more owners than one of them accepts; an owner's session is open, or expired with
+/// a strict lock.
 /// I12 a token granted now is larger than any granted before.
 /// I13 nothing refers to an owner, a session or a key that has nothing: no residue (R6).
 /// I14 each waiting request stands in the queue of each key that it waits for, in log order, and is
@@ -279,6 +289,10 @@ public:
   void voters_are(index at, std::string names, outcome& out);
   /// False: outcomes have no events. The image does not differ.
   void tell_events(bool on);
+  /// R13: while this is on, the machine collects the `key_number` of each lock whose holders may
+  /// have changed. The image does not differ, and `restore` turns it off.
+  void track_holders(bool on);
+  [[nodiscard]] std::vector<std::uint64_t> take_changed_locks();
 
   /// R4: what `session` should know and may have missed since `watermark`, from state. nullopt: it
   /// is not open.
@@ -295,7 +309,7 @@ public:
   /// S5: an end, or a drain, left more than one entry does; `reap` goes on with it.
   [[nodiscard]] bool has_to_reap() const;
   [[nodiscard]] std::uint64_t reaped_at_once() const;
-  /// R9: a singleton's timer runs, so the leader should propose `advance_clock`.
+  /// R9, R14: a timer runs, so the leader should propose `advance_clock`.
   [[nodiscard]] bool needs_clock() const;
   /// C5: from this time of day on, the leader should propose a `reap` with its time. 0: never.
   [[nodiscard]] std::uint64_t next_wake_ms() const;
@@ -326,7 +340,7 @@ public:
   /// checked after every command.
   void check_all() const;
 
-  /// For checkers: the owner of a key, if any.
+  /// For checkers: the exclusive owner of a key, if any.
   struct holder {
     owner_id owner;
     token grant;

@@ -63,7 +63,8 @@ PAXTOR_JSON_ABI
 [[nodiscard]] call members_call(const ask_options& options);
 [[nodiscard]] call counts_call(const ask_options& options);
 [[nodiscard]] call voters_call(voter_wish wish, const ask_options& options);
-[[nodiscard]] call force_release_call(const key& k, std::string by, const ask_options& options);
+[[nodiscard]] call force_release_call(const key& k, std::string by, const ask_options& options,
+                                      std::string node = {});
 [[nodiscard]] call drain_call(std::string node, const drain_options& options);
 [[nodiscard]] call stop_singleton_call(const key& name, const ask_options& options);
 [[nodiscard]] call restart_singleton_call(const key& name, const ask_options& options);
@@ -87,6 +88,8 @@ PAXTOR_JSON_ABI
 
 /// Sends `event_list`s to `watcher` until it ends, or this node has left.
 void start_watch(caf::actor agent, const caf::actor& watcher, std::string prefix);
+/// The same with `holder_report`s.
+void start_observing(caf::actor agent, const caf::actor& observer, const key& k);
 
 template <class Self>
 Self* self_pointer(Self* self) {
@@ -131,6 +134,7 @@ caf::blocking_actor* self_pointer(const Other&) {
 
 PAXTOR_MESSAGE_TYPE(paxtor::detail::call)
 PAXTOR_MESSAGE_TYPE(paxtor::lock_report)
+PAXTOR_MESSAGE_TYPE(paxtor::holder_report)
 PAXTOR_MESSAGE_TYPE(paxtor::lock_list)
 PAXTOR_MESSAGE_TYPE(paxtor::name_list)
 PAXTOR_MESSAGE_TYPE(paxtor::member_list)
