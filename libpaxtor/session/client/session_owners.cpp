@@ -67,7 +67,8 @@ void session_owners::stop(fence& order, bool strict_too) {
     // owner, also a grant that nobody heard of. So its end is told whatever becomes of the session.
     if (state.held.empty()) {
       // Told of nothing, it holds nothing: that is proof enough, though the actor lives on.
-      if (state.asked_strict)
+      // R14: a grant that crosses the end of the session must not start a delay either.
+      if (state.asked_strict || (strict_too && uses_delays()))
         io_.commands.push(
           registry::owner_exited{{}, session_.id, actor, "it was never told of a grant"});
       continue;
