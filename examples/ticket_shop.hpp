@@ -1,7 +1,7 @@
 #pragma once
 
 /// \file
-/// A ticket shop that sells no seat twice, whatever crashes. An event has seats, whose holds expire.
+/// A ticket shop that sells no seat twice, whatever crashes. An event has seats and holds.
 /// An order holds a seat, charges a card, and confirms the seat. docs/guide/workflows.md explains
 /// it. It compiles with CAF 0.17.6 and 1.1.
 

@@ -6,12 +6,13 @@
 #include <caf/actor_config.hpp>
 
 #include <paxtor/config.hpp>
+#include <paxtor/error.hpp>
 
 #include "actors/common/instance_state.hpp"
 #include "actors/durable/durable_core.hpp"
 #include "actors/durable/durable_types.hpp"
 #include "actors/durable/job_pool.hpp"
-#include "libpaxtor/registry/history/event_recorder.hpp"
+#include "actors/singleton/singleton_proxy.hpp"
 #include "net/caf/actor_types.hpp"
 #include "net/caf/user_content.hpp"
 
@@ -22,6 +23,12 @@ namespace {
 /// Never 0, which would mean that there is no alarm.
 std::uint64_t ms_of_alarm(wall_time due) {
   return static_cast<std::uint64_t>(std::max<std::int64_t>(due.time_since_epoch().count(), 1));
+}
+
+std::optional<wall_time> time_of_alarm(std::uint64_t due_ms) {
+  if (due_ms == 0)
+    return std::nullopt;
+  return wall_time{std::chrono::milliseconds{due_ms}};
 }
 
 } // namespace
@@ -79,7 +86,7 @@ void durable_actor::cancel_alarm() {
 }
 
 std::optional<wall_time> durable_actor::alarm() const {
-  return registry::wall_time_of(core_->alarm_ms());
+  return time_of_alarm(core_->alarm_ms());
 }
 
 void durable_actor::on_alarm(const std::string& kind,
@@ -97,7 +104,7 @@ void durable_actor::cancel_alarm(const std::string& kind, const std::string& id)
 
 std::optional<wall_time> durable_actor::alarm(const std::string& kind,
                                               const std::string& id) const {
-  return registry::wall_time_of(core_->rows().alarm_ms(kind, id));
+  return time_of_alarm(core_->rows().alarm_ms(kind, id));
 }
 
 state_room durable_actor::room() const {
@@ -114,7 +121,16 @@ std::string durable_actor::tag() const {
 
 void durable_actor::queue_message(const answer_to* answer, const caf::strong_actor_ptr& receiver,
                                   const caf::message& body) {
-  core_->messages().queue_message(answer, receiver, body);
+  const auto* handle =
+    receiver ? dynamic_cast<const actors::singleton_proxy*>(receiver->get()) : nullptr;
+  if (handle == nullptr)
+    throw state_error{errc::invalid,
+                      "a durable message needs a handle from this node's cluster::name"};
+  const auto& proxy = *handle->proxy();
+  if (const auto error = proxy.closed(); code_of(error) == errc::invalid)
+    detail::require({describe(error)});
+  core_->messages().queue({proxy.name().text(), blob{registry::encode(proxy.spec())}}, answer,
+                          body);
 }
 
 void durable_actor::queue_job(const answer_to& job, const caf::message& args) {

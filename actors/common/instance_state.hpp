@@ -6,6 +6,7 @@
 #include <atomic>
 #include <chrono>
 #include <cstdint>
+#include <functional>
 #include <memory>
 #include <mutex>
 #include <stdexcept>
@@ -23,6 +24,7 @@
 #include "actors/common/lease_view.hpp"
 #include "actors/common/time_of_day.hpp"
 #include "libpaxtor/registry/cell.hpp"
+#include "libpaxtor/registry/commands.hpp"
 #include "libpaxtor/session/durable/alarm_pauses.hpp"
 
 namespace paxtor::actors {
@@ -44,6 +46,12 @@ private:
   session::alarm_pauses pauses_;
 };
 
+/// As once_relay::post, to the singleton with this name and spec. Returns its handle; null: the
+/// node has left.
+using post_to_name = std::function<caf::strong_actor_ptr(
+  const term& name, const registry::singleton_spec& spec, caf::message request,
+  std::function<void(caf::message)> done)>;
+
 /// What the constructor of a durable instance gets from its host.
 struct durable_start {
   std::string node;
@@ -57,6 +65,7 @@ struct durable_start {
   /// The cluster's feature level, as far as the host has heard.
   std::shared_ptr<std::atomic<std::uint64_t>> level =
     std::make_shared<std::atomic<std::uint64_t>>();
+  post_to_name post{};
   std::string type{};
   registry::cell state{};
 };

@@ -9,11 +9,8 @@
 
 #include <paxtor/error.hpp>
 
-#include "actors/api/module.hpp"
 #include "actors/durable/durable_core.hpp"
 #include "actors/durable/job_pool.hpp"
-#include "actors/durable/once_relay.hpp"
-#include "actors/singleton/singleton_proxy.hpp"
 #include "libpaxtor/base/codec.hpp"
 #include "libpaxtor/session/durable/row_names.hpp"
 #include "net/caf/arguments.hpp"
@@ -105,19 +102,6 @@ void courier::queue(session::outgoing_message message, const answer_to* answer,
   require(core_->edit_rows().send(std::move(message)));
 }
 
-void courier::queue_message(const answer_to* answer, const caf::strong_actor_ptr& receiver,
-                            const caf::message& body) {
-  const auto* handle =
-    receiver ? dynamic_cast<const actors::singleton_proxy*>(receiver->get()) : nullptr;
-  if (handle == nullptr)
-    throw state_error{errc::invalid,
-                      "a durable message needs a handle from this node's cluster::name"};
-  const auto& proxy = *handle->proxy();
-  if (const auto error = proxy.closed(); code_of(error) == errc::invalid)
-    require({describe(error)});
-  queue({proxy.name().text(), blob{registry::encode(proxy.spec())}}, answer, body);
-}
-
 void courier::queue_job(const answer_to& job, const caf::message& args) {
   const auto& jobs = core_->setup().options->jobs;
   if (const auto known = jobs.find(job.handler); known == jobs.end() || !known->second.takes(args))
@@ -139,16 +123,13 @@ std::string courier::send(const session::outbox::attempt& next) {
   registry::singleton_spec spec;
   if (!name || !registry::decode(next.spec.view(), spec))
     return "its receiver's key or definition is malformed";
-  const auto node = actors::module::of(self_->system())->current();
-  const auto relay = node ? node->names().relay() : nullptr;
-  if (!relay)
+  auto receiver =
+    post_(*name, spec, caf::make_message(delivery_atom::value, paxtor::encode(next.content)),
+          [instance = self_->address(), lane = next.lane](const caf::message& values) {
+            tell_end_of_try(instance, {lane, reply_of_delivery(values)});
+          });
+  if (!receiver)
     return "this node has left the cluster";
-  auto receiver = node->names().handle(*name, spec, {});
-  static_cast<actors::once_relay*>(relay->get())
-    ->post(receiver, caf::make_message(delivery_atom::value, paxtor::encode(next.content)),
-           [instance = self_->address(), lane = next.lane](const caf::message& values) {
-             tell_end_of_try(instance, {lane, reply_of_delivery(values)});
-           });
   if (receivers_.size() >= max_receivers_kept)
     receivers_.clear();
   receivers_[next.lane] = std::move(receiver);

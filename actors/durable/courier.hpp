@@ -9,6 +9,7 @@
 #include <map>
 #include <memory>
 #include <string>
+#include <utility>
 
 #include <caf/actor_control_block.hpp>
 #include <caf/behavior.hpp>
@@ -17,6 +18,7 @@
 
 #include <paxtor/durable.hpp>
 
+#include "actors/common/instance_state.hpp"
 #include "actors/durable/save_messages.hpp"
 #include "libpaxtor/session/durable/outbox.hpp"
 
@@ -35,11 +37,12 @@ public:
     std::function<void(const caf::error&)> on_error;
   };
 
-  courier(durable_actor& self, durable_core& core) : self_(&self), core_(&core) {}
+  courier(durable_actor& self, durable_core& core, actors::post_to_name post)
+      : self_(&self), core_(&core), post_(std::move(post)) {}
 
   // The calls of durable_actor. They throw state_error.
-  void queue_message(const answer_to* answer, const caf::strong_actor_ptr& receiver,
-                     const caf::message& body);
+  /// `message` has only its receiver.
+  void queue(session::outgoing_message message, const answer_to* answer, const caf::message& body);
   void queue_job(const answer_to& job, const caf::message& args);
   void on_answer(const std::string& name, answer_handlers handlers);
   [[nodiscard]] const std::string& answer_id() const { return answer_id_; }
@@ -53,7 +56,6 @@ public:
   void on_exit();
 
 private:
-  void queue(session::outgoing_message message, const answer_to* answer, const caf::message& body);
   /// Both return why the try cannot begin, or an empty text.
   [[nodiscard]] std::string send(const session::outbox::attempt& next);
   [[nodiscard]] std::string start_job(const session::outbox::attempt& next);
@@ -62,6 +64,7 @@ private:
 
   durable_actor* self_;
   durable_core* core_;
+  actors::post_to_name post_;
   /// Shared, because a handler may replace itself.
   std::map<std::string, std::shared_ptr<answer_handlers>> answer_handlers_;
   std::string answer_id_;

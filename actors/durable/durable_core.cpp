@@ -80,7 +80,7 @@ durable_core::durable_core(durable_actor& self, durable_setup setup,
               .remember_ms = static_cast<std::uint64_t>(setup_.options->remember.count()),
               .nonce = draw_nonce()},
              pauses_->find(term::from_canonical(instance_->key()))),
-      courier_(self, *this),
+      courier_(self, *this, start.post),
       was_too_large_(now_ms()
                      < pauses_->find(term::from_canonical(instance_->key())).checks_size_until_ms),
       uses_rows_(start.state.extension.has_value()) {

@@ -374,8 +374,8 @@ caf::error node::start(net::parking_unit* unit, const std::function<void()>& sta
     agent_ = net::spawn_own_thread<agent_actor>(*sys_, std::move(setup));
   const session::host_limits limits{.move_timeout = plan_.options.move_timeout,
                                     .capacity = plan_.options.capacity};
-  host_ =
-    net::spawn_own_thread<host_actor>(*sys_, plan_.options.name, unit, limits, lease_, clock_);
+  host_ = net::spawn_own_thread<host_actor>(*sys_, plan_.options.name, unit, limits, lease_, clock_,
+                                            names_->poster());
   names_->resolver(agent_);
   if (plan_.keeps_log())
     if (auto problem = start_voter(std::move(seal)))

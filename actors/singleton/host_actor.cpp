@@ -48,7 +48,7 @@ std::set<std::string> names_of_types(const std::map<std::string, durable_type>& 
 
 host_actor::host_actor(caf::actor_config& cfg, std::string node, net::parking_unit* unit,
                        session::host_limits limits, std::shared_ptr<const detail::lease_view> lease,
-                       std::shared_ptr<const time_of_day> wall_clock)
+                       std::shared_ptr<const time_of_day> wall_clock, post_to_name post)
     : net::own_actor(cfg),
       log_(node),
       unit_(unit),
@@ -56,6 +56,7 @@ host_actor::host_actor(caf::actor_config& cfg, std::string node, net::parking_un
       durable_start_{std::move(node), {}, std::move(wall_clock)},
       host_(limits, names_of_types(durable_types_)),
       lease_(std::move(lease)) {
+  durable_start_.post = std::move(post);
   durable_start_.verifies_saves = verifies_all_saves(home_system());
   // Up to half goes to callers' open requests, and the last save needs the rest.
   durable_start_.reply_patience =

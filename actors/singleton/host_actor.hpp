@@ -87,7 +87,8 @@ public:
   host_actor(caf::actor_config& cfg, std::string node, net::parking_unit* unit,
              session::host_limits limits = {},
              std::shared_ptr<const detail::lease_view> lease = nullptr,
-             std::shared_ptr<const time_of_day> wall_clock = std::make_shared<time_of_day>());
+             std::shared_ptr<const time_of_day> wall_clock = std::make_shared<time_of_day>(),
+             post_to_name post = {});
 
   caf::behavior make_behavior() override;
   void on_exit() override;

@@ -136,6 +136,20 @@ caf::strong_actor_ptr name_table::requests_to(const caf::strong_actor_ptr& host)
   return made;
 }
 
+post_to_name name_table::poster() {
+  return [weak = weak_from_this()](
+           const term& name, const registry::singleton_spec& spec, caf::message request,
+           std::function<void(caf::message)> done) -> caf::strong_actor_ptr {
+    const auto table = weak.lock();
+    const auto sender = table ? table->relay() : nullptr;
+    if (!sender)
+      return nullptr;
+    auto receiver = table->handle(name, spec, {});
+    static_cast<once_relay*>(sender->get())->post(receiver, std::move(request), std::move(done));
+    return receiver;
+  };
+}
+
 caf::strong_actor_ptr name_table::relay() {
   std::lock_guard guard{mutex_};
   if (!relay_ && !closed_) {

@@ -22,6 +22,7 @@
 #include <paxtor/config.hpp>
 #include <paxtor/message_type.hpp>
 
+#include "actors/common/instance_state.hpp"
 #include "actors/singleton/proxy_state.hpp"
 #include "net/telemetry/log.hpp"
 
@@ -95,6 +96,8 @@ public:
 
   /// The node's once_relay, made at the first call. Null after `close`.
   [[nodiscard]] caf::strong_actor_ptr relay();
+  /// For durable messages. It does not keep this table alive.
+  [[nodiscard]] post_to_name poster();
 
   void count_waited() { waited_.fetch_add(1, std::memory_order_relaxed); }
   /// Messages that had to wait for their singleton.

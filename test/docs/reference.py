@@ -12,7 +12,8 @@ from collections.abc import Callable, Iterator
 from functools import cache
 from pathlib import Path
 
-PUBLIC_HEADERS = ("admin", "cluster", "config", "document", "durable", "error", "grant", "key", "node_options", "once",
+PUBLIC_HEADERS = ("admin", "cluster", "config", "document", "durable", "durable_map",
+                  "error", "grant", "key", "node_options", "once",
                   "options", "reports", "singleton_context")
 # Functions that only CAF and nlohmann-json call.
 HOOKS = {"fields", "inspect", "to_json", "from_string", "from_integer", "message_types", "on_exit"}

@@ -142,7 +142,8 @@ struct message_world : rows_world {
 
 TEST_CASE("C12: the names of rows keep the order of their keys, and give them back") {
   const auto keys = json::parse(R"([-9223372036854775808, -1, 0, 9, 10, 256, 18446744073709551615,
-    "", "a", "a\u0000", "a\u0000b", "a\u0001", "ab", "ü", [1], [1, "a"], [2], ["a", -1], ["a", 0], ["a\u0000", 0]])");
+    "", "a", "a\u0000", "a\u0000b", "a\u0001", "ab", "ü",
+    [1], [1, "a"], [2], ["a", -1], ["a", 0], ["a\u0000", 0]])");
   std::string before;
   for (const auto& next : keys) {
     const auto name = *paxtor::session::name_of_row("m", next);

@@ -215,7 +215,7 @@ public:
       queue_job(job, caf::make_message(std::forward<Args>(args)...));
   }
   /// Sets the handlers of the answers with this name. Call it in the actor's function, because an
-  /// answer may reach a later instance. If they throw, their changes are undone, and they run again.
+  /// answer may reach a later instance. If they throw, their changes are undone, and they rerun.
   template <class OnValue>
   void on_answer(const std::string& name, OnValue on_value,
                  std::function<void(const caf::error&)> on_error) {

@@ -52,8 +52,8 @@ public:
   [[nodiscard]] const kept_cell* find(state_kind kind, const term& key, bool with_parts);
   /// True if `find` would read the store.
   [[nodiscard]] bool needs_read(state_kind kind, const term& key) const;
-  /// Visits the cells from the canonical text `from` on, and keeps none of them in memory. It leaves
-  /// out most of those that do not match `filter`, but not all.
+  /// Visits the cells from the canonical text `from` on, and keeps none of them in memory. It
+  /// skips most of those that do not match `filter`, but not all.
   void scan(state_kind kind, const std::string& from, bool with_parts, const row_labels& filter,
             const visitor& visit) const;
   /// The first cell in this order; null if there is none. It lives until the next change.

@@ -86,7 +86,7 @@ public:
   [[nodiscard]] std::uint64_t next_wake_ms() const;
   /// As of the last `tick`.
   [[nodiscard]] registry::cell_extension extension() const;
-  /// The pause for the next instance. It grows if a turn that nobody has requested was `refused`, which
+  /// The pause for the next instance. It grows if an unrequested turn was `refused`, which
   /// would otherwise end every new instance before its first request.
   [[nodiscard]] retry_pause pause_after(std::uint64_t now_ms, bool refused) const;
 

@@ -38,7 +38,10 @@ BEGIN {
   drives["durable_core"] = " session/durable/durable_instance session/durable/unknown_data "
   drives["once_relay"] = " session/durable/once_caller session/durable/drawn_keys "
   drives["instance_state"] = " session/durable/alarm_pauses "
-  drives["save_messages"] = " session/singleton/host_output session/durable/save_queue "
+  drives["save_messages"] = " session/singleton/host_output session/durable/save_queue session/durable/delivery "
+  drives["durable_turns"] = drives["json_map"] = " session/durable/row_names "
+  drives["courier"] = " session/durable/outbox session/durable/row_names "
+  drives["value_format"] = " session/durable/unknown_data "
 
   may["values"] = " values "
 
@@ -82,6 +85,7 @@ line ~ /^ *# *include/ {
   sub(/^ *# *include *[<"]/, "", target)
   sub(/[>"].*$/, "", target)
   quoted = ($0 ~ /# *include *"/)
+  if (quoted && floor == "examples" && target !~ /\//) target = "examples/" target
   check_include(target, quoted)
   next
 }

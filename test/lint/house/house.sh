@@ -24,6 +24,7 @@ violations() {
     while IFS=: read -r file line text; do
       path=${text#*\"}
       path=${path%%\"*}
+      [[ $file != examples/* || $path == */* ]] || path=examples/$path # Users copy that folder.
       [ -f "$path" ] || echo "$file:$line: path: \"$path\" is no file under the root"
     done
 

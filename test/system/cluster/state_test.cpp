@@ -449,11 +449,11 @@ TEST_CASE("state: a large singleton with rows goes through import, a backup and 
     "\n";
   for (int number = 0; number < 30; ++number)
     rows += row(number, std::string(100'000, 'x'));
-  rows +=
-    R"({"kind":"message","key":"hall","answered":false,"bytes":"91a16a","job":"j","queued":"1970-01-01T00:00:00.000Z"})"
-    "\n"
-    R"({"kind":"part","key":"hall","bytes":"01","hex_name":"6f6e63653a61"})"
-    "\n";
+  rows += R"({"kind":"message","key":"hall","answered":false,"bytes":"91a16a","job":"j",)"
+          R"("queued":"1970-01-01T00:00:00.000Z"})"
+          "\n"
+          R"({"kind":"part","key":"hall","bytes":"01","hex_name":"6f6e63653a61"})"
+          "\n";
   check_refused(cluster.import(row(1, "")), 64, "line 1: this line must follow");
   check_refused(cluster.import(head + row(1, "") + row(1, "")), 64,
                 "line 3: this row is given twice");
