@@ -8,7 +8,9 @@
 #include <utility>
 
 #include <caf/behavior.hpp>
+#include <caf/expected.hpp>
 #include <caf/message.hpp>
+#include <caf/result.hpp>
 
 #include <paxtor/once.hpp>
 
@@ -33,14 +35,22 @@ public:
   [[nodiscard]] caf::behavior bind(const once& key) const { return bind_(key); }
 
 private:
+  template <class Result>
+  struct handler_result : std::type_identity<Result> {};
+#ifdef CAF_VERSION_MAJOR
+  /// A handler of CAF 1.x cannot return a caf::expected.
+  template <class T>
+  struct handler_result<caf::expected<T>> : std::type_identity<caf::result<T>> {};
+#endif
+
   template <class Result, class Key, class... Args>
   void assign(std::function<Result(Key, Args...)> function) {
     static_assert(std::is_same_v<std::decay_t<Key>, once> && sizeof...(Args) > 0,
                   "a job takes a const paxtor::once&, and then one argument or more");
     takes_ = [](const caf::message& args) { return args.match_elements<std::decay_t<Args>...>(); };
     bind_ = [function = std::move(function)](const once& key) -> caf::behavior {
-      return {
-        [&function, key](const std::decay_t<Args>&... args) { return function(key, args...); }};
+      return {[&function, key](const std::decay_t<Args>&... args) ->
+              typename handler_result<Result>::type { return function(key, args...); }};
     };
   }
 
