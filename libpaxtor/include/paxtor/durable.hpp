@@ -218,7 +218,7 @@ public:
   /// answer may reach a later instance. If they throw, their changes are undone, and they rerun.
   template <class OnValue>
   void on_answer(const std::string& name, OnValue on_value,
-                 std::function<void(const caf::error&)> on_error) {
+                 const std::function<void(const caf::error&)>& on_error) {
     auto take = [on_value = std::move(on_value)]([[maybe_unused]] caf::message& values) mutable {
       if constexpr (std::is_invocable_v<OnValue>) {
         on_value();
@@ -227,7 +227,7 @@ public:
         return call_with(caf::behavior{on_value}, values);
       }
     };
-    set_answer_handlers(name, std::move(take), std::move(on_error));
+    set_answer_handlers(name, std::move(take), on_error);
   }
   /// In such a handler: the `answer_to::id` of its request.
   [[nodiscard]] const std::string& answer_id() const;
