@@ -465,11 +465,14 @@ TEST_CASE("state: a large singleton with rows goes through import, a backup and 
     "cannot be edited");
 
   CHECK(cluster.import(head + rows).json()["created"] == 1);
-  CHECK(contains(cluster.must({"state", "export"}), rows));
+  // It prints more than a pipe holds.
+  const auto output_of = [&cluster](const words& args) {
+    return cluster.mark.start(args, cluster.variables())->read_all(in_time);
+  };
+  CHECK(contains(output_of({"state", "export"}), rows));
   const auto backup = cluster.files.file("backup");
   cluster.must({"snapshot", "save", backup});
-  CHECK(cluster.import(cluster.must({"state", "export", "--from", backup})).json()["unchanged"]
-        == 1);
+  CHECK(cluster.import(output_of({"state", "export", "--from", backup})).json()["unchanged"] == 1);
   CHECK(contains(cluster.must({"status"}), R"(singleton "hall": it has more than 80 %)"));
   CHECK(contains(cluster.must({"state", "list", "--type", "bank", "--tag", "open", "--warnings"}),
                  "hall"));
