@@ -7,6 +7,8 @@
 #include <map>
 #include <string>
 
+#include <nlohmann/json.hpp>
+
 #include "libpaxtor/base/random.hpp"
 #include "libpaxtor/session/durable/durable_instance.hpp"
 #include "libpaxtor/session/durable/row_names.hpp"
