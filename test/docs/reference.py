@@ -81,6 +81,25 @@ def public_api(code: str, scope: str = "") -> Iterator[tuple[str, str, bool]]:
             yield scope, field[1], False
 
 
+def fields_on_page(page: str) -> dict[str, list[str]]:
+    """Returns the names that the page lists for each struct, in their order. A struct has a row of a table, or
+    heads a table with a row for each field. Remarks in parentheses do not count."""
+    listed = {}
+    for table in map(rows, re.findall(r"(?:^\|.*\n)+", page, re.MULTILINE)):
+        if struct := re.fullmatch(r"`(\w+)`", table[0][0]):
+            listed[struct[1]] = [name for row in table[2:] for name in quoted(row[0])]
+        else:
+            listed |= {row[0].strip("`"): quoted(re.sub(r" \([^)]*\)", "", row[-1])) for row in table[2:]}
+    listed["node_options"] = quoted(page.partition("order of declaration:\n\n")[2].partition("\n\n")[0])
+    return listed
+
+
+def check_order(struct: str, fields: list[str], listed: list[str]) -> Iterator[str]:
+    """C++ takes designated initializers only in the order of declaration, so readers copy that from the page."""
+    if [name for name in listed if name in fields] != [name for name in fields if name in listed]:
+        yield f"has the fields of {struct} twice or out of order: they are {', '.join(fields)}"
+
+
 def check_api(page: str, root: Path, _: Path) -> Iterator[str]:
     api = [item for name in PUBLIC_HEADERS
            for item in public_api(code_of(root / f"libpaxtor/include/paxtor/{name}.hpp"))]
@@ -88,20 +107,22 @@ def check_api(page: str, root: Path, _: Path) -> Iterator[str]:
     in_tables = {name for row in rows(page) for text in quoted(row[0]) for name in re.findall(r"(\w+)\(", text)}
     functions = {name for _, name, is_function in api if is_function}
     yield from compare("call", functions, in_tables | (calls & functions))
-    described = {row[0].strip("`"): row[-1] for row in rows(page)}
-    described["node_options"] = page.partition("### Node options")[2].partition("\n#")[0]
-    for scope, name, is_function in api:
-        if not is_function and name not in quoted(described.get(scope, "")):
-            yield f"lacks the field {scope}::{name}"
+    listed = fields_on_page(page)
+    for struct in sorted({scope for scope, _, is_function in api if not is_function}):
+        fields = [name for scope, name, is_function in api if scope == struct and not is_function]
+        yield from (f"lacks the field {struct}::{name}" for name in fields if name not in listed.get(struct, []))
+        if struct.endswith("_options") or struct == "voter_wish":
+            yield from check_order(struct, fields, listed.get(struct, []))
 
 
 def check_testing(page: str, root: Path, _: Path) -> Iterator[str]:
     code = code_of(root / "libpaxtor/include/paxtor/testing.hpp")
     options, _brace, classes = code.partition("struct cluster_options {")[2].partition("\n};")
     names = {name for _, name, _ in public_api(classes.rpartition("}")[0])}
-    names |= set(re.findall(r" (\w+)(?: = \d+|\{[\d']*\});$", options, re.MULTILINE))
-    yield from compare("name", names, {match[0] for row in rows(page) for text in quoted(row[0])
-                                       if (match := re.match(r"\w+", text))})
+    fields = re.findall(r" (\w+)(?: = \d+|\{[\d']*\});$", options, re.MULTILINE)
+    listed = [match[0] for row in rows(page) for text in quoted(row[0]) if (match := re.match(r"\w+", text))]
+    yield from compare("name", names | set(fields), set(listed))
+    yield from check_order("cluster_options", fields, listed[:len(fields)])
 
 
 def check_errors(page: str, root: Path, _: Path) -> Iterator[str]:
@@ -176,6 +197,14 @@ def check_limits(page: str, root: Path, _: Path) -> Iterator[str]:
             yield f"says that {name} is {row[1]}, but the code has {sorted(values)}"
 
 
+def check_levels(page: str, root: Path, _: Path) -> Iterator[str]:
+    """The words for what a constant turns on are followed by its name, in a comment."""
+    gates = {f"{name} = {value}" for path, name, value in constants(root)
+             if name.endswith("_level") and name != "newest_level" and "/libpaxtor/registry/" in path}
+    yield from compare("feature", gates, {f"{name} = {row[0]}" for row in rows(page)
+                                          for name in re.findall(r"(?<=\S) <!-- (\w+_level) -->", row[-1])})
+
+
 def anchors(page: str) -> set[str]:
     """Returns the anchors that GitHub makes of the headings."""
     prose = re.sub(r"^```.*?^```", "", page, flags=re.MULTILINE | re.DOTALL)
@@ -197,6 +226,7 @@ def broken_anchors(path: Path, page: str) -> Iterator[str]:
 
 CHECKS: dict[str, Callable[[str, Path, Path], Iterator[str]]] = {
     "docs/README.md": check_index,
+    "docs/operate/upgrade.md": check_levels,
     "docs/reference/api.md": check_api,
     "docs/reference/cli.md": check_cli,
     "docs/reference/errors.md": check_errors,
@@ -208,6 +238,11 @@ CHECKS: dict[str, Callable[[str, Path, Path], Iterator[str]]] = {
 # (page, a text on it, the text that replaces it, a part of the complaint)
 PLANTED = [
     ("docs/README.md", "(concepts.md)", "", "lacks the page concepts.md"),
+    ("docs/operate/upgrade.md", "<!-- own_ttl_level -->", "", "lacks the feature own_ttl_level = 2"),
+    ("docs/operate/upgrade.md", "| 2 |", "| 1 |", "has the feature own_ttl_level = 1"),
+    ("docs/reference/api.md", "`cluster`, `name`,", "`name`, `cluster`,", "node_options twice or out of order"),
+    ("docs/reference/api.md", "`tls_ca`,", "`tls_ca`, `tls_crl`,", "node_options twice or out of order"),
+    ("docs/reference/api.md", "`owned`, `deadline`", "`deadline`, `owned`", "put_options twice or out of order"),
     ("docs/reference/api.md", "with_lock(", "", "lacks the call with_lock"),
     ("docs/reference/api.md", "`grant.valid()`", "`grant.unlock()`", "has the call unlock"),
     ("docs/reference/api.md", "`fewest`", "", "name_options::fewest"),
@@ -221,6 +256,7 @@ PLANTED = [
     ("docs/reference/http.md", "`waited=1`", "", "other parameters of /api/v1/locks"),
     ("docs/reference/limits.md", "| 4 KiB |", "| 8 KiB |", "max_term_bytes is 8 KiB"),
     ("docs/reference/testing.md", "`drain()`", "", "lacks the name drain"),
+    ("docs/reference/testing.md", "| `voters` |", "| `timeout`, `voters` |", "cluster_options twice or out of order"),
 ]
 
 
