@@ -13,6 +13,7 @@
 
 #include "actors/common/typed_time.hpp"
 #include "actors/http/event_stream.hpp"
+#include "actors/http/key_lists.hpp"
 #include "libpaxtor/base/json.hpp"
 #include "libpaxtor/base/text.hpp"
 
@@ -25,6 +26,8 @@ using nlohmann::json;
 /// Edges of one answer, and pages that are looked at for them.
 constexpr std::size_t max_edges = 1000;
 constexpr int max_pages = 20;
+/// One request for the largest keys reads no further page once it has read so many keys.
+constexpr std::size_t max_keys_weighed = 10'000;
 
 reply shown(const json& what) {
   return {200, "application/json", printable_json(json_text(what)) + "\n"};
@@ -88,11 +91,28 @@ std::string read_page(const request& from, list_options& out) {
   out.node = parameter(from, "node");
   out.after = parameter(from, "after");
   out.deadline = question_patience;
-  const auto waited = parameter(from, "waited");
-  out.waited = waited == "1";
-  if (!waited.empty() && waited != "0" && waited != "1")
-    return "waited must be 1 or 0, not '" + waited + "'";
+  out.type = parameter(from, "type");
+  out.tag = parameter(from, "tag");
+  for (const auto& [name, flag] : {std::pair{"waited", &out.waited}, {"warnings", &out.warnings}}) {
+    const auto text = parameter(from, name);
+    *flag = text == "1";
+    if (!text.empty() && text != "0" && text != "1")
+      return std::string{name} + " must be 1 or 0, not '" + text + "'";
+  }
   return read_number(from, "limit", out.limit);
+}
+
+/// What is wrong with the parameter `kind`; empty: nothing.
+std::string read_state_kind(const request& from, state_kind& out) {
+  const auto typed = parameter(from, "kind");
+  out = typed == "lock" ? state_kind::lock : state_kind::singleton;
+  if (!typed.empty() && typed != "singleton" && typed != "lock")
+    return "kind must be singleton or lock, not '" + typed + "'";
+  return {};
+}
+
+json cursor_or_null(const std::string& next) {
+  return next.empty() ? json(nullptr) : json(next);
 }
 
 json owner_in(const json& holder) {
@@ -152,7 +172,9 @@ const api::route api::routes[] = {
   {"names", "", "prefix node after limit", &api::names},
   {"entries", "BUCKET", "bucket prefix after limit", &api::entries},
   {"buckets", "", "prefix after limit", &api::buckets},
-  {"states", "", "kind prefix after limit type tag", &api::states},
+  {"states", "", "kind prefix after limit type tag warnings", &api::states},
+  {"search", "", "prefix after limit", &api::search},
+  {"largest", "", "kind prefix after limit type", &api::largest},
   {"why", "KEY", "key", &api::why},
   {"history", "KEY", "key since", &api::history},
   {"graph", "", "", &api::graph},
@@ -218,13 +240,67 @@ reply api::states(const std::string&, const request& what) {
   list_options page;
   if (const auto fault = read_page(what, page); !fault.empty())
     return refusal(400, fault);
-  const auto typed = parameter(what, "kind");
-  if (!typed.empty() && typed != "singleton" && typed != "lock")
-    return refusal(400, "kind must be singleton or lock, not '" + typed + "'");
-  const auto kind = typed == "lock" ? state_kind::lock : state_kind::singleton;
-  page.type = parameter(what, "type");
-  page.tag = parameter(what, "tag");
+  state_kind kind{};
+  if (const auto fault = read_state_kind(what, kind); !fault.empty())
+    return refusal(400, fault);
   return ask<state_list>([&](auto& self) { return door_.list_states(self, kind, page); });
+}
+
+// Each list is a range of keys, so the cost does not depend on how many keys there are.
+reply api::search(const std::string&, const request& what) {
+  list_options page;
+  if (const auto fault = read_page(what, page); !fault.empty())
+    return refusal(400, fault);
+  reply failure;
+  const auto fetch = [&]<class Answer>(Answer& out, const auto& question) {
+    if (failure.status == 200)
+      failure = ask<Answer>(question, [&out](const Answer& answer) {
+        out = answer;
+        return reply{};
+      });
+  };
+  cluster_counts counts;
+  lock_list found_locks;
+  name_list found_names;
+  std::vector<state_list> saved;
+  fetch(counts, [&](auto& self) { return door_.counts(self, {.deadline = question_patience}); });
+  fetch(found_locks, [&](auto& self) { return door_.list_locks(self, page); });
+  fetch(found_names, [&](auto& self) { return door_.list_names(self, page); });
+  // A cluster at feature level 0 has no saved state, and refuses to list it.
+  if (counts.states > 0)
+    for (const auto kind : {state_kind::singleton, state_kind::lock})
+      fetch(saved.emplace_back(), [&](auto& self) { return door_.list_states(self, kind, page); });
+  if (failure.status != 200)
+    return failure;
+  const auto merged = merge_key_pages(found_locks, found_names, saved, page.limit);
+  return shown({{"keys", merged.locks}, {"next", cursor_or_null(merged.next)}});
+}
+
+// No index has the sizes, because each save would pay for it. So the client goes on at its pace.
+reply api::largest(const std::string&, const request& what) {
+  list_options page{.limit = 10};
+  if (const auto fault = read_page(what, page); !fault.empty())
+    return refusal(400, fault);
+  state_kind kind{};
+  if (const auto fault = read_state_kind(what, kind); !fault.empty())
+    return refusal(400, fault);
+  const auto wanted = std::exchange(page.limit, 1000);
+  std::vector<stored_state> found;
+  std::size_t weighed = 0;
+  for (int i = 0; i < max_pages && weighed < max_keys_weighed; ++i) {
+    auto one = ask<state_list>([&](auto& self) { return door_.list_states(self, kind, page); },
+                               [&](const state_list& listed) {
+                                 keep_largest(found, listed, wanted);
+                                 weighed += listed.states.size();
+                                 page.after = listed.next;
+                                 return reply{};
+                               });
+    if (one.status != 200)
+      return one;
+    if (page.after.empty())
+      break;
+  }
+  return shown({{"states", found}, {"read", weighed}, {"next", cursor_or_null(page.after)}});
 }
 
 reply api::why(const std::string& key, const request&) {
