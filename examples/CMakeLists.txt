@@ -39,7 +39,7 @@ endforeach()
 # These examples test a service with doctest, which Paxtor's test kit does not need.
 find_package(doctest QUIET)
 if(doctest_FOUND)
-  foreach(name IN ITEMS deploy_test service_test ticket_shop_test transfer)
+  foreach(name IN ITEMS account_test deploy_test service_test ticket_shop_test transfer)
     paxtor_example(${name} doctest::doctest)
     if(PAXTOR_BUILD_TESTS)
       add_test(NAME "examples: ${name}" COMMAND example-${name})

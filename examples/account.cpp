@@ -1,11 +1,13 @@
 /// \file
-/// The program of docs/guide/state.md: bank accounts whose balances survive any crash. It compiles
-/// with CAF 0.17.6 and 1.1.
+/// The program of docs/start.md. It hosts the accounts of account.hpp, or pays into one. It
+/// compiles with CAF 1.1 and 0.17.6.
 ///
 /// Alone: account --paxtor.name=a --paxtor.voters=a=127.0.0.1:0 --paxtor.memory --deposit=500
 /// With PAXTOR_VOTERS set, some hosts and a caller:
 ///   account --role=host --paxtor.listen=127.0.0.1:0 &
 ///   account --who=alice --deposit=500 --times=3
+
+#include "account.hpp"
 
 #include <chrono>
 #include <cstdint>
@@ -15,36 +17,11 @@
 #include <unistd.h>
 
 #include <caf/all.hpp>
-#include <paxtor/durable.hpp>
 #include <paxtor/paxtor.hpp>
 
 namespace {
 
 using namespace std::chrono_literals;
-
-struct account {
-  std::int64_t cents = 0;
-};
-NLOHMANN_DEFINE_TYPE_NON_INTRUSIVE_WITH_DEFAULT(account, cents)
-
-caf::behavior bank(paxtor::durable<account>* self) {
-  // Pays interest once a day, also while the account is passivated.
-  self->on_alarm([=](paxtor::wall_time due) {
-    self->edit().cents += self->state().cents / 10'000;
-    self->set_alarm(due + 24h);
-  });
-  return {
-    [=](const paxtor::once&, caf::add_atom, std::int64_t cents) -> caf::result<std::int64_t> {
-      if (self->state().cents + cents < 0)
-        return caf::make_error(caf::sec::invalid_argument);
-      if (!self->alarm())
-        self->set_alarm(self->now() + 24h);
-      // The reply leaves when a majority of the voters has the new balance on disk.
-      return self->edit().cents += cents;
-    },
-    [=](caf::get_atom) { return self->state().cents; },
-  };
-}
 
 struct config : caf::actor_system_config {
   std::string role = "caller";
@@ -59,7 +36,7 @@ struct config : caf::actor_system_config {
       .add(deposit, "deposit", "cents to pay in; negative: to withdraw")
       .add(times, "times", "how often");
     paxtor::load(*this, {.drain_on_sigterm = 30s});
-    paxtor::add_durable_type(*this, "account", bank);
+    bank::add_accounts(*this);
   }
 };
 

@@ -1,6 +1,6 @@
 /// \file
-/// A transfer between two durable accounts that survives a crash half-way, and its tests.
-/// docs/guide/state.md explains it. It compiles with CAF 0.17.6 and 1.1.
+/// A transfer between two durable accounts that survives a crash half-way, and its test.
+/// docs/guide/workflows.md explains it. It compiles with CAF 0.17.6 and 1.1.
 
 #define DOCTEST_CONFIG_IMPLEMENT_WITH_MAIN
 #include <chrono>
@@ -42,24 +42,13 @@ caf::behavior bank(paxtor::durable<account>* self) {
   };
 }
 
-void add_accounts(caf::actor_system_config& config) {
-  // Schema 1 had whole euros.
-  const auto upgrade = [](nlohmann::json& state, std::uint64_t from) {
-    if (from < 2) {
-      state["cents"] = state.at("euros").get<std::int64_t>() * 100;
-      state.erase("euros");
-    }
-  };
-  paxtor::add_durable_type(config, "account", bank, {.schema = 2, .upgrade = upgrade});
-}
-
-// -- Its tests ------------------------------------------------------------------------------------
+// -- Its test -------------------------------------------------------------------------------------
 
 /// Only n1, n2 and so on host accounts, and each has room for one.
 void configure(caf::actor_system_config& config, paxtor::node_options& options) {
   options.capacity = 1;
   if (options.name != "v1")
-    add_accounts(config);
+    paxtor::add_durable_type(config, "account", bank);
 }
 
 template <class... Args>
@@ -86,15 +75,4 @@ TEST_CASE("a transfer survives a crash half-way") {
   cluster.advance_time(1min);
   cluster.wait_until("bob is paid", [&] { return ask(caller, "bob", caf::get_atom_v) == 30; });
   CHECK(ask(caller, "alice", caf::get_atom_v) == 70);
-}
-
-TEST_CASE("a deposit that is sent again after a crash counts once") {
-  test_cluster cluster{{.voters = 1, .nodes = 2, .configure = configure}};
-  const auto deposit = [&cluster] {
-    return ask(cluster.node("v1"), "bob", paxtor::once{"order-17"}, caf::add_atom_v,
-               std::int64_t{30});
-  };
-  CHECK(deposit() == 30);
-  cluster.host_of("bob").crash();
-  CHECK(deposit() == 30);
 }
