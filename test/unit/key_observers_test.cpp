@@ -85,6 +85,29 @@ TEST_CASE("R13: a slow observer gets only the latest holder, and a stopped one n
   CHECK_FALSE(w.report_within(2s));
 }
 
+TEST_CASE("R13: an observer of a busy key reads it less often if it has many holders") {
+  for (const std::uint64_t holders : {1U, 400U}) {
+    observing_world w;
+    for (std::uint64_t actor = 1; actor <= holders; ++actor) {
+      registry::acquire reader{{}, local_actor_id{actor}, {key("k")}};
+      reader.co_holders = registry::max_holders - 1;
+      w.at(1).submit(w.now, reader, {});
+    }
+    REQUIRE(w.until([&] { return w.notices<granted>(1).size() == holders; }));
+    REQUIRE(w.next_within(2s).value().holders.size() == holders);
+    w.members[0].sent.clear();
+    w.ask();
+    for (int step = 0; step < 200; ++step) {
+      w.announce();
+      w.run(5ms);
+    }
+    const auto reads = std::ranges::count_if(w.members[0].sent, [](const auto& message) {
+      return std::holds_alternative<read>(message.second);
+    });
+    CHECK(reads == (holders == 1 ? 100 : 10));
+  }
+}
+
 TEST_CASE("R13: below level 2 a report says so, and reports begin when the level is raised") {
   observing_world w{1};
   CHECK(w.first.problem.find("raise-level") != std::string::npos);

@@ -7,6 +7,18 @@
 
 namespace paxtor::session {
 
+namespace {
+
+/// Each query makes the leader list all holders. So an observer of a busy key asks less often if
+/// the key has many: it reads at most 4,000 holders a second.
+duration pause_after_report(const std::optional<holder_report>& last) {
+  constexpr std::chrono::microseconds per_holder{250};
+  const auto holders = last ? static_cast<std::int64_t>(last->holders.size()) : 0;
+  return std::max<duration>(key_observers::min_observer_pause, holders * per_holder);
+}
+
+} // namespace
+
 // The two times add up to the ttl, after which an observer knows that it has lost the cluster.
 key_observers::key_observers(agent& asker, duration ttl)
     : agent_(asker),
@@ -36,7 +48,8 @@ void key_observers::on_changed(std::uint64_t observer) {
   const bool waits = due_.erase({state.due_at, observer}) != 0;
   // Also while a query is open: this message may have overtaken an answer from before the change.
   if (waits || !canary("EARLY_CHANGE_IS_DROPPED"))
-    state.due_at = std::min<time_point>(state.due_at, state.asked_at + min_observer_pause);
+    state.due_at =
+      std::min<time_point>(state.due_at, state.asked_at + pause_after_report(state.last));
   if (waits)
     due_.emplace(state.due_at, observer);
 }
