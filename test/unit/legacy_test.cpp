@@ -143,6 +143,27 @@ TEST_CASE("V2: raising the level mends the keys that a24e44a took over as they w
   CHECK(old.holder("3") == owner_name(gone, 1));
 }
 
+TEST_CASE("V2: a lock delay does not free a key that the owner of a spare key holds too") {
+  old_world old{false};
+  const auto lost = old.join("lost");
+  const auto live = old.join("live");
+  const auto next = old.join("next");
+  old.hold(lost, 1, "3.0");
+  old.hold(live, 1, "3", ownership::bounded);
+  old.apply(expire_session{lost, epoch});
+  REQUIRE(old.raise(false).size() == 1);
+  old.apply(set_level{2, epoch});
+  auto again = old.make_acquire(live, 1, {});
+  again.keys = {key("3")};
+  again.delay_ms = 1000;
+  REQUIRE(old.ask(again).code == status::granted);
+  REQUIRE(old.lock(next, 1, {"3"}).code == status::queued);
+  old.apply(expire_session{live, epoch});
+  CHECK(old.holder("3") == owner_name(lost, 1));
+  old.release(lost, 100);
+  CHECK(old.query(query_why{key("3")}).delayed_count == 1);
+}
+
 TEST_CASE("V2: a spare key fits, however long the key is") {
   const auto longest = key('"' + std::string(max_term_bytes - 2, 'x') + '"');
   CHECK(term::parse(spare_key(longest, ~std::uint64_t{0}).text()));

@@ -249,6 +249,33 @@ TEST_CASE("R14: a lock that waits for reap keeps its delay, and try_once does no
   CHECK(w.query(query_why{key("k")}).delayed_count == 1);
 }
 
+TEST_CASE("R14: why counts the delay into the release, and names the dead node after it") {
+  sharing_world w;
+  w.take_delayed(1, 1);
+  w.take(w.b, 2, 1);
+  silences silent;
+  silent[w.a].release_due_in = std::chrono::milliseconds{200};
+  const auto why = w.reg.ask(query_why{key("k")}, silent);
+  CHECK(why.holder.value().release_due_in.value().count() == 1200);
+  w.die("h1", killed);
+  REQUIRE(w.reg.restore(w.reg.image()));
+  w.pass(1500);
+  CHECK(w.query(query_why{key("k")}).holder.value().taken_from.value().node == "h1");
+}
+
+TEST_CASE("R14: why names no dead node if the delays of two end in one entry") {
+  sharing_world w;
+  w.take_delayed(1, 1);
+  auto other = w.make(w.b, 1, 1, {"l"});
+  other.delay_ms = 1000;
+  w.ask(other);
+  w.take(w.caller, 2, 1);
+  w.die("h1", killed);
+  w.die("h2", killed);
+  w.pass(1500);
+  CHECK_FALSE(w.query(query_why{key("k")}).holder.value().taken_from);
+}
+
 // Unlike the simulator's actors, these owners have several requests open, and mix both kinds.
 TEST_CASE("R12: random commands keep the invariants, and a restored copy decides alike") {
   generator random{7};

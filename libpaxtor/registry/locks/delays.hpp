@@ -24,6 +24,8 @@ struct delayed_slot {
   std::uint64_t left_ms = 0;
   /// False until the next step of the clock. That step may count time from before the owner's end.
   bool started = false;
+  /// That of the dead owner, for reports.
+  session_id session{};
 };
 
 /// The timers of delayed slots, on the registry's clock. Owned by `locks`, whose records keep the

@@ -470,10 +470,10 @@ bool locks::release(owner_it me, remains& what, std::uint64_t& left,
       touched.push_back(key);
       continue;
     }
+    if (has_spare_keys_ && pass_to_other_holder(key, me))
+      continue;
     if (delayed)
       start_delay(key, me->first, *delayed);
-    else if (has_spare_keys_ && pass_to_other_holder(key, me))
-      continue;
     if (!x.queue && !delayed) {
       drop(key);
       continue;

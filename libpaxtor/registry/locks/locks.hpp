@@ -125,8 +125,11 @@ public:
   /// R14: the slots that stay taken after their owners' sessions have ended.
   [[nodiscard]] const delay_timers& delays() const { return delays_; }
   void advance_clock(std::uint64_t elapsed_ms) { delays_.advance(elapsed_ms); }
-  /// Frees those that are due, as many as one entry may.
-  void end_delays(index at, std::vector<grant_note>& notes);
+  /// Frees those that are due, as many as one entry may. Returns the session of their dead owners.
+  /// It is not valid if nothing was due, or if the owners had several sessions.
+  session_id end_delays(index at, std::vector<grant_note>& notes);
+  /// The delay in ms that a holder of the key has asked for; 0: none.
+  [[nodiscard]] std::uint64_t delay_of(std::string_view key, owner_id owner) const;
 
   /// R13: while this is on, each key that is granted or freed is noted by its `key_number`.
   void track_changes(bool on) { tracks_changes_ = on; }
@@ -250,6 +253,8 @@ private:
   [[nodiscard]] bool has_delay(lock_it key, owner_id owner) const;
   /// The owner's node has reported its end.
   void waive_delays(owner_it me);
+  /// Forgets the owner's delay for the key, and returns it. REQUIRES: `has_delay`.
+  std::uint64_t take_delay(lock_it key, owner_id owner);
   /// Takes the slot again that the owner has just lost. REQUIRES: `has_delay`.
   void start_delay(lock_it key, owner_id owner, const seat& held);
   void save_delays(image_writer& out) const;

@@ -15,9 +15,16 @@ void locks::want_delay(lock_it key, owner_id owner, std::uint64_t delay_ms) {
   wanted = std::max(wanted, delay_ms);
 }
 
+std::uint64_t locks::delay_of(std::string_view key, owner_id owner) const {
+  const auto of_owner = wanted_delays_.find(owner);
+  if (of_owner == wanted_delays_.end())
+    return 0;
+  const auto wanted = of_owner->second.find(key);
+  return wanted != of_owner->second.end() ? wanted->second : 0;
+}
+
 bool locks::has_delay(lock_it key, owner_id owner) const {
-  const auto found = wanted_delays_.find(owner);
-  return found != wanted_delays_.end() && found->second.contains(key->first);
+  return delay_of(key->first, owner) != 0;
 }
 
 void locks::waive_delays(owner_it me) {
@@ -35,25 +42,33 @@ void locks::waive_delays(owner_it me) {
     wanted_delays_.erase(found);
 }
 
-void locks::start_delay(lock_it key, owner_id owner, const seat& held) {
+std::uint64_t locks::take_delay(lock_it key, owner_id owner) {
   auto& wanted = wanted_delays_.at(owner);
   const auto delay_ms = wanted.extract(key->first).mapped();
   if (wanted.empty())
     wanted_delays_.erase(owner);
+  return delay_ms;
+}
+
+void locks::start_delay(lock_it key, owner_id owner, const seat& held) {
+  const auto delay_ms = take_delay(key, owner);
   if (canary("DEAD_OWNER_HAS_NO_DELAY"))
     return;
   seats_.take_slot(key->second, held.slot, held.holders);
-  delays_.add({key->first, held.slot, held.holders, delay_ms});
+  delays_.add({key->first, held.slot, held.holders, delay_ms, false, owner.session});
 }
 
-void locks::end_delays(index at, std::vector<grant_note>& notes) {
+session_id locks::end_delays(index at, std::vector<grant_note>& notes) {
   std::vector<lock_it> touched;
+  session_id dead;
   while (delays_.has_due() && touched.size() < reaped_at_once()) {
     const auto due = delays_.take_due();
+    dead = touched.empty() || dead == due.session ? due.session : session_id{};
     touched.push_back(locks_.find(due.key));
     seats_.release_slot(touched.back()->second, due.slot);
   }
   serve(at, touched, notes);
+  return dead;
 }
 
 void locks::save_delays(image_writer& out) const {
@@ -75,6 +90,7 @@ void locks::save_delays(image_writer& out) const {
     out.number(delayed.slot);
     out.number(delayed.left_ms);
     out.number(delayed.started ? 1 : 0);
+    out.id(delayed.session);
   }
 }
 
@@ -94,8 +110,8 @@ bool locks::load_delays(image_reader& in) {
     const auto slot = static_cast<std::uint32_t>(in.number_upto(holders - 1));
     if (key == locks_.end() || !seats_.take_slot(key->second, slot, holders))
       return false;
-    delays_.add(
-      {key->first, slot, holders, in.number_upto(max_lock_delay_ms), in.number_upto(1) == 1});
+    delays_.add({key->first, slot, holders, in.number_upto(max_lock_delay_ms),
+                 in.number_upto(1) == 1, in.id<session_id>()});
   }
   return in.ok();
 }

@@ -70,6 +70,9 @@ bool locks::pass_to_other_holder(lock_it key, owner_it from) {
     // An owner's list is ordered by token, with the highest first.
     link(key, holder, token{holder->second.held->second.grant}, spare->second.of,
          ownership::strict);
+    // R14: a delay cannot run on a key that is held, so it begins when that holder has ended too.
+    if (has_delay(key, from->first))
+      want_delay(key, holder->first, take_delay(key, from->first));
     holder->second.contended += key->second.queue ? 1 : 0;
     from->second.contended -= key->second.queue ? 1 : 0;
     return true;

@@ -182,7 +182,10 @@ void machine::impl::run(index at, const reap& what, outcome& out) {
     taken = reap_hosted(at, *whose, effects) > 0 || taken;
   if (taken)
     who.note_reaped(next, at);
-  held.end_delays(at, notes);
+  // `taken_from` knows only the entry of a grant, so the entry must have no other cause for one.
+  const bool has_other_grants = taken || !notes.empty();
+  if (const auto dead = held.end_delays(at, notes); !has_other_grants && !notes.empty())
+    who.note_reaped(dead, at);
   held.serve_rest(at, notes);
   note_grants(notes, effects);
   forget_if_over(next);

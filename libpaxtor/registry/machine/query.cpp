@@ -116,6 +116,8 @@ lock_report machine::impl::report_of(const std::string& key, const lock& x, cons
     if (canary("WHY_LIES"))
       holder.actor = 0;
     add_silence(holder, id.session, silent, record->strict == 1);
+    if (holder.release_due_in)
+      *holder.release_due_in += std::chrono::milliseconds{held.delay_of(key, id)};
     if (!result.holder)
       result.holder = holder;
     if (holders > 1)
