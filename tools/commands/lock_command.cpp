@@ -224,6 +224,18 @@ void see_it_freed(client& node, const key& wanted, const grant& held) {
   }
 }
 
+/// R14: the calls of a killed command may still run in another service. This process lives on, so
+/// the cluster sees no death, and the delay is kept here. A signal or the loss of the lock ends it.
+void keep_for_delay(std::chrono::nanoseconds delay, const grant& held, signals& incoming) {
+  const auto until = boot_now() + delay;
+  while (held.valid() && boot_now() < until) {
+    pollfd ready{incoming.fd(), POLLIN, 0};
+    poll(&ready, 1, 10);
+    if (const int number = incoming.take(); number != 0 && number != SIGCONT)
+      return;
+  }
+}
+
 int run_lock(const lock_args& args, const command_line& line) {
   if (line.tail.empty())
     return complain("lock: no command given; usage: paxtor lock KEY -- COMMAND ARGS", exit_usage);
@@ -258,6 +270,8 @@ int run_lock(const lock_args& args, const command_line& line) {
   const bool has_slot = args.reader || args.holders != 0;
   if (has_slot)
     variables.push_back(slot_variable(wanted));
+  else
+    unsetenv("PAXTOR_SLOT"); // That of an enclosing lock would pass for the slot of PAXTOR_KEY.
   if (args.job.with_file)
     variables.push_back(job_options::sample_variable());
   if (const auto why = why_too_long(line.tail, variables); !why.empty())
@@ -312,6 +326,11 @@ int run_lock(const lock_args& args, const command_line& line) {
       end = std::move(*not_run);
     else
       end = job.finish(supervision{child, incoming, *held, args.strict}.run(command, variables));
+    if (end.signal != 0 && !end.interrupted && options.lock_delay.count() > 0) {
+      mention("the command was killed; the lock stays taken for the --lock-delay of "
+              + args.lock_delay + " (a signal ends the wait)");
+      keep_for_delay(options.lock_delay, *held, incoming);
+    }
     // A lost lock ends with its session, and the history says that.
     if (args.strict || held->valid())
       summary = job.summary();
@@ -394,7 +413,7 @@ void add_lock_command(CLI::App& app, command_line& line) {
                 "give COMMAND the file $PAXTOR_STATE, and save it if COMMAND succeeds");
   sub
     ->add_option("--lock-delay", args->lock_delay,
-                 "if this process dies or loses the cluster, nobody takes its place for this time")
+                 "if COMMAND is killed or the lock is lost, nobody takes its place for this time")
     ->type_name("TIME");
   auto* holders =
     sub

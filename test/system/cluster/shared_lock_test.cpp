@@ -1,6 +1,7 @@
 // Semaphores, shared locks, lock delays and observers from the shell.
 
 #include <csignal>
+#include <cstdlib>
 
 #include <doctest/doctest.h>
 
@@ -68,6 +69,37 @@ TEST_CASE("lock: --lock-delay holds back the next owner after a kill, and only t
   holder->kill_now();
   CHECK(nodes.run("lock", {"k", "--", "true"}).status == 0);
   CHECK(seconds_since(killed_at) >= 1);
+}
+
+TEST_CASE("lock: --lock-delay also holds if only the command is killed, until a signal") {
+  three_nodes nodes;
+  const auto start = paxtor::test::clock::now();
+  const auto killed =
+    nodes.run("lock", {"k", "--lock-delay", "1s", "--", "sh", "-c", "kill -9 $$"});
+  CHECK(killed.status == 128 + SIGKILL);
+  CHECK(contains(killed.err, "stays taken for the --lock-delay of 1s"));
+  CHECK(seconds_since(start) >= 1);
+
+  const auto stopped = hold(nodes, {"k", "--lock-delay", "600s"});
+  REQUIRE(stopped->read_line(in_time) == "slot");
+  finish(*stopped);
+
+  const auto waits =
+    nodes.start("lock", {"k", "--lock-delay", "600s", "--", "sh", "-c", "echo $$; kill -9 $$"});
+  const auto command = std::stoi(waits->read_line(in_time).value());
+  REQUIRE(eventually(in_time, [&] { return kill(command, 0) != 0; }));
+  CHECK(nodes.run("lock", {"k", "--try", "--", "true"}).status == 77);
+  waits->signal(SIGTERM);
+  CHECK(waits->wait(in_time) == 128 + SIGKILL);
+  CHECK(nodes.run("lock", {"k", "--try", "--", "true"}).status == 0);
+}
+
+TEST_CASE("lock: an exclusive lock does not pass on the slot of an enclosing lock") {
+  three_nodes nodes;
+  setenv("PAXTOR_SLOT", "3", 1);
+  const auto inner = nodes.run("lock", {"k", "--", "sh", "-c", "echo ${PAXTOR_SLOT-unset}"});
+  unsetenv("PAXTOR_SLOT");
+  CHECK(inner.out == "unset\n");
 }
 
 TEST_CASE("release: frees only the shared holder whose node is named") {
