@@ -40,6 +40,26 @@ TEST_CASE("R14: a node that leaves delays only the locks of the owners that it h
   CHECK(w.machine.ask(registry::query_why{key("2")}).delayed_count == 1);
 }
 
+TEST_CASE("R14: a grant that its leaving node has not heard of starts no delay") {
+  world w{2};
+  w.join_all();
+  w.apply(registry::set_level{2, w.machine.epoch()});
+  w.lock(1, 1, "k");
+  w.settle();
+  registry::acquire waiter{{}, local_actor_id{2}, {key("k")}};
+  waiter.delay_ms = 1000;
+  w.at(0).submit(w.now, waiter, {});
+  REQUIRE(w.until([&] { return w.machine.waiting() == 1; }));
+  w.members[0].lose_effects = true;
+  w.exit(1, 1);
+  w.settle();
+  REQUIRE(w.holder("k").value().actor == waiter.actor);
+  w.at(0).leave(w.now);
+  REQUIRE(w.until([&] { return w.notices<session_left>(0).size() == 1; }));
+  CHECK(w.notices<granted>(0).empty());
+  CHECK(w.machine.ask(registry::query_why{key("k")}).state == lock_state::free);
+}
+
 TEST_CASE("leave: everything is stopped, the session is closed, nothing is left") {
   world x{1};
   x.join_all();

@@ -145,6 +145,29 @@ TEST_CASE("F4: a forced release that is refused fails under the id that the call
   CHECK(cluster.holder("job"));
 }
 
+TEST_CASE("F4: a forced release of a shared key picks the oldest process of the named node") {
+  joined_world cluster{2};
+  cluster.apply(registry::set_level{2, cluster.machine.epoch()});
+  registry::acquire reader{{}, local_actor_id{1}, {key("job")}};
+  reader.kind = registry::ownership::strict;
+  reader.co_holders = 1;
+  const auto join_readers = [&](std::size_t index) {
+    REQUIRE(cluster.until([&] { return cluster.at(index).session().valid(); }));
+    const auto id = cluster.at(index).submit(cluster.now, reader, {});
+    REQUIRE(cluster.until([&] { return cluster.ended<granted>(index, id).has_value(); }));
+  };
+  join_readers(1);
+  cluster.lose_session(1);
+  const auto restarted = cluster.add("n1");
+  join_readers(restarted);
+  const auto id =
+    cluster.node(0).force_release(cluster.now, key("job"), "alice", std::nullopt, {}, "n1");
+  CHECK(cluster.error_of(0, id) == errc::none);
+  const auto left = cluster.machine.ask(registry::query_why{key("job")}).holders();
+  REQUIRE(left.size() == 1);
+  CHECK(left[0].node_id == node_of(restarted).value);
+}
+
 TEST_CASE("F4: a forced release of a free key sends no proof") {
   joined_world cluster{1};
   const auto id = cluster.node(0).force_release(cluster.now, key("job"), "alice", std::nullopt);

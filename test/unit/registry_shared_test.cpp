@@ -148,6 +148,36 @@ TEST_CASE("R3: a cycle through any shared holder is refused") {
   CHECK_FALSE(waits.at(1).shares);
 }
 
+TEST_CASE("R3: a cycle through the last of many readers is refused") {
+  sharing_world w;
+  for (std::uint64_t actor = 1; actor <= 20; ++actor)
+    w.take(w.a, actor, shared);
+  w.take(w.b, 1, 1, {"x"});
+  CHECK(w.take(w.a, 20, 1, {"x"}) == status::queued);
+  CHECK(w.take(w.b, 1, 1) == status::deadlock);
+}
+
+TEST_CASE("R12: try_once does not take the slot that a waiter for several keys needs") {
+  sharing_world w;
+  w.take(w.a, 1, 2);
+  w.take(w.a, 2, 1, {"x"});
+  CHECK(w.take(w.b, 3, 2, {"k", "x"}) == status::queued);
+  CHECK(w.try_once(w.b, 4, 2) == status::busy);
+  w.exit(w.a, 2);
+  CHECK(w.seated() == "1@0 3@1");
+}
+
+TEST_CASE("R13: the grant and the end of a shared holder each count as a change of its key") {
+  sharing_world w;
+  w.take(w.a, 1, 2);
+  w.reg.track_holders(true);
+  const std::vector changed{key_number(key("k"))};
+  w.take(w.a, 2, 2);
+  CHECK(w.reg.take_changed_locks() == changed);
+  w.exit(w.a, 1);
+  CHECK(w.reg.take_changed_locks() == changed);
+}
+
 TEST_CASE("R12: silence frees only the bounded seats") {
   sharing_world w;
   auto strict = w.make(w.a, 1, 2);
@@ -247,6 +277,31 @@ TEST_CASE("R14: a lock that waits for reap keeps its delay, and try_once does no
   CHECK(w.try_once(w.b, 3, 1) == status::busy);
   w.reap_all();
   CHECK(w.query(query_why{key("k")}).delayed_count == 1);
+}
+
+TEST_CASE("R14: an owner has the longest delay that it has asked for, also after a wait") {
+  sharing_world w;
+  w.take(w.b, 1, 1);
+  CHECK(w.take_delayed(2, 1) == status::queued);
+  REQUIRE(w.reg.restore(w.reg.image()));
+  w.exit(w.b, 1);
+  auto again = w.make(w.a, 2, 1);
+  again.delay_ms = 10;
+  CHECK(w.ask(again).code == status::granted);
+  w.die("h1", killed);
+  CHECK(w.query(query_why{key("k")}).delay_left.value().count() == 1000);
+}
+
+TEST_CASE("R14: try_once does not wait for delayed slots while another end is reaped") {
+  sharing_world w;
+  w.take_delayed(1, 2);
+  w.take_delayed(2, 2);
+  w.die("h1", killed);
+  w.apply(reap{1});
+  w.take(w.b, 1, 1, {"a", "b", "c"});
+  w.exit(w.b, 1);
+  REQUIRE(w.reg.has_to_reap());
+  CHECK(w.try_once(w.b, 3, 2) == status::busy);
 }
 
 TEST_CASE("R14: why counts the delay into the release, and names the dead node after it") {

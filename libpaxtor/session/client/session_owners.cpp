@@ -68,7 +68,8 @@ void session_owners::stop(fence& order, bool strict_too) {
     if (state.held.empty()) {
       // Told of nothing, it holds nothing: that is proof enough, though the actor lives on.
       // R14: a grant that crosses the end of the session must not start a delay either.
-      if (state.asked_strict || (strict_too && uses_delays()))
+      if (state.asked_strict
+          || (strict_too && uses_delays() && !canary("LEAVE_DELAYS_WAITERS")))
         io_.commands.push(
           registry::owner_exited{{}, session_.id, actor, "it was never told of a grant"});
       continue;
