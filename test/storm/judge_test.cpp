@@ -59,6 +59,42 @@ TEST_CASE("judge: a good history is clean, and counted") {
   CHECK(result.after_thaw == 0);
 }
 
+TEST_CASE("judge: a lock delay holds after a kill or a death, and only then") {
+  const auto with_heir = [](const words& first, const char* heir, words events = {}) {
+    return story{{{"w1.1", first}, {"w2.1", {heir, "end k 7 900"}}}, std::move(events)}.judged();
+  };
+  const std::string begin = "begin k 5 100 0 delay 300";
+  const auto kept = with_heir({begin, "end k 5 200 killed"}, "begin k 7 500 0");
+  CHECK(kept.wrong == words{});
+  CHECK(kept.delays == 1);
+  CHECK(with_heir({begin, "end k 5 200 killed"}, "begin k 7 499 0").wrong.size() == 1);
+  CHECK(with_heir({begin}, "begin k 7 499 0", {"dead w1.1 200 137"}).wrong.size() == 1);
+  CHECK(with_heir({begin, "end k 5 200"}, "begin k 7 200 0").wrong == words{});
+  CHECK(with_heir({begin, "stall 110 190", "end k 5 200 killed"}, "begin k 7 499 0").wrong
+        == words{});
+}
+
+TEST_CASE("judge: an observer never goes back, names the holder, and is not late") {
+  const auto findings = [](const words& reports) {
+    judge_options options;
+    options.observer_lag = boot_time{1000};
+    return story{{{"w1.1", {"begin k 5 100 0", "end k 5 200"}},
+                  {"w2.1", {"begin k 7 300 0", "end k 7 400"}},
+                  {"w3.1", reports}}}
+      .judged(options)
+      .wrong.size();
+  };
+  CHECK(findings({"seen k 50", "seen k 110 5 w1.1", "unsure k 120", "seen k 130 5 w1.1",
+                  "seen k 1300 7 w2.1", "seen k 9000"})
+        == 0);
+  CHECK(findings({"seen k 110 7 w2.1", "seen k 120 5 w1.1"}) == 1);
+  CHECK(findings({"seen k 110 5 w1.1", "seen k 120", "seen k 130 5 w1.1"}) == 1);
+  CHECK(findings({"unsure k 310", "seen k 320 5 w1.1"}) == 1);
+  CHECK(findings({"seen k 110 5 w2.1"}) == 1);
+  CHECK(findings({"seen k 110 5 w1.1", "unsure k 1301"}) == 1);
+  CHECK(findings({"seen k 110 5 w1.1", "stall 500 600", "unsure k 1301"}) == 0);
+}
+
 TEST_CASE("judge: two owners at once") {
   auto bad = good();
   bad.workers["w2.1"].front() = "begin k 7 199 9";

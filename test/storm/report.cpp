@@ -85,6 +85,9 @@ std::string text_of(const report& all) {
   line("after a thaw   " + number(found.after_thaw) + " frozen owners were overtaken, and "
        + number(found.after_stall) + " that got no CPU; the longest lasted "
        + fixed(ms(found.ran_on), 1) + " ms more");
+  line("lock delays    " + number(found.delays) + " were checked");
+  line("observers      " + number(found.reports) + " reports, " + number(found.unsure)
+       + " of them not current");
   line("entries        " + number(found.entries) + " acknowledged; " + number(all.calls)
        + " calls of singletons answered; " + number(all.failed_requests)
        + " requests refused or unknown");
@@ -133,6 +136,8 @@ nlohmann::json json_of(const report& all) {
       {"overtaken_while_stopped", found.after_thaw},
       {"overtaken_while_stalled", found.after_stall},
       {"longest_run_on_ms", ms(found.ran_on)}}},
+    {"lock_delays", found.delays},
+    {"observers", {{"reports", found.reports}, {"not_current", found.unsure}}},
     {"entries", found.entries},
     {"bank", {{"transfers", found.transfers}, {"audits", found.audits}}},
     {"calls", all.calls},

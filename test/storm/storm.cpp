@@ -119,6 +119,7 @@ private:
 
   verdict judged(const history& all, const calm& last) const {
     judge_options how;
+    how.observer_lag = 2 * options_.ttl;
     if (options_.planted == plant::outlive)
       how.outlive = 3 * options_.ttl;
     auto result = judge(all, how);

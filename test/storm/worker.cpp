@@ -12,6 +12,7 @@
 
 #include <CLI/CLI.hpp>
 
+#include "test/storm/contest.hpp"
 #include "test/storm/deadly.hpp"
 #include "test/storm/probe.hpp"
 #include "test/storm/singleton.hpp"
@@ -55,7 +56,11 @@ line_writer writer_to(const std::string& path) {
 class worker {
 public:
   worker(tools::client& node, const worker_args& args, bool strict, line_writer write)
-      : node_(node), args_(args), strict_(strict), write_(std::move(write)) {}
+      : node_(node),
+        args_(args),
+        strict_(strict),
+        write_(std::move(write)),
+        contest_(node, args.author, write_) {}
 
   void run() {
     std::string line;
@@ -82,6 +87,7 @@ private:
       load_->stop();
       callers_->stop();
       teller_->stop();
+      contest_.stop();
     }
     if (op == "poison")
       send_poison(node_, std::chrono::nanoseconds{order["until_ns"].get<std::int64_t>()});
@@ -90,6 +96,8 @@ private:
     if (op != "probe")
       return counts();
     auto result = probe(node_, order);
+    if (result["failed"].empty())
+      contest_.probe_observer(std::chrono::milliseconds{order["patience_ms"].get<int>()}, result);
     if (result["failed"].empty())
       audit_bank(node_, write_, std::chrono::milliseconds{order["patience_ms"].get<int>()}, result);
     if (result["failed"].empty())
@@ -118,13 +126,15 @@ private:
     load_ = std::make_unique<tools::steady_load>(node_, how);
     callers_ = std::make_unique<callers>(node_, 2, args_.names, std::chrono::milliseconds{80});
     teller_ = std::make_unique<teller>(node_, args_.author, write_);
+    contest_.start();
   }
 
   [[nodiscard]] json counts() const {
     if (!load_)
       return {{"busy", 0}};
     auto result = load_->counts();
-    result["busy"] = result["busy"].get<int>() + callers_->busy() + teller_->busy();
+    result["busy"] =
+      result["busy"].get<int>() + callers_->busy() + teller_->busy() + contest_.busy();
     result["failed"] = result["failed"].get<std::uint64_t>() + callers_->failed();
     result["calls"] = callers_->answered();
     return result;
@@ -135,6 +145,7 @@ private:
   /// Strict owners want a data directory, which proves their end if no guardian can.
   const bool strict_;
   const line_writer write_;
+  contest contest_;
   bool working_ = false;
   std::unique_ptr<tools::steady_load> load_;
   std::unique_ptr<callers> callers_;

@@ -35,6 +35,8 @@ void history_reader::worker_line(const std::string& life, const std::string& lin
       std::string how;
       in >> how;
       one.strict = how == "strict";
+      if (how == "delay")
+        in >> one.delay;
       const auto fresh =
         open_[life].emplace(std::pair{one.key, one.token}, made_.owners.size()).second;
       if (!fresh)
@@ -71,6 +73,15 @@ void history_reader::worker_line(const std::string& life, const std::string& lin
       if (!fresh && known->second != value)
         made_.problems.push_back("entry " + key + " was told to be '" + value + "' and '"
                                  + known->second + "'");
+      return;
+    }
+  } else if (what == "seen" || what == "unsure") {
+    sighting one;
+    one.life = life;
+    one.current = what == "seen";
+    if (in >> one.key >> one.at) {
+      in >> one.token >> one.note;
+      made_.sightings.push_back(one);
       return;
     }
   } else if (what == "bank") {

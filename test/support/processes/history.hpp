@@ -7,8 +7,12 @@
 /// A worker writes into LIFE.records, one line at once (O_APPEND):
 ///   begin KEY TOKEN NS WAITED_NS [strict]   an owner of KEY may work from here on; TOKEN 0: not
 ///                                           known; strict: silence takes nothing from it
+///   begin KEY TOKEN NS WAITED_NS delay NS   the same, of an owner with a lock delay
 ///   end KEY TOKEN NS [killed]               it does not any more; killed: it was stopped
 ///   put KEY VALUE                           the entry KEY is acknowledged to have this value
+///   seen KEY NS [TOKEN NOTE]                an observer is told that KEY is free, or has this
+///                                           holder; NOTE is the holder's LIFE
+///   unsure KEY NS                           it is told that its report is not current
 ///   stall FROM_NS UNTIL_NS                  this process got no CPU in between
 ///   bank ...                                see books.hpp
 /// The harness writes into `events`:
@@ -38,6 +42,17 @@ struct ownership {
   std::string life; ///< of the process that it was in
   boot_time waited{};
   bool strict = false;
+  boot_time delay{};
+};
+
+/// A report to the observer of a key. A process has at most one observer for each key.
+struct sighting {
+  std::string key;
+  std::string life; ///< of the observer
+  boot_time at{};
+  bool current = true;
+  std::uint64_t token = 0; ///< 0: no holder
+  std::string note{};
 };
 
 /// A time in which a process did not run. `stall`: nobody stopped it, it got no CPU.
@@ -60,6 +75,8 @@ struct span {
 
 struct history {
   std::vector<ownership> owners;
+  /// Those of one life are in the order of time.
+  std::vector<sighting> sightings;
   std::map<std::string, process_life> lives;
   /// What was acknowledged.
   std::map<std::string, std::string> entries;

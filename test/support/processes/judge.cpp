@@ -44,8 +44,18 @@ public:
       if (owner.end)
         by_key[owner.key].push_back(owner);
     }
-    for (auto& [key, owners] : by_key)
+    for (auto& [key, owners] : by_key) {
       judge_key(key, owners);
+      judge_delays(key, owners);
+    }
+    std::map<std::pair<std::string, std::string>, std::vector<sighting>> by_observer;
+    for (const auto& one : all_.sightings)
+      by_observer[{one.life, one.key}].push_back(one);
+    const std::vector<ownership> none;
+    for (const auto& [observer, reports] : by_observer) {
+      const auto owners = by_key.find(observer.second);
+      judge_observer(reports, owners != by_key.end() ? owners->second : none);
+    }
     result_.keys = by_key.size();
     result_.tokens = tokens_.size();
     result_.entries = all_.entries.size();
@@ -100,6 +110,77 @@ private:
       if (highest == nullptr || next.token > highest->token)
         highest = &next;
     }
+  }
+
+  /// R14. `owners` are in the order of their beginnings.
+  void judge_delays(const std::string& key, const std::vector<ownership>& owners) {
+    for (auto dead = owners.begin(); dead != owners.end(); ++dead) {
+      // The delay of a frozen owner may begin before the owner has ended.
+      if (dead->delay == boot_time{0} || !(dead->killed || died(*dead))
+          || was_frozen(dead->life, *dead->end, *dead->end))
+        continue;
+      const auto next = std::find_if(dead, owners.end(),
+                                     [&](const ownership& one) { return one.token > dead->token; });
+      if (next == owners.end())
+        continue;
+      ++result_.delays;
+      if (next->begin < *dead->end + dead->delay)
+        complain(key + ": " + who(*next) + " began " + text_ms(next->begin - *dead->end)
+                 + " after the end of " + who(*dead) + ", whose lock delay is "
+                 + text_ms(dead->delay));
+    }
+  }
+
+  /// R13: the reports of one observer of an exclusive key, in the order of time.
+  void judge_observer(const std::vector<sighting>& reports, const std::vector<ownership>& owners) {
+    // The lowest token that a report may still have.
+    std::uint64_t lowest = 0;
+    std::uint64_t last_seen = 0;
+    const sighting* before = nullptr;
+    for (const auto& report : reports) {
+      ++result_.reports;
+      result_.unsure += report.current ? 0 : 1;
+      const auto about = report.key + ": the observer in " + report.life + " at "
+                         + std::to_string(report.at.count());
+      for (const auto& owner : owners) {
+        // An observer reads only after it has handled the report before.
+        if (before != nullptr && owner.begin < before->at)
+          lowest = std::max(lowest, owner.token);
+        if (owner.token == report.token && owner.life != report.note)
+          complain(about + " takes " + who(owner) + " for '" + report.note + "'");
+      }
+      if (report.token != 0 && report.token < lowest)
+        complain(about + " goes back to token " + std::to_string(report.token));
+      if (before != nullptr && is_late(*before, report.at, owners))
+        complain(about + " has reported an old holder as current for "
+                 + text_ms(report.at - before->at));
+      last_seen = std::max(last_seen, report.token);
+      // A holder that was seen to be gone does not come back.
+      lowest = std::max(lowest, last_seen + (report.current && report.token == 0 ? 1 : 0));
+      before = &report;
+    }
+  }
+
+  /// True if `report` was the observer's last one until `next`, long after another owner began.
+  [[nodiscard]] bool is_late(const sighting& report, boot_time next,
+                             const std::vector<ownership>& owners) const {
+    if (report.token == 0 || options_.observer_lag == boot_time{0})
+      return false;
+    const auto heir = std::ranges::find_if(
+      owners, [&report](const ownership& one) { return one.token > report.token; });
+    if (heir == owners.end())
+      return false;
+    const auto since = std::max(heir->begin, report.at);
+    return next - since > options_.observer_lag && !was_frozen(report.life, since, next);
+  }
+
+  /// True if the process was frozen at some time in this span, or thawed a moment before it.
+  [[nodiscard]] bool was_frozen(const std::string& name, boot_time from, boot_time until) const {
+    const auto life = all_.lives.find(name);
+    return life != all_.lives.end()
+           && std::ranges::any_of(life->second.freezes, [&](const freeze& cold) {
+                return cold.from <= until && cold.until + options_.thaw >= from;
+              });
   }
 
   /// `b` began while `a` had not ended.

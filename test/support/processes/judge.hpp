@@ -14,6 +14,8 @@ struct judge_options {
   /// A planted fault: owners that were stopped, or ended with their process, count as if they had
   /// gone on for this long.
   boot_time outlive{0};
+  /// How long an observer may take to report a new holder, or that it is not current. 0: any time.
+  boot_time observer_lag{0};
 };
 
 struct verdict {
@@ -27,6 +29,9 @@ struct verdict {
   std::size_t entries = 0;
   std::size_t transfers = 0; ///< of the bank
   std::size_t audits = 0;
+  std::size_t delays = 0;  ///< lock delays whose next owner was checked
+  std::size_t reports = 0; ///< to observers
+  std::size_t unsure = 0;  ///< of these, not current
   std::size_t killed = 0; ///< owners and singletons that were stopped
   std::size_t died = 0;   ///< those that ended with their process
   /// Owners that others overtook while they were frozen: stopped, or without a CPU.
@@ -38,8 +43,9 @@ struct verdict {
 
 /// No two ownerships of a key overlap, and tokens grow in true time. An owner whose process was
 /// frozen may overlap with a later one, until `thaw` after it runs again, and must have the lower
-/// token; a strict owner never, frozen or not. The bank's books are right (books.hpp). `wrong`
-/// holds the first 100.
+/// token; a strict owner never, frozen or not. Nobody takes the place of a stopped or dead owner
+/// within its lock delay. Observers never go back, and name the true holder. The bank's books are
+/// right (books.hpp). `wrong` holds the first 100.
 [[nodiscard]] verdict judge(const history& all, const judge_options& options = {});
 
 } // namespace paxtor::storm
