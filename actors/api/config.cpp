@@ -153,10 +153,7 @@ caf::expected<node_options> options_of(const caf::actor_system_config& cfg) {
 void actors::warn_of_ignored_variables(const caf::actor_system_config& cfg,
                                        const node_options& chosen) {
   // The node has not set up the log yet.
-  const auto open_log = [&chosen] {
-    if (net::level least{}; net::parse_level(chosen.log_level, least))
-      net::set_level(least);
-  };
+  const auto open_log = [&chosen] { open_log_as(chosen); };
   for (const auto& warning : misspelt_variables()) {
     open_log();
     net::log(net::level::warn, warning);

@@ -5,6 +5,7 @@
 
 #include <paxtor/error.hpp>
 
+#include "actors/config/option_table.hpp"
 #include "actors/node/self_drain.hpp"
 #include "libpaxtor/base/check.hpp"
 #include "net/telemetry/log.hpp"
@@ -96,8 +97,7 @@ caf::expected<std::shared_ptr<node>> module::join(const plan& what) {
   if (node_)
     node_->stop();
   node_.reset();
-  if (net::level least{}; net::parse_level(what.options.log_level, least))
-    net::set_level(least);
+  open_log_as(what.options);
   http_.reset();
   auto all = what;
   if (what.http || what.health) {

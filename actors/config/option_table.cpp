@@ -134,6 +134,12 @@ std::string level_fault(const std::string& text) {
            : "'" + text + "' is not a log level: choose " + level_names;
 }
 
+std::string log_format_fault(const std::string& text) {
+  return text == "text" || text == "json"
+           ? std::string{}
+           : "'" + text + "' is not a log format: choose text or json";
+}
+
 using o = node_options;
 
 constexpr std::int64_t in_ms(duration time) {
@@ -232,6 +238,8 @@ constexpr option table[] = {
   // A command that fails says one clear line; the log is for those who ask for it.
   {"log_level", &o::log_level, stay::command, "LEVEL",
    defaults{.library = "warn", .owner = "off", .command = "off"}, level_names, level_fault},
+  {"log_format", &o::log_format, stay::command, "FORMAT", defaults{"text"},
+   "text, or json for one object on each line", log_format_fault},
 };
 
 /// A member that node_options gets does not compile here: give it a row above, then name it.
@@ -240,13 +248,13 @@ auto members_of(node_options& x) {
          join_timeout, data_dir, memory, history, tls_certificate, tls_key, tls_ca, tls_names,
          insecure, guardian, guardian_program, guardian_awaits, log_level, first_start, token_floor,
          drain_on_sigterm, http_hosts, handle_buffer, move_timeout, tls_crl, require_operator,
-         health, min_ttl, max_ttl, state_cache, disk_reserve] = x;
+         health, min_ttl, max_ttl, state_cache, disk_reserve, log_format] = x;
   return std::tie(cluster, name, listen, advertise, http, voters, standby, labels, capacity, ttl,
                   join_timeout, data_dir, memory, history, tls_certificate, tls_key, tls_ca,
                   tls_names, insecure, guardian, guardian_program, guardian_awaits, log_level,
                   first_start, token_floor, drain_on_sigterm, http_hosts, handle_buffer,
                   move_timeout, tls_crl, require_operator, health, min_ttl, max_ttl, state_cache,
-                  disk_reserve);
+                  disk_reserve, log_format);
 }
 static_assert(
   std::tuple_size_v<decltype(members_of(std::declval<node_options&>()))> == std::size(table) + 1,
@@ -442,6 +450,12 @@ json option::write(const node_options& from) const {
 
 std::string option::check(const node_options& of) const {
   return std::visit([&](auto member) { return fault_of(*this, of.*member); }, where);
+}
+
+void open_log_as(const node_options& options) {
+  net::set_format(options.log_format == "json" ? net::log_format::json : net::log_format::text);
+  if (net::level least{}; net::parse_level(options.log_level, least))
+    net::set_level(least);
 }
 
 std::span<const option> all_options() {

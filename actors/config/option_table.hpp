@@ -82,6 +82,9 @@ struct option {
   [[nodiscard]] std::string check(const node_options& of) const;
 };
 
+/// Opens the log of this process with the level and the format of `options`.
+void open_log_as(const node_options& options);
+
 /// All options; of the members of node_options only guardian_awaits is none.
 [[nodiscard]] std::span<const option> all_options();
 

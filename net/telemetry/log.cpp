@@ -15,6 +15,7 @@
 #include <string>
 #include <vector>
 
+#include <nlohmann/json.hpp>
 #include <poll.h>
 #include <pthread.h>
 #include <spdlog/details/os.h>
@@ -23,6 +24,7 @@
 #include <sys/syscall.h>
 #include <unistd.h>
 
+#include "libpaxtor/base/json.hpp"
 #include "libpaxtor/base/text.hpp"
 #include "net/transport/quiet_thread.hpp"
 
@@ -48,6 +50,8 @@ struct line {
   spdlog::log_clock::time_point when;
   level how;
   std::string text;
+  /// Then `text` has the members of its object from "message" on.
+  bool is_json = false;
 };
 
 /// Where log lines wait for a thread of their own, so that nobody else ever waits for whoever reads
@@ -67,7 +71,42 @@ struct queue {
 };
 
 std::atomic<spdlog::logger*> target{nullptr};
+/// The logger that this file has made, if it has.
+std::atomic<spdlog::logger*> stderr_logger{nullptr};
+std::atomic<log_format> chosen_log_format{log_format::text};
 std::atomic<queue*> lines{nullptr};
+
+bool logs_json() {
+  return chosen_log_format == log_format::json && target == stderr_logger;
+}
+
+void write_to_stderr(std::string_view text) {
+  while (!text.empty()) {
+    if (const auto written = ::write(STDERR_FILENO, text.data(), text.size()); written >= 0)
+      text.remove_prefix(static_cast<std::size_t>(written));
+    else if (errno != EINTR)
+      return;
+  }
+}
+
+/// Adds `,"key":"value"`. Parsers refuse or drop a repeated key, so that one gets a final '_'.
+void append_log_member(std::string& members, std::string key, std::string_view value) {
+  // No value can match, because its quotes are escaped.
+  while (key == "time" || key == "level" || members.find(",\"" + key + "\":") != std::string::npos)
+    key += '_';
+  members += ",\"" + key + "\":" + printable_json(json_text(std::string{value}));
+}
+
+std::string json_log_line(spdlog::log_clock::time_point when, level how, std::string_view members) {
+  const auto seconds = std::chrono::floor<std::chrono::seconds>(when);
+  const auto parts = spdlog::details::os::gmtime(spdlog::log_clock::to_time_t(seconds));
+  std::array<char, 32> date{};
+  std::strftime(date.data(), date.size(), "%Y-%m-%dT%H:%M:%S", &parts);
+  const auto thousandths = std::to_string(1000 + (when - seconds) / std::chrono::milliseconds{1});
+  const auto name = spdlog::level::to_string_view(spdlog_level(how));
+  return std::string{R"({"time":")"} + date.data() + "." + thousandths.substr(1) + R"(Z","level":")"
+         + std::string{name.data(), name.size()} + "\"" + std::string{members} + "}\n";
+}
 
 queue& the_queue() {
   static const bool made = [] {
@@ -85,9 +124,19 @@ queue& the_queue() {
 
 void write(spdlog::logger& to, const line& what, std::uint64_t lost) noexcept {
   try {
+    constexpr std::string_view loss = "log lines were dropped because the output was blocked";
+    if (what.is_json) {
+      if (lost > 0) {
+        std::string members;
+        append_log_member(members, "message", loss);
+        append_log_member(members, "count", std::to_string(lost));
+        write_to_stderr(json_log_line(what.when, level::warn, members));
+      }
+      return write_to_stderr(json_log_line(what.when, what.how, what.text));
+    }
     if (lost > 0)
       to.log(what.when, spdlog::source_loc{}, spdlog::level::warn,
-             "log lines were dropped because the output was blocked count=" + std::to_string(lost));
+             std::string{loss} + " count=" + std::to_string(lost));
     to.log(what.when, spdlog::source_loc{}, spdlog_level(what.how), what.text);
   } catch (...) {
     // A full disk under the log must not stop a node.
@@ -142,12 +191,7 @@ class descriptor_sink final : public spdlog::sinks::base_sink<std::mutex> {
       text.insert(message.color_range_end, "\033[m");
       text.insert(message.color_range_start, colours.at(static_cast<std::size_t>(message.level)));
     }
-    for (std::string_view rest = text; !rest.empty();) {
-      if (const auto written = ::write(STDERR_FILENO, rest.data(), rest.size()); written >= 0)
-        rest.remove_prefix(static_cast<std::size_t>(written));
-      else if (errno != EINTR)
-        return;
-    }
+    write_to_stderr(text);
   }
 
   void flush_() override {}
@@ -163,7 +207,8 @@ std::shared_ptr<spdlog::logger> make_or_get() {
   if (auto known = spdlog::get("paxtor"))
     return known;
   auto made = spdlog::create<descriptor_sink>("paxtor");
-  made->set_pattern("%H:%M:%S.%e %^%-5l%$ %v");
+  made->set_pattern("%Y-%m-%dT%H:%M:%S.%eZ %^%-5l%$ %v", spdlog::pattern_time_type::utc);
+  stderr_logger = made.get();
   return made;
 }
 
@@ -174,12 +219,12 @@ bool log_wants(level how) noexcept {
 }
 
 /// Never blocks, never throws. The log is open.
-void queue_line(level how, std::string text) noexcept {
+void queue_line(level how, std::string text, bool is_json) noexcept {
   try {
     auto& all = the_queue();
     std::lock_guard guard{all.mutex};
     all.bytes += text.size() + line_bytes;
-    all.waiting.push_back({spdlog::log_clock::now(), how, std::move(text)});
+    all.waiting.push_back({spdlog::log_clock::now(), how, std::move(text), is_json});
     while (all.bytes > max_bytes && all.waiting.size() > 1) {
       all.bytes -= all.waiting.front().text.size() + line_bytes;
       all.waiting.pop_front();
@@ -221,6 +266,15 @@ void write_line(level how, std::string_view what, const std::string* node,
   if (!log_wants(how))
     return;
   try {
+    if (logs_json()) {
+      std::string members;
+      append_log_member(members, "message", what);
+      if (node != nullptr)
+        append_log_member(members, "node", *node);
+      for (const auto& one : facts)
+        append_log_member(members, std::string{one.key}, one.value);
+      return queue_line(how, std::move(members), true);
+    }
     std::string line{what};
     if (node != nullptr) {
       line += " node=";
@@ -232,7 +286,7 @@ void write_line(level how, std::string_view what, const std::string* node,
       line += '=';
       append_value(line, one.value);
     }
-    queue_line(how, printable(line));
+    queue_line(how, printable(line), false);
   } catch (...) {
     // No memory for a line must not stop a node.
   }
@@ -255,6 +309,15 @@ void write_line(level how, std::string_view what, const std::string* node,
   sigaddset(&quiet, SIGPIPE);
   ::pthread_sigmask(SIG_BLOCK, &quiet, nullptr);
   flush_log(last_patience);
+  std::string as_json;
+  try {
+    if (logs_json()) {
+      append_log_member(as_json, "message", words.substr(0, words.find_last_not_of('\n') + 1));
+      words = as_json = json_log_line(spdlog::log_clock::now(), level::error, as_json);
+    }
+  } catch (...) {
+    // Without memory, the words are written as they are.
+  }
   // Nobody reads a pipe that is full, or a terminal that is stopped.
   pollfd ready{STDERR_FILENO, POLLOUT, 0};
   if (::poll(&ready, 1, static_cast<int>(last_patience.count())) > 0) {
@@ -277,6 +340,10 @@ void write_line(level how, std::string_view what, const std::string* node,
 }
 
 } // namespace
+
+void set_format(log_format format) {
+  chosen_log_format = format;
+}
 
 void set_level(level least) {
   auto to = make_or_get();

@@ -22,6 +22,13 @@ enum class level : std::uint8_t { trace, debug, info, warn, error, off };
 /// False unless `text` is one of trace, debug, info, warn, error, off.
 [[nodiscard]] bool parse_level(std::string_view text, level& out);
 
+/// `json`: each line is one object with the members time, level, message, and its facts as texts.
+/// A logger that the program has registered always gets text.
+enum class log_format : std::uint8_t { text, json };
+
+/// For all nodes of this process.
+void set_format(log_format format);
+
 /// Opens the log of this process, and sets what all its nodes say. Before that lines go nowhere.
 void set_level(level least);
 

@@ -4,17 +4,21 @@
 #include <chrono>
 #include <csignal>
 #include <cstdlib>
+#include <ctime>
 #include <functional>
 #include <string>
 #include <thread>
+#include <vector>
 
 #include <doctest/doctest.h>
 #include <fcntl.h>
+#include <nlohmann/json.hpp>
 #include <poll.h>
 #include <sys/wait.h>
 #include <unistd.h>
 
 #include "libpaxtor/base/check.hpp"
+#include "libpaxtor/base/text.hpp"
 #include "net/telemetry/log.hpp"
 
 namespace logger_test {
@@ -118,7 +122,58 @@ void fill_stderr() {
   REQUIRE(::fcntl(STDERR_FILENO, F_SETFL, 0) == 0);
 }
 
+/// True if `text` begins with about the present time, as 2026-01-31T03:12:00.125Z.
+bool begins_with_now(const std::string& text) {
+  std::tm parts{};
+  const char* const rest = ::strptime(text.c_str(), "%Y-%m-%dT%H:%M:%S.", &parts);
+  return rest == text.c_str() + 20 && text.find_first_not_of("0123456789", 20) == 23
+         && text[23] == 'Z' && std::abs(::timegm(&parts) - std::time(nullptr)) < 600;
+}
+
+/// For a child.
+void leave_utc() {
+  ::setenv("TZ", "EAST-9", 1);
+  ::tzset();
+}
+
 } // namespace
+
+TEST_CASE("a log line begins with the date and the time in UTC") {
+  child writer{[](int) {
+    leave_utc();
+    net::set_level(net::level::info);
+    net::logger{"x"}.info("linked");
+    net::flush_log(patience);
+  }};
+  const auto all = writer.read_all();
+  INFO(all);
+  CHECK(begins_with_now(all));
+  CHECK(all.ends_with("Z info  linked node=x\n"));
+}
+
+TEST_CASE("a log in JSON has one object on each line, whatever it quotes, up to the last words") {
+  child writer{[](int) {
+    leave_utc();
+    net::set_format(net::log_format::json);
+    net::set_level(net::level::info);
+    net::logger{"x"}.warn("a \"stranger\"",
+                          {{"says", "\x1b[2J\n,\"port\":\xff"}, {"port", 7}, {"node", "y"}});
+    net::die("a role", "it is over");
+  }};
+  const auto all = writer.read_all();
+  INFO(all);
+  CHECK(all.find('\x1b') == all.npos);
+  std::vector<nlohmann::json> lines;
+  for (const auto& line : split(all, '\n')) {
+    auto& object = lines.emplace_back(nlohmann::json::parse(line));
+    CHECK(begins_with_now(object.value("time", "")));
+    object.erase("time");
+  }
+  REQUIRE(lines.size() == 3);
+  CHECK(lines[0] == nlohmann::json::parse(R"({"level": "warning", "message": "a \"stranger\"",
+    "node": "x", "says": "\u001b[2J\n,\"port\":\ufffd", "port": "7", "node_": "y"})"));
+  CHECK(lines[2].at("message") == "paxtor: a role: it is over; stopping this process");
+}
 
 TEST_CASE("log lines that nobody reads stop nobody: they are dropped, and counted when they are") {
   constexpr std::size_t lines = 30'000;

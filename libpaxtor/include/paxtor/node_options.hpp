@@ -126,6 +126,8 @@ struct node_options {
   /// For voters: with less free space on the disk of `data_dir`, saved state may not grow. With
   /// less than twice as much, it takes no new keys. "off": the quota is the only limit.
   std::string disk_reserve = "256MiB";
+  /// text, or json for one object on each line. The node that joins last sets it for its process.
+  std::string log_format = "text";
 
   bool operator==(const node_options&) const = default;
 };

@@ -65,6 +65,7 @@ node_options unusual() {
   x.guardian = false;
   x.guardian_program = "/x/guardian";
   x.log_level = "trace";
+  x.log_format = "json";
   x.first_start = true;
   x.token_floor = 5000;
   x.drain_on_sigterm = 25s;
@@ -105,6 +106,7 @@ const std::map<std::string_view, std::vector<std::string>> wrong{
   {"insecure", {"perhaps", "2", "enable"}},
   {"guardian", {"perhaps"}},
   {"log_level", {"loud"}},
+  {"log_format", {"xml"}},
   {"first_start", {"perhaps"}},
   {"token_floor", {"-1", "many"}},
   {"drain_on_sigterm", {"25h", "-1s", "soon"}},
