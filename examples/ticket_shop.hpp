@@ -22,15 +22,16 @@ struct purchase {
   std::string card;
 };
 struct claim {
-  std::string order;
+  /// The order's key: a text or a number.
+  nlohmann::json order;
   int seat = 0;
 };
 struct seat {
-  std::string order;
+  nlohmann::json order;
   bool sold = false;
 };
 struct sales {
-  std::map<int, std::string> order_of_seat;
+  std::map<int, nlohmann::json> order_of_seat;
 };
 
 } // namespace shop
@@ -133,7 +134,7 @@ private:
     return paxtor::cluster::of(self_->system()).name(self_->state().event, "event");
   }
   [[nodiscard]] claim its_claim() const {
-    return {self_->key().as<std::string>(), self_->state().seat};
+    return {self_->key().as<nlohmann::json>(), self_->state().seat};
   }
 
   paxtor::durable<purchase>* self_;
@@ -146,9 +147,13 @@ using payment_call =
 
 inline void add_shop(caf::actor_system_config& config, const payment_call& charge,
                      const payment_call& refund) {
-  paxtor::add_durable_type(config, "event", event);
   paxtor::add_durable_type(config, "order", paxtor::durable_class<order, purchase>{},
-                           {.jobs = {{"charge", charge}, {"refund", refund}}, .job_threads = 4});
+                           {.jobs = {{"charge", charge}, {"refund", refund}},
+                            .job_threads = 4,
+                            .calls = {{"buy", paxtor::json_call<std::string(purchase)>},
+                                      {"status", paxtor::json_call<std::string(caf::get_atom)>}}});
+  paxtor::add_durable_type(config, "event", event,
+                           {.calls = {{"sales", paxtor::json_call<sales(caf::get_atom)>}}});
 }
 
 } // namespace shop

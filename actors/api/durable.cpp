@@ -179,6 +179,8 @@ void detail::register_durable_type(caf::actor_system_config& cfg, const std::str
   const auto jobs = std::make_shared<job_pool>(options.job_threads);
   if (options.idle)
     type.idle_ms = options.idle->count();
+  for (const auto& [call, offer] : options.calls)
+    type.calls[call] = example_argument(offer);
   actors::note_durable_type(cfg, name, type);
   net::add_factory(cfg, name,
                    [jobs, shared = std::make_shared<const durable_options>(std::move(options)),

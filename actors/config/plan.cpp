@@ -101,6 +101,8 @@ caf::error check_addresses(plan& out) {
       + ": correct the one that is wrong, or set paxtor.advertise to the address that peers dial");
   if (!options.http.empty())
     out.http = *net::parse_endpoint(options.http);
+  else if (options.http_calls)
+    return wrong("paxtor.http-calls needs paxtor.http: set that to 127.0.0.1:4880, for example");
   if (!options.health.empty())
     out.health = *net::parse_endpoint(options.health);
   if (out.advertise && net::is_unspecified(out.advertise->host))

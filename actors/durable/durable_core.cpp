@@ -14,6 +14,7 @@
 #include <paxtor/error.hpp>
 
 #include "actors/common/boot_clock.hpp"
+#include "actors/durable/json_caller.hpp"
 #include "actors/durable/once_relay.hpp"
 #include "net/caf/arguments.hpp"
 #include "net/caf/atoms.hpp"
@@ -231,6 +232,8 @@ void durable_core::on_message(net::handler_call& call, caf::behavior& handlers) 
   begin_turn(false);
   if (call.message.match_elements<delivery_atom, std::string>())
     return on_delivery(call, handlers);
+  if (call.message.match_elements<actors::json_call_atom, std::string, std::string, std::string>())
+    return on_json_call(call, handlers);
   if (call.message.empty() || !call.message.match_element<once>(0)) {
     if (run_handler(call, handlers))
       admit_reply(call);

@@ -38,6 +38,9 @@ namespace paxtor::detail {
 /// Throws state_error if the change was refused.
 void require(const session::row_refusal& refusal);
 
+/// The argument with its default values, as JSON text. Empty: the call takes none.
+[[nodiscard]] std::string example_argument(const durable_call& offer);
+
 /// Drives session::durable_instance, on the actor's own turns. A change makes the actor send itself
 /// a message, which saves. So the state is encoded between handlers, and once for all the messages
 /// that were in the mailbox. Saves go straight to the node's agent.
@@ -110,6 +113,11 @@ private:
   [[nodiscard]] caf::behavior own_handlers();
   void on_message(net::handler_call& call, caf::behavior& handlers);
   void on_delivery(net::handler_call& call, caf::behavior& handlers);
+  void on_json_call(net::handler_call& call, caf::behavior& handlers);
+  /// `key` may be empty. `is_repeat`: the reply comes from that key's receipt.
+  [[nodiscard]] caf::message answer_json_call(const std::string& name, const std::string& argument,
+                                              const std::string& key, caf::behavior& handlers,
+                                              bool& is_repeat);
   /// As handler_call::invoke. Also false if the turn was undone, and `call` is answered.
   [[nodiscard]] bool run_handler(net::handler_call& call, caf::behavior& handlers);
   /// Tells the host if a handler has sent a request. `settle` notices when all are answered.

@@ -9,6 +9,7 @@
 
 #include <paxtor/error.hpp>
 
+#include "actors/durable/json_request.hpp"
 #include "libpaxtor/registry/cell.hpp"
 
 namespace paxtor::actors {
@@ -18,6 +19,8 @@ namespace {
 /// Each type is a list in this group of the config, with the members of `durable_type` in their
 /// order.
 constexpr const char* durable_group = "paxtor-durable-types";
+/// Each type is a list in this group too, with the name and the example of each call.
+constexpr const char* durable_calls_group = "paxtor-durable-calls";
 constexpr const char* verify_key = "paxtor-verify-saves";
 
 } // namespace
@@ -35,6 +38,13 @@ void note_durable_type(caf::actor_system_config& cfg, const std::string& name,
     numbers.emplace_back(*type.idle_ms);
   cfg.content[std::string{durable_group}].as_dictionary().insert_or_assign(
     name, caf::config_value{std::move(numbers)});
+  caf::config_value::list texts;
+  for (const auto& [call, example] : type.calls) {
+    texts.emplace_back(call);
+    texts.emplace_back(example);
+  }
+  cfg.content[std::string{durable_calls_group}].as_dictionary().insert_or_assign(
+    name, caf::config_value{std::move(texts)});
 }
 
 std::map<std::string, durable_type> durable_types(const caf::actor_system& sys) {
@@ -52,6 +62,12 @@ std::map<std::string, durable_type> durable_types(const caf::actor_system& sys) 
     type = {number(0), number(1), number(2), number(3) != 0, number(4) != 0, number(5)};
     if (numbers.size() > 6)
       type.idle_ms = number(6);
+  }
+  const auto& calls = groups.find(std::string{durable_calls_group})->second;
+  for (const auto& [name, value] : caf::get<caf::config_value::dictionary>(calls)) {
+    const auto& texts = caf::get<caf::config_value::list>(value);
+    for (std::size_t at = 0; at + 1 < texts.size(); at += 2)
+      types[name].calls[caf::get<std::string>(texts[at])] = caf::get<std::string>(texts[at + 1]);
   }
   return types;
 }
@@ -81,6 +97,10 @@ caf::error check_durable_types(const caf::actor_system& sys) {
       return refuse("choose `job_threads` from 1 to 1024");
     if (type.idle_ms.value_or(1) < 1)
       return refuse("`idle` must be at least 1 ms, or std::nullopt to keep its instances running");
+    for (const auto& [call, example] : type.calls)
+      if (!is_call_name(call))
+        return refuse("'" + call + "' cannot name a call: use 1 to "
+                      + std::to_string(max_call_name_bytes) + " letters, digits, '_' and '-'");
   }
   return {};
 }

@@ -22,6 +22,8 @@ struct durable_type {
   bool has_downgrade = false;
   std::int64_t job_threads = 1;
   std::optional<std::int64_t> idle_ms{};
+  /// An example of each call's argument, by its name.
+  std::map<std::string, std::string> calls{};
 };
 
 void note_durable_type(caf::actor_system_config& cfg, const std::string& name,

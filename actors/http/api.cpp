@@ -12,6 +12,7 @@
 #include <paxtor/error.hpp>
 
 #include "actors/common/typed_time.hpp"
+#include "actors/http/call_route.hpp"
 #include "actors/http/event_stream.hpp"
 #include "actors/http/key_lists.hpp"
 #include "libpaxtor/base/json.hpp"
@@ -168,6 +169,7 @@ reply api::ask(const Question& question) {
 const api::route api::routes[] = {
   {"cluster", "", "", &api::at_a_glance},
   {"members", "", "", &api::members},
+  {"calls", "", "", &api::calls},
   {"locks", "", "prefix node waited after limit", &api::locks},
   {"names", "", "prefix node after limit", &api::names},
   {"entries", "BUCKET", "bucket prefix after limit", &api::entries},
@@ -205,6 +207,25 @@ reply api::answer(std::string_view path, const request& what) {
   }
   return refusal(404,
                  "there is no such route under /api/v1/; the routes are " + join_text(pages, ", "));
+}
+
+reply api::call(const request& what) {
+  const auto wanted = read_call(what);
+  if (!wanted)
+    return refusal(what, 400, wanted.why());
+  const auto result = caller_.call(*wanted);
+  return {result.status, "application/json", actors::json_line_of(result) + "\n"};
+}
+
+reply api::calls(const std::string&, const request&) {
+  return ask<member_list>(
+    [&](auto& self) { return door_.members(self, {.deadline = question_patience}); },
+    [](const member_list& all) {
+      auto calls = json::array();
+      for (const auto& offer : actors::calls_offered_by(all))
+        calls.push_back(actors::json_of_offer(offer));
+      return shown({{"calls", std::move(calls)}});
+    });
 }
 
 reply api::locks(const std::string&, const request& what) {

@@ -17,6 +17,7 @@
 
 #include <paxtor/cluster.hpp>
 
+#include "actors/durable/json_caller.hpp"
 #include "actors/http/exchange.hpp"
 
 namespace paxtor::http {
@@ -37,6 +38,9 @@ public:
 
   /// `path`: behind "/api/v1/". Answers are the structs of <paxtor/reports.hpp> as JSON.
   [[nodiscard]] reply answer(std::string_view path, const request& what);
+
+  /// Answers the POST of a call. The caller has checked the client's right to it.
+  [[nodiscard]] reply call(const request& what);
 
   /// `yes` if more than half of the voters have stored that they are the voters (L6), else a
   /// refusal. Asks the leader until that has been so once.
@@ -61,6 +65,7 @@ private:
 
   [[nodiscard]] reply at_a_glance(const std::string& rest, const request& what);
   [[nodiscard]] reply members(const std::string& rest, const request& what);
+  [[nodiscard]] reply calls(const std::string& rest, const request& what);
   [[nodiscard]] reply locks(const std::string& rest, const request& what);
   [[nodiscard]] reply names(const std::string& rest, const request& what);
   [[nodiscard]] reply entries(const std::string& bucket, const request& what);
@@ -75,6 +80,7 @@ private:
 
   caf::actor_system& sys_;
   const cluster door_;
+  actors::json_caller caller_{sys_, door_};
   const std::string cluster_name_;
   std::counting_semaphore<max_questions> questions_{max_questions};
   std::atomic<bool> voters_stored_ = false;

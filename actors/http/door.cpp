@@ -64,6 +64,7 @@ caf::error door::serve_all(const actors::plan& what) {
   intake_options options;
   options.host = what.http->host;
   options.other_hosts = what.options.http_hosts;
+  options.access = {what.options.http_calls, what.options.tls_names, what.options.cluster};
   std::string why;
   if (!what.tls.empty()) {
     options.tls = net::certificates::open(what.tls, why, what.tls_needs);
@@ -126,8 +127,9 @@ reply door::answer(const request& what) {
     std::lock_guard guard{mutex_};
     asked = api_;
   }
-  return asked ? asked->answer(path.substr(api_prefix.size()), what)
-               : refusal(503, "this node is starting: try again in a second");
+  if (!asked)
+    return refusal(what, 503, "this node is starting: try again in a second");
+  return what.is_call ? asked->call(what) : asked->answer(path.substr(api_prefix.size()), what);
 }
 
 reply door::metrics() const {

@@ -5,6 +5,7 @@
 
 #include <nlohmann/json.hpp>
 
+#include "actors/durable/json_request.hpp"
 #include "libpaxtor/base/json.hpp"
 #include "libpaxtor/base/text.hpp"
 
@@ -30,14 +31,26 @@ const char* reason_phrase(int status) {
       return "OK";
     case 400:
       return "Bad Request";
+    case 403:
+      return "Forbidden";
     case 404:
       return "Not Found";
     case 405:
       return "Method Not Allowed";
+    case 409:
+      return "Conflict";
+    case 411:
+      return "Length Required";
+    case 413:
+      return "Content Too Large";
     case 414:
       return "URI Too Long";
+    case 415:
+      return "Unsupported Media Type";
     case 421:
       return "Misdirected Request";
+    case 422:
+      return "Unprocessable Content";
     case 431:
       return "Request Header Fields Too Large";
     case 500:
@@ -46,6 +59,8 @@ const char* reason_phrase(int status) {
       return "Service Unavailable";
     case 504:
       return "Gateway Timeout";
+    case 507:
+      return "Insufficient Storage";
     default:
       return "";
   }
@@ -78,7 +93,7 @@ std::string serialized(const request& asked, const reply& answer) {
   text += usual_headers;
   add("Date", date_now());
   if (answer.status == 405)
-    add("Allow", "GET, HEAD");
+    add("Allow", asked.path.starts_with(call_prefix) ? "POST" : "GET, HEAD");
   add("Content-Type", answer.type);
   if (answer.stream)
     add("X-Accel-Buffering", "no"); // Else nginx holds events back until its buffer is full.
@@ -104,6 +119,13 @@ std::string response_bytes(const request& asked, const reply& answer) {
 reply refusal(int status, const std::string& problem) {
   return {status, "application/json",
           printable_json(json_text({{"error", problem}, {"status", status}})) + "\n"};
+}
+
+reply refusal(const request& asked, int status, const std::string& problem) {
+  if (!asked.is_call)
+    return refusal(status, problem);
+  return {status, "application/json",
+          actors::json_line_of({status, actors::call_outcome::not_done, problem}) + "\n"};
 }
 
 } // namespace paxtor::http

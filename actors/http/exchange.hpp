@@ -10,7 +10,10 @@
 
 namespace paxtor::http {
 
-/// GET or HEAD, which is answered by the same, less its body.
+/// Only paths that begin so take POST, and they take nothing else.
+inline constexpr std::string_view call_prefix = "/api/v1/call/";
+
+/// GET; HEAD, which is answered by the same, less its body; or the POST of a call.
 struct request {
   std::string path; ///< decoded: bytes of any kind
   std::multimap<std::string, std::string> query;
@@ -18,6 +21,11 @@ struct request {
   bool head_only = false;    ///< the method is HEAD
   /// It accepts only text/event-stream, as a browser's EventSource does.
   bool wants_events = false;
+  /// The method is POST.
+  bool is_call = false;
+  /// Of a call. Empty: it has none.
+  std::string idempotency_key{};
+  std::string body{};
   bool operator==(const request&) const = default;
 };
 
@@ -49,5 +57,7 @@ inline constexpr std::string_view reconnect_advice = "retry: 2000\n\n";
 
 /// An error as JSON. `problem` says what to do.
 [[nodiscard]] reply refusal(int status, const std::string& problem);
+/// The same, but the refusal of a call also says that it was not done.
+[[nodiscard]] reply refusal(const request& asked, int status, const std::string& problem);
 
 } // namespace paxtor::http

@@ -127,37 +127,56 @@ bool intake::advance(client& one) {
         return true;
       continue;
     }
-    if (collect_head(one.text, {bytes, moved}) && judge(one))
+    std::string_view received{bytes, moved};
+    if (!one.head) {
+      const auto before = one.text.size();
+      if (!collect_head(one.text, received))
+        continue;
+      received.remove_prefix(one.text.size() - before);
+      judge(one);
+    }
+    if (one.head && collect_body(*one.head, received) && hand_over(one))
       return true;
   }
 }
 
-bool intake::judge(client& one) {
-  const auto head = read_head(one.text);
-  if (head.status != 0) {
-    say(one, head.parsed, refusal(head.status, head.problem));
-    return false;
+void intake::judge(client& one) {
+  auto head = read_head(one.text);
+  const auto refuse = [&](int status, const std::string& problem) {
+    say(one, head.parsed, refusal(head.parsed, status, problem));
+  };
+  if (head.status != 0)
+    return refuse(head.status, head.problem);
+  if (!options_.any_host && !is_ours(one, head.host))
+    return refuse(
+      421, "this node is not '" + head.host
+             + "': use localhost, its listen address, or a name in its certificate as the host, "
+               "or add this name to its option http-hosts");
+  std::optional<std::vector<std::string>> names;
+  if (one.by.tls)
+    names = net::peer_certificate{one.by.tls.get()}.names();
+  if (const auto why = options_.access.check(head.parsed, names); !why.empty())
+    return refuse(403, why);
+  if (head.expects_continue) {
+    constexpr std::string_view go_on = "HTTP/1.1 100 Continue\r\n\r\n";
+    std::size_t ignored = 0;
+    [[maybe_unused]] const auto sent = one.by.transmit(go_on.data(), go_on.size(), ignored);
   }
-  if (!options_.any_host && !is_ours(one, head.host)) {
-    say(
-      one, head.parsed,
-      refusal(421,
-              "this node is not '" + head.host
-                + "': use localhost, its listen address, or a name in its certificate as the host, "
-                  "or add this name to its option http-hosts"));
-    return false;
-  }
+  one.head = std::move(head);
+}
+
+bool intake::hand_over(client& one) {
   // Another thread may close the socket from here on.
   one.socket.reset();
-  arrival what{std::move(one.by), head.parsed};
+  arrival what{std::move(one.by), std::move(one.head->parsed)};
   if (options_.take(what))
     return true;
   one.by = std::move(what.by);
   // Whoever watches the process would end it for being busy.
-  say(one, head.parsed,
-      head.parsed.path == "/livez"
+  say(one, what.asked,
+      what.asked.path == "/livez"
         ? is_live()
-        : refusal(503, "too many concurrent requests: try again in a second"));
+        : refusal(what.asked, 503, "too many concurrent requests: try again in a second"));
   return false;
 }
 

@@ -1,8 +1,8 @@
 #pragma once
 
 /// \file
-/// What clients can do to a node over HTTP ends here: one thread accepts connections and reads the
-/// heads of requests, so that none of them costs more than a descriptor and some memory.
+/// What clients can do to a node over HTTP ends here: one thread accepts connections and reads
+/// requests, so that none of them costs more than a descriptor and some memory.
 
 #include <chrono>
 #include <cstddef>
@@ -13,7 +13,9 @@
 #include <string>
 #include <vector>
 
+#include "actors/http/access.hpp"
 #include "actors/http/exchange.hpp"
+#include "actors/http/request_head.hpp"
 #include "net/transport/channel.hpp"
 #include "net/transport/event_loop.hpp"
 #include "net/transport/tls.hpp"
@@ -23,7 +25,7 @@ namespace paxtor::http {
 /// Connections whose request has not come yet. When there are more, whoever has been here longest
 /// goes: a flood keeps nobody out who says at once what they want.
 inline constexpr std::size_t max_clients = 64;
-/// From the first byte of TLS to the last of the head.
+/// From the first byte of TLS to the last of the request.
 inline constexpr std::chrono::seconds head_patience{5};
 
 /// A request that may be answered, and the connection that it came by.
@@ -42,12 +44,14 @@ struct intake_options {
   bool any_host = false;
   /// Null: plain HTTP. Else clients need a certificate of the same CA.
   std::shared_ptr<net::certificates> tls;
+  access_rules access;
   /// On the intake's thread: must not block. False: there is no room, and `what` is as it was.
   std::function<bool(arrival& what)> take;
 };
 
-/// Refuses by itself what nobody can answer: request_head.hpp, and a host that this node is not
-/// (DNS rebinding: a page of another site that calls itself ours).
+/// Refuses by itself what nobody can answer: request_head.hpp, access.hpp, and a host that this
+/// node is not (DNS rebinding: a page of another site that calls itself ours). It does so before it
+/// reads a body.
 class intake {
 public:
   /// ERRORS: throws std::runtime_error if there is no thread to be had.
@@ -68,6 +72,8 @@ private:
     bool wants_write = false; ///< while it greets
     bool leaves = false;      ///< answered: what it still sends is thrown away
     std::string text{};
+    /// Set once it is accepted.
+    std::optional<request_head> head{};
     std::size_t thrown_away = 0;
   };
 
@@ -75,7 +81,10 @@ private:
   void serve(std::list<client>::iterator one);
   /// True: it is over, or somebody else's.
   [[nodiscard]] bool advance(client& one);
-  [[nodiscard]] bool judge(client& one);
+  /// Sets the client's `head`, or refuses it.
+  void judge(client& one);
+  /// True: the connection is somebody else's. Otherwise it is refused.
+  [[nodiscard]] bool hand_over(client& one);
   [[nodiscard]] bool is_ours(const client& one, const std::string& host) const;
   /// Answers by itself, a little.
   void say(client& one, const request& asked, const reply& what);

@@ -3,9 +3,11 @@
 #include <algorithm>
 #include <cctype>
 #include <charconv>
+#include <map>
 #include <optional>
 #include <utility>
 
+#include "actors/durable/json_request.hpp"
 #include "libpaxtor/base/text.hpp"
 
 namespace paxtor::http {
@@ -90,6 +92,49 @@ void read_target(std::string_view target, request& out) {
   }
 }
 
+/// By their names in small letters.
+using header_map = std::multimap<std::string, std::string_view>;
+
+/// Completes the head of a call, or refuses it. `authority` is the host and port that it names.
+request_head read_call_headers(request_head head, const header_map& headers,
+                               std::string_view authority) {
+  for (const std::string name : {"content-length", "content-type", "idempotency-key", "origin"})
+    if (headers.count(name) > 1)
+      return refused(400, "the header '" + name + "' appears twice: send one");
+  const auto header = [&headers](const std::string& name) {
+    const auto found = headers.find(name);
+    return found == headers.end() ? std::string_view{} : found->second;
+  };
+  // A browser names the page's origin in every POST. Another port is another origin.
+  if (auto origin = header("origin"); headers.contains("origin")) {
+    const auto from = take_authority(origin);
+    if (!from || from->empty() || in_small_letters(*from) != in_small_letters(authority))
+      return refused(403, "a web page of another origin may not make calls; a proxy that serves "
+                          "the page must pass the Host header on unchanged");
+  }
+  // A page cannot send this type to another origin without a preflight request, which fails here.
+  auto type = header("content-type");
+  if (in_small_letters(trimmed(take_until(type, ";"))) != "application/json")
+    return refused(415, "a call needs the header 'Content-Type: application/json'");
+  if (headers.contains("transfer-encoding"))
+    return refused(411, "a body in chunks is not supported: send a 'Content-Length' header");
+  if (const auto length = header("content-length"); headers.contains("content-length")) {
+    if (length.empty() || length.find_first_not_of("0123456789") != std::string_view::npos)
+      return refused(400, "the header 'Content-Length' is not a number");
+    if (std::from_chars(length.data(), length.data() + length.size(), head.body_bytes).ec
+          != std::errc{}
+        || head.body_bytes > actors::max_json_bytes)
+      return refused(413, "the body is longer than " + std::to_string(actors::max_json_bytes)
+                            + " bytes: send less");
+  }
+  head.parsed.idempotency_key = header("idempotency-key");
+  // As from an unset variable. The caller believes that a repeat is safe.
+  if (head.parsed.idempotency_key.empty() && headers.contains("idempotency-key"))
+    return refused(400, "the header 'Idempotency-Key' is empty: give each request its own key");
+  head.expects_continue = in_small_letters(header("expect")) == "100-continue";
+  return head;
+}
+
 request_head read_lines(std::string_view rest, bool is_complete) {
   const auto first = take_until(rest, "\r\n");
   const auto words = split(first, ' ');
@@ -102,9 +147,15 @@ request_head read_lines(std::string_view rest, bool is_complete) {
                           + " bytes: send fewer headers, or a shorter key");
   if (has_control(first))
     return refused(400, "the request has control characters: write them as %XX");
-  if (!first.starts_with("GET ") && !first.starts_with("HEAD "))
-    return refused(405, "only GET and HEAD are allowed: the HTTP API is read-only; use the paxtor "
-                        "program or the C++ API");
+  const bool is_call = first.starts_with("POST ");
+  const auto wrong_method = [](std::string path) {
+    auto head = refused(405, "calls take POST " + std::string{call_prefix}
+                               + "TYPE/KEY/CALL, and all other paths take GET and HEAD");
+    head.parsed.path = std::move(path);
+    return head;
+  };
+  if (!first.starts_with("GET ") && !first.starts_with("HEAD ") && !is_call)
+    return wrong_method(words.size() > 1 ? words[1] : "");
   if (words.size() != 3 || (words[2] != "HTTP/1.1" && words[2] != "HTTP/1.0"))
     return refused(400, "the request line is not of the form 'GET /PATH HTTP/1.1': write a space "
                         "in the path as %20");
@@ -116,6 +167,10 @@ request_head read_lines(std::string_view rest, bool is_complete) {
   read_target(target, result.parsed);
   if (authority && result.parsed.path.empty())
     result.parsed.path = "/";
+  if (is_call != result.parsed.path.starts_with(call_prefix))
+    return wrong_method(result.parsed.path);
+  header_map call_headers;
+  std::string_view host_and_port;
   bool has_host = false;
   while (rest.size() > 2) {
     const auto line = take_until(rest, "\r\n");
@@ -125,12 +180,15 @@ request_head read_lines(std::string_view rest, bool is_complete) {
         || has_control(line))
       return refused(400, "a header is not of the form 'Name: value'");
     const auto value = trimmed(line.substr(colon + 1));
-    if ((name == "content-length" && value != "0") || name == "transfer-encoding")
+    if (is_call)
+      call_headers.emplace(name, value);
+    else if ((name == "content-length" && value != "0") || name == "transfer-encoding")
       return refused(400, "the request has a body: send none");
     if (name == "host") {
       if (std::exchange(has_host, true))
         return refused(400, "the request names two hosts: send one 'Host' header");
       result.host = host_of(value);
+      host_and_port = value;
     }
     if (name == "accept")
       result.parsed.wants_events = in_small_letters(value) == "text/event-stream";
@@ -142,6 +200,8 @@ request_head read_lines(std::string_view rest, bool is_complete) {
     return refused(400, "the request names no host: send a 'Host' header");
   if (authority)
     result.host = host_of(*authority);
+  if (is_call)
+    return read_call_headers(std::move(result), call_headers, authority.value_or(host_and_port));
   return result;
 }
 
@@ -163,7 +223,14 @@ request_head read_head(std::string_view bytes) {
     bytes.remove_prefix(2);
   auto result = read_lines(bytes, is_complete);
   result.parsed.head_only = bytes.starts_with("HEAD ");
+  result.parsed.is_call = bytes.starts_with("POST ");
   return result;
+}
+
+bool collect_body(request_head& head, std::string_view received) {
+  auto& body = head.parsed.body;
+  body.append(received.substr(0, head.body_bytes - body.size()));
+  return body.size() == head.body_bytes;
 }
 
 } // namespace paxtor::http

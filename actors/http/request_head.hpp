@@ -1,7 +1,8 @@
 #pragma once
 
 /// \file
-/// The parser of HTTP requests. It reads GET and HEAD without a body, and refuses all else. Pure.
+/// The parser of HTTP requests. It reads GET and HEAD without a body, and the POST of a call. It
+/// refuses all else. Pure.
 
 #include <cstddef>
 #include <string>
@@ -20,7 +21,7 @@ inline constexpr std::size_t max_target_bytes = std::size_t{8} << 10;
 inline constexpr std::string_view head_end = "\r\n\r\n";
 
 struct request_head {
-  /// Of a refused request, only `head_only` is set.
+  /// Of a refused request, only `head_only`, `is_call` and perhaps `path` are set.
   request parsed;
   /// The host that the client believes to talk to, without port, brackets and final dot, in small
   /// letters. Empty: an HTTP/1.0 request names none.
@@ -28,13 +29,21 @@ struct request_head {
   /// Refused with this HTTP status: `problem` says why, and what to do. 0: it is well.
   int status = 0;
   std::string problem{};
+  /// At most actors::max_json_bytes.
+  std::size_t body_bytes = 0;
+  /// The client waits for "100 Continue" before it sends the body.
+  bool expects_continue = false;
 };
 
 /// Appends received bytes to `head`. Returns true once `read_head` can judge it: it is complete, or
-/// too long. Bytes behind its end are dropped. REQUIRES: no earlier call has returned true.
+/// too long. Bytes behind its end are not appended. REQUIRES: no earlier call has returned true.
 [[nodiscard]] bool collect_head(std::string& head, std::string_view received);
 
 /// REQUIRES: `bytes` end with their first `head_end`, or they are more than a head may have.
 [[nodiscard]] request_head read_head(std::string_view bytes);
+
+/// Appends received bytes to the request's body. Returns true once that is complete. Bytes behind
+/// its end are dropped.
+[[nodiscard]] bool collect_body(request_head& head, std::string_view received);
 
 } // namespace paxtor::http

@@ -48,13 +48,14 @@ bool server::take(arrival& what) {
   std::erase_if(answers_, [](const auto& one) {
     return one.wait_for(std::chrono::seconds{0}) == std::future_status::ready;
   });
-  if (is_full())
+  auto& count = what.asked.is_call ? open_calls_ : busy_;
+  if (count >= (what.asked.is_call ? max_open_calls : max_answers))
     return false;
   auto kept = std::make_shared<arrival>(std::move(what));
-  ++busy_;
+  ++count;
   try {
     // Signals are the program's business: this thread has them blocked, so the new one has, too.
-    answers_.push_back(std::async(std::launch::async, [this, kept]() mutable {
+    answers_.push_back(std::async(std::launch::async, [this, kept, &count]() mutable {
       try {
         // What the future keeps must not keep the connection open.
         respond(*std::exchange(kept, nullptr));
@@ -62,10 +63,10 @@ bool server::take(arrival& what) {
         // In the middle of a stream: the client sees its end.
         report_exception();
       }
-      --busy_;
+      --count;
     }));
   } catch (const std::system_error&) {
-    --busy_;
+    --count;
     what = std::move(*kept);
     return false;
   }

@@ -18,6 +18,9 @@ namespace paxtor::http {
 
 /// Requests that are answered at once, streams among them. More are told to come again.
 inline constexpr std::size_t max_answers = 48;
+/// Calls that are answered at once. They are counted apart, so slow singletons do not keep probes
+/// and the dashboard out.
+inline constexpr std::size_t max_open_calls = 64;
 /// How long an answer, or a piece of a stream, may wait for a client that does not take it; and how
 /// long while others are turned away for want of room.
 inline constexpr std::chrono::seconds write_patience{20};
@@ -40,13 +43,16 @@ private:
   void respond(arrival& what) const;
   /// False: the client has gone or is too slow, or the server ends.
   [[nodiscard]] bool send(net::channel& to, std::string_view bytes) const;
-  [[nodiscard]] bool is_full() const { return busy_ >= max_answers; }
+  [[nodiscard]] bool is_full() const {
+    return busy_ >= max_answers || open_calls_ >= max_open_calls;
+  }
 
   const handler answer_;
   /// Null: plain HTTP.
   const std::shared_ptr<net::certificates> tls_;
   std::atomic<bool> open_ = true;
   std::atomic<std::size_t> busy_ = 0;
+  std::atomic<std::size_t> open_calls_ = 0;
   /// Each has a thread of its own. Those that are done go when the next begins.
   std::vector<std::future<void>> answers_;
   std::optional<intake> intake_;

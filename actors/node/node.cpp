@@ -14,6 +14,7 @@
 #include "actors/client/agent_actor.hpp"
 #include "actors/common/limits.hpp"
 #include "actors/config/simulated_process.hpp"
+#include "actors/durable/json_request.hpp"
 #include "actors/singleton/specs.hpp"
 #include "libpaxtor/base/canary.hpp"
 #include "libpaxtor/base/digest.hpp"
@@ -340,6 +341,10 @@ caf::error node::start(net::parking_unit* unit, const std::function<void()>& sta
     for (const auto& [type, settings] : durable_types(*sys_))
       setup.info.types.push_back(
         registry::schema_tag(type, static_cast<std::uint64_t>(settings.schema)));
+  if (hosts_singletons_)
+    for (const auto& [type, settings] : durable_types(*sys_))
+      for (const auto& [call, example] : settings.calls)
+        setup.info.types.push_back(call_tag(type, call, example));
   if (hosts_singletons_ && !durable_types(*sys_).empty()
       && setup.info.types.size() < registry::max_types_per_node)
     setup.info.types.emplace_back(registry::extended_cells_tag);

@@ -46,7 +46,9 @@ foreach(target IN LISTS PAXTOR_FUZZ_TARGETS)
     list(APPEND sources "${PROJECT_SOURCE_DIR}/tools/cli/config_file.cpp")
   elseif(target STREQUAL "http")
     list(APPEND sources "${PROJECT_SOURCE_DIR}/actors/http/request_head.cpp"
-                        "${PROJECT_SOURCE_DIR}/actors/http/exchange.cpp")
+                        "${PROJECT_SOURCE_DIR}/actors/http/exchange.cpp"
+                        "${PROJECT_SOURCE_DIR}/actors/http/call_route.cpp"
+                        "${PROJECT_SOURCE_DIR}/actors/durable/json_request.cpp")
   endif()
   paxtor_fuzz_program(paxtor-fuzz-${target} ${sources})
   set(corpus "${CMAKE_CURRENT_SOURCE_DIR}/corpus/${target}.hex")

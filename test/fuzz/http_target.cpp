@@ -1,13 +1,16 @@
-// The bytes of a connection to a node's HTTP server: head, target, query and percent-decoding.
+// The bytes of a connection to a node's HTTP server: head, target, query, percent-decoding, and
+// the body of a call.
 
 #include <string>
 #include <string_view>
 
 #include <nlohmann/json.hpp>
 
+#include "actors/http/call_route.hpp"
 #include "actors/http/exchange.hpp"
 #include "actors/http/request_head.hpp"
 #include "libpaxtor/base/digest.hpp"
+#include "libpaxtor/base/json.hpp"
 #include "test/fuzz/fuzz.hpp"
 
 namespace paxtor::fuzz {
@@ -25,10 +28,44 @@ std::string head_in(std::string_view bytes, std::size_t piece) {
 
 void check_refusal(const http::request_head& head) {
   require(head.status >= 400 && head.status < 500 && !head.problem.empty(), "a refusal says why");
-  const auto response = http::response_bytes(head.parsed, http::refusal(head.status, head.problem));
+  const auto response =
+    http::response_bytes(head.parsed, http::refusal(head.parsed, head.status, head.problem));
   const auto body = response.substr(response.find(http::head_end) + http::head_end.size());
   require(head.parsed.head_only ? body.empty() : nlohmann::json::accept(body),
           "a refusal is JSON, and has no body after HEAD");
+  require(!head.parsed.is_call || nlohmann::json::parse(body).at("outcome") == "not_done",
+          "a refused call says that it was not done");
+}
+
+void check_argument(std::string_view text) {
+  const auto value = actors::parse_argument(text);
+  if (!value) {
+    const actors::json_result refusal{400, actors::call_outcome::not_done, value.why()};
+    require(!value.why().empty() && nlohmann::json::accept(actors::json_line_of(refusal)),
+            "the refusal of an argument says why, in JSON");
+    return;
+  }
+  require(!nests_deeper(*value, actors::max_argument_depth), "the argument's depth is bounded");
+  const auto answer = actors::json_line_of({200, actors::call_outcome::done, json_text(*value)});
+  require(nlohmann::json::parse(answer).at("reply") == *value, "an echoed argument is the same");
+}
+
+/// `rest` follows the head.
+void check_call(http::request_head head, std::string_view rest) {
+  require(head.body_bytes <= actors::max_json_bytes, "the body is bounded");
+  const auto piece = 1 + rest.size() % 7;
+  bool is_complete = http::collect_body(head, {});
+  for (std::size_t at = 0; at < rest.size() && !is_complete; at += piece)
+    is_complete = http::collect_body(head, rest.substr(at, piece));
+  require(is_complete == (rest.size() >= head.body_bytes)
+            && head.parsed.body == rest.substr(0, head.body_bytes),
+          "the body is the announced bytes, in any pieces");
+  const auto call = http::read_call(head.parsed);
+  require(call ? !call->key.empty() && call->timeout <= http::max_call_timeout
+               : !call.why().empty(),
+          "a call has a key and a bounded timeout, or its refusal says why");
+  // Not only the announced part, so that a mutation need not mend the length too.
+  check_argument(rest);
 }
 
 void check_connection(std::string_view bytes) {
@@ -49,6 +86,10 @@ void check_connection(std::string_view bytes) {
   require(size <= http::max_target_bytes, "the target is bounded");
   require((head.host + head.parsed.last_event_id).find_first_of("\r\n") == std::string::npos,
           "a header's value is one line");
+  require(head.parsed.is_call == head.parsed.path.starts_with(http::call_prefix),
+          "only calls take POST, and they take nothing else");
+  if (head.parsed.is_call)
+    check_call(head, bytes.substr(text.size()));
 }
 
 /// A client encodes only the bytes that would mean something else, and gets its text back.

@@ -20,6 +20,8 @@ void add_status_command(CLI::App& app, command_line& line);
 void add_health_command(CLI::App& app, command_line& line);
 void add_members_command(CLI::App& app, command_line& line);
 void add_whereis_command(CLI::App& app, command_line& line);
+/// `call` and `calls`.
+void add_call_commands(CLI::App& app, command_line& line);
 /// `get`, `put` and `erase`.
 void add_entry_commands(CLI::App& app, command_line& line);
 /// `locks`, `names`, `entries` and `buckets`.

@@ -9,6 +9,7 @@
 #include <CLI/CLI.hpp>
 #include <paxtor/admin.hpp>
 
+#include "actors/durable/json_request.hpp"
 #include "tools/cli/exit_status.hpp"
 #include "tools/cli/query.hpp"
 #include "tools/cli/text.hpp"
@@ -45,11 +46,13 @@ void print_voters(const voter_set& all) {
 
 void print_nodes(const member_list& all) {
   table out{{"NODE", "ADDRESS", ">LOCKS", ">WAITS", ">SINGLETONS", ">SILENT", ">TTL", "TYPES"}};
-  for (const auto& one : all.members)
+  for (auto one : all.members) {
+    std::erase_if(one.types, actors::is_call_tag);
     out.add({one.node, show(one.endpoint), std::to_string(one.locks), std::to_string(one.waits),
              std::to_string(one.singletons), one.open ? show(one.silent) : "gone",
              one.ttl ? duration_text(*one.ttl) : "-",
              join_text(one.types, ",") + (one.drained ? " (drained)" : "")});
+  }
   out.print(std::cout);
   if (all.more)
     std::cout << "(and more)\n";

@@ -29,6 +29,7 @@
 #include <paxtor/detail/request_checks.hpp>
 #include <paxtor/durable_job.hpp>
 #include <paxtor/durable_map.hpp>
+#include <paxtor/json_call.hpp>
 #include <paxtor/key.hpp>
 #include <paxtor/message.hpp>
 #include <paxtor/once.hpp>
@@ -80,6 +81,9 @@ struct durable_options {
   std::map<std::string, durable_job> jobs{};
   /// So many jobs of this type run at once on one host, and the others wait. 1 to 1,024.
   std::size_t job_threads = 8;
+  /// What `paxtor call` and HTTP clients may send, by name: see `json_call`. A name has 1 to 64
+  /// letters, digits, '_' and '-'.
+  std::map<std::string, durable_call> calls{};
 };
 
 /// Says which handler of `on_answer` gets an answer. That handler can read `id` by `answer_id`.

@@ -23,8 +23,8 @@ struct node_options {
   /// host:port under which others reach it, if it differs from `listen`.
   std::string advertise{};
   /// host:port where people and monitoring look: dashboard, JSON, metrics and health over HTTP.
-  /// It changes nothing. Port 0 picks one, which status() names. Loopback only, unless there are
-  /// certificates: then it is HTTPS, and clients need one of the same authority. Empty: none.
+  /// Port 0 picks one, which status() names. Loopback only, unless there are certificates: then it
+  /// is HTTPS, and clients need one of the same authority. Empty: none.
   std::string http{};
   /// The voters as NAME=HOST:PORT: the initial ones, the same on all nodes. A node whose name is
   /// among them is a voter. Once voters have been added, removed or replaced, a node finds the
@@ -128,6 +128,8 @@ struct node_options {
   std::string disk_reserve = "256MiB";
   /// text, or json for one object on each line. The node that joins last sets it for its process.
   std::string log_format = "text";
+  /// The HTTP server also takes POST requests that call singletons (`durable_options::calls`).
+  bool http_calls = false;
 
   bool operator==(const node_options&) const = default;
 };

@@ -121,6 +121,33 @@ TEST_CASE("request head: what nobody can answer is refused, and says what to do"
   CHECK_FALSE(read_head(get("")).problem.empty());
 }
 
+TEST_CASE("request head: a call needs JSON of a bounded length, from no other origin") {
+  const auto post = [](const std::string& headers, const char* type = "application/json") {
+    return "POST /api/v1/call/a/b/c HTTP/1.1\r\nHost: shop.example:8080\r\nContent-Type: "
+           + std::string{type} + "\r\n" + headers + "\r\n";
+  };
+  auto head = read_head(post("Content-Length: 3\r\nIdempotency-Key: k\r\n"));
+  CHECK(head.parsed.idempotency_key == "k");
+  CHECK_FALSE(paxtor::http::collect_body(head, "[1"));
+  CHECK(paxtor::http::collect_body(head, "]GET"));
+  CHECK(head.parsed.body == "[1]");
+
+  CHECK(status_of(post("", "Application/JSON; charset=utf-8")) == 0);
+  CHECK(status_of(post("", "text/plain")) == 415);
+  CHECK(status_of(post("", "text/plain; application/json")) == 415);
+  CHECK(status_of(post("Origin: https://Shop.example:8080\r\n")) == 0);
+  for (const std::string origin : {"null", "", "http://shop.example", "http://shop.example:80801"})
+    CHECK(status_of(post("Origin: " + origin + "\r\n")) == 403);
+  CHECK(status_of(post("Content-Length: 262144\r\n")) == 0);
+  CHECK(status_of(post("Content-Length: 262145\r\n")) == 413);
+  CHECK(status_of(post("Content-Length: 18446744073709551617\r\n")) == 413);
+  CHECK(status_of(post("Content-Length: -1\r\n")) == 400);
+  CHECK(status_of(post("Content-Length: 1\r\nContent-Length: 2\r\n")) == 400);
+  CHECK(status_of(post("Content-Length: 1\r\nTransfer-Encoding: chunked\r\n")) == 411);
+  CHECK(status_of(post("Idempotency-Key:\r\n")) == 400);
+  CHECK(status_of("OPTIONS" + post("").substr(4)) == 405);
+}
+
 // A proxy may take a lone newline for the end of a line, and would see other headers than the node.
 TEST_CASE("request head: nothing is hidden behind half an end of line") {
   const std::string host = "Host: localhost\r\n";

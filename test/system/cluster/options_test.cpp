@@ -66,6 +66,7 @@ node_options unusual() {
   x.guardian_program = "/x/guardian";
   x.log_level = "trace";
   x.log_format = "json";
+  x.http_calls = true;
   x.first_start = true;
   x.token_floor = 5000;
   x.drain_on_sigterm = 25s;
@@ -88,6 +89,7 @@ const std::map<std::string_view, std::vector<std::string>> wrong{
   {"http", {"here", "h:65536"}},
   {"health", {"here", "h:0"}},
   {"http_hosts", {"h:80", "https://h", "*", "a/b", "h,h"}},
+  {"http_calls", {"perhaps"}},
   {"standby", {"perhaps"}},
   {"labels", {"fast", "a=1,a=2", "a =1", "a=" + std::string(1100, 'x'), "paxtor.votes=no"}},
   {"capacity", {"-1", "many", "18446744073709551616"}},

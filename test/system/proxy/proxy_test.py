@@ -1,7 +1,7 @@
 #!/usr/bin/env python3
 """Tests a node's HTTP server behind Debian's nginx, and with Debian's Prometheus.
 
-Usage: proxy_test.py PAXTOR FOLDER   It unpacks the two packages into FOLDER, unless they are there.
+Usage: proxy_test.py PAXTOR TICKET_SHOP FOLDER   It unpacks the two packages into FOLDER, unless they are there.
 """
 
 import contextlib
@@ -29,6 +29,8 @@ http {{
     listen 127.0.0.1:{port};
     location / {{ proxy_pass http://127.0.0.1:{node}/; }}
     location /public/ {{ proxy_pass http://127.0.0.1:{node}/; proxy_set_header Host $host; }}
+    location /orders/ {{ proxy_pass http://127.0.0.1:{node}/api/v1/call/order/; }}
+    location /site/ {{ proxy_pass http://127.0.0.1:{node}/api/v1/call/order/; proxy_set_header Host $http_host; }}
   }}
 }}
 """
@@ -52,6 +54,7 @@ def is_ready(port: int, path: str) -> bool:
 
 class ProxyTest(unittest.TestCase):
     paxtor: str
+    shop: str
     packages: Path
 
     def setUp(self) -> None:
@@ -61,7 +64,8 @@ class ProxyTest(unittest.TestCase):
         self.environment = {name: value for name, value in os.environ.items() if not name.startswith("PAXTOR_")}
         self.environment |= {"PAXTOR_VOTERS": f"a=127.0.0.1:{voter}", "PAXTOR_GUARDIAN": "off"}
         start(self.cleanup, [self.paxtor, "node", "--name", "a", "--memory", "--first-start", "--http",
-                             f"127.0.0.1:{self.node}", "--http-hosts", "paxtor.example"], env=self.environment)
+                             f"127.0.0.1:{self.node}", "--http-hosts", "paxtor.example", "--http-calls"],
+              env=self.environment)
         wait_until("the node is ready", lambda: is_ready(self.node, "/readyz"))
         (self.work / "nginx.conf").write_text(NGINX_CONFIG.format(port=self.proxy, node=self.node))
         nginx = unpack(self.packages, "nginx", "usr/sbin/nginx")
@@ -73,6 +77,12 @@ class ProxyTest(unittest.TestCase):
         self.cleanup.callback(connection.close)
         connection.request("GET", path, headers=headers)
         return self.cleanup.enter_context(connection.getresponse())
+
+    def post(self, path: str, body: str, headers: dict[str, str]) -> tuple[int, dict[str, object]]:
+        with contextlib.closing(http.client.HTTPConnection("127.0.0.1", self.proxy, timeout=PATIENCE)) as connection:
+            connection.request("POST", path, body, {"Content-Type": "application/json"} | headers)
+            answer = connection.getresponse()
+            return answer.status, json.load(answer)
 
     def lock_once(self, key: str) -> None:
         subprocess.run([self.paxtor, "lock", key, "--", "true"], env=self.environment, check=True)
@@ -101,6 +111,20 @@ class ProxyTest(unittest.TestCase):
         history = json.load(self.get(f"/api/v1/history?key={quote(key, safe='')}", {}))
         self.assertEqual((history["key"], len(history["owners"])), (key, 1))
 
+    def test_a_ticket_is_bought_once_and_only_from_the_sites_own_page(self) -> None:
+        start(self.cleanup, [self.shop, "--role=host", "--paxtor.listen=127.0.0.1:0"], env=self.environment)
+        wait_until("the shop offers its calls", lambda: json.load(self.get("/api/v1/calls", {}))["calls"])
+        order, key = json.dumps({"event": "concert", "seat": 7, "card": "4242"}), {"Idempotency-Key": "k"}
+        opened = (200, {"outcome": "done", "reply": "open"})
+        self.assertEqual(self.post("/orders/1/buy", order, key), opened)
+        wait_until("the order is done", lambda: self.post("/orders/1/status", "", {})[1]["reply"] == "done")
+        page = {"Host": "paxtor.example:8443", "Origin": "https://paxtor.example:8443"}
+        self.assertEqual(self.post("/site/1/buy", order, key | page), opened)
+        self.assertEqual(self.post("/site/2/buy", order, page | {"Origin": "https://other.example"})[0], 403)
+        rebound = {"Host": "other.example", "Origin": "http://other.example"}
+        self.assertEqual(self.post("/orders/2/buy", order, rebound)[0], 403)
+        self.assertEqual(self.post("/site/2/buy", order, rebound)[0], 421)
+
     def test_a_health_check_needs_no_host(self) -> None:
         with socket.create_connection(("127.0.0.1", self.node), PATIENCE) as check, check.makefile("rb") as answer:
             check.sendall(b"GET /readyz HTTP/1.0\r\n\r\n")
@@ -125,7 +149,7 @@ class ProxyTest(unittest.TestCase):
 
 
 if __name__ == "__main__":
-    if len(sys.argv) != 3:
+    if len(sys.argv) != 4:
         sys.exit(__doc__)
-    ProxyTest.paxtor, ProxyTest.packages = sys.argv[1], Path(sys.argv[2]).resolve()
+    ProxyTest.paxtor, ProxyTest.shop, ProxyTest.packages = sys.argv[1], sys.argv[2], Path(sys.argv[3]).resolve()
     unittest.main(argv=sys.argv[:1], warnings="ignore")

@@ -1,0 +1,63 @@
+#pragma once
+
+/// \file
+/// The caller's side of a call with JSON. It needs none of the program's types, because the host
+/// converts the argument and the reply (durable_calls.cpp).
+
+#include <chrono>
+#include <cstdint>
+#include <mutex>
+#include <vector>
+
+#include <caf/actor_system.hpp>
+#include <caf/expected.hpp>
+
+#include <paxtor/cluster.hpp>
+#include <paxtor/message_type.hpp>
+
+#include "actors/durable/json_request.hpp"
+
+namespace paxtor::actors {
+
+/// The request is (json_call_atom, call, argument, idempotency key or ""). The reply is
+/// (json_call_atom, a json_reply_kind, an errc, text), or an error. Both numbers are std::uint32_t.
+using json_call_atom = detail::atom<"pxJsonCall">;
+
+/// Nodes of different releases send these numbers. Each also covers earlier tries with the same
+/// idempotency key, because the host has looked for its receipt.
+enum class json_reply_kind : std::uint8_t {
+  value = 0,
+  /// The handler has returned an error.
+  error = 1,
+  /// The handler has run, and its reply is not of the declared type.
+  wrong_reply = 2,
+  /// There is no such handler, or it threw and was undone.
+  not_handled = 3,
+  /// The idempotency key belongs to a different request.
+  reused_key = 4,
+};
+
+/// Blocks its callers. Thread-safe.
+class json_caller {
+public:
+  json_caller(caf::actor_system& sys, cluster api);
+
+  /// Asks the leader for the calls that the hosts offer now. ERRORS: as cluster::members.
+  [[nodiscard]] caf::expected<std::vector<offered_call>> list(std::chrono::milliseconds timeout);
+
+  /// Starts the singleton if needed, but only if a host has offered this call.
+  [[nodiscard]] json_result call(const json_request& request);
+
+private:
+  [[nodiscard]] bool was_offered(const json_request& request);
+  [[nodiscard]] json_result send(const json_request& request, const caf::actor& singleton,
+                                 std::chrono::steady_clock::time_point deadline);
+
+  caf::actor_system& sys_;
+  const cluster api_;
+  std::mutex mutex_;
+  /// The latest list. It saves each call a query to the leader.
+  std::vector<offered_call> offered_;
+};
+
+} // namespace paxtor::actors

@@ -1,0 +1,248 @@
+// Calls of durable singletons with JSON, from the bytes of a POST to the handler and back.
+
+#include <atomic>
+#include <memory>
+#include <stdexcept>
+#include <string>
+#include <thread>
+#include <vector>
+
+#include <paxtor/durable.hpp>
+#include <paxtor/testing.hpp>
+
+#include "actors/http/server.hpp"
+#include "test/actors/http/web.hpp"
+
+namespace http_calls_test {
+
+struct payment {
+  int cents = 0;
+  std::string note;
+};
+
+} // namespace http_calls_test
+
+PAXTOR_MESSAGE(http_calls_test::payment, cents, note)
+
+namespace http_calls_test {
+
+using namespace test;
+using nlohmann::json;
+using paxtor::json_call;
+using paxtor::once;
+
+namespace {
+
+std::atomic<int> handlers_waiting = 0;
+std::atomic<bool> handlers_may_go_on = true;
+
+caf::behavior purse(paxtor::durable<payment>* self) {
+  return {
+    [self](const once&, inc_atom, const payment& paid) -> caf::result<int> {
+      if (self->state().cents + paid.cents < 0)
+        return paxtor::make_error(paxtor::errc::busy, "the purse is empty");
+      self->edit().cents += paid.cents;
+      if (paid.note == "throw")
+        throw std::runtime_error{"as ordered"};
+      return self->state().cents;
+    },
+    [self](where_atom) { return self->state(); },
+    [self](inc_atom, int cents, const std::string& note) {
+      self->edit() = {self->state().cents + cents, note};
+    },
+    [self](stop_atom) { return self->make_response_promise(); },
+    [self](hang_atom) {
+      ++handlers_waiting;
+      while (!handlers_may_go_on)
+        std::this_thread::sleep_for(1ms);
+      return ++self->edit().cents;
+    },
+  };
+}
+
+void add_purse(caf::actor_system_config& config, paxtor::node_options& options) {
+  if (options.name == "v1") {
+    options.http = "127.0.0.1:0";
+    options.http_calls = true;
+    return;
+  }
+  paxtor::add_actor_type(config, "counter", counter);
+  paxtor::add_durable_type(config, "purse", purse,
+                           {.calls = {{"pay", json_call<int(once, inc_atom, const payment&)>},
+                                      {"get", json_call<payment(where_atom)>},
+                                      {"add", json_call<void(inc_atom, int, std::string)>},
+                                      {"wait", json_call<int(hang_atom)>},
+                                      {"promise", json_call<int(stop_atom)>},
+                                      {"wrong-reply", json_call<int(where_atom)>},
+                                      {"wrong-message", json_call<int(where_atom, int)>}}});
+}
+
+std::string post_bytes(const std::string& path, const std::string& body,
+                       const std::string& headers = {}) {
+  return "POST /api/v1/call/" + path
+         + " HTTP/1.1\r\nHost: localhost\r\nContent-Type: application/json\r\nContent-Length: "
+         + std::to_string(body.size()) + "\r\n" + headers + "\r\n" + body;
+}
+
+/// The voter serves HTTP, and knows none of the types that its two hosts run.
+struct purses {
+  paxtor::testing::test_cluster cluster{{.configure = add_purse}};
+  std::uint16_t port = http_port(cluster.node("v1").cluster());
+
+  [[nodiscard]] answer post(const std::string& path, const std::string& body = {},
+                            const std::string& key = {}) const {
+    return send_raw(port,
+                    post_bytes(path, body, key.empty() ? "" : "Idempotency-Key: " + key + "\r\n"));
+  }
+  [[nodiscard]] json balance() const { return post("purse/ann/get").json()["reply"]["cents"]; }
+};
+
+void check_error(const answer& got, int status, const std::string& outcome,
+                 const std::string& words) {
+  INFO(got.body);
+  CHECK(got.status == status);
+  CHECK(got.json().value("outcome", "") == outcome);
+  CHECK(got.json().value("error", "").find(words) != std::string::npos);
+}
+
+} // namespace
+
+TEST_CASE_FIXTURE(purses, "http calls: a node without the types lists the calls, and makes them") {
+  const auto calls = get(port, "/api/v1/calls").json()["calls"];
+  REQUIRE(calls.size() == 7);
+  CHECK(calls[0]["example"] == json::array({0, ""}));
+  CHECK(calls[1]["example"].is_null());
+  CHECK(calls[2] == json::parse(R"({"type": "purse", "call": "pay", "hosts": ["n1", "n2"],
+                                    "example": {"cents": 0, "note": ""}})"));
+  CHECK(get(port, "/api/v1/members").body.find("paxtor.call") == std::string::npos);
+
+  CHECK(post("purse/ann/pay", R"({"cents": 5})").body == "{\"outcome\":\"done\",\"reply\":5}\n");
+  CHECK(post("purse/ann/add", R"([2, "\u001b"])").json()["reply"].is_null());
+  CHECK(post("purse/get?key=ann", "{}").json()["reply"] == json{{"cents", 7}, {"note", "\x1b"}});
+  CHECK(post("purse/a/b/pay", R"({"cents": 1})").json()["reply"] == 1);
+  CHECK(cluster.find_host("a/b") != nullptr);
+  check_error(post("purse/ann/pay", R"({"cents": -8})"), 422, "done", "the purse is empty");
+  CHECK(post("purse/ann/pay", R"({"cents": -8})").json()["code"] == "busy");
+}
+
+TEST_CASE_FIXTURE(purses, "http calls: a key makes a call count once, also through a crash") {
+  CHECK(post("purse/ann/pay", R"({"cents": 5, "note": "x"})", "first").json()["reply"] == 5);
+  CHECK(post("purse/ann/add", R"([10, ""])", "no once in the handler").status == 200);
+  cluster.host_of("ann").crash();
+  CHECK(post("purse/ann/pay", R"({"note":"x","cents":5})", "first").json()["reply"] == 5);
+  CHECK(post("purse/ann/add", R"([10, ""])", "no once in the handler").status == 200);
+  check_error(post("purse/ann/pay", R"({"cents": 6})", "first"), 409, "not_done", "different");
+  check_error(post("purse/ann/pay", "{}", std::string(257, 'k')), 400, "not_done", "256 bytes");
+  // A program and an HTTP client share the keys.
+  auto& host = cluster.host_of("ann");
+  CHECK(host.request<int>(host.cluster().name("ann", "purse"), once{"first"}, inc_atom::value,
+                          payment{5, "x"})
+        == 5);
+  CHECK(balance() == 15);
+}
+
+TEST_CASE_FIXTURE(purses, "http calls: bad input is not done, and says what is wrong") {
+  const auto refused = [&](const std::string& call, const std::string& body,
+                           const std::string& words) {
+    check_error(post("purse/ann/" + call, body), 400, "not_done", words);
+  };
+  refused("pay", R"({"cents": "5"})", "field 'cents': type must be number");
+  refused("pay", R"({"cents": 1.5})", "cannot hold 1.5");
+  refused("pay", R"({"cents": 4294967297})", "cannot hold");
+  refused("pay", R"({"cent": 5})", "there is no field 'cent'");
+  refused("pay", "", R"(looks like {"cents":0,"note":""})");
+  refused("pay", "{", "the argument");
+  refused("pay", std::string(33, '[') + std::string(33, ']'), "32");
+  refused("add", "[1]", "an array of 2");
+  refused("get", "1", "no argument");
+  refused("get?timeout=61s", "", "timeout must be");
+  refused("get?key=bob", "", "write either");
+  check_error(post("purse/%7B/get"), 400, "not_done", "key");
+  check_error(post("purse/ann/steal"), 404, "not_done", "its calls are add, get, pay");
+  // A type that has not opted in is not even started.
+  check_error(post("counter/bob/pay"), 404, "not_done", "choose one of purse");
+  CHECK(cluster.find_host("bob") == nullptr);
+  CHECK(balance() == 0);
+}
+
+TEST_CASE_FIXTURE(purses, "http calls: a program's mistake says whether the call was done") {
+  CHECK(post("purse/ann/pay", R"({"cents": 5})").status == 200);
+  check_error(post("purse/ann/pay", R"({"cents": 1, "note": "throw"})", "k"), 500, "not_done",
+              "as ordered");
+  CHECK(post("purse/ann/pay", R"({"cents": 1})", "k").json()["reply"] == 6);
+  check_error(post("purse/ann/wrong-message", "1"), 500, "not_done", "no handler takes");
+  check_error(post("purse/ann/wrong-reply"), 500, "done", "give json_call that type");
+  check_error(post("purse/ann/promise"), 500, "unknown", "must not delegate");
+  for (auto* host : {&cluster.node("n1"), &cluster.node("n2")})
+    host->stop();
+  check_error(post("purse/bob/get"), 503, "not_done", "no_host");
+}
+
+TEST_CASE_FIXTURE(purses, "http calls: slow calls time out as unknown, and keep nobody else out") {
+  handlers_waiting = 0;
+  handlers_may_go_on = false;
+  const std::shared_ptr<void> at_end{nullptr, [](void*) { handlers_may_go_on = true; }};
+  std::vector<std::unique_ptr<line>> open;
+  const auto open_call = [&](const std::string& headers) {
+    open.push_back(std::make_unique<line>(port));
+    REQUIRE(open.back()->say(post_bytes("purse/ann/wait?timeout=60s", "", headers)));
+  };
+  open_call("Idempotency-Key: k\r\n");
+  REQUIRE(eventually([] { return handlers_waiting == 1; }));
+  check_error(post("purse/ann/wait?timeout=50ms", "", "k"), 504, "unknown", "timed out");
+  while (open.size() < paxtor::http::max_open_calls) {
+    open_call("Idempotency-Key: k\r\n");
+    // The server has taken that call when it answers a later request.
+    REQUIRE(get(port, "/livez").status == 200);
+  }
+  check_error(post("purse/bob/get"), 503, "not_done", "too many");
+  CHECK(get(port, "/api/v1/cluster").status == 200);
+  handlers_may_go_on = true;
+  for (const auto& call : open)
+    CHECK(call->hear().ends_with("\"reply\":1}\n"));
+  CHECK(handlers_waiting == 1);
+}
+
+TEST_CASE_FIXTURE(purses, "http calls: a body may come late, in pieces, and up to the limit") {
+  const auto body = R"({"cents": 3})" + std::string((256 << 10) - 12, ' ');
+  const auto bytes = post_bytes("purse/ann/pay", body, "Expect: 100-continue\r\n");
+  line client{port};
+  REQUIRE(client.say(bytes.substr(0, bytes.size() - body.size())));
+  CHECK(client.hear("\r\n\r\n") == "HTTP/1.1 100 Continue\r\n\r\n");
+  REQUIRE(client.say(body));
+  CHECK(client.hear().ends_with("\"reply\":3}\n"));
+  check_error(post("purse/ann/pay", body + " "), 413, "not_done", "262144");
+}
+
+TEST_CASE_FIXTURE(purses, "http calls: a foreign page and a foreign host name are refused") {
+  const auto body = R"({"cents": 1})";
+  check_error(send_raw(port, post_bytes("purse/ann/pay", body, "Origin: http://other.example\r\n")),
+              403, "not_done", "another origin");
+  auto rebound = post_bytes("purse/ann/pay", body, "Origin: http://other.example\r\n");
+  rebound.replace(rebound.find("localhost"), 9, "other.example");
+  check_error(send_raw(port, rebound), 421, "not_done", "http-hosts");
+  CHECK(get(port, "/api/v1/call/purse/ann/get").header("Allow") == "POST");
+  CHECK(balance() == 0);
+}
+
+TEST_CASE("http calls: they are off until the option is set, which needs a server") {
+  const web_node a;
+  check_error(send_raw(a.port, post_bytes("purse/ann/get", "")), 403, "not_done", "--http-calls");
+  auto options = alone_with_http();
+  options.http.clear();
+  options.http_calls = true;
+  const node b;
+  CHECK(paxtor::code_of(paxtor::join(*b.sys, options).error()) == paxtor::errc::invalid);
+}
+
+TEST_CASE("http calls: a node does not join with a call that no path could name") {
+  const auto configure = [](caf::actor_system_config& config, paxtor::node_options&) {
+    paxtor::add_durable_type(config, "purse", purse,
+                             {.calls = {{"a/b", json_call<payment(where_atom)>}}});
+  };
+  const paxtor::testing::cluster_options options{.nodes = 0, .configure = configure};
+  CHECK_THROWS_WITH(paxtor::testing::test_cluster{options},
+                    doctest::Contains("cannot name a call"));
+}
+
+} // namespace http_calls_test
