@@ -76,7 +76,7 @@ if(PAXTOR_BUILD_TOOLS)
 endif()
 
 if(PAXTOR_BUILD_TOOLS AND NOT PAXTOR_SANITIZE)
-  foreach(part IN ITEMS Authority WrongFiles Renewal Lists Rights)
+  foreach(part IN ITEMS Authority WrongFiles Renewal Lists Readers Rights)
     add_test(NAME "certs: ${part}" COMMAND python3 -B "${CMAKE_CURRENT_SOURCE_DIR}/system/certs/certs_test.py"
                                            $<TARGET_FILE:paxtor_program> ${part})
     set_tests_properties("certs: ${part}" PROPERTIES LABELS certs TIMEOUT 600)

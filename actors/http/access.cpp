@@ -1,11 +1,37 @@
 #include "actors/http/access.hpp"
 
+#include <algorithm>
+#include <array>
+#include <string_view>
+
+#include "libpaxtor/session/voter/reader_rights.hpp"
 #include "net/links/hello.hpp"
 
 namespace paxtor::http {
 
+namespace {
+
+/// S9: the routes below /api/v1/ that show no values. A new route is forbidden until it is listed.
+constexpr std::array readers_routes{"buckets", "calls",   "cluster", "events",  "graph",
+                                    "history", "largest", "locks",   "members", "names",
+                                    "search",  "states",  "types",   "why"};
+
+bool reader_may_get(std::string_view path) {
+  constexpr std::string_view routes_prefix = "/api/v1/";
+  if (!path.starts_with(routes_prefix))
+    return path == "/" || path.starts_with("/assets/") || path == "/metrics" || path == "/livez"
+           || path == "/readyz";
+  path.remove_prefix(routes_prefix.size());
+  const auto route = path.substr(0, path.find('/'));
+  return std::ranges::any_of(readers_routes, [route](const char* name) { return route == name; });
+}
+
+} // namespace
+
 std::string access_rules::check(const request& asked,
                                 const std::optional<std::vector<std::string>>& names) const {
+  if (names && net::is_reader(*names) && (asked.is_call || !reader_may_get(asked.path)))
+    return std::string{session::readers_refusal};
   if (!asked.is_call)
     return {};
   if (!http_calls)

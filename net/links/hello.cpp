@@ -135,8 +135,21 @@ std::string certificate_uri(std::string_view scheme, std::string_view cluster,
   return uri.append("/").append(name);
 }
 
+bool is_reader(const std::vector<std::string>& names) {
+  constexpr auto scheme = reader_scheme.substr(0, reader_scheme.find('/'));
+  return std::ranges::any_of(names,
+                             [&](const std::string& name) { return name.starts_with(scheme); });
+}
+
 allowed may_speak_as(const std::vector<std::string>& names, const std::string& cluster,
                      const std::string& node) {
+  if (is_reader(names)) {
+    const auto is_its_name = [&](const std::string& uri) {
+      const auto name = name_in_uri(uri, reader_scheme, cluster);
+      return !name.empty() && node.ends_with("@" + std::string{name});
+    };
+    return std::ranges::any_of(names, is_its_name) ? allowed::as_client : allowed::no;
+  }
   const auto result = allows_name(names, cluster, node);
   const auto at = node.find('@');
   if (result != allowed::no || at == std::string::npos)
@@ -157,9 +170,10 @@ std::string certified_name(const std::vector<std::string>& names, const std::str
                            const std::string& generated) {
   if (may_speak_as(names, cluster, generated) != allowed::no)
     return generated;
+  const auto scheme = is_reader(names) ? reader_scheme : node_scheme;
   for (const std::string_view name : names) {
     const auto node = name.find(':') != std::string_view::npos
-                        ? name_in_uri(name, node_scheme, cluster)
+                        ? name_in_uri(name, scheme, cluster)
                         : name.substr(0, name.find('.'));
     if (auto longer = generated + "@" + std::string{node};
         !node.empty() && may_speak_as(names, cluster, longer) != allowed::no)

@@ -11,6 +11,7 @@
 #include <paxtor/message_type.hpp>
 
 #include "net/caf/version.hpp"
+#include "net/links/reader_gate.hpp"
 
 namespace paxtor::net {
 
@@ -57,11 +58,13 @@ public:
       post_to(hub_, frame_atom::value, from, std::move(frame));
     } else if (!known) {
       from->cut("it did not say hello first");
-    } else if (to == mailbox::users) {
+    } else if (to == mailbox::users && !is_readers_link(*from)) {
       hear_of_wire(from, frame);
     } else if (!session::may_come_from(frame, from->admitted(), from->voter())) {
       // Also of a voter that has just become another one: then its hello is on its way.
       peers_->numbers().net.forged.add();
+    } else if (is_readers_link(*from)) {
+      pass_readers_frame(*peers_, *from, to, frame);
     } else {
       peers_->deliver(to, peer_table::wrap(std::move(frame)));
     }

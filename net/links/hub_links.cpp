@@ -8,6 +8,7 @@
 #include "net/caf/version.hpp"
 #include "net/links/hello.hpp"
 #include "net/links/hub_actor.hpp"
+#include "net/links/reader_gate.hpp"
 
 namespace paxtor::net {
 
@@ -167,7 +168,8 @@ bool hub_actor::is_another(const connection_ptr& from, const session::hello_fram
 }
 
 bool hub_actor::is_certified(const connection_ptr& from, const session::hello_frame& hello) {
-  if (!from->names() || !options_.check_names)
+  // S9: a reader is one also where names are not checked.
+  if (!from->names() || (!options_.check_names && !is_readers_link(*from)))
     return true;
   // Nor does a client take a voter's name, with which it could take its id.
   auto needed = needed_by(hello.voter.valid(), join_.is_voter(hello.node_name));
@@ -194,7 +196,8 @@ bool hub_actor::is_certified(const connection_ptr& from, const session::hello_fr
 }
 
 bool hub_actor::is_genuine(const connection_ptr& from, const session::hello_frame& hello) const {
-  if (from->names() && options_.check_names && !is_id_of(hello.node, hello.node_name))
+  if (from->names() && (options_.check_names || is_readers_link(*from))
+      && !is_id_of(hello.node, hello.node_name))
     return false;
   if (from->peer() != 0 && from->peer() != hello.node.value)
     return false;

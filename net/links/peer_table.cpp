@@ -154,6 +154,11 @@ session::certificate_identity peer_table::identity_of(node_id node) const {
   return {names ? operator_in(*names, self_.hello.cluster_name) : "", who->link->subject()};
 }
 
+bool peer_table::is_reader() const {
+  std::lock_guard guard{mutex_};
+  return net::is_reader(certificate_.names);
+}
+
 std::string peer_table::refused_renewal() const {
   std::lock_guard guard{mutex_};
   return certificate_.refused;

@@ -93,6 +93,9 @@ public:
   /// S6: what the certificate of a linked node, or of this one, says.
   [[nodiscard]] session::certificate_identity identity_of(node_id node) const;
 
+  /// S9: this node has a reader's certificate.
+  [[nodiscard]] bool is_reader() const;
+
   /// Why this node does not use the certificate files on its disk; empty: it does.
   [[nodiscard]] std::string refused_renewal() const;
 

@@ -9,6 +9,7 @@
 
 #include <paxtor/error.hpp>
 
+#include "libpaxtor/session/voter/reader_rights.hpp"
 #include "net/caf/broker.hpp"
 #include "net/links/hello.hpp"
 #include "net/links/hub.hpp"
@@ -45,6 +46,9 @@ void user_wires::want(node_id who, const endpoint& where, const caf::response_pr
   }
   if (one.hub)
     return settle(one, {});
+  // The other node would not take the connection.
+  if (peers_->is_reader())
+    return settle(one, std::string{session::readers_refusal});
   if (const auto peer = peers_->find(who))
     if (const auto why = caf_mismatch(peers_->self(), peer->hello); !why.empty())
       return settle(one, why);

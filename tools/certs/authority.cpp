@@ -114,7 +114,8 @@ certificate_profile profile_for(const holder& wanted, const std::string& cluster
   profile.uris.push_back(
     uri(wanted.role == "voter" ? net::node_scheme : net::client_scheme, wanted.name));
   // Commands generate their names.
-  profile.uris.push_back(uri(net::node_scheme, "*"));
+  profile.uris.push_back(wanted.role == "reader" ? uri(net::reader_scheme, wanted.name)
+                                                 : uri(net::node_scheme, "*"));
   if (wanted.role == "operator")
     profile.uris.push_back(uri(net::operator_scheme, wanted.name));
   add_hosts(profile, wanted.addresses);

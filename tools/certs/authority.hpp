@@ -27,7 +27,7 @@ namespace paxtor::tools {
 /// X.509 allows no longer common name.
 inline constexpr std::size_t max_holder_name_bytes = 64;
 
-/// A voter, host, client or operator.
+/// A voter, host, client, reader or operator.
 struct holder {
   std::string name;
   std::string role;

@@ -124,10 +124,11 @@ std::unique_ptr<client> join_for_command(const settings& given, const std::strin
     throw failure{resolved.why(), exit_usage};
   auto options = *resolved;
   // On a voter's machine, the certificate may be that voter's. `join` reports a wrong file.
-  if (options.name == generated && options.tls_names && !options.tls_certificate.empty())
+  if (options.name == generated && !options.tls_certificate.empty())
     if (const auto own = net::read_pem({}, options.tls_certificate, net::pem_kind::certificate))
-      options.name = net::certified_name(net::names_in(own->certificates.front().get()),
-                                         options.cluster, generated);
+      if (const auto names = net::names_in(own->certificates.front().get());
+          options.tls_names || net::is_reader(names))
+        options.name = net::certified_name(names, options.cluster, generated);
   check_may_start_enough();
   if (std::string why; kind == stay::owner && options.guardian
                        && actors::find_guardian(options.guardian_program, why).empty())

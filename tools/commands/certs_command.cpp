@@ -121,8 +121,9 @@ int run_certs_authority(const certs_args& args) {
 
 int run_certs_issue(const certs_args& args) {
   const auto addresses = checked_addresses(args);
-  if (args.role == "client" && !addresses.empty())
-    throw failure{"a client does not listen, so it has no --address: issue a host", exit_usage};
+  if ((args.role == "client" || args.role == "reader") && !addresses.empty())
+    throw failure{"a " + args.role + " does not listen, so it has no --address: issue a host",
+                  exit_usage};
   const auto names = holder_names(args);
   std::vector<holder> holders;
   holders.reserve(names.size());
@@ -353,11 +354,11 @@ Example:
 
 void add_certs_issue(CLI::App& group, command_line& line) {
   const auto [sub, args] = add_authority_user(
-    group, line, "issue", "Issue certificates for voters, hosts, clients or operators",
+    group, line, "issue", "Issue certificates for voters, hosts, clients, readers or operators",
     run_certs_issue);
-  sub->add_option("ROLE", args->role, "voter, host, client or operator")
+  sub->add_option("ROLE", args->role, "voter, host, client, reader or operator")
     ->required()
-    ->check(CLI::IsMember({"voter", "host", "client", "operator"}).description(""));
+    ->check(CLI::IsMember({"voter", "host", "client", "reader", "operator"}).description(""));
   sub->add_option("NAME", args->names, "a voter's name, or any name for a service or person")
     ->required();
   add_address_option(*sub, *args, "DNS names or IP addresses of its HTTPS server");
@@ -365,8 +366,8 @@ void add_certs_issue(CLI::App& group, command_line& line) {
   sub->footer(
     R"(A voter may vote, or be a standby, under its NAME. A host listens: it runs singletons, or
 serves HTTPS. A client takes locks, calls singletons and reads. An operator may also drain
-nodes, change the voters, force a release and save a backup. An existing key is never
-overwritten.
+nodes, change the voters, force a release and save a backup. A reader, such as Prometheus,
+changes nothing and sees no values. An existing key is never overwritten.
 
 Example:
   paxtor certs issue operator alice)");

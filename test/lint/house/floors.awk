@@ -28,6 +28,7 @@ BEGIN {
   drives["learner_actor"] = " session/voter/applier "
   drives["snapshot_actor"] = " session/voter/replay "
   drives["hub"] = drives["hub_actor"] = " session/join/joining "
+  drives["reader_gate"] = drives["user_wires"] = drives["access"] = " session/voter/reader_rights "
   drives["join_progress"] = " session/join/hellos "
   drives["voter_actor"] = " session/voter/new_cluster session/join/ttl_guard "
   drives["cell_repair"] = " session/voter/new_cluster "

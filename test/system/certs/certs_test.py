@@ -115,12 +115,12 @@ class Case(unittest.TestCase):
     def await_log(self, name: str, text: str, count: int = 1) -> None:
         wait_until(f"{name} logs '{text}'", lambda: read(f"{name}.log").count(text) >= count)
 
-    def https(self, name: str, path: str) -> http.client.HTTPResponse:
+    def https(self, name: str, path: str, method: str = "GET") -> http.client.HTTPResponse:
         context = ssl.create_default_context(cafile=f"{name}/ca.pem")
         context.load_cert_chain(f"{name}/node.pem", f"{name}/node.key")
         connection = http.client.HTTPSConnection("127.0.0.1", self.http, timeout=PATIENCE, context=context)
         self.cleanup.callback(connection.close)
-        connection.request("GET", path)
+        connection.request(method, path, headers={"Content-Type": "application/json"})
         return self.cleanup.enter_context(connection.getresponse())
 
     def await_refused_metric(self, value: int, folder: str = "alice") -> None:
@@ -415,6 +415,54 @@ class Lists(Case):
         self.deploy(read("second/crl.pem"))
         self.await_log("a", "is missing, or older")
         self.assert_refused()
+
+
+class Readers(Case):
+    voter_names = "ab"
+    refusal = "a reader's certificate cannot"
+
+    def start(self) -> None:
+        self.ok("certs issue reader watcher")
+        self.ok("certs check certs/watcher")
+        self.http = free_port(self.cleanup)
+        self.start_voters({"a": f"--http 127.0.0.1:{self.http} --http-calls", "b": ""})
+        self.ok("put prices apple 77 --config certs/jobs/paxtor.json")
+
+    def test_a_reader_looks_but_changes_nothing_and_sees_no_values(self) -> None:
+        self.start()
+        for command in ("status", "members", "locks", "names", "why x", "history x", "buckets", "state list", "calls"):
+            self.ok(f"{command} --config certs/watcher/paxtor.json")
+        for command in ("get prices apple", "entries prices", "put prices pear 1", "state get x", "state export",
+                        "whereis x --type counter", "snapshot save backup", "drain b", "members remove b"):
+            self.fails(f"{command} --config certs/watcher/paxtor.json", 1, self.refusal)
+        self.fails("lock --config certs/watcher/paxtor.json --guardian off x -- touch ran", 1, self.refusal)
+        self.assertFalse(Path("ran").exists())
+        for path in ("/", "/metrics", "/readyz", "/api/v1/cluster", "/api/v1/why/x", "/api/v1/states",
+                     "/api/v1/search", "/api/v1/largest"):
+            self.assertEqual(self.https("certs/watcher", path).status, 200, path)
+        self.assertEqual(self.https("certs/watcher", "/api/v1/entries/prices").status, 403)
+        self.assertEqual(self.https("certs/jobs", "/api/v1/entries/prices").status, 200)
+
+    def test_a_reader_stays_one_where_names_are_not_checked(self) -> None:
+        flags = "--tls-names off --require-operator=off"
+        self.ok("certs issue reader watcher")
+        self.start_voters({"a": flags, "b": flags})
+        self.fails("put prices pear 1 --config certs/watcher/paxtor.json --tls-names off", 1, self.refusal)
+        self.fails("status --config certs/watcher/paxtor.json --tls-names off --name other --join-timeout 2s", 69,
+                   "does not have that name")
+
+    def test_a_call_over_https_needs_a_certificate_that_may_join_as_a_client(self) -> None:
+        self.start()
+        Path("stranger").mkdir()
+        write("stranger/node.pem", read(sign("other", "subjectAltName=URI:paxtor://other-cluster/*")))
+        write("stranger/node.key", read("other.key"))
+        write("stranger/ca.pem", read("certs/ca.pem"))
+        for folder, status, text in (("certs/watcher", 403, self.refusal), ("stranger", 403, "no name for this"),
+                                     ("certs/jobs", 404, "no running host offers")):
+            answer = self.https(folder, "/api/v1/call/order/1/buy", "POST")
+            error = json.load(answer)
+            self.assertEqual((answer.status, error["outcome"]), (status, "not_done"), folder)
+            self.assertIn(text, error["error"])
 
 
 class Rights(Case):
