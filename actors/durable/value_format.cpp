@@ -19,10 +19,10 @@ void value_format::upgrade(nlohmann::json& value, std::uint64_t from) const {
 nlohmann::json value_format::decode(const blob& bytes, std::uint64_t saved_schema) const {
   if (saved_schema > options.schema)
     throw std::runtime_error{"it is newer"};
-  const auto decoded = decode_cbor(bytes.view());
+  auto decoded = decode_cbor(bytes.view());
   if (!decoded)
     throw std::runtime_error{decoded.why()};
-  auto value = *decoded;
+  auto value = decoded.take();
   if (saved_schema < options.schema)
     upgrade(value, saved_schema);
   return value;
@@ -33,25 +33,24 @@ session::unknown_data value_format::find_unknown(const nlohmann::json& decoded,
                                                  std::uint64_t saved_schema) const {
   // An `upgrade` may leave old fields behind, which no release will read again.
   const bool at_any_depth = options.keep_unknown && saved_schema >= write_schema;
-  const auto unknown =
-    session::unknown_data::find(decoded, known, at_any_depth ? round_trip : nullptr);
+  auto unknown = session::unknown_data::find(decoded, known, at_any_depth ? round_trip : nullptr);
   if (!unknown)
     throw std::runtime_error{unknown.why()
                              + " (durable_options::keep_unknown = false accepts that loss)"};
-  return *unknown;
+  return unknown.take();
 }
 
 result<blob> value_format::encode(nlohmann::json value) const {
   const bool downgrades = write_schema < options.schema;
   if (auto why = downgrades ? downgrade(value) : ""; !why.empty())
     return problem{std::move(why)};
-  const auto bytes = encode_cbor(value);
+  auto bytes = encode_cbor(std::move(value));
   if (!bytes)
     return problem{bytes.why()};
   // `downgrade` has read it back already.
   if (const auto why = verifies && !downgrades ? read_back(*bytes) : ""; !why.empty())
     return problem{"it could not be read back: " + why};
-  return blob{*bytes};
+  return blob{bytes.take()};
 }
 
 std::string value_format::downgrade(nlohmann::json& value) const {

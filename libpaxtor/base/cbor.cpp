@@ -1,10 +1,11 @@
 #include "libpaxtor/base/cbor.hpp"
 
-#include <algorithm>
 #include <cmath>
 #include <cstdint>
 #include <limits>
 #include <optional>
+#include <type_traits>
+#include <utility>
 #include <vector>
 
 #include <nlohmann/json.hpp>
@@ -16,20 +17,71 @@ namespace paxtor {
 
 namespace {
 
-bool is_encodable(const nlohmann::json& value, std::size_t levels_left) {
-  if (!value.is_structured())
-    return !value.is_discarded();
-  return levels_left > 0 && std::all_of(value.begin(), value.end(), [&](const auto& item) {
-           return is_encodable(item, levels_left - 1);
-         });
-}
-
 enum class cbor_type : std::uint8_t { positive, negative, bytes, text, array, map, tag, simple };
 
 struct cbor_head {
   cbor_type type = cbor_type::positive;
   std::uint64_t number = 0;
 };
+
+void put_cbor_head(cbor_head head, std::string& out) {
+  const auto type = static_cast<unsigned>(head.type) << 5U;
+  if (head.number < 24) {
+    out += static_cast<char>(type | head.number);
+    return;
+  }
+  unsigned width = 0;
+  while (width < 3 && head.number >> (8U << width) != 0)
+    ++width;
+  out += static_cast<char>(type | (24 + width));
+  for (unsigned byte = 1U << width; byte-- > 0;)
+    out += static_cast<char>(head.number >> (8 * byte));
+}
+
+void put_cbor_text(const std::string& text, std::string& out) {
+  put_cbor_head({cbor_type::text, text.size()}, out);
+  out += text;
+}
+
+void put_cbor_scalar(const nlohmann::json& value, std::string& out) {
+  if (value.is_string())
+    put_cbor_text(value.get_ref<const std::string&>(), out);
+  else if (value.is_number_unsigned() || (value.is_number_integer() && value >= 0))
+    put_cbor_head({cbor_type::positive, value.get<std::uint64_t>()}, out);
+  else
+    nlohmann::json::to_cbor(value, out);
+}
+
+/// Writes the bytes that the library would. A large tree does not fit the processor's cache, so one
+/// walk checks it, writes it and, unless it is const, frees it.
+template <class Json>
+bool put_cbor(Json& value, std::size_t levels_left, std::string& out) {
+  if (value.is_discarded() || (value.is_structured() && levels_left == 0))
+    return false;
+  if (!value.is_structured()) {
+    put_cbor_scalar(value, out);
+    return true;
+  }
+  put_cbor_head({value.is_object() ? cbor_type::map : cbor_type::array, value.size()}, out);
+  for (auto item = value.begin(); item != value.end(); ++item) {
+    if (value.is_object())
+      put_cbor_text(item.key(), out);
+    if (!put_cbor(*item, levels_left - 1, out))
+      return false;
+  }
+  if constexpr (!std::is_const_v<Json>)
+    value.clear();
+  return true;
+}
+
+template <class Json>
+result<std::string> cbor_bytes_of(Json& value) {
+  std::string bytes;
+  if (!put_cbor(value, max_state_depth, bytes))
+    return problem{"the value is nested deeper than " + std::to_string(max_state_depth)
+                   + " levels, or comes from a failed parse"};
+  return bytes;
+}
 
 /// Takes the head of the next item off `rest`. Refuses indefinite lengths.
 std::optional<cbor_head> take_cbor_head(std::string_view& rest) {
@@ -95,12 +147,12 @@ std::optional<nlohmann::json> unescaped_value(const std::string& form, const std
 } // namespace
 
 result<std::string> encode_cbor(const nlohmann::json& value) {
-  if (!is_encodable(value, max_state_depth))
-    return problem{"the value is nested deeper than " + std::to_string(max_state_depth)
-                   + " levels, or comes from a failed parse"};
-  std::string bytes;
-  nlohmann::json::to_cbor(value, bytes);
-  return bytes;
+  return cbor_bytes_of(value);
+}
+
+result<std::string> encode_cbor(nlohmann::json&& value) {
+  auto owned = std::move(value);
+  return cbor_bytes_of(owned);
 }
 
 result<nlohmann::json> decode_cbor(std::string_view bytes) {

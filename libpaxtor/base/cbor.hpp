@@ -19,6 +19,8 @@ inline constexpr std::size_t max_state_depth = 100;
 
 /// ERRORS: the value is nested too deeply, or is a discarded one.
 [[nodiscard]] result<std::string> encode_cbor(const nlohmann::json& value);
+/// The same, and faster than to encode the value and then to free it.
+[[nodiscard]] result<std::string> encode_cbor(nlohmann::json&& value);
 
 /// Safe for any bytes. ERRORS: they are not what `encode_cbor` writes.
 [[nodiscard]] result<nlohmann::json> decode_cbor(std::string_view bytes);

@@ -20,9 +20,10 @@ public:
   result(problem why) : why_(std::move(why.text)) {}
 
   explicit operator bool() const { return value_.has_value(); }
-  // REQUIRES, for these two: there is a value.
+  // REQUIRES, for these three: there is a value.
   const T& operator*() const { return *value_; }
   const T* operator->() const { return &*value_; }
+  [[nodiscard]] T take() { return std::move(*value_); }
   /// Empty if there is a value.
   [[nodiscard]] const std::string& why() const { return why_; }
 

@@ -32,6 +32,27 @@ json unusual_value() {
 
 } // namespace
 
+TEST_CASE("cbor: the bytes are those of the JSON library, which earlier releases wrote") {
+  auto values = json::array({unusual_value(), nullptr, true, 0.1, json::object(), json::array()});
+  for (const std::uint64_t edge :
+       {1ULL, 24ULL, 1ULL << 8U, 1ULL << 16U, 1ULL << 32U, 1ULL << 62U}) {
+    for (const auto number : {edge - 1, edge}) {
+      const auto with_sign = static_cast<std::int64_t>(number);
+      values.push_back({number, with_sign, -with_sign, -with_sign - 1});
+      if (number > 1U << 16U)
+        continue;
+      values.push_back(json::object({{std::string(number, 'k'), std::string(number, 'v')}}));
+      values.push_back(json::array_t(number));
+    }
+  }
+  for (const auto& value : values) {
+    std::string expected;
+    json::to_cbor(value, expected);
+    CHECK(to_hex(*encode_cbor(value)) == to_hex(expected));
+    CHECK(to_hex(*encode_cbor(json(value))) == to_hex(expected));
+  }
+}
+
 TEST_CASE("cbor: what can be saved can be read, and nothing deeper") {
   const auto deepest = encode_cbor(nested(max_state_depth));
   REQUIRE(deepest);
