@@ -61,10 +61,17 @@ private:
 [[nodiscard]] nlohmann::json bench_name(client& node, const std::string& type, int block,
                                         std::chrono::milliseconds time);
 
+enum class request_kind : std::uint8_t { plain, once };
+
 /// Requests that change the state of durable counters: each caller asks again when it has its
 /// answer. "skipped" says why no counter could start, and "error" why the row is wrong.
 [[nodiscard]] nlohmann::json bench_saves(client& node, const std::string& type, int singletons,
-                                         int callers, std::chrono::milliseconds time);
+                                         int callers, std::chrono::milliseconds time,
+                                         request_kind kind = request_kind::plain);
+
+/// Requests that change one number in a state of 1 MB of small structs.
+[[nodiscard]] nlohmann::json bench_structs(client& node, const std::string& type,
+                                           std::chrono::milliseconds time);
 
 /// Requests that change one row of a singleton of 10 MiB against those that save a small struct.
 [[nodiscard]] nlohmann::json bench_rows(client& node, const std::string& type,

@@ -80,19 +80,31 @@ void print_names(const json& rows) {
 /// Returns false if a row is wrong.
 bool run_saves(client& node, std::chrono::milliseconds time, json& result) {
   bool good = true;
+  const auto where = [](const std::string& prefix) {
+    return prefix.empty() ? "on another node" : "in this process";
+  };
+  const auto add_row = [&](const std::string& prefix, int singletons, int callers,
+                           request_kind kind) {
+    auto row = bench_saves(node, prefix + "durable-counter", singletons, callers, time, kind);
+    row.update({{"where", where(prefix)},
+                {"singletons", singletons},
+                {"callers", callers},
+                {"once", kind == request_kind::once}});
+    good = good && !row.contains("error");
+    result["saves"].push_back(std::move(row));
+  };
   for (const std::string prefix : {"local-", ""}) {
-    const auto* where = prefix.empty() ? "on another node" : "in this process";
-    for (const auto& [singletons, callers] : {std::pair{1, 1}, {256, 256}, {1, 256}}) {
-      auto row = bench_saves(node, prefix + "durable-counter", singletons, callers, time);
-      row.update({{"where", where}, {"singletons", singletons}, {"callers", callers}});
-      good = good && !row.contains("error");
-      result["saves"].push_back(std::move(row));
-    }
-    result["reads"][where] =
+    for (const auto& [singletons, callers] : {std::pair{1, 1}, {256, 256}, {1, 256}})
+      add_row(prefix, singletons, callers, request_kind::plain);
+    result["reads"][where(prefix)] =
       bench_reads(node, prefix + "durable-counter", prefix + "counter", time);
-    result["rows"][where] = bench_rows(node, prefix + "durable-counter", time);
+    result["rows"][where(prefix)] = bench_rows(node, prefix + "durable-counter", time);
   }
-  return good;
+  for (const std::string prefix : {"local-", ""})
+    for (const int callers : {1, 256})
+      add_row(prefix, callers, callers, request_kind::once);
+  result["structs"] = bench_structs(node, "local-durable-counter", time);
+  return good && !result["structs"].contains("error");
 }
 
 void print_compared(const json& rows, std::vector<std::string> headings, const char* first,
@@ -110,13 +122,14 @@ void print_compared(const json& rows, std::vector<std::string> headings, const c
 
 void print_saves(const json& result) {
   heading("durable singletons: requests that change the state");
-  table saves{{"ACTOR LIVES", ">SINGLETONS", ">CALLERS", ">REQUESTS/S", ">P50", ">P99"}};
+  table saves{{"ACTOR LIVES", "CALL", ">SINGLETONS", ">CALLERS", ">REQUESTS/S", ">P50", ">P99"}};
   for (const auto& row : result["saves"]) {
     if (const auto problem = row.value("skipped", row.value("error", "")); !problem.empty())
       saves.add({row["where"].get<std::string>(), problem});
     else
-      saves.add({row["where"].get<std::string>(), row["singletons"].dump(), row["callers"].dump(),
-                 fixed(row["per_s"], 0), show_us(row, "p50_us"), show_us(row, "p99_us")});
+      saves.add({row["where"].get<std::string>(), row["once"] == true ? "request_once" : "request",
+                 row["singletons"].dump(), row["callers"].dump(), fixed(row["per_s"], 0),
+                 show_us(row, "p50_us"), show_us(row, "p99_us")});
   }
   saves.print(std::cout);
   heading("a read: durable singleton compared with a plain one");
@@ -125,6 +138,10 @@ void print_saves(const json& result) {
   heading("a save: one row of 10 MiB compared with a small struct");
   print_compared(result["rows"], {"ACTOR LIVES", ">STRUCT", ">ROW", ">RATIO"}, "struct_us",
                  "row_us");
+  heading("a save of 1 MB of small structs, in this process");
+  const auto& structs = result["structs"];
+  const auto problem = structs.value("skipped", structs.value("error", ""));
+  std::cout << (problem.empty() ? "p50 " + show_us(structs, "p50_us") : problem) << '\n';
 }
 
 /// Guardians on and off side by side, as far as they were measured.

@@ -5,6 +5,7 @@
 #include <future>
 #include <memory>
 #include <mutex>
+#include <optional>
 #include <thread>
 #include <vector>
 
@@ -19,6 +20,8 @@ constexpr std::chrono::seconds save_patience{20};
 
 /// What the callers of one row share.
 struct callers {
+  /// If set, they ask with `request_once`.
+  std::optional<cluster> once;
   std::atomic<bool> measuring{false};
   std::atomic<bool> stopping{false};
   std::atomic<int> alive{0};
@@ -38,29 +41,33 @@ void keep_asking(caf::event_based_actor* self, const caf::actor& counter,
     return;
   }
   const auto asked = clock::now();
-  self->request(counter, caf::infinite, Atom::value)
-    .then(
-      [=](std::int64_t, const std::string&) {
-        {
-          const std::lock_guard guard{shared->mutex};
-          ++shared->answered;
-          if (shared->measuring)
-            shared->times.add(micros(clock::now() - asked));
-        }
-        keep_asking<Atom>(self, counter, shared);
-      },
-      [=](const caf::error& error) {
-        const std::lock_guard guard{shared->mutex};
-        shared->error = describe(error);
-        --shared->alive;
-      });
+  const auto on_count = [=](std::int64_t, const std::string&) {
+    {
+      const std::lock_guard guard{shared->mutex};
+      ++shared->answered;
+      if (shared->measuring)
+        shared->times.add(micros(clock::now() - asked));
+    }
+    keep_asking<Atom>(self, counter, shared);
+  };
+  const auto on_error = [=](const caf::error& error) {
+    const std::lock_guard guard{shared->mutex};
+    shared->error = describe(error);
+    --shared->alive;
+  };
+  if (shared->once)
+    shared->once->request_once(self, counter, save_patience, Atom::value).then(on_count, on_error);
+  else
+    self->request(counter, caf::infinite, Atom::value).then(on_count, on_error);
 }
 
 /// `count` callers share the counters evenly. The first fifth of the time warms up.
 template <class Atom>
 nlohmann::json run_callers(client& node, const std::vector<caf::actor>& counters, int count,
-                           milliseconds time) {
+                           milliseconds time, request_kind kind = request_kind::plain) {
   const auto shared = std::make_shared<callers>();
+  if (kind == request_kind::once)
+    shared->once = node.api();
   shared->alive = count;
   for (std::size_t i = 0; i < static_cast<std::size_t>(count); ++i)
     node.system().spawn(keep_asking<Atom>, counters[i % counters.size()], shared);
@@ -139,14 +146,15 @@ nlohmann::json compare_in_turn(client& node, const compared_side& first,
 } // namespace
 
 nlohmann::json bench_saves(client& node, const std::string& type, int singletons, int callers,
-                           milliseconds time) {
+                           milliseconds time, request_kind kind) {
   std::vector<caf::actor> counters;
   for (int i = 0; i < singletons; ++i) {
-    counters.push_back(counter_named(node, type, singletons + callers, i));
+    counters.push_back(
+      counter_named(node, type, kind == request_kind::once ? -callers : singletons + callers, i));
     if (const auto started = count_of(node, counters.back()); !started)
       return {{"skipped", describe(started.error())}};
   }
-  auto row = run_callers<inc_atom>(node, counters, callers, time);
+  auto row = run_callers<inc_atom>(node, counters, callers, time, kind);
   std::int64_t counted = 0;
   for (const auto& counter : counters) {
     const auto count = count_of(node, counter);
@@ -168,6 +176,15 @@ nlohmann::json bench_reads(client& node, const std::string& durable_type,
       return {{"skipped", describe(started.error())}};
   return compare_in_turn<get_atom, get_atom>(node, {"plain_us", plain}, {"durable_us", durable},
                                              time);
+}
+
+nlohmann::json bench_structs(client& node, const std::string& type, milliseconds time) {
+  const auto large = counter_named(node, type, 1, 2);
+  if (const auto added = order_counter<add_structs_atom>(node, large); !added)
+    return {{"skipped", describe(added.error())}};
+  auto row = run_callers<inc_atom>(node, {large}, 1, time);
+  std::ignore = order_counter<passivate_atom>(node, large);
+  return row;
 }
 
 nlohmann::json bench_rows(client& node, const std::string& type, milliseconds time) {

@@ -1,7 +1,9 @@
 #include "test/support/processes/durable_counter.hpp"
 
 #include <cstdint>
+#include <map>
 #include <random>
+#include <vector>
 
 #include <caf/result.hpp>
 
@@ -13,11 +15,32 @@ namespace paxtor::tools {
 
 namespace {
 
+struct small_struct {
+  std::vector<int> seats;
+  std::int64_t until = 0;
+};
+NLOHMANN_DEFINE_TYPE_NON_INTRUSIVE_WITH_DEFAULT(small_struct, seats, until)
+
 struct saved_count {
   std::int64_t count = 0;
   std::string padding;
+  /// Saved only if there are some, so that a plain count is that of earlier releases.
+  std::map<std::string, small_struct> structs{};
 };
-NLOHMANN_DEFINE_TYPE_NON_INTRUSIVE_WITH_DEFAULT(saved_count, count, padding)
+
+void to_json(nlohmann::json& out, const saved_count& state) {
+  out["count"] = state.count;
+  out["padding"] = state.padding;
+  if (!state.structs.empty())
+    out["structs"] = state.structs;
+}
+
+void from_json(const nlohmann::json& in, saved_count& state) {
+  state.count = in.value("count", std::int64_t{0});
+  state.padding = in.value("padding", "");
+  if (in.contains("structs"))
+    in["structs"].get_to(state.structs);
+}
 
 caf::behavior durable_counter(durable<saved_count>* self, const std::string& node) {
   using reply = caf::result<std::int64_t, std::string>;
@@ -31,6 +54,11 @@ caf::behavior durable_counter(durable<saved_count>* self, const std::string& nod
     [=](pad_atom, std::int64_t bytes) {
       self->edit().padding.assign(static_cast<std::size_t>(bytes), 'x');
       return reply{++self->edit().count, node};
+    },
+    [=](add_structs_atom) {
+      for (int i = 0; i < 32'500; ++i)
+        self->edit().structs["presale-" + std::to_string(i)].seats = {i};
+      return true;
     },
     [=](add_rows_atom) {
       const auto rows = self->map<std::size_t, saved_count>("rows");

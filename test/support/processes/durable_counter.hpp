@@ -15,6 +15,8 @@ namespace paxtor::tools {
 
 /// (pad_atom, bytes) adds one as inc_atom does, and makes the state so much larger than a count.
 using pad_atom = paxtor::detail::atom<"padState">;
+/// (add_structs_atom) adds 1 MB of small structs to the state, and answers true.
+using add_structs_atom = paxtor::detail::atom<"addStructs">;
 /// (add_rows_atom) adds 1 MiB of rows to a map, and answers true. (change_row_atom) changes one of
 /// them, and answers as inc_atom does.
 using add_rows_atom = paxtor::detail::atom<"addRows">;
