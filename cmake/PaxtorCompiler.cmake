@@ -22,6 +22,8 @@ endif()
 add_library(paxtor_options INTERFACE)
 target_compile_options(paxtor_options INTERFACE
   -Wall -Wextra -Wpedantic -Wnon-virtual-dtor -Wimplicit-fallthrough)
+# A unity file names its sources by absolute paths. In __FILE__ these would keep clones from sharing ccache's results.
+target_compile_options(paxtor_options INTERFACE "-fmacro-prefix-map=${PROJECT_SOURCE_DIR}/=")
 if(CMAKE_CXX_COMPILER_ID STREQUAL "GNU")
   # -fpch-preprocess: needed with a precompiled header under ccache.
   target_compile_options(paxtor_options INTERFACE -Wshadow=local -fpch-preprocess)
