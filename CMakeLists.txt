@@ -15,6 +15,7 @@ if(BUILD_SHARED_LIBS)
   set(CMAKE_POSITION_INDEPENDENT_CODE ON) # the precompiled headers too
   set(CMAKE_INSTALL_RPATH "$ORIGIN" "$ORIGIN/../${CMAKE_INSTALL_LIBDIR}") # libraries find each other, programs them
 endif()
+include(PaxtorMemory)
 include(PaxtorCompiler)
 
 find_package(Threads REQUIRED)

@@ -18,4 +18,4 @@ if(PAXTOR_FUZZ)
 else()
   paxtor_precompiled(paxtor_canary_floors CAF) # test/sim/canaries adds a few files
 endif()
-set_target_properties(paxtor_canary_floors PROPERTIES UNITY_BUILD ON UNITY_BUILD_BATCH_SIZE 0)
+set_target_properties(paxtor_canary_floors PROPERTIES UNITY_BUILD ON UNITY_BUILD_BATCH_SIZE ${paxtor_unit_size})

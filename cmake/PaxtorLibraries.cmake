@@ -34,7 +34,7 @@ endfunction()
 # file is also compiled by itself, and a change costs one file.
 function(paxtor_unity target)
   if(PAXTOR_UNITY)
-    set_target_properties(${target} PROPERTIES UNITY_BUILD ON UNITY_BUILD_BATCH_SIZE 0)
+    set_target_properties(${target} PROPERTIES UNITY_BUILD ON UNITY_BUILD_BATCH_SIZE ${paxtor_unit_size})
   endif()
 endfunction()
 

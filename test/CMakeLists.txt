@@ -19,7 +19,7 @@ paxtor_tests(paxtor-actor-tests DIR actors CAF LINK paxtor_actors ${CMAKE_DL_LIB
 target_sources(paxtor-actor-tests PRIVATE unit/failing_calls.cpp)
 # It defines functions of the C library.
 set_source_files_properties(unit/failing_calls.cpp PROPERTIES SKIP_UNITY_BUILD_INCLUSION ON SKIP_PRECOMPILE_HEADERS ON)
-if(PAXTOR_UNITY)
+if(PAXTOR_UNITY AND paxtor_unit_size EQUAL 0)
   # Two halves, compiled side by side: what uses the public API, and the rest.
   set_target_properties(paxtor-actor-tests PROPERTIES UNITY_BUILD_MODE GROUP)
   file(GLOB sources CONFIGURE_DEPENDS actors/*.cpp)
@@ -31,9 +31,9 @@ if(PAXTOR_UNITY)
     endif()
     set_property(SOURCE "${source}" PROPERTY UNITY_GROUP ${half})
   endforeach()
-  # doctest itself is compiled where its header comes first.
-  set_property(SOURCE actors/main.cpp PROPERTY SKIP_UNITY_BUILD_INCLUSION ON)
 endif()
+# doctest itself is compiled where its header comes first.
+set_property(SOURCE actors/main.cpp PROPERTY SKIP_UNITY_BUILD_INCLUSION ON)
 
 paxtor_tests(paxtor-http-tests DIR actors/http CAF LINK paxtor_actors)
 target_sources(paxtor-http-tests PRIVATE actors/nodes.cpp)

@@ -5,6 +5,8 @@
 set -euo pipefail
 root=$(cd "$(dirname "${BASH_SOURCE[0]}")/../.." && pwd)
 build=$(realpath "${1:?usage: upgrade.sh BUILD}")
+# shellcheck source=../../tools/lib/setup.sh
+. "$root/tools/lib/setup.sh"
 
 # build_release COMMIT FOLDER
 build_release() {
@@ -21,7 +23,7 @@ build_release() {
   fi
   # Without optimisation it compiles in a third of the time.
   cmake -S "$old" --preset release -DCMAKE_CXX_FLAGS_RELEASE='-O0 -DNDEBUG' -DPAXTOR_BUILD_EXAMPLES=OFF
-  cmake --build "$old/build/release" -j "$(nproc)" --target paxtor_program paxtor-bench
+  cmake --build "$old/build/release" -j "$(jobs_for_machine)" --target paxtor_program paxtor-bench
 }
 
 # A test mostly waits, so the next release compiles meanwhile.

@@ -93,11 +93,11 @@ quietly() {
   return "$status"
 }
 
-# How many compilers at once: one per core, and at least 1.5 GB of memory for each.
+# For compilers that cmake/PaxtorMemory.cmake does not limit: one per core, and at least 3 GiB of memory for each.
 jobs_for_machine() {
   local cores memory
   cores=$(nproc)
-  memory=$(awk '/MemAvailable/ { print int($2 / 1572864) }' /proc/meminfo)
+  memory=$(awk '/MemAvailable/ { print int($2 / 3145728) }' /proc/meminfo)
   [ "$memory" -ge 1 ] || memory=1
   echo $((cores < memory ? cores : memory))
 }
@@ -111,5 +111,5 @@ configure() {
 build() {
   local preset=$1
   shift
-  quietly "Building $preset" cmake --build --preset "$preset" -j "$(jobs_for_machine)" ${1:+--target "$@"}
+  quietly "Building $preset" cmake --build --preset "$preset" -j "$(nproc)" ${1:+--target "$@"}
 }

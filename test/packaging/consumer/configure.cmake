@@ -86,3 +86,22 @@ if(NOT unity)
 elseif(NOT command MATCHES "PUBLIC_HEADERS" OR command MATCHES "MSGPACK" OR NOT root_at EQUAL -1)
   message(FATAL_ERROR "part: the user's flags should name Paxtor's public headers and nothing private: ${command}")
 endif()
+
+# check_memory(MIB COMPILERS UNITS): with so much memory, so many compilers run at once, and paxtor_core has one unit or several.
+function(check_memory mib compilers units)
+  configure_project(part "" "${fetch}" "-DCAF_DIR=${CAF_DIR}" -DPAXTOR_BUILD_MEMORY=${mib})
+  file(READ "${WORK}/part/build/CMakeFiles/rules.ninja" rules)
+  file(READ "${WORK}/part/build/build.ninja" steps)
+  set(found one)
+  if(steps MATCHES "paxtor_core.dir/Unity/unity_1_")
+    set(found several)
+  endif()
+  if(NOT rules MATCHES "pool paxtor_compilers\n +depth = ${compilers}\n" OR NOT steps MATCHES "pool = paxtor_compilers"
+     OR NOT found STREQUAL units)
+    message(FATAL_ERROR "with ${mib} MiB, ${compilers} compilers should build ${units} units")
+  endif()
+endfunction()
+
+check_memory(16000 3 one)
+check_memory(3200 2 several)
+configure_project(part "PAXTOR_BUILD_MEMORY is '8G': give a number of MiB" "${fetch}" -DPAXTOR_BUILD_MEMORY=8G)
