@@ -62,7 +62,7 @@ TEST_CASE("S9: a reader's lock is refused also among commands that are allowed")
   registry::acquire lock;
   lock.from.session = session_id{3};
   lock.from.number = seq{4};
-  const auto close = registry::encode(registry::command{registry::close_session{session_id{3}}});
+  const auto close = registry::encode(registry::command{registry::close_session{}});
   const auto screened = screen_for_reader(
     session::submit{{registry::encode(registry::command{lock}), close, "no command"}}, "me");
   REQUIRE(screened.allowed);
