@@ -174,10 +174,14 @@ struct certify_end {
   /// R9: the `culprit_hash_of` the singleton that has crashed the process; 0: none. Its name may be
   /// too long for a guardian's frame. Below level 2 the registry ignores it.
   std::uint64_t culprit_hash = 0;
+  /// R12, forced only: the operator's program has looked for shared holders. That of 0.2.0 takes
+  /// the oldest holder for the only one, so it may not end a session that shares a key.
+  bool knows_shared_keys = false;
   [[nodiscard]] bool needs_operator() const { return proof == end_reason::forced; }
   [[nodiscard]] std::string summary() const;
   void fields(auto& archive) {
-    archive(node, session, proof, secret, detail, unless_default{culprit_hash});
+    archive(node, session, proof, secret, detail, unless_default{culprit_hash},
+            unless_default{knows_shared_keys});
   }
 };
 

@@ -187,6 +187,8 @@ std::vector<sample> samples() {
     {certify_end{node_id{1}, session_id{3}, end_reason::forced, "secret", "by hand"},
      "920c95010305a6736563726574a762792068616e64"},
     {certify_end{node_id{1}, {}, end_reason::process_died, "s", "d", 7}, "920c96010003a173a16407"},
+    {certify_end{node_id{1}, session_id{3}, end_reason::forced, {}, "d", 0, true},
+     "920c97010305a0a16400c3"},
     {singleton_crashed{from, name, token{11}}, "92189393cd012cce0001117007a75b2261222c315d0b"},
     {drain{from, "n1", false}, "920d9393cd012cce0001117007a26e31c2"},
     {reap{40}, "920e9128"},

@@ -192,6 +192,25 @@ TEST_CASE("R12: silence frees only the bounded seats") {
   CHECK(w.seated() == "3@1 4@0");
 }
 
+TEST_CASE("R12: a forced release that knows no shared keys frees no shared holder") {
+  sharing_world w;
+  for (auto command : {w.make(w.a, 1, 1, {"own"}), w.make(w.a, 2, 2), w.make(w.b, 3, 1, {"x"})}) {
+    command.kind = ownership::strict;
+    w.ask(command);
+  }
+  w.expire("h1");
+  w.expire("h2");
+  certify_end release{w.nodes.at("h1"), w.a, end_reason::forced, {}, "by ann"};
+  const auto refused = w.apply(release);
+  CHECK(std::get<end_certified>(refused.events.back()).problem.find("--node") != std::string::npos);
+  CHECK(w.seated() == "2@0");
+  w.apply(certify_end{w.nodes.at("h2"), w.b, end_reason::forced, {}, "by ann"});
+  CHECK(w.seated("x").empty());
+  release.knows_shared_keys = true;
+  w.apply(release);
+  CHECK(w.seated().empty());
+}
+
 TEST_CASE("R12: nobody changes the state of a lock that has shared holders") {
   sharing_world w;
   w.take(w.a, 1, 2);

@@ -180,6 +180,8 @@ public:
   [[nodiscard]] std::vector<std::uint32_t> slots_of(owner_id owner,
                                                     const std::vector<term>& keys) const;
   [[nodiscard]] std::vector<std::uint32_t> slots_of(owner_id owner, seq acquire) const;
+  /// True if an owner of the session is a shared holder. It may walk all locks of the session.
+  [[nodiscard]] bool has_seat(session_id session) const;
   [[nodiscard]] const seat_table& seats() const { return seats_; }
   /// Nobody who lives holds it (or has ended silently and held it strictly, F5). This concerns one
   /// record, so it is true for the key of shared holders.

@@ -88,6 +88,17 @@ void locks::serve_rest(index at, std::vector<grant_note>& notes) {
   serve_advanced(at, notes);
 }
 
+bool locks::has_seat(session_id session) const {
+  if (seats_.empty())
+    return false;
+  for (auto me = owners_.lower_bound({session, {}});
+       me != owners_.end() && me->first.session == session; ++me)
+    for (auto record = me->second.held; record != locks_.end(); record = record->second.next)
+      if (is_seat_name(record->first) && !is_free(record->second))
+        return true;
+  return false;
+}
+
 std::vector<key_holder> locks::holders_of(const lock& key) const {
   if (!is_free(key))
     return {{&key}};

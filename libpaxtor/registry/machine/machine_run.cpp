@@ -80,6 +80,13 @@ void machine::impl::run(index at, const certify_end& what, outcome& out) {
                             "session has expired, then release again";
         continue;
       }
+      if (!what.knows_shared_keys && held.has_seat(id) && !canary("OLD_RELEASE_FREES_SEATS")) {
+        verdict.problem = "node " + whose.name
+                          + " holds a shared key, and this release of paxtor cannot tell its "
+                            "holders apart: use 'paxtor release --force --node NAME' of 0.3.0 or "
+                            "later";
+        continue;
+      }
     } else if ((whose.seal.empty() || whose.seal != seal) && !canary("CERTIFICATE_WITHOUT_SEAL")) {
       verdict.problem = "the certificate does not match the seal of node " + whose.name;
       continue;

@@ -83,6 +83,7 @@ void node_core::continue_release(time_point now, open_release release,
   proof.session = session_id{release.holder->session};
   proof.node = node_id{release.holder->node_id};
   proof.proof = end_reason::forced;
+  proof.knows_shared_keys = true;
   proof.detail = "by " + release.operator_name;
   const auto id =
     agent_.prove_end(now, std::move(proof), deadline_after(now, release.patience), release.asker);
