@@ -234,7 +234,11 @@ struct owner_exited {
   session_id owner_session;
   local_actor_id actor;
   std::string reason;
-  void fields(auto& archive) { archive(from, owner_session, actor, reason); }
+  /// R14: its node has stopped it, so its lock delays run. Only a node that uses delays sets this.
+  bool stopped = false;
+  void fields(auto& archive) {
+    archive(from, owner_session, actor, reason, unless_default{stopped});
+  }
 };
 
 /// Where is the singleton? Places it if there is none. The session is told of every later change

@@ -403,6 +403,7 @@ command make_command(reader& in) {
       what.owner_session = make_session(in);
       what.actor = make_actor(in);
       what.reason = in.text(8);
+      what.stopped = what.reason.size() % 2 == 1;
       return what;
     }
     case 6:

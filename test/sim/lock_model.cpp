@@ -246,6 +246,13 @@ void lock_model::forget_if_free(const std::string& key) {
     keys_.erase(i);
 }
 
+void lock_model::delay_slots_of(owner_id who) {
+  for (const auto& [key, x] : keys_)
+    for (const auto& held : x.held)
+      if (held.who == who && held.delay_ms != 0)
+        dead_.push_back({key, held});
+}
+
 void lock_model::end_owner(owner_id who) {
   std::erase_if(waits_, [&](const request& x) { return x.who == who; });
   for (auto i = keys_.begin(); i != keys_.end();) {

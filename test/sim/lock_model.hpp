@@ -50,6 +50,8 @@ public:
   void pause(bool paused) { paused_ = paused; }
   [[nodiscard]] bool paused() const { return paused_; }
 
+  /// R14: the owner was stopped, so its delays run. Call it before `end_owner`.
+  void delay_slots_of(owner_id who);
   void end_owner(owner_id who);
   /// All owners of the session end; with `keep_strict` what is held strictly stays.
   void end_session(session_id who, bool keep_strict);

@@ -213,6 +213,8 @@ void registry_checker::end_owner(const registry::owner_exited& what) {
   if (whose == nullptr)
     return;
   const owner_id ended{what.owner_session, what.actor};
+  if (what.stopped)
+    locks_.delay_slots_of(ended);
   locks_.end_owner(ended);
   entries_.end_owner(ended);
   whose->ended_owners.insert(what.actor);

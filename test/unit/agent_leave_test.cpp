@@ -40,6 +40,43 @@ TEST_CASE("R14: a node that leaves delays only the locks of the owners that it h
   CHECK(w.machine.ask(registry::query_why{key("2")}).delayed_count == 1);
 }
 
+TEST_CASE("R14: an owner with a strict lock keeps its delays only if its node stops it") {
+  world w{1};
+  w.join_all();
+  w.apply(registry::set_level{2, w.machine.epoch()});
+  const auto take = [&w](std::uint64_t actor, const std::string& name, registry::ownership kind) {
+    registry::acquire command{{}, local_actor_id{actor}, {key(name)}};
+    command.kind = kind;
+    command.delay_ms = 1000;
+    const auto id = w.at(0).submit(w.now, command, {});
+    REQUIRE(w.until([&] { return w.ended<granted>(0, id).has_value(); }));
+  };
+  take(1, "bounded", registry::ownership::bounded);
+  take(1, "strict", registry::ownership::strict);
+  take(2, "other", registry::ownership::strict);
+  const auto delayed = [&w](const std::string& name) {
+    return w.machine.ask(registry::query_why{key(name)}).delayed_count == 1;
+  };
+  SUBCASE("the node leaves") {
+    w.exit(0, 2);
+    w.at(0).leave(w.now);
+    w.exit(0, 1);
+  }
+  SUBCASE("the node loses the cluster") {
+    const auto session = w.at(0).session();
+    w.members[0].cut = true;
+    REQUIRE(w.until([&] { return !w.notices<fence>(0).empty(); }));
+    w.expire(session);
+    w.exit(0, 1);
+    w.exit(0, 2);
+    w.members[0].cut = false;
+  }
+  REQUIRE(w.until([&] { return !w.holder("strict") && !w.holder("other"); }));
+  CHECK(delayed("bounded"));
+  CHECK(delayed("strict"));
+  CHECK_FALSE(delayed("other"));
+}
+
 TEST_CASE("R14: a grant that its leaving node has not heard of starts no delay") {
   world w{2};
   w.join_all();

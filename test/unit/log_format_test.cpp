@@ -172,6 +172,8 @@ std::vector<sample> samples() {
     {withdraw{from, local_actor_id{8}, seq{6}}, "92049393cd012cce00011170070806"},
     {owner_exited{from, session_id{3}, local_actor_id{8}, "done"},
      "92059493cd012cce00011170070308a4646f6e65"},
+    {owner_exited{from, session_id{3}, local_actor_id{8}, "done", true},
+     "92059593cd012cce00011170070308a4646f6e65c3"},
     {resolve{from, name, spec},
      "92069393cd012cce0001117007a75b2261222c315d95a5636c6f636bc4046172677381a47a6f6e65a1620"
      "102"},

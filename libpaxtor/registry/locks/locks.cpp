@@ -535,7 +535,7 @@ owner_id locks::reap(index at, session_id who, std::vector<grant_note>& notes) {
   return whose;
 }
 
-void locks::end_owner(index at, owner_id who, std::vector<seq>& dropped,
+void locks::end_owner(index at, owner_id who, bool stopped, std::vector<seq>& dropped,
                       std::vector<grant_note>& notes) {
   auto me = owners_.find(who);
   if (me == owners_.end())
@@ -546,7 +546,8 @@ void locks::end_owner(index at, owner_id who, std::vector<seq>& dropped,
   }
   if (canary("ENDED_WAITERS_STAY") && me->second.extra && !me->second.extra->waits.empty())
     return;
-  waive_delays(me);
+  if (!stopped)
+    waive_delays(me);
   end(at, who, false, notes);
 }
 

@@ -104,8 +104,10 @@ public:
   /// True if the owner holds a key that it got under this token.
   [[nodiscard]] bool holds(owner_id who, token grant) const;
 
-  /// All of an owner ends. `dropped`: the acquires that waited.
-  void end_owner(index at, owner_id who, std::vector<seq>& dropped, std::vector<grant_note>& notes);
+  /// All of an owner ends, without its delays unless it was `stopped`. `dropped`: the acquires that
+  /// waited.
+  void end_owner(index at, owner_id who, bool stopped, std::vector<seq>& dropped,
+                 std::vector<grant_note>& notes);
 
   /// S5, F5: all owners of a session end; with `keep_strict` they keep what they hold strictly.
   void end_session(index at, session_id who, bool keep_strict, std::vector<grant_note>& notes);
@@ -253,7 +255,7 @@ private:
   /// REQUIRES: the owner holds the key.
   void want_delay(lock_it key, owner_id owner, std::uint64_t delay_ms);
   [[nodiscard]] bool has_delay(lock_it key, owner_id owner) const;
-  /// The owner's node has reported its end.
+  /// The owner has ended by itself.
   void waive_delays(owner_it me);
   /// Forgets the owner's delay for the key, and returns it. REQUIRES: `has_delay`.
   std::uint64_t take_delay(lock_it key, owner_id owner);

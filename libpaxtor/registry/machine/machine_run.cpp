@@ -328,7 +328,7 @@ void machine::impl::run(index at, session& from, const owner_exited& what, answe
   events.because(end_reason::exited, what.reason);
   std::vector<seq> dropped;
   std::vector<grant_note> notes;
-  held.end_owner(at, ended, dropped, notes);
+  held.end_owner(at, ended, what.stopped, dropped, notes);
   entries.end(ended);
   entries.reap(ended.session, held.reaped_at_once());
   for (auto of : dropped) {

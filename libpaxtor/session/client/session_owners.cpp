@@ -47,7 +47,9 @@ bool session_owners::ended(local_actor_id actor, const std::string& reason) {
   const auto old = in_lost(actor);
   const bool frees_old = old != old_strict_.end();
   if (frees_old) {
-    io_.commands.push(registry::owner_exited{{}, old->session, actor, reason});
+    const bool stopped =
+      uses_delays() && ending_.contains(actor) && !canary("STOPPED_OWNER_HAS_NO_DELAY");
+    io_.commands.push(registry::owner_exited{{}, old->session, actor, reason, stopped});
     old_strict_.erase(old);
   }
   ending_.erase(actor);
