@@ -120,6 +120,8 @@ tools::node_launch node::command() const {
   tools::node_launch result{how_.program, "node", at_.name, voters_, {}, {"--first-start"}};
   // Less than the large saves take, so voters read their disks and copy from each other.
   result.flags.insert(result.flags.end(), {"--state-cache", "1MiB"});
+  // The default is more than these disks hold, so the bank could save nothing.
+  result.flags.insert(result.flags.end(), {"--disk-reserve", "16MiB"});
   if (!at_.voter()) {
     result.program = tools::own_program();
     result.command = "worker";

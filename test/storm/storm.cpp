@@ -149,6 +149,9 @@ private:
     std::sort(found.wrong.begin(), found.wrong.end());
     found.wrong.erase(std::unique(found.wrong.begin(), found.wrong.end()), found.wrong.end());
     report_.found = std::move(found);
+    // Books without a booking are always right.
+    if (report_.found.audits > 0 && report_.found.transfers == 0)
+      report_.stuck.emplace_back("the bank has booked no transfer");
     report_.available = measure(all, 2 * options_.ttl);
     report_.crashes = crew_.crashes();
     crew_.count(report_);
