@@ -380,6 +380,7 @@ void to_json(json& out, const cluster_counts& what) {
          {"unreadable_states", what.unreadable_states},
          {"states_near_limit", what.states_near_limit},
          {"stuck_outboxes", what.stuck_outboxes},
+         {"last_backup", value_of(what.last_backup)},
          {"last_index", what.last_index},
          {"level", what.level},
          {"granting", what.granting},

@@ -65,6 +65,10 @@ struct call_sender {
   static auto send(const cluster& node, Self&& self, call request) {
     return node.submit(std::forward<Self>(self), std::move(request));
   }
+
+  [[nodiscard]] static const std::shared_ptr<actors::node>& node_of(const cluster& node) {
+    return node.impl_;
+  }
 };
 
 } // namespace paxtor::detail

@@ -23,6 +23,7 @@
 
 #include "actors/common/lease_view.hpp"
 #include "actors/common/time_of_day.hpp"
+#include "actors/common/type_meter.hpp"
 #include "libpaxtor/registry/cell.hpp"
 #include "libpaxtor/registry/commands.hpp"
 #include "libpaxtor/session/durable/alarm_pauses.hpp"
@@ -66,6 +67,7 @@ struct durable_start {
   std::shared_ptr<std::atomic<std::uint64_t>> level =
     std::make_shared<std::atomic<std::uint64_t>>();
   post_to_name post{};
+  std::shared_ptr<const type_meters> meters{};
   std::string type{};
   registry::cell state{};
 };
@@ -111,6 +113,9 @@ public:
   /// The host does not passivate an instance that waits for the reply to a request of its own.
   void set_awaits_replies(bool awaits) { awaits_replies_.store(awaits, std::memory_order_relaxed); }
   [[nodiscard]] bool awaits_replies() const { return awaits_replies_; }
+  /// Messages that have reached its handlers. Only the instance counts them.
+  void count_handled() { handled_.add(); }
+  [[nodiscard]] std::uint64_t handled() const { return handled_.value(); }
 
   // -- for the host -------------------------------------------------------------------------------
   /// From now on `retire` tells the host. Returns true if it was called before.
@@ -127,6 +132,7 @@ private:
   const caf::actor_addr host_;
   std::unique_ptr<actors::durable_start> durable_start_;
   std::atomic<std::uint64_t> alarm_ms_ = 0;
+  net::counter handled_;
   std::atomic<caf::actor_id> adopted_as_ = 0;
   std::atomic<stop_reason> reason_ = stop_reason::none;
   std::atomic<bool> awaits_replies_ = false;

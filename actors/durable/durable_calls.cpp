@@ -29,6 +29,11 @@ caf::message json_reply(json_reply_kind kind, std::string text, errc code = errc
                            static_cast<std::uint32_t>(code), std::move(text));
 }
 
+bool call_succeeded(const caf::message& reply) {
+  return reply.match_elements<actors::json_call_atom, std::uint32_t, std::uint32_t, std::string>()
+         && reply.get_as<std::uint32_t>(1) == static_cast<std::uint32_t>(json_reply_kind::value);
+}
+
 /// The text of the current exception, without "[json.exception.type_error.302] ".
 std::string text_of_conversion_error() {
   auto text = actors::text_of_exception();
@@ -129,14 +134,15 @@ void durable_core::on_json_call(net::handler_call& call, caf::behavior& handlers
     return;
   const auto& key = call.message.get_as<std::string>(3);
   // The promise takes the sender, which could not read a reply that a handler sent by itself.
-  held answer{self_->make_response_promise()};
+  held answer{.promise = self_->make_response_promise(), .since = handler_began_};
   bool is_repeat = false;
   answer.reply = answer_json_call(call.message.get_as<std::string>(1),
                                   call.message.get_as<std::string>(2), key, handlers, is_repeat);
+  answer.call_failed = !call_succeeded(answer.reply);
   admit_actions();
   const session::reply_id id{++last_reply_};
   if (is_repeat ? rules_.admit_repeat(id, key) : rules_.admit(id, instance_->valid()))
-    answer.promise.deliver(std::move(answer.reply));
+    send_reply(answer);
   else
     held_.emplace_hint(held_.end(), id, std::move(answer));
   settle_soon();

@@ -75,6 +75,7 @@ durable_core::durable_core(durable_actor& self, durable_setup setup,
       reply_patience_(start.reply_patience),
       verifies_saves_(start.verifies_saves || setup_.options->verify_saves),
       mistakes_{net::logger{start.node}, instance_->key(), start.type},
+      meter_(start.meters->at(start.type)),
       write_schema_(schema_to_write(*setup_.options, start.state)),
       rules_(term::from_canonical(instance_->key()), token{instance_->token()}, start.state,
              {.schema = write_schema_,
@@ -169,7 +170,7 @@ caf::behavior durable_core::make_behavior() {
   return net::intercept(handlers,
                         [this, handlers, own = own_handlers()](net::handler_call& call) mutable {
                           if (self_->current_message_id().is_request() || !call.invoke(own))
-                            on_message(call, handlers);
+                            measure_message(call, handlers);
                           note_own_requests();
                         });
 }
@@ -209,12 +210,39 @@ void durable_core::on_exit() {
 
 void durable_core::break_promises(const caf::error& why) {
   for (const auto id : rules_.abandon())
-    if (auto& promise = held_.at(id).promise; promise.pending())
+    if (auto& promise = held_.at(id).promise; promise.pending()) {
+      meter_->count_error();
       net::break_promise(promise, why);
+    }
   held_.clear();
 }
 
 // -- messages -------------------------------------------------------------------------------------
+
+void durable_core::measure_message(net::handler_call& call, caf::behavior& handlers) {
+  using status = net::handler_call::status;
+  const bool is_request = self_->current_message_id().is_request();
+  const auto count = [&](bool failed) {
+    const auto time = actors::type_meter::clock::now() - handler_began_;
+    instance_->count_handled();
+    meter_->count_handler(time);
+    if (is_request && call.reply)
+      meter_->count_reply(time);
+    if (failed)
+      meter_->count_error();
+  };
+  handler_began_ = actors::type_meter::clock::now();
+  try {
+    on_message(call, handlers);
+  } catch (...) {
+    count(true);
+    throw;
+  }
+  if (call.outcome == status::handled)
+    count(call.reply && call.reply->match_elements<caf::error>());
+  else if (call.outcome == status::unmatched && is_request)
+    count(true);
+}
 
 void durable_core::on_message(net::handler_call& call, caf::behavior& handlers) {
   if (rules_.closing()) {
@@ -262,12 +290,12 @@ void durable_core::on_message(net::handler_call& call, caf::behavior& handlers) 
 void durable_core::on_delivery(net::handler_call& call, caf::behavior& handlers) {
   call.outcome = net::handler_call::status::handled;
   // The promise takes the sender, so that no handler can answer in its place.
-  held answer{self_->make_response_promise()};
+  held answer{.promise = self_->make_response_promise(), .since = handler_began_};
   answer.reply = courier_.receive(call.message.get_as<std::string>(1), handlers);
   settle_soon();
   admit_actions();
   if (const session::reply_id id{++last_reply_}; rules_.admit(id, instance_->valid()))
-    answer.promise.deliver(std::move(answer.reply));
+    send_reply(answer);
   else
     held_.emplace_hint(held_.end(), id, std::move(answer));
 }
@@ -389,11 +417,19 @@ void durable_core::admit_reply(net::handler_call& call) {
 
 void durable_core::hold_reply(session::reply_id id, net::handler_call& call) {
   if (call.reply)
-    held_.emplace_hint(held_.end(), id,
-                       held{self_->make_response_promise(), std::move(*call.reply)});
+    held_.emplace_hint(
+      held_.end(), id,
+      held{self_->make_response_promise(), std::move(*call.reply), {}, handler_began_});
   call.reply.reset();
   if (rules_.wants_save())
     settle_soon();
+}
+
+void durable_core::send_reply(held& answer) {
+  meter_->count_reply(actors::type_meter::clock::now() - answer.since);
+  if (answer.call_failed || answer.reply.match_elements<caf::error>())
+    meter_->count_error();
+  answer.promise.deliver(std::move(answer.reply));
 }
 
 void durable_core::admit_actions() {
@@ -509,8 +545,13 @@ void durable_core::save(std::uint64_t now) {
 
 void durable_core::send_save(std::optional<registry::save> command) {
   // Without an agent the node has ended, and its host kills this instance.
-  if (command && agent_)
-    caf::anon_send(agent_, actors::save_request{self_->address(), std::move(*command)});
+  if (!command || !agent_)
+    return;
+  std::uint64_t bytes = 0;
+  for (const auto& [name, part] : command->parts)
+    bytes += name.size() + part.size();
+  meter_->count_save(bytes);
+  caf::anon_send(agent_, actors::save_request{self_->address(), std::move(*command)});
 }
 
 void durable_core::on_save_result(const session::save_result& outcome) {
@@ -533,7 +574,7 @@ void durable_core::release(const std::vector<session::reply_id>& replies) {
       if (released.action)
         run_action(released.action);
       else
-        released.promise.deliver(std::move(released.reply));
+        send_reply(released);
     } catch (...) {
       thrown = std::current_exception();
     }

@@ -106,11 +106,17 @@ private:
     caf::response_promise promise{};
     caf::message reply{};
     std::function<void()> action{};
+    /// When the handler of the reply began.
+    actors::type_meter::clock::time_point since{};
+    /// The reply is an error in the form of a call with JSON.
+    bool call_failed = false;
   };
 
   /// Returns the host's time of day, and tells the rules how far the cluster's differs.
   [[nodiscard]] std::uint64_t read_clocks();
   [[nodiscard]] caf::behavior own_handlers();
+  /// Calls `on_message`, and counts the message, its time and its error.
+  void measure_message(net::handler_call& call, caf::behavior& handlers);
   void on_message(net::handler_call& call, caf::behavior& handlers);
   void on_delivery(net::handler_call& call, caf::behavior& handlers);
   void on_json_call(net::handler_call& call, caf::behavior& handlers);
@@ -133,6 +139,8 @@ private:
   [[nodiscard]] bool has_receiver(const net::handler_call& call) const;
   void admit_reply(net::handler_call& call);
   void hold_reply(session::reply_id id, net::handler_call& call);
+  /// Counts the reply, and lets it leave.
+  void send_reply(held& answer);
   void admit_actions();
   void run_action(const std::function<void()>& action);
 
@@ -175,6 +183,8 @@ private:
   std::chrono::milliseconds reply_patience_;
   bool verifies_saves_;
   actors::mistake_reporter mistakes_;
+  std::shared_ptr<actors::type_meter> meter_;
+  actors::type_meter::clock::time_point handler_began_{};
   /// The schema of its saves.
   std::uint64_t write_schema_;
   session::durable_instance rules_;

@@ -177,6 +177,7 @@ void durable_core::run_alarm(std::uint64_t now) {
     rules_.on_alarm_failed(now, *due);
     return;
   }
+  meter_->count_alarm(*due, now);
   const auto why = finish_turn([&] { (*handler)(wall_time{std::chrono::milliseconds{*due}}); });
   if (!why.empty()) {
     warn("a durable singleton's alarm handler threw: its changes are undone, and it will run again",
@@ -196,6 +197,7 @@ void durable_core::run_named_alarms(std::uint64_t now) {
     const auto alarm = rows().take_due_alarm(now);
     if (!alarm)
       return;
+    meter_->count_alarm(alarm->due_ms, now);
     const auto why = finish_turn([&] {
       const auto known = named_alarm_handlers_.find(alarm->kind);
       if (known == named_alarm_handlers_.end())

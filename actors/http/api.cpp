@@ -15,6 +15,7 @@
 #include "actors/http/call_route.hpp"
 #include "actors/http/event_stream.hpp"
 #include "actors/http/key_lists.hpp"
+#include "actors/node/cluster_activity.hpp"
 #include "libpaxtor/base/json.hpp"
 #include "libpaxtor/base/text.hpp"
 
@@ -172,6 +173,7 @@ const api::route api::routes[] = {
   {"calls", "", "", &api::calls},
   {"locks", "", "prefix node waited after limit", &api::locks},
   {"names", "", "prefix node after limit", &api::names},
+  {"types", "", "", &api::types},
   {"entries", "BUCKET", "bucket prefix after limit", &api::entries},
   {"buckets", "", "prefix after limit", &api::buckets},
   {"states", "", "kind prefix after limit type tag warnings", &api::states},
@@ -240,6 +242,18 @@ reply api::names(const std::string&, const request& what) {
   if (const auto fault = read_page(what, page); !fault.empty())
     return refusal(400, fault);
   return ask<name_list>([&](auto& self) { return door_.list_names(self, page); });
+}
+
+reply api::types(const std::string&, const request&) {
+  member_list nodes;
+  auto listed = ask<member_list>(
+    [&](auto& self) { return door_.members(self, {.deadline = question_patience}); },
+    [&](const member_list& all) {
+      nodes = all;
+      return reply{};
+    });
+  // Outside `ask`, so that a silent host does not use up the places of other questions.
+  return listed.status == 200 ? shown(json(actors::gather_activity(door_, nodes))) : listed;
 }
 
 reply api::entries(const std::string& bucket, const request& what) {

@@ -68,6 +68,7 @@ private:
   [[nodiscard]] reply calls(const std::string& rest, const request& what);
   [[nodiscard]] reply locks(const std::string& rest, const request& what);
   [[nodiscard]] reply names(const std::string& rest, const request& what);
+  [[nodiscard]] reply types(const std::string& rest, const request& what);
   [[nodiscard]] reply entries(const std::string& bucket, const request& what);
   [[nodiscard]] reply buckets(const std::string& rest, const request& what);
   [[nodiscard]] reply states(const std::string& rest, const request& what);

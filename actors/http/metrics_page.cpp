@@ -4,9 +4,12 @@
 #include <chrono>
 #include <cmath>
 #include <cstdint>
+#include <filesystem>
 #include <fstream>
 #include <limits>
+#include <map>
 #include <string>
+#include <system_error>
 #include <utility>
 #include <vector>
 
@@ -18,6 +21,7 @@
 
 #include "actors/common/boot_clock.hpp"
 #include "libpaxtor/base/errc_texts.hpp"
+#include "libpaxtor/registry/level.hpp"
 #include "net/telemetry/metrics.hpp"
 
 namespace paxtor::http {
@@ -32,6 +36,8 @@ constexpr double ns_per_second = 1e9;
 /// Mailboxes that frames are sent to, by the number of net::mailbox.
 constexpr std::string_view mailboxes[] = {"none",     "hub",     "agent", "acceptor",
                                           "proposer", "learner", "users"};
+
+using counts_by_type = std::map<std::string, actors::type_counts>;
 
 /// Families as they are written, each with its help.
 class page {
@@ -62,6 +68,31 @@ public:
                                               : std::numeric_limits<double>::infinity()});
     }
     to.sample_sum = static_cast<double>(from.sum()) / unit;
+  }
+
+  /// A family with a series for each type. None if there is no type.
+  void count(const char* name, const char* help, const counts_by_type& types,
+             std::uint64_t actors::type_counts::*number) {
+    if (!types.empty())
+      count(name, help, 0);
+    for (const auto& [type, counts] : types)
+      label("type", type).counter.value = static_cast<double>(counts.*number);
+  }
+  void show(const char* name, const char* help, const counts_by_type& types,
+            actors::time_counts actors::type_counts::*times) {
+    if (!types.empty())
+      add(name, help, MetricType::Histogram);
+    for (const auto& [type, counts] : types) {
+      auto& to = label("type", type).histogram;
+      for (std::size_t i = 0; i < actors::type_time_buckets; ++i) {
+        to.sample_count += (counts.*times).buckets[i];
+        to.bucket.push_back(
+          {to.sample_count, i < std::size(actors::type_time_bounds)
+                              ? static_cast<double>(actors::type_time_bounds[i]) / ns_per_second
+                              : std::numeric_limits<double>::infinity()});
+      }
+      to.sample_sum = static_cast<double>((counts.*times).sum_ns) / ns_per_second;
+    }
   }
 
   /// One more of the family that was added last.
@@ -148,6 +179,42 @@ void add_singletons(page& to, const metrics_sources& from) {
   to.count("paxtor_handle_messages_lost_total",
            "One-way messages that were in flight when a link closed",
            static_cast<double>(from.names.lost()));
+}
+
+void add_type_metrics(page& to, const actors::type_meters& meters) {
+  using actors::type_counts;
+  if (meters.empty())
+    return;
+  counts_by_type all;
+  counts_by_type durable;
+  to.show("paxtor_type_running", "Instances on this node", 0);
+  for (const auto& [type, meter] : meters) {
+    to.label("type", type).gauge.value = static_cast<double>(meter->running());
+    all[type] = meter->read();
+    if (meter->durable())
+      durable[type] = all[type];
+  }
+  to.count("paxtor_type_starts_total", "Instances started, including restarts", all,
+           &type_counts::starts);
+  to.count("paxtor_type_passivations_total", "Instances that ended because they idled or retired",
+           all, &type_counts::passivations);
+  to.count("paxtor_type_requests_total", "Requests; for a durable type also one-way messages", all,
+           &type_counts::requests);
+  to.count("paxtor_type_errors_total",
+           "Durable types: requests that failed, including errors that a handler returned", durable,
+           &type_counts::errors);
+  to.show("paxtor_type_handler_seconds", "Durable types: time in a message handler", durable,
+          &type_counts::handler);
+  to.show("paxtor_type_reply_seconds",
+          "Durable types: time from the start of a handler until its reply leaves, with the save",
+          durable, &type_counts::reply);
+  to.count("paxtor_type_saves_total", "Durable types: saves sent to the cluster", durable,
+           &type_counts::saves);
+  to.count("paxtor_type_saved_bytes_total", "Durable types: size of the data in these saves",
+           durable, &type_counts::saved_bytes);
+  to.show("paxtor_type_alarm_late_seconds",
+          "Durable types: time from when an alarm was due until its handler began", durable,
+          &type_counts::alarm_late);
 }
 
 void add_traffic(page& to, const char* frames, const char* frames_help, const char* bytes,
@@ -262,6 +329,34 @@ void add_stored_data(page& to, const net::metrics& from) {
   to.show("paxtor_cluster_alarm_overdue_seconds",
           "Time since the oldest unhandled alarm was due; 0 if none is due",
           due.count() == 0 ? 0 : std::max(late.count(), 0.0));
+  if (static_cast<std::uint64_t>(learner.level.value()) < registry::backup_time_level)
+    return;
+  const auto backup_ms = static_cast<double>(learner.last_backup.value());
+  to.show("paxtor_cluster_backup_age_seconds",
+          "Time since the last 'paxtor snapshot save'; +Inf without one; absent below level 2",
+          backup_ms == 0
+            ? HUGE_VAL
+            : std::max(static_cast<double>(actors::unix_ms()) - backup_ms, 0.0) / 1000);
+}
+
+void add_data_dir(page& to, const std::string& path) {
+  namespace fs = std::filesystem;
+  std::error_code failed;
+  std::uintmax_t bytes = 0;
+  for (fs::recursive_directory_iterator file{path, fs::directory_options::skip_permission_denied,
+                                             failed};
+       !failed && file != fs::recursive_directory_iterator{}; file.increment(failed)) {
+    std::error_code no_file;
+    const auto size = file->file_size(no_file);
+    bytes += no_file ? 0 : size;
+  }
+  if (!failed)
+    to.show("paxtor_store_bytes", "Size of the files in the data directory",
+            static_cast<double>(bytes));
+  // Some file systems do not count their space.
+  if (const auto space = fs::space(path, failed); !failed && space.capacity != 0)
+    to.show("paxtor_disk_free_bytes", "Free space on the disk of the data directory",
+            static_cast<double>(space.available));
 }
 
 void add_disk(page& to, const net::metrics& from) {
@@ -287,11 +382,15 @@ std::string metrics_page(const metrics_sources& from) {
   add_locks(result, numbers);
   add_lease(result, from);
   add_singletons(result, from);
+  add_type_metrics(result, from.types);
   add_links(result, from.peers);
   if (from.keeps_log) {
     add_log(result, numbers);
     add_stored_data(result, numbers);
     add_disk(result, numbers);
+    // A stalled disk could block the very scrape that reports it.
+    if (!from.data_dir.empty() && numbers.disk.waited.value() == 0)
+      add_data_dir(result, from.data_dir);
   }
   return result.text();
 }

@@ -69,6 +69,7 @@ node::node(caf::actor_system& sys, plan what)
       peers_(std::make_shared<net::peer_table>()),
       names_(std::make_shared<name_table>(sys, plan_.handle_buffer_bytes)),
       lease_(std::make_shared<detail::lease_view>()),
+      meters_(std::make_shared<type_meters>(make_type_meters(sys))),
       progress_(std::make_shared<join_progress>()) {}
 
 node::~node() = default;
@@ -380,7 +381,7 @@ caf::error node::start(net::parking_unit* unit, const std::function<void()>& sta
   const session::host_limits limits{.move_timeout = plan_.options.move_timeout,
                                     .capacity = plan_.options.capacity};
   host_ = net::spawn_own_thread<host_actor>(*sys_, plan_.options.name, unit, limits, lease_, clock_,
-                                            names_->poster());
+                                            names_->poster(), meters_);
   names_->resolver(agent_);
   if (plan_.keeps_log())
     if (auto problem = start_voter(std::move(seal)))
@@ -430,6 +431,11 @@ caf::error node::start(net::parking_unit* unit, const std::function<void()>& sta
 }
 
 // -- what paxtor::cluster calls -------------------------------------------------------------------
+
+caf::actor node::hub() const {
+  std::lock_guard guard{mutex_};
+  return leaving_ ? caf::actor{} : hub_;
+}
 
 caf::actor node::agent() const {
   std::lock_guard guard{mutex_};

@@ -63,6 +63,8 @@ public:
 
   /// The session agent. Null once the node is leaving.
   [[nodiscard]] caf::actor agent() const;
+  /// Null once the node is leaving.
+  [[nodiscard]] caf::actor hub() const;
   /// Null once it has stopped.
   [[nodiscard]] caf::actor_system* system() const;
   [[nodiscard]] caf::strong_actor_ptr named(const key& k, const std::string& type,
@@ -99,7 +101,8 @@ public:
   [[nodiscard]] const detail::lease_view& lease() const { return *lease_; }
 
   [[nodiscard]] http::metrics_sources numbers() const {
-    return {*peers_, *names_, *lease_, plan_.options.ttl, plan_.keeps_log()};
+    return {*peers_,           *names_,          *lease_, *meters_, plan_.options.data_dir,
+            plan_.options.ttl, plan_.keeps_log()};
   }
 
   /// It leaves, or has left: nobody can use it any more.
@@ -138,6 +141,7 @@ private:
   std::shared_ptr<net::peer_table> peers_;
   std::shared_ptr<name_table> names_;
   std::shared_ptr<detail::lease_view> lease_;
+  std::shared_ptr<const type_meters> meters_;
   std::shared_ptr<watchdog> dog_;
   std::shared_ptr<join_progress> progress_;
   /// Shared with the agent, which tells it who votes.

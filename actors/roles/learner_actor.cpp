@@ -262,6 +262,8 @@ void learner_actor::count() const {
   to.alarms.set(static_cast<std::int64_t>(all.alarms));
   to.next_alarm.set(all.next_alarm.value_or(wall_time{}).time_since_epoch().count());
   to.entries.set(static_cast<std::int64_t>(all.entries));
+  to.last_backup.set(all.last_backup.value_or(wall_time{}).time_since_epoch().count());
+  to.level.set(static_cast<std::int64_t>(all.level));
 }
 
 void learner_actor::watch_disk() {

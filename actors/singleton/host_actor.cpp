@@ -48,7 +48,8 @@ std::set<std::string> names_of_types(const std::map<std::string, durable_type>& 
 
 host_actor::host_actor(caf::actor_config& cfg, std::string node, net::parking_unit* unit,
                        session::host_limits limits, std::shared_ptr<const detail::lease_view> lease,
-                       std::shared_ptr<const time_of_day> wall_clock, post_to_name post)
+                       std::shared_ptr<const time_of_day> wall_clock, post_to_name post,
+                       std::shared_ptr<const type_meters> meters)
     : net::own_actor(cfg),
       log_(node),
       unit_(unit),
@@ -57,6 +58,8 @@ host_actor::host_actor(caf::actor_config& cfg, std::string node, net::parking_un
       host_(limits, names_of_types(durable_types_)),
       lease_(std::move(lease)) {
   durable_start_.post = std::move(post);
+  durable_start_.meters =
+    meters ? std::move(meters) : std::make_shared<type_meters>(make_type_meters(home_system()));
   durable_start_.verifies_saves = verifies_all_saves(home_system());
   // Up to half goes to callers' open requests, and the last save needs the rest.
   durable_start_.reply_patience =
@@ -120,6 +123,8 @@ caf::behavior host_actor::make_behavior() {
     [this](failures_atom, const std::string& name, std::uint64_t grant) {
       return failures_of(term::from_canonical(name), token{grant});
     },
+    [this](activity_atom) { return encoded_activity(); },
+    [this](count_atom, std::uint64_t first) { count_slice(local_actor_id{first}); },
     [this](initialized_atom, caf::actor_id id) {
       const auto known = instances_.find(local_actor_id{id});
       if (known != instances_.end() && !net::has_ended(known->second.actor.get()))
@@ -151,7 +156,7 @@ bool host_actor::takes_from_afar(const caf::mailbox_element& what) const {
   return what.mid.is_response()
            ? content.match_elements<let_go_atom>() || content.match_elements<caf::error>()
            : content.match_elements<ask_atom, std::uint64_t, std::string, std::uint64_t>()
-               || content.match_elements<caf::get_atom>()
+               || content.match_elements<caf::get_atom>() || content.match_elements<activity_atom>()
                || content.match_elements<failures_atom, std::string, std::uint64_t>();
 }
 
@@ -166,7 +171,8 @@ bool host_actor::is_urgent(const caf::mailbox_element& what) const {
 
 void host_actor::on_exit() {
   // Nothing that a node started outlives its stay.
-  for (const auto& [id, running] : instances_) {
+  for (auto& [id, running] : instances_) {
+    count_end(running, false);
     if (running.state->reason() != stop_reason::lease_lost)
       running.state->set_reason(stop_reason::leave);
     net::kill(running.actor);
@@ -196,9 +202,10 @@ void host_actor::on_down(const caf::down_msg& down) {
     return;
   known->second.state->set_ended();
   const auto asked = known->second.state->reason();
+  const bool failed = is_failure(down.reason);
+  count_end(known->second, !failed && (asked == stop_reason::idle || asked == stop_reason::retire));
   const net::guest last{std::move(known->second.actor)};
   instances_.erase(known); // The front has the actor, too.
-  const bool failed = is_failure(down.reason);
   // The history should say who wanted this end, and not only that it was orderly.
   host_.on_exited(boot_now(), id, failed,
                   failed || asked == stop_reason::none ? describe(down.reason)

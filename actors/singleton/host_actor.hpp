@@ -27,6 +27,7 @@
 #include "actors/common/local_messages.hpp"
 #include "actors/durable/durable_types.hpp"
 #include "actors/durable/save_messages.hpp"
+#include "actors/singleton/activity_window.hpp"
 #include "libpaxtor/registry/effects.hpp"
 #include "libpaxtor/session/singleton/host.hpp"
 #include "net/caf/arguments.hpp"
@@ -55,6 +56,12 @@ using let_go_atom = detail::atom<"pxLetGo">;
 /// row, and when it is started again: an encoded report, singleton_failures.
 using failures_atom = detail::atom<"pxFailures">;
 
+/// Any node -> host: (activity_atom). The answer is an encoded host_activity.
+using activity_atom = detail::atom<"pxActivity">;
+
+/// The host to itself: (count_atom, actor id). The pass of its activity_window goes on there.
+using count_atom = detail::atom<"pxCount">;
+
 /// To the host: (initialized_atom, actor id). The instance's actor function has returned or thrown.
 using initialized_atom = detail::atom<"pxInited">;
 
@@ -72,13 +79,15 @@ struct made_singleton {
   std::shared_ptr<void> parked{};
 };
 
+[[nodiscard]] type_meters make_type_meters(const caf::actor_system& sys);
+
 /// One per node; detached. It drives session::host, which decides what happens to this node's
 /// singletons: this actor only spawns, monitors, kills and sends.
 ///
 /// Mailbox: start_singleton, hand_over, stop_singletons, level_atom and load_result of the session
-/// agent, and of any node ask_atom, failures_atom, and (get_atom), whose answer says only that all
-/// that was sent before has come; retire_instance_atom of an instance; time_moved_atom;
-/// initialized_atom; status_atom.
+/// agent, and of any node ask_atom, failures_atom, activity_atom, and (get_atom), whose answer says
+/// only that all that was sent before has come; retire_instance_atom of an instance;
+/// time_moved_atom; initialized_atom; status_atom.
 ///
 /// It never waits for code of the user: constructors run on starters. One starter is enough while
 /// it gets on; when it does not, another takes the orders that wait behind it.
@@ -88,7 +97,7 @@ public:
              session::host_limits limits = {},
              std::shared_ptr<const detail::lease_view> lease = nullptr,
              std::shared_ptr<const time_of_day> wall_clock = std::make_shared<time_of_day>(),
-             post_to_name post = {});
+             post_to_name post = {}, std::shared_ptr<const type_meters> meters = nullptr);
 
   caf::behavior make_behavior() override;
   void on_exit() override;
@@ -111,6 +120,10 @@ private:
     /// Peers get this in place of `actor` (net::front_of).
     caf::strong_actor_ptr front{};
     bool durable = false;
+    type_meter* meter = nullptr;
+    /// The requests in `traffic` that `meter` has counted. A durable instance counts by itself.
+    std::uint64_t collected = 0;
+    activity_window::marks marks{};
   };
 
   void on_down(const caf::down_msg& down);
@@ -142,6 +155,15 @@ private:
   /// Null if the peer has ended.
   [[nodiscard]] caf::actor agent_of(session::peer_id peer) const;
   void warn_of_peer(const term& name, const std::string& why);
+
+  // -- host_activity.cpp -------------------------------------------------------------------------
+  void count_start(instance& started, const std::string& type);
+  static void count_end(instance& ended, bool passivated);
+  /// Brings the meter up to date. Returns the instance's requests since its start.
+  static std::uint64_t collect_requests(instance& running);
+  /// Visits some instances from `first` on, and sets the timer for the next ones.
+  void count_slice(local_actor_id first);
+  [[nodiscard]] std::string encoded_activity() const;
 
   // -- host_starts.cpp ---------------------------------------------------------------------------
   struct worker {
@@ -178,6 +200,8 @@ private:
   std::uint64_t last_peer_ = 0;
   /// The times for which an overdue_atom is on its way.
   std::set<time_point> timers_;
+  /// From the first start on.
+  std::optional<activity_window> activity_;
 
   /// Orders that no starter has yet.
   std::deque<registry::start_singleton> orders_;

@@ -217,6 +217,7 @@ void host_actor::adopt(const made_singleton& what, const registry::singleton_spe
     if (packed.idle_ms == 0 && spec.activate != registry::activation::always)
       packed.idle_ms = static_cast<std::uint64_t>(type->second.idle_ms.value_or(0));
   }
+  count_start(added, spec.type);
   net::monitor_exit(address(), what.actor);
   host_.on_spawned(boot_now(), what.name, what.grant, id, times_of(packed), true);
   if (what.state->adopt(id.value))

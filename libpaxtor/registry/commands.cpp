@@ -346,6 +346,8 @@ struct validator {
            && check_origin(x.from, why);
   }
 
+  bool operator()(const record_backup& x) const { return check_origin(x.from, why); }
+
   bool operator()(const record_call& x) const {
     return check_text(x.operator_name, why) && check_text(x.summary, why);
   }

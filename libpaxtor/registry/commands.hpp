@@ -528,12 +528,25 @@ struct singleton_crashed {
   void fields(auto& archive) { archive(from, name, grant); }
 };
 
+/// Notes that a backup has been written, so that monitoring can tell its age. No rule reads it.
+struct record_backup {
+  using reply = cluster_counts;
+
+  origin from;
+
+  [[nodiscard]] static bool repeatable() { return true; }
+  [[nodiscard]] static std::uint64_t level() { return backup_time_level; }
+  [[nodiscard]] static bool needs_operator() { return true; }
+  [[nodiscard]] static std::string summary() { return "record a backup"; }
+  void fields(auto& archive) { archive(from); }
+};
+
 /// Append only: the position is the number in the log. A new command needs a new feature level.
 using command = std::variant<open_session, close_session, expire_session, acquire, withdraw,
                              owner_exited, resolve, forget, started, start_failed, singleton_exited,
                              put, certify_end, drain, reap, set_level, advance_clock, backing_off,
                              control, rebalance, save, set_quota, record_call, erase_entry,
-                             singleton_crashed>;
+                             singleton_crashed, record_backup>;
 
 template <class Command>
 concept has_reply = requires {

@@ -38,6 +38,8 @@ inline constexpr std::uint64_t quota_reserve_level = 2;
 /// S5: from this level on, a resolve places a singleton of an ended host ahead of `reap`, and
 /// `reap` keeps few start orders open. Below it, all of them restart in the order of their names.
 inline constexpr std::uint64_t asked_first_level = 2;
+/// From this level on, the registry knows the time of the last backup.
+inline constexpr std::uint64_t backup_time_level = 2;
 
 /// C11: from this level on, a singleton's cell may be extended.
 inline constexpr std::uint64_t extended_cells_level = 2;

@@ -53,7 +53,7 @@ bool instance_traffic::is_active(const caf::strong_actor_ptr& instance) {
 
 bool instance_traffic::has_open_requests(const caf::strong_actor_ptr& instance) {
   auto* actor = dynamic_cast<caf::scheduled_actor*>(instance->get());
-  if (actor == nullptr || !had_requests_ || probe_ == probe::done)
+  if (actor == nullptr || requests_ == 0 || probe_ == probe::done)
     return false;
   if (auto expected = probe::waits; probe_.compare_exchange_strong(expected, probe::asked)) {
     // Only the actor runs this, so it lives then.

@@ -17,7 +17,7 @@ namespace paxtor::net {
 [[nodiscard]] bool awaits_replies(const caf::scheduled_actor& self);
 
 /// Senders' threads write it, and the host reads it from time to time. A message costs one relaxed
-/// load. With CAF 0.17, a request also costs two additions.
+/// load. A request also costs an addition, or two with CAF 0.17.
 class instance_traffic : public std::enable_shared_from_this<instance_traffic> {
 public:
   void on_message() {
@@ -25,17 +25,12 @@ public:
       received_.store(true, std::memory_order_relaxed);
   }
 
+  void on_request() { requests_.fetch_add(1, std::memory_order_relaxed); }
+  [[nodiscard]] std::uint64_t requests() const { return requests_.load(std::memory_order_relaxed); }
+
 #if CAF_VERSION_MAJOR < 1
-  void on_request() {
-    requests_.fetch_add(1, std::memory_order_relaxed);
-  }
   void on_answer() {
     answers_.fetch_add(1, std::memory_order_release);
-  }
-#else
-  void on_request() {
-    if (!had_requests_.load(std::memory_order_relaxed))
-      had_requests_.store(true, std::memory_order_relaxed);
   }
 #endif
 
@@ -58,7 +53,7 @@ private:
   alignas(CAF_CACHE_LINE_SIZE) std::atomic<std::uint64_t> answers_ = 0;
 #else
   enum class probe : std::uint8_t { waits, asked, done };
-  std::atomic<bool> had_requests_ = false;
+  std::atomic<std::uint64_t> requests_ = 0;
   std::atomic<probe> probe_ = probe::waits;
 #endif
 };

@@ -160,6 +160,8 @@ struct metrics {
     gauge alarms;
     gauge next_alarm; ///< milliseconds since 1970; 0: none is set
     gauge entries;
+    gauge last_backup; ///< milliseconds since 1970; 0: none is known
+    gauge level;
     std::array<counter, reasons> ended; ///< sessions, by end_reason; the leader alone counts
   } learner;
 

@@ -113,7 +113,7 @@ std::vector<answer_sample> answers() {
      "9204dc0012a13102a5636c6f636ba26e3102a3683a3103040891a26e320a96a26e30050605a762792068616e640"
      "7a26d65ce000111709781a47a6f6e65a162c3c3c3c3c309a3776879019302c0a4626f6f6d"},
     {cluster_counts{1, 2, 3, 4, 5, 6, 7, 8, 9, 10, 11, false, 12, 13, 14, 15, 16, 17, at},
-     "9205dc00160102030405060708090a0bc20c0d0e0f1011ce00011170000000"},
+     "9205dc00170102030405060708090a0bc20c0d0e0f1011ce00011170000000c0"},
     {voter_set{change_state::refused, "why", {voter}, {}, 1, 2, 3, "a, b"},
      "92069b02a3776879919ca26e31a3683a3102c3c3cd012c030400c0c0c090010203a4612c2062c0c0c0"},
     {drain_report{"n1", 2, 3, true, 4, 5, 6, {moving}, true, 7, {{"1", "n2", "e"}}},
@@ -192,6 +192,7 @@ std::vector<sample> samples() {
     {certify_end{node_id{1}, session_id{3}, end_reason::forced, {}, "d", 0, true},
      "920c97010305a0a16400c3"},
     {singleton_crashed{from, name, token{11}}, "92189393cd012cce0001117007a75b2261222c315d0b"},
+    {record_backup{from}, "92199193cd012cce0001117007"},
     {drain{from, "n1", false}, "920d9393cd012cce0001117007a26e31c2"},
     {reap{40}, "920e9128"},
     {set_level{1, ballot{4, voter_id{5}}, true}, "920f9301920405c3"},

@@ -88,6 +88,14 @@ TEST_CASE("S6: only an operator's command is proposed, and both are recorded") {
   }
 }
 
+TEST_CASE("S6: only an operator may record a backup") {
+  guarded_lessor leader{true, registry::backup_time_level};
+  CHECK(proposed(leader.send_command(client, registry::record_backup{}))
+        == texts{": record a backup"});
+  CHECK(proposed(leader.send_command(alice, registry::record_backup{}))
+        == texts{"alice: record a backup", "call"});
+}
+
 TEST_CASE("S6: the record of a refusal names the certificate") {
   const auto out =
     guarded_lessor{}.send_command({node, "", "jobs"}, registry::drain{{}, "other", true});

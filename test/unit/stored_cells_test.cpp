@@ -419,4 +419,21 @@ TEST_CASE("C7: only a cluster that is founded at level 2 begins with a quota of 
   older.check_image();
 }
 
+TEST_CASE("from level 2 on, the counts and the image have the time of the last backup") {
+  cluster_world cluster{0};
+  cluster.reg.time_is(5'000'000);
+  CHECK(cluster.ask(record_backup{cluster.from(cluster.caller)}).code == status::invalid);
+  cluster.apply(set_level{2, cluster.reg.epoch()});
+  CHECK_FALSE(cluster.query(query_counts{}).last_backup.has_value());
+  const record_backup first{cluster.from(cluster.caller)};
+  CHECK(cluster.ask(first).code == status::ok);
+  // A repeat is no new backup.
+  cluster.reg.time_is(6'000'000);
+  CHECK(cluster.ask(first).code == status::ok);
+  machine restored;
+  REQUIRE(restored.restore(cluster.reg.image()));
+  const auto recorded = restored.ask(query_counts{}).last_backup.value_or(wall_time{});
+  CHECK(recorded.time_since_epoch().count() == 5'000'000);
+}
+
 } // namespace stored_cells_test

@@ -103,6 +103,10 @@ std::unique_ptr<client> client::join(const node_options& options, caf::error& pr
   return result;
 }
 
+std::unique_ptr<client> client::join_briefly(const node_options& options, caf::error& problem) {
+  return join(options, problem, [](auto& config) { net::set_workers(config, command_workers); });
+}
+
 client::~client() {
   if (api_)
     api_.leave();
@@ -136,8 +140,7 @@ std::unique_ptr<client> join_for_command(const settings& given, const std::strin
             + ". If this process is killed, its lock is free only after the ttl, and a "
               "strict one after 'paxtor release --force'");
   caf::error problem;
-  auto result =
-    client::join(options, problem, [](auto& config) { net::set_workers(config, command_workers); });
+  auto result = client::join_briefly(options, problem);
   // Here a time that ran out says that this node cannot join: scripts should not take it for a
   // lock's timeout.
   if (!result)

@@ -35,6 +35,10 @@ public:
   join(const node_options& options, caf::error& problem,
        const std::function<void(caf::actor_system_config&)>& more = {});
 
+  /// The same for a command, which needs few threads.
+  [[nodiscard]] static std::unique_ptr<client> join_briefly(const node_options& options,
+                                                            caf::error& problem);
+
   ~client();
   client(const client&) = delete;
   client& operator=(const client&) = delete;

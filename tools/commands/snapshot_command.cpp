@@ -169,11 +169,9 @@ session::backup_download download_backup(client& node, std::chrono::milliseconds
   return download;
 }
 
-/// Joins, downloads, leaves, and then replays the log. Throws a `failure`.
-snapshot_file fetch_snapshot_file(const snapshot_save_args& args,
-                                  std::chrono::milliseconds patience, progress_reporter& progress,
-                                  storage::snapshot_writer& out) {
-  auto node = join_for_command(args.given, "snapshot");
+/// Downloads, leaves, and then replays the log. Throws a `failure`.
+snapshot_file fetch_snapshot_file(std::unique_ptr<client> node, std::chrono::milliseconds patience,
+                                  progress_reporter& progress, storage::snapshot_writer& out) {
   storage::snapshot_header header;
   header.cluster_name = node->options().cluster;
   header.cluster = cluster_id{node->api().status().cluster_id};
@@ -194,6 +192,21 @@ snapshot_file fetch_snapshot_file(const snapshot_save_args& args,
   header.upto = state->upto;
   header.last = state->last;
   return storage::make_snapshot_file(std::move(header), state->image);
+}
+
+/// Joins again, and tells the cluster that a backup has been written.
+caf::error report_backup(const node_options& options, std::chrono::milliseconds patience) {
+  caf::error problem;
+  const auto node = client::join_briefly(options, problem);
+  if (!node)
+    return problem;
+  const auto request = detail::make_call(registry::command{registry::record_backup{}}, patience);
+  const auto send = [api = node->api(), request](caf::event_based_actor* self) {
+    return detail::call_sender::send(api, self, request);
+  };
+  const auto answer =
+    await<cluster_counts>(node->system(), patience + std::chrono::seconds{1}, send);
+  return answer ? caf::error{} : answer.error();
 }
 
 /// Holds back signals in this thread while it lives, so that Ctrl-C leaves no temporary file.
@@ -226,7 +239,9 @@ int run_snapshot_save(const snapshot_save_args& args, std::chrono::milliseconds 
     return complain(checked.why, exit_unavailable);
   progress_reporter progress;
   storage::snapshot_writer out{args.file};
-  auto file = fetch_snapshot_file(args, patience, progress, out);
+  auto node = join_for_command(args.given, "snapshot");
+  const auto options = node->options();
+  auto file = fetch_snapshot_file(std::move(node), patience, progress, out);
   // An earlier backup is replaced only by one that is known to load.
   progress.step("checking the data");
   const auto counts = count_backup(args.file, file.image);
@@ -238,6 +253,11 @@ int run_snapshot_save(const snapshot_save_args& args, std::chrono::milliseconds 
         !written.ok())
       return complain(written.why, exit_unavailable);
   }
+  if (counts.level >= registry::backup_time_level)
+    if (const auto problem = report_backup(options, patience))
+      mention("the backup is complete, but the cluster was not told, so monitoring still shows "
+              "the age of the one before: "
+              + describe(problem));
   if (args.given.json)
     print_json(snapshot_json(args.file, file, counts));
   else

@@ -9,6 +9,7 @@
 
 #include <CLI/CLI.hpp>
 
+#include "actors/node/cluster_activity.hpp"
 #include "tools/cli/exit_status.hpp"
 #include "tools/cli/owners.hpp"
 #include "tools/cli/query.hpp"
@@ -33,6 +34,7 @@ struct view {
   member_list members;
   lock_list waited;
   clock::time_point at;
+  actors::cluster_activity activity;
 };
 
 view look(client& node, std::chrono::milliseconds patience) {
@@ -49,6 +51,7 @@ view look(client& node, std::chrono::milliseconds patience) {
   result.waited = ask_cluster<lock_list>(node, patience,
                                          [&](auto* self) { return api.list_locks(self, waited); });
   result.at = clock::now();
+  result.activity = actors::gather_activity(api, result.members);
   const auto own = api.node_name();
   std::erase_if(result.members.members, [&](const node_report& one) { return one.node == own; });
   return result;
@@ -70,6 +73,53 @@ std::size_t height() {
   return size.ws_row;
 }
 
+std::string show_rate(double per_second) {
+  char text[32];
+  std::snprintf(text, sizeof text, "%.*f", per_second > 0 && per_second < 100 ? 1 : 0, per_second);
+  return text;
+}
+
+std::string show_percentile(const actors::time_counts& times, double share) {
+  const auto time = actors::percentile(times, share);
+  return time ? show_duration(std::chrono::ceil<std::chrono::microseconds>(*time)) : "-";
+}
+
+/// Prints the `most` busiest types. Returns the number of lines.
+std::size_t print_types(std::ostream& out, const actors::cluster_activity& activity,
+                        std::size_t most) {
+  std::vector<std::pair<std::string, actors::type_summary>> types{activity.types.begin(),
+                                                                  activity.types.end()};
+  std::stable_sort(types.begin(), types.end(), [](const auto& x, const auto& y) {
+    return x.second.requests > y.second.requests;
+  });
+  table rates{{"TYPE", ">RUNNING", ">REQ/S", ">ERR/S", ">SAVES/S", ">HANDLER P99", ">REPLY P99",
+               "BUSIEST KEY"}};
+  for (const auto& [name, type] : types) {
+    if (rates.size() == most)
+      break;
+    rates.add({name, std::to_string(type.running), show_rate(type.requests),
+               type.durable ? show_rate(type.errors) : "-",
+               type.durable ? show_rate(type.saves) : "-", show_percentile(type.handler, 0.99),
+               show_percentile(type.reply, 0.99),
+               type.busiest.empty() ? "-"
+                                    : shortened(type.busiest.front().key) + " ("
+                                        + show_rate(type.busiest.front().requests) + "/s)"});
+  }
+  std::ostringstream text;
+  if (!rates.empty())
+    rates.print(text);
+  if (types.size() > rates.size())
+    text << "and " << types.size() - rates.size() << " more\n";
+  if (const auto& missing = activity.missing; !missing.empty())
+    text << "The rates lack node "
+         << printable(missing.begin()->first + " (" + missing.begin()->second + ")")
+         << (missing.size() > 1 ? " and " + std::to_string(missing.size() - 1) + " more" : "")
+         << ".\n";
+  const auto lines = text.str().empty() ? std::string{} : text.str() + '\n';
+  out << lines;
+  return static_cast<std::size_t>(std::ranges::count(lines, '\n'));
+}
+
 void print(std::ostream& out, view now, const view& before, std::size_t rows) {
   const style look{STDOUT_FILENO};
   const auto seconds = std::max(std::chrono::duration<double>(now.at - before.at).count(), 1e-3);
@@ -88,6 +138,7 @@ void print(std::ostream& out, view now, const view& before, std::size_t rows) {
     rows -= rows > 0 ? 1 : 0;
   }
   out << '\n';
+  rows -= std::min(rows, print_types(out, now.activity, std::max<std::size_t>(3, rows / 4)));
   auto& nodes = now.members.members;
   std::stable_sort(nodes.begin(), nodes.end(), [](const node_report& x, const node_report& y) {
     return x.locks + x.waits + x.singletons > y.locks + y.waits + y.singletons;

@@ -111,6 +111,26 @@ groups:
           action: >-
             Do not restart another voter. Check the system log of that machine. If the other voters keep a quorum, this one
             exits after a minute.
+      - alert: PaxtorDiskNearlyFull
+        # Twice the default disk_reserve, or full within four hours.
+        expr: paxtor_disk_free_bytes < 512 * 2^20 or predict_linear(paxtor_disk_free_bytes[1h], 4 * 3600) < 0
+        for: 15m
+        labels: {severity: warning}
+        annotations:
+          summary: The disk of voter {{ $labels.instance }} is nearly full, or fills fast. At its disk_reserve, no saved state can grow.
+          action: >-
+            Enlarge the disk, or free some of it. paxtor_store_bytes is the voter's own share, and
+            'paxtor state list --largest 10' shows what takes the room.
+      - alert: PaxtorBackupOld
+        # The minimum, because a voter that is behind has not heard of the last one.
+        expr: min by (job) (paxtor_cluster_backup_age_seconds) > 2 * 86400 and max by (job) (paxtor_cluster_states) > 0
+        for: 1h
+        labels: {severity: warning}
+        annotations:
+          summary: The cluster has saved state, and no backup has succeeded for two days.
+          action: >-
+            Run 'paxtor snapshot save FILE', and check the timer that should run it. If you back up more often than daily,
+            lower the threshold.
       - alert: PaxtorCertificateEnds
         expr: paxtor_certificate_left_seconds < 14 * 86400
         labels: {severity: warning}
@@ -145,6 +165,35 @@ groups:
           action: >-
             'paxtor why NAME' says whether it lacks a host or fails to start. If it is no longer needed, run
             'paxtor singleton stop NAME'.
+      - alert: PaxtorTypeFails
+        expr: >-
+          sum by (job, type) (rate(paxtor_type_errors_total[5m]))
+          / sum by (job, type) (rate(paxtor_type_requests_total[5m])) > 0.25
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: More than a quarter of the requests to singletons of type {{ $labels.type }} fail.
+          action: >-
+            Read the logs of its hosts and callers. Errors that a handler returns count too: if these are normal for this
+            type, exclude it, or raise the threshold.
+      - alert: PaxtorTypeSlow
+        expr: histogram_quantile(0.99, sum by (job, type, le) (rate(paxtor_type_reply_seconds_bucket[5m]))) > 1
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: The p99 time until singletons of type {{ $labels.type }} reply is above 1 s.
+          action: >-
+            'paxtor top' shows the time in its handlers, and its busiest key. If the handlers are slow, move their work into
+            jobs. Otherwise the saves are slow: see PaxtorDiskSlow, and paxtor_type_saved_bytes_total.
+      - alert: PaxtorAlarmsLate
+        expr: histogram_quantile(0.9, sum by (job, type, le) (rate(paxtor_type_alarm_late_seconds_bucket[5m]))) > 10
+        for: 15m
+        labels: {severity: warning}
+        annotations:
+          summary: More than a tenth of the alarms of type {{ $labels.type }} run more than 10 s late.
+          action: >-
+            Check its hosts' logs for alarm handlers that throw, their CPU load, and their clocks. If many alarms are due at
+            the same moment, spread them out.
       - alert: PaxtorStateNearQuota
         expr: max by (job) (paxtor_cluster_state_bytes / paxtor_cluster_state_quota_bytes) > 0.8
         for: 5m

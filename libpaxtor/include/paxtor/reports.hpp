@@ -414,11 +414,14 @@ struct cluster_counts {
   /// Keys with `stored_state::near_limit`, and with `stored_state::stuck`.
   std::uint64_t states_near_limit = 0;
   std::uint64_t stuck_outboxes = 0;
+  /// When `paxtor snapshot save` last succeeded, by the leader's clock. Known from level 2 on.
+  std::optional<wall_time> last_backup{};
   bool operator==(const cluster_counts&) const = default;
   void fields(auto& archive) {
     archive(sessions, expired_with_strict_locks, locks, owners, waiters, names, entries, last_index,
             round, leader, level, granting, quarantined, waiting_for_host, states, state_bytes,
-            state_quota, alarms, next_alarm, unreadable_states, states_near_limit, stuck_outboxes);
+            state_quota, alarms, next_alarm, unreadable_states, states_near_limit, stuck_outboxes,
+            last_backup);
   }
 };
 

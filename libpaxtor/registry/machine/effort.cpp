@@ -19,9 +19,9 @@ bool may_read(const cell_cache& cache, const Command& cmd) {
     return !std::is_same_v<Command, forget> && cache.needs_read(state_kind::singleton, cmd.name);
   // These place any singletons, or count alarms.
   else if constexpr (requires { cmd.from; })
-    return std::is_same_v<
-             Command,
-             drain> || std::is_same_v<Command, rebalance> || std::is_same_v<Command, set_quota>;
+    return std::disjunction_v<std::is_same<Command, drain>, std::is_same<Command, rebalance>,
+                              std::is_same<Command, set_quota>,
+                              std::is_same<Command, record_backup>>;
   else
     return !std::is_same_v<Command, advance_clock>;
 }

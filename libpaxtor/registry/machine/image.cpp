@@ -28,6 +28,7 @@ struct image_front {
   cluster_phase phase = cluster_phase::serving;
   ttl_record ttls;
   std::uint64_t restored_time_ms = 0;
+  std::uint64_t last_backup_ms = 0;
   index last;
   std::optional<cell_section> cells;
 };
@@ -55,6 +56,7 @@ std::optional<image_front> load_front(image_reader& in, bool with_rows) {
     front.ttls.shared_ms = in.number_upto(max_logged_ttl_ms);
     front.ttls.longest_ms = in.number_upto(max_logged_ttl_ms);
     front.restored_time_ms = in.number();
+    front.last_backup_ms = in.number();
   }
   front.last = in.id<index>();
   if (in.has(level_2_image))
@@ -102,6 +104,7 @@ std::string machine::impl::save(image_scope scope, std::size_t most_bytes) const
     out.number(ttls.shared_ms);
     out.number(ttls.longest_ms);
     out.number(restored_time_ms);
+    out.number(last_backup_ms);
   }
   out.id(last);
   if (out.has(level_2_image))
@@ -129,6 +132,7 @@ bool machine::impl::load(const blob& image, bool share) {
   enter(front->phase);
   ttls = front->ttls;
   restored_time_ms = front->restored_time_ms;
+  last_backup_ms = front->last_backup_ms;
   last = front->last;
   epoch.round = in.number();
   epoch.voter = in.id<voter_id>();

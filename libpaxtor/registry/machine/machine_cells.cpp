@@ -121,4 +121,15 @@ void machine::impl::repeat(const set_quota& /*cmd*/, const session& /*from*/, an
   accept_with(reply, ask(query_counts{}, {}));
 }
 
+void machine::impl::run(index /*at*/, session& from, const record_backup& cmd, answer& reply,
+                        effect_list& /*out*/) {
+  last_backup_ms = events.now();
+  repeat(cmd, from, reply);
+}
+
+void machine::impl::repeat(const record_backup& /*cmd*/, const session& /*from*/,
+                           answer& reply) const {
+  accept_with(reply, ask(query_counts{}, {}));
+}
+
 } // namespace paxtor::registry

@@ -41,6 +41,8 @@ struct machine::impl {
   ttl_record ttls;
   /// As in `standing`.
   std::uint64_t restored_time_ms = 0;
+  /// The log's time of day at the last `record_backup`. 0: there was none.
+  std::uint64_t last_backup_ms = 0;
   /// Of this epoch, as far as it was applied here: see `lock_wanted`. Not in the image.
   std::uint64_t ends = 0;
 
@@ -78,6 +80,8 @@ struct machine::impl {
   static void repeat(const registry::save& cmd, const session& from, answer& reply);
   void run(index at, session& from, const set_quota& cmd, answer& reply, effect_list& out);
   void repeat(const set_quota& cmd, const session& from, answer& reply) const;
+  void run(index at, session& from, const record_backup& cmd, answer& reply, effect_list& out);
+  void repeat(const record_backup& cmd, const session& from, answer& reply) const;
   [[nodiscard]] refusal check_lock_writer(const session& from, const registry::save& cmd) const;
 
   /// Every other command goes to the one table that applies it.

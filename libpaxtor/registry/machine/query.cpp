@@ -280,6 +280,8 @@ cluster_counts machine::impl::ask(const query_counts&, const silences&) const {
   result.leader = epoch.voter.value;
   result.level = level;
   result.granting = !awaits_begin(phase);
+  if (last_backup_ms != 0)
+    result.last_backup = wall_time{std::chrono::milliseconds{last_backup_ms}};
   return result;
 }
 

@@ -1,13 +1,16 @@
 // /metrics: what it says, and that it is what the manual, board and alerts say.
 
+#include <cmath>
 #include <cstdio>
 #include <cstdlib>
 #include <filesystem>
 #include <fstream>
 #include <string>
 
+#include <paxtor/durable.hpp>
 #include <paxtor/error.hpp>
 
+#include "actors/client/call.hpp"
 #include "libpaxtor/registry/commands.hpp"
 #include "test/actors/http/web.hpp"
 
@@ -17,10 +20,8 @@ using namespace test;
 
 namespace {
 
-/// Of the first sample that begins so; -1: there is none.
-double value_of(const std::string& page, const std::string& name) {
-  const auto at = page.find("\n" + name + " ");
-  return at == std::string::npos ? -1 : std::stod(page.substr(at + name.size() + 2));
+caf::behavior make_number(paxtor::durable<int>* self) {
+  return {[self](where_atom) { return self->state(); }};
 }
 
 /// A voter with its log on a disk.
@@ -42,7 +43,14 @@ struct on_disk {
 TEST_CASE("http, metrics: names, types and meanings are those of the table, board and alerts") {
   on_disk store;
   {
+    more_types().push_back(
+      [](caf::actor_system_config& cfg) { paxtor::add_durable_type(cfg, "number", make_number); });
     web_node a{store.options};
+    more_types().pop_back();
+    // The voter notes the feature level a moment after its start.
+    REQUIRE(eventually([&] {
+      return metric_in(get(a.port, "/metrics").body, "paxtor_cluster_backup_age_seconds") > 0;
+    }));
     const auto page = get(a.port, "/metrics");
     CHECK(page.header("Content-Type") == "text/plain; version=0.0.4; charset=utf-8");
     const auto file = store.folder / "metrics";
@@ -59,7 +67,7 @@ TEST_CASE("http, metrics: locks, refusals, waits and commits are counted") {
   {
     web_node a{store.options};
     const auto page = [&] { return get(a.port, "/metrics").body; };
-    CHECK(value_of(page(), "paxtor_is_leader") == 1);
+    CHECK(metric_in(page(), "paxtor_is_leader") == 1);
     {
       owner first{a, "a"};
       REQUIRE(first.result().ok());
@@ -68,34 +76,34 @@ TEST_CASE("http, metrics: locks, refusals, waits and commits are counted") {
       once.try_once = true;
       owner third{a, "a", once};
       CHECK(third.result().code == paxtor::errc::busy);
-      CHECK(eventually([&] { return value_of(page(), "paxtor_cluster_waiters") == 1; }));
-      CHECK(eventually([&] { return value_of(page(), "paxtor_oldest_request_seconds") > 0; }));
+      CHECK(eventually([&] { return metric_in(page(), "paxtor_cluster_waiters") == 1; }));
+      CHECK(eventually([&] { return metric_in(page(), "paxtor_oldest_request_seconds") > 0; }));
       first.end();
       REQUIRE(second.result().ok());
     }
-    CHECK(eventually([&] { return value_of(page(), "paxtor_lock_hold_seconds_count") == 2; }));
-    CHECK(eventually([&] { return value_of(page(), "paxtor_oldest_request_seconds") == 0; }));
+    CHECK(eventually([&] { return metric_in(page(), "paxtor_lock_hold_seconds_count") == 2; }));
+    CHECK(eventually([&] { return metric_in(page(), "paxtor_oldest_request_seconds") == 0; }));
     const auto last = page();
-    CHECK(value_of(last, "paxtor_lock_grants_total") == 2);
-    CHECK(value_of(last, "paxtor_lock_wait_seconds_count") == 2);
-    CHECK(value_of(last, "paxtor_requests_refused_total{code=\"busy\"}") == 1);
-    CHECK(value_of(last, "paxtor_commit_seconds_count") >= 4);
+    CHECK(metric_in(last, "paxtor_lock_grants_total") == 2);
+    CHECK(metric_in(last, "paxtor_lock_wait_seconds_count") == 2);
+    CHECK(metric_in(last, "paxtor_requests_refused_total{code=\"busy\"}") == 1);
+    CHECK(metric_in(last, "paxtor_commit_seconds_count") >= 4);
     // The index of a new cluster begins near 10^15.
-    CHECK(value_of(last, "paxtor_log_entries_total") >= 4);
-    CHECK(value_of(last, "paxtor_log_entries_total") < 10'000);
-    CHECK(value_of(last, "paxtor_sync_seconds_count") > 0);
-    CHECK(value_of(last, "paxtor_lease_renewals_total") > 0);
-    CHECK(value_of(last, "paxtor_voter_linked{voter=\"a\"}") == 1);
+    CHECK(metric_in(last, "paxtor_log_entries_total") >= 4);
+    CHECK(metric_in(last, "paxtor_log_entries_total") < 10'000);
+    CHECK(metric_in(last, "paxtor_sync_seconds_count") > 0);
+    CHECK(metric_in(last, "paxtor_lease_renewals_total") > 0);
+    CHECK(metric_in(last, "paxtor_voter_linked{voter=\"a\"}") == 1);
     // Of each histogram the last range has all.
-    CHECK(value_of(last, "paxtor_commit_seconds_bucket{le=\"+Inf\"}")
-          == value_of(last, "paxtor_commit_seconds_count"));
+    CHECK(metric_in(last, "paxtor_commit_seconds_bucket{le=\"+Inf\"}")
+          == metric_in(last, "paxtor_commit_seconds_count"));
   }
 }
 
 TEST_CASE("http, metrics: saved state, its quota, and an alarm that no host handles") {
   web_node a;
   const auto metric = [&](const char* name) {
-    return value_of(get(a.port, "/metrics").body, name);
+    return metric_in(get(a.port, "/metrics").body, name);
   };
   CHECK(metric("paxtor_cluster_alarm_overdue_seconds") == 0);
   paxtor::stored_state state;
@@ -114,6 +122,30 @@ TEST_CASE("http, metrics: saved state, its quota, and an alarm that no host hand
   CHECK(metric("paxtor_cluster_state_quota_bytes") == paxtor::registry::first_stored_quota);
 }
 
+TEST_CASE("http, metrics: the size of the store, the free disk, and the age of the backup") {
+  on_disk store;
+  {
+    web_node a{store.options};
+    const auto metric = [&](const char* name) {
+      return metric_in(get(a.port, "/metrics").body, name);
+    };
+    CHECK(metric("paxtor_disk_free_bytes") > 0);
+    const auto bytes = metric("paxtor_store_bytes");
+    CHECK(bytes > 0);
+    caf::scoped_actor self{*a.sys};
+    REQUIRE(wait<paxtor::document>(a.api.put(self, "b", "k", std::string(60'000, 'x'))).ok());
+    CHECK(eventually([&] { return metric("paxtor_store_bytes") > bytes; }));
+
+    REQUIRE(eventually([&] { return std::isinf(metric("paxtor_cluster_backup_age_seconds")); }));
+    const paxtor::registry::command backup = paxtor::registry::record_backup{};
+    const auto call = paxtor::detail::make_call(backup, patience);
+    REQUIRE(
+      wait<paxtor::cluster_counts>(paxtor::detail::call_sender::send(a.api, self, call)).ok());
+    CHECK(eventually([&] { return metric("paxtor_cluster_backup_age_seconds") < 60; }));
+    CHECK(get(a.port, "/api/v1/cluster").json().at("counts").at("last_backup").is_string());
+  }
+}
+
 TEST_CASE("http, metrics: singletons, links and frames between nodes") {
   nodes all{1};
   auto options = all.client_options("b");
@@ -125,14 +157,14 @@ TEST_CASE("http, metrics: singletons, links and frames between nodes") {
     wait<int>(self->request(b.api.name("n", "counter"), patience, inc_atom::value, 2));
   CHECK(sum.value == 2);
   const auto page = get(port, "/metrics").body;
-  CHECK(value_of(page, "paxtor_links") == 1);
-  CHECK(value_of(page, "paxtor_singletons_started_total")
-        == value_of(page, "paxtor_singletons_running"));
-  CHECK(value_of(page, "paxtor_handle_messages_waited_total") == 1);
-  CHECK(value_of(page, "paxtor_frames_sent_total{to=\"proposer\"}") > 0);
-  CHECK(value_of(page, "paxtor_frames_received_total{to=\"agent\"}") > 0);
+  CHECK(metric_in(page, "paxtor_links") == 1);
+  CHECK(metric_in(page, "paxtor_singletons_started_total")
+        == metric_in(page, "paxtor_singletons_running"));
+  CHECK(metric_in(page, "paxtor_handle_messages_waited_total") == 1);
+  CHECK(metric_in(page, "paxtor_frames_sent_total{to=\"proposer\"}") > 0);
+  CHECK(metric_in(page, "paxtor_frames_received_total{to=\"agent\"}") > 0);
   // It keeps no log.
-  CHECK(value_of(page, "paxtor_is_leader") == -1);
+  CHECK(metric_in(page, "paxtor_is_leader") == -1);
 }
 
 } // namespace http_metrics_test

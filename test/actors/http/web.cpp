@@ -107,6 +107,11 @@ std::string percent_encoded(const std::string& text) {
   return result;
 }
 
+double metric_in(const std::string& page, const std::string& series) {
+  const auto at = page.find("\n" + series + " ");
+  return at == std::string::npos ? -1 : std::stod(page.substr(at + series.size() + 2));
+}
+
 bool listens(std::uint16_t port) {
   const auto fd = connected(port);
   if (fd >= 0)

@@ -55,6 +55,9 @@ struct answer {
 /// As encodeURIComponent does it, and what that leaves alone too.
 [[nodiscard]] std::string percent_encoded(const std::string& text);
 
+/// The value of this series on a page of /metrics; -1: there is none.
+[[nodiscard]] double metric_in(const std::string& page, const std::string& series);
+
 /// Whether somebody listens there.
 [[nodiscard]] bool listens(std::uint16_t port);
 

@@ -90,6 +90,10 @@ TEST_CASE("lists: singletons and entries") {
   CHECK(names[0]["type"] == "counter");
   const auto node = names[0]["node"].get<std::string>();
   CHECK(contains(nodes.run("names", {"--node", node}).out, "cart/1"));
+  CHECK(eventually(in_time, [&] {
+    const auto top = nodes.run("top", {"--times", "1", "--every", "100ms"}).out;
+    return contains(top, "BUSIEST KEY") && contains(top, "counter        3");
+  }));
 
   CHECK(nodes.run("entries", {"none"}).out.empty());
   for (int i = 0; i < 3; ++i)

@@ -89,6 +89,7 @@ TEST_CASE("snapshot: all three machines are lost under load, and the backup brin
   const auto saved = save(nodes, file);
   REQUIRE_MESSAGE(saved.status == 0, saved.err);
   CHECK(saved.json()["cluster_id"] == old_id);
+  CHECK(nodes.run("status", {"--json"}).json()["counts"]["last_backup"].is_string());
   CHECK(nodes.mark.run({"snapshot", "inspect", file, "--json"}).json() == saved.json());
   load.await_progress();
   CHECK(nodes.why("worker-holds-0")["state"] == "held");

@@ -1,0 +1,76 @@
+// The host counts what its singletons do.
+
+#include <chrono>
+#include <utility>
+
+#include "actors/common/boot_clock.hpp"
+#include "actors/singleton/host_actor.hpp"
+#include "libpaxtor/base/codec.hpp"
+#include "net/caf/actor_types.hpp"
+
+namespace paxtor::actors {
+
+namespace {
+
+constexpr std::chrono::seconds pause_between_passes{1};
+
+/// A pass is cut into slices, so that a million instances do not hold up an order to stop (F1).
+constexpr int instances_per_slice = 4096;
+constexpr std::chrono::milliseconds pause_between_slices{25};
+
+} // namespace
+
+type_meters make_type_meters(const caf::actor_system& sys) {
+  const auto durable = durable_types(sys);
+  type_meters meters;
+  for (const auto& type : net::actor_types(sys))
+    meters[type] = std::make_shared<type_meter>(type, durable.contains(type));
+  return meters;
+}
+
+void host_actor::count_start(instance& started, const std::string& type) {
+  started.meter = durable_start_.meters->at(type).get();
+  started.meter->count_start();
+  if (activity_)
+    return;
+  activity_.emplace(boot_now());
+  delayed_send(this, pause_between_passes, count_atom::value, std::uint64_t{0});
+}
+
+void host_actor::count_end(instance& ended, bool passivated) {
+  collect_requests(ended);
+  ended.meter->count_end(passivated);
+}
+
+std::uint64_t host_actor::collect_requests(instance& running) {
+  if (running.durable)
+    return running.state->handled();
+  const auto requests = running.traffic->requests();
+  running.meter->count_plain_requests(requests - std::exchange(running.collected, requests));
+  return requests;
+}
+
+void host_actor::count_slice(local_actor_id first) {
+  auto next = instances_.lower_bound(first);
+  for (int done = 0; next != instances_.end() && done < instances_per_slice; ++next, ++done) {
+    auto& running = next->second;
+    activity_->visit(running.meter->type(), running.state->key(), collect_requests(running),
+                     running.marks);
+  }
+  if (next != instances_.end()) {
+    delayed_send(this, pause_between_slices, count_atom::value, std::uint64_t{next->first.value});
+    return;
+  }
+  std::vector<type_activity> totals;
+  for (const auto& [type, meter] : *durable_start_.meters)
+    if (meter->has_started())
+      totals.push_back({type, meter->durable(), meter->running(), meter->read()});
+  activity_->end_pass(boot_now(), std::move(totals));
+  delayed_send(this, pause_between_passes, count_atom::value, std::uint64_t{0});
+}
+
+std::string host_actor::encoded_activity() const {
+  return paxtor::encode(activity_ ? activity_->latest() : host_activity{});
+}
+
+} // namespace paxtor::actors
