@@ -70,7 +70,8 @@ export const pause = (period, errors) =>
 /// Calls `ask` again and again while somebody looks at the page. Returns {now()}: ask at once.
 /// `heard(error)`: after each call, null if it went well. An answer that took long is asked for less
 /// often, so that a question about many things costs the node at most a twentieth of a core.
-export function repeat(ask, period, heard = () => {}) {
+/// `rest`: how many times as long as such an answer the pause is.
+export function repeat(ask, period, heard = () => {}, rest = 20) {
   let timer = 0;
   let running = false;
   let again = false;
@@ -95,7 +96,7 @@ export function repeat(ask, period, heard = () => {}) {
     }
     running = false;
     const took = performance.now() - start;
-    const wait = pause(took > expected ? 20 * took : period, errors);
+    const wait = pause(took > expected ? Math.max(period, rest * took) : period, errors);
     clearTimeout(timer);
     timer = setTimeout(run, again && errors === 0 ? Math.min(wait, 250) : wait);
     again = false;

@@ -2,13 +2,15 @@
 
 import {get, getText, repeat, repeatWhenOld} from './api.js';
 import {find, tick} from './dom.js';
-import {lockKeys, locksAddress, refreshLocks, wantLocks} from './locks.js';
+import {refreshLocks, wantLocks} from './locks.js';
 import {showAlarm, showNodes, showSummary} from './nodes.js';
+import {searchAddress} from './words.js';
 
 let lastIndex = -1; // of the log, when the cluster last answered
 let life = null; // of the cluster
 let more = null; // more.js, once it is there
-let why = null; // why.js, once a key was opened
+// These are loaded when the address first asks for them.
+const views = {why: null, type: null, search: null};
 
 const overview = repeat(
   async () => {
@@ -40,6 +42,7 @@ const locks = repeatWhenOld(refreshLocks, 2000, '#locks');
 function setOld() {
   locks.setOld();
   more?.setOld();
+  views.search?.setOld();
 }
 
 let loading = false;
@@ -59,7 +62,7 @@ async function loadMore() {
     news(events) {
       setOld();
       for (const {key} of events) {
-        if (key !== null && key !== undefined) why?.whyChanged(key);
+        if (key !== null && key !== undefined) views.why?.whyChanged(key);
       }
     },
   });
@@ -69,55 +72,90 @@ setInterval(() => {
   if (!document.hidden) tick();
 }, 1000);
 
-// --- The address: #/lock/KEY and #/locks?prefix=..; #nodes and the like are the browser's own
+// --- The address: the sheets #/key/KEY and #/type/TYPE, and below them #/search?prefix=.. or
+// #/locks?order=..; #nodes and the like are the browser's own
 
-let opened = null; // the key in the address
-let deep = false; // this page was left for the sheet, so Back closes it
+const wanted = {why: null, type: null, search: null};
+let below = '#/'; // the address of the page under a sheet
 
-async function openKey(word) {
-  opened = word;
-  if (word === null && !why) return;
-  why = await import('./why.js');
-  // Another one may have been opened meanwhile.
-  why.showWhy(opened);
+/// Gives `what` to the function `show` of a view. Null closes the view.
+async function open(view, show, what) {
+  wanted[view] = what;
+  if (what === null && !views[view]) return;
+  views[view] = await import(`./${view}.js`);
+  // The address may have changed meanwhile.
+  views[view][show](wanted[view]);
 }
 
 function route(event) {
   const [, place = '', rest = ''] = /^#\/([a-z]*)\/?([^]*)$/.exec(location.hash) ?? [];
-  if (place === 'lock' && rest) {
-    deep = event !== undefined;
-    openKey(rest);
+  // Earlier releases linked to #/lock/KEY.
+  const key = ['key', 'lock'].includes(place) && rest ? rest : null;
+  const type = place === 'type' && rest ? rest : null;
+  open('why', 'showWhy', key);
+  open('type', 'showType', type);
+  if (key !== null || type !== null) {
+    // `deep`: this page was left for the sheet, so Back closes it.
+    if (!history.state) history.replaceState({deep: event !== undefined}, '');
     return;
   }
-  openKey(null);
-  const isView = place === 'locks' || /^(#\/?)?$/.test(location.hash);
-  if (isView && wantLocks(new URLSearchParams(rest.replace(/^\?/, '')))) {
-    locks.now();
-    if (event) find('#locks').scrollIntoView({block: 'nearest'});
-  }
+  if (!/^(#\/|#?$)/.test(location.hash)) return;
+  below = location.hash || '#/';
+  const query = new URLSearchParams(rest.replace(/^\?/, ''));
+  open('search', 'showSearch', place === 'search' ? query : null);
+  if (event && place === 'search') scrollTo(0, 0);
+  if (wantLocks(place === 'locks' ? query : new URLSearchParams())) locks.now();
+  if (event && place === 'locks') find('#locks').scrollIntoView({block: 'nearest'});
 }
 
 addEventListener('hashchange', route);
-find('#why').addEventListener('close', () => {
-  if (!location.hash.startsWith('#/lock/')) return;
-  if (deep) history.back();
-  else location.hash = locksAddress();
-});
+for (const view of ['why', 'type']) {
+  find(`#${view}`).addEventListener('close', ({target}) => {
+    if (wanted[view] === null || target.open) return;
+    if (history.state?.deep) history.back();
+    else location.hash = below;
+  });
+}
+
+const search = find('#search');
+const listedKeys = () => [
+  ...find(wanted.search ? '#found-body' : '#locks-body').querySelectorAll('th .key'),
+];
 
 let typed = 0;
-find('#locks-search').addEventListener('input', event => {
+function searchFor(address) {
   clearTimeout(typed);
-  const prefix = event.target.value;
-  typed = setTimeout(() => {
-    history.replaceState(null, '', locksAddress({prefix}));
-    route();
-  }, 150);
+  history.replaceState(null, '', address);
+  route();
+}
+
+search.addEventListener('input', () => {
+  clearTimeout(typed);
+  typed = setTimeout(searchFor, 150, search.value ? searchAddress(search.value) : '#/');
 });
-find('#locks-form').addEventListener('submit', event => {
+find('#search-form').addEventListener('submit', event => {
   event.preventDefault();
-  find('#locks-body .key')?.focus();
+  if (wanted.search?.get('prefix') === search.value) listedKeys()[0]?.focus();
+  else searchFor(searchAddress(search.value));
 });
-document.addEventListener('keydown', lockKeys);
+
+// `/` finds, arrows move through the rows, Enter follows the link as everywhere.
+document.addEventListener('keydown', event => {
+  const typing = event.target.closest?.('input, textarea, select');
+  if (event.key === '/' && !typing && !event.ctrlKey && !event.metaKey && !event.altKey) {
+    event.preventDefault();
+    search.focus();
+    search.select();
+    return;
+  }
+  if (event.key !== 'ArrowDown' && event.key !== 'ArrowUp') return;
+  const links = listedKeys();
+  const at = links.indexOf(document.activeElement);
+  if (at < 0 && document.activeElement !== search) return;
+  event.preventDefault();
+  const to = event.key === 'ArrowDown' ? Math.min(at + 1, links.length - 1) : at - 1;
+  (links[to] ?? search).focus();
+});
 
 wantLocks(new URLSearchParams());
 route();

@@ -2,6 +2,7 @@
 // ever read as HTML, and none can reorder or hide the text around it.
 
 import {
+  count,
   duration,
   exactTime,
   isMadeUp,
@@ -48,15 +49,28 @@ export function focusAgain(name, within = document) {
   all.find(one => one.dataset.focus === name)?.focus({preventScroll: true});
 }
 
-/// Replaces what an element holds, unless that would change nothing: so a selection, the focus and
-/// what a screen reader reads survive most refreshes.
+/// Makes the children of `old` equal to those of `next`. Only what differs is replaced. An element
+/// with the attribute `data-own` looks after its own children.
+function update(old, next) {
+  const wanted = [...next.childNodes];
+  while (old.childNodes.length > wanted.length) old.lastChild.remove();
+  wanted.forEach((node, at) => {
+    const there = old.childNodes[at];
+    if (!there) old.append(node);
+    else if (!there.cloneNode(false).isEqualNode(node.cloneNode(false))) there.replaceWith(node);
+    else if (!there.hasAttribute?.('data-own')) update(there, node);
+  });
+}
+
+/// Changes what an element holds, and keeps the elements that stay the same. So a click, a selection,
+/// the focus and what a screen reader reads survive a refresh of the numbers beside them.
+/// An element's handlers must depend only on its attributes.
 export function fill(parent, ...children) {
   const next = parent.cloneNode(false);
   add(next, children);
-  if (next.isEqualNode(parent)) return;
   const focused = parent.contains(document.activeElement) ? document.activeElement : null;
-  parent.replaceChildren(...next.childNodes);
-  focusAgain(focused?.dataset.focus, parent);
+  update(parent, next);
+  if (focused && !focused.isConnected) focusAgain(focused.dataset.focus, parent);
 }
 
 /// Sets a text only if it changes.
@@ -110,7 +124,7 @@ export function keyLink(key, focus = null) {
     'a',
     {
       class: 'key',
-      href: `#/lock/${keyPath(key)}`,
+      href: `#/key/${keyPath(key)}`,
       'data-focus': focus,
       title: word.length > most ? shorten(word, 1000) : null,
     },
@@ -136,4 +150,95 @@ export function ownerCell(owner) {
       el('span', {class: 'on'}, 'on ', el('bdi', null, shorten(visible(node), 60))),
     ],
   );
+}
+
+/// A singleton type as a link to its sheet.
+export const typeLink = (type, focus = null) =>
+  el(
+    'a',
+    {class: 'name', href: `#/type/${encodeURIComponent(type)}`, 'data-focus': focus},
+    el('bdi', null, type),
+  );
+
+/// The elements of a sentence (see words.js). `focus`: tells its links from others to the same keys.
+export const sentenceParts = (parts, focus = null) =>
+  parts.map(part => {
+    if (typeof part === 'string') return part;
+    if ('key' in part) return keyLink(part.key, focus && `${focus}/${keyWord(part.key)}`);
+    if ('node' in part) return el('bdi', {class: 'strong'}, part.node ?? 'a node');
+    return ownerCell(part.owner);
+  });
+
+/// A table whose columns keep their width, whatever is in them. `columns`: [{name, class, title}].
+/// A row has the content of each cell, and the first one is its heading.
+export function table(columns, rows) {
+  const heading = ({name, ...attributes}) => el('th', {scope: 'col', ...attributes}, name);
+  const cell = (content, at) =>
+    el(at === 0 ? 'th' : 'td', {scope: at === 0 && 'row', class: columns[at].class}, content);
+  return el(
+    'table',
+    {class: 'fixed'},
+    el('thead', null, el('tr', null, columns.map(heading))),
+    el('tbody', null, rows.map(row => el('tr', null, row.map(cell)))),
+  );
+}
+
+/// A bar beside a number. `share`: from 0 to 1.
+export const meter = share =>
+  el(
+    'svg',
+    {class: 'meter wide', width: 72, height: 8, 'aria-hidden': true},
+    el('rect', {width: Math.max(1, Math.round(72 * share)), height: 8, rx: 2}),
+  );
+
+/// A line of a description list.
+export const fact = (name, ...value) => [el('dt', null, name), el('dd', null, value)];
+
+const emptyFor = 20000; // ms
+const leaving = new Map(); // timers by panel
+
+/// Shows a panel and its link while it has content. An empty one gives up its room after a while,
+/// so that short locks do not make the page jump.
+export function occupy(id, hasContent) {
+  const show = shown => {
+    clearTimeout(leaving.get(id));
+    leaving.delete(id);
+    for (const one of document.querySelectorAll(`#${id}, nav [href="#${id}"]`)) one.hidden = !shown;
+  };
+  if (hasContent) show(true);
+  else if (!leaving.has(id)) leaving.set(id, setTimeout(show, emptyFor, false));
+}
+
+/// The title of a sheet, which is a dialog, and the link that closes it.
+export function sheetHeader(sheet, title) {
+  const word = visible(title);
+  const close = event => {
+    event.preventDefault();
+    sheet.close();
+  };
+  return el(
+    'header',
+    null,
+    el('h2', {id: `${sheet.id}-title`, tabindex: -1}, el('bdi', {class: 'key'}, shorten(word, 240))),
+    word.length > 240 &&
+      el(
+        'details',
+        null,
+        el('summary', null, `All ${count(word.length)} characters`),
+        el('bdi', {class: 'key'}, word),
+      ),
+    el(
+      'a',
+      {class: 'close', href: '#/', 'aria-label': 'Close', 'data-focus': 'close', onclick: close},
+      '✕',
+    ),
+  );
+}
+
+export function openSheet(sheet) {
+  if (sheet.open) return;
+  const from = document.activeElement?.dataset?.focus;
+  sheet.showModal();
+  // The browser would focus the very element, which a refresh may have replaced.
+  sheet.addEventListener('close', () => focusAgain(from), {once: true});
 }

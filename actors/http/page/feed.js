@@ -1,6 +1,6 @@
 // The feed of events: what the log decided, the latest first.
 
-import {el, fill, find, keyLink, moment, now, ownerCell} from './dom.js';
+import {el, fill, find, moment, now, sentenceParts} from './dom.js';
 import {isPassing, isRare, mark, plural, sentence, spoken, visible} from './words.js';
 
 const mostShown = 100;
@@ -13,14 +13,6 @@ let held = false; // the reader holds it still
 let waiting = 0; // events that came meanwhile
 let planned = false;
 
-const parts = list =>
-  list.map(part => {
-    if (typeof part === 'string') return part;
-    if ('key' in part) return keyLink(part.key);
-    if ('node' in part) return el('bdi', {class: 'strong'}, visible(part.node ?? 'a node'));
-    return ownerCell(part.owner);
-  });
-
 function line(event) {
   if (event.event === 'missed') {
     const what = event.missed > 0 ? plural(event.missed, 'more event') : 'More events';
@@ -30,7 +22,7 @@ function line(event) {
     'li',
     {class: mark(event), title: event.detail ? visible(event.detail) : null},
     moment(event.at),
-    el('span', null, parts(sentence(event))),
+    el('span', null, sentenceParts(sentence(event))),
   );
 }
 

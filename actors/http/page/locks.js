@@ -1,8 +1,8 @@
-// The table of locks: found by prefix, a page at a time, or those held longest and waited for most.
+// The table of locks: a page at a time, or those held longest and waited for most.
 
 import {get} from './api.js';
-import {el, fill, find, keyLink, ownerCell, since} from './dom.js';
-import {count, jsonText, plural, visible} from './words.js';
+import {el, fill, find, keyLink, occupy, ownerCell, since, table} from './dom.js';
+import {count, jsonText, plural, shorten, visible} from './words.js';
 
 const pageSize = 20;
 const scanPage = 1000;
@@ -80,11 +80,23 @@ export function wantLocks(query) {
   const now = {prefix: read('prefix'), node: read('node'), order, after: read('after')};
   const changed = JSON.stringify(now) !== JSON.stringify(wanted);
   if (changed) wanted = now;
-  const search = find('#locks-search');
-  if (document.activeElement !== search && search.value !== now.prefix) search.value = now.prefix;
   showTools();
+  if (isNarrowed()) occupy('locks', true);
   return changed;
 }
+
+const isNarrowed = () => Object.values(wanted).some(Boolean);
+
+/// A link that takes this condition away.
+const filter = (name, text) =>
+  wanted[name] &&
+  el(
+    'a',
+    {class: 'filter', href: locksAddress({[name]: ''}), 'data-focus': name, title: 'Remove this filter'},
+    text,
+    el('bdi', null, shorten(wanted[name], 40)),
+    ' ✕',
+  );
 
 function showTools() {
   fill(
@@ -100,19 +112,8 @@ function showTools() {
         text,
       ),
     ),
-    wanted.node &&
-      el(
-        'a',
-        {
-          class: 'filter',
-          href: locksAddress({node: ''}),
-          'data-focus': 'node',
-          title: 'Show the locks of all nodes',
-        },
-        'only node ',
-        el('bdi', null, visible(wanted.node)),
-        ' ✕',
-      ),
+    filter('node', 'only node '),
+    filter('prefix', 'only keys that begin with '),
   );
 }
 
@@ -143,20 +144,23 @@ function lockRow(lock) {
         lock.state === 'reserved' ? reserved : 'nobody',
       );
   if (lock.shared_count > 1) holder.append(` and ${count(lock.shared_count - 1)} more`);
-  return el(
-    'tr',
-    null,
-    el(
-      'th',
-      {scope: 'row'},
+  return [
+    [
       keyLink(lock.key, `lock/${jsonText(lock.key)}`),
       el('span', {class: 'sub narrow'}, holder.cloneNode(true)),
-    ),
-    el('td', {class: 'wide'}, holder),
-    el('td', {class: 'time'}, lock.holder ? since(lock.holder.at) : '–'),
-    el('td', {class: 'waiting'}, queue(lock)),
-  );
+    ],
+    holder,
+    lock.holder ? since(lock.holder.at) : '–',
+    queue(lock),
+  ];
 }
+
+const columns = [
+  {name: 'Lock'},
+  {name: 'Held by', class: 'wide'},
+  {name: 'For', class: 'time'},
+  {name: 'Waiting', class: 'waiting'},
+];
 
 function emptyText() {
   if (wanted.prefix)
@@ -164,7 +168,7 @@ function emptyText() {
       'No held lock has the prefix ',
       el('bdi', null, visible(wanted.prefix)),
       '. ',
-      el('a', {href: `#/lock/${encodeURIComponent(wanted.prefix)}`}, 'Show past owners'),
+      el('a', {href: `#/key/${encodeURIComponent(wanted.prefix)}`}, 'Show past owners'),
     ];
   if (wanted.order === 'waits') return ['No lock has waiters.'];
   if (wanted.node) return ['No actor of this node holds a lock or waits for one.'];
@@ -191,50 +195,13 @@ function footnote(found) {
 }
 
 function show(found) {
-  const body = find('#locks-body');
-  body.classList.remove('loading');
-  const heading = (text, kind = null) => el('th', {scope: 'col', class: kind}, text);
+  occupy('locks', found.locks.length > 0 || isNarrowed());
   const foot = footnote(found);
   fill(
-    body,
+    find('#locks-body'),
     found.locks.length === 0
       ? el('p', {class: 'empty'}, emptyText())
-      : el(
-          'table',
-          null,
-          el(
-            'thead',
-            null,
-            el(
-              'tr',
-              null,
-              heading('Lock'),
-              heading('Held by', 'wide'),
-              heading('For', 'time'),
-              heading('Waiting', 'waiting'),
-            ),
-          ),
-          el('tbody', null, found.locks.map(lockRow)),
-        ),
+      : table(columns, found.locks.map(lockRow)),
     foot && el('p', {class: 'hint'}, foot),
   );
-}
-
-/// `/` finds, arrows move through the rows, Enter follows the link as everywhere.
-export function lockKeys(event) {
-  const search = find('#locks-search');
-  const typing = event.target.closest?.('input, textarea, select');
-  if (event.key === '/' && !typing && !event.ctrlKey && !event.metaKey && !event.altKey) {
-    event.preventDefault();
-    search.focus();
-    search.select();
-    return;
-  }
-  if (event.key !== 'ArrowDown' && event.key !== 'ArrowUp') return;
-  const links = [...find('#locks-body').querySelectorAll('th .key')];
-  const at = links.indexOf(document.activeElement);
-  if (at < 0 && document.activeElement !== search) return;
-  event.preventDefault();
-  const to = event.key === 'ArrowDown' ? Math.min(at + 1, links.length - 1) : at - 1;
-  (links[to] ?? search).focus();
 }

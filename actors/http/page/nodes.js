@@ -1,22 +1,27 @@
 // Whether there is a cluster at all, in a sentence or an alarm; and its nodes: who leads, who votes, who
 // is silent and for how long.
 
-import {el, fill, find, now, since} from './dom.js';
+import {el, fill, find, since} from './dom.js';
 import {locksAddress} from './locks.js';
 import {
-  amounts,
   count,
   duration,
   inGoodOrder,
+  lockAmounts,
   nodeEnding,
   plural,
-  stateWarnings,
+  searchAddress,
+  singletonAmounts,
   summary,
   visible,
 } from './words.js';
 
 let title = 'Paxtor';
 let lastGood = null; // when the cluster last answered
+let counts = null;
+
+/// The counts that the cluster told last; null before its first answer.
+export const lastCounts = () => counts;
 
 /// The warning about nodes that keep the log in memory without --memory; null if there are none.
 export function dataDirWarning(members) {
@@ -57,13 +62,20 @@ export function showSummary(told, members) {
     leader && [el('bdi', {class: 'strong'}, visible(leader)), ' leads. '],
     text,
   );
-  const href = locksAddress({order: told.counts.waiters > 0 ? 'waits' : ''});
-  fill(find('#amounts'), el('a', {href}, amounts(told.counts)));
+  ({counts} = told);
+  const hasSingletons = counts.names + counts.states > 0;
+  const hasLocks = counts.locks + counts.waiters > 0;
+  const order = counts.waiters > 0 ? 'waits' : '';
+  fill(
+    find('#amounts'),
+    hasSingletons && [el('a', {href: searchAddress('')}, singletonAmounts(counts)), ' '],
+    hasLocks && el('a', {href: locksAddress({order})}, lockAmounts(counts)),
+    !hasSingletons && !hasLocks && 'No singleton is active, and no lock is held.',
+  );
   const warnings = [
     members.needs_token_floor_above && floorWarning,
     dataDirWarning(members.members),
     clockWarning(members.members),
-    ...stateWarnings(told.counts, now()),
   ];
   fill(find('#warnings'), warnings.filter(Boolean).join(' ') || null);
   fill(

@@ -1,7 +1,7 @@
 // Singletons by the node that they live on, and the latest moves between nodes.
 
 import {get} from './api.js';
-import {el, fill, find, keyLink, now, since} from './dom.js';
+import {el, fill, find, keyLink, now, occupy, since} from './dom.js';
 import {count, jsonText, plural, singletonState, visible} from './words.js';
 
 /// Singletons by node, in the order of the nodes' names: [{node, names}]. Those without a node come last.
@@ -103,10 +103,9 @@ function group({node, names}) {
 function show() {
   if (!latest) return;
   const {names, next} = latest;
-  const body = find('#singletons-body');
-  body.classList.remove('loading');
+  occupy('singletons', names.length > 0);
   fill(
-    body,
+    find('#singletons-body'),
     moves.latest.length > 0 &&
       el(
         'ul',
@@ -127,7 +126,12 @@ function show() {
     names.length === 0
       ? el('p', {class: 'empty'}, 'No singleton is running. The first message to its name starts one.')
       : byNode(names).map(group),
-    next && el('p', {class: 'hint'}, `The first ${plural(names.length, 'singleton')} by name.`),
+    next &&
+      el(
+        'p',
+        {class: 'hint'},
+        `The first ${plural(names.length, 'singleton')} by name. The search finds all.`,
+      ),
   );
 }
 

@@ -1,7 +1,7 @@
 // The picture of who waits for whom, and the same as a table.
 
 import {get} from './api.js';
-import {el, fill, find, keyLink, ownerCell} from './dom.js';
+import {el, fill, find, keyLink, occupy, ownerCell} from './dom.js';
 import {layout} from './graph.js';
 import {count, keyPath, keyWord, ownerName, plural, shorten, visible} from './words.js';
 
@@ -37,7 +37,7 @@ function link({from, to, key}, place) {
   const letters = Math.max(4, Math.floor((b.x - x1 - 16) / 6.6));
   return el(
     'svg:a',
-    {href: `#/lock/${keyPath(key)}`, tabindex: -1},
+    {href: `#/key/${keyPath(key)}`, tabindex: -1},
     el('title', null, shorten(visible(keyWord(key)), 300)),
     el('path', {
       class: 'arrow',
@@ -114,7 +114,6 @@ function table() {
 
 function show() {
   const body = find('#waits-body');
-  body.classList.remove('loading');
   if (edges.length === 0) {
     fill(body, el('p', {class: 'empty'}, 'Nobody waits for a lock that somebody else holds.'));
     return;
@@ -142,6 +141,8 @@ export async function refreshWaits() {
   const graph = await get('graph');
   edges = graph.edges;
   more = Boolean(graph.more);
+  occupy('waits', edges.length > 0);
+  width = find('#waits-body').clientWidth;
   show();
 }
 
@@ -149,5 +150,5 @@ new ResizeObserver(([entry]) => {
   const now = Math.floor(entry.contentRect.width);
   if (now === width) return;
   width = now;
-  if (!find('#waits-body').classList.contains('loading')) show();
+  show();
 }).observe(find('#waits-body'));

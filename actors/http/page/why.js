@@ -1,14 +1,30 @@
-// The sheet of one key: who holds it, what that owner says of itself, who waits, who had it before.
+// The sheet of one key: its singleton and host, its saved state and alarms, the holders and waiters of
+// its lock, and who had it before.
 
 import {get, repeat} from './api.js';
-import {el, fill, find, focusAgain, moment, now, ownerCell, since} from './dom.js';
+import {
+  el,
+  fact,
+  fill,
+  find,
+  moment,
+  now,
+  openSheet,
+  ownerCell,
+  sheetHeader,
+  since,
+  typeLink,
+} from './dom.js';
+import {typeByName} from './types.js';
 import {
   alarmText,
   byteSize,
   count,
+  decoded,
   duration,
   keyPath,
   keyWord,
+  measure,
   nodeEnding,
   ownerName,
   pastEnding,
@@ -18,6 +34,8 @@ import {
   visible,
 } from './words.js';
 
+const anyNumber = 4096; // the `max_holders` of a shared lock
+
 const sheet = find('#why');
 const body = find('#why-body');
 let typed = ''; // the key as one types it
@@ -26,8 +44,6 @@ let poll = null;
 let drawn = null; // the path that the sheet shows now
 let past = null; // its history, which is asked for anew only when the owner changes
 let pastOf = '';
-
-const fact = (name, ...value) => [el('dt', null, name), el('dd', null, value)];
 
 /// One sentence: what is the matter with this key.
 function verdict(why) {
@@ -44,11 +60,17 @@ function verdict(why) {
         queue,
       ];
     }
-    if (!why.singleton && why.saved.some(state => state.kind === 'singleton'))
-      return ['A singleton with this name is not running. The next message starts it.'];
-    return why.singleton
-      ? ['No lock with this key is held, but a singleton has this name.']
-      : ['Free. ', queue];
+    if (why.singleton) {
+      const {state, node} = why.singleton;
+      return [
+        `This singleton is ${singletonState(state)}`,
+        node !== null && [' on ', el('bdi', {class: 'strong'}, node)],
+        '.',
+      ];
+    }
+    if (why.saved.some(state => state.kind === 'singleton'))
+      return ['This singleton is not running. The next message starts it.'];
+    return ['Free. ', queue];
   }
   if (why.shared_count > 1) return [`Shared by ${count(why.shared_count)} holders. `, queue];
   return [
@@ -113,22 +135,24 @@ function holderFacts(holder) {
   );
 }
 
-function sharedHolders(holders) {
+function sharedHolders({shared_by: holders, shared_count: all}) {
   const item = holder =>
     el(
       'li',
       {value: String(holder.slot)},
       ownerCell(holder),
       holder.at && [' for ', since(holder.at)],
-      `, token ${holder.token}, one of at most ${count(holder.max_holders)}`,
+      `, token ${holder.token}`,
+      holder.max_holders < anyNumber && `, one of at most ${count(holder.max_holders)}`,
       (holder.ownership === 'strict' || holder.silent_ms > 1500) &&
         el('p', {class: 'hint'}, outlook(holder)),
     );
   return el(
     'section',
     null,
-    el('h3', null, `Holders, by slot (${count(holders.length)})`),
-    el('ol', {class: 'waiters'}, [...holders].sort((a, b) => a.slot - b.slot).map(item)),
+    el('h3', null, `Holders, by slot (${count(all)})`),
+    el('ol', {class: 'waiters holders'}, [...holders].sort((a, b) => a.slot - b.slot).map(item)),
+    all > holders.length && el('p', {class: 'hint'}, `and ${count(all - holders.length)} more`),
   );
 }
 
@@ -150,18 +174,24 @@ function queue(why) {
   );
 }
 
+/// Only the busiest keys of a type have a known rate.
+function requestRate({name, type}) {
+  const busy = typeByName(type)?.now?.busiest.find(({key}) => keyWord(key) === keyWord(name));
+  return busy && fact('Requests', `${measure(busy.requests_per_second)}/s`);
+}
+
 function singleton(one) {
   return (
     one &&
     el(
       'section',
       null,
-      el('h3', null, 'Singleton of this name'),
+      el('h3', null, 'Singleton'),
       el(
         'dl',
         null,
         fact(
-          'Where',
+          'Host',
           one.node === null
             ? `${singletonState(one.state)}, on no node`
             : [`${singletonState(one.state)} on `, el('bdi', null, visible(one.node))],
@@ -171,7 +201,8 @@ function singleton(one) {
         one.retry_in_ms > 0 && fact('Next try', `in ${Math.ceil(one.retry_in_ms / 1000)} s`),
         one.settings?.always_on && fact('Policy', 'always on'),
         one.note && fact('Note', el('bdi', {class: 'note'}, visible(one.note))),
-        fact('Type', el('bdi', null, visible(one.type))),
+        fact('Type', typeLink(one.type, 'type')),
+        requestRate(one),
         one.restarts > 0 &&
           fact('Restarted', plural(one.restarts, 'time in a row', 'times in a row')),
         one.failed_with && fact('Failed with', el('bdi', null, visible(one.failed_with))),
@@ -192,9 +223,15 @@ function savedState(state) {
       null,
       fact('Size', byteSize(state.bytes), state.near_limit && ', over 80 % of its limit'),
       fact('Version', String(state.version), state.at && [', saved ', since(state.at), ' ago']),
-      state.type && fact('Type', el('bdi', null, visible(state.type)), `, schema ${state.schema}`),
+      state.type && fact('Type', typeLink(state.type, 'saved-type'), `, schema ${state.schema}`),
       state.alarm && fact('Alarm', moment(state.alarm), ` (${alarmText(state, now())})`),
-      state.wake_at && fact('Next named alarm or message', moment(state.wake_at)),
+      state.wake_at &&
+        fact(
+          'Next named alarm or message',
+          moment(state.wake_at),
+          ` (${alarmText({...state, alarm: state.wake_at}, now())})`,
+        ),
+      state.problem && fact('Problem', el('bdi', {class: 'bad-text'}, state.problem)),
       state.tag && fact('Tag', el('bdi', null, visible(state.tag))),
       state.stuck && fact('Stuck', el('bdi', {class: 'bad-text'}, visible(state.stuck))),
       state.receipts > 0 && fact('Remembers', plural(state.receipts, 'idempotency key')),
@@ -211,7 +248,7 @@ function pastRow(one) {
       'th',
       {scope: 'row'},
       ownerCell(one),
-      one.as === 'singleton' && el('span', {class: 'tag'}, 'singleton'),
+      one.as === 'singleton' && [' ', el('span', {class: 'tag'}, 'singleton')],
     ),
     el('td', {class: 'time'}, moment(one.from)),
     el(
@@ -229,7 +266,8 @@ function pastRow(one) {
 
 function history(told) {
   if (!told) return null;
-  const heading = text => el('th', {scope: 'col'}, text);
+  const heading = text =>
+    el('th', {scope: 'col', class: ['From', 'For'].includes(text) && 'time'}, text);
   const known = told.known_since && [
     ' Known since ',
     moment(told.known_since),
@@ -240,7 +278,7 @@ function history(told) {
   return el(
     'section',
     null,
-    el('h3', null, 'Past owners'),
+    el('h3', null, 'History'),
     told.owners.length > 0
       ? el(
           'div',
@@ -255,33 +293,6 @@ function history(told) {
       : el('p', {class: 'empty'}, 'No owner is recorded.'),
     el('p', {class: 'hint'}, told.more && 'Earlier owners are not shown.', known),
   );
-}
-
-/// `key`: as one types it.
-function title(key) {
-  const word = visible(key);
-  return el(
-    'header',
-    null,
-    el('h2', {id: 'why-title', tabindex: -1}, el('bdi', {class: 'key'}, shorten(word, 240))),
-    word.length > 240 &&
-      el(
-        'details',
-        null,
-        el('summary', null, `All ${count(word.length)} characters`),
-        el('bdi', {class: 'key'}, word),
-      ),
-    el(
-      'a',
-      {class: 'close', href: '#/', 'aria-label': 'Close', 'data-focus': 'close', onclick: closed},
-      '✕',
-    ),
-  );
-}
-
-function closed(event) {
-  event.preventDefault();
-  sheet.close();
 }
 
 async function refresh() {
@@ -304,18 +315,23 @@ function show(why, told, asked) {
   drawn = asked;
   fill(
     body,
-    title(keyWord(why.key)),
+    sheetHeader(sheet, keyWord(why.key)),
     el('p', {class: 'verdict'}, verdict(why)),
-    why.delayed_count > 0 &&
-      el(
-        'p',
-        {class: 'hint'},
-        `Lock delays of dead holders: ${count(why.delayed_count)}. The first ends in about ${duration(why.delay_left_ms)}.`,
-      ),
-    why.shared_by ? sharedHolders(why.shared_by) : why.holder && holderFacts(why.holder),
-    queue(why),
-    singleton(why.singleton),
-    why.saved.map(savedState),
+    // Each part keeps its place, so that a value that is shown stays when another part comes or goes.
+    el(
+      'div',
+      null,
+      why.delayed_count > 0 &&
+        el(
+          'p',
+          {class: 'hint'},
+          `Lock delays of dead holders: ${count(why.delayed_count)}. The first ends in about ${duration(why.delay_left_ms)}.`,
+        ),
+      why.shared_by ? sharedHolders(why) : why.holder && holderFacts(why.holder),
+      queue(why),
+      singleton(why.singleton),
+    ),
+    el('div', null, why.saved.map(savedState)),
     history(told),
   );
 }
@@ -325,19 +341,10 @@ function failed(error) {
   const told = el(
     'span',
     {class: 'bad-text', role: 'alert'},
-    `Cannot load this lock: ${error.message}`,
+    `Cannot load this key: ${error.message}`,
   );
   if (drawn === path) fill(body.querySelector('.verdict'), told);
-  else fill(body, title(typed), el('p', {class: 'verdict'}, told));
-}
-
-/// A word of the address, which people may have typed.
-function decoded(word) {
-  try {
-    return decodeURIComponent(word);
-  } catch {
-    return word;
-  }
+  else fill(body, sheetHeader(sheet, typed), el('p', {class: 'verdict'}, told));
 }
 
 /// Opens the sheet of a key, or closes it with null. `word`: percent-encoded, as in the address.
@@ -351,13 +358,8 @@ export function showWhy(word) {
   }
   typed = decoded(word);
   drawn = null;
-  fill(body, title(typed), el('p', {class: 'empty loading'}, 'Loading …'));
-  if (!sheet.open) {
-    const from = document.activeElement?.dataset?.focus;
-    sheet.showModal();
-    // The browser would focus the very element, which a refresh may have replaced.
-    sheet.addEventListener('close', () => focusAgain(from), {once: true});
-  }
+  fill(body, sheetHeader(sheet, typed), el('p', {class: 'empty loading'}, 'Loading …'));
+  openSheet(sheet);
   if (poll) poll.now();
   else poll = repeat(refresh, 2000, failed);
 }

@@ -13,6 +13,12 @@ export function measure(value) {
   return String(Number(value.toPrecision(value >= 10 ? 3 : 2)));
 }
 
+/// A share of at most all, as "0.4 %" or "62 %".
+export function percent(part, all) {
+  const share = part >= all ? 100 : (100 * part) / all;
+  return `${share >= 1 ? count(share) : Number(share.toPrecision(1))} %`;
+}
+
 /// Bytes as "812 bytes", "3.2 KiB", "256 MiB".
 export function byteSize(bytes) {
   const power = [3, 2, 1].find(exponent => bytes >= 1024 ** exponent);
@@ -92,6 +98,19 @@ export function jsonText(value) {
   return JSON.stringify(value);
 }
 
+/// The same, with a line for each member.
+export function indentedJson(value, indent = '') {
+  if (!value || typeof value !== 'object') return jsonText(value);
+  const inner = `${indent}  `;
+  const isArray = Array.isArray(value);
+  const lines = Object.entries(value).map(
+    ([name, member]) =>
+      `${inner}${isArray ? '' : `${JSON.stringify(name)}: `}${indentedJson(member, inner)}`,
+  );
+  const [open, close] = isArray ? '[]' : '{}';
+  return lines.length === 0 ? open + close : `${open}\n${lines.join(',\n')}\n${indent}${close}`;
+}
+
 /// As JSON.parse, but an integer that a double cannot hold becomes a BigInt: keys are compared digit
 /// for digit.
 export function parseJson(text) {
@@ -116,6 +135,19 @@ export function keyWord(key) {
 
 /// A key as a part of a path.
 export const keyPath = key => encodeURIComponent(keyWord(key).toWellFormed?.() ?? keyWord(key));
+
+/// A word of the address, which people may have typed.
+export function decoded(word) {
+  try {
+    return decodeURIComponent(word);
+  } catch {
+    return word;
+  }
+}
+
+/// The address of a page of the search.
+export const searchAddress = (prefix, after = '') =>
+  `#/search?${new URLSearchParams(after ? {prefix, after} : {prefix})}`;
 
 // What would change the order of the characters around it, or is not seen at all.
 const unseen =
@@ -145,7 +177,7 @@ export const ownerName = owner => (owner.note ? visible(owner.note) : `actor ${o
 export const isMadeUp = node => /-\d+-[0-9a-f]{6}(@.+)?$/.test(node ?? '');
 
 // --- What the cluster says, in plain sentences. A sentence is a list of parts: texts, {key}, {owner}
-// and {node}; feed.js makes elements of them, `spoken` one string.
+// and {node}; dom.js makes elements of them, `spoken` one string.
 
 const endings = {
   exited: 'it exited',
@@ -271,27 +303,21 @@ export function summary(voters, leader) {
     : {level: 'warn', text: `${who} If one more is lost, nothing is granted until it is back.`};
 }
 
-/// "9,998 locks are held, 12 requests wait."
-export const amounts = counts =>
+/// "9,998 locks are held, 12 requests are waiting."
+export const lockAmounts = counts =>
   `${plural(counts.locks, 'lock is', 'locks are')} held, ` +
   `${plural(counts.waiters, 'request is waiting', 'requests are waiting')}.`;
 
+/// "120 singletons are active, 5,000 keys have saved state."
+export const singletonAmounts = counts =>
+  `${plural(counts.names, 'singleton is', 'singletons are')} active, ` +
+  `${plural(counts.states, 'key has', 'keys have')} saved state.`;
+
+/// When the first of a saved state's alarms is due; null if it has none.
+export const firstAlarm = state => [state.alarm, state.wake_at].filter(Boolean).sort()[0] ?? null;
+
 /// True if an alarm is later than a start or a fail-over can explain. `now`: ms since 1970.
 export const isOverdue = (alarm, now) => Boolean(alarm) && now - new Date(alarm) > 10000;
-
-/// What is wrong with the saved state of the cluster, as sentences.
-export function stateWarnings(counts, now) {
-  const warnings = [];
-  if (counts.state_bytes > 0.8 * counts.state_quota) {
-    warnings.push(
-      `Saved state takes ${byteSize(counts.state_bytes)} of its quota of ${byteSize(counts.state_quota)}. ` +
-        'At the quota, no state can grow.',
-    );
-  }
-  if (isOverdue(counts.next_alarm, now))
-    warnings.push(`An alarm is overdue by ${duration(now - new Date(counts.next_alarm))}.`);
-  return warnings;
-}
 
 /// "in 4 min 12 s", "overdue by 2 min": when the alarm of a saved state rings.
 export function alarmText({alarm, stopped}, now) {

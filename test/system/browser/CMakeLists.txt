@@ -1,5 +1,11 @@
 # The dashboard in a real browser, and its modules by themselves: README.md. A test for each test function, so that
 # ctest names what failed.
+paxtor_program(paxtor-page-service SOURCES service.cpp LINK paxtor_actors)
+paxtor_quickly_compiled(paxtor-page-service)
+# The tests find it beside the program, as they do paxtor-bench. Only they need it.
+set_target_properties(paxtor-page-service PROPERTIES EXCLUDE_FROM_ALL TRUE
+                                                     RUNTIME_OUTPUT_DIRECTORY "$<TARGET_FILE_DIR:paxtor_program>")
+
 set(here "${CMAKE_CURRENT_SOURCE_DIR}")
 set_property(DIRECTORY APPEND PROPERTY CMAKE_CONFIGURE_DEPENDS "${here}/page_test.py")
 file(STRINGS "${here}/page_test.py" lines REGEX "^class .*Test\\(|^    def test_")

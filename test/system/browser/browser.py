@@ -74,6 +74,25 @@ class Browser:
         except AssertionError as error:
             raise AssertionError(f"{error}; it says: {self.text(selector)!r}") from None
 
+    def click(self, selector, text):
+        """Clicks with the mouse on the first such element that shows the text, once there is one."""
+        def middle():
+            return self.run(
+                "const found = [...document.querySelectorAll(arguments[0])]"
+                ".find(one => one.checkVisibility() && one.innerText.includes(arguments[1]));"
+                "if (!found || found.closest('dialog')?.getAnimations().length) return null;"
+                "found.scrollIntoView({block: 'nearest'});"
+                "const box = found.getClientRects()[0];"
+                "return {x: box.x + box.width / 2, y: box.y + box.height / 2}", selector, text)
+        place = wait_for(f"{selector} says {text}", middle)
+        for kind in ("mousePressed", "mouseReleased"):
+            self.command("Input.dispatchMouseEvent", type=kind, button="left", clickCount=1, **place)
+
+    def texts(self, selector):
+        """What each such element shows, if it is visible."""
+        return self.run("return [...document.querySelectorAll(arguments[0])]"
+                        ".filter(one => one.checkVisibility()).map(one => one.innerText)", selector)
+
     def press(self, *keys):
         """Keys of the keyboard, by their names in the DOM."""
         for key in keys:

@@ -59,6 +59,12 @@ class Cluster:
                    "--data-dir", f"{self.folder.name}/{name}", "--http", self.doors[name]]
         self.nodes[name] = self._start(command, name)
 
+    def start_service(self, name):
+        """A host of service.cpp, which also makes requests."""
+        program = os.path.join(os.path.dirname(self.program), "paxtor-page-service")
+        self.commands.append(self._start(
+            [program, f"--paxtor.name={name}", "--paxtor.listen=127.0.0.1:0"], name))
+
     def _start(self, command, log):
         with open(f"{self.folder.name}/{log}.log", "ab") as out:
             return subprocess.Popen(command, env=self.environment, stdin=subprocess.DEVNULL,
@@ -89,6 +95,15 @@ class Cluster:
         """Runs `paxtor` with these, which must work."""
         subprocess.run([self.program, *arguments], env=self.environment, check=True,
                        stdin=subprocess.DEVNULL, stdout=subprocess.DEVNULL)
+
+    def import_states(self, states):
+        """Imports singletons of the type bank, which no node hosts. Each state needs only its key."""
+        path = f"{self.folder.name}/states.jsonl"
+        with open(path, "w", encoding="utf-8") as out:
+            for state in states:
+                print(json.dumps({"kind": "singleton", "type": "bank", "schema": 3, "value": 1, **state}),
+                      file=out)
+        self.run("state", "import", path)
 
     def lock(self, *keys, command=("sleep", "3600")):
         """Starts `paxtor lock`, which holds the keys, or waits for them, until it is ended."""

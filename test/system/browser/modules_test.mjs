@@ -21,6 +21,7 @@ const {
   byteSize,
   duration,
   exactTime,
+  indentedJson,
   jsonText,
   keyPath,
   keyWord,
@@ -28,8 +29,8 @@ const {
   momentText,
   parseJson,
   pastEnding,
+  percent,
   shorten,
-  stateWarnings,
   visible,
 } = await load('words.js');
 const {repeat} = await load('api.js');
@@ -38,6 +39,9 @@ const {parseMetrics, quantile, rate, total} = await load('metrics.js');
 const {ordered} = await load('locks.js');
 const {clockWarning, dataDirWarning, rows} = await load('nodes.js');
 const {Moves, byNode} = await load('singletons.js');
+const {SizeScan} = await load('states.js');
+const {busiestKeys, slowest} = await load('types.js');
+const {keyWarnings} = await load('warnings.js');
 const {EventParser} = await load('stream.js');
 const {isPassing, mark, sentence, spoken, summary} = await load('words.js');
 
@@ -425,13 +429,79 @@ test('a clock that is far from that of the leader is a warning', () => {
   );
 });
 
-test('a nearly full quota and an overdue alarm are warnings', () => {
+test('each warning about singletons and saved state names its key', () => {
   const now = Date.parse('2026-01-31T12:00:00Z');
   const calm = {state_bytes: 80, state_quota: 100, next_alarm: '2026-01-31T11:59:55Z'};
-  assert.deepEqual(stateWarnings(calm, now), []);
-  assert.deepEqual(stateWarnings({...calm, next_alarm: null}, now), []);
-  assert.match(stateWarnings({...calm, state_bytes: 81}, now)[0], /81 bytes of its quota of 100/);
-  assert.deepEqual(stateWarnings(calm, now + 55000), ['An alarm is overdue by 1 min.']);
+  const warn = (counts, states = []) =>
+    keyWarnings({counts: {...calm, ...counts}, states, largest: {key: 'big', bytes: 9}}, now).map(spoken);
+  assert.deepEqual(warn({}), []);
+  assert.deepEqual(warn({next_alarm: null}), []);
+  assert.match(warn({state_bytes: 81})[0], /81 bytes of its quota of 100.* big takes 9 bytes/);
+  const late = {next_alarm: '2026-01-31T11:59:00Z'};
+  assert.deepEqual(warn({...late, next_alarm_key: 0}), ['The alarm of 0 is overdue by 1 min.']);
+  assert.deepEqual(warn({...late, next_alarm_key: null}), ['An alarm is overdue by 1 min.']);
+  assert.deepEqual(warn({quarantined: 3, quarantined_key: 'q', waiting_for_host: 2}), [
+    'In quarantine: q and 2 more.',
+    'Not running on any host: 2 singletons.',
+  ]);
+  const states = [
+    ...['a', 'b', 'c', 'd'].map(key => ({key, near_limit: true})),
+    {key: 's', stuck: 'to x'},
+    {key: 'u', problem: 'no host reads schema 2'},
+  ];
+  assert.deepEqual(warn({states_near_limit: 9, stuck_outboxes: 1, unreadable_states: 1}, states), [
+    'A message is stuck: s.',
+    'Near the size limit: a, b, c and 6 more.',
+    'No host reads the saved schema: u.',
+  ]);
+});
+
+test('the slowest type and the busiest keys are those of all types', () => {
+  const type = (name, p99, ...rates) => ({
+    type: name,
+    reply_ms: p99 && {p99},
+    busiest: rates.map(rate => ({key: `${name}${rate}`, requests_per_second: rate})),
+  });
+  const types = [type('a', 2, 9, 1), type('b', 30, 5), type('c', null, 7)];
+  assert.equal(slowest(types).type, 'b');
+  assert.equal(slowest(types.slice(1)), null, 'there is none to compare it with');
+  assert.deepEqual(
+    busiestKeys(types, 3).map(one => `${one.type} ${one.key}`),
+    ['a a9', 'c c7', 'b b5'],
+  );
+  assert.deepEqual(
+    [percent(1, 3), percent(1, 2500), percent(3, 2)],
+    ['33 %', '0.04 %', '100 %'],
+  );
+});
+
+test('the largest keys are found over all pages of both kinds, each once', async () => {
+  const state = (kind, key, bytes) => ({kind, key, bytes});
+  const pages = {
+    'singleton null': {states: [state('singleton', 'a', 5)], read: 10, next: 'm'},
+    'singleton m': {states: [state('singleton', 'z', 9)], read: 3, next: null},
+    'lock null': {states: [state('lock', 'a', 7)], read: 1, next: null},
+  };
+  const scan = new SizeScan(async ({kind, after}) => pages[`${kind} ${after}`]);
+  scan.add([state('singleton', 'z', 8)]);
+  while (!scan.done) await scan.step();
+  assert.deepEqual(
+    scan.largest.map(one => one.bytes),
+    [9, 7, 5],
+  );
+  assert.equal(scan.read, 14);
+});
+
+test('a value has a line for each member', () => {
+  assert.equal(
+    indentedJson({a: [1, 2n ** 64n], 'b\n': {}}),
+    '{\n  "a": [\n    1,\n    18446744073709551616\n  ],\n  "b\\n": {}\n}',
+  );
+});
+
+test('alarms and sizes are told in words', () => {
+  const now = Date.parse('2026-01-31T12:00:00Z');
+  const calm = {next_alarm: '2026-01-31T11:59:55Z'};
   assert.equal(alarmText({alarm: '2026-01-31T13:00:00Z'}, now), 'in 1 h');
   assert.equal(alarmText({alarm: calm.next_alarm}, now), 'due');
   assert.match(alarmText({alarm: calm.next_alarm, stopped: true}, now), /^stopped/);

@@ -44,6 +44,10 @@ class Page(unittest.TestCase):
         wait_for("the sheet is closed",
                  lambda: not self.browser.run("return document.querySelector('#why').open"))
 
+    def assert_fits(self):
+        wide = self.browser.run("return document.documentElement.scrollWidth - innerWidth")
+        self.assertLessEqual(wide, 0, "the page can be scrolled sideways")
+
     def why(self, key):
         return self.cluster.ask(f"why/{quote(key, safe='')}")
 
@@ -85,10 +89,62 @@ class PageTest(Page):
                                "safe‹U+202E›gnp.exe", '["invoice",7]', "18446744073709551615")
         self.assertEqual(self.browser.run("return document.querySelectorAll('img:not(.logo)').length"), 0)
         for key in HOSTILE:
-            self.open(f"#/lock/{quote(key, safe='')}")
+            self.open(f"#/key/{quote(key, safe='')}")
             self.browser.wait_text("#why .verdict", "Held by")
-        wide = self.browser.run("return document.documentElement.scrollWidth - innerWidth")
-        self.assertLessEqual(wide, 0, "the page can be scrolled sideways")
+        self.open("#/search?prefix=")
+        self.browser.wait_text("#found", "<img src=x onerror=alert(1)>", "safe‹U+202E›gnp.exe", "long/kkk")
+        self.assertEqual(self.browser.run("return document.querySelectorAll('img:not(.logo)').length"), 0)
+        self.assert_fits()
+
+    def test_a_long_key_leaves_the_columns_as_they_are(self):
+        def widths():
+            return self.browser.run("return [...document.querySelectorAll('#locks thead th')]"
+                                    ".map(one => one.offsetWidth)")
+        self.hold("wide/1")
+        self.open("#/locks?prefix=wide")
+        self.browser.wait_text("#locks-body", "wide/1")
+        before = widths()
+        self.hold("wide/" + "w" * 2000)
+        self.browser.wait_text("#locks-body", "wide/www")
+        self.assertEqual(widths(), before)
+
+    def test_all_holders_of_a_semaphore_and_of_a_shared_lock_are_shown(self):
+        for key, flags, holding in (("pool", ("--holders", "4"), 4), ("schema", ("--shared",), 3)):
+            holders = [self.cluster.lock(key, *flags) for _ in range(holding)]
+            wait_for(f"{key} has its holders", lambda k=key, n=holding: self.why(k).get("shared_count") == n)
+            waiter = self.cluster.lock(key)
+            for one in (*holders, waiter):
+                self.addCleanup(one.terminate)
+            self.open()
+            self.browser.wait_text("#locks-body", key, f"and {holding - 1} more")
+            self.browser.wait_text("#waits-body", key)
+            self.browser.click("#locks-body .key", key)
+            self.browser.wait_text("#why .verdict", f"Shared by {holding} holders", "1 request is waiting")
+            self.browser.wait_text("#why .waiters", *(f"pid {one.pid} " for one in holders))
+            self.browser.wait_text("#why", f"pid {waiter.pid} ")
+            self.browser.save(key, whole=False)
+            self.assertEqual(self.browser.violations(), [])
+            holders[0].kill()
+            self.browser.wait_text("#why", f"Holders, by slot ({holding - 1})", "its process died")
+
+    def test_one_search_finds_locks_singletons_and_saved_state_in_pages(self):
+        self.cluster.import_states({"key": f"customer-{at}"} for at in range(10, 41))
+        self.hold("customer-11")
+        self.hold("customer-2")
+        self.cluster.run("whereis", "customer-5", "--type", "counter")
+        self.addCleanup(self.cluster.run, "singleton", "stop", "customer-5")
+        self.open()
+        self.browser.press("/", *"customer-")
+        self.browser.wait_text("#found", "customer-10", "bank", "not running", "held by")
+        first = self.browser.texts("#found th .key")
+        self.browser.save("search", whole=False)
+        self.assertEqual(self.browser.violations(), [])
+        self.browser.click("#found .pages a", "Next")
+        self.browser.wait_text("#found", "customer-5", "counter", "running on")
+        self.assertEqual(first + self.browser.texts("#found th .key"),
+                         sorted(f"customer-{at}" for at in (2, 5, *range(10, 41))))
+        self.open("#/search?prefix=nobody")
+        self.browser.wait_text("#found", "No lock, singleton or saved state has a key that begins with nobody")
 
     def test_it_is_used_with_the_keyboard_and_by_addresses(self):
         for key in ("stock/1", "stock/2", "trade/1"):
@@ -97,7 +153,8 @@ class PageTest(Page):
         self.browser.wait_text("#locks-body", "stock/1")
         self.browser.press("/", *"stock")
         self.assertEqual(self.browser.run("return document.activeElement.value"), "stock")
-        wait_for("only these are listed", lambda: "trade" not in self.browser.text("#locks-body"))
+        wait_for("only these are listed",
+                 lambda: self.browser.texts("#found th .key") == ["stock/1", "stock/2"])
         wait_for("the address says so",
                  lambda: self.browser.driver.current_url.endswith("prefix=stock"))
         self.browser.press("ArrowDown", "ArrowDown", "Enter")
@@ -124,19 +181,18 @@ class PageTest(Page):
         self.browser.wait_text("#singletons-body", f"orders moved from {where} to")
         self.browser.wait_text("#nodes-body", "drained")
 
-    def test_saved_state_and_an_overdue_alarm_are_shown(self):
-        path = f"{self.cluster.folder.name}/late.jsonl"
-        with open(path, "w", encoding="utf-8") as out:
-            out.write('{"kind":"singleton","key":"late","type":"bank","schema":3,"value":1,'
-                      '"alarm":"2001-01-01T00:00:00Z","spec":"95a462616e6bc400800000"}')
-        self.cluster.run("state", "import", path)
-        self.addCleanup(self.cluster.run, "state", "erase", "late")
+    def test_saved_state_is_shown_and_warnings_name_their_key(self):
+        self.cluster.import_states([
+            {"key": "late", "alarm": "2001-01-01T00:00:00Z", "spec": "95a462616e6bc400800000"},
+            {"key": "heavy", "value": "x" * 900_000}])
+        for key in ("late", "heavy"):
+            self.addCleanup(self.cluster.run, "state", "erase", key)
         self.open()
-        self.browser.wait_text("#warnings", "An alarm is overdue by")
-        self.browser.wait_text("#states-body", "1 key takes", "of 64 MiB", "late", "overdue")
+        self.browser.wait_text("#key-warnings", "is overdue by", "Near the size limit: heavy")
+        self.browser.wait_text("#states-body", "heavy near its limit", "late alarm overdue", "1 alarm is set")
         self.browser.save("state")
         self.assertEqual(self.browser.violations(), [])
-        self.open("#/lock/late")
+        self.open("#/key/late")
         self.browser.wait_text("#why", "schema 3", "overdue by")
 
     def test_everybody_can_use_it_in_each_size_and_colour(self):
@@ -148,7 +204,7 @@ class PageTest(Page):
             for dark in (False, True):
                 name = f"{width}-{'dark' if dark else 'light'}"
                 for place, ready in (("", "#waits-body svg"),
-                                     ("#/lock/invoice%2F2026-05", "#why .waiters")):
+                                     ("#/key/invoice%2F2026-05", "#why .waiters")):
                     self.open(place, width, dark)
                     wait_for(f"{ready} is there", lambda ready=ready: self.browser.run(
                         "return document.querySelector(arguments[0]) !== null"
@@ -156,6 +212,80 @@ class PageTest(Page):
                     self.browser.save(f"{name}{'-why' if place else ''}")
                     found += [f"{name} {place}: {one}" for one in self.browser.violations()]
         self.assertEqual(found, [])
+
+
+class ServiceTest(Page):
+    """With a cluster of its own, in which service.cpp is at work."""
+
+    @classmethod
+    def setUpClass(cls):
+        super().setUpClass()
+        for name in ("web-1", "web-2"):
+            cls.cluster.start_service(name)
+
+    def test_a_slow_type_and_its_busiest_key_are_found(self):
+        self.open()
+        wait_for("invoice is the slowest, and names its busiest key", lambda: any(
+            row.startswith("invoice slowest") and "invoice/acme" in row
+            for row in self.browser.texts("#types tbody tr")))
+        self.browser.wait_text("#types", "on 2 hosts", "prices plain")
+        self.browser.wait_text("#busiest", "prices/eu")
+        self.browser.click("#types-orders button", "Slowest")
+        wait_for("it comes first", lambda: self.browser.text("#types tbody th").startswith("invoice"))
+        self.browser.click("#types th a", "invoice")
+        self.browser.wait_text("#type", "Time until the reply", "In the handler", "web-")
+        self.browser.click("#type .key", "invoice/acme")
+        self.browser.wait_text("#why", "This singleton is running on web-", "Saved state", "History")
+        self.browser.press("Escape")
+        wait_for("the type is shown again", lambda: self.browser.texts("#type-title") == ["invoice"])
+        self.browser.press("Escape")
+        wait_for("no sheet is open", lambda: not self.browser.texts("dialog"))
+
+    def test_everybody_can_read_a_service_wide_and_narrow(self):
+        found = []
+        for width, dark in ((1280, False), (390, True)):
+            name = f"service-{width}-{'dark' if dark else 'light'}"
+            self.open("", width, dark)
+            for panel in ("#types", "#busiest", "#states"):
+                self.browser.wait_text(panel, "/")
+            self.browser.save(name)
+            self.assert_fits()
+            found += [f"{name}: {one}" for one in self.browser.violations()]
+            self.browser.click("#types th a", "account")
+            self.browser.wait_text("#type", "Time until the reply", "Busiest keys")
+            self.browser.save(f"{name}-type", whole=False)
+            found += [f"{name}, a type: {one}" for one in self.browser.violations()]
+        self.assertEqual(found, [])
+
+
+class EmptyTest(Page):
+    """With a cluster of its own, which begins empty."""
+
+    def test_panels_take_room_only_while_they_have_content(self):
+        def panels():
+            return self.browser.run("return [...document.querySelectorAll('main section[id]')]"
+                                    ".filter(one => one.checkVisibility()).map(one => one.id)")
+        self.open()
+        self.browser.wait_text("#curves", "Lease of this node")
+        self.assertEqual(panels(), ["nodes", "curves", "events"])
+        self.assertNotIn("Lock wait time", self.browser.text("#curves"))
+        holder = self.hold("job")
+        wait_for("the locks are shown", lambda: "locks" in panels() and "Locks" in self.browser.texts("nav a"))
+        holder.terminate()
+        wait_for("they are gone", lambda: "locks" not in panels(), patience=60)
+
+
+class ManyKeysTest(Page):
+    """With a cluster of its own, which has more keys than the page reads by itself."""
+
+    def test_the_largest_key_is_found_behind_the_first_ones(self):
+        self.cluster.import_states([*({"key": f"k{at:05}"} for at in range(21_000)),
+                                    {"key": "last", "value": "x" * 5000}])
+        self.open()
+        self.browser.wait_text("#states", "the largest of the first 20,000 keys")
+        self.browser.click("#states button", "Read all 21,001")
+        self.browser.wait_text("#states", "All keys were read")
+        self.assertEqual(self.browser.text("#states th .key"), "last")
 
 
 class LostTest(Page):

@@ -1,0 +1,69 @@
+// Warnings about singletons and saved state. Each names its key.
+
+import {get} from './api.js';
+import {el, fill, find, now, sentenceParts} from './dom.js';
+import {lastCounts} from './nodes.js';
+import {largestState} from './states.js';
+import {byteSize, count, duration, isOverdue, plural} from './words.js';
+
+const mostNamed = 3;
+
+/// "KEY, KEY and 5 more". `all`: how many there are. With no key: "7 singletons".
+function named(keys, all, what) {
+  if (keys.length === 0) return [plural(all, what)];
+  const parts = keys.slice(0, mostNamed).flatMap((key, at) => (at > 0 ? [', ', {key}] : [{key}]));
+  const more = all - Math.min(keys.length, mostNamed);
+  return more > 0 ? [...parts, ` and ${count(more)} more`] : parts;
+}
+
+/// A sentence (see words.js) for each warning. `counts`: of /api/v1/cluster. `states`: some saved
+/// states, among them those with a warning. `largest`: a saved state, if one is known.
+export function keyWarnings({counts, states, largest}, time) {
+  const keysOf = test => states.filter(test).map(state => state.key);
+  const about = (text, all, keys, what = 'key') =>
+    all > 0 && [`${text}: `, ...named(keys, all, what), '.'];
+  // An older leader does not name these keys.
+  const given = key => ((key ?? null) === null ? [] : [key]);
+  const overdue = isOverdue(counts.next_alarm, time) && duration(time - new Date(counts.next_alarm));
+  const isUnreadable = state => state.problem?.startsWith('no host reads');
+  return [
+    about('In quarantine', counts.quarantined, given(counts.quarantined_key), 'singleton'),
+    about('Not running on any host', counts.waiting_for_host, given(counts.waiting_key), 'singleton'),
+    overdue &&
+      (given(counts.next_alarm_key).length === 0
+        ? [`An alarm is overdue by ${overdue}.`]
+        : ['The alarm of ', {key: counts.next_alarm_key}, ` is overdue by ${overdue}.`]),
+    about('A message is stuck', counts.stuck_outboxes, keysOf(state => state.stuck)),
+    about('Near the size limit', counts.states_near_limit, keysOf(state => state.near_limit)),
+    about('No host reads the saved schema', counts.unreadable_states, keysOf(isUnreadable)),
+    counts.state_bytes > 0.8 * counts.state_quota && [
+      `Saved state takes ${byteSize(counts.state_bytes)} of its quota of ` +
+        `${byteSize(counts.state_quota)}. At the quota, no state can grow.`,
+      ...(largest ? [' ', {key: largest.key}, ` takes ${byteSize(largest.bytes)}.`] : []),
+    ],
+  ].filter(Boolean);
+}
+
+async function statesWithWarnings(counts) {
+  const list = async options => (await get('states', options)).states;
+  const states = [];
+  if (counts.stuck_outboxes + counts.states_near_limit > 0 && counts.level >= 2) {
+    for (const kind of ['singleton', 'lock']) states.push(...(await list({kind, warnings: true})));
+  }
+  if (counts.unreadable_states > 0) {
+    const type = counts.level >= 2 && counts.unreadable_type;
+    const first = await list({type, limit: 200});
+    states.push(...first.filter(state => !state.stuck && !state.near_limit));
+  }
+  return states;
+}
+
+export async function refreshWarnings() {
+  const counts = lastCounts();
+  if (!counts) return;
+  const known = {counts, states: await statesWithWarnings(counts), largest: largestState()};
+  fill(
+    find('#key-warnings'),
+    keyWarnings(known, now()).map(parts => el('li', null, sentenceParts(parts, 'warning'))),
+  );
+}
