@@ -386,6 +386,13 @@ void to_json(json& out, const cluster_counts& what) {
          {"granting", what.granting},
          {"epoch", epoch},
          {"reign", epoch}}; // deprecated: the name of "epoch" in release 19d7842
+  for (const auto& [field, text] : {std::pair{"next_alarm_key", &what.next_alarm_key},
+                                    {"quarantined_key", &what.quarantined_key},
+                                    {"waiting_key", &what.waiting_key}})
+    if (!text->empty())
+      out[field] = term_of(*text);
+  if (!what.unreadable_type.empty())
+    out["unreadable_type"] = shown(what.unreadable_type);
 }
 
 void to_json(json& out, const node_status& what) {

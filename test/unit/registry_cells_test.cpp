@@ -271,6 +271,7 @@ TEST_CASE("C2: reports show the keys that no host can run") {
   CHECK(problem_of("a") == "no host reads schema 2");
   CHECK(w.query(query_states{}).states.at(0).problem == problem_of("a"));
   CHECK(w.query(query_counts{}).unreadable_states == 2);
+  CHECK(w.query(query_counts{}).unreadable_type == job().type);
   SUBCASE("a host reads them") {
     w.add_reader("h2", 3);
     CHECK(problem_of("a").empty());
@@ -348,6 +349,7 @@ TEST_CASE("C5: an alarm starts a singleton that sleeps, with its spec, and not e
   w.quit("a");
   CHECK(w.reg.next_wake_ms() == noon);
   CHECK(w.query(query_counts{}).next_alarm == wall_time_of(noon));
+  CHECK(w.query(query_counts{}).next_alarm_key == R"("a")");
   w.apply(reap{1, noon - 1});
   CHECK(w.state("a") == "absent");
   w.tick(noon);

@@ -29,6 +29,7 @@ TEST_CASE("R9: a singleton that ends its process soon after its start costs two 
       CHECK(refused.code == status::quarantined);
       CHECK(refused.detail.find(how) != std::string::npos);
       CHECK(w.query(query_counts{}).quarantined == 1);
+      CHECK(w.query(query_counts{}).quarantined_key == R"("poison")");
     }
   }
 }
@@ -244,6 +245,7 @@ TEST_CASE("R10: an always-on singleton waits for a host, and starts when one joi
   for (const char* host : {"h1", "h2"}) {
     CHECK(w.state("cron") == "waiting");
     CHECK(w.query(query_counts{}).waiting_for_host == 1);
+    CHECK(w.query(query_counts{}).waiting_key == R"("cron")");
     w.pass(20'000);
     w.add_host(host);
     w.settle();

@@ -416,12 +416,18 @@ struct cluster_counts {
   std::uint64_t stuck_outboxes = 0;
   /// When `paxtor snapshot save` last succeeded, by the leader's clock. Known from level 2 on.
   std::optional<wall_time> last_backup{};
+  /// One key for each of `next_alarm`, `quarantined` and `waiting_for_host`, and one type of the
+  /// `unreadable_states`. Empty: there is none, or the leader does not know one.
+  std::string next_alarm_key{};
+  std::string quarantined_key{};
+  std::string waiting_key{};
+  std::string unreadable_type{};
   bool operator==(const cluster_counts&) const = default;
   void fields(auto& archive) {
     archive(sessions, expired_with_strict_locks, locks, owners, waiters, names, entries, last_index,
             round, leader, level, granting, quarantined, waiting_for_host, states, state_bytes,
             state_quota, alarms, next_alarm, unreadable_states, states_near_limit, stuck_outboxes,
-            last_backup);
+            last_backup, next_alarm_key, quarantined_key, waiting_key, unreadable_type);
   }
 };
 

@@ -360,6 +360,8 @@ void cells::count(cluster_counts& counts) const {
   counts.alarms = totals.alarms;
   const auto* next = cache_.first(cell_order::all_by_alarm);
   counts.next_alarm = wall_time_of(next != nullptr ? next->number : 0);
+  if (next != nullptr)
+    counts.next_alarm_key = key_of_row(next->key).text();
 }
 
 std::uint64_t cells::effort(const registry::save& cmd, std::uint64_t /*batch_limit*/) {

@@ -42,13 +42,14 @@ stored_state machine::impl::outline_of(state_kind kind, const term& key,
   return report;
 }
 
-std::uint64_t machine::impl::count_unreadable_states() const {
-  std::uint64_t sum = 0;
-  for (const auto& [format, count] : states.formats())
+void machine::impl::count_unreadable_states(cluster_counts& counts) const {
+  for (const auto& [format, count] : states.formats()) {
     if (!any_host_reads(who, format.first, {format.second})
-        && any_host_reads(who, format.first, {}))
-      sum += count;
-  return sum;
+        && any_host_reads(who, format.first, {})) {
+      counts.unreadable_states += count;
+      counts.unreadable_type = format.first;
+    }
+  }
 }
 
 refusal machine::impl::check_lock_writer(const session& from, const registry::save& cmd) const {

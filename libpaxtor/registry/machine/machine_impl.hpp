@@ -159,7 +159,7 @@ struct machine::impl {
   /// Without its parts, and with the reason why no node can run it, if there is one.
   [[nodiscard]] stored_state outline_of(state_kind kind, const term& key,
                                         const kept_cell& kept) const;
-  [[nodiscard]] std::uint64_t count_unreadable_states() const;
+  void count_unreadable_states(cluster_counts& counts) const;
   [[nodiscard]] stored_entry report_of(const term& key, const kv::entry& x) const;
 
   [[nodiscard]] event_list ask(const query_events& what, const silences&) const;

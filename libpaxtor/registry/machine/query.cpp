@@ -272,9 +272,13 @@ cluster_counts machine::impl::ask(const query_counts&, const silences&) const {
   result.quarantined = unhosted.count(unhosted_reason::quarantined);
   result.waiting_for_host =
     unhosted.count(unhosted_reason::waiting) + unhosted.count(unhosted_reason::backing_off);
+  result.quarantined_key = unhosted.example_of(unhosted_reason::quarantined);
+  result.waiting_key = unhosted.example_of(unhosted_reason::waiting);
+  if (result.waiting_key.empty())
+    result.waiting_key = unhosted.example_of(unhosted_reason::backing_off);
   result.entries = entries.size();
   states.count(result);
-  result.unreadable_states = count_unreadable_states();
+  count_unreadable_states(result);
   result.last_index = last.value;
   result.round = epoch.round;
   result.leader = epoch.voter.value;

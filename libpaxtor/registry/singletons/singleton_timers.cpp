@@ -75,6 +75,22 @@ std::size_t singleton_timers::count(unhosted_reason why) const {
   return counts_.at(static_cast<std::size_t>(why));
 }
 
+std::string singleton_timers::example_of(unhosted_reason why) const {
+  constexpr std::size_t max_steps = 500;
+  const auto& all = why == unhosted_reason::waiting ? waiting_ : paused_;
+  // Short pauses are at the front, and quarantines at the back.
+  auto front = all.begin();
+  auto back = all.rbegin();
+  for (auto left = count(why) > 0 ? std::min(all.size(), max_steps) : 0; left > 0; --left) {
+    for (const auto entry : {front->second, back->second})
+      if (entry->second.is_unhosted(why))
+        return entry->first.text();
+    ++front;
+    ++back;
+  }
+  return {};
+}
+
 bool singleton_timers::agrees_with(const name_map& records) const {
   decltype(counts_) counted{};
   std::size_t total = 0;

@@ -8,6 +8,7 @@
 #include <cstdint>
 #include <map>
 #include <optional>
+#include <string>
 #include <utility>
 #include <vector>
 
@@ -45,6 +46,9 @@ public:
   /// The singletons that are quarantined for the silence of this node.
   [[nodiscard]] std::vector<name_it> quarantined_for(node_id silent_node) const;
   [[nodiscard]] std::size_t count(unhosted_reason why) const;
+  /// The name of one singleton that has no host for this reason. Empty if there is none, or if it
+  /// lies deep in the queue: the search is bounded.
+  [[nodiscard]] std::string example_of(unhosted_reason why) const;
   [[nodiscard]] std::size_t size() const { return paused_.size() + waiting_.size(); }
 
   /// I68: whether the queues hold exactly the `unhosted` ones of these records.

@@ -188,7 +188,8 @@ class PageTest(Page):
         for key in ("late", "heavy"):
             self.addCleanup(self.cluster.run, "state", "erase", key)
         self.open()
-        self.browser.wait_text("#key-warnings", "is overdue by", "Near the size limit: heavy")
+        self.browser.wait_text("#key-warnings", "The alarm of late is overdue by",
+                               "Not running on any host: late", "Near the size limit: heavy")
         self.browser.wait_text("#states-body", "heavy near its limit", "late alarm overdue", "1 alarm is set")
         self.browser.save("state")
         self.assertEqual(self.browser.violations(), [])
