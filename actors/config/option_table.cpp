@@ -166,13 +166,14 @@ constexpr option table[] = {
    "address that peers dial (default: this node's entry in --voters, else --listen)",
    address_fault},
   {"http", &o::http, stay::node, "HOST:PORT", none,
-   "address of the HTTP server (dashboard, API, metrics, health); port 0 picks one",
-   address_fault},
+   "address of the HTTP server (dashboard, API, metrics, health); port 0 picks one", address_fault},
   {"http_hosts", &o::http_hosts, stay::node, "HOST,...", none,
    "more names that the HTTP server accepts as Host, such as a proxy's public name", host_fault, 0,
    64},
   {"http_calls", &o::http_calls, stay::node, "on|off", defaults{"off"},
    "let clients of the HTTP server call singletons with POST"},
+  {"http_values", &o::http_values, stay::node, "on|off", defaults{"off"},
+   "let the dashboard and the HTTP API show the values of saved state"},
   {"health", &o::health, stay::node, "HOST:PORT", none,
    "address that serves only /livez and /readyz, over plain HTTP, for probes", fixed_address_fault},
   {"standby", &o::standby, stay::node, "on|off", defaults{"off"},
@@ -250,13 +251,14 @@ auto members_of(node_options& x) {
          join_timeout, data_dir, memory, history, tls_certificate, tls_key, tls_ca, tls_names,
          insecure, guardian, guardian_program, guardian_awaits, log_level, first_start, token_floor,
          drain_on_sigterm, http_hosts, handle_buffer, move_timeout, tls_crl, require_operator,
-         health, min_ttl, max_ttl, state_cache, disk_reserve, log_format, http_calls] = x;
+         health, min_ttl, max_ttl, state_cache, disk_reserve, log_format, http_calls, http_values] =
+    x;
   return std::tie(cluster, name, listen, advertise, http, voters, standby, labels, capacity, ttl,
                   join_timeout, data_dir, memory, history, tls_certificate, tls_key, tls_ca,
                   tls_names, insecure, guardian, guardian_program, guardian_awaits, log_level,
                   first_start, token_floor, drain_on_sigterm, http_hosts, handle_buffer,
                   move_timeout, tls_crl, require_operator, health, min_ttl, max_ttl, state_cache,
-                  disk_reserve, log_format, http_calls);
+                  disk_reserve, log_format, http_calls, http_values);
 }
 static_assert(
   std::tuple_size_v<decltype(members_of(std::declval<node_options&>()))> == std::size(table) + 1,

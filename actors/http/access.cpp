@@ -32,6 +32,9 @@ std::string access_rules::check(const request& asked,
                                 const std::optional<std::vector<std::string>>& names) const {
   if (names && net::is_reader(*names) && (asked.is_call || !reader_may_get(asked.path)))
     return std::string{session::readers_refusal};
+  if (!http_values && (asked.path == "/api/v1/state" || asked.path.starts_with("/api/v1/state/")))
+    return "this node does not serve the values of saved state: start it with --http-values, or "
+           "use 'paxtor state get'";
   if (!asked.is_call)
     return {};
   if (!http_calls)

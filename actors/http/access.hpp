@@ -16,6 +16,7 @@ struct access_rules {
   bool http_calls = false;
   bool tls_names = true;
   std::string cluster{};
+  bool http_values = false;
 
   /// Why the request is forbidden; empty: it is allowed. `names` are the subjectAltNames of the
   /// client's certificate. No value: it is plain HTTP, which only loopback reaches.

@@ -9,12 +9,14 @@
 #include <caf/scoped_actor.hpp>
 #include <nlohmann/json.hpp>
 
+#include <paxtor/admin.hpp>
 #include <paxtor/error.hpp>
 
 #include "actors/common/typed_time.hpp"
 #include "actors/http/call_route.hpp"
 #include "actors/http/event_stream.hpp"
 #include "actors/http/key_lists.hpp"
+#include "actors/http/state_view.hpp"
 #include "actors/node/cluster_activity.hpp"
 #include "libpaxtor/base/json.hpp"
 #include "libpaxtor/base/text.hpp"
@@ -177,6 +179,7 @@ const api::route api::routes[] = {
   {"entries", "BUCKET", "bucket prefix after limit", &api::entries},
   {"buckets", "", "prefix after limit", &api::buckets},
   {"states", "", "kind prefix after limit type tag warnings", &api::states},
+  {"state", "KEY", "key kind", &api::state},
   {"search", "", "prefix after limit", &api::search},
   {"largest", "", "kind prefix after limit type", &api::largest},
   {"why", "KEY", "key", &api::why},
@@ -270,7 +273,6 @@ reply api::buckets(const std::string&, const request& what) {
   return ask<bucket_list>([&](auto& self) { return door_.list_buckets(self, page); });
 }
 
-// Without the values: they are the application's data, and this server has no users or passwords.
 reply api::states(const std::string&, const request& what) {
   list_options page;
   if (const auto fault = read_page(what, page); !fault.empty())
@@ -279,6 +281,22 @@ reply api::states(const std::string&, const request& what) {
   if (const auto fault = read_state_kind(what, kind); !fault.empty())
     return refusal(400, fault);
   return ask<state_list>([&](auto& self) { return door_.list_states(self, kind, page); });
+}
+
+// access_rules decides who may read values.
+reply api::state(const std::string& key, const request& what) {
+  state_kind kind{};
+  if (const auto fault = read_state_kind(what, kind); !fault.empty())
+    return refusal(400, fault);
+  const admin reader{door_};
+  return ask<std::optional<stored_state>>(
+    [&](auto& self) {
+      return reader.get_state(self, kind, key::from_user(key), {.deadline = question_patience});
+    },
+    [kind](const std::optional<stored_state>& found) {
+      return found ? shown(view_of_state(*found))
+                   : refusal(404, "no " + to_string(kind) + " with this key has a saved state");
+    });
 }
 
 // Each list is a range of keys, so the cost does not depend on how many keys there are.

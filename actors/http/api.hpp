@@ -72,6 +72,7 @@ private:
   [[nodiscard]] reply entries(const std::string& bucket, const request& what);
   [[nodiscard]] reply buckets(const std::string& rest, const request& what);
   [[nodiscard]] reply states(const std::string& rest, const request& what);
+  [[nodiscard]] reply state(const std::string& key, const request& what);
   [[nodiscard]] reply search(const std::string& rest, const request& what);
   [[nodiscard]] reply largest(const std::string& rest, const request& what);
   [[nodiscard]] reply why(const std::string& key, const request& what);

@@ -64,7 +64,8 @@ caf::error door::serve_all(const actors::plan& what) {
   intake_options options;
   options.host = what.http->host;
   options.other_hosts = what.options.http_hosts;
-  options.access = {what.options.http_calls, what.options.tls_names, what.options.cluster};
+  options.access = {what.options.http_calls, what.options.tls_names, what.options.cluster,
+                    what.options.http_values};
   std::string why;
   if (!what.tls.empty()) {
     options.tls = net::certificates::open(what.tls, why, what.tls_needs);

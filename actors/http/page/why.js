@@ -16,6 +16,7 @@ import {
   typeLink,
 } from './dom.js';
 import {typeByName} from './types.js';
+import {valueView} from './value.js';
 import {
   alarmText,
   byteSize,
@@ -236,6 +237,7 @@ function savedState(state) {
       state.stuck && fact('Stuck', el('bdi', {class: 'bad-text'}, visible(state.stuck))),
       state.receipts > 0 && fact('Remembers', plural(state.receipts, 'idempotency key')),
     ),
+    valueView(path, state.kind),
   );
 }
 

@@ -130,6 +130,8 @@ struct node_options {
   std::string log_format = "text";
   /// The HTTP server also takes POST requests that call singletons (`durable_options::calls`).
   bool http_calls = false;
+  /// Lets the dashboard and the HTTP API show the values of saved state.
+  bool http_values = false;
 
   bool operator==(const node_options&) const = default;
 };

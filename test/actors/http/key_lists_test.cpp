@@ -1,11 +1,16 @@
-// The search over locks, singletons and saved state, and the largest keys.
+// The search over locks, singletons and saved state, the largest keys, and the view of one state.
 
 #include "actors/http/key_lists.hpp"
 
 #include <string>
 #include <vector>
 
+#include "actors/http/access.hpp"
+#include "actors/http/state_view.hpp"
 #include "libpaxtor/base/cbor.hpp"
+#include "libpaxtor/base/codec.hpp"
+#include "libpaxtor/session/durable/named_alarms.hpp"
+#include "libpaxtor/session/durable/row_names.hpp"
 #include "test/actors/http/web.hpp"
 
 namespace http_key_lists_test {
@@ -116,6 +121,47 @@ TEST_CASE("http: the largest keys, and those with a warning") {
   const auto warned = get(a.port, "/api/v1/states?warnings=1").json().at("states");
   REQUIRE(warned.size() == 1);
   CHECK(warned.at(0).at("key") == "b");
+}
+
+TEST_CASE("http: a saved value is served only with http_values") {
+  web_node closed;
+  import_text(closed, state_kind::singleton, "a");
+  for (const std::string path : {"state/a", "state?key=a", "%73tate/a"})
+    CHECK(get(closed.port, "/api/v1/" + path).status == 403);
+  auto options = alone_with_http();
+  options.http_values = true;
+  web_node open{options};
+  import_text(open, state_kind::singleton, "a", 3);
+  CHECK(get(open.port, "/api/v1/state/a").json().at("value") == "xxx");
+  CHECK(get(open.port, "/api/v1/state/a?kind=lock").status == 404);
+}
+
+TEST_CASE("http: a reader may ask what the dashboard asks, but not for a value") {
+  const paxtor::http::access_rules rules{.cluster = "shop", .http_values = true};
+  const texts reader{"paxtor-reader://shop/prometheus"};
+  for (const std::string route : {"types", "search", "largest"})
+    CHECK(rules.check({"/api/v1/" + route, {}, {}}, reader).empty());
+  CHECK_FALSE(rules.check({"/api/v1/state/a", {}, {}}, reader).empty());
+}
+
+TEST_CASE("http: the view of a state has the first rows of each map, and the earliest alarms") {
+  namespace session = paxtor::session;
+  paxtor::stored_state state{.key = "1"};
+  for (int i = 0; i < 25; ++i) {
+    state.parts[*session::name_of_row("seats", i)] =
+      paxtor::encode(session::stored_row{paxtor::blob{*paxtor::encode_cbor(2 * i)}, 1});
+    state.parts[*session::name_of_alarm("expire", std::to_string(i))] = paxtor::encode(
+      session::stored_row{session::content_of_alarm(static_cast<std::uint64_t>(1000 - i))});
+  }
+  const auto view = paxtor::http::view_of_state(state);
+  CHECK(view.at("alarm_count") == 25);
+  CHECK(view.at("alarms").size() == 20);
+  CHECK(view.at("alarms").at(0).at("id") == "24");
+  REQUIRE(view.at("maps").size() == 1);
+  const auto& seats = view.at("maps").at(0);
+  CHECK(seats.at("row_count") == 25);
+  CHECK(seats.at("rows").size() == 20);
+  CHECK(seats.at("rows").at(10) == json{{"key", 10}, {"value", 20}});
 }
 
 } // namespace http_key_lists_test

@@ -42,6 +42,7 @@ BEGIN {
   drives["save_messages"] = " session/singleton/host_output session/durable/save_queue session/durable/delivery "
   drives["durable_turns"] = drives["json_map"] = " session/durable/row_names "
   drives["courier"] = " session/durable/outbox session/durable/row_names "
+  drives["state_view"] = " session/durable/named_alarms session/durable/row_names session/durable/row_table "
   drives["value_format"] = " session/durable/unknown_data "
 
   may["values"] = " values "

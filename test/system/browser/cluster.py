@@ -57,6 +57,8 @@ class Cluster:
         # `paxtor node` with actor types, so that there are singletons to show.
         command = [f"{self.program}-bench", "node", "--name", name, "--listen", self.address[name],
                    "--data-dir", f"{self.folder.name}/{name}", "--http", self.doors[name]]
+        if name == "a":
+            command.append("--http-values")
         self.nodes[name] = self._start(command, name)
 
     def start_service(self, name):

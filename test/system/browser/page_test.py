@@ -184,7 +184,7 @@ class PageTest(Page):
     def test_saved_state_is_shown_and_warnings_name_their_key(self):
         self.cluster.import_states([
             {"key": "late", "alarm": "2001-01-01T00:00:00Z", "spec": "95a462616e6bc400800000"},
-            {"key": "heavy", "value": "x" * 900_000}])
+            {"key": "heavy", "value": [HOSTILE[0], "x" * 900_000]}])
         for key in ("late", "heavy"):
             self.addCleanup(self.cluster.run, "state", "erase", key)
         self.open()
@@ -195,6 +195,9 @@ class PageTest(Page):
         self.assertEqual(self.browser.violations(), [])
         self.open("#/key/late")
         self.browser.wait_text("#why", "schema 3", "overdue by")
+        self.open("#/key/heavy")
+        self.browser.click("#why button", "Show the value")
+        self.browser.wait_text("#why pre", HOSTILE[0])
 
     def test_everybody_can_use_it_in_each_size_and_colour(self):
         self.hold("invoice/2026-05")
@@ -241,6 +244,22 @@ class ServiceTest(Page):
         wait_for("the type is shown again", lambda: self.browser.texts("#type-title") == ["invoice"])
         self.browser.press("Escape")
         wait_for("no sheet is open", lambda: not self.browser.texts("dialog"))
+
+    def test_a_value_is_shown_on_request_if_the_node_serves_values(self):
+        wait_for("the cart is saved", lambda: self.why("cart/7001")["saved"])
+        self.open("#/key/cart%2F7001")
+        self.browser.click("#why button", "Show the value")
+        self.browser.wait_text("#why .saved-value", "Named alarms", "expire", "Map items")
+        self.browser.save("value", whole=False)
+        self.assertEqual(self.browser.violations(), [])
+        self.browser.wait_text("#why .saved-value", "Map items")
+        self.browser.requests()
+        self.browser.driver.get(f"http://{self.cluster.doors['b']}/#/key/cart%2F7001")
+        self.browser.click("#why button", "Show the value")
+        self.browser.wait_text("#why", "The value is not shown", "--http-values", "running on web-", "History")
+        self.open()
+        self.browser.requests()
+        self.assertTrue(all("403" in line for line in self.browser.complaints()))
 
     def test_everybody_can_read_a_service_wide_and_narrow(self):
         found = []

@@ -67,6 +67,7 @@ node_options unusual() {
   x.log_level = "trace";
   x.log_format = "json";
   x.http_calls = true;
+  x.http_values = true;
   x.first_start = true;
   x.token_floor = 5000;
   x.drain_on_sigterm = 25s;
@@ -90,6 +91,7 @@ const std::map<std::string_view, std::vector<std::string>> wrong{
   {"health", {"here", "h:0"}},
   {"http_hosts", {"h:80", "https://h", "*", "a/b", "h,h"}},
   {"http_calls", {"perhaps"}},
+  {"http_values", {"perhaps"}},
   {"standby", {"perhaps"}},
   {"labels", {"fast", "a=1,a=2", "a =1", "a=" + std::string(1100, 'x'), "paxtor.votes=no"}},
   {"capacity", {"-1", "many", "18446744073709551616"}},
