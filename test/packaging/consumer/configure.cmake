@@ -87,7 +87,7 @@ elseif(NOT command MATCHES "PUBLIC_HEADERS" OR command MATCHES "MSGPACK" OR NOT 
   message(FATAL_ERROR "part: the user's flags should name Paxtor's public headers and nothing private: ${command}")
 endif()
 
-# check_memory(MIB COMPILERS UNITS): with so much memory, so many compilers run at once, and paxtor_core has one unit or several.
+# check_memory(MIB COMPILERS UNITS): so many compilers run at once, and paxtor_core has one unit or several.
 function(check_memory mib compilers units)
   configure_project(part "" "${fetch}" "-DCAF_DIR=${CAF_DIR}" -DPAXTOR_BUILD_MEMORY=${mib})
   file(READ "${WORK}/part/build/CMakeFiles/rules.ninja" rules)
