@@ -20,10 +20,17 @@ using nlohmann::json;
 using paxtor::state_kind;
 using texts = std::vector<std::string>;
 
+paxtor::stored_state state_of_key(const std::string& key) {
+  paxtor::stored_state state;
+  state.key = key;
+  state.bytes = key.size();
+  return state;
+}
+
 paxtor::state_list page_of(const texts& keys, const std::string& next = {}) {
   paxtor::state_list page{{}, next};
   for (const auto& key : keys)
-    page.states.push_back({.key = key, .bytes = key.size()});
+    page.states.push_back(state_of_key(key));
   return page;
 }
 
@@ -37,7 +44,8 @@ texts keys_of(const std::vector<Report>& reports) {
 }
 
 void import_text(web_node& host, state_kind kind, const json& key, std::size_t letters = 1) {
-  paxtor::stored_state state{.kind = kind, .key = key.dump()};
+  auto state = state_of_key(key.dump());
+  state.kind = kind;
   if (kind == state_kind::singleton) {
     state.type = "bank";
     state.schema = 1;
@@ -146,7 +154,7 @@ TEST_CASE("http: a reader may ask what the dashboard asks, but not for a value")
 
 TEST_CASE("http: the view of a state has the first rows of each map, and the earliest alarms") {
   namespace session = paxtor::session;
-  paxtor::stored_state state{.key = "1"};
+  auto state = state_of_key("1");
   for (int i = 0; i < 25; ++i) {
     state.parts[*session::name_of_row("seats", i)] =
       paxtor::encode(session::stored_row{paxtor::blob{*paxtor::encode_cbor(2 * i)}, 1});
