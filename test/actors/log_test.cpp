@@ -175,6 +175,28 @@ TEST_CASE("a log in JSON has one object on each line, whatever it quotes, up to 
   CHECK(lines[2].at("message") == "paxtor: a role: it is over; stopping this process");
 }
 
+TEST_CASE("a time in JSON has three digits of milliseconds, also early in a second") {
+  child writer{[](int) {
+    using clock = std::chrono::system_clock;
+    net::set_format(net::log_format::json);
+    net::set_level(net::level::info);
+    // A busy machine may wake this process too late.
+    for (int tries = 0; tries < 10; ++tries) {
+      const auto second = std::chrono::ceil<std::chrono::seconds>(clock::now());
+      std::this_thread::sleep_until(second);
+      net::logger{"x"}.info("early");
+      if (clock::now() - second < 100ms)
+        break;
+    }
+    net::flush_log(patience);
+  }};
+  const auto all = writer.read_all();
+  INFO(all);
+  REQUIRE(count(all, "early") > 0);
+  for (const auto& line : split(all, '\n'))
+    CHECK(begins_with_now(nlohmann::json::parse(line).value("time", "")));
+}
+
 TEST_CASE("log lines that nobody reads stop nobody: they are dropped, and counted when they are") {
   constexpr std::size_t lines = 30'000;
   const std::string text(64, 'y');

@@ -1,7 +1,9 @@
 // Links over TLS, and strangers at the port.
 
+#include <filesystem>
 #include <fstream>
 #include <string>
+#include <variant>
 
 #include <arpa/inet.h>
 #include <netinet/in.h>
@@ -251,6 +253,37 @@ TEST_CASE("tls: a host's DNS name makes a voter only of a node in the voters' li
   CHECK_FALSE(a.linked_with(3));
   linked_node b{hello_of("b", 2), {{"www", at(www.listen())}}, ca.files()};
   CHECK(eventually([&] { return b.linked_with(3); }));
+}
+
+TEST_CASE("S9: a reader's frames reach only the proposer, and only those that are allowed") {
+  using net::mailbox;
+  const authority ca;
+  auto hello = hello_of("a", 1);
+  hello.voter = voter_id{1};
+  linked_node a{hello, {}, ca.files(), [](net::hub_options& options) {
+                  for (const auto role : {mailbox::acceptor, mailbox::learner})
+                    options.boxes[role] = options.boxes[mailbox::proposer];
+                }};
+  // The authority's next certificate has these names.
+  std::ofstream{std::filesystem::path{ca.files().ca}.replace_filename("names")}
+    << "subjectAltName=URI:paxtor-reader://test/watcher";
+  const auto own = hello_of("r@watcher", 2);
+  linked_node reader{own, {{"a", at(a.listen())}}, ca.operator_files()};
+  REQUIRE(eventually([&] { return a.linked_with(2) && reader.linked_with(1); }));
+  const auto link = reader.peers->all().at(0).link;
+  const auto question = [&](std::uint64_t id, const registry::query& what) {
+    return session::encode_frame(
+      session::node_frame{cluster_id{7}, own.node, voter_id{}, session::read{id, what}});
+  };
+  for (const auto to : {mailbox::acceptor, mailbox::learner, mailbox::agent, mailbox::users})
+    REQUIRE(link->send(to, question(1, registry::query_members{})));
+  REQUIRE(link->send(mailbox::proposer, question(2, registry::query_get{})));
+  REQUIRE(eventually([&] { return reader.frames->has("frame", "a reader's certificate"); }));
+  // The node has judged all earlier frames, so one that has passed would come before this one.
+  const auto allowed = question(3, registry::query_members{});
+  REQUIRE(link->send(mailbox::proposer, allowed));
+  REQUIRE(eventually([&] { return a.frames->has("frame", allowed); }));
+  CHECK(a.frames->count("frame") == 1);
 }
 
 TEST_CASE("plain: who does not speak our protocol never reaches CAF") {

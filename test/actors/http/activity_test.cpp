@@ -10,6 +10,7 @@
 #include <nlohmann/json.hpp>
 
 #include "actors/node/cluster_activity.hpp"
+#include "libpaxtor/base/codec.hpp"
 
 namespace activity_test {
 
@@ -85,6 +86,20 @@ TEST_CASE("activity: requests leave the window after ten seconds") {
     CHECK(type.busiest.front().key == (has_burst ? "0" : "1"));
     CHECK(type.busiest.front().requests == (has_burst ? 1000 : 50));
   }
+}
+
+TEST_CASE("activity: every count leaves the window") {
+  time_counts times;
+  times.buckets.at(1) = 7;
+  times.sum_ns = 8;
+  const type_activity total{.type = "t", .counts = {1, 2, 3, 4, 5, 6, times, times, times}};
+  const paxtor::time_point start{};
+  activity_window window{start};
+  const auto encoded_counts = [&] { return paxtor::encode(window.latest().types.at(0).counts); };
+  window.end_pass(start + 10s, {total});
+  CHECK(encoded_counts() == paxtor::encode(total.counts));
+  window.end_pass(start + 20s, {total});
+  CHECK(encoded_counts() == paxtor::encode(type_counts{}));
 }
 
 TEST_CASE("activity: keys and totals have the same window, however long a pass takes") {

@@ -10,6 +10,7 @@
 #include <paxtor/durable.hpp>
 #include <paxtor/testing.hpp>
 
+#include "actors/durable/json_request.hpp"
 #include "actors/http/server.hpp"
 #include "test/actors/http/web.hpp"
 
@@ -20,9 +21,15 @@ struct payment {
   std::string note;
 };
 
+struct bill {
+  payment tip;
+  std::vector<payment> items;
+};
+
 } // namespace http_calls_test
 
 PAXTOR_MESSAGE(http_calls_test::payment, cents, note)
+PAXTOR_MESSAGE(http_calls_test::bill, tip, items)
 
 namespace http_calls_test {
 
@@ -50,6 +57,7 @@ caf::behavior purse(paxtor::durable<payment>* self) {
     [self](inc_atom, int cents, const std::string& note) {
       self->edit() = {self->state().cents + cents, note};
     },
+    [self](const bill& paid) { return self->edit().cents += paid.tip.cents; },
     [self](stop_atom) { return self->make_response_promise(); },
     [self](hang_atom) {
       ++handlers_waiting;
@@ -71,6 +79,7 @@ void add_purse(caf::actor_system_config& config, paxtor::node_options& options) 
                            {.calls = {{"pay", json_call<int(once, inc_atom, const payment&)>},
                                       {"get", json_call<payment(where_atom)>},
                                       {"add", json_call<void(inc_atom, int, std::string)>},
+                                      {"settle", json_call<int(const bill&)>},
                                       {"wait", json_call<int(hang_atom)>},
                                       {"promise", json_call<int(stop_atom)>},
                                       {"wrong-reply", json_call<int(where_atom)>},
@@ -109,7 +118,7 @@ void check_error(const answer& got, int status, const std::string& outcome,
 
 TEST_CASE_FIXTURE(purses, "http calls: a node without the types lists the calls, and makes them") {
   const auto calls = get(port, "/api/v1/calls").json()["calls"];
-  REQUIRE(calls.size() == 7);
+  REQUIRE(calls.size() == 8);
   CHECK(calls[0]["example"] == json::array({0, ""}));
   CHECK(calls[1]["example"].is_null());
   CHECK(calls[2] == json::parse(R"({"type": "purse", "call": "pay", "hosts": ["n1", "n2"],
@@ -163,6 +172,27 @@ TEST_CASE_FIXTURE(purses, "http calls: bad input is not done, and says what is w
   check_error(post("counter/bob/pay"), 404, "not_done", "choose one of purse");
   CHECK(cluster.find_host("bob") == nullptr);
   CHECK(balance() == 0);
+}
+
+TEST_CASE_FIXTURE(purses, "http calls: a misspelt field is refused at any depth") {
+  for (const auto* body : {R"({"tip": {"cent": 5}})", R"({"items": [{"cents": 1}, {"cent": 5}]})"})
+    check_error(post("purse/ann/settle", body), 400, "not_done", "there is no field 'cent'");
+  CHECK(post("purse/ann/settle", R"({"tip": {"cents": 5}, "items": [{}]})").json()["reply"] == 5);
+}
+
+TEST_CASE("http calls: a host whose session has ended offers none") {
+  using paxtor::actors::call_tag;
+  paxtor::member_list nodes;
+  nodes.members.resize(2);
+  nodes.members[0].node = "ended";
+  nodes.members[0].open = false;
+  nodes.members[0].types = {"purse", call_tag("purse", "get", ""), call_tag("purse", "pay", "")};
+  nodes.members[1].node = "running";
+  nodes.members[1].types = {"purse", call_tag("purse", "pay", "")};
+  const auto calls = paxtor::actors::calls_offered_by(nodes);
+  REQUIRE(calls.size() == 1);
+  CHECK(calls[0].call == "pay");
+  CHECK(calls[0].hosts == std::vector<std::string>{"running"});
 }
 
 TEST_CASE_FIXTURE(purses, "http calls: a program's mistake says whether the call was done") {
