@@ -4,7 +4,8 @@ find_package(CLI11 REQUIRED)
 file(GLOB sources CONFIGURE_DEPENDS *.cpp)
 list(FILTER sources EXCLUDE REGEX "/main\\.cpp$")
 # The harness serves test/sim/lessons as well. Answers are shown as the program prints them.
-add_library(paxtor_harness STATIC ${sources} "${PROJECT_SOURCE_DIR}/actors/api/reports.cpp")
+add_library(paxtor_harness STATIC ${sources} "${PROJECT_SOURCE_DIR}/actors/api/reports.cpp"
+            "${PROJECT_SOURCE_DIR}/actors/durable/json_request.cpp")
 target_link_libraries(paxtor_harness PUBLIC paxtor_ground paxtor_storage PRIVATE paxtor_options)
 paxtor_precompiled(paxtor_harness PURE)
 paxtor_unity(paxtor_harness)
