@@ -485,9 +485,11 @@ class Rights(Case):
         recorded = [(event["event"], event["note"] or "", event["detail"]) for event in map(json.loads, lines)]
         if recorded[-1] == recorded[-2]:  # Voter c was the leader, and the next one has seen the call too.
             recorded.pop()
+        done = list(calls.values())
+        done.insert(done.index("download a backup") + 1, "record a backup")
         self.assertEqual(recorded, [("operator_call_refused", "jobs", text) for text in calls.values()]
                          + [("operator_call_refused", "a", "drain node b")]
-                         + [("operator_call", "alice", text) for text in calls.values()])
+                         + [("operator_call", "alice", text) for text in done])
 
     def test_status_names_voters_whose_lists_differ(self) -> None:
         def warnings() -> str:
