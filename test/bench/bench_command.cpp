@@ -93,16 +93,18 @@ bool run_saves(client& node, std::chrono::milliseconds time, json& result) {
     good = good && !row.contains("error");
     result["saves"].push_back(std::move(row));
   };
-  for (const std::string prefix : {"local-", ""}) {
+  for (const std::string prefix : {"local-", ""})
     for (const auto& [singletons, callers] : {std::pair{1, 1}, {256, 256}, {1, 256}})
       add_row(prefix, singletons, callers, request_kind::plain);
-    result["reads"][where(prefix)] =
-      bench_reads(node, prefix + "durable-counter", prefix + "counter", time);
-    result["rows"][where(prefix)] = bench_rows(node, prefix + "durable-counter", time);
-  }
   for (const std::string prefix : {"local-", ""})
     for (const int callers : {1, 256})
       add_row(prefix, callers, callers, request_kind::once);
+  for (const std::string prefix : {"local-", ""})
+    result["reads"][where(prefix)] =
+      bench_reads(node, prefix + "durable-counter", prefix + "counter", time);
+  // These come last, because the voters go on writing their megabytes afterwards.
+  for (const std::string prefix : {"local-", ""})
+    result["rows"][where(prefix)] = bench_rows(node, prefix + "durable-counter", time);
   result["structs"] = bench_structs(node, "local-durable-counter", time);
   return good && !result["structs"].contains("error");
 }
