@@ -93,7 +93,7 @@ struct node_options {
   /// Above zero: the grace period after SIGTERM. The node then calls `cluster::drain_and_leave`
   /// with it, and the signal takes its usual course: it ends the process, or runs the handler that
   /// the program had installed before `join`. A second SIGTERM ends the process at once. With zero,
-  /// Paxtor handles no signal.
+  /// Paxtor does not handle SIGTERM.
   std::chrono::milliseconds drain_on_sigterm{0};
   /// More names that the HTTP server accepts in the Host header, such as a proxy's public name.
   /// DNS names or IP addresses, without a port.
