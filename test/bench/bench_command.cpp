@@ -77,34 +77,51 @@ void print_names(const json& rows) {
   out.print(std::cout);
 }
 
-/// Returns false if a row is wrong.
-bool run_saves(client& node, std::chrono::milliseconds time, json& result) {
+const char* where_of(const std::string& prefix) {
+  return prefix.empty() ? "on another node" : "in this process";
+}
+
+/// Returns false if the row is wrong.
+bool add_saves_row(client& node, std::chrono::milliseconds time, const std::string& prefix,
+                   int singletons, int callers, request_kind kind, json& rows) {
+  auto row = bench_saves(node, prefix + "durable-counter", singletons, callers, time, kind);
+  row.update({{"where", where_of(prefix)},
+              {"singletons", singletons},
+              {"callers", callers},
+              {"once", kind == request_kind::once}});
+  rows.push_back(std::move(row));
+  return !rows.back().contains("error");
+}
+
+/// `part` is "once", "struct", or anything else for all rows. Returns false if one is wrong.
+bool run_saves(client& node, std::chrono::milliseconds time, const std::string& part,
+               json& result) {
   bool good = true;
-  const auto where = [](const std::string& prefix) {
-    return prefix.empty() ? "on another node" : "in this process";
-  };
+  const bool all = part != "once" && part != "struct";
   const auto add_row = [&](const std::string& prefix, int singletons, int callers,
                            request_kind kind) {
-    auto row = bench_saves(node, prefix + "durable-counter", singletons, callers, time, kind);
-    row.update({{"where", where(prefix)},
-                {"singletons", singletons},
-                {"callers", callers},
-                {"once", kind == request_kind::once}});
-    good = good && !row.contains("error");
-    result["saves"].push_back(std::move(row));
+    good = add_saves_row(node, time, prefix, singletons, callers, kind, result["saves"]) && good;
   };
-  for (const std::string prefix : {"local-", ""})
-    for (const auto& [singletons, callers] : {std::pair{1, 1}, {256, 256}, {1, 256}})
-      add_row(prefix, singletons, callers, request_kind::plain);
-  for (const std::string prefix : {"local-", ""})
+  if (all) {
+    for (const std::string prefix : {"local-", ""})
+      for (const auto& [singletons, callers] : {std::pair{1, 1}, {256, 256}, {1, 256}})
+        add_row(prefix, singletons, callers, request_kind::plain);
     for (const int callers : {1, 256})
-      add_row(prefix, callers, callers, request_kind::once);
-  for (const std::string prefix : {"local-", ""})
-    result["reads"][where(prefix)] =
-      bench_reads(node, prefix + "durable-counter", prefix + "counter", time);
-  // These come last, because the voters go on writing their megabytes afterwards.
-  for (const std::string prefix : {"local-", ""})
-    result["rows"][where(prefix)] = bench_rows(node, prefix + "durable-counter", time);
+      add_row("local-", callers, callers, request_kind::once);
+  }
+  if (part != "struct")
+    for (const int callers : {1, 256})
+      add_row("", callers, callers, request_kind::once);
+  if (all) {
+    for (const std::string prefix : {"local-", ""})
+      result["reads"][where_of(prefix)] =
+        bench_reads(node, prefix + "durable-counter", prefix + "counter", time);
+    // These come last, because the voters go on writing their megabytes afterwards.
+    for (const std::string prefix : {"local-", ""})
+      result["rows"][where_of(prefix)] = bench_rows(node, prefix + "durable-counter", time);
+  }
+  if (part == "once")
+    return good;
   result["structs"] = bench_structs(node, "local-durable-counter", time);
   return good && !result["structs"].contains("error");
 }
@@ -122,10 +139,10 @@ void print_compared(const json& rows, std::vector<std::string> headings, const c
   compared.print(std::cout);
 }
 
-void print_saves(const json& result) {
+void print_save_rates(const json& rows) {
   heading("durable singletons: requests that change the state");
   table saves{{"ACTOR LIVES", "CALL", ">SINGLETONS", ">CALLERS", ">REQUESTS/S", ">P50", ">P99"}};
-  for (const auto& row : result["saves"]) {
+  for (const auto& row : rows) {
     if (const auto problem = row.value("skipped", row.value("error", "")); !problem.empty())
       saves.add({row["where"].get<std::string>(), problem});
     else
@@ -134,12 +151,21 @@ void print_saves(const json& result) {
                  show_us(row, "p50_us"), show_us(row, "p99_us")});
   }
   saves.print(std::cout);
-  heading("a read: durable singleton compared with a plain one");
-  print_compared(result["reads"], {"ACTOR LIVES", ">PLAIN", ">DURABLE", ">RATIO"}, "plain_us",
-                 "durable_us");
-  heading("a save: one row of 10 MiB compared with a small struct");
-  print_compared(result["rows"], {"ACTOR LIVES", ">STRUCT", ">ROW", ">RATIO"}, "struct_us",
-                 "row_us");
+}
+
+void print_saves(const json& result) {
+  if (result.contains("saves"))
+    print_save_rates(result["saves"]);
+  if (result.contains("reads")) {
+    heading("a read: durable singleton compared with a plain one");
+    print_compared(result["reads"], {"ACTOR LIVES", ">PLAIN", ">DURABLE", ">RATIO"}, "plain_us",
+                   "durable_us");
+    heading("a save: one row of 10 MiB compared with a small struct");
+    print_compared(result["rows"], {"ACTOR LIVES", ">STRUCT", ">ROW", ">RATIO"}, "struct_us",
+                   "row_us");
+  }
+  if (!result.contains("structs"))
+    return;
   heading("a save of 1 MB of small structs, in this process");
   const auto& structs = result["structs"];
   const auto problem = structs.value("skipped", structs.value("error", ""));
@@ -211,8 +237,8 @@ int run_bench(const bench_args& args) {
     if (text)
       print_names(result["names"]);
   }
-  if (wanted("saves")) {
-    good = run_saves(*here.node, time, result) && good;
+  if (wanted("saves") || wanted("once") || wanted("struct")) {
+    good = run_saves(*here.node, time, args.part, result) && good;
     if (text)
       print_saves(result);
   }
@@ -347,8 +373,10 @@ void add_measurements(CLI::App& app, command_line& line) {
   app.add_option("--seconds", args->seconds, "duration of each row")
     ->check(CLI::Range(0.1, 600.0))
     ->capture_default_str();
-  app.add_option("--part", args->part, "cycles, handoffs, names, saves or all")
-    ->check(CLI::IsMember({"cycles", "handoffs", "names", "saves", "all"}))
+  app
+    .add_option("--part", args->part,
+                "cycles, handoffs, names, saves or all; once and struct are parts of saves")
+    ->check(CLI::IsMember({"cycles", "handoffs", "names", "saves", "once", "struct", "all"}))
     ->capture_default_str();
   app
     .add_option("--in-flight", args->in_flight,

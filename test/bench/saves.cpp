@@ -150,7 +150,7 @@ nlohmann::json bench_saves(client& node, const std::string& type, int singletons
   std::vector<caf::actor> counters;
   for (int i = 0; i < singletons; ++i) {
     counters.push_back(
-      counter_named(node, type, kind == request_kind::once ? -callers : singletons + callers, i));
+      counter_named(node, type, singletons + callers + (kind == request_kind::once ? 1000 : 0), i));
     if (const auto started = count_of(node, counters.back()); !started)
       return {{"skipped", describe(started.error())}};
   }
