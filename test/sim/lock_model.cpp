@@ -117,6 +117,8 @@ verdict lock_model::acquired(index at, owner_id who, const registry::acquire& wh
   if (upgrades && reply.code != status::invalid)
     return wrong("upgrade", about() + " asks for fewer holders than before, and is not refused");
   const auto free = can_have(keys, who, limit);
+  // S5: an ended holder keeps its slot until it is reaped.
+  const auto may_wait = !free || paused_ || is_to_reap(keys);
   const auto tries = what.mode == registry::acquire_mode::try_once;
   switch (reply.code) {
     case status::granted: {
@@ -140,11 +142,11 @@ verdict lock_model::acquired(index at, owner_id who, const registry::acquire& wh
                      about() + " was told busy, " + (free ? "but may have it" : "but waits"));
       return {};
     case status::deadlock:
-      if (tries || free || !closes_cycle(keys, who))
+      if (tries || !may_wait || !closes_cycle(keys, who))
         return wrong("deadlock", about() + " was refused, but closes no cycle");
       return {};
     case status::queued:
-      if (free ? !paused_ && !is_to_reap(keys) : tries)
+      if (!may_wait || (tries && !free))
         return wrong("first come, first served",
                      about() + " has to wait, " + (free ? "but may have it" : "but only tried"));
       if (closes_cycle(keys, who))

@@ -46,6 +46,19 @@ struct history {
     return locks.acquired(paxtor::index{at}, who, what, reply);
   }
 
+  /// Asks for a key that has room for two.
+  verdict share(owner_id who, const std::string& key, status code, std::uint32_t slot = 0) {
+    registry::acquire what;
+    what.from = {who.session, seq{++at}, seq{1}};
+    what.keys = terms({key});
+    what.co_holders = 1;
+    registry::answer reply;
+    reply.code = code;
+    reply.grant = token{at};
+    reply.slots = {slot};
+    return locks.acquired(paxtor::index{at}, who, what, reply);
+  }
+
   verdict grant(owner_id who, std::uint64_t of, const std::vector<std::string>& keys) {
     ++at;
     return locks.granted(paxtor::index{at}, who, {who.actor, seq{of}, token{at}, terms(keys)});
@@ -150,6 +163,20 @@ TEST_CASE("lock model: a deadlock is refused if and only if there is a cycle") {
     CHECK(!h.acquire(carol, {"a"}, status::deadlock));
     CHECK(h.acquire(carol, {"a"}, status::queued));
   }
+}
+
+TEST_CASE("lock model: an ended holder's slot can close a cycle until it is reaped") {
+  history run;
+  CHECK(!run.share(alice, "pool", status::granted, 0));
+  CHECK(!run.share(bob, "pool", status::granted, 1));
+  CHECK(!run.acquire(carol, {"c"}, status::granted));
+  CHECK(!run.acquire(bob, {"c"}, status::queued));
+  run.locks.end_owner(alice);
+  CHECK(!run.locks.settled(false));
+  CHECK(!run.share(carol, "pool", status::deadlock));
+  CHECK(!run.locks.settled(true));
+  CHECK(run.rule(run.share(carol, "pool", status::deadlock)) == "deadlock");
+  CHECK(!run.share(carol, "pool", status::granted, 0));
 }
 
 TEST_CASE("lock model: silence frees what is held, but what is held strictly") {
