@@ -7,10 +7,10 @@
 #include <caf/io/middleman.hpp>
 #include <caf/io/network/default_multiplexer.hpp>
 #include <caf/io/network/native_socket.hpp>
-#include <caf/io/network/scribe_impl.hpp>
 #include <caf/io/network/stream_impl.hpp>
 #include <caf/make_counted.hpp>
 
+#include "net/caf/read_ahead_policy.hpp"
 #include "net/caf/types.hpp"
 
 namespace paxtor::net {
@@ -40,20 +40,6 @@ public:
 private:
   std::shared_ptr<wire_table> table_;
   std::uint64_t id_;
-};
-
-class plain_scribe final : public nw::scribe_impl {
-public:
-  plain_scribe(nw::default_multiplexer& loop, int fd, std::shared_ptr<wire_table> table,
-               node_id peer)
-      : nw::scribe_impl(loop, fd), ticket_(std::move(table), fd, peer) {}
-
-  byte_buffer& wr_buf() override { return ticket_.bounded(nw::scribe_impl::wr_buf()); }
-
-  [[nodiscard]] std::uint64_t id() const { return ticket_.id(); }
-
-private:
-  ticket ticket_;
 };
 
 /// How CAF's stream reads and writes a TLS session whose handshake is done.
@@ -97,12 +83,15 @@ private:
   tls_session session_;
 };
 
-class tls_scribe final : public caf::io::scribe {
+template <class Policy>
+class wire_scribe final : public caf::io::scribe {
 public:
-  tls_scribe(nw::default_multiplexer& loop, int fd, tls_session session,
-             std::shared_ptr<wire_table> table, node_id peer)
+  /// `args` are those of the policy.
+  template <class... Args>
+  wire_scribe(nw::default_multiplexer& loop, int fd, std::shared_ptr<wire_table> table,
+              node_id peer, Args... args)
       : scribe(nw::conn_hdl_from_socket(fd)),
-        stream_(loop, fd, std::move(session)),
+        stream_(loop, fd, std::move(args)...),
         ticket_(std::move(table), fd, peer) {}
 
   void configure_read(caf::io::receive_policy::config config) override {
@@ -140,7 +129,7 @@ public:
 private:
   bool launched_ = false;
   // Declared in this order: the ticket goes before the stream closes the socket.
-  nw::stream_impl<tls_policy> stream_;
+  nw::stream_impl<Policy> stream_;
   ticket ticket_;
 };
 
@@ -210,11 +199,12 @@ wire make_wire(caf::actor_system& sys, std::shared_ptr<wire_table> table, channe
   auto tls = std::move(from.tls);
   auto fd = from.release();
   if (tls) {
-    auto made = caf::make_counted<tls_scribe>(loop, fd, std::move(tls), std::move(table), peer);
+    auto made =
+      caf::make_counted<wire_scribe<tls_policy>>(loop, fd, std::move(table), peer, std::move(tls));
     auto id = made->id();
     return {std::move(made), id};
   }
-  auto made = caf::make_counted<plain_scribe>(loop, fd, std::move(table), peer);
+  auto made = caf::make_counted<wire_scribe<read_ahead_policy>>(loop, fd, std::move(table), peer);
   auto id = made->id();
   return {std::move(made), id};
 }
