@@ -76,7 +76,7 @@ event_tables::event_tables(const std::string& file, std::uint64_t max_bytes, vot
     : db_(file, true), max_bytes_(max_bytes) {
   db_.execute("PRAGMA locking_mode=EXCLUSIVE; PRAGMA journal_mode=WAL; PRAGMA synchronous=OFF;"
               "PRAGMA temp_store=MEMORY; PRAGMA trusted_schema=OFF; PRAGMA cell_size_check=ON;"
-              "PRAGMA journal_size_limit=4194304");
+              "PRAGMA secure_delete=FAST; PRAGMA journal_size_limit=4194304");
   const auto version = [this] {
     auto row = db_.use("PRAGMA user_version");
     return row.step() ? row.number(0) : 0;

@@ -124,7 +124,7 @@ void sqlite_store::database::open(const std::string& file, voter_id fresh, acces
     }
     db.execute("PRAGMA locking_mode=EXCLUSIVE; PRAGMA journal_mode=WAL; PRAGMA synchronous=FULL;"
                "PRAGMA temp_store=MEMORY; PRAGMA trusted_schema=OFF; PRAGMA cell_size_check=ON;"
-               "PRAGMA journal_size_limit="
+               "PRAGMA secure_delete=FAST; PRAGMA journal_size_limit="
                + std::to_string(log_bytes_kept)
                + "; PRAGMA max_page_count=" + std::to_string(max_bytes / page_bytes));
     // L5: one that lost its id, and perhaps what it promised, is not made anew.
