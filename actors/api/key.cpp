@@ -22,6 +22,10 @@ key key::of(const nlohmann::json& value) {
   return of_term(term::from_json(value));
 }
 
+void key::parse_into(nlohmann::json& value) const {
+  value = nlohmann::json::parse(text_);
+}
+
 key key::of(bool value) {
   return of(nlohmann::json(value));
 }

@@ -83,7 +83,9 @@ public:
   /// nlohmann::json::exception if it has another type, or is not ok().
   template <class T, class Json = nlohmann::json>
   [[nodiscard]] T as() const {
-    return Json::parse(text_).template get<T>();
+    Json value;
+    parse_into(value);
+    return value.template get<T>();
   }
 
   /// Canonical JSON text.
@@ -112,6 +114,8 @@ private:
   static key of(std::uint64_t value);
   static key of(double value);
   PAXTOR_JSON_ABI static key of(const nlohmann::json& value);
+  /// The parser would add seconds to the compilation of each file that calls `as`.
+  PAXTOR_JSON_ABI void parse_into(nlohmann::json& value) const;
 
   std::string text_;
   std::string problem_;
