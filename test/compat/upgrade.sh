@@ -1,10 +1,11 @@
 #!/usr/bin/env bash
 # Builds earlier releases from this repository's history, and upgrades a cluster of each under load.
 # Usage: upgrade.sh BUILD   where BUILD has paxtor-cluster-tests. `./tools/check --deep upgrade` calls it.
+#        upgrade.sh --build-only   builds the releases for a later run
 # PAXTOR_UPGRADE_FROM: the commits of the releases, with spaces between them (default: all).
 set -euo pipefail
 root=$(cd "$(dirname "${BASH_SOURCE[0]}")/../.." && pwd)
-build=$(realpath "${1:?usage: upgrade.sh BUILD}")
+build=${1:?usage: upgrade.sh BUILD}
 # shellcheck source=../../tools/lib/setup.sh
 . "$root/tools/lib/setup.sh"
 
@@ -33,8 +34,9 @@ read -ra releases <<<"${PAXTOR_UPGRADE_FROM:-020fd0a6 a24e44a}"
 for release in "${releases[@]}"; do
   old=$root/build/release-$release
   build_release "$release" "$old"
+  [ "$build" != --build-only ] || continue
   PAXTOR_RELEASE_PROGRAMS=$old/build/release/tools \
-    "$build/test/paxtor-cluster-tests" --no-skip --test-case="release upgrade: from $release*" &
+    "$(realpath "$build")/test/paxtor-cluster-tests" --no-skip --test-case="release upgrade: from $release*" &
   tests+=($!)
 done
 for test in "${tests[@]}"; do wait "$test"; done
