@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <cstdint>
 
+#include "libpaxtor/base/digest.hpp"
 #include "libpaxtor/session/voter/new_cluster.hpp"
 #include "test/sim/describe.hpp"
 #include "test/sim/process.hpp"
@@ -108,12 +109,12 @@ std::string state_faults::missing(const registry::machine& state, std::uint64_t 
       return time_ms != 0 && time_ms < horizon_ms;
     };
     // Only a clock that was years ahead lets a message or a named alarm stay.
-    const bool has_work = content.extension && content.extension->wake_ms < horizon_ms
-                          && std::ranges::any_of(content.parts, [](const auto& part) {
-                               return part.first.starts_with("out:")
-                                      || part.first.starts_with(std::string_view{"map:\0", 5})
-                                      || part.first.starts_with("cleared:");
-                             });
+    const auto work = std::ranges::find_if(content.parts, [](const auto& part) {
+      return part.first.starts_with("out:") || part.first.starts_with(std::string_view{"map:\0", 5})
+             || part.first.starts_with("cleared:");
+    });
+    const bool has_work =
+      content.extension && content.extension->wake_ms < horizon_ms && work != content.parts.end();
     if (!(is_near(content.alarm_ms) || is_near(content.tidy_ms) || has_work)
         || log.cells().is_stopped(key.second))
       continue;
@@ -124,8 +125,11 @@ std::string state_faults::missing(const registry::machine& state, std::uint64_t 
     const auto report = state.ask(registry::query_name{key.second});
     if (has_host && (!report || report->state != singleton_state::quarantined))
       return name_of_cell(key) + " is not woken for its alarm " + std::to_string(content.alarm_ms)
-             + " or its receipts " + std::to_string(content.tidy_ms) + " or its rows, at "
-             + std::to_string(now_ms);
+             + " or its receipts " + std::to_string(content.tidy_ms)
+             + (has_work ? " or its row " + to_hex(work->first) + " of "
+                             + std::to_string(content.extension->wake_ms)
+                         : "")
+             + ", at " + std::to_string(now_ms);
   }
   return {};
 }

@@ -349,6 +349,30 @@ TEST_CASE_FIXTURE(rows_world,
   CHECK(reg.next_wake_ms() == noon + 5);
 }
 
+TEST_CASE_FIXTURE(rows_world, "C13: a clock that is set back does not prolong an alarm's pause") {
+  constexpr std::uint64_t day_ms = 86'400'000;
+  auto instance = load("a");
+  (void)instance.rows().set_alarm(now_ms, {"kind", "today", noon});
+  (void)instance.rows().set_alarm(now_ms, {"kind", "tomorrow", noon + day_ms});
+  save_once(instance);
+  now_ms = noon + 365 * day_ms;
+  for (const auto* id : {"today", "tomorrow"}) {
+    CHECK(instance.rows().take_due_alarm(now_ms).value().id == id);
+    instance.undo_turn();
+    instance.rows().on_alarm_failed(now_ms);
+  }
+  instance.tick(now_ms + 500);
+  CHECK(instance.next_wake_ms() == now_ms + 1000);
+  instance.tick(noon + 5000);
+  instance.tick(noon + 5500);
+  CHECK(instance.next_wake_ms() == noon + 6000);
+  now_ms = noon + 6000;
+  REQUIRE(instance.rows().has_due_alarm(now_ms));
+  CHECK(instance.rows().take_due_alarm(now_ms).value().id == "today");
+  save_once(instance);
+  CHECK(instance.next_wake_ms() == noon + day_ms);
+}
+
 TEST_CASE_FIXTURE(message_world, "C14: each step of a message waits for the sender's save") {
   send("x");
   for (const auto* expected : {"", "x", "x"}) { // The challenge, the message, and its end.

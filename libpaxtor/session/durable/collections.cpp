@@ -172,6 +172,7 @@ void collections::on_progress(const save_progress& progress) {
 void collections::tick(std::uint64_t now_ms, std::uint64_t ahead_ms) {
   // The clock may have been set back since the pause began.
   pause_.until_ms = std::min(pause_.until_ms, now_ms + pause_.length_ms);
+  alarms_.tick(now_ms);
   outbox_.tick(now_ms, ahead_ms);
   sweep_ms_ = rows_.has_hidden() ? now_ms - ahead_ms + settings_.messages.wake_every_ms : 0;
 }

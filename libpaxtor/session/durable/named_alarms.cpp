@@ -88,6 +88,21 @@ void named_alarms::pause_next(std::uint64_t now_ms, const durable_settings& sett
   paused.pause_ms = settings.pause_after(paused.pause_ms);
   next.value().first = paused.runs_ms = now_ms + paused.pause_ms;
   by_run_.insert(std::move(next));
+  paused_at_ms_ = std::max(paused_at_ms_, now_ms);
+}
+
+void named_alarms::tick(std::uint64_t now_ms) {
+  if (now_ms >= paused_at_ms_ || canary("NAMED_PAUSE_KEEPS_OLD_CLOCK"))
+    return;
+  paused_at_ms_ = now_ms;
+  for (auto& [name, known] : by_name_) {
+    const auto latest_ms = std::max(known.due_ms, now_ms + known.pause_ms);
+    if (known.runs_ms <= latest_ms)
+      continue;
+    by_run_.erase({known.runs_ms, name});
+    known.runs_ms = latest_ms;
+    by_run_.emplace(latest_ms, name);
+  }
 }
 
 } // namespace paxtor::session

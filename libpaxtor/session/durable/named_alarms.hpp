@@ -46,6 +46,8 @@ public:
   [[nodiscard]] std::optional<named_alarm> take_due(row_table& rows, std::uint64_t now_ms);
   /// That turn was undone.
   void pause_next(std::uint64_t now_ms, const durable_settings& settings);
+  /// If the clock was set back since a pause began, that pause begins anew.
+  void tick(std::uint64_t now_ms);
 
 private:
   struct timer {
@@ -58,6 +60,8 @@ private:
   std::map<std::string, timer> by_name_;
   std::set<std::pair<std::uint64_t, std::string>> by_run_;
   std::multiset<std::uint64_t> due_times_;
+  /// No pause began later.
+  std::uint64_t paused_at_ms_ = 0;
 };
 
 } // namespace paxtor::session
