@@ -137,7 +137,7 @@ verdict lock_model::acquired(index at, owner_id who, const registry::acquire& wh
       return {};
     }
     case status::busy:
-      if (!tries || (free && !may_be_delayed(keys)))
+      if (!tries || (free && !may_be_delayed(keys) && !(may_wait && closes_cycle(keys, who))))
         return wrong("first come, first served",
                      about() + " was told busy, " + (free ? "but may have it" : "but waits"));
       return {};

@@ -214,6 +214,9 @@ acquire_result locks::acquire(index at, owner_id who, seq of, const std::vector<
               .cycle = {},
               .detail = "so many owners wait for each other that a deadlock cannot be ruled out: "
                         "take all keys in one call"};
+    // R12: a try would only have waited for a reaping, but that wait counts for every holder too.
+    if (!cycle->empty() && mode == acquire_mode::try_once)
+      return {.code = status::busy, .grant = {}, .cycle = {}, .detail = ""};
     if (!cycle->empty())
       return {.code = status::deadlock, .grant = {}, .cycle = std::move(*cycle), .detail = ""};
   }
