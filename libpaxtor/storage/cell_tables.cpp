@@ -1,14 +1,13 @@
 #include "libpaxtor/storage/cell_tables.hpp"
 
 #include <algorithm>
-#include <bit>
-#include <cstring>
 #include <tuple>
 #include <utility>
 
 #include "libpaxtor/base/codec.hpp"
 #include "libpaxtor/base/text.hpp"
 #include "libpaxtor/registry/cells/kept_cell.hpp"
+#include "libpaxtor/storage/word_sum.hpp"
 
 namespace paxtor::storage {
 
@@ -33,30 +32,6 @@ enum cell_column : std::uint8_t {
 /// SQLite compares integers with a sign. Flipping the top bit keeps the order of unsigned ones.
 constexpr std::uint64_t flip_sign(std::uint64_t number) {
   return number ^ (std::uint64_t{1} << 63U);
-}
-
-/// Each step is a bijection, so damage within one word always changes the sum.
-constexpr std::uint64_t add_word_to_sum(std::uint64_t sum, std::uint64_t word) {
-  sum = (sum ^ word) * 0x9e3779b97f4a7c15ULL;
-  return sum ^ (sum >> 29U);
-}
-
-/// Files store these sums, so this function must not change within a format.
-std::uint64_t add_bytes_to_sum(std::uint64_t sum, std::string_view bytes) {
-  const auto add = [&sum](const char* data, std::size_t size) {
-    std::uint64_t word = 0;
-    std::memcpy(&word, data, size);
-    if constexpr (std::endian::native == std::endian::big)
-      word = __builtin_bswap64(word);
-    sum = add_word_to_sum(sum, word);
-  };
-  // The complement keeps a row of zeros from having the sum zero.
-  sum = add_word_to_sum(sum, ~std::uint64_t{bytes.size()});
-  for (; bytes.size() >= sizeof sum; bytes.remove_prefix(sizeof sum))
-    add(bytes.data(), sizeof sum);
-  if (!bytes.empty())
-    add(bytes.data(), bytes.size());
-  return sum;
 }
 
 std::uint64_t head_sum_of(const registry::cell_row& row) {
