@@ -39,7 +39,8 @@ def start(cleanup: contextlib.ExitStack, argv: list[str], **options: object) -> 
     return process
 
 
-def request(port: int, path: str, method: str = "GET") -> http.client.HTTPResponse:
+def request(port: int, path: str, method: str = "GET", body: str | None = None,
+            headers: dict[str, str] | None = None) -> http.client.HTTPResponse:
     connection = http.client.HTTPConnection("127.0.0.1", port, timeout=PATIENCE)
-    connection.request(method, path)
+    connection.request(method, path, body, headers or {})
     return connection.getresponse()

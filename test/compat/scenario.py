@@ -21,7 +21,7 @@ USAGE = 64
 # Fields whose values are the same in every run.
 STABLE = {"as", "bucket", "drained", "found", "key", "ownership", "ready", "role", "same", "state", "type", "value"}
 # Fields that are null or not, depending on timing.
-TIMED = re.compile(r"(_ms|\.behind|\.stored_upto|\.owners\[\]\.detail)$")
+TIMED = re.compile(r"(_ms|\.behind|\.stored_upto|\.disk_free|\.keys_copied|\.keys_to_copy|\.owners\[\]\.detail)$")
 TYPES = {dict: "object", list: "array", str: "string", int: "number", float: "number", bool: "boolean"}
 ROUTES = ["/", "/livez", "/readyz", "/readyz?lease", "/no-such-page", "/api/v1/cluster", "/api/v1/members",
           "/api/v1/locks?prefix=held&node=holder&waited=1&after=&limit=5", "/api/v1/locks?limit=0",
@@ -30,6 +30,15 @@ ROUTES = ["/", "/livez", "/readyz", "/readyz?lease", "/no-such-page", "/api/v1/c
 ROUTES_0_2 = ["/api/v1/buckets?prefix=b&after=&limit=5", "/api/v1/states?prefix=b&after=&limit=5",
               "/api/v1/states?kind=lock", "/api/v1/why?key=box", "/api/v1/entries?bucket=b",
               "/api/v1/history?key=once&since=2026-01-31T03:12:00Z"]
+ROUTES_0_3 = ["/api/v1/calls", "/api/v1/states?type=order&tag=done", "/api/v1/states?warnings=1",
+              "/api/v1/state/hall", "/api/v1/state?key=job&kind=lock", "/api/v1/state/missing",
+              "/api/v1/search?prefix=hall&after=&limit=5", "/api/v1/why/pool",
+              "/api/v1/largest?kind=singleton&prefix=hall&type=event&after=&limit=5"]
+# An event of the ticket shop with a row, and a named alarm that is far away.
+HALL = [{"kind": "singleton", "key": "hall", "type": "event", "schema": 1, "value": {}, "tag": "open",
+         "spec": "95a56576656e74c400800000"},
+        {"kind": "row", "key": "hall", "map": "seats", "row": 1, "value": {"order": "early", "sold": False}},
+        {"kind": "alarm", "key": "hall", "alarm": "expire", "id": "1", "due": "2200-01-01T00:00:00Z"}]
 SAVED_STATE = {"kind": "singleton", "key": "box", "type": "durable-counter", "schema": 1, "value": {"count": 5}}
 
 
@@ -39,7 +48,8 @@ def fields(value: object, path: str = "") -> Iterator[str]:
         yield f"{path} exists"
         if value is not None and not TIMED.search(path):
             yield f"{path} is {TYPES[type(value)]}"
-        if path.rpartition(".")[2] in STABLE:
+        # The "state" of `store inspect` is an object with sizes.
+        if path.rpartition(".")[2] in STABLE and not (path == ".state" and isinstance(value, dict)):
             yield f"{path} = {json.dumps(value)}"
     if isinstance(value, dict):
         for name, member in value.items():
@@ -56,11 +66,12 @@ def shell_status(code: int) -> int:
 
 
 class Scenario:
-    def __init__(self, cleanup: contextlib.ExitStack, paxtor: str, host: str) -> None:
-        """`host` is the program whose `node` command hosts the actor type "counter"."""
+    def __init__(self, cleanup: contextlib.ExitStack, paxtor: str, host: str, shop: str = "") -> None:
+        """`host` is the program whose `node` command hosts the actor type "counter". `shop` is ticket_shop."""
         self.cleanup = cleanup
         self.paxtor = paxtor
         self.host = host
+        self.shop = shop
         self.folder = Path(cleanup.enter_context(tempfile.TemporaryDirectory()))
         self.env = {name: value for name, value in os.environ.items() if not name.startswith("PAXTOR_")}
         self.env |= {"PAXTOR_VOTERS": f"a=127.0.0.1:{free_port(cleanup)}", "PAXTOR_JOIN_TIMEOUT": f"{PATIENCE}s"}
@@ -229,6 +240,7 @@ class Scenario:
         self.step("certs revoke", "certs", "revoke", "olga", "--json")
         self.step("certs check, revoked", "certs", "check", "certs/olga", "--json")
         self.step("certs list", "certs", "list", "--json")
+        self.step("certs issue reader", "certs", "issue", "reader", "prometheus", "--json")
 
     def locks(self) -> tuple[subprocess.Popen[str], subprocess.Popen[str]]:
         """Returns the holder of the key "held" and a process that waits for it."""
@@ -248,6 +260,89 @@ class Scenario:
         self.step("why held", "why", "held", "--json")
         self.step("locks", "locks", "--json")
         return holder, waiter
+
+    def shared_locks(self) -> None:
+        """Leaves two strict holders of the semaphore "pool", whose sessions have ended."""
+        self.step("lock --shared", "lock", "prices", "--shared", "--", "printenv", "PAXTOR_SLOT")
+        self.step("usage, lock --shared --state", "lock", "prices", "--shared", "--state", "--", "true")
+        owners = [self.hold("delayed", "--lock-delay", "10min")]
+        wait_until("the lock with a delay is held", lambda: self.why("delayed")["state"] == "held")
+        for name in ("first", "second", "third"):
+            owners.append(self.hold("pool", "--holders", "3", "--strict", "--name", name))
+            wait_until("it has a slot", lambda: self.why("pool").get("shared_count") == len(owners) - 1)
+        self.step("lock --holders --try", "lock", "pool", "--holders", "3", "--try", "--", "true")
+        owners.append(self.hold("pool", "--holders", "3"))
+        wait_until("the fourth request waits", lambda: self.why("pool")["waiting"])
+        self.step("why of a semaphore", "why", "pool", "--json")
+        observer = self.start(self.paxtor, "observe", "pool", "--json")
+        self.note("observe", *fields(json.loads(observer.stdout.readline())))
+        self.stop("observe", observer)
+        self.stop("lock --holders, while it waits", owners.pop())
+
+        for owner in owners:
+            owner.kill()
+        wait_until("the sessions expire", lambda: not any(x["session_open"] for x in self.why("pool")["shared_by"]))
+        wait_until("the lock delay runs", lambda: self.why("delayed").get("delayed_count"))
+        self.step("why during a lock delay", "why", "delayed", "--json")
+        self.step("release --force --node", "release", "pool", "--force", "--node", "second", "--json")
+
+    def post(self, subject: str, route: str, argument: object, **headers: str) -> None:
+        headers = {name.replace("_", "-"): value for name, value in headers.items()}
+        with request(self.http_port, route, "POST", json.dumps(argument),
+                     {"Content-Type": "application/json"} | headers) as response:
+            answer = json.load(response)
+            self.note(subject, f"answers {response.status} {answer['outcome']}", *fields(answer))
+
+    def calls(self) -> None:
+        """Leaves the ticket shop running, with one order that is done."""
+        port = free_port(self.cleanup)
+        self.start(self.shop, "--role=host", "--paxtor.name=shop", "--paxtor.listen=127.0.0.1:0",
+                   "--paxtor.guardian=off", f"--paxtor.http=127.0.0.1:{port}").stdout.readline()
+        self.step("calls", "calls", "--json")
+        purchase = {"event": "gala", "seat": 7, "card": "4242"}
+        buy = ("call", "order", "o1", "buy", json.dumps(purchase), "--idempotency-key", "k1")
+        self.step("call", *buy, "--json")
+        wait_until("the order is done", lambda: "done" in self.run("call", "order", "o1", "status").stdout)
+        self.step("call, repeated", *buy)
+        self.step("call without an argument", "call", "event", "gala", "sales")
+        self.step("usage, no such call", "call", "order", "o1", "no-such-call", "--json")
+        self.step("usage, call with a wrong argument", "call", "order", "o1", "buy", '{"set":7}', "--json")
+        route = "/api/v1/call/order/o1/buy"
+        self.post("POST a call", route, purchase, Idempotency_Key="k1")
+        self.post("POST a call with ?key", "/api/v1/call/order/buy?key=o1&timeout=60s", purchase)
+        self.post("POST a call with a used key", route, purchase | {"seat": 8}, Idempotency_Key="k1")
+        self.post("POST a call with a wrong argument", route, {"set": 7})
+        self.post("POST no such call", "/api/v1/call/order/o1/no-such-call", purchase)
+        self.singleton_types()
+        self.metrics(port)
+
+    def singleton_types(self) -> None:
+        orders = {}
+
+        def measures_orders() -> bool:
+            self.run("call", "order", "o1", "status", "--idempotency-key", os.urandom(8).hex())
+            with request(self.http_port, "/api/v1/types") as response:
+                answer = json.load(response)
+            # The other types are idle, and a host that is slow to answer is missing.
+            orders.update(answer, missing=[], types=[x for x in answer["types"] if x["type"] == "order"])
+            return any(x["handler_ms"] and x["reply_ms"] and x["busiest"] for x in orders["types"])
+
+        wait_until("the host has measured the orders", measures_orders)
+        self.note("GET /api/v1/types", *fields(orders))
+
+    def maps(self) -> None:
+        (self.folder / "hall.jsonl").write_text("".join(json.dumps(line) + "\n" for line in HALL))
+        self.step("state import with a map", "state", "import", "hall.jsonl", "--json")
+        self.step("state get --map", "state", "get", "hall", "--map", "seats")
+        self.step("state list --type --tag", "state", "list", "--type", "event", "--tag", "open", "--json")
+        for flag in ("--warnings", "--overdue"):
+            self.step(f"state list {flag}", "state", "list", "hall", flag, "--json")
+        self.step("state list --no-host", "state", "list", "hall", "--no-host", "--json")
+        for line in self.run("state", "export", "--key", "hall").stdout.splitlines():
+            self.note("state export --key", *fields(json.loads(line)))
+        self.step("state export --key, no such state", "state", "export", "--key", "missing", "--json")
+        pipe = '"$0" snapshot save - | "$0" snapshot inspect - --json'
+        self.note("snapshot in a pipe", *fields(json.loads(self.start("sh", "-c", pipe, self.paxtor).stdout.read())))
 
     def forced_release(self) -> None:
         owner = self.hold("strict", "--strict")
@@ -290,7 +385,10 @@ class Scenario:
                 self.note(f"GET {route}", f"answers {response.status} {kind}")
                 if kind == "application/json":
                     self.note(f"GET {route}", *fields(json.load(response)))
-        page = request(self.http_port, "/metrics").read().decode()
+        self.metrics(self.http_port)
+
+    def metrics(self, port: int) -> None:
+        page = request(port, "/metrics").read().decode()
         for name, kind in re.findall(r"^# TYPE (\w+) (\w+)$", page, re.MULTILINE):
             self.note(f"metric {name}", f"is {kind}")
         for name, labels in re.findall(r"^(\w+)\{(.*)\}", page, re.MULTILINE):
@@ -324,6 +422,9 @@ class Scenario:
         http = ["--http", f"127.0.0.1:{self.http_port}"] if has_http else []
         since_0_2 = "paxtor node: takes --health" in self.facts
         health = ["--health", f"127.0.0.1:{self.health_port}"] if since_0_2 else []
+        since_0_3 = "paxtor node: takes --http-calls" in self.facts
+        if since_0_3:
+            http += ["--http-calls", "--http-values"]
         voter = self.node("node", self.paxtor, "--name", "a", "--data-dir", "a", *http, *health)
         self.entries()
         # In 19d7842 every node hosts "counter". The singletons must run on the node h alone.
@@ -343,6 +444,12 @@ class Scenario:
         if has_http:
             self.http(ROUTES + ROUTES_0_2 if since_0_2 else ROUTES)
             self.event_stream()
+        # These come last, because they change what the steps of earlier releases would see.
+        if since_0_3:
+            self.shared_locks()
+            self.maps()
+            self.calls()
+            self.http(ROUTES_0_3)
         self.stop("lock, while it waits", waiter)
         self.stop("node", voter)
         self.note("lock, the cluster is lost", f"exits with {holder.wait(PATIENCE)}")
