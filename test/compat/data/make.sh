@@ -1,10 +1,11 @@
 #!/usr/bin/env bash
 # Writes the data directories of three voters with a released build, for test/system/cluster/old_data_test.cpp.
 # Usage: make.sh RELEASE KIND FOLDER
-#   FOLDER  has that release's programs
+#   FOLDER  has that release's programs, and from 0.3.0 on its example ticket_shop
 #   KIND    log: no snapshot. snapshot: a snapshot, and a log after it. drained: likewise, with a drained node.
+#           killed: as snapshot, but the voters end by kill -9, and leave their write-ahead logs.
 # The result is RELEASE-KIND.tar.xz, beside this script. From 0.2.0 on, `snapshot` also writes the backup
-# RELEASE.snap and the export RELEASE.jsonl, and the script needs faketime and unshare.
+# RELEASE.snap and the export RELEASE.jsonl, and the script needs faketime and unshare. From 0.3.0 on, it needs cc.
 set -euo pipefail
 release=$1 kind=$2
 PATH=$(realpath "$3"):$PATH
@@ -25,6 +26,8 @@ if paxtor state --help | grep -q export; then
   # A restore waits out the ttl of its backup.
   export PAXTOR_TTL=3s
 fi
+level2=false
+if paxtor lock --help | grep -q -- --holders; then level2=true; fi
 
 for name in a b c; do
   "$host" node --name $name --data-dir $name &
@@ -40,21 +43,91 @@ ask() {
   until paxtor why "$1" --json | grep -q "\"$name\""; do sleep 0.1; done
 }
 
+# with_clock CLOCK COMMAND...: replaces this subshell with a command whose time of day is shifted.
+with_clock() {
+  # faketime names its shared memory after its pid, and leaves it behind when it is killed.
+  DONT_FAKE_MONOTONIC=1 exec unshare --map-root-user --pid --kill-child --mount \
+    sh -c 'mount -t tmpfs none /dev/shm && exec "$@"' sh faketime -f "$@"
+}
+
+# kill_last NODE: kills the latest of the other processes, and waits until its session has ended.
+kill_last() {
+  kill -9 "${others[-1]}"
+  unset 'others[-1]'
+  while paxtor status --json | grep -q "\"$1\":"; do sleep 0.1; done
+}
+
 # transfer CLOCK PAYER PAYEE: leaves 30 cents in the payer's outbox, with its alarm set and the idempotency key
 # "order-17". A host holds a payment back by its pid. In a namespace, that is a pid which no host of a test can have.
 transfer() {
   local name=host-of-$2 orders
   mkfifo "$name.in"
-  # faketime names its shared memory after its pid, and leaves it behind when it is killed.
-  DONT_FAKE_MONOTONIC=1 unshare --map-root-user --pid --kill-child --mount \
-    sh -c 'mount -t tmpfs none /dev/shm && exec "$@"' sh faketime -f "$1" \
-    paxtor-bench demo-node --name "$name" --listen 127.0.0.1:0 --guardian off <"$name.in" >"$name.out" &
+  with_clock "$1" paxtor-bench demo-node --name "$name" --listen 127.0.0.1:0 --guardian off <"$name.in" >"$name.out" &
   others+=($!)
   exec {orders}>"$name.in"
   until grep -q '"ready":true' "$name.out"; do sleep 0.1; done
   printf '{"op":"bank","id":1,"account":"%s","to":"%s","cents":30,"key":"order-17","held_in":%s}\n' \
     "$2" "$3" "$(grep -oP '"pid":\K\d+' "$name.out")" >&"$orders"
   until grep -q '"value":1' "$name.out"; do sleep 0.1; done
+}
+
+# shop_host NODE CLOCK: starts a ticket shop whose payments never end.
+shop_host() {
+  LD_PRELOAD=$work/no_payment.so with_clock "$2" ticket_shop --role=host --paxtor.name="$1" \
+    --paxtor.listen=127.0.0.1:0 --paxtor.guardian=off >"$1.out" &
+  others+=($!)
+  until grep -q serving "$1.out"; do sleep 0.1; done
+}
+
+# place TYPE KEY NODE: starts a singleton on this node.
+place() {
+  paxtor whereis "$2" --type "$1" --json | grep -q "\"node\":\"$3\"" || paxtor singleton move "$2" "$3"
+}
+
+# buy ORDER EVENT TEXT: orders seat 7, and waits until the order's saved state has the text.
+buy() {
+  place order "$1" past
+  paxtor call order "$1" buy "{\"event\":\"$2\",\"seat\":7,\"card\":\"4242\"}"
+  until paxtor state export --key "$1" | grep "$3" >/dev/null; do sleep 0.1; done
+}
+
+# Leaves these singletons of the ticket shop:
+#   stadium  an event with 200 sold seats, which take more than one row of state.db
+#   paying   an order whose job runs. It holds a seat of `concert`, whose alarm is a hundred years away.
+#   waiting  an order whose message has not reached the event `opera`
+#   matinee  an event whose alarm is due, and frees a seat
+leave_orders() {
+  # The shop's payment is a sleep of 50 ms.
+  cc -shared -fPIC -o no_payment.so -x c - <<'C'
+#include <sys/syscall.h>
+#include <time.h>
+#include <unistd.h>
+int nanosleep(const struct timespec* time, struct timespec* left) {
+  while (time->tv_sec == 0 && time->tv_nsec == 50000000)
+    pause();
+  return syscall(SYS_nanosleep, time, left);
+}
+C
+  {
+    # No host reads this schema, so the message to `opera` waits.
+    echo '{"kind":"singleton","key":"opera","type":"event","schema":2,"value":{}}'
+    echo '{"kind":"singleton","key":"stadium","type":"event","schema":1,"value":{}}'
+    for seat in {1..200}; do
+      printf '{"kind":"row","key":"stadium","map":"seats","row":%d,"value":{"order":"fan-%d","sold":true}}\n' \
+        "$seat" "$seat"
+    done
+  } | paxtor state import -
+  # Whatever the host `past` sets is due when a test runs.
+  shop_host past -10y
+  shop_host future +100y
+  place event concert future
+  place event matinee past
+  buy paying concert '"job":"charge"'
+  buy gone matinee '"job":"charge"'
+  buy waiting opera '"to":"opera"'
+  kill_last future
+  kill_last past
+  paxtor state erase gone
 }
 
 paxtor lock finished -- true
@@ -78,10 +151,17 @@ if $durable; then
   paxtor lock job --once monday -- true
   # By this host's clock, carol's idempotency key lasts a hundred years, and her alarm is as far away.
   transfer +100y carol dave
-  kill -9 "${others[-1]}"
-  unset 'others[-1]'
-  while paxtor status --json | grep -q '"host-of-carol":'; do sleep 0.1; done
+  kill_last host-of-carol
   transfer +0 alice bob
+fi
+if $level2; then
+  ask pool --strict --holders 3
+  ask pool --strict --holders 3
+  ask prices --strict --shared
+  ask prices --strict --shared
+  ask prices
+  ask delayed --lock-delay 10min
+  leave_orders
 fi
 [ "$kind" != drained ] || paxtor drain a
 if [ "$kind" != log ]; then
@@ -93,6 +173,7 @@ if [ "$kind" != log ]; then
 fi
 paxtor put kinds 7.0 '"tail"'
 ask '{"shard":2.0}' --strict
+if $level2; then paxtor state erase opera; fi
 if $durable; then
   # shellcheck disable=SC2016
   paxtor lock sync --state -- sh -c 'echo 17 > "$PAXTOR_STATE"'
@@ -104,21 +185,29 @@ fi
 
 # The holders go without a word, so their sessions are still open.
 kill -9 "${others[@]}"
-kill "${voters[@]}"
+if [ "$kind" = killed ]; then kill -9 "${voters[@]}"; else kill "${voters[@]}"; fi
 wait "${voters[@]}" || true
 
-python3 - <<'PYTHON'
-import contextlib, os, sqlite3
+python3 - "$kind" <<'PYTHON'
+import os, sqlite3, sys
 
-def run(file, statement):
-    with contextlib.closing(sqlite3.connect(file)) as db, db:
-        db.execute(statement)
+left_open = []
+
+def run(file, statement, keep_wal=False):
+    db = sqlite3.connect(file, isolation_level=None)
+    db.executescript(f"PRAGMA locking_mode = EXCLUSIVE; PRAGMA wal_autocheckpoint = 0; {statement}")
+    # Closing moves the write-ahead log into the database.
+    if keep_wal:
+        left_open.append(db)
+    else:
+        db.close()
 
 for name in "abc":
     # These facts name the inodes of the files. With them, a voter would refuse the unpacked copy.
-    run(f"{name}/voter.db", "DELETE FROM facts WHERE name IN ('home', 'note', 'placed')")
+    run(f"{name}/voter.db", "DELETE FROM facts WHERE name IN ('home', 'note', 'placed')", sys.argv[1] == "killed")
     # Voters delete events after 30 days, so these look a hundred years younger.
     if os.path.exists(f"{name}/history.db"):
         run(f"{name}/history.db", "UPDATE events SET at = at + 3155760000000")
+os._exit(0)
 PYTHON
-tar --owner=0 --group=0 --numeric-owner -cJf "$archive" ./[abc]/*.db
+XZ_OPT=-9e tar --owner=0 --group=0 --numeric-owner -cJf "$archive" ./[abc]/*.db*

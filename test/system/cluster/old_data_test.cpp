@@ -1,10 +1,13 @@
 // Data directories, backups and exports that the releases wrote open whole.
 // test/compat/data/make.sh made them.
 
+#include <algorithm>
 #include <csignal>
 #include <filesystem>
+#include <optional>
 #include <random>
 #include <set>
+#include <sstream>
 #include <thread>
 
 #include <doctest/doctest.h>
@@ -20,12 +23,28 @@ namespace {
 /// Above every index of the stored logs.
 constexpr std::uint64_t old_tokens = 1000;
 
+/// The example ticket_shop of 0.3.0, linked with this build. Builds with sanitizers have none.
+#ifdef PAXTOR_RELEASED_SHOP
+constexpr std::optional<const char*> released_shop = PAXTOR_RELEASED_SHOP;
+#else
+constexpr std::optional<const char*> released_shop = std::nullopt;
+#endif
+
 /// The directories of the voters a, b and c, unpacked.
 class stored_cluster {
 public:
   explicit stored_cluster(const std::string& name) {
     const auto archive = PAXTOR_ROOT "/test/compat/data/" + name + ".tar.xz";
     REQUIRE(process{{"tar", "-xf", archive, "-C", files_.file(".")}}.wait(in_time) == 0);
+  }
+
+  /// Restores them from a backup instead.
+  stored_cluster(const std::string& release, const marked& mark) {
+    const auto backup = PAXTOR_ROOT "/test/compat/data/" + release + ".snap";
+    for (const auto& [name, directory] : directories()) {
+      const auto restored = mark.run({"snapshot", "restore", backup, "--data-dir", directory});
+      REQUIRE_MESSAGE(restored.status == 0, restored.err);
+    }
   }
 
   [[nodiscard]] std::map<std::string, std::string> directories() const {
@@ -216,6 +235,136 @@ void kill_during_raise(const std::string& kind, std::map<std::string, std::strin
   }
 }
 
+/// Two strict owners hold the semaphore `pool` of 3, and two strict readers hold `prices`. The
+/// owner of `delayed` had a lock delay of 10 minutes. The sessions of all of them have ended.
+void check_shared_locks(const kept_nodes& nodes) {
+  const auto try_lock = [&](words args) {
+    args.insert(args.end(), {"--try", "--", "sh", "-c", "echo $PAXTOR_SLOT"});
+    return nodes.run("lock", args);
+  };
+  REQUIRE(eventually(in_time, [&] { return nodes.why("prices")["waiting_count"] == 0; }));
+  CHECK(try_lock({"pool", "--holders", "3"}).out == "2\n");
+  CHECK(try_lock({"pool", "--holders", "2"}).status == 77);
+  CHECK(try_lock({"prices", "--shared"}).out == "2\n");
+
+  const auto readers = nodes.why("prices")["shared_by"];
+  REQUIRE(readers.size() == 2);
+  for (const auto& reader : readers) {
+    CHECK(try_lock({"prices"}).status == 77);
+    CHECK(eventually(in_time, [&] {
+      return nodes.run("release", {"prices", "--force", "--node", reader["node"]}).status == 0;
+    }));
+  }
+  CHECK(next_token(nodes, "prices") > readers.back()["token"].get<std::uint64_t>());
+
+  CHECK(eventually(in_time, [&] { return nodes.why("delayed")["delayed_count"] == 1; }));
+  CHECK(try_lock({"delayed"}).status == 77);
+}
+
+constexpr std::size_t stadium_seats = 200;
+
+/// Checks the export of the ticket shop's singletons, as `leave_orders` in make.sh has left them.
+void check_stored_orders(const outcome& exported) {
+  REQUIRE_MESSAGE(exported.status == 0, exported.err);
+  std::map<std::string, std::vector<nlohmann::json>> found;
+  std::istringstream lines{exported.out};
+  for (std::string line; std::getline(lines, line);) {
+    const auto item = nlohmann::json::parse(line);
+    found[item.value("kind", "") + " " + item.value("key", "")].push_back(item);
+  }
+  const auto only = [&](const std::string& kind_and_key) {
+    REQUIRE_MESSAGE(found[kind_and_key].size() == 1, kind_and_key);
+    return found[kind_and_key].front();
+  };
+  CHECK(found["row stadium"].size() == stadium_seats);
+  for (const auto& row : found["row stadium"])
+    CHECK(row["value"]["order"] == "fan-" + row["row"].dump());
+  CHECK(only("row concert")["value"]["order"] == "paying");
+  CHECK(only("alarm concert")["due"] > "2100");
+  CHECK(only("row matinee")["value"]["order"] == "gone");
+  CHECK(only("alarm matinee")["id"] == "7");
+  CHECK(only("singleton paying")["tag"] == "open");
+  CHECK(only("message paying")["job"] == "charge");
+  CHECK(only("message waiting")["to"] == "opera");
+  CHECK_FALSE(found.contains("singleton gone"));
+}
+
+/// Starts a host. Nobody sends these singletons a message, so only the cluster can wake them.
+void check_orders_go_on(const kept_nodes& nodes) {
+  check_stored_orders(state(nodes, "export", {}));
+  const auto open_orders = [&] { return state(nodes, "list", {"--tag", "open", "--json"}).out; };
+  CHECK(std::ranges::count(open_orders(), '\n') == 2);
+  // Only the CAF that wrote a message can read it.
+  if (!released_shop || !contains(nodes.mark.run({"--version"}).out, "CAF 0.17"))
+    return;
+  const auto host =
+    nodes.mark.start({"--role=host", "--paxtor.listen=127.0.0.1:0", "--paxtor.guardian=off"},
+                     {"PAXTOR_VOTERS=" + nodes.voters}, *released_shop);
+  const auto has_none = [&](const std::string& key, const std::string& kind) {
+    const auto exported = state(nodes, "export", {"--key", key});
+    return exported.status == 0 && !contains(exported.out, R"("kind":")" + kind + '"');
+  };
+  const auto sales = [&](const std::string& event) {
+    return nodes.run("call", {"event", event, "sales"}).json()["order_of_seat"];
+  };
+
+  // The first order needs its job's result, and the second the answer to its message.
+  for (const auto& sale : {std::pair{"paying", "concert"}, std::pair{"waiting", "opera"}}) {
+    const std::string order = sale.first;
+    CAPTURE(order);
+    REQUIRE(eventually(in_time, [&] {
+      return state(nodes, "get", {order, "--json"}).json()["tag"] == "done";
+    }));
+    CHECK(sales(sale.second).dump() == R"([[7,")" + order + R"("]])");
+    CHECK(has_none(sale.second, "alarm"));
+  }
+  CHECK(open_orders().empty());
+  CHECK(eventually(in_time, [&] {
+    return has_none("matinee", "row") || state(nodes, "get", {"matinee"}).status == 1;
+  }));
+
+  // A large map takes one more row.
+  CHECK(nodes.run("call", {"order", "late", "buy", R"({"event":"stadium","seat":0})"}).status == 0);
+  CHECK(eventually(in_time, [&] { return sales("stadium").size() == stadium_seats + 1; }));
+}
+
+/// make.sh stores all that it stores for 020fd0a6, and more.
+void check_783e3e0f(const kept_nodes& nodes) {
+  check_020fd0a6(nodes);
+  check_shared_locks(nodes);
+  CHECK(state(nodes, "get", {"opera"}).status == 1);
+  check_orders_go_on(nodes);
+}
+
+/// `state_file`: the file that has the only copy of some saved state.
+void open_783e3e0f(const std::string& kind, const std::string& state_file = {}) {
+  const stored_cluster stored{"783e3e0f-" + kind};
+  const marked mark;
+  // A repair from the other voters would hide a loss, so each directory must be whole by itself.
+  for (const auto& [name, directory] : stored.directories()) {
+    const auto store = mark.run({"store", "inspect", directory});
+    CHECK_MESSAGE(store.status == 0, store.err);
+    check_stored_orders(mark.run({"state", "export", "--from", directory}));
+  }
+  if (!state_file.empty()) {
+    const stored_cluster copy{"783e3e0f-" + kind};
+    const std::filesystem::path directory = copy.directories().at("a");
+    REQUIRE(std::filesystem::remove(directory / state_file));
+    CHECK(mark.run({"store", "inspect", directory}).status == 1);
+  }
+
+  const kept_nodes nodes{{}, "node", stored.directories()};
+  check_783e3e0f(nodes);
+  // The level stays, so that 783e3e0f can still open the directories.
+  CHECK(nodes.run("status", {"--json"}).json()["level"] == 2);
+  CHECK(contains(nodes.run("history", {"finished"}).out, "true"));
+  for (const auto& [name, voter] : nodes.running) {
+    REQUIRE(voter->running());
+    voter->kill_now();
+    CHECK_FALSE(contains(voter->read_errors(100ms), "saved state aside"));
+  }
+}
+
 } // namespace
 
 TEST_CASE("old data: 19d7842 without a snapshot") {
@@ -255,16 +404,8 @@ TEST_CASE("old data: 020fd0a6 survives kill -9 at each step of the raise to leve
 }
 
 TEST_CASE("old data: a backup of 020fd0a6") {
-  const scratch files;
-  std::map<std::string, std::string> directories;
-  for (const auto* name : {"a", "b", "c"}) {
-    directories[name] = files.file(name);
-    const std::string backup = PAXTOR_ROOT "/test/compat/data/020fd0a6.snap";
-    const auto restored =
-      marked{}.run({"snapshot", "restore", backup, "--data-dir", directories[name]});
-    REQUIRE_MESSAGE(restored.status == 0, restored.err);
-  }
-  check_020fd0a6(kept_nodes{{}, "node", directories});
+  const stored_cluster restored{"020fd0a6", marked{}};
+  check_020fd0a6(kept_nodes{{}, "node", restored.directories()});
 }
 
 TEST_CASE("old data: an export of 020fd0a6") {
@@ -272,6 +413,31 @@ TEST_CASE("old data: an export of 020fd0a6") {
   const auto imported = state(nodes, "import", {PAXTOR_ROOT "/test/compat/data/020fd0a6.jsonl"});
   REQUIRE_MESSAGE(imported.status == 0, imported.err);
   check_saved_states(nodes);
+}
+
+TEST_CASE("old data: 783e3e0f without a snapshot") {
+  open_783e3e0f("log");
+}
+
+TEST_CASE("old data: 783e3e0f with its state in state.db") {
+  open_783e3e0f("snapshot", "state.db");
+}
+
+TEST_CASE("old data: 783e3e0f after kill -9 with its state in state.db-wal") {
+  open_783e3e0f("killed", "state.db-wal");
+}
+
+TEST_CASE("old data: a backup of 783e3e0f") {
+  const stored_cluster restored{"783e3e0f", marked{}};
+  check_783e3e0f(kept_nodes{{}, "node", restored.directories()});
+}
+
+TEST_CASE("old data: an export of 783e3e0f") {
+  const kept_nodes nodes;
+  const auto imported = state(nodes, "import", {PAXTOR_ROOT "/test/compat/data/783e3e0f.jsonl"});
+  REQUIRE_MESSAGE(imported.status == 0, imported.err);
+  check_saved_states(nodes);
+  check_orders_go_on(nodes);
 }
 
 TEST_CASE("old data: a backup of a migrated log restores the migrated state") {
