@@ -1,6 +1,7 @@
 // Rolling upgrades from real releases. test/compat/upgrade.sh builds each, and runs its test.
 
 #include <cstdlib>
+#include <sstream>
 
 #include <doctest/doctest.h>
 
@@ -39,17 +40,91 @@ private:
   int id_ = 0;
 };
 
+/// Saved states that nobody reads, and that are larger than a voter's cache.
+class cold_states {
+public:
+  static constexpr auto cache = "1MiB";
+  static constexpr int keys = 600;
+
+  explicit cold_states(const kept_nodes& nodes) : nodes_(nodes) { save_every(1); }
+
+  /// Changes a third of them, which is enough to make each voter write to its state.db.
+  void change() { save_every(3); }
+
+  /// Reads all of them from each voter.
+  void check() const {
+    for (const auto& name : nodes_.names) {
+      CAPTURE(name);
+      REQUIRE(eventually(in_time, [&] {
+        return nodes_.run("members", {"move-leader", name}).status == 0;
+      }));
+      std::map<std::string, std::string> found;
+      std::istringstream lines{run("export", {"cold/"})};
+      for (std::string line; std::getline(lines, line);)
+        if (const auto item = nlohmann::json::parse(line); item.contains("value"))
+          found[item["key"]] = item["value"];
+      CHECK((found == saved_));
+    }
+  }
+
+private:
+  void save_every(int step) {
+    const std::string value(2000, static_cast<char>('a' + round_));
+    std::string lines;
+    for (int i = round_++ % step; i < keys; i += step) {
+      const auto key = "cold/" + std::to_string(i);
+      saved_[key] = value;
+      // One in ten has its value in a map.
+      nlohmann::json state{{"kind", "singleton"}, {"key", key}, {"type", "cold"}, {"schema", 1}};
+      if (i % 10 == 0) {
+        lines += state.dump() + "\n";
+        state = {{"kind", "row"}, {"key", key}, {"map", "rows"}, {"row", 1}};
+      }
+      state["value"] = value;
+      lines += state.dump() + "\n";
+    }
+    (void)run("import", {nodes_.files.write("cold.jsonl", lines), "--overwrite"});
+  }
+
+  [[nodiscard]] std::string run(const std::string& command, const words& rest) const {
+    auto args = nodes_.args(command, rest);
+    args.insert(args.begin(), "state");
+    // An export does not fit into a pipe, so it is read before the wait.
+    const auto child = nodes_.mark.start(args);
+    auto out = child->read_all(in_time);
+    REQUIRE_MESSAGE(child->wait(in_time) == 0, child->read_errors(1s));
+    return out;
+  }
+
+  const kept_nodes& nodes_;
+  std::map<std::string, std::string> saved_;
+  int round_ = 0;
+};
+
+/// How a voter ends before it starts with the other build.
+enum class ending : std::uint8_t { clean, killed };
+
 /// Three voters of the release, a host of the release, and clients of both builds.
 class mixed_cluster {
 public:
-  mixed_cluster() {
+  /// `on_disk`: the release has a state.db, and the test saves `cold_states` before any restart.
+  explicit mixed_cluster(bool on_disk = false) : on_disk_(on_disk) {
     load_.begin("old", old_);
     load_.begin("new", PAXTOR_BENCH);
     check_progress();
   }
 
-  void upgrade(const std::string& name) { restart(name, PAXTOR_BENCH); }
-  void downgrade(const std::string& name) { restart(name, old_); }
+  void upgrade(const std::string& name, ending how = ending::clean) {
+    stop(name, how);
+    check_directory(name, PAXTOR_PROGRAM, how);
+    start(name, PAXTOR_BENCH);
+  }
+
+  void downgrade(const std::string& name, ending how = ending::clean) {
+    stop(name, how);
+    check_directory(name, released("paxtor"), how);
+    start(name, old_);
+  }
 
   [[nodiscard]] outcome run(const std::string& command, const words& args) const {
     return nodes_.run(command, args);
@@ -89,20 +164,49 @@ public:
   void check_load() { load_.check(); }
 
 private:
-  void stop(const std::string& name) {
-    nodes_.running[name]->close_stdin();
-    REQUIRE(nodes_.running[name]->wait(in_time) == 0);
+  [[nodiscard]] words voter_flags() const {
+    words flags{"--ttl", ttl, "--log-level", "error"};
+    if (on_disk_)
+      flags.insert(flags.end(), {"--state-cache", cold_states::cache});
+    return flags;
   }
 
-  void restart(const std::string& name, const std::string& program) {
-    stop(name);
+  void stop(const std::string& name, ending how = ending::clean) {
+    auto& voter = *nodes_.running[name];
+    if (how == ending::killed) {
+      REQUIRE(voter.running());
+      voter.kill_now();
+    } else {
+      voter.close_stdin();
+      REQUIRE(voter.wait(in_time) == 0);
+    }
+    // A repair from the other voters would hide that it could not use the other build's files.
+    const auto log = voter.read_errors(100ms);
+    CHECK_MESSAGE(!contains(log, "saved state aside"), log);
+  }
+
+  /// The build that starts next must find the stopped voter's state on disk, and intact.
+  void check_directory(const std::string& name, const std::string& program, ending how) const {
+    if (!on_disk_)
+      return;
+    const auto inspect =
+      nodes_.mark.start({"store", "inspect", nodes_.dir(name), "--json"}, {}, program);
+    auto store = nlohmann::json::parse(inspect->read_all(in_time), nullptr, false);
+    REQUIRE_MESSAGE(inspect->wait(in_time) == 0, inspect->read_errors(1s));
+    CHECK(store["state"]["rows"] >= cold_states::keys / 2);
+    if (how == ending::killed)
+      CHECK(store["state"]["wal_bytes"] > 0);
+  }
+
+  void start(const std::string& name, const std::string& program) {
     nodes_.begin(name, program);
     nodes_.wait_ready(name);
     check_progress();
   }
 
+  bool on_disk_;
   std::string old_ = released("paxtor-bench");
-  kept_nodes nodes_{{"--ttl", ttl, "--log-level", "error"}, "demo-node", {}, old_};
+  kept_nodes nodes_{voter_flags(), "demo-node", {}, old_};
   std::unique_ptr<process> host_ = nodes_.client("host", {"--listen", "127.0.0.1:0"}, old_);
   counting_client old_counter_{nodes_.client("old-counter", {}, old_)};
   counting_client new_counter_{nodes_.client("new-counter")};
@@ -267,6 +371,56 @@ TEST_CASE("release upgrade: from 020fd0a6" * doctest::skip()) {
   check_raise(cluster, level);
   hosts.check_crashes();
   hosts.check_moves();
+  hosts.check_load();
+  cluster.check_load();
+}
+
+TEST_CASE("release upgrade: from 783e3e0f" * doctest::skip()) {
+  mixed_cluster cluster{true};
+  cold_states states{cluster.nodes()};
+  mixed_hosts hosts{cluster.nodes()};
+  const auto& voters = cluster.nodes().names;
+  // Each build reads what the other has written, and then writes for the other to read.
+  const auto check_and_change = [&] {
+    states.check();
+    states.change();
+    hosts.check_moves();
+  };
+  check_and_change();
+
+  cluster.upgrade("a");
+  const auto versions = cluster.status()["versions"];
+  CHECK(versions["a"] != "0.3.0");
+  CHECK(versions["b"] == "0.3.0");
+  // Each build leads voters of the other.
+  for (const auto* leader : {"b", "a"}) {
+    REQUIRE(cluster.run("members", {"move-leader", leader}).status == 0);
+    cluster.check_progress();
+    states.change();
+    hosts.check_moves();
+  }
+  for (const auto* name : {"b", "c"}) {
+    cluster.upgrade(name);
+    CHECK(cluster.run_released("lock", {"by-the-release", "--", "true"}) == 0);
+  }
+  check_and_change();
+  hosts.check_crashes();
+  go_back_and_forth(cluster, check_and_change);
+  check_and_change();
+
+  // Each build also takes over the write-ahead logs of the other.
+  for (const auto& name : voters)
+    cluster.downgrade(name, ending::killed);
+  check_and_change();
+  for (const auto& name : voters)
+    cluster.upgrade(name, ending::killed);
+  check_and_change();
+
+  check_raise(cluster, 2);
+  // A clean stop shows what each voter has logged since its last start.
+  for (const auto& name : voters)
+    cluster.upgrade(name);
+  states.check();
   hosts.check_load();
   cluster.check_load();
 }
