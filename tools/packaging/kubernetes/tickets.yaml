@@ -23,7 +23,7 @@ spec:
         seccompProfile: {type: RuntimeDefault}
       containers:
         - name: tickets
-          image: registry.example/tickets:0.3.0
+          image: registry.example/tickets:0.4.0
           command: [tickets]
           # The program sets `listen` in its code, so only a flag overrides it.
           args: [--count=2000000000, "--paxtor.listen=$(POD_IP):4800"]

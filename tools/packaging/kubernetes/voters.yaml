@@ -67,7 +67,7 @@ spec:
         seccompProfile: {type: RuntimeDefault}
       containers:
         - name: paxtor
-          image: registry.example/paxtor:0.3.0
+          image: registry.example/paxtor:0.4.0
           command: [paxtor, node]
           # A voter that gave up would wait out the kubelet's back-off while the others need it.
           args: [--join-timeout=24h]
