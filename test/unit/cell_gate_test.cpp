@@ -41,9 +41,9 @@ struct gated_leader : leading_lessor {
     return encode(registry::command{registry::resolve{from(number), name(), {"job", {}, {}}}});
   }
 
-  static std::string save(std::uint64_t number, state_kind kind) {
+  static std::string save(std::uint64_t number, state_kind kind, std::size_t bytes = 1) {
     registry::save cmd{from(number), kind, name()};
-    cmd.parts["value"] = blob{"v"};
+    cmd.parts["value"] = blob{std::string(bytes, 'v')};
     if (kind == state_kind::lock) {
       cmd.actor = local_actor_id{1};
     } else {
@@ -112,6 +112,25 @@ TEST_CASE("D3: a singleton's save also waits while a follower's merges lag") {
   CHECK(proposed(leader.note(false)).empty());
   leader.keeper.pressure_is({});
   CHECK(proposed(leader.keeper.take_output()) == numbers{1});
+}
+
+TEST_CASE("D3: the bytes that are held back are bounded, and a request that passes frees its own") {
+  // The gate counts a command twice, so it has room for 63 of these.
+  constexpr auto bytes = cell_gate::max_held_bytes / 128;
+  gated_leader leader;
+  std::uint64_t number = 0;
+  const auto is_refused = [&] {
+    const auto save = gated_leader::save(++number, state_kind::singleton, bytes);
+    return !all<overloaded>(leader.send({save})).empty();
+  };
+  for (int round = 0; round < 2; ++round) {
+    CAPTURE(round);
+    (void)leader.note(true);
+    for (int held = 0; held < 63; ++held)
+      REQUIRE_FALSE(is_refused());
+    CHECK(is_refused());
+    CHECK(proposed(leader.note(false)).size() == 63);
+  }
 }
 
 TEST_CASE("D5: each save has the room that the disks have when it is proposed") {

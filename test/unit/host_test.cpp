@@ -180,6 +180,21 @@ TEST_CASE("singleton host: a request for the handle waits for the next instance"
   CHECK(f.take<out::deny_handle>().empty());
 }
 
+TEST_CASE("singleton host: no peer gets the handle of an instance that is ending") {
+  fixture f;
+  f.start();
+  SUBCASE("it is being killed") {
+    f.host.on_stop(f.now, first, stop_reason::leave, "it leaves");
+  }
+  SUBCASE("it has begun to exit") {
+    f.host.on_terminating(first);
+  }
+  f.ask(alice);
+  CHECK(f.take<out::give_handle>().empty());
+  f.host.on_exited(f.now, first, false, "done");
+  CHECK(f.take_one<out::deny_handle>().peer == alice);
+}
+
 TEST_CASE("singleton host: a stop ends a singleton in every state") {
   fixture f;
   f.start();

@@ -86,6 +86,17 @@ TEST_CASE("V1: the level is raised only when every voter applies it") {
   CHECK(registry::version_of_image(cluster.at(a).machine().image().view()) == 10);
 }
 
+TEST_CASE("V1: the set_level of a deposed leader has no effect") {
+  registry::test::world world;
+  world.begin_epoch(1);
+  world.begin_epoch(2);
+  world.apply(registry::set_level{1, first_epoch});
+  CHECK(world.reg.standing().level == 0);
+  CHECK(world.reg.standing().phase == cluster_phase::blank);
+  world.apply(registry::set_level{1, world.reg.epoch()});
+  CHECK(world.reg.standing().level == 1);
+}
+
 TEST_CASE("V1: a standby below the level does not become a voter") {
   membership_world cluster{{{a, new_build}, {b, new_build}, {c, new_build}}};
   REQUIRE(cluster.until([&] { return standing_of(cluster).level == registry::newest_level; }));

@@ -359,6 +359,18 @@ TEST_CASE("a connected handle is disturbed only by news of its own instance") {
   }
 }
 
+TEST_CASE("a waiting message is refused when its name starts again as another type") {
+  fixture f;
+  f.send();
+  auto next = f.asked_for;
+  next.grant = token{next.grant.value + 1};
+  next.type = "printer";
+  f.names->moved(f.x.now, {apple, next});
+  CHECK(f.one->refused == std::vector{errc::type_mismatch});
+  CHECK(f.questions.size() == 1);
+  CHECK(f.abandoned == f.questions);
+}
+
 TEST_CASE("messages are refused when a start fails, but not for news older than their resolve") {
   for (const bool resolving : {false, true}) {
     fixture f;
