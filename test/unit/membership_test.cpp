@@ -307,6 +307,31 @@ TEST_CASE("a second change waits for the first") {
   CHECK(x.names().size() == 5);
 }
 
+TEST_CASE("I45: a new leader changes the voters only once it knows the last change") {
+  membership_world x;
+  x.start(voter_id{4}, "d");
+  const auto first = *x.leader();
+  const auto first_name = static_cast<char>('a' + first.value - 1);
+  std::vector others{voter_id{1}, voter_id{2}, voter_id{3}, voter_id{4}};
+  std::erase(others, first);
+  for (const auto id : others)
+    x.at(id).hold_log_news();
+  REQUIRE(x.until([&] {
+    (void)x.ask(add("d"));
+    return x.names() == "abcd";
+  }));
+  x.kill(first);
+  // A list that is made from a, b and c would drop d.
+  CHECK(x.change(remove({first_name}), 5s).state == change_state::waiting);
+  CHECK(x.names() == "abcd");
+  for (const auto id : others)
+    x.at(id).release_log_news();
+  CHECK(done(x.change(remove({first_name}))));
+  std::string expected = "abcd";
+  std::erase(expected, first_name);
+  CHECK(x.names() == expected);
+}
+
 TEST_CASE("reports that cannot be true are dropped, and none fills the memory") {
   membership x{voter_id{1}, timing_for(3s)};
   const time_point now{1h};

@@ -135,6 +135,12 @@ void voter::retire(time_point now) {
   turn_of_leader();
 }
 
+void voter::release_log_news() {
+  holds_log_news_ = false;
+  for (const auto& news : std::exchange(held_log_news_, {}))
+    tell_leader(news);
+}
+
 voter_output voter::take_output() {
   run();
   return std::exchange(out_, {});
@@ -220,7 +226,7 @@ void voter::turn_of_applier() {
       out_.to_nodes.push_back(
         {question.node, session::read_answer{question.id, registry::encode(question.known)}});
     if (out.news)
-      box_of(role::proposer).push_back([this, news = *out.news] { leader_.log_is(news); });
+      tell_leader(*out.news);
     cell_reads_.insert(cell_reads_.end(), out.read_cells.begin(), out.read_cells.end());
     if (out.write_cells) {
       make_snapshot(); // One thread does both, in order.
@@ -234,6 +240,13 @@ void voter::turn_of_applier() {
         expected_ = machine().snapshot_image();
     }
   }
+}
+
+void voter::tell_leader(const session::log_news& news) {
+  if (holds_log_news_)
+    held_log_news_.push_back(news);
+  else
+    box_of(role::proposer).push_back([this, news] { leader_.log_is(news); });
 }
 
 void voter::route(std::vector<paxos::outgoing> all) {

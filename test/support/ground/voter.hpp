@@ -66,6 +66,11 @@ public:
   /// L7: it should run on while get_proposer().hands_over().
   void retire(time_point now);
 
+  /// Delays the applier's `log_news` to the leader side, while the learner's messages to the
+  /// proposer go on. In production, the leader side can take a turn between the two.
+  void hold_log_news() { holds_log_news_ = true; }
+  void release_log_news();
+
   /// The threads that write and read the cell store have work.
   [[nodiscard]] bool writes_cells() const { return cell_writer_.has_value(); }
   [[nodiscard]] bool reads_cells() const { return !cell_reads_.empty(); }
@@ -102,6 +107,7 @@ private:
   void turn_of_acceptor();
   void turn_of_leader();
   void turn_of_applier();
+  void tell_leader(const session::log_news& news);
   void route(std::vector<paxos::outgoing> all);
   void write(paxos::role role, std::vector<paxos::write> all);
   /// L4: one tick later, so the log has moved on, as it has in production.
@@ -125,6 +131,8 @@ private:
   std::optional<blob> expected_;
   std::optional<session::cell_writer> cell_writer_;
   std::deque<session::cell_read> cell_reads_;
+  bool holds_log_news_ = false;
+  std::vector<session::log_news> held_log_news_;
   voter_output out_;
 };
 
