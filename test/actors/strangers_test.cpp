@@ -157,11 +157,20 @@ TEST_CASE("strangers: no error goes into a stream's queue, where CAF would misre
     std::atomic<int> others = 0;
   };
   caf::actor_config cfg;
-  const auto sender =
-    caf::make_actor<witness, caf::strong_actor_ptr>(sys.next_actor_id(), sys.node(), &sys, cfg);
-  sys.registry().put(sender->id(), sender);
+  const auto make_witness = [&] {
+    auto made =
+      caf::make_actor<witness, caf::strong_actor_ptr>(sys.next_actor_id(), sys.node(), &sys, cfg);
+    sys.registry().put(made->id(), made);
+    return made;
+  };
+  const auto sender = make_witness();
+  const auto absent = make_witness();
   const auto server = expose_spawn_server(cluster[0]);
   rogue peer{cluster.options(0)};
+  // Only a request to an unknown actor gets an error. CAF ends the proxies of such actors at once,
+  // so this one becomes unknown after the voter has accepted its proxy.
+  REQUIRE(spawn_server_answers(peer, server));
+  sys.registry().erase(absent->id());
   const auto address = peer.victim(server).address();
   peer.request_as(sender->id(),
                   caf::make_message(caf::upstream_msg{{1, 1}, address, caf::upstream_msg::drop{}}));
@@ -169,8 +178,7 @@ TEST_CASE("strangers: no error goes into a stream's queue, where CAF would misre
                                   {1, 1}, address, caf::downstream_msg::close{}}));
   REQUIRE(spawn_server_answers(peer, server));
   const auto& errors = static_cast<witness&>(*sender->get());
-  // The receivers answer on their own threads, which may be slower than the spawn server.
-  CHECK(eventually([&] { return errors.others > 0; }));
+  CHECK(errors.others >= 2);
   CHECK(errors.in_streams == 0);
   sys.registry().erase(sender->id());
 }
