@@ -2,8 +2,11 @@
 
 #include <csignal>
 #include <cstddef>
+#include <optional>
 #include <utility>
 
+#include <poll.h>
+#include <pthread.h>
 #include <sys/mman.h>
 
 #include <caf/actor_system.hpp>
@@ -20,8 +23,62 @@ namespace {
 /// touch take memory.
 constexpr std::size_t signal_stack_bytes = std::size_t{1} << 20U;
 
-constinit thread_local bool is_prepared_for_crash = false;
 constinit thread_local void* own_signal_stack = nullptr;
+
+/// A prepared thread has a value under this key. It is no `thread_local`, because in a library that
+/// `dlopen` has loaded, a thread's first look at one allocates. Empty: the process has no key left.
+const std::optional<pthread_key_t>& prepared_thread_key() {
+  static const auto key = []() -> std::optional<pthread_key_t> {
+    pthread_key_t made{};
+    return ::pthread_key_create(&made, nullptr) == 0 ? std::optional{made} : std::nullopt;
+  }();
+  return key;
+}
+
+void mark_prepared(bool prepared) {
+  if (const auto& key = prepared_thread_key())
+    ::pthread_setspecific(*key, prepared ? &key : nullptr);
+}
+
+bool is_prepared_for_crash() {
+  const auto& key = prepared_thread_key();
+  return key && ::pthread_getspecific(*key) != nullptr;
+}
+
+#if CAF_VERSION_MAJOR < 1
+/// Counted in pauses, so a stall of the whole process does not use up this time.
+constexpr int actor_ids_patience_ms = 200;
+
+caf::detail::shared_spinlock& actor_ids_lock(caf::logger& logger);
+
+/// The lock is private, and only an explicit instantiation may name it.
+template <auto Lock>
+struct actor_ids_lock_access {
+  friend caf::detail::shared_spinlock& actor_ids_lock(caf::logger& logger) { return logger.*Lock; }
+};
+template struct actor_ids_lock_access<&caf::logger::aids_lock_>;
+
+/// CAF 0.17 keeps the ids in a map under a spinlock. A new thread holds it exclusively while it
+/// allocates its entry. If that thread has crashed, or waits for the heap's lock that the crashed
+/// thread holds, the spinlock is never free again.
+caf::actor_id current_actor_id(caf::logger& logger) {
+  auto& lock = actor_ids_lock(logger);
+  for (int waited = 0; waited < actor_ids_patience_ms; ++waited) {
+    if (lock.try_lock_shared()) {
+      // It takes the lock again as a reader, and readers do not yield to a waiting writer.
+      const auto id = logger.thread_local_aid();
+      lock.unlock_shared();
+      return id;
+    }
+    ::poll(nullptr, 0, 1);
+  }
+  return 0;
+}
+#else
+caf::actor_id current_actor_id(caf::logger& /*logger*/) {
+  return caf::logger::thread_local_aid(); // A plain thread-local variable.
+}
+#endif
 
 void add_signal_stack() {
   stack_t stack{};
@@ -63,7 +120,7 @@ public:
 #endif
 
   void thread_terminates() override {
-    is_prepared_for_crash = false;
+    mark_prepared(false);
     remove_signal_stack();
   }
 
@@ -71,7 +128,7 @@ private:
   static void prepare() {
     (void)caf::logger::current_logger(); // Its first call on a thread allocates.
     add_signal_stack();
-    is_prepared_for_crash = true;
+    mark_prepared(true);
   }
 };
 
@@ -82,12 +139,13 @@ bool running_actor::belongs_to(caf::actor_system& system) const {
 }
 
 void prepare_threads_for_crashes(caf::actor_system_config& config) {
+  (void)prepared_thread_key(); // A signal handler must not be its first caller.
   config.add_thread_hook<crash_thread_hook>();
 }
 
 running_actor actor_of_this_thread() {
-  auto* logger = is_prepared_for_crash ? caf::logger::current_logger() : nullptr;
-  return {logger, logger != nullptr ? logger->thread_local_aid() : 0};
+  auto* logger = is_prepared_for_crash() ? caf::logger::current_logger() : nullptr;
+  return {logger, logger != nullptr ? current_actor_id(*logger) : 0};
 }
 
 } // namespace paxtor::net

@@ -21,8 +21,9 @@ struct running_actor {
 /// signal stack, on which a handler can run after a stack overflow.
 void prepare_threads_for_crashes(caf::actor_system_config& config);
 
-/// It allocates nothing, so a signal handler may call it. A thread that is not prepared runs no
-/// actor.
+/// A signal handler may call it after `prepare_threads_for_crashes`: it allocates nothing, and
+/// waits 200 ms at most. A thread that is not prepared runs no actor. With CAF 0.17, the id is also
+/// 0 if CAF's table of ids stays locked for that long.
 [[nodiscard]] running_actor actor_of_this_thread();
 
 } // namespace paxtor::net
