@@ -68,6 +68,6 @@ set(CPACK_DEBIAN_LIBRARY_PACKAGE_SECTION libdevel)
 set(CPACK_DEBIAN_LIBRARY_DESCRIPTION "Headers, static libraries and the CMake package.")
 # What paxtor-config.cmake looks for, and the guardian.
 set(CPACK_DEBIAN_LIBRARY_PACKAGE_DEPENDS
-    "libcaf-dev, libssl-dev, libsqlite3-dev, nlohmann-json3-dev, libspdlog-dev, libuv1-dev, \
-prometheus-cpp-dev, paxtor (= ${PROJECT_VERSION})")
+    "libcaf-dev, libssl-dev, libsqlite3-dev (>= ${paxtor_oldest_sqlite}), nlohmann-json3-dev, libspdlog-dev, \
+libuv1-dev, prometheus-cpp-dev, paxtor (= ${PROJECT_VERSION})")
 include(CPack)
