@@ -1,9 +1,9 @@
-"""Checks the settings of voters.yaml that keep a majority of the voters alive. It runs no program."""
+"""Checks the settings of voters.yaml that keep a majority of the voters alive, and the scripts. It runs no program."""
 
 import re
 import unittest
 
-from kubelet import OBJECTS, ROOT
+from kubelet import MANIFESTS, OBJECTS, ROOT
 
 VOTERS = OBJECTS["StatefulSet", "paxtor"]["spec"]
 
@@ -26,6 +26,11 @@ class ManifestTest(unittest.TestCase):
         quota = re.search(r"(\d+) GiB \| `first_stored_quota`", (ROOT / "docs/reference/limits.md").read_text())[1]
         (claim,) = VOTERS["volumeClaimTemplates"]
         self.assertGreater(int(claim["spec"]["resources"]["requests"]["storage"].removesuffix("Gi")), 2 * int(quota))
+
+    def test_the_scripts_suit_the_sed_of_macos(self) -> None:
+        """It reads the rest of the line as the label of a branch, and its -i takes an argument."""
+        for name in ("restart.sh", "secrets.sh"):
+            self.assertNotRegex((MANIFESTS / name).read_text(), r"\bsed (.*[';/] *[bt:] *\w*;|(.* )?-i)")
 
 
 if __name__ == "__main__":

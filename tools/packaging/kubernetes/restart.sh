@@ -51,7 +51,7 @@ await "Kubernetes has not seen the StatefulSet's last change" is_observed
 # A pod that is not ready comes first: it uses up the budget, and the new template may be its cure.
 pods=$(get pods --selector app.kubernetes.io/name=paxtor \
   -o "jsonpath={range .items[*]}$readiness {.metadata.name}{'\n'}{end}" |
-  sed 's/^True/1/; t; s/^[^ ]*/0/' | sort | cut -d' ' -f2)
+  sed -e 's/^True/1/' -e t -e 's/^[^ ]*/0/' | sort | cut -d' ' -f2)
 if [ -z "$pods" ]; then
   echo "error: the StatefulSet has no pods: see 'kubectl -n $namespace describe statefulset paxtor'" >&2
   exit 1
