@@ -1,17 +1,13 @@
 /// `paxtor snapshot`: saves a backup of a running cluster, checks one, and restores one.
 
-#include <algorithm>
 #include <chrono>
-#include <csignal>
 #include <cstdint>
 #include <ctime>
-#include <filesystem>
 #include <iostream>
 #include <memory>
 #include <optional>
 #include <random>
 #include <string>
-#include <thread>
 #include <utility>
 
 #include <unistd.h>
@@ -20,7 +16,6 @@
 #include <nlohmann/json.hpp>
 
 #include "actors/client/call.hpp"
-#include "actors/config/data_dir.hpp"
 #include "libpaxtor/base/digest.hpp"
 #include "libpaxtor/base/random.hpp"
 #include "libpaxtor/registry/machine/machine.hpp"
@@ -29,6 +24,7 @@
 #include "libpaxtor/storage/seeded_store.hpp"
 #include "libpaxtor/storage/snapshot_file.hpp"
 #include "libpaxtor/storage/sqlite_cell_store.hpp"
+#include "tools/cli/deferred_signals.hpp"
 #include "tools/cli/exit_status.hpp"
 #include "tools/cli/owners.hpp"
 #include "tools/cli/progress.hpp"
@@ -36,6 +32,8 @@
 #include "tools/cli/text.hpp"
 #include "tools/commands/commands.hpp"
 #include "tools/state/backup_file.hpp"
+#include "tools/state/restore_target.hpp"
+#include "tools/state/state_download.hpp"
 
 namespace paxtor::tools {
 
@@ -100,75 +98,6 @@ std::string snapshot_summary(const snapshot_file& file, const cluster_counts& co
 
 // -- save -----------------------------------------------------------------------------------------
 
-/// Throws a `failure`.
-registry::backup_part fetch_backup_part(client& node, const registry::backup_cursor& cursor,
-                                        std::chrono::milliseconds patience) {
-  const auto request =
-    detail::make_call(registry::query{registry::query_counts{0, cursor}}, patience);
-  const auto send = [api = node.api(), request](caf::event_based_actor* self) {
-    return detail::call_sender::send(api, self, request);
-  };
-  auto part = await<registry::backup_part>(node.system(), patience + std::chrono::seconds{1}, send);
-  if (part)
-    return std::move(*part);
-  // An older leader answers with the counts. An older voter that relays may drop the cursor.
-  if (code_of(part.error()) == errc::invalid)
-    throw failure{"the voters run a version of paxtor without 'snapshot save': upgrade all "
-                  "voters first. Nothing was saved",
-                  exit_failure};
-  throw failure{describe(part.error()) + ". Nothing was saved", status_of(part.error())};
-}
-
-/// `patience` applies to each part. Throws a `failure`.
-session::backup_download download_backup(client& node, std::chrono::milliseconds patience,
-                                         progress_reporter& progress,
-                                         const storage::page_handler& on_page) {
-  constexpr unsigned max_restarts = 20;
-  constexpr std::chrono::milliseconds restart_pause{200};
-  constexpr std::chrono::minutes longest_wait{1};
-  // Parts shrink on a slow link, so that this node's own lease renewals get through.
-  constexpr std::chrono::milliseconds slow_part{200};
-  constexpr std::uint64_t min_part_bytes = 8U << 10;
-  auto part_bytes = min_part_bytes;
-  session::backup_download download;
-  auto served_at = std::chrono::steady_clock::now();
-  while (!download.complete()) {
-    const auto cursor = download.cursor(part_bytes);
-    if (cursor.cells)
-      progress.step("downloading the saved state", download.rows(),
-                    std::max(download.rows(), download.total_rows()));
-    else if (cursor.next.valid())
-      progress.step("downloading the log", download.slots(),
-                    download.slots() + download.slots_missing());
-    else
-      progress.step("downloading the snapshot", cursor.offset, download.snapshot_bytes());
-
-    const auto restarts = download.restarts();
-    const auto asked_at = std::chrono::steady_clock::now();
-    download.add(fetch_backup_part(node, cursor, patience));
-    const bool slow = std::chrono::steady_clock::now() - asked_at > slow_part;
-    part_bytes = std::clamp(slow ? part_bytes / 2 : part_bytes * 2, min_part_bytes,
-                            session::max_backup_part_bytes);
-    if (const auto page = download.take_page())
-      on_page(*page);
-    if (!download.waits())
-      served_at = std::chrono::steady_clock::now();
-    else if (asked_at - served_at > std::max<std::chrono::milliseconds>(patience, longest_wait))
-      throw failure{"the leader does not finish the snapshot that this backup needs: check its "
-                    "disk. Nothing was saved",
-                    exit_unavailable};
-
-    if (download.restarts() > max_restarts)
-      throw failure{"the download had to start over " + std::to_string(download.restarts())
-                      + " times: the leader keeps changing, or the cluster writes faster than this "
-                        "link reads. Nothing was saved; try again closer to the voters",
-                    exit_failure};
-    if (download.restarts() > restarts || download.waits())
-      std::this_thread::sleep_for(restart_pause);
-  }
-  return download;
-}
-
 /// Downloads, leaves, and then replays the log. Throws a `failure`.
 snapshot_file fetch_snapshot_file(std::unique_ptr<client> node, std::chrono::milliseconds patience,
                                   progress_reporter& progress, storage::snapshot_writer& out) {
@@ -208,24 +137,6 @@ caf::error report_backup(const node_options& options, std::chrono::milliseconds 
     await<cluster_counts>(node->system(), patience + std::chrono::seconds{1}, send);
   return answer ? caf::error{} : answer.error();
 }
-
-/// Holds back signals in this thread while it lives, so that Ctrl-C leaves no temporary file.
-class deferred_signals {
-public:
-  deferred_signals() {
-    sigset_t ending;
-    sigemptyset(&ending);
-    for (const int number : {SIGHUP, SIGINT, SIGTERM, SIGXFSZ})
-      sigaddset(&ending, number);
-    pthread_sigmask(SIG_BLOCK, &ending, &before_);
-  }
-  ~deferred_signals() { pthread_sigmask(SIG_SETMASK, &before_, nullptr); }
-  deferred_signals(const deferred_signals&) = delete;
-  deferred_signals& operator=(const deferred_signals&) = delete;
-
-private:
-  sigset_t before_{};
-};
 
 int run_snapshot_save(const snapshot_save_args& args, std::chrono::milliseconds patience) {
   const bool to_stdout = args.file == "-";
@@ -298,41 +209,6 @@ int run_snapshot_inspect(const snapshot_file_args& args) {
 }
 
 // -- restore --------------------------------------------------------------------------------------
-
-/// The data directory of a restore. It is made when it is first needed, so a wrong file leaves
-/// none. Its cell store is removed again unless the restore succeeds.
-class restore_target {
-public:
-  explicit restore_target(std::string path) : path_(std::move(path)) {}
-  restore_target(const restore_target&) = delete;
-  restore_target& operator=(const restore_target&) = delete;
-
-  ~restore_target() {
-    std::error_code ignored;
-    if (lock_ && !done_)
-      for (const char* suffix : {"", "-wal", "-shm"})
-        std::filesystem::remove(path_ + "/" + storage::sqlite_cell_store::file_name + suffix,
-                                ignored);
-  }
-
-  /// Throws a `failure`.
-  void lock() {
-    if (lock_)
-      return;
-    auto opened = actors::data_dir::open(path_, "paxtor snapshot restore");
-    if (!opened)
-      throw failure{opened.error()};
-    if (const auto checked = storage::check_no_store(path_); !checked.ok())
-      throw failure{checked.why, exit_unavailable};
-    lock_ = std::move(*opened);
-  }
-  void keep() { done_ = true; }
-
-private:
-  std::string path_;
-  std::unique_ptr<actors::data_dir> lock_;
-  bool done_ = false;
-};
 
 int run_snapshot_restore(const snapshot_file_args& args) {
   if (args.data_dir.empty())

@@ -1,31 +1,20 @@
 #include "tools/state/state_spool.hpp"
 
-#include <algorithm>
-#include <array>
-#include <cstdlib>
 #include <utility>
 #include <variant>
-
-#include <unistd.h>
 
 #include "libpaxtor/registry/cell.hpp"
 #include "libpaxtor/registry/image.hpp"
 #include "libpaxtor/registry/reports.hpp"
 #include "tools/cli/exit_status.hpp"
 #include "tools/state/state_rows.hpp"
+#include "tools/state/temporary_database.hpp"
 
 namespace paxtor::tools {
 
 namespace {
 
 constexpr int spool_cache_kib = 32 << 10;
-
-/// SQLite tries these directories. A read-only container may have none of them.
-bool has_temporary_directory() {
-  const std::array<const char*, 4> paths{std::getenv("TMPDIR"), "/var/tmp", "/tmp", "."};
-  return std::ranges::any_of(
-    paths, [](const char* path) { return path != nullptr && ::access(path, W_OK | X_OK) == 0; });
-}
 
 [[noreturn]] void throw_spool_failure() {
   throw failure{"the disk for temporary files is full or failing: set TMPDIR to a directory with "
@@ -75,11 +64,8 @@ void visit_spooled(storage::statement& rows, const state_spool::visitor& visit) 
 
 state_spool::state_spool() {
   on_spool([this] {
-    db_.execute(has_temporary_directory() ? "PRAGMA temp_store=FILE" : "PRAGMA temp_store=MEMORY");
-    db_.execute("PRAGMA temp.cache_size=-" + std::to_string(spool_cache_kib));
-    // The transaction never ends, so pages are written only when the cache is full.
-    db_.execute("PRAGMA temp.journal_mode=OFF; BEGIN;"
-                "CREATE TEMP TABLE states(id INTEGER PRIMARY KEY, state);"
+    begin_temporary_database(db_, spool_cache_kib);
+    db_.execute("CREATE TEMP TABLE states(id INTEGER PRIMARY KEY, state);"
                 "CREATE TEMP TABLE keys(kind, key, id, line, PRIMARY KEY(kind, key)) WITHOUT ROWID;"
                 "CREATE TEMP TABLE saves(id INTEGER PRIMARY KEY, replaces, grows)");
   });

@@ -1,0 +1,18 @@
+#pragma once
+
+/// \file
+/// SQLite's temporary tables, for data that may not fit into memory. Beyond their cache they use a
+/// file without a name, so a process that is killed leaves nothing behind.
+
+#include "libpaxtor/storage/sqlite_db.hpp"
+
+namespace paxtor::tools {
+
+/// False if SQLite has no directory for that file, as in a read-only container.
+[[nodiscard]] bool has_temporary_directory();
+
+/// Prepares `db` for `CREATE TEMP TABLE`. Without a temporary directory, the tables stay in memory.
+/// Throws db_error.
+void begin_temporary_database(storage::connection& db, int cache_kib);
+
+} // namespace paxtor::tools
