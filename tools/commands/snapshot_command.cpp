@@ -98,29 +98,44 @@ std::string snapshot_summary(const snapshot_file& file, const cluster_counts& co
 
 // -- save -----------------------------------------------------------------------------------------
 
-/// Downloads, leaves, and then replays the log. Throws a `failure`.
-snapshot_file fetch_snapshot_file(std::unique_ptr<client> node, std::chrono::milliseconds patience,
-                                  progress_reporter& progress, storage::snapshot_writer& out) {
+struct checked_backup {
+  snapshot_file file;
+  cluster_counts counts;
+};
+
+/// Downloads, leaves, replays the log, and makes the checks of a restore. `out` gets all pages, but
+/// no end. Throws a `failure`.
+checked_backup fetch_backup(std::unique_ptr<client> node, std::chrono::milliseconds patience,
+                            progress_reporter& progress, storage::snapshot_writer& out) try {
   storage::snapshot_header header;
   header.cluster_name = node->options().cluster;
   header.cluster = cluster_id{node->api().status().cluster_id};
   header.ttl_ms = static_cast<std::uint64_t>(node->options().ttl.count());
   header.saved_unix_ms = static_cast<std::uint64_t>(now().time_since_epoch().count());
+  backup_unpacker check{"the download", progress};
   const auto download =
     download_backup(*node, patience, progress, [&](const registry::cell_page& page) {
+      check.add_page(page);
       if (const auto written = out.add_page(header, page); !written.ok())
         throw failure{written.why, exit_unavailable};
     });
   node.reset();
 
   progress.step("loading the snapshot");
-  const auto state = download.replay_all(
-    [&](std::uint64_t done) { progress.step("replaying the log", done, download.slots()); });
+  const auto state = download.replay_all([&](std::uint64_t done) {
+    if (done < download.slots())
+      progress.step("replaying the log", done, download.slots());
+    else
+      progress.step("preparing the data");
+  });
   if (!state)
     throw failure{state.why(), exit_failure};
+  auto counts = check.finish(state->image).ask(registry::query_counts{});
   header.upto = state->upto;
   header.last = state->last;
-  return storage::make_snapshot_file(std::move(header), state->image);
+  return {storage::make_snapshot_file(std::move(header), state->image), std::move(counts)};
+} catch (const incomplete_backup& finding) {
+  throw damaged_leader(finding.what(), "Nothing was saved");
 }
 
 /// Joins again, and tells the cluster that a backup has been written.
@@ -152,10 +167,7 @@ int run_snapshot_save(const snapshot_save_args& args, std::chrono::milliseconds 
   storage::snapshot_writer out{args.file};
   auto node = join_for_command(args.given, "snapshot");
   const auto options = node->options();
-  auto file = fetch_snapshot_file(std::move(node), patience, progress, out);
-  // An earlier backup is replaced only by one that is known to load.
-  progress.step("checking the data");
-  const auto counts = count_backup(args.file, file.image);
+  auto [file, counts] = fetch_backup(std::move(node), patience, progress, out);
   {
     std::optional<deferred_signals> until_written;
     if (!to_stdout) // The reader of a pipe may take any time.
@@ -164,6 +176,7 @@ int run_snapshot_save(const snapshot_save_args& args, std::chrono::milliseconds 
         !written.ok())
       return complain(written.why, exit_unavailable);
   }
+  progress.step("telling the cluster");
   if (counts.level >= registry::backup_time_level)
     if (const auto problem = report_backup(options, patience))
       mention("the backup is complete, but the cluster was not told, so monitoring still shows "
@@ -293,7 +306,7 @@ void add_snapshot_command(CLI::App& app, command_line& line) {
                       run_snapshot_inspect)
     .first->footer(
       R"(Needs no cluster and changes nothing. Status 1 if the file is unreadable, truncated
-or damaged.
+or damaged, or lacks a row of the saved state.
 
 Example:
   paxtor snapshot inspect /var/backups/paxtor.snap)");

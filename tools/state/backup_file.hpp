@@ -1,10 +1,13 @@
 #pragma once
 
 /// \file
-/// Loads a file of `paxtor snapshot save` as a voter would, for all commands that read one.
+/// Loads a backup as a voter would. All commands that write or read one use this, so they agree on
+/// which backups can be restored.
 
+#include <cstdint>
 #include <functional>
 #include <memory>
+#include <stdexcept>
 #include <string>
 
 #include "libpaxtor/registry/machine/machine.hpp"
@@ -16,6 +19,38 @@ namespace paxtor::tools {
 /// Makes an empty cell store. It is called once, and only for a backup that has pages of cells.
 using cell_store_maker = std::function<std::shared_ptr<registry::cell_store>()>;
 
+/// The rows of a backup are not those that its image has counted. The text says how they differ.
+struct incomplete_backup : std::runtime_error {
+  using std::runtime_error::runtime_error;
+};
+
+/// Stages the pages of a backup, and merges its image. The functions throw a `failure`, and
+/// cell_store_error if the store's disk refuses.
+class backup_unpacker {
+public:
+  /// `name` stands in errors. Without `make_store`, it keeps only the keys and stamps of the rows.
+  backup_unpacker(std::string name, progress_reporter& progress, cell_store_maker make_store = {});
+
+  void add_page(const registry::cell_page& page);
+  /// Returns the registry. Without `make_store`, that knows no more of the pages' cells than the
+  /// counts. Also throws incomplete_backup.
+  [[nodiscard]] registry::machine finish(const blob& image);
+  /// Has the store of `make_store`, if that was called.
+  [[nodiscard]] registry::cell_storage cells() const;
+
+private:
+  void report_progress(const registry::cell_page& page);
+  void merge(registry::cell_section section);
+
+  std::string name_;
+  progress_reporter& progress_;
+  cell_store_maker make_store_;
+  std::shared_ptr<registry::cell_store> store_;
+  registry::copy_progress copy_;
+  /// The size of the rows that came when the share of the work was no longer known.
+  std::uint64_t changed_bytes_ = 0;
+};
+
 struct loaded_backup {
   storage::snapshot_file file;
   /// It has merged the file's image. Null if the image needs no store.
@@ -23,12 +58,8 @@ struct loaded_backup {
   registry::machine state;
 };
 
-/// `path` may be "-" for stdin. Without `make_store` the pages are only checked, and `state` knows
-/// no more of their cells than the counts. Throws a `failure`.
+/// `path` may be "-" for stdin. `make_store` is as for `backup_unpacker`. Throws a `failure`.
 [[nodiscard]] loaded_backup load_backup(const std::string& path, progress_reporter& progress,
                                         const cell_store_maker& make_store = {});
-
-/// The counts of an image, whose cells may be elsewhere. Throws a `failure`.
-[[nodiscard]] cluster_counts count_backup(const std::string& path, const blob& image);
 
 } // namespace paxtor::tools

@@ -49,13 +49,12 @@ session::backup_download download_backup(client& node, std::chrono::milliseconds
   auto served_at = std::chrono::steady_clock::now();
   while (!download.complete()) {
     const auto cursor = download.cursor(part_bytes);
-    if (cursor.cells)
-      progress.step("downloading the saved state", download.rows(),
-                    std::max(download.rows(), download.total_rows()));
+    if (download.waits())
+      progress.step("waiting for the leader's snapshot");
     else if (cursor.next.valid())
       progress.step("downloading the log", download.slots(),
                     download.slots() + download.slots_missing());
-    else
+    else if (!cursor.cells)
       progress.step("downloading the snapshot", cursor.offset, download.snapshot_bytes());
 
     const auto restarts = download.restarts();
@@ -82,6 +81,13 @@ session::backup_download download_backup(client& node, std::chrono::milliseconds
       std::this_thread::sleep_for(restart_pause);
   }
   return download;
+}
+
+failure damaged_leader(const std::string& finding, const std::string& consequence) {
+  return failure{"the leader's copy of the state is damaged: " + finding + ". " + consequence
+                   + "; run 'paxtor members move-leader', try again, and see \"Damaged state\" in "
+                     "docs/operate/recovery.md",
+                 exit_failure};
 }
 
 } // namespace paxtor::tools

@@ -4,18 +4,23 @@
 /// Drives a `session::backup_download` against the leader of the running cluster.
 
 #include <chrono>
+#include <string>
 
 #include "libpaxtor/session/voter/backup.hpp"
 #include "libpaxtor/storage/snapshot_file.hpp"
 #include "tools/cli/client.hpp"
+#include "tools/cli/exit_status.hpp"
 #include "tools/cli/progress.hpp"
 
 namespace paxtor::tools {
 
-/// `patience` applies to each part. Throws a `failure`.
+/// `patience` applies to each part. `on_page` reports the progress of the pages. Throws a `failure`.
 [[nodiscard]] session::backup_download download_backup(client& node,
                                                        std::chrono::milliseconds patience,
                                                        progress_reporter& progress,
                                                        const storage::page_handler& on_page);
+
+/// The error for a download that lacks rows. `consequence` is a sentence without its full stop.
+[[nodiscard]] failure damaged_leader(const std::string& finding, const std::string& consequence);
 
 } // namespace paxtor::tools

@@ -6,7 +6,6 @@
 #include "libpaxtor/registry/cell.hpp"
 #include "libpaxtor/registry/image.hpp"
 #include "libpaxtor/registry/reports.hpp"
-#include "tools/cli/exit_status.hpp"
 #include "tools/state/state_rows.hpp"
 #include "tools/state/temporary_database.hpp"
 
@@ -15,20 +14,11 @@ namespace paxtor::tools {
 namespace {
 
 constexpr int spool_cache_kib = 32 << 10;
-
-[[noreturn]] void throw_spool_failure() {
-  throw failure{"the disk for temporary files is full or failing: set TMPDIR to a directory with "
-                "room for the import",
-                exit_unavailable};
-}
+constexpr const char* spool_purpose = "the import";
 
 template <class Body>
 auto on_spool(Body body) {
-  try {
-    return body();
-  } catch (const storage::db_error&) {
-    throw_spool_failure();
-  }
+  return on_temporary_database(spool_purpose, body);
 }
 
 /// In pages, because no single encoded value may be as large as a state.
@@ -44,7 +34,7 @@ stored_state next_spooled_page(registry::image_reader& in) {
   const bool is_valid = registry::decode(in.text(registry::max_extended_bytes), decoded);
   auto* page = std::get_if<std::optional<stored_state>>(&decoded);
   if (!is_valid || page == nullptr || !*page)
-    throw_spool_failure();
+    throw_temporary_disk_failure(spool_purpose);
   return std::move(**page);
 }
 
@@ -55,7 +45,7 @@ void visit_spooled(storage::statement& rows, const state_spool::visitor& visit) 
     auto state = next_spooled_page(in);
     while (!state.next_part.empty())
       if (!registry::append_page(state, next_spooled_page(in)))
-        throw_spool_failure();
+        throw_temporary_disk_failure(spool_purpose);
     visit({rows.number(0), std::move(state), rows.number(2)});
   }
 }

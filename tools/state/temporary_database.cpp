@@ -7,6 +7,8 @@
 
 #include <unistd.h>
 
+#include "tools/cli/exit_status.hpp"
+
 namespace paxtor::tools {
 
 bool has_temporary_directory() {
@@ -20,6 +22,14 @@ void begin_temporary_database(storage::connection& db, int cache_kib) {
   db.execute("PRAGMA temp.cache_size=-" + std::to_string(cache_kib));
   // The transaction never ends, so pages are written only when the cache is full.
   db.execute("PRAGMA temp.journal_mode=OFF; BEGIN");
+}
+
+void throw_temporary_disk_failure(const char* purpose) {
+  throw failure{
+    std::string{
+      "the disk for temporary files is full or failing: set TMPDIR to a directory with room for "}
+      + purpose,
+    exit_unavailable};
 }
 
 } // namespace paxtor::tools

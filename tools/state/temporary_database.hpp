@@ -15,4 +15,17 @@ namespace paxtor::tools {
 /// Throws db_error.
 void begin_temporary_database(storage::connection& db, int cache_kib);
 
+/// Throws the `failure` for a disk that refuses. `purpose` completes "a directory with room for".
+[[noreturn]] void throw_temporary_disk_failure(const char* purpose);
+
+/// Returns `body()`, and turns a db_error into that `failure`.
+template <class Body>
+auto on_temporary_database(const char* purpose, Body body) {
+  try {
+    return body();
+  } catch (const storage::db_error&) {
+    throw_temporary_disk_failure(purpose);
+  }
+}
+
 } // namespace paxtor::tools

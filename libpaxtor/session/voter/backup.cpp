@@ -94,7 +94,6 @@ void backup_download::add_page(const registry::cell_page& page) {
     return;
   restarts_ += page.kind == registry::page_kind::too_old ? 1 : 0;
   wants_page_ = page.kind != registry::page_kind::last || page.asked.cursor.next_key;
-  total_rows_ = page.total_rows;
   copy_ = registry::advance_copy(*copy_, page);
   page_ = page;
 }

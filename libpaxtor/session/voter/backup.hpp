@@ -52,9 +52,6 @@ public:
   }
   /// The last part had nothing, because the leader is making a snapshot. Ask again in a moment.
   [[nodiscard]] bool waits() const { return waits_; }
-  /// The rows received, and about how many cells there are. Both are 0 without a copy of rows.
-  [[nodiscard]] std::uint64_t rows() const { return copy_ ? copy_->rows : 0; }
-  [[nodiscard]] std::uint64_t total_rows() const { return total_rows_; }
 
   /// How often it had to start over.
   [[nodiscard]] unsigned restarts() const { return restarts_; }
@@ -96,7 +93,6 @@ private:
   index target_last_;
   bool wants_page_ = false;
   bool waits_ = false;
-  std::uint64_t total_rows_ = 0;
   std::optional<registry::cell_page> page_;
 };
 
