@@ -265,9 +265,12 @@ result snapshot_writer::finish(snapshot_file& file, const byte_progress& progres
     return write_snapshot_content(stdout, file, progress) ? result{} : write_error(path_);
   file.format = format_with_pages;
   const auto image = file.image.view();
-  for (std::size_t done = 0; done < image.size(); done += snapshot_block_bytes)
+  for (std::size_t done = 0; done < image.size(); done += snapshot_block_bytes) {
+    if (progress)
+      progress(done, image.size());
     if (!write_record(image_record, image.substr(done, snapshot_block_bytes)))
       return write_error(path_);
+  }
   if (!write_record(end_record, encode(file.header)) || !flush_and_sync(out_))
     return write_error(path_);
   if (to_stdout)

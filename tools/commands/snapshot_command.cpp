@@ -10,6 +10,7 @@
 #include <string>
 #include <utility>
 
+#include <sys/stat.h>
 #include <unistd.h>
 
 #include <CLI/CLI.hpp>
@@ -32,8 +33,10 @@
 #include "tools/cli/text.hpp"
 #include "tools/commands/commands.hpp"
 #include "tools/state/backup_file.hpp"
+#include "tools/state/page_spool.hpp"
 #include "tools/state/restore_target.hpp"
 #include "tools/state/state_download.hpp"
+#include "tools/state/temporary_database.hpp"
 
 namespace paxtor::tools {
 
@@ -106,19 +109,29 @@ struct checked_backup {
 /// Downloads, leaves, replays the log, and makes the checks of a restore. `out` gets all pages, but
 /// no end. Throws a `failure`.
 checked_backup fetch_backup(std::unique_ptr<client> node, std::chrono::milliseconds patience,
-                            progress_reporter& progress, storage::snapshot_writer& out) try {
+                            progress_reporter& progress, storage::snapshot_writer& out,
+                            bool to_pipe) try {
   storage::snapshot_header header;
   header.cluster_name = node->options().cluster;
   header.cluster = cluster_id{node->api().status().cluster_id};
   header.ttl_ms = static_cast<std::uint64_t>(node->options().ttl.count());
   header.saved_unix_ms = static_cast<std::uint64_t>(now().time_since_epoch().count());
   backup_unpacker check{"the download", progress};
-  const auto download =
-    download_backup(*node, patience, progress, [&](const registry::cell_page& page) {
-      check.add_page(page);
-      if (const auto written = out.add_page(header, page); !written.ok())
-        throw failure{written.why, exit_unavailable};
-    });
+  const auto write_page = [&](const registry::cell_page& page) {
+    if (const auto written = out.add_page(header, page); !written.ok())
+      throw failure{written.why, exit_unavailable};
+  };
+  std::optional<page_spool> spool;
+  const auto on_page = [&](const registry::cell_page& page, bool chases_writes) {
+    check.add_page(page);
+    if (!spool && chases_writes && to_pipe && has_temporary_directory())
+      spool.emplace();
+    if (spool)
+      spool->add(page);
+    else
+      write_page(page);
+  };
+  const auto download = download_backup(*node, patience, progress, on_page);
   node.reset();
 
   progress.step("loading the snapshot");
@@ -131,6 +144,8 @@ checked_backup fetch_backup(std::unique_ptr<client> node, std::chrono::milliseco
   if (!state)
     throw failure{state.why(), exit_failure};
   auto counts = check.finish(state->image).ask(registry::query_counts{});
+  if (spool)
+    spool->for_each(progress, write_page);
   header.upto = state->upto;
   header.last = state->last;
   return {storage::make_snapshot_file(std::move(header), state->image), std::move(counts)};
@@ -167,7 +182,10 @@ int run_snapshot_save(const snapshot_save_args& args, std::chrono::milliseconds 
   storage::snapshot_writer out{args.file};
   auto node = join_for_command(args.given, "snapshot");
   const auto options = node->options();
-  auto [file, counts] = fetch_backup(std::move(node), patience, progress, out);
+  struct stat output {};
+  const bool to_pipe =
+    to_stdout && (::fstat(STDOUT_FILENO, &output) != 0 || !S_ISREG(output.st_mode));
+  auto [file, counts] = fetch_backup(std::move(node), patience, progress, out, to_pipe);
   {
     std::optional<deferred_signals> until_written;
     if (!to_stdout) // The reader of a pipe may take any time.

@@ -37,7 +37,7 @@ registry::backup_part fetch_backup_part(client& node, const registry::backup_cur
 
 session::backup_download download_backup(client& node, std::chrono::milliseconds patience,
                                          progress_reporter& progress,
-                                         const storage::page_handler& on_page) {
+                                         const downloaded_page_handler& on_page) {
   constexpr unsigned max_restarts = 20;
   constexpr std::chrono::milliseconds restart_pause{200};
   constexpr std::chrono::minutes longest_wait{1};
@@ -64,7 +64,12 @@ session::backup_download download_backup(client& node, std::chrono::milliseconds
     part_bytes = std::clamp(slow ? part_bytes / 2 : part_bytes * 2, min_part_bytes,
                             session::max_backup_part_bytes);
     if (const auto page = download.take_page())
-      on_page(*page);
+      on_page(*page, download.chases_writes());
+    if (download.outrun())
+      throw failure{"the saved state changes faster than this command can copy it, so the backup "
+                    "would never end. Nothing was saved; try again closer to the voters, on a "
+                    "faster disk, or when the cluster writes less",
+                    exit_failure};
     if (!download.waits())
       served_at = std::chrono::steady_clock::now();
     else if (asked_at - served_at > std::max<std::chrono::milliseconds>(patience, longest_wait))

@@ -4,21 +4,24 @@
 /// Drives a `session::backup_download` against the leader of the running cluster.
 
 #include <chrono>
+#include <functional>
 #include <string>
 
 #include "libpaxtor/session/voter/backup.hpp"
-#include "libpaxtor/storage/snapshot_file.hpp"
 #include "tools/cli/client.hpp"
 #include "tools/cli/exit_status.hpp"
 #include "tools/cli/progress.hpp"
 
 namespace paxtor::tools {
 
-/// `patience` applies to each part. `on_page` reports the progress of the pages. Throws a `failure`.
+/// `chases_writes` is as in `backup_download`.
+using downloaded_page_handler = std::function<void(const registry::cell_page&, bool chases_writes)>;
+
+/// `patience` applies to each part. `on_page` reports its own progress. Throws a `failure`.
 [[nodiscard]] session::backup_download download_backup(client& node,
                                                        std::chrono::milliseconds patience,
                                                        progress_reporter& progress,
-                                                       const storage::page_handler& on_page);
+                                                       const downloaded_page_handler& on_page);
 
 /// The error for a download that lacks rows. `consequence` is a sentence without its full stop.
 [[nodiscard]] failure damaged_leader(const std::string& finding, const std::string& consequence);

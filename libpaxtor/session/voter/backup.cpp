@@ -94,6 +94,7 @@ void backup_download::add_page(const registry::cell_page& page) {
     return;
   restarts_ += page.kind == registry::page_kind::too_old ? 1 : 0;
   wants_page_ = page.kind != registry::page_kind::last || page.asked.cursor.next_key;
+  pace_.add(page);
   copy_ = registry::advance_copy(*copy_, page);
   page_ = page;
 }

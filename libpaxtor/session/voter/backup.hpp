@@ -19,6 +19,7 @@
 #include "libpaxtor/paxos/learner.hpp"
 #include "libpaxtor/registry/backup_messages.hpp"
 #include "libpaxtor/registry/cell_store.hpp"
+#include "libpaxtor/session/voter/copy_pace.hpp"
 
 namespace paxtor::session {
 
@@ -52,6 +53,11 @@ public:
   }
   /// The last part had nothing, because the leader is making a snapshot. Ask again in a moment.
   [[nodiscard]] bool waits() const { return waits_; }
+  /// From now on, the more slowly the pages are taken, the more of them there are. The driver
+  /// should not wait for a slow reader any more.
+  [[nodiscard]] bool chases_writes() const { return pace_.chases_writes(); }
+  /// The rows change as fast as they arrive, so the download will not end. The driver gives up.
+  [[nodiscard]] bool outrun() const { return pace_.outrun(); }
 
   /// How often it had to start over.
   [[nodiscard]] unsigned restarts() const { return restarts_; }
@@ -91,6 +97,7 @@ private:
   /// Set once the leader has said that it stores cells. The snapshot must cover `target_last_`.
   std::optional<registry::copy_progress> copy_;
   index target_last_;
+  copy_pace pace_;
   bool wants_page_ = false;
   bool waits_ = false;
   std::optional<registry::cell_page> page_;
