@@ -3,7 +3,6 @@
 #include <algorithm>
 #include <cerrno>
 #include <cstdio>
-#include <cstdlib>
 #include <cstring>
 #include <filesystem>
 #include <memory>
@@ -11,12 +10,10 @@
 #include <system_error>
 #include <utility>
 
-#include <fcntl.h>
 #include <unistd.h>
 
 #include "libpaxtor/base/codec.hpp"
 #include "libpaxtor/base/digest.hpp"
-#include "libpaxtor/storage/directory_sync.hpp"
 
 namespace paxtor::storage {
 
@@ -175,52 +172,18 @@ result write_snapshot_file(const std::string& path, const snapshot_file& file,
                            const byte_progress& progress) {
   if (auto checked = check_snapshot_target(path); !checked.ok())
     return checked;
-  const auto target = resolved_target(path);
-  const auto failed = [&path] { return write_error(path); };
-  auto temporary = target.string() + ".part-XXXXXX";
-  const int fd = ::mkostemp(temporary.data(), O_CLOEXEC);
-  if (fd < 0)
-    return failed();
-  const stdio_file out{::fdopen(fd, "wb")};
-  if (!out || !write_snapshot_content(out.get(), file, progress)
-      || ::rename(temporary.c_str(), target.c_str()) != 0) {
-    auto error = failed();
-    if (!out)
-      ::close(fd);
-    ::unlink(temporary.c_str());
-    return error;
-  }
-  return sync_directory(target.parent_path()) ? result{} : failed();
-}
-
-snapshot_writer::~snapshot_writer() {
-  if (out_ != nullptr && out_ != stdout)
-    std::fclose(out_);
-  if (!temporary_.empty())
-    ::unlink(temporary_.c_str());
+  draft_file draft{resolved_target(path)};
+  return draft.open() && write_snapshot_content(draft.stream(), file, progress)
+             && draft.replace_target()
+           ? result{}
+           : write_error(path);
 }
 
 bool snapshot_writer::open() {
-  if (path_ == standard_stream) {
-    out_ = stdout;
-    return true;
-  }
-  // Without a name, nothing is left of it if the download is interrupted.
-  const auto target = resolved_target(path_);
-  int fd = ::access("/proc/self/fd", X_OK) == 0
-             ? ::open(target.parent_path().c_str(), O_TMPFILE | O_WRONLY | O_CLOEXEC, 0600)
-             : -1;
-  if (fd < 0) {
-    auto name = target.string() + ".part-XXXXXX";
-    fd = ::mkostemp(name.data(), O_CLOEXEC);
-    if (fd < 0)
-      return false;
-    temporary_ = std::move(name);
-  }
-  out_ = ::fdopen(fd, "wb");
-  if (out_ == nullptr)
-    ::close(fd);
-  return out_ != nullptr;
+  if (path_ != standard_stream && !draft_.emplace(resolved_target(path_)).open())
+    return false;
+  out_ = draft_ ? draft_->stream() : stdout;
+  return true;
 }
 
 bool snapshot_writer::write_record(char kind, std::string_view content) {
@@ -240,21 +203,6 @@ result snapshot_writer::add_page(const snapshot_header& header, const registry::
       return write_error(path_);
   }
   return write_record(page_record, encode(page)) ? result{} : write_error(path_);
-}
-
-bool snapshot_writer::put_in_place() {
-  const auto target = resolved_target(path_);
-  if (temporary_.empty()) {
-    const auto name = target.string() + ".part-" + to_hex(checksum_).substr(0, 6);
-    const auto nameless = "/proc/self/fd/" + std::to_string(::fileno(out_));
-    if (::linkat(AT_FDCWD, nameless.c_str(), AT_FDCWD, name.c_str(), AT_SYMLINK_FOLLOW) != 0)
-      return false;
-    temporary_ = name;
-  }
-  if (::rename(temporary_.c_str(), target.c_str()) != 0)
-    return false;
-  temporary_.clear();
-  return sync_directory(target.parent_path());
 }
 
 result snapshot_writer::finish(snapshot_file& file, const byte_progress& progress) {
@@ -277,7 +225,7 @@ result snapshot_writer::finish(snapshot_file& file, const byte_progress& progres
     return {};
   if (auto checked = check_snapshot_target(path_); !checked.ok())
     return checked;
-  return put_in_place() ? result{} : write_error(path_);
+  return draft_->replace_target() ? result{} : write_error(path_);
 }
 
 paxtor::result<snapshot_file> read_snapshot_file(const std::string& path,

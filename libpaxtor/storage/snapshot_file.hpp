@@ -21,6 +21,7 @@
 #include <cstdint>
 #include <cstdio>
 #include <functional>
+#include <optional>
 #include <string>
 #include <string_view>
 #include <utility>
@@ -29,6 +30,7 @@
 #include "libpaxtor/base/ids.hpp"
 #include "libpaxtor/base/result.hpp"
 #include "libpaxtor/registry/cell_row.hpp"
+#include "libpaxtor/storage/draft_file.hpp"
 #include "libpaxtor/storage/store.hpp"
 
 namespace paxtor::storage {
@@ -70,8 +72,8 @@ using byte_progress = std::function<void(std::uint64_t, std::uint64_t)>;
 /// missing or read-only, or `path` exists and is something other than a snapshot file.
 [[nodiscard]] result check_snapshot_target(const std::string& path);
 
-/// Writes a temporary file with mode 0600, syncs it and renames it to `path`. After an error or a
-/// crash `path` has its old content or the whole new one.
+/// Writes a `draft_file`, syncs it and renames it to `path`. After an error or a crash `path` has
+/// its old content or the whole new one.
 [[nodiscard]] result write_snapshot_file(const std::string& path, const snapshot_file& file,
                                          const byte_progress& progress = {});
 
@@ -80,9 +82,6 @@ using byte_progress = std::function<void(std::uint64_t, std::uint64_t)>;
 class snapshot_writer {
 public:
   explicit snapshot_writer(std::string path) : path_(std::move(path)) {}
-  ~snapshot_writer();
-  snapshot_writer(const snapshot_writer&) = delete;
-  snapshot_writer& operator=(const snapshot_writer&) = delete;
 
   /// `header`: as far as it is known.
   [[nodiscard]] result add_page(const snapshot_header& header, const registry::cell_page& page);
@@ -93,13 +92,12 @@ private:
   /// These set errno if they return false.
   [[nodiscard]] bool open();
   [[nodiscard]] bool write_record(char kind, std::string_view content);
-  [[nodiscard]] bool put_in_place();
 
   std::string path_;
   /// Null until the first page.
   std::FILE* out_ = nullptr;
-  /// The name of the unfinished file, if it has one.
-  std::string temporary_;
+  /// Has `out_`, unless that is stdout.
+  std::optional<draft_file> draft_;
   std::string checksum_;
 };
 

@@ -181,13 +181,37 @@ TEST_CASE("failing calls: a backup that is not durable is an error, and the earl
     if (call.empty())
       break;
     INFO("call ", before, ": ", call);
-    check_error(error, call, path);
+    // A file system without O_TMPFILE refuses the first `open`, and that is no error.
+    const bool tolerated = call == "open" && std::ranges::count(failed, "open") == 0;
+    if (tolerated)
+      CHECK(error.empty());
+    else
+      check_error(error, call, path);
     CHECK(descriptors() == open_before);
-    CHECK(only_backup(dir) == (std::ranges::count(failed, "rename") == 0 ? "old" : "new"));
+    CHECK(only_backup(dir)
+          == (tolerated || std::ranges::count(failed, "rename") > 0 ? "new" : "old"));
     failed.push_back(call);
   }
   // The file is synced before the rename, and its directory after it.
-  CHECK(failed == calls{"fopen", "mkostemp", "fdopen", "fsync", "rename", "open", "fsync"});
+  CHECK(failed == calls{"fopen", "open", "fdopen", "fsync", "rename", "open", "fsync"});
+}
+
+TEST_CASE("failing calls: an unfinished backup has no name, also without O_TMPFILE") {
+  for (const int calls_before : {0, 100}) {
+    const folder dir;
+    int looks = 0;
+    const auto look = [&](auto, auto) {
+      ++looks;
+      CHECK(fs::is_empty(dir.path));
+    };
+    const auto large = backup_of(std::string(1'500'000, 'x'));
+    const auto call = with_failing_call(calls_before, [&] {
+      CHECK(storage::write_snapshot_file(dir.path + "/backup", large, look).ok());
+    });
+    CHECK(call == (calls_before == 0 ? "open" : ""));
+    CHECK(looks == 2);
+    CHECK((only_backup(dir) == large.image.view()));
+  }
 }
 
 TEST_CASE("failing calls: a backup on a disk that fills leaves the earlier one") {
