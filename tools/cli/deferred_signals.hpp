@@ -11,7 +11,7 @@ public:
   deferred_signals() {
     sigset_t ending;
     sigemptyset(&ending);
-    for (const int number : {SIGHUP, SIGINT, SIGTERM, SIGXFSZ})
+    for (const int number : {SIGHUP, SIGINT, SIGQUIT, SIGTERM, SIGXFSZ})
       sigaddset(&ending, number);
     pthread_sigmask(SIG_BLOCK, &ending, &before_);
   }

@@ -1,6 +1,5 @@
 #include "tools/state/state_source.hpp"
 
-#include <cstdlib>
 #include <filesystem>
 #include <system_error>
 
@@ -13,24 +12,12 @@
 #include "tools/cli/exit_status.hpp"
 #include "tools/cli/query.hpp"
 #include "tools/state/backup_file.hpp"
+#include "tools/state/scratch_store.hpp"
 #include "tools/state/state_salvage.hpp"
 
 namespace paxtor::tools {
 
 namespace {
-
-/// Makes a private directory in TMPDIR, which is removed with the last pointer to its path.
-std::shared_ptr<const std::string> make_scratch_directory() {
-  std::error_code error;
-  auto path = (std::filesystem::temp_directory_path(error) / "paxtor-backup-XXXXXX").string();
-  if (error || ::mkdtemp(path.data()) == nullptr)
-    throw failure{"cannot make a temporary directory: set TMPDIR", exit_unavailable};
-  return {new std::string{path}, [](const std::string* made) {
-            std::error_code ignored;
-            std::filesystem::remove_all(*made, ignored);
-            delete made;
-          }};
-}
 
 /// With `make_salvage`, the registry reads a copy of the rows that are not damaged.
 registry::machine registry_of_directory(const std::string& path,
@@ -75,11 +62,7 @@ state_source::state_source(const settings& given, std::chrono::milliseconds pati
 
 state_source::state_source(const std::string& path, bool skip_damaged,
                            progress_reporter& progress) {
-  const cell_store_maker make_store = [this] {
-    scratch_ = make_scratch_directory();
-    return std::make_shared<storage::sqlite_cell_store>(*scratch_, voter_id{1},
-                                                        storage::sqlite_cell_store::access::write);
-  };
+  const cell_store_maker make_store = make_scratch_store;
   std::error_code ignored;
   if (std::filesystem::is_directory(path, ignored)) {
     auto visit = actors::visit_data_dir(path);

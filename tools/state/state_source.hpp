@@ -44,8 +44,6 @@ private:
   std::chrono::milliseconds patience_{};
   /// Keeps nodes out of the data directory that is read.
   net::channel visit_;
-  /// Has the cells of a large backup, or of a damaged directory. It is removed with this pointer.
-  std::shared_ptr<const std::string> scratch_;
   /// Answers if there is no `node_`.
   registry::machine stored_;
 };
