@@ -24,7 +24,6 @@
 #include "libpaxtor/session/voter/new_cluster.hpp"
 #include "libpaxtor/storage/seeded_store.hpp"
 #include "libpaxtor/storage/snapshot_file.hpp"
-#include "libpaxtor/storage/sqlite_cell_store.hpp"
 #include "tools/cli/deferred_signals.hpp"
 #include "tools/cli/exit_status.hpp"
 #include "tools/cli/owners.hpp"
@@ -250,26 +249,17 @@ int run_snapshot_restore(const snapshot_file_args& args) {
   // The cluster id follows from the voter ids, so every restore makes another cluster.
   std::random_device source;
   const auto voter = generator{(std::uint64_t{source()} << 32) | source()}.make_id<voter_id>();
-  restore_target target{args.data_dir};
-  const auto backup = load_backup(args.file, progress, [&] {
-    target.lock();
-    return std::make_shared<storage::sqlite_cell_store>(args.data_dir, voter,
-                                                        storage::sqlite_cell_store::access::write);
-  });
+  restore_target target{args.data_dir, voter};
+  const auto backup =
+    load_backup(args.file, progress, [&target] { return target.make_cell_store(); });
   const auto& file = backup.file;
   const auto counts = backup.state.ask(registry::query_counts{});
   progress.step("preparing the data");
   const auto image = session::first_image(file.image, file.header.ttl_ms, backup.cells);
   if (!image)
     return complain(args.file + " cannot be made the state of a new cluster", exit_failure);
-  const paxos::write_snapshot seed{file.header.upto, file.header.last, {}, *image};
-
-  target.lock();
-  const auto created = storage::create_seeded_store(args.data_dir, voter, seed,
-                                                    report_as(progress, "writing the store"));
-  if (!created.ok())
-    return complain(created.why, exit_unavailable);
-  target.keep();
+  target.seed({file.header.upto, file.header.last, {}, *image},
+              report_as(progress, "writing the store"));
   if (args.json) {
     auto report = snapshot_json(args.file, file, counts);
     report["data_dir"] = args.data_dir;

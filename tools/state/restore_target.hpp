@@ -1,51 +1,48 @@
 #pragma once
 
-#include <filesystem>
+/// \file
+/// The data directory of `paxtor snapshot restore`.
+
 #include <memory>
+#include <mutex>
 #include <string>
-#include <system_error>
-#include <utility>
 
 #include "actors/config/data_dir.hpp"
+#include "libpaxtor/registry/cell_store.hpp"
 #include "libpaxtor/storage/seeded_store.hpp"
-#include "libpaxtor/storage/sqlite_cell_store.hpp"
-#include "tools/cli/exit_status.hpp"
+#include "tools/cli/signals.hpp"
 
 namespace paxtor::tools {
 
-/// The data directory of a restore. It is made when it is first needed, so a wrong file leaves
-/// none. Its cell store is removed again unless the restore succeeds.
+/// The directory is made when it is first needed, so a wrong file leaves none. Unless `seed` has
+/// succeeded, the cell store is removed at the end, and also before a signal ends the process.
+/// REQUIRES: no other thread takes signals.
 class restore_target {
 public:
-  explicit restore_target(std::string path) : path_(std::move(path)) {}
+  restore_target(std::string path, voter_id voter);
+  ~restore_target();
   restore_target(const restore_target&) = delete;
   restore_target& operator=(const restore_target&) = delete;
 
-  ~restore_target() {
-    std::error_code ignored;
-    if (lock_ && !done_)
-      for (const char* suffix : {"", "-wal", "-shm"})
-        std::filesystem::remove(path_ + "/" + storage::sqlite_cell_store::file_name + suffix,
-                                ignored);
-  }
-
-  /// Throws a `failure`.
-  void lock() {
-    if (lock_)
-      return;
-    auto opened = actors::data_dir::open(path_, "paxtor snapshot restore");
-    if (!opened)
-      throw failure{opened.error()};
-    if (const auto checked = storage::check_no_store(path_); !checked.ok())
-      throw failure{checked.why, exit_unavailable};
-    lock_ = std::move(*opened);
-  }
-  void keep() { done_ = true; }
+  /// Throws a `failure` or cell_store_error.
+  [[nodiscard]] std::shared_ptr<registry::cell_store> make_cell_store();
+  /// Writes the voter's store, which completes the restore. A signal waits for that. Throws a
+  /// `failure`.
+  void seed(const paxos::write_snapshot& snapshot, const storage::byte_progress& progress);
 
 private:
+  /// These two REQUIRE `mutex_`.
+  void lock_directory();
+  void remove_unfinished() const;
+
   std::string path_;
-  std::unique_ptr<actors::data_dir> lock_;
-  bool done_ = false;
+  voter_id voter_;
+  /// Held while files are made, so that none appears behind `remove_unfinished`.
+  std::mutex mutex_;
+  std::unique_ptr<actors::data_dir> directory_;
+  bool seeded_ = false;
+  signals signals_;
+  impatience on_signal_;
 };
 
 } // namespace paxtor::tools
