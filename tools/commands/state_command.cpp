@@ -25,6 +25,7 @@
 #include "tools/cli/query.hpp"
 #include "tools/cli/text.hpp"
 #include "tools/commands/commands.hpp"
+#include "tools/state/state_census.hpp"
 #include "tools/state/state_file.hpp"
 #include "tools/state/state_import.hpp"
 #include "tools/state/state_rows.hpp"
@@ -287,7 +288,8 @@ int run_state_export(const state_args& args, std::chrono::milliseconds patience)
   auto source = open_source(args, patience);
   // With a prefix or one kind, the share of the work is unknown.
   const bool is_whole = !args.prefix && chosen_kinds(args).size() > 1;
-  const auto total = is_whole ? source.counts().state_bytes : 0;
+  state_census census{source};
+  const auto total = is_whole ? census.total_bytes() : 0;
   std::uint64_t done = 0;
   progress_reporter progress;
   std::cout << first_export_line() << '\n';
@@ -295,12 +297,21 @@ int run_state_export(const state_args& args, std::chrono::milliseconds patience)
     for (const auto& state : page) {
       print_export(source, state);
       done += state.bytes;
+      if (is_whole)
+        census.add(state);
     }
-    progress.step("exporting", total > 0 ? std::min(done, total) : done, total);
+    progress.step("exporting", done, done < total ? total : 0);
     return flush_output().empty();
   };
   for (const auto kind : chosen_kinds(args))
     source.for_each_page(kind, filter_of(args), true, take);
+  // Before the last line, so that an import refuses an export that lacks a key. A part of a running
+  // cluster is not checked, because that would read all the rest.
+  if (!args.skip_damaged && flush_output().empty() && (is_whole || source.is_directory())) {
+    if (!is_whole)
+      census.add_all(progress);
+    census.check(progress);
+  }
   std::cout << last_export_line() << '\n';
   flush_output();
   if (done == 0 && args.prefix)

@@ -13,6 +13,7 @@
 #include "tools/cli/query.hpp"
 #include "tools/state/backup_file.hpp"
 #include "tools/state/scratch_store.hpp"
+#include "tools/state/state_download.hpp"
 #include "tools/state/state_salvage.hpp"
 
 namespace paxtor::tools {
@@ -69,6 +70,8 @@ state_source::state_source(const std::string& path, bool skip_damaged,
     if (!visit)
       throw failure{visit.error()};
     visit_ = std::move(*visit);
+    directory_ = path;
+    skip_damaged_ = skip_damaged;
     stored_ = registry_of_directory(path, skip_damaged ? make_store : cell_store_maker{}, progress);
     return;
   }
@@ -106,9 +109,25 @@ std::optional<stored_state> state_source::with_all_parts(stored_state first_page
                     exit_busy};
     state = get(state->kind, key::from(*state));
   }
-  if (state && registry::counted_size(*state) != state->bytes)
-    complain("warning: the state of " + state->key + " lacks rows that cannot be read", 0);
+  if (state && registry::counted_size(*state) != state->bytes) {
+    const auto finding = "the state of " + state->key + " lacks rows that cannot be read";
+    if (!skip_damaged_)
+      throw damage(finding);
+    complain("warning: " + finding, 0);
+  }
   return state;
+}
+
+failure state_source::damage(const std::string& finding) const {
+  const std::string consequence = "The output is incomplete";
+  if (node_)
+    return damaged_leader(finding, consequence);
+  if (!is_directory())
+    return {"the backup is damaged: " + finding + ". " + consequence + "; use another backup",
+            exit_failure};
+  return {directory_ + " is damaged: " + finding + ". " + consequence
+            + "; use another voter's directory, or export with --skip-damaged",
+          exit_failure};
 }
 
 cluster_counts state_source::counts() {
