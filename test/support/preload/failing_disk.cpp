@@ -1,4 +1,7 @@
-// A disk whose syncs fail, hang or kill on command: README.md.
+// A disk whose syncs fail, hang or kill, and whose reads fail, on command: README.md.
+
+// The fortified headers define read and pread themselves.
+#undef _FORTIFY_SOURCE
 
 #include <atomic>
 #include <cerrno>
@@ -8,6 +11,8 @@
 #include <cstring>
 
 #include <dlfcn.h>
+#include <fcntl.h>
+#include <sys/stat.h>
 #include <unistd.h>
 
 namespace {
@@ -51,7 +56,44 @@ int pass_on(const char* name, int fd) {
   return real(fd);
 }
 
+/// Compares inodes, because a file may have two names.
+bool is_unreadable(int fd) {
+  const char* link = std::getenv("PAXTOR_TEST_UNREADABLE");
+  struct stat unreadable {};
+  struct stat opened {};
+  if (link == nullptr || stat(link, &unreadable) != 0 || fstat(fd, &opened) != 0
+      || opened.st_dev != unreadable.st_dev || opened.st_ino != unreadable.st_ino)
+    return false;
+  char proof[4096];
+  std::snprintf(proof, sizeof proof, "%s.failed", link);
+  close(creat(proof, 0600));
+  return true;
+}
+
+template <class... Args>
+ssize_t read_or_fail(void* real, int fd, Args... args) {
+  const int before = errno;
+  const bool fails = is_unreadable(fd);
+  errno = fails ? EIO : before;
+  return fails ? -1 : reinterpret_cast<ssize_t (*)(int, Args...)>(real)(fd, args...);
+}
+
 } // namespace
+
+extern "C" ssize_t read(int fd, void* buffer, size_t size) {
+  static void* const real = dlsym(RTLD_NEXT, "read");
+  return read_or_fail(real, fd, buffer, size);
+}
+
+extern "C" ssize_t pread(int fd, void* buffer, size_t size, off_t offset) {
+  static void* const real = dlsym(RTLD_NEXT, "pread");
+  return read_or_fail(real, fd, buffer, size, offset);
+}
+
+extern "C" ssize_t pread64(int fd, void* buffer, size_t size, off64_t offset) {
+  static void* const real = dlsym(RTLD_NEXT, "pread64");
+  return read_or_fail(real, fd, buffer, size, offset);
+}
 
 extern "C" int fsync(int fd) {
   return pass_on("fsync", fd);
