@@ -40,7 +40,13 @@ target_sources(paxtor-http-tests PRIVATE actors/nodes.cpp)
 target_compile_definitions(paxtor-http-tests PRIVATE "PAXTOR_ROOT=\"${PROJECT_SOURCE_DIR}\"")
 
 if(PAXTOR_BUILD_TOOLS)
-  paxtor_tests(paxtor-cluster-tests DIR system/cluster LINK paxtor_processes)
+  add_library(paxtor_damage_load STATIC support/damage/damage_load.cpp storm/teller.cpp)
+  target_link_libraries(paxtor_damage_load PUBLIC paxtor_processes PRIVATE paxtor_options)
+  paxtor_precompiled(paxtor_damage_load CAF)
+  paxtor_unity(paxtor_damage_load)
+  paxtor_quickly_compiled(paxtor_damage_load)
+
+  paxtor_tests(paxtor-cluster-tests DIR system/cluster LINK paxtor_damage_load paxtor_processes)
   target_compile_definitions(paxtor-cluster-tests PRIVATE PAXTOR_BENCH="$<TARGET_FILE:paxtor-bench>"
     "PAXTOR_ROOT=\"${PROJECT_SOURCE_DIR}\""
     PAXTOR_PROGRAM="$<TARGET_FILE:paxtor_program>" PAXTOR_GUARDIAN="$<TARGET_FILE:paxtor_guardian_program>")
