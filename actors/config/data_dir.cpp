@@ -130,18 +130,27 @@ bool is_covered(const std::string& lock, int fd) {
          && (there.st_dev != ours.st_dev || there.st_ino != ours.st_ino);
 }
 
-/// Null if the file cannot be read, or is larger or deeper than any that a node writes.
-json read_lives(const std::string& file) {
+/// Files of releases up to 0.3.0 have none.
+std::string checksum_of_lives(json all) {
+  all.erase("checksum");
+  return to_hex(sha256(json_text(all)));
+}
+
+/// Null if the file is damaged, or is larger or deeper than any that a node writes. None if it
+/// cannot be read.
+std::optional<json> read_lives(const std::string& file) {
   constexpr std::size_t max_depth = 8;
   std::error_code problem;
   const auto size = std::filesystem::file_size(file, problem);
-  if (problem || size > max_file_bytes)
-    return nullptr;
-  std::string text(size, '\0');
-  std::ifstream{file}.read(text.data(), static_cast<std::streamsize>(size));
+  std::string text(problem || size > max_file_bytes ? 0 : size, '\0');
+  if (problem || !std::ifstream{file}.read(text.data(), std::ssize(text)))
+    return std::nullopt;
   if (find_too_deep(text, max_depth) != std::string::npos)
-    return nullptr;
-  return json::parse(text, nullptr, false);
+    return json{};
+  auto all = json::parse(text, nullptr, false);
+  if (!all.is_object() || (all.contains("checksum") && all["checksum"] != checksum_of_lives(all)))
+    return json{};
+  return all;
 }
 
 std::optional<node_life> life_from(const json& value) {
@@ -200,7 +209,7 @@ caf::expected<std::unique_ptr<data_dir>> data_dir::open(const std::string& path,
 std::string data_dir::owner_of(const std::string& path) {
   if (path.empty())
     return {};
-  const auto all = read_lives(path + lives_name);
+  const auto all = read_lives(path + lives_name).value_or(json{});
   return all.is_object() ? text_in(all, "node") : std::string{};
 }
 
@@ -220,25 +229,30 @@ caf::error data_dir::load() {
   std::error_code problem;
   if (!std::filesystem::exists(file, problem))
     return problem ? cannot(file + " cannot be read: " + problem.message()) : caf::error{};
-  const auto bad = [&](const std::string& why) {
-    return cannot(file + " " + why
-                  + "; move it away to start without it: the locks of the previous process are "
-                    "then freed after the ttl, strict locks only by 'paxtor release --force'");
+  const auto content = read_lives(file);
+  if (!content)
+    return cannot(file + " cannot be read: " + system_says());
+  const auto& all = *content;
+  // Without its secrets the node proves no end, which is safe. So it need not wait for an operator.
+  const auto damaged = [&] {
+    forgotten_ = file + " is damaged";
+    return caf::error{};
   };
-  if (std::filesystem::file_size(file, problem) > max_file_bytes || problem)
-    return bad("cannot be read or is too large");
-  const auto all = read_lives(file);
-  if (!all.is_object() || !all.contains("lives") || !all["lives"].is_array())
-    return bad("is damaged");
-  if (const auto theirs = all.find("format"); theirs == all.end() || *theirs != format)
-    return bad("has format " + (theirs == all.end() ? "none" : json_text(*theirs))
-               + ", and this version reads 1");
+  if (!all.is_object() || !all.contains("format"))
+    return damaged();
+  if (all["format"] != format)
+    return cannot(file + " has format " + json_text(all["format"])
+                  + ", and this version reads 1; move it away to start without it: the locks of "
+                    "the previous process are then freed after the ttl, strict locks only by "
+                    "'paxtor release --force'");
+  if (!all.contains("lives") || !all["lives"].is_array())
+    return damaged();
   owner_ = text_in(all, "node");
   std::vector<node_life> lives;
   for (const auto& one : all["lives"]) {
     auto life = life_from(one);
     if (!life)
-      return bad("is damaged");
+      return damaged();
     lives.push_back(std::move(*life));
   }
   if (lives.empty())
@@ -276,6 +290,7 @@ caf::error data_dir::save() {
                                 {"name", one.name},
                                 {"joined", one.joined}});
   }
+  all["checksum"] = checksum_of_lives(all);
   return replace(path_ + lives_name, json_text(all) + "\n");
 }
 

@@ -201,6 +201,7 @@ TEST_CASE("I41: another lock file of the same number was born later, and proves 
   }
   std::ifstream in{data_of(f) + "/lives.json"};
   auto lives = nlohmann::json::parse(in);
+  lives.erase("checksum");
   const auto lock = lives["lock"].get<std::string>();
   const auto slash = lock.rfind('/');
   REQUIRE(slash != std::string::npos);
@@ -241,14 +242,21 @@ TEST_CASE("a data directory that is made is nobody else's") {
   CHECK(fs::status(there).permissions() == fs::perms{0755});
 }
 
-TEST_CASE("a damaged file, or one of a newer version, is said and not used") {
+TEST_CASE("a damaged file proves nothing, and one of a newer version is refused") {
   folder f;
   (void)open(data_of(f));
   for (const char* text :
        {"", "nonsense", "{}", "[]", R"({"format":1,"lives":[{}]})",
         R"({"format":1,"lives":[{"node":"7","secret":"xyz"}]})",
         R"({"format":1,"lives":[{"node":"0","secret":"00"}]})", R"({"format":1})",
-        R"({"format":2,"lives":[]})", R"({"format":"one","lives":[]})"}) {
+        R"({"format":3,"node":"b","lives":[],"checksum":"00"})"}) {
+    write_file(data_of(f) + "/lives.json", text);
+    CHECK(data_dir::owner_of(data_of(f)).empty());
+    const auto dir = open(data_of(f));
+    CHECK(dir->ended().empty());
+    CHECK(dir->forgotten() == data_of(f) + "/lives.json is damaged");
+  }
+  for (const char* text : {R"({"format":2,"lives":[]})", R"({"format":"one","lives":[]})"}) {
     write_file(data_of(f) + "/lives.json", text);
     auto dir = data_dir::open(data_of(f), "a");
     REQUIRE_FALSE(dir);
@@ -355,7 +363,25 @@ TEST_CASE("a data directory tells whose it is, and a file of lives has a size li
   // Without lives there is nothing to forget.
   CHECK(open(data_of(f))->forgotten().empty());
   write_file(data_of(f) + "/lives.json", text + " ");
-  CHECK_FALSE(data_dir::open(data_of(f), "a"));
+  CHECK_FALSE(open(data_of(f))->forgotten().empty());
+}
+
+TEST_CASE("a flipped bit in lives.json gives no other owner, and no other life") {
+  const folder f;
+  const auto file = data_of(f) + "/lives.json";
+  CHECK_FALSE(open(data_of(f))->begin(life(1)));
+  std::string whole;
+  std::getline(std::ifstream{file}, whole);
+  for (std::size_t at = 0; at < whole.size(); ++at) {
+    CAPTURE(at);
+    auto text = whole;
+    text[at] ^= 1;
+    write_file(file, text);
+    const auto owner = data_dir::owner_of(data_of(f));
+    CHECK((owner.empty() || owner == "a"));
+    for (const auto& ended : open(data_of(f))->ended())
+      CHECK((ended.node == life(1).node && ended.secret == life(1).secret));
+  }
 }
 
 TEST_CASE("a visit to a data directory and a node exclude each other") {

@@ -56,9 +56,10 @@ TEST_CASE("input: depth is bounded in a data directory and in a value") {
   const marked mark;
   const scratch dir;
   (void)dir.write("lives.json", R"({"lives":[],"format":)" + nested(100'000) + "}");
-  check_refused(
-    mark.run({"node", "--name", "a", "--voters", "a=127.0.0.1:0", "--data-dir", dir.file("")}), 69,
-    "lives.json is damaged");
+  const auto node = mark.start(
+    {"node", "--name", "a", "--voters", "a=127.0.0.1:0", "--data-dir", dir.file(""), "--json"});
+  REQUIRE(node->read_json(in_time));
+  CHECK(contains(node->read_errors(100ms), "lives.json is damaged"));
   CHECK_FALSE(paxtor::nests_deeper(nlohmann::json::parse(nested(32)), 32));
   CHECK(paxtor::nests_deeper(nlohmann::json::parse(nested(33)), 32));
   CHECK(paxtor::nests_deeper(nlohmann::json::parse(nested(100'000)), 32));
