@@ -219,7 +219,9 @@ struct learned_state {
 /// Checksums of the sender's state, which are opaque here. learner -> learner.
 struct compare_state {
   blob checksums;
-  void fields(auto& archive) { archive(checksums); }
+  /// Empty from a voter of 0.3.0.
+  blob singletons{};
+  void fields(auto& archive) { archive(checksums, unless_default{singletons}); }
 };
 
 /// Local, proposer -> its own learner: what is being proposed, so that counting needs no second

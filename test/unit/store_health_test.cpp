@@ -206,6 +206,40 @@ TEST_CASE("D6: only a majority that agrees contradicts a voter") {
   CHECK_FALSE(mine.contradicted(own, three())); // It has forgotten its oldest one.
 }
 
+TEST_CASE("D6: voters compare their singletons too, if they tell them") {
+  const state_comparison::point own{index{9000}, 1, 5};
+  const auto told = [](std::uint64_t singletons) {
+    state_comparison other;
+    other.note({index{4096}, 1, singletons});
+    return other.message({index{9001}, 2, 0});
+  };
+  state_comparison mine;
+  mine.note({index{4096}, 1, 5});
+  for (const auto other : {b, c})
+    CHECK(mine.hear(other, told(5), three()));
+  CHECK_FALSE(mine.contradicted(own, three()));
+  for (const auto other : {b, c})
+    CHECK(mine.hear(other, told(6), three()));
+  CHECK(mine.contradicted(own, three()) == index{4096});
+  CHECK_FALSE(mine.hear(c, {told(6).checksums, blob{"garbage"}}, three()));
+  CHECK(mine.hear(c, {told(6).checksums}, three())); // as release 0.3.0 does
+  CHECK_FALSE(mine.contradicted(own, three()));
+  CHECK(mine.hear(c, told(6), three()));
+  mine.forget_own();
+  CHECK_FALSE(mine.contradicted(own, three()));
+}
+
+TEST_CASE("D6: a voter stops if the others have the same cells, and other singletons") {
+  stored_applier voter;
+  voter.run(0ms);
+  const auto own = voter.log.machine().cells_in_memory();
+  const state_comparison::point theirs{voter.log.applied(), own.checksum,
+                                       own.singletons_checksum + 1};
+  for (const auto other : {b, c})
+    voter.log.step(voter.now, other, state_comparison{}.message(theirs));
+  CHECK_THROWS_WITH_AS(voter.run(5s), doctest::Contains("differs from"), registry::cell_damage);
+}
+
 TEST_CASE("D6: a voter tells its checksum, and stops if the others have another") {
   stored_applier voter;
   voter.run(0ms);

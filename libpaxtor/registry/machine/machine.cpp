@@ -60,8 +60,12 @@ void machine::trim_cache() {
 
 cell_memory machine::cells_in_memory() const {
   const auto& cache = impl_->states.cache();
-  return {cache.stored_upto().valid(), cache.unmerged_bytes(), cache.cached_bytes(), cache.reads(),
-          cache.totals().checksum + cache.totals().bytes};
+  return {cache.stored_upto().valid(),
+          cache.unmerged_bytes(),
+          cache.cached_bytes(),
+          cache.reads(),
+          cache.totals().checksum + cache.totals().bytes,
+          impl_->singletons.records().checksum()};
 }
 
 std::vector<std::string> machine::rows_due(std::uint64_t unix_ms) const {

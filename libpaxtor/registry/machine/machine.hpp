@@ -225,6 +225,8 @@ struct cell_memory {
   std::uint64_t reads = 0;
   /// D6: of the keys, stamps and sizes of all cells, wherever they are.
   std::uint64_t checksum = 0;
+  /// D6: of the singletons that have a record, and their tokens.
+  std::uint64_t singletons_checksum = 0;
 };
 
 /// The effort of anything that may read the cell store: too much for a thread that must not block.

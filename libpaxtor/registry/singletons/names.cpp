@@ -19,6 +19,10 @@ std::size_t bytes_of(const name_map::value_type& x) {
   return result;
 }
 
+std::uint64_t checksum_of(const name_map::value_type& entry) {
+  return checksum_term(entry.first.text(), index{entry.second.grant.value});
+}
+
 } // namespace
 
 hand_over hand_over_of(const term& name, const singleton& record) {
@@ -59,9 +63,17 @@ host_needs names::needs_of(name_it entry) const {
 
 name_it names::insert(const term& name) {
   const auto [entry, fresh] = all_.try_emplace(name);
-  if (fresh)
+  if (fresh) {
     bytes_ += bytes_of(*entry);
+    checksum_ += checksum_of(*entry);
+  }
   return entry;
+}
+
+void names::set_grant(name_it entry, token grant) {
+  checksum_ -= checksum_of(*entry);
+  edit(entry).grant = grant;
+  checksum_ += checksum_of(*entry);
 }
 
 void names::set_spec(name_it entry, singleton_spec spec) {
@@ -144,8 +156,8 @@ void names::vacate(name_it entry) {
 void names::start(index at, name_it entry, lifecycle::starting state, effect_list& out) {
   vacate(entry);
   set_state(entry, std::move(state));
+  set_grant(entry, token{at.value});
   auto& record = edit(entry);
-  record.grant = token{at.value};
   record.at = events_.now();
   record.reported = {};
   out.add(record.host(), start_singleton{entry->first, record.grant, record.spec});
@@ -201,6 +213,7 @@ void names::erase(name_it entry) {
   unlink(entry);
   cells_.set_awake(entry->first, false);
   bytes_ -= bytes_of(*entry);
+  checksum_ -= checksum_of(*entry);
   all_.erase(entry);
 }
 
@@ -293,6 +306,7 @@ const char* names::audit() const {
   std::size_t references = 0;
   std::size_t moves = 0;
   std::size_t bytes = 0;
+  std::uint64_t checksum = 0;
   for (auto entry = all_.begin(); entry != all_.end(); ++entry) {
     if (const char* broken = audit_record(entry))
       return broken;
@@ -300,6 +314,7 @@ const char* names::audit() const {
     references += (record.host().valid() ? 1 : 0) + record.watchers.size();
     moves += record.next_host().valid() || record.origin().valid() ? 1 : 0;
     bytes += bytes_of(*entry);
+    checksum += checksum_of(*entry);
   }
   for (const auto& [id, who] : sessions_.all()) {
     references -= who.hosted.size() + who.watching.size();
@@ -317,7 +332,7 @@ const char* names::audit() const {
     if (who == nullptr || who->hosted.empty())
       return "I65";
   }
-  if (references != 0 || bytes != bytes_)
+  if (references != 0 || bytes != bytes_ || checksum != checksum_)
     return "I13";
   if (moves != 0)
     return "I55";

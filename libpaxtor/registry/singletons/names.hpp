@@ -61,6 +61,8 @@ public:
   [[nodiscard]] bool any_hosted() const { return all_.size() > timers_.size(); }
   /// What counts for `max_names_bytes`.
   [[nodiscard]] std::size_t bytes() const { return bytes_; }
+  /// D6: of all names and their tokens. Alarms start singletons, so it depends on the cell store.
+  [[nodiscard]] std::uint64_t checksum() const { return checksum_; }
   /// Where it is, or is being started. Null if it has no host, or if its host has ended (S5).
   [[nodiscard]] const session* host_of(const singleton& record) const;
   /// It is `running` on an open session: only then anybody is told where it is.
@@ -139,6 +141,7 @@ private:
   [[nodiscard]] singleton& edit(name_it entry) { return all_.erase(entry, entry)->second; }
   /// Adds a record that is `placing`, unless there is one.
   name_it insert(const term& name);
+  void set_grant(name_it entry, token grant);
   /// Every change of a state goes through here.
   void set_state(name_it entry, lifecycle::state next);
   /// Enters a record into all that is derived from its state, or takes it out again. `unlink`
@@ -152,6 +155,7 @@ private:
   cells& cells_;
   name_map all_;
   std::size_t bytes_ = 0;
+  std::uint64_t checksum_ = 0;
   std::set<session_id> to_reap_;
   singleton_timers timers_;
 };

@@ -168,7 +168,7 @@ bool names::load_records(image_reader& in) {
     auto spec = load_definition(in);
     stored_lifecycle stored;
     stored.host = in.id<session_id>();
-    record.grant = in.id<token>();
+    set_grant(entry, in.id<token>());
     record.at = in.number_since(level_0_image);
     if (in.has(level_0_image))
       spec.note = in.text(max_note_bytes);

@@ -246,7 +246,7 @@ void applier::compare_with_others() {
       || !learner_.voters().contains(learner_.self()))
     return;
   auto& comparison = registrar_.comparison();
-  const state_comparison::point own{applied(), machine().cells_in_memory().checksum};
+  const auto own = registrar_.checksums_at(applied());
   if (const auto entry = comparison.contradicted(own, learner_.voters()))
     throw registry::cell_damage{
       "this voter's saved state differs from that of the other voters after log entry "

@@ -116,7 +116,7 @@ void registrar::apply(const std::vector<paxos::decided_entry>& entries) {
       cannot_read(entry);
     if (state_comparison::notes(entry.at)
         && machine_.standing().level >= registry::stored_cells_level)
-      comparison_.note({entry.at, machine_.cells_in_memory().checksum});
+      comparison_.note(checksums_at(entry.at));
     if (entry.what.kind == paxos::entry_kind::configure)
       if (auto voters = paxos::configuration_of(entry.what))
         voters_ = std::move(*voters);
@@ -205,6 +205,11 @@ void registrar::note_progress(slot upto, index last) {
   out_.notes.front().next_receipt_expiry_ms = machine_.next_receipt_expiry_ms();
   out_.notes.front().cells_stored = machine_.cells_in_memory().stored;
   out_.notes.front().merges_lag = merges_lag();
+}
+
+state_comparison::point registrar::checksums_at(index entry) const {
+  const auto cells = machine_.cells_in_memory();
+  return {entry, cells.checksum, cells.singletons_checksum};
 }
 
 bool registrar::merges_lag() const {

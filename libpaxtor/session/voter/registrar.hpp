@@ -74,6 +74,8 @@ public:
   [[nodiscard]] bool merges_lag() const;
   /// D6: it has the checksums of the applied entries.
   [[nodiscard]] state_comparison& comparison() { return comparison_; }
+  /// REQUIRES: `entry` is the last one that the registry has applied.
+  [[nodiscard]] state_comparison::point checksums_at(index entry) const;
 
   void read(ready_read what);
   void sync(const watermark_note& note);

@@ -1,7 +1,8 @@
 #pragma once
 
 /// \file
-/// D6: voters tell each other the checksums of their cells. One that a majority contradicts stops.
+/// D6: voters tell each other the checksums of their cells, and of the singletons that these have
+/// started. One that a majority contradicts stops.
 
 #include <cstddef>
 #include <cstdint>
@@ -21,16 +22,17 @@ public:
   static constexpr std::uint64_t note_every = 4096;
   static constexpr std::size_t max_noted = 32;
 
-  /// The checksum of the own cells after this entry.
+  /// The own checksums after this entry.
   struct point {
     index entry;
-    std::uint64_t checksum = 0;
+    std::uint64_t cells = 0;
+    std::uint64_t singletons = 0;
   };
 
   [[nodiscard]] static bool notes(index entry) { return entry.value % note_every == 0; }
   void note(const point& own);
   /// A snapshot of another voter has replaced the own state.
-  void forget_own() { own_.clear(); }
+  void forget_own() { cells_.own = singletons_.own = {}; }
 
   [[nodiscard]] paxos::compare_state message(const point& now) const;
   /// False: it is malformed, or its sender does not vote.
@@ -44,10 +46,19 @@ public:
 private:
   using checksums = std::map<index, std::uint64_t>;
 
-  [[nodiscard]] checksums with(const point& now) const;
+  /// One kind of checksum. A voter of 0.3.0 tells only that of its cells.
+  struct series {
+    checksums own;
+    std::map<voter_id, checksums> others;
 
-  checksums own_;
-  std::map<voter_id, checksums> others_;
+    void note(index entry, std::uint64_t checksum);
+    [[nodiscard]] checksums with(index entry, std::uint64_t checksum) const;
+    [[nodiscard]] std::optional<index> contradicted(index now, std::uint64_t checksum,
+                                                    const paxos::configuration& voters);
+  };
+
+  series cells_;
+  series singletons_;
 };
 
 } // namespace paxtor::session
