@@ -1,8 +1,40 @@
 #include "actors/roles/cell_repair.hpp"
 
+#include <chrono>
+#include <utility>
+
 #include "libpaxtor/session/voter/new_cluster.hpp"
 
 namespace paxtor::actors {
+
+namespace {
+
+constexpr std::chrono::seconds report_check_every{5};
+
+/// Nobody could repair this voter. So if the check of its whole file has found damage, it goes on,
+/// and serves the keys whose pages match their checksums. Without valid checksums it fails again.
+std::shared_ptr<registry::cell_store> open_unrepairable(store_access& store,
+                                                        std::size_t engine_bytes) try {
+  return store.cells(engine_bytes);
+} catch (const registry::cell_damage&) {
+  return store.cells(engine_bytes);
+}
+
+} // namespace
+
+storage::check_progress log_progress(net::logger log) {
+  using clock = std::chrono::steady_clock;
+  return [log = std::move(log), next = clock::now() + std::chrono::seconds{1}](
+           const char* step, std::uint64_t done, std::uint64_t total) mutable {
+    if (clock::now() < next)
+      return;
+    next = clock::now() + report_check_every;
+    if (total == 0)
+      log.info(step);
+    else
+      log.info(step, {{"rows_checked", done}, {"rows_in_all", total}});
+  };
+}
 
 registry::cell_storage open_cells(store_access& store, paxos::recovered& state,
                                   const registry::cell_limits& limits, const net::logger& log) {
@@ -11,7 +43,8 @@ registry::cell_storage open_cells(store_access& store, paxos::recovered& state,
   auto damage = repairable ? store.noted_damage() : std::string{};
   try {
     if (damage.empty()) {
-      const registry::cell_storage found{store.cells(engine_bytes), limits};
+      const registry::cell_storage found{
+        repairable ? store.cells(engine_bytes) : open_unrepairable(store, engine_bytes), limits};
       // A process that was killed may have left writes that only the kernel has.
       found.store->sync();
       const auto why = session::check_cell_store(state, found);

@@ -21,6 +21,9 @@ namespace paxtor::actors {
                                                 const registry::cell_limits& limits,
                                                 const net::logger& log);
 
+/// Logs the progress of a long check every few seconds.
+[[nodiscard]] storage::check_progress log_progress(net::logger log);
+
 /// As net::die, for an actor that uses the cell store.
 [[noreturn]] void die_with_cells(const std::string& who, const std::exception_ptr& problem,
                                  const std::weak_ptr<registry::cell_store>& cells);

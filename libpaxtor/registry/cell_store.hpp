@@ -143,6 +143,9 @@ public:
   /// Returns some of the space that erased rows have left to the file system. It takes a short
   /// time. True: there is more to return.
   virtual bool shrink() { return false; }
+  /// D6: compares these pages of its file with their checksums. True: there are more. Only the
+  /// writing thread may call it.
+  virtual bool check_pages(std::uint64_t /*first*/, std::uint64_t /*count*/) { return false; }
 
   /// The free space of its file system. None: it has none. It never throws.
   [[nodiscard]] virtual std::optional<std::uint64_t> free_bytes() const { return std::nullopt; }

@@ -27,6 +27,10 @@ enum cell_column : std::uint8_t {
   cell_head,
   cell_parts_sum,
   cell_parts,
+  // Only `check_rows` reads these.
+  cell_type,
+  cell_tag,
+  cell_warning,
 };
 
 /// SQLite compares integers with a sign. Flipping the top bit keeps the order of unsigned ones.
@@ -57,12 +61,14 @@ void remove_from_tally(registry::row_tally& tally, const registry::cell_row& row
     tally.checksum -= registry::checksum_term(row.key, row.stamp);
 }
 
+// A timer of 0, which is 1 << 63 after flip_sign, is stored as NULL.
+constexpr std::string_view select_heads =
+  "SELECT id, key, stamp, ifnull(alarm, 1 << 63), ifnull(expiry, 1 << 63), head_sum, head";
+
 } // namespace
 
-// A timer of 0, which is 1 << 63 after flip_sign, is stored as NULL.
 cell_tables::row_query::row_query(const std::string& from_clause) {
-  const std::string columns =
-    "SELECT id, key, stamp, ifnull(alarm, 1 << 63), ifnull(expiry, 1 << 63), head_sum, head";
+  const std::string columns{select_heads};
   heads = columns + " FROM " + from_clause;
   whole = columns + ", parts_sum, parts FROM " + from_clause;
 }
@@ -74,6 +80,7 @@ cell_tables::area_sql::area_sql(const std::string& table)
       by_tag(table + " WHERE key >= ?1 AND tag = ?2 ORDER BY key"),
       warnings(table + " WHERE key >= ?1 AND warning = 1 ORDER BY key"),
       before(table + " WHERE key < ?1 ORDER BY key DESC LIMIT 1"),
+      all(std::string{select_heads} + ", parts_sum, parts, type, tag, warning FROM " + table),
       remove("DELETE FROM " + table + " WHERE id = ?1") {
   const std::string columns =
     "stamp, alarm, expiry, head_sum, parts_sum, head, parts, type, tag, warning";
@@ -83,14 +90,15 @@ cell_tables::area_sql::area_sql(const std::string& table)
   update = "UPDATE " + table + " SET (" + columns + ") = (" + values + ") WHERE id = ?11";
 }
 
-cell_tables::cell_tables(const std::string& file, bool writable, std::size_t cache_bytes)
+cell_tables::cell_tables(const std::string& file, bool writable, std::size_t cache_bytes,
+                         std::shared_ptr<page_sums> sums)
     : main_(cell_table_name(registry::cell_area::main)),
       staged_(cell_table_name(registry::cell_area::staged)),
       changes_("cells WHERE (stamp, key) >= (?1, ?2) AND stamp <= ?3 ORDER BY stamp, key"),
       alarms_("cells WHERE alarm IS NOT NULL AND (alarm, key) > (?1, ?2) ORDER BY alarm, key"),
       expiries_("cells WHERE expiry IS NOT NULL AND (expiry, key) > (?1, ?2) ORDER BY expiry, key"),
       erased_("cells WHERE length(head) = 0 ORDER BY stamp, key LIMIT 1"),
-      db_(file, writable) {
+      db_(file, writable, std::move(sums)) {
   if (!writable)
     db_.keep_log(true);
   const auto cache_kib = std::clamp<std::size_t>(cache_bytes >> 10U, 64, std::size_t{1} << 30U);
@@ -140,7 +148,8 @@ std::uint64_t cell_tables::read_number(const char* query) {
 void cell_tables::check_format() {
   const auto version = read_number("PRAGMA user_version");
   if (read_number("PRAGMA application_id") != cell_application_id || version == 0)
-    throw db_error(db_.file() + ": is damaged, or does not hold a voter's saved state", true);
+    throw db_error(db_.file() + ": is damaged, or does not hold a voter's saved state",
+                   db_fault::damaged);
   if (version > format)
     throw db_error(db_.file() + ": has format " + std::to_string(version)
                    + ", and this release reads format " + std::to_string(format)
@@ -152,7 +161,7 @@ cell_summary cell_tables::summary() {
   cell_summary result;
   if (!row.step() || row.number(0) != add_bytes_to_sum(0, row.bytes(1))
       || !decode(row.bytes(1), result))
-    throw db_error(db_.file() + ": the summary of the saved state is damaged", true);
+    throw db_error(db_.file() + ": the summary of the saved state is damaged", db_fault::damaged);
   return result;
 }
 
@@ -177,7 +186,7 @@ registry::cell_row cell_tables::read_row(const statement& query, bool with_parts
           && query.number(cell_parts_sum) != add_bytes_to_sum(head_sum, row.parts.view())))
     throw db_error(db_.file() + ": the row with the key '" + printable(shortened(row.key))
                      + "' does not match its checksum",
-                   true);
+                   db_fault::damaged);
   return row;
 }
 
@@ -192,6 +201,23 @@ std::vector<registry::cell_row> cell_tables::read_rows(statement& query,
       break;
   }
   return rows;
+}
+
+registry::row_tally cell_tables::check_rows(registry::cell_area area,
+                                            const std::function<void()>& on_row) {
+  registry::row_tally tally;
+  for (auto query = db_.use(sql_of(area).all.c_str()); query.step(); on_row()) {
+    const auto row = read_row(query, true);
+    const registry::row_labels stored{std::string{query.bytes(cell_type)},
+                                      std::string{query.bytes(cell_tag)},
+                                      query.number(cell_warning) == 1};
+    if (stored != registry::labels_of(row))
+      throw db_error(db_.file() + ": the row with the key '" + printable(shortened(row.key))
+                       + "' has a damaged type or tag",
+                     db_fault::damaged);
+    add_to_tally(tally, row);
+  }
+  return tally;
 }
 
 void cell_tables::check_row_before(registry::cell_area area, std::string_view key) {

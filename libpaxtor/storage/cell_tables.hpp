@@ -5,6 +5,8 @@
 
 #include <cstddef>
 #include <cstdint>
+#include <functional>
+#include <memory>
 #include <optional>
 #include <string>
 #include <string_view>
@@ -13,6 +15,7 @@
 #include "libpaxtor/base/ids.hpp"
 #include "libpaxtor/registry/cell_store.hpp"
 #include "libpaxtor/storage/sqlite_db.hpp"
+#include "libpaxtor/storage/store.hpp"
 
 namespace paxtor::storage {
 
@@ -25,11 +28,13 @@ struct cell_summary {
   /// Counts the tables that were created. Their indexes have this number in their names, because
   /// SQLite cannot rename an index with its table.
   std::uint64_t tables_created = 0;
+  /// Release 0.3.0 drops it, and so shows that it has written the file.
+  sums_link link{};
 
   [[nodiscard]] registry::row_tally& tally(registry::cell_area area) {
     return area == registry::cell_area::main ? main : staged;
   }
-  void fields(auto& archive) { archive(owners, marks, main, staged, tables_created); }
+  void fields(auto& archive) { archive(owners, marks, main, staged, tables_created, link); }
 };
 
 /// One thread at a time uses it. Every function throws db_error. A function that takes a summary
@@ -40,7 +45,8 @@ public:
   static constexpr std::uint64_t format = 1;
 
   /// Opens the file as `connection` does, with a page cache of `cache_bytes`.
-  cell_tables(const std::string& file, bool writable, std::size_t cache_bytes);
+  cell_tables(const std::string& file, bool writable, std::size_t cache_bytes,
+              std::shared_ptr<page_sums> sums = std::make_shared<page_sums>());
 
   [[nodiscard]] connection& db() { return db_; }
 
@@ -48,6 +54,9 @@ public:
   void create(cell_summary summary);
   /// Throws if it is another program's file, or has a newer format.
   void check_format();
+  /// D6: reads all rows and indexes, and throws unless they are what the summary says. It finds
+  /// all damage that could change a result, also without the checksums of the pages.
+  void check_whole(const check_progress& progress);
 
   [[nodiscard]] cell_summary summary();
   void put_summary(const cell_summary& summary);
@@ -89,6 +98,7 @@ private:
     row_query by_tag;
     row_query warnings;
     row_query before;
+    std::string all;
     std::string insert;
     std::string update;
     std::string remove;
@@ -99,6 +109,9 @@ private:
   }
   void create_table(registry::cell_area area, cell_summary& summary);
   [[nodiscard]] std::uint64_t read_number(const char* query);
+  /// Reads the table without its indexes, and adds up its rows.
+  [[nodiscard]] registry::row_tally check_rows(registry::cell_area area,
+                                               const std::function<void()>& on_row);
   /// D6: damage in the index can hide a row. A search ends between two entries, and if both pass
   /// their checksums, no key lies between them. This reads the first of the two.
   void check_row_before(registry::cell_area area, std::string_view key);

@@ -84,7 +84,7 @@ event_tables::event_tables(const std::string& file, std::uint64_t max_bytes, vot
   if (version != 0) {
     auto check = db_.use("PRAGMA quick_check(1)");
     if (version != event_format || !check.step() || check.bytes(0) != "ok")
-      throw db_error(file + ": is damaged, or was written by another version", true);
+      throw db_error(file + ": is damaged, or was written by another version", db_fault::damaged);
   }
   open(owner);
 }

@@ -1,11 +1,14 @@
 #include "libpaxtor/storage/log_check.hpp"
 
 #include <algorithm>
+#include <cerrno>
 #include <cstddef>
 #include <fstream>
 #include <functional>
 #include <map>
 #include <string_view>
+
+#include "libpaxtor/storage/file_bytes.hpp"
 
 namespace paxtor::storage {
 
@@ -55,8 +58,10 @@ private:
 log_state read_log(const std::string& file, const std::optional<sync_mark>& mark,
                    const std::function<void(std::string_view)>& on_frame) {
   std::ifstream in{file, std::ios::binary};
+  if (!in && errno != ENOENT)
+    throw read_error(file, errno);
   std::string header(header_bytes, '\0');
-  if (!in.read(header.data(), header_bytes) || (number_at(header, 0) | 1U) != (magic | 1U))
+  if (!read_exactly(in, file, header) || (number_at(header, 0) | 1U) != (magic | 1U))
     return log_state::missing;
   running_sum sum{(number_at(header, 0) & 1U) != 0};
   sum.add(std::string_view{header}.substr(0, 24));
@@ -72,7 +77,7 @@ log_state read_log(const std::string& file, const std::optional<sync_mark>& mark
   std::uint32_t frames = 0;
   std::uint32_t committed = 0;
   bool uncommitted = false;
-  while (in.read(frame.data(), static_cast<std::streamsize>(frame.size()))) {
+  while (read_exactly(in, file, frame)) {
     // What the log held before it began anew has other salts.
     const bool ours = bytes.substr(8, 8) == salts;
     if (!torn) {
@@ -118,7 +123,7 @@ bool is_checkpointed(const std::string& file, const std::string& database) {
     stored.resize(page.size());
     in.clear();
     in.seekg((std::streamoff{number} - 1) * size);
-    pending[number] = in.read(stored.data(), size) && stored == page;
+    pending[number] = read_exactly(in, database, stored) && stored == page;
     if (number_at(frame, 4) == 0)
       return;
     for (const auto& [written, same] : pending)

@@ -25,7 +25,7 @@ enum class log_state : std::uint8_t {
 };
 
 /// Reads the whole file. REQUIRES: the log began anew after the last crash, and each commit is
-/// synced before the next one is written.
+/// synced before the next one is written. Throws db_error if a read fails.
 [[nodiscard]] log_state check_log(const std::string& file,
                                   const std::optional<sync_mark>& mark = std::nullopt);
 

@@ -9,6 +9,7 @@
 #include <limits>
 #include <mutex>
 #include <system_error>
+#include <tuple>
 #include <utility>
 
 #include <unistd.h>
@@ -16,6 +17,7 @@
 #include "libpaxtor/storage/cell_readers.hpp"
 #include "libpaxtor/storage/cell_tables.hpp"
 #include "libpaxtor/storage/directory_sync.hpp"
+#include "libpaxtor/storage/file_bytes.hpp"
 
 namespace paxtor::storage {
 
@@ -40,15 +42,37 @@ constexpr std::uint64_t shrink_step_pages = 16;
 constexpr const char* damage_note = "/state.damage";
 constexpr const char* damaged_folder = "/damaged";
 
+/// D6: the checksums of the pages, and the note that makes the next start check the whole file.
+constexpr const char* sums_file = "/state.sums";
+constexpr const char* recheck_note = "/state.recheck";
+
+/// Each transaction changes the summary, whose page is among these. So they show at once if the
+/// file is old, or another program has made a checkpoint.
+constexpr std::uint64_t first_pages = 4;
+
+/// A file that could not be read at any start for so long counts as damaged. A voter gets here only
+/// after it has written and synced voter.db, so it is not the whole disk that has failed.
+constexpr std::chrono::minutes unreadable_patience{5};
+
 [[noreturn]] void throw_cell_error(const db_error& error) {
   if (error.damaged())
     throw registry::cell_damage(error.what());
   throw registry::cell_store_error(error.what());
 }
 
+void ignore_progress(const char* /*step*/, std::uint64_t /*done*/, std::uint64_t /*total*/) {}
+
+/// None: there is no such file.
+std::optional<std::filesystem::file_time_type::duration> age_of(const std::string& path) {
+  std::error_code missing;
+  const auto written = std::filesystem::last_write_time(path, missing);
+  if (missing)
+    return std::nullopt;
+  return std::filesystem::file_time_type::clock::now() - written;
+}
+
 [[noreturn]] void throw_file_error(const std::string& path) {
-  const auto cause = std::generic_category().message(errno);
-  throw db_error(path + ": " + cause + "; check the data directory and its disk");
+  throw db_error(path + ": " + errno_text(errno) + "; check the data directory and its disk");
 }
 
 /// The database goes first, so that a crash never leaves it without its WAL.
@@ -66,6 +90,9 @@ struct sqlite_cell_store::database {
   voter_id owner;
   bool writable = false;
   std::size_t cache_bytes = 0;
+  std::shared_ptr<page_sums> sums = std::make_shared<page_sums>();
+  /// The constructor has checked the whole file.
+  bool checked = false;
 
   // Only the writing thread uses these.
   /// Null while this voter has no file, and if the store is read-only.
@@ -88,9 +115,18 @@ struct sqlite_cell_store::database {
   /// Readers may already see rows that are newer than `summary`.
   bool committing = false;
 
-  void open();
+  void open(access how, const check_progress& progress);
+  /// False: the checksums of the pages cannot be trusted.
+  [[nodiscard]] bool load_sums(cell_tables& tables, const sums_link& link);
+  /// Checks the whole file, and gives it new checksums in memory.
+  [[nodiscard]] std::unique_ptr<cell_tables> open_checked(const check_progress& progress);
   void set_aside();
   void connect();
+  /// Opens the connections of a file that has no valid checksums on the disk, and stores these.
+  void connect_with_new_sums();
+  /// D6: nothing was built on a page that has failed its check, or could not be read. So the voter
+  /// only stops, and its next start finds out whether the file is damaged.
+  [[noreturn]] void fail(const db_error& error) const;
   void create_file();
   /// Moves the WAL into the database, so that the next write starts at the WAL's beginning.
   void checkpoint();
@@ -102,7 +138,7 @@ struct sqlite_cell_store::database {
     try {
       return readers.read(query);
     } catch (const db_error& error) {
-      throw_cell_error(error);
+      fail(error);
     }
   }
 
@@ -117,7 +153,7 @@ struct sqlite_cell_store::database {
       if (writer)
         writer->db().keep_log(true);
     }
-    throw_cell_error(*failure);
+    fail(*failure);
   }
 
   void require_writable() const {
@@ -132,26 +168,43 @@ struct sqlite_cell_store::database {
     unless_failed([&] {
       if (!writer)
         create_file();
-      auto next = summary;
-      transaction all{writer->db()};
-      unsynced = true;
-      change(next);
-      writer->put_summary(next);
-      std::unique_lock lock{mutex};
-      committing = true;
-      lock.unlock();
-      all.commit();
-      lock.lock();
-      summary = std::move(next);
-      committing = false;
-      lock.unlock();
-      if (writer->db().log_pages() >= cell_wal_pages)
-        checkpoint();
+      run_transaction(change);
     });
+  }
+
+  template <class Change>
+  void run_transaction(Change change) {
+    auto next = summary;
+    transaction all{writer->db()};
+    unsynced = true;
+    change(next);
+    next.link = sums->next_link();
+    writer->put_summary(next);
+    std::unique_lock lock{mutex};
+    committing = true;
+    lock.unlock();
+    all.commit();
+    sums->on_committed();
+    lock.lock();
+    summary = std::move(next);
+    committing = false;
+    lock.unlock();
+    if (writer->db().log_pages() >= cell_wal_pages)
+      checkpoint();
   }
 };
 
-void sqlite_cell_store::database::open() {
+void sqlite_cell_store::database::fail(const db_error& error) const {
+  if (!writable || (error.fault() != db_fault::bad_page && error.fault() != db_fault::unreadable))
+    throw_cell_error(error);
+  // The first note stays, for its age. It is not synced: without it the voter meets the page again.
+  if (const auto note = directory + recheck_note; !age_of(note))
+    std::ofstream{note} << error.what();
+  throw registry::cell_store_error(std::string{error.what()}
+                                   + "; the voter checks the whole file at its next start");
+}
+
+void sqlite_cell_store::database::open(access how, const check_progress& progress) {
   summary.owners = {owner};
   if (::access(file.c_str(), F_OK) != 0) {
     if (errno != ENOENT)
@@ -159,11 +212,16 @@ void sqlite_cell_store::database::open() {
     return;
   }
   // Read-only at first, so that a file which is not ours stays as it is.
-  auto tables = std::make_unique<cell_tables>(file, false, cache_bytes);
+  auto tables = std::make_unique<cell_tables>(file, false, cache_bytes, sums);
   tables->check_format();
   auto stored = tables->summary();
   if (std::find(stored.owners.begin(), stored.owners.end(), owner) == stored.owners.end())
     return;
+  if (how != access::salvage && !load_sums(*tables, stored.link)) {
+    tables.reset();
+    tables = open_checked(progress);
+    stored = tables->summary();
+  }
   summary = std::move(stored);
   keeps_damaged = summary.marks.repairing;
   if (!writable) {
@@ -171,7 +229,26 @@ void sqlite_cell_store::database::open() {
     return;
   }
   tables.reset();
-  connect();
+  checked ? connect_with_new_sums() : connect();
+}
+
+bool sqlite_cell_store::database::load_sums(cell_tables& tables, const sums_link& link) try {
+  if (age_of(directory + recheck_note) || !sums->load(directory + sums_file, link))
+    return false;
+  if (!sums->in_checkpoint())
+    tables.db().check_pages(0, first_pages);
+  return true;
+} catch (const db_error&) {
+  return false; // The check of the whole file says what is wrong, if anything is.
+}
+
+std::unique_ptr<cell_tables>
+sqlite_cell_store::database::open_checked(const check_progress& progress) {
+  sums = std::make_shared<page_sums>();
+  auto tables = std::make_unique<cell_tables>(file, false, cache_bytes, sums);
+  tables->check_whole(progress ? progress : ignore_progress);
+  checked = true;
+  return tables;
 }
 
 void sqlite_cell_store::database::set_aside() {
@@ -193,13 +270,22 @@ void sqlite_cell_store::database::set_aside() {
     throw_file_error(note);
 }
 
+void sqlite_cell_store::database::connect_with_new_sums() {
+  connect();
+  run_transaction([](cell_summary&) {});
+  checkpoint();
+  ::unlink((directory + recheck_note).c_str());
+}
+
 void sqlite_cell_store::database::connect() {
+  sums->keep_in(directory + sums_file, summary.link);
+  ::unlink((file + "-shm").c_str()); // Release 0.3.0 has left it if it was killed.
   // The process that renamed the file may have been killed before it synced the directory.
   if (!sync_directory(directory) && errno != EINVAL)
     throw_file_error(directory);
   // Each commit empties the readers' caches, so the writer gets three quarters.
   const auto reader_bytes = cache_bytes / 4 / cell_reader_count;
-  writer = std::make_unique<cell_tables>(file, true, cache_bytes / 4 * 3);
+  writer = std::make_unique<cell_tables>(file, true, cache_bytes / 4 * 3, sums);
   writer->db().execute("PRAGMA journal_mode=WAL; PRAGMA synchronous=NORMAL;"
                        "PRAGMA secure_delete=FAST; PRAGMA journal_size_limit="
                        + std::to_string(cell_wal_bytes_kept));
@@ -207,7 +293,7 @@ void sqlite_cell_store::database::connect() {
   writer->check_format();
   for (std::size_t i = 0; i < cell_reader_count; ++i) {
     // A read-only `connection` takes no locks, and would not see the writer's commits.
-    auto reader = std::make_unique<cell_tables>(file, true, reader_bytes);
+    auto reader = std::make_unique<cell_tables>(file, true, reader_bytes, sums);
     reader->db().execute("PRAGMA query_only=ON");
     reader->db().keep_log(true);
     readers.add(std::move(reader));
@@ -225,7 +311,8 @@ void sqlite_cell_store::database::create_file() {
     throw_file_error(directory);
   if (std::rename(draft.c_str(), file.c_str()) != 0)
     throw_file_error(file);
-  connect();
+  open_checked({}).reset();
+  connect_with_new_sums();
 }
 
 void sqlite_cell_store::database::checkpoint() {
@@ -258,14 +345,28 @@ cell_summary sqlite_cell_store::database::current_summary() {
 }
 
 sqlite_cell_store::sqlite_cell_store(const std::string& directory, voter_id owner, access how,
-                                     std::size_t cache_bytes)
+                                     std::size_t cache_bytes, const check_progress& progress)
     : db_(std::make_unique<database>()) {
   db_->directory = directory;
   db_->file = directory + "/" + file_name;
   db_->owner = owner;
-  db_->writable = how != access::read;
+  db_->writable = how == access::write || how == access::replace;
   db_->cache_bytes = cache_bytes;
-  db_->unless_failed([&] { how == access::replace ? db_->set_aside() : db_->open(); });
+  const auto note = directory + recheck_note;
+  try {
+    db_->unless_failed(
+      [&] { how == access::replace ? db_->set_aside() : db_->open(how, progress); });
+  } catch (const registry::cell_damage&) {
+    // The check has given its result. A voter that nobody can repair goes on with the old sums.
+    if (db_->writable)
+      ::unlink(note.c_str());
+    throw;
+  } catch (const registry::cell_store_error&) {
+    if (db_->failure->fault() == db_fault::unreadable && age_of(note) >= unreadable_patience)
+      throw registry::cell_damage(db_->file + ": no start could read it for "
+                                  + std::to_string(unreadable_patience.count()) + " minutes");
+    throw;
+  }
 }
 
 // The readers close first. Then the writer checkpoints the WAL, and deletes it.
@@ -282,6 +383,23 @@ void sqlite_cell_store::add_owner(voter_id heir) {
     const std::lock_guard lock{db_->mutex};
     db_->summary.owners = owners;
   }
+}
+
+void sqlite_cell_store::check_whole(const check_progress& progress) {
+  if (db_->checked)
+    return;
+  std::ignore = db_->read([&](cell_tables& tables) {
+    tables.check_whole(progress ? progress : ignore_progress);
+    return true;
+  });
+  // The pages that are free, too: a voter's scrub would stop at them.
+  check_pages(0, std::numeric_limits<std::uint64_t>::max());
+}
+
+bool sqlite_cell_store::check_pages(std::uint64_t first, std::uint64_t count) {
+  // Only this thread makes checkpoints, so no page changes meanwhile.
+  return !db_->sums->in_checkpoint()
+         && db_->read([&](cell_tables& tables) { return tables.db().check_pages(first, count); });
 }
 
 std::string sqlite_cell_store::noted_damage(const std::string& directory) {

@@ -11,12 +11,17 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "libpaxtor/base/text.hpp"
+#include "libpaxtor/storage/checked_vfs.hpp"
+#include "libpaxtor/storage/file_bytes.hpp"
+
 namespace paxtor::storage {
 
 namespace {
 
 /// Throws `text` and what to do about it.
 [[noreturn]] void fail(int code, std::string text) {
+  throw_vfs_error();
   switch (code & 0xff) {
     case SQLITE_FULL:
       text += "; free space on that disk (or raise the store's size limit), then start again";
@@ -40,14 +45,15 @@ namespace {
     default:
       break;
   }
-  throw db_error(text, (code & 0xff) == SQLITE_CORRUPT || (code & 0xff) == SQLITE_NOTADB);
+  const bool damaged = (code & 0xff) == SQLITE_CORRUPT || (code & 0xff) == SQLITE_NOTADB;
+  throw db_error(text, damaged ? db_fault::damaged : db_fault::other);
 }
 
 [[noreturn]] void fail(sqlite3* db, const std::string& file) {
   const auto code = db != nullptr ? sqlite3_extended_errcode(db) : SQLITE_NOMEM;
   std::string text = file + ": " + (db != nullptr ? sqlite3_errmsg(db) : "out of memory");
   if (const int number = db != nullptr ? sqlite3_system_errno(db) : 0; number != 0)
-    text += " (errno " + std::to_string(number) + ")";
+    text += ": " + errno_text(number);
   fail(code, std::move(text));
 }
 
@@ -121,7 +127,9 @@ statement& statement::bind(std::string_view bytes) {
 }
 
 bool statement::step() {
-  switch (sqlite3_step(raw_)) {
+  const auto code = sqlite3_step(raw_);
+  throw_vfs_error();
+  switch (code) {
     case SQLITE_ROW:
       return true;
     case SQLITE_DONE:
@@ -143,13 +151,14 @@ std::string_view statement::bytes(int column) const {
 
 // -- connections ----------------------------------------------------------------------------------
 
-connection::connection(std::string file, bool writable) : file_(std::move(file)) {
+connection::connection(std::string file, bool writable, std::shared_ptr<page_sums> sums)
+    : file_(std::move(file)) {
   const int flags =
     SQLITE_OPEN_NOMUTEX | SQLITE_OPEN_EXRESCODE
     | (writable ? SQLITE_OPEN_READWRITE | SQLITE_OPEN_CREATE : SQLITE_OPEN_READONLY);
   // A reader takes no lock: it could not, on a file that it may not write, and SQLite would put a
   // file of its own beside it. Exclusive, it keeps the log's index in memory.
-  const auto* system = writable ? nullptr : "unix-none";
+  const auto* system = file_ == in_memory ? nullptr : checked_vfs();
   if (writable && file_ != in_memory)
     keep_private(file_);
   std::error_code none;
@@ -160,6 +169,8 @@ connection::connection(std::string file, bool writable) : file_(std::move(file))
     if (sqlite3_open_v2(name.c_str(), &db_, flags | (unchanging ? SQLITE_OPEN_URI : 0), system)
         != SQLITE_OK)
       fail(db_, file_);
+    if (system != nullptr)
+      attach_sums(db_, std::move(sums));
     if (!writable)
       execute("PRAGMA locking_mode=EXCLUSIVE");
     // In place of SQLite's own hook, which moves the log over and says nothing if that fails.
@@ -172,6 +183,7 @@ connection::connection(std::string file, bool writable) : file_(std::move(file))
       &log_pages_);
   } catch (...) {
     sqlite3_close(db_);
+    discard_vfs_error();
     throw;
   }
 }
@@ -180,6 +192,7 @@ connection::~connection() {
   for (auto& [text, raw] : prepared_)
     sqlite3_finalize(raw);
   sqlite3_close(db_);
+  discard_vfs_error(); // A checkpoint that has failed leaves the WAL to the next start.
 }
 
 statement connection::use(const char* text) {
@@ -193,6 +206,38 @@ statement connection::use(const char* text) {
 void connection::execute(const std::string& text) {
   if (sqlite3_exec(db_, text.c_str(), nullptr, nullptr, nullptr) != SQLITE_OK)
     fail(db_, file_);
+  throw_vfs_error();
+}
+
+void connection::check_integrity(const std::function<void()>& still_working) {
+  constexpr int steps_between_calls = 100'000;
+  auto callback = still_working;
+  const auto call = [](void* function) {
+    (*static_cast<std::function<void()>*>(function))();
+    return 0;
+  };
+  sqlite3_progress_handler(db_, steps_between_calls, call, &callback);
+  const auto remove_handler = [](sqlite3* db) {
+    sqlite3_progress_handler(db, 0, nullptr, nullptr);
+  };
+  const std::unique_ptr<sqlite3, decltype(remove_handler)> handler{db_, remove_handler};
+  auto row = use("PRAGMA integrity_check(1)");
+  std::string finding{row.step() ? row.bytes(0) : "no result"};
+  std::ranges::replace(finding, '\n', ' ');
+  if (finding != "ok")
+    fail(SQLITE_CORRUPT, file_ + ": " + printable(finding));
+}
+
+bool connection::check_pages(std::uint64_t first, std::uint64_t count) {
+  return read_pages(db_, first, count);
+}
+
+void connection::require_columns(const char* query) {
+  sqlite3_stmt* raw = nullptr;
+  const auto code = sqlite3_prepare_v2(db_, query, -1, &raw, nullptr);
+  sqlite3_finalize(raw);
+  if (code != SQLITE_OK)
+    fail(code == SQLITE_ERROR ? SQLITE_CORRUPT : code, file_ + ": " + sqlite3_errmsg(db_));
 }
 
 void connection::move_log() {

@@ -5,31 +5,21 @@
 /// leave this folder.
 
 #include <cstdint>
+#include <functional>
 #include <map>
+#include <memory>
 #include <optional>
-#include <stdexcept>
 #include <string>
 #include <string_view>
 
+#include "libpaxtor/storage/db_error.hpp"
+#include "libpaxtor/storage/page_sums.hpp"
 #include "libpaxtor/storage/sync_mark.hpp"
 
 struct sqlite3;
 struct sqlite3_stmt;
 
 namespace paxtor::storage {
-
-/// What SQLite, or the system behind it, refused: one line, with what to do.
-class db_error : public std::runtime_error {
-public:
-  explicit db_error(const std::string& text, bool damaged = false)
-      : std::runtime_error(text), damaged_(damaged) {}
-
-  /// What is in the file is of no use (any more).
-  [[nodiscard]] bool damaged() const { return damaged_; }
-
-private:
-  bool damaged_;
-};
 
 /// A statement that is bound and stepped; reset at its end, so that it can be used again.
 class statement {
@@ -69,8 +59,10 @@ public:
 
   /// Opens the file; `writable` makes it if there is none. If it is not, nothing is made or changed
   /// also in the directory, and what lies in the log beside it is read all the same: nobody else
-  /// may have it open. Throws db_error.
-  connection(std::string file, bool writable);
+  /// may have it open. Its pages are checked against `sums`, which all connections that have the
+  /// file open at once must share. Throws db_error.
+  connection(std::string file, bool writable,
+             std::shared_ptr<page_sums> sums = std::make_shared<page_sums>());
   ~connection();
   connection(const connection&) = delete;
   connection& operator=(const connection&) = delete;
@@ -81,6 +73,14 @@ public:
 
   /// Several statements, or a pragma, that are not worth keeping.
   void execute(const std::string& text);
+
+  /// Reads all pages that are in use, and compares each index with its table. Calls `still_working`
+  /// now and then, which must not throw. Throws db_error.
+  void check_integrity(const std::function<void()>& still_working = [] {});
+  /// As `read_pages` in checked_vfs.hpp.
+  bool check_pages(std::uint64_t first, std::uint64_t count);
+  /// Throws a db_error that calls the file damaged if it lacks a table or column of this query.
+  void require_columns(const char* query);
 
   /// From now on each commit is noted in the sync mark. REQUIRES: the log exists, and each commit
   /// is synced.

@@ -29,6 +29,8 @@ public:
     part("the accepted values", [this] { look_at_accepted(); });
     part("the snapshot", [this] { look_at_image(); });
     part("the file", [this] { look_at_pages(); });
+    if (out_.damages.empty())
+      part("the file", [this] { tables_.check_whole(); });
     part("the log beside it", [this] {
       if (auto lost = tables_.lost_log(); !lost.empty())
         note(std::move(lost));

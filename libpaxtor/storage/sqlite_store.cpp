@@ -30,6 +30,10 @@ constexpr std::uint64_t log_bytes_ready = 1100 * (page_bytes + 24);
 /// Parts of former snapshots that go for each new part that is written: so they never add up.
 constexpr std::uint64_t stale_parts_per_part = 2;
 
+constexpr const char* advice_after_loss =
+  "move the directory away: the node then comes back as a new voter. If a majority of the voters "
+  "is lost, keep the directory and see 'paxtor store force-new-cluster --help'";
+
 std::uint64_t random_nonce() {
   std::random_device source;
   return (std::uint64_t{source()} << 32) | source();
@@ -41,6 +45,8 @@ struct sqlite_store::database {
   std::optional<sqlite_tables> tables;
   /// Why there is none, or why it may not be used any more.
   std::string problem;
+  /// That problem without its advice, if it is damage in the file or its log.
+  std::string damage;
   bool writable = false;
   /// It may be a copy: where it lies, and when it was opened, is not written down.
   bool adopting = false;
@@ -54,6 +60,7 @@ struct sqlite_store::database {
   /// As `load` has read it, or `replace` has written it.
   voter_id self;
   std::shared_ptr<sqlite_cell_store> cells;
+  check_progress progress;
 
   /// A snapshot of which some parts are written.
   struct staging {
@@ -103,14 +110,15 @@ void sqlite_store::database::open(const std::string& file, voter_id fresh, acces
     tables.emplace(file, reading ? sqlite_tables::access::read : sqlite_tables::access::write);
     adopting = how == access::adopt;
     salvaging = how == access::salvage;
+    if (how == access::make && !tables->blank())
+      tables->check_whole();
     const auto lost = tables->blank() ? "" : tables->lost_log();
     if (!lost.empty() && salvaging)
       losses.push_back(lost);
+    else if (!lost.empty() && !adopting && tables->has_damaged_log())
+      throw db_error(lost, db_fault::damaged);
     else if (!lost.empty() && !adopting)
-      throw db_error(lost
-                     + ". If you cannot put it back intact, move the directory away: the node then "
-                       "comes back as a new voter. If a majority of the voters is lost, keep the "
-                       "directory and see 'paxtor store force-new-cluster --help'");
+      throw db_error(lost + ". If you cannot put it back intact, " + advice_after_loss);
     warning = tables->dropped_commit();
     if (reading)
       return;
@@ -134,7 +142,7 @@ void sqlite_store::database::open(const std::string& file, voter_id fresh, acces
     writable = true;
   } catch (const db_error& error) {
     tables.reset();
-    problem = error.what();
+    (void)fail(error);
   }
 }
 
@@ -222,6 +230,13 @@ result sqlite_store::database::fail(const db_error& error) {
   // I51: what the disk holds now is unknown, and a second try that succeeds would hide it. The
   // connection stays as it is: closed in good order it would take the log beside it away.
   problem = error.what();
+  if (error.fault() == db_fault::bad_page)
+    problem += "; start the node again: it then checks the whole file";
+  if (error.fault() == db_fault::damaged) {
+    damage = problem;
+    problem += ". A voter that may have lost data must not vote, so ";
+    problem += advice_after_loss;
+  }
   return {problem};
 }
 
@@ -493,8 +508,17 @@ std::shared_ptr<registry::cell_store> sqlite_store::cells(std::size_t cache_byte
     throw registry::cell_store_error(describe_ + ": load the store before its saved state");
   const auto how =
     db_->writable ? sqlite_cell_store::access::write : sqlite_cell_store::access::read;
-  db_->cells = std::make_shared<sqlite_cell_store>(db_->directory, db_->self, how, cache_bytes);
+  db_->cells =
+    std::make_shared<sqlite_cell_store>(db_->directory, db_->self, how, cache_bytes, db_->progress);
   return db_->cells;
+}
+
+const std::string& sqlite_store::damage() const {
+  return db_->damage;
+}
+
+void sqlite_store::report_checks_to(check_progress progress) {
+  db_->progress = std::move(progress);
 }
 
 std::string sqlite_store::noted_damage() const {

@@ -82,6 +82,12 @@ public:
   [[nodiscard]] std::string noted_damage() const override;
   void discard_cells(std::size_t cache_bytes) override;
 
+  /// Not empty: the store has failed because of this damage in its file or the log beside it. Other
+  /// causes, such as a failed read or a copied directory, do not count.
+  [[nodiscard]] const std::string& damage() const;
+  /// `cells` may have to check all saved state, which takes long.
+  void report_checks_to(check_progress progress);
+
   /// What is missing in what `load` gave, a line each. Only with access::salvage.
   [[nodiscard]] const std::vector<std::string>& losses() const;
 

@@ -5,6 +5,7 @@
 #include <system_error>
 
 #include "libpaxtor/base/digest.hpp"
+#include "libpaxtor/base/text.hpp"
 #include "libpaxtor/storage/sqlite_store.hpp"
 #include "libpaxtor/storage/wal_link.hpp"
 
@@ -67,6 +68,24 @@ void sqlite_tables::check_kind() {
   version_ = static_cast<int>(version);
 }
 
+void sqlite_tables::check_whole() {
+  db_.check_integrity();
+  db_.require_columns("SELECT facts.name, facts.value, facts.sum, slot, round, voter,"
+                      " accepted.value, accepted.sum, part, bytes, image.sum"
+                      " FROM facts, accepted, image");
+  for (auto row = db_.use("SELECT name, value, sum FROM facts"); row.step();)
+    if (row.number(2) != checksum("facts", row.bytes(0), row.bytes(1)))
+      damaged("'" + printable(shortened(row.bytes(0))) + "'");
+}
+
+bool sqlite_tables::has_damaged_log() const {
+  // A WAL whose header is damaged counts as missing.
+  std::error_code none;
+  return log_ == log_state::damaged
+         || (log_ == log_state::missing && std::filesystem::file_size(log_of(db_.file()), none) > 0
+             && !none);
+}
+
 void sqlite_tables::make() {
   db_.execute("CREATE TABLE facts(name TEXT PRIMARY KEY, value BLOB NOT NULL,"
               " sum INTEGER NOT NULL) WITHOUT ROWID;"
@@ -87,10 +106,8 @@ void sqlite_tables::set_version() {
 // -- rows -----------------------------------------------------------------------------------------
 
 void sqlite_tables::damaged(const std::string& what) const {
-  throw db_error(
-    db_.file() + ": " + what
-    + " does not match its checksum: the file is damaged, and a voter that may have lost data must "
-      "not vote. Move the directory away; the node then comes back as a new voter");
+  throw db_error(db_.file() + ": " + what + " does not match its checksum: the file is damaged",
+                 db_fault::damaged);
 }
 
 void sqlite_tables::put_fact(std::string_view name, std::string_view value) {

@@ -76,6 +76,12 @@ public:
   /// The format of the file; 0 if it is blank.
   [[nodiscard]] int version() const { return version_; }
 
+  /// Reads all pages and facts, and throws if one is damaged. A damaged page, or a damaged name of
+  /// a fact, could hide a promise without failing the checksum of any row that is read.
+  void check_whole();
+  /// The WAL is there, but has lost a commit that was synced.
+  [[nodiscard]] bool has_damaged_log() const;
+
   /// Makes the tables in a blank file.
   void make();
   void set_version();

@@ -1,6 +1,8 @@
 #pragma once
 
 #include <cstddef>
+#include <cstdint>
+#include <functional>
 #include <memory>
 #include <optional>
 #include <string>
@@ -25,6 +27,11 @@ struct result {
 
   [[nodiscard]] bool ok() const { return why.empty(); }
 };
+
+/// Hears how far a long check has come. `step` is a literal, and `total` is 0 if it is not known.
+/// It must not throw.
+using check_progress =
+  std::function<void(const char* step, std::uint64_t done, std::uint64_t total)>;
 
 /// What was found at start.
 struct loaded {

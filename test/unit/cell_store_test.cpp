@@ -35,6 +35,7 @@ using position_list = std::vector<row_position>;
 
 constexpr auto for_writing = sqlite_cell_store::access::write;
 constexpr auto for_reading = sqlite_cell_store::access::read;
+constexpr auto for_salvage = sqlite_cell_store::access::salvage;
 constexpr voter_id owner{7};
 constexpr auto largest = std::numeric_limits<std::uint64_t>::max();
 const scan_limit everything{largest, largest, true};
@@ -264,7 +265,7 @@ TEST_CASE("cell store: the first write makes the files, and only their user may 
     for (const auto& entry : fs::directory_iterator{directory.path})
       CHECK(entry.status().permissions() == (fs::perms::owner_read | fs::perms::owner_write));
   }
-  CHECK(files_in(directory).size() == 1);
+  CHECK(files_in(directory).size() == 2); // state.db and state.sums
 }
 
 TEST_CASE("cell store: a damaged row is reported with its file and key") {
@@ -280,7 +281,7 @@ TEST_CASE("cell store: a damaged row is reported with its file and key") {
     const folder copy;
     fs::copy(directory.path, copy.path);
     meddle(state_file(copy), "UPDATE cells SET " + damage + " WHERE id = 1");
-    const sqlite_cell_store store{copy.path, owner, for_writing};
+    const sqlite_cell_store store{copy.path, owner, for_salvage};
     const auto error = error_of([&] { return store.find("a\n"); });
     CHECK(error.starts_with(state_file(copy)));
     CHECK(mentions(error, "'a\\x0"));
@@ -315,7 +316,7 @@ TEST_CASE("D6: a key that is damaged in the index never reads as a key without s
       auto bytes = whole;
       bytes[at + random.below(victim.size())] = round % 2 == 0 ? '!' : '~';
       std::ofstream{state_file(copy), std::ios::binary} << bytes;
-      const sqlite_cell_store store{copy.path, owner, for_reading};
+      const sqlite_cell_store store{copy.path, owner, for_salvage};
       for (int i = 0; i < keys; ++i) {
         const auto expected = live_row(key_of(i), 1);
         const auto by_scan = [&] { return store.scan_keys(cell_area::main, key_of(i), {1, 1}); };

@@ -26,7 +26,7 @@ shim_file& of(sqlite3_file* file) {
 }
 
 sqlite3_vfs* real_of(sqlite3_vfs* vfs) {
-  return sqlite3_vfs_find(static_cast<faulty_vfs*>(vfs->pAppData) != nullptr ? "unix" : nullptr);
+  return static_cast<faulty_vfs*>(vfs->pAppData)->real_of(vfs);
 }
 
 int close_file(sqlite3_file* file) {
@@ -133,34 +133,34 @@ int delete_file(sqlite3_vfs* vfs, const char* name, int sync) {
 
 } // namespace
 
-faulty_vfs::faulty_vfs() : real_(sqlite3_vfs_find("unix")) {
-  vfs_ = *real_;
-  vfs_.zName = "paxtor-faulty";
-  vfs_.pAppData = this;
-  vfs_.szOsFile = static_cast<int>(sizeof(shim_file)) + real_->szOsFile;
-  vfs_.xOpen = open_file;
-  vfs_.xDelete = delete_file;
-  vfs_.xAccess = [](sqlite3_vfs* v, const char* name, int flags, int* out) {
-    return real_of(v)->xAccess(real_of(v), name, flags, out);
-  };
-  vfs_.xFullPathname = [](sqlite3_vfs* v, const char* name, int n, char* out) {
-    return real_of(v)->xFullPathname(real_of(v), name, n, out);
-  };
-  sqlite3_vfs_register(&vfs_, 1);
+faulty_vfs::faulty_vfs()
+    : reals_{sqlite3_vfs_find("unix-excl"), sqlite3_vfs_find("unix-none")},
+      default_(sqlite3_vfs_find(nullptr)) {
+  for (auto& shim : shims_) {
+    shim = *real_of(&shim);
+    shim.pAppData = this;
+    shim.szOsFile += static_cast<int>(sizeof(shim_file));
+    shim.xOpen = open_file;
+    shim.xDelete = delete_file;
+    // The default comes first in a search by name.
+    sqlite3_vfs_register(&shim, 1);
+  }
 }
 
 faulty_vfs::~faulty_vfs() {
-  sqlite3_vfs_unregister(&vfs_);
-  sqlite3_vfs_register(real_, 1);
+  for (auto& shim : shims_)
+    sqlite3_vfs_unregister(&shim);
+  sqlite3_vfs_register(default_, 1);
 }
 
 bool faulty_vfs::strikes(fault what) {
-  if (fault_ != what)
+  if (fault_ != what || times_ == 0)
     return false;
   if (after_ > 0) {
     --after_;
     return false;
   }
+  --times_;
   failed_ = true;
   return true;
 }

@@ -2,8 +2,9 @@
 
 /// \file
 /// A file system for SQLite that fails on command, and that loses power: a shim over the system's
-/// own. It is SQLite's default while it lives.
+/// own. While it lives, it hides the two that stores use.
 
+#include <array>
 #include <cstdint>
 #include <deque>
 #include <functional>
@@ -27,10 +28,11 @@ public:
   faulty_vfs(const faulty_vfs&) = delete;
   faulty_vfs& operator=(const faulty_vfs&) = delete;
 
-  /// From the operation of this kind on that has `after` before it, all of its kind fail.
-  void fail(fault what, std::uint64_t after = 0) {
+  /// From the operation of this kind on that has `after` before it, `times` of its kind fail.
+  void fail(fault what, std::uint64_t after = 0, std::uint64_t times = ~std::uint64_t{0}) {
     fault_ = what;
     after_ = after;
+    times_ = times;
   }
   /// Whether one has failed since then.
   [[nodiscard]] bool failed() const { return failed_; }
@@ -61,16 +63,22 @@ public:
   };
 
   // -- for the functions that SQLite calls --------------------------------------------------------
+  [[nodiscard]] sqlite3_vfs* real_of(const sqlite3_vfs* shim) const {
+    return shim == &shims_.front() ? reals_.front() : reals_.back();
+  }
   [[nodiscard]] bool strikes(fault what);
   void about_to_change();
   [[nodiscard]] std::shared_ptr<disk_file> disk(const std::string& path);
   void removed(const std::string& path) { disk_.erase(path); }
 
 private:
-  sqlite3_vfs vfs_{};
-  sqlite3_vfs* real_;
+  /// For writable files, and for read-only ones.
+  std::array<sqlite3_vfs, 2> shims_{};
+  std::array<sqlite3_vfs*, 2> reals_;
+  sqlite3_vfs* default_;
   fault fault_ = fault::none;
   std::uint64_t after_ = 0;
+  std::uint64_t times_ = 0;
   bool failed_ = false;
   std::uint64_t cut_after_ = 0;
   std::function<void()> cut_;

@@ -1,11 +1,11 @@
 #include "tools/state/state_inspection.hpp"
 
 #include <filesystem>
+#include <functional>
 #include <memory>
 #include <system_error>
 #include <utility>
 
-#include "libpaxtor/registry/cells/cell_scrub.hpp"
 #include "libpaxtor/session/voter/new_cluster.hpp"
 #include "libpaxtor/storage/sqlite_cell_store.hpp"
 #include "libpaxtor/storage/sqlite_store.hpp"
@@ -42,18 +42,19 @@ state_inspection inspect_state(const std::string& directory, voter_id owner) {
   progress_reporter progress;
   progress.step("checking the saved state");
   try {
+    // A file that fails its checks can still say what it should have.
     const registry::cell_storage cells{
-      std::make_shared<sqlite_cell_store>(directory, owner, sqlite_cell_store::access::read)};
+      std::make_shared<sqlite_cell_store>(directory, owner, sqlite_cell_store::access::salvage)};
     found.marks = cells.store->marks();
     found.rows = cells.store->tally(registry::cell_area::main);
     found.staged_rows = cells.store->tally(registry::cell_area::staged);
     if (auto why = mismatch_with_snapshot(directory, cells); !why.empty())
       found.damages.push_back(
         found.marks.repairing ? "the repair of the saved state has not finished" : std::move(why));
-    registry::cell_scrub scrub;
-    do
-      scrub.step(cells);
-    while (!scrub.at_start());
+    const storage::check_progress report = std::bind_front(&progress_reporter::step, &progress);
+    sqlite_cell_store{directory, owner, sqlite_cell_store::access::read,
+                      sqlite_cell_store::default_cache_bytes, report}
+      .check_whole(report);
   } catch (const registry::cell_store_error& error) {
     found.damages.emplace_back(error.what());
   }

@@ -23,7 +23,7 @@ struct state_inspection {
   std::vector<std::string> damages;
 };
 
-/// Reads all rows, checks that they belong to the snapshot in voter.db, and changes nothing.
+/// Reads all pages and rows, checks that they belong to the snapshot in voter.db, and changes nothing.
 /// REQUIRES: no node uses the directory.
 [[nodiscard]] state_inspection inspect_state(const std::string& directory, voter_id owner);
 

@@ -35,12 +35,18 @@ registry::machine registry_of_directory(const std::string& path,
     throw failure{stored.outcome.why, exit_failure};
   for (const auto& loss : store.losses())
     complain("warning: the latest saves may be missing, because this is lost: " + loss, 0);
-  auto cells = store.cells(storage::sqlite_cell_store::default_cache_bytes);
+  const auto open_cells = [&](const std::string& directory) {
+    using storage::sqlite_cell_store;
+    return std::make_shared<sqlite_cell_store>(
+      directory, stored.state.self,
+      make_salvage ? sqlite_cell_store::access::salvage : sqlite_cell_store::access::read,
+      sqlite_cell_store::default_cache_bytes, std::bind_front(&progress_reporter::step, &progress));
+  };
+  std::shared_ptr<registry::cell_store> cells = open_cells(path);
   if (make_salvage) {
     // A voter that waits for a repair has set its file aside.
     if (cells->marks().repairing)
-      cells = std::make_shared<storage::sqlite_cell_store>(
-        path + "/damaged", stored.state.self, storage::sqlite_cell_store::access::read);
+      cells = open_cells(path + "/damaged");
     const auto salvage = make_salvage();
     copy_readable_rows(*cells, *salvage, progress);
     cells = salvage;

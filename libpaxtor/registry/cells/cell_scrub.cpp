@@ -8,6 +8,12 @@
 namespace paxtor::registry {
 
 void cell_scrub::step(const cell_storage& cells) {
+  const std::uint64_t pages = std::max<std::size_t>(cells.limits.batch_rows / 4, 1);
+  if (next_key_.empty() && !canary("PAGES_NOT_SCRUBBED")
+      && cells.store->check_pages(next_page_, pages)) {
+    next_page_ += pages;
+    return;
+  }
   // Rows with neighbouring keys lie all over the file, so each one may cost a read of the disk.
   const scan_limit limit{std::max<std::size_t>(cells.limits.batch_rows / 8, 1),
                          cells.limits.batch_bytes};

@@ -1,9 +1,10 @@
 #pragma once
 
 /// \file
-/// D6: reads all rows of a store, a few at a time, to find damage in those that nobody asks for.
+/// D6: reads all pages and rows of a store, a few at a time, to find damage that no request meets.
 
 #include <cstddef>
+#include <cstdint>
 #include <span>
 #include <string>
 
@@ -16,9 +17,9 @@ namespace paxtor::registry {
 /// Only the store's writing thread uses it, so merges come between its steps and must tell it.
 class cell_scrub {
 public:
-  /// Reads the next rows. After the last ones it begins anew. Throws cell_store_error.
+  /// Reads the next pages or rows. After the last rows it begins anew. Throws cell_store_error.
   void step(const cell_storage& cells);
-  [[nodiscard]] bool at_start() const { return next_key_.empty(); }
+  [[nodiscard]] bool at_start() const { return next_page_ == 0 && next_key_.empty(); }
 
   /// How many of these rows it has passed. REQUIRES: they are in the order of their keys.
   [[nodiscard]] std::size_t passed_among(std::span<const cell_row> rows) const;
@@ -26,6 +27,8 @@ public:
   void on_written(const row_tally& before, const row_tally& after);
 
 private:
+  /// Pages come first, because they are read in the order in which they lie on the disk.
+  std::uint64_t next_page_ = 0;
   std::string next_key_;
   /// Of the rows before `next_key_`.
   row_tally seen_;

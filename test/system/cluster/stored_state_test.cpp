@@ -234,8 +234,10 @@ TEST_CASE("stored state: the exports of damaged voters fill each other's gaps") 
   REQUIRE(nodes.running["a"]->wait(in_time) == 70);
   end(nodes, "c", SIGKILL);
   nodes.begin("a");
-  REQUIRE(eventually(in_time,
-                     [&] { return !std::filesystem::exists(nodes.dir("a") + "/state.damage"); }));
+  REQUIRE(eventually(in_time, [&] {
+    return std::filesystem::exists(nodes.dir("a") + "/damaged/state.db")
+           && std::filesystem::exists(nodes.dir("a") + "/state.db");
+  }));
   end(nodes, "a", SIGKILL);
 
   std::set<std::string> salvaged;

@@ -12,8 +12,8 @@
 #include <doctest/doctest.h>
 #include <sys/stat.h>
 
+#include "libpaxtor/storage/cell_tables.hpp"
 #include "libpaxtor/storage/snapshot_file.hpp"
-#include "libpaxtor/storage/sqlite_db.hpp"
 #include "test/system/cluster/support.hpp"
 
 namespace whole_backup_test {
@@ -48,11 +48,16 @@ struct saved_voter {
     std::ignore = await_ready(*voter, "a", in_time);
   }
 
-  /// Stops the voter, and deletes one row of its state.db.
+  /// Stops the voter, and deletes one row of its state.db, and gives the pages right checksums.
   void lose_row(const std::string& condition) const {
     voter->signal(SIGTERM);
     REQUIRE(voter->wait(in_time));
-    storage::connection db{directory + "/state.db", true};
+    const auto sums = std::make_shared<storage::page_sums>();
+    storage::cell_tables tables{directory + "/state.db", true, 0, sums};
+    const auto link = tables.summary().link;
+    REQUIRE(sums->load(directory + "/state.sums", link));
+    sums->keep_in(directory + "/state.sums", link);
+    auto& db = tables.db();
     db.execute("DELETE FROM cells WHERE key = (SELECT min(key) FROM cells WHERE " + condition
                + ")");
     auto deleted = db.use("SELECT changes()");
