@@ -15,9 +15,11 @@
 #include "actors/common/limits.hpp"
 #include "actors/config/simulated_process.hpp"
 #include "actors/durable/json_request.hpp"
+#include "actors/roles/cell_repair.hpp"
 #include "actors/singleton/specs.hpp"
 #include "libpaxtor/base/canary.hpp"
 #include "libpaxtor/base/digest.hpp"
+#include "libpaxtor/storage/damaged_store.hpp"
 #include "libpaxtor/storage/memory_store.hpp"
 #include "libpaxtor/storage/sqlite_store.hpp"
 #include "net/caf/actor_types.hpp"
@@ -42,6 +44,11 @@ constexpr std::chrono::milliseconds flush_patience{500};
 std::chrono::milliseconds founding_wait(const plan& what) {
   return what.is_voter && !what.leases.founding.first_start ? net::usual_founding_wait
                                                             : std::chrono::milliseconds{0};
+}
+
+/// L5: whether the other voters are a majority, which can give this node its place back.
+bool can_be_replaced(const plan& what) {
+  return !what.is_voter || what.voters.size() >= 3;
 }
 
 /// The test kit proves ends in place of a guardian.
@@ -126,6 +133,9 @@ caf::expected<std::shared_ptr<node>> node::join(caf::actor_system& sys, const pl
   if (how == outcome::joined) {
     if (result->data_)
       result->data_->joined();
+    // The cluster has a majority without the damaged voter, and so all that it had decided.
+    if (result->data_ && what.keeps_log())
+      storage::damaged_store{what.options.data_dir}.remove();
     // Joining can be quicker than that, and the first lock needs a guardian too.
     if (result->guardian_)
       result->guardian_->await_first_start();
@@ -221,7 +231,7 @@ caf::error node::open_data(agent_setup& setup) {
   return data_->begin({id_, std::move(secret), plan_.options.name});
 }
 
-caf::error node::start_voter(std::string seal) {
+caf::error node::start_voter(const std::string& seal, bool may_set_aside) {
   voter_setup setup;
   setup.name = plan_.options.name;
   for (const auto& one : plan_.voters) {
@@ -233,12 +243,18 @@ caf::error node::start_voter(std::string seal) {
   setup.peers = peers_;
   generator random{random_number()};
   const auto fresh = random.make_id<voter_id>();
-  if (data_)
-    setup.store = std::make_unique<storage::sqlite_store>(plan_.options.data_dir, fresh);
-  else if (plan_.simulated)
+  const storage::damaged_store damaged{plan_.options.data_dir};
+  std::shared_ptr<storage::sqlite_store> on_disk;
+  if (data_) {
+    damaged.resume();
+    setup.replaces_damaged = damaged.exists();
+    setup.store = on_disk = std::make_shared<storage::sqlite_store>(plan_.options.data_dir, fresh);
+    on_disk->report_checks_to(log_progress(log_));
+  } else if (plan_.simulated) {
     setup.store = plan_.simulated->store;
-  else
+  } else {
     setup.store = std::make_unique<storage::memory_store>(fresh);
+  }
   if (plan_.lacks_data_dir())
     log_.warn("the log is not durable", {{"why", data_dir_warning(plan_.options.name)}});
   log_.info("opened the voter's store", {{"store", setup.store->describe()}});
@@ -250,13 +266,20 @@ caf::error node::start_voter(std::string seal) {
   setup.seed = random.next();
   setup.listener = agent_;
   setup.clock = clock_;
-  setup.seal = {id_, std::move(seal)};
+  setup.seal = {id_, seal};
   setup.history = {plan_.history_bytes, plan_.options.data_dir};
   auto& cells = setup.cell_limits;
   cells.cache_bytes = plan_.state_cache_bytes;
   cells.unmerged_bytes = std::min(cells.unmerged_bytes, cells.cache_bytes / 4);
   cells.disk_reserve_bytes = plan_.disk_reserve_bytes;
   auto made = spawn_voter(*sys_, std::move(setup));
+  if (!made && may_set_aside && on_disk && !on_disk->damage().empty()) {
+    log_.error("has set its damaged store aside, and comes back as a new voter: check this disk",
+               {{"why", on_disk->damage()}, {"folder", damaged.folder()}});
+    on_disk.reset();
+    damaged.set_aside();
+    return start_voter(seal, false);
+  }
   if (!made)
     return std::move(made.error());
   voter_ = std::move(*made);
@@ -384,7 +407,7 @@ caf::error node::start(net::parking_unit* unit, const std::function<void()>& sta
                                             names_->poster(), meters_);
   names_->resolver(agent_);
   if (plan_.keeps_log())
-    if (auto problem = start_voter(std::move(seal)))
+    if (auto problem = start_voter(seal, can_be_replaced(plan_)))
       return problem;
   session::hello_frame hello;
   hello.cluster_name = plan_.options.cluster;

@@ -118,7 +118,8 @@ private:
   [[nodiscard]] caf::error start(net::parking_unit* unit, const std::function<void()>& started);
   /// Tells the guardian of changes of the voters, as long as there is one.
   [[nodiscard]] std::function<void(const paxos::configuration&)> guardian_news() const;
-  [[nodiscard]] caf::error start_voter(std::string seal);
+  /// `may_set_aside`: a blank store takes the place of a damaged one.
+  [[nodiscard]] caf::error start_voter(const std::string& seal, bool may_set_aside);
   /// Takes the data directory, if there is one. Its lives that have ended are proofs (F4).
   [[nodiscard]] caf::error open_data(agent_setup& setup);
   /// Null if it is off, or there can be none: then a line has said why.

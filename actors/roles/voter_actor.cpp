@@ -52,8 +52,8 @@ caf::expected<voter_handles> spawn_voter(caf::actor_system& sys, voter_setup set
   result.stored = session::stored_voters(*state);
   if (result.stored.known())
     result.cluster = state->formation->cluster;
-  result.start = {std::move(state), store->openings(), std::move(setup.initial_names),
-                  std::move(setup.addresses), store->leases()};
+  result.start = {std::move(state),           store->openings(), std::move(setup.initial_names),
+                  std::move(setup.addresses), store->leases(),   setup.replaces_damaged};
   if (!store->in_place())
     result.storage = net::spawn_own_thread<storage_actor>(sys, setup.name, store, setup.peers);
   result.snapshots = net::spawn_own_thread<snapshot_actor>(sys, setup.name, cells);

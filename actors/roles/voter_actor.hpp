@@ -61,6 +61,8 @@ struct voter_setup {
   /// F4: the seal of this process; empty if it has none.
   paxos::process_seal seal{};
   registry::cell_limits cell_limits{};
+  /// As in session::voter_start.
+  bool replaces_damaged = false;
 };
 
 /// All take (net::stop_atom) through `supervisor`, which stops the roles and ends. `supervisor`

@@ -25,8 +25,9 @@ constexpr time_point after_wait = start + founding_guard::usual_wait;
 
 /// Node a with an empty store, whose --voters list has the letters of `list`.
 struct blank_node {
-  explicit blank_node(const std::string& list, duration wait = founding_guard::usual_wait)
-      : guard(blank_hello(list), wait) {
+  explicit blank_node(const std::string& list, duration wait = founding_guard::usual_wait,
+                      bool replaces_damaged = false)
+      : guard(blank_hello(list), wait, replaces_damaged) {
     for (const char name : list)
       given.push_back({std::string(1, name), true});
     guard.listening(start);
@@ -141,6 +142,16 @@ TEST_CASE("founding guard: callers with the names of other listed nodes only for
   CHECK_FALSE(ruling.rejoin.valid());
   CHECK_FALSE(ruling.may_found);
   CHECK(mentions(ruling.why, "'b' at b:4800"));
+}
+
+TEST_CASE("L5: a node that has set a damaged store aside never founds a cluster") {
+  CHECK(blank_node{"abc", 0s}.guard.may_found_at_once());
+  for (const duration wait : {duration{0}, duration{founding_guard::usual_wait}}) {
+    const blank_node node{"abc", wait, true};
+    CHECK_FALSE(node.guard.may_found_at_once());
+    CHECK_FALSE(node.decide(after_wait + 24h).may_found);
+    CHECK(node.decide().why.find("has set its damaged store aside") != std::string::npos);
+  }
 }
 
 } // namespace founding_guard_test

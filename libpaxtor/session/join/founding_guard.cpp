@@ -26,8 +26,12 @@ bool list_allows(cluster_id cluster, const std::vector<given_voter>& given) {
 
 } // namespace
 
-founding_guard::founding_guard(const hello_frame& self, duration wait)
-    : name_(self.node_name), self_(self.voter), listed_(self.listed), wait_(wait) {}
+founding_guard::founding_guard(const hello_frame& self, duration wait, bool replaces_damaged)
+    : name_(self.node_name),
+      self_(self.voter),
+      listed_(self.listed),
+      wait_(wait),
+      replaces_damaged_(replaces_damaged && !canary("DAMAGED_VOTERS_FOUND")) {}
 
 void founding_guard::listening(time_point now) {
   if (!until_)
@@ -73,7 +77,11 @@ founding_guard::ruling founding_guard::decide(time_point now, const std::vector<
     result.why = explain(*obstacle);
   const bool waited = wait_ == duration::zero() || (until_ && now >= *until_);
   result.may_found = waited && (obstacle == nullptr || canary("FOUNDS_BESIDE_OLDER_CLUSTER"))
-                     && !result.rejoin.valid();
+                     && !result.rejoin.valid() && !replaces_damaged_;
+  if (replaces_damaged_ && waited && obstacle == nullptr && !result.rejoin.valid())
+    result.why = "this node has set its damaged store aside, and founds no new cluster: start the "
+                 "other voters. If a majority of them is lost, see \"A majority is lost for good\" "
+                 "in docs/operate/recovery.md";
   return result;
 }
 

@@ -32,8 +32,13 @@ public:
   };
 
   /// `self`: this node's hello. `wait`: how long it listens before it may found; zero for the
-  /// option first_start.
-  founding_guard(const hello_frame& self, duration wait);
+  /// option first_start. `replaces_damaged`: as in voter_start.
+  founding_guard(const hello_frame& self, duration wait, bool replaces_damaged = false);
+
+  /// It need not listen for anybody.
+  [[nodiscard]] bool may_found_at_once() const {
+    return wait_ == duration::zero() && !replaces_damaged_;
+  }
 
   /// The node's port is open: the wait begins.
   void listening(time_point now);
@@ -56,6 +61,7 @@ private:
   voter_id self_;
   paxos::configuration listed_;
   duration wait_;
+  bool replaces_damaged_;
   std::optional<time_point> until_;
   /// The hello that forbids founding for good.
   std::optional<hello_frame> claim_;

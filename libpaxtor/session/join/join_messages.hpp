@@ -30,6 +30,8 @@ struct voter_start {
   std::map<std::string, std::string> addresses;
   /// REQUIRES: check_start_ttl has found nothing.
   lease_memory leases{};
+  /// The node has set a damaged store aside, so it belongs to a cluster that exists already.
+  bool replaces_damaged = false;
 };
 
 /// The voters by a store's content. Not known() before its cluster has formed.

@@ -32,8 +32,9 @@ joining::joining(join_setup setup, time_point now)
   if (state.formation && state.formation->formed)
     self_.cluster = state.formation->cluster;
   else
-    guard_.emplace(self_, founding_wait_);
-  admission_.emplace(self_.node_name, std::move(*setup.voter), founding_wait_ == duration::zero(),
+    guard_.emplace(self_, founding_wait_, setup.voter->replaces_damaged);
+  admission_.emplace(self_.node_name, std::move(*setup.voter),
+                     guard_ ? guard_->may_found_at_once() : founding_wait_ == duration::zero(),
                      now);
 }
 

@@ -37,6 +37,15 @@ void keep_writing(kept_nodes& nodes, const std::string& until_gone) {
   }));
 }
 
+void damage_a_slot(const std::string& file) {
+  sqlite3* db = nullptr;
+  REQUIRE(sqlite3_open(file.c_str(), &db) == SQLITE_OK);
+  CHECK(
+    sqlite3_exec(db, "UPDATE accepted SET value = x'00' WHERE slot = 2", nullptr, nullptr, nullptr)
+    == SQLITE_OK);
+  sqlite3_close(db);
+}
+
 /// A small disk on a directory, unmounted at the end.
 struct small_disk {
   small_disk(std::string where, const std::string& size) : path(std::move(where)) {
@@ -144,31 +153,56 @@ TEST_CASE("disk: a sync fails, its voter stops with the file and the cause, the 
   check_others(nodes, "again");
 }
 
-TEST_CASE("disk: a damaged row, a torn file: the voter does not start, the others go on") {
+TEST_CASE("disk: a damaged row, a torn file: the node comes back as a new voter") {
   kept_nodes nodes;
   REQUIRE(nodes.run("put", {"cfg", "k", "1"}).status == 0);
-  nodes.running["a"]->signal(SIGTERM);
-  REQUIRE(nodes.running["a"]->wait(in_time) == 0);
   const auto file = nodes.dir("a") + "/voter.db";
-  sqlite3* db = nullptr;
-  REQUIRE(sqlite3_open(file.c_str(), &db) == SQLITE_OK);
-  CHECK(
-    sqlite3_exec(db, "UPDATE accepted SET value = x'00' WHERE slot = 2", nullptr, nullptr, nullptr)
-    == SQLITE_OK);
-  sqlite3_close(db);
-  const auto start = [&] {
-    return nodes.mark.run(
-      nodes.args("node", {"--name", "a", "--data-dir", nodes.dir("a"), "--join-timeout", "5s"}));
-  };
-  auto again = start();
-  CHECK(again.status == 69);
-  CHECK(contains(again.err, file + ": slot 2 does not match its checksum"));
-  check_others(nodes, "one");
-  fs::resize_file(file, fs::file_size(file) / 2);
-  again = start();
-  CHECK(again.status == 69);
-  CHECK(contains(again.err, file));
-  check_others(nodes, "two");
+  for (const bool torn : {false, true}) {
+    nodes.running["a"]->signal(SIGTERM);
+    REQUIRE(nodes.running["a"]->wait(in_time) == 0);
+    const auto before = nodes.mark.run({"store", "inspect", nodes.dir("a"), "--json"}).json();
+    if (torn)
+      fs::resize_file(file, fs::file_size(file) / 2);
+    else
+      damage_a_slot(file);
+    nodes.begin("a");
+    nodes.wait_ready("a");
+    const auto said = nodes.running["a"]->read_errors(100ms);
+    CHECK(contains(said, "has set its damaged store aside"));
+    CHECK(contains(said, torn ? file : file + ": slot 2 does not match its checksum"));
+    CHECK_FALSE(fs::exists(nodes.dir("a") + "/damaged-voter"));
+    CHECK_FALSE(contains(nodes.run("members", {"--json"}).json().at("voters").dump(),
+                         before.at("voter").dump()));
+  }
+  nodes.running["b"]->kill_now();
+  check_others(nodes, "others");
+}
+
+TEST_CASE("disk: voters that are all damaged found no cluster, and keep their files") {
+  kept_nodes nodes;
+  REQUIRE(nodes.run("put", {"cfg", "k", "1"}).status == 0);
+  for (const auto& name : nodes.names)
+    nodes.running[name]->signal(SIGTERM);
+  for (const auto& name : nodes.names) {
+    REQUIRE(nodes.running[name]->wait(in_time));
+    damage_a_slot(nodes.dir(name) + "/voter.db");
+  }
+  // Nobody could replace a voter whose list has no majority without it.
+  const auto alone = nodes.mark.run({"node", "--name", "a", "--data-dir", nodes.dir("a"),
+                                     "--voters", nodes.voters.substr(0, nodes.voters.rfind(','))});
+  CHECK(alone.status == 69);
+  CHECK(contains(alone.err, "move the directory away"));
+  CHECK_FALSE(fs::exists(nodes.dir("a") + "/damaged-voter"));
+
+  nodes.flags.insert(nodes.flags.end(), {"--first-start", "--join-timeout", "4s"});
+  for (const auto& name : nodes.names)
+    nodes.begin(name);
+  for (const auto& name : nodes.names) {
+    CHECK(nodes.running[name]->wait(in_time).value_or(0) != 0);
+    CHECK(contains(nodes.running[name]->read_errors(1s), "founds no new cluster"));
+    const auto kept = nodes.mark.run({"store", "inspect", nodes.dir(name) + "/damaged-voter"});
+    CHECK(contains(kept.err, "slot 2 does not match"));
+  }
 }
 
 TEST_CASE("disk: a copy of a data directory is refused, whether the original runs or not") {
