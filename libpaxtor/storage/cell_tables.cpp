@@ -140,14 +140,9 @@ void cell_tables::create_table(registry::cell_area area, cell_summary& summary) 
   summary.tally(area) = {};
 }
 
-std::uint64_t cell_tables::read_number(const char* query) {
-  auto result = db_.use(query);
-  return result.step() ? result.number(0) : 0;
-}
-
 void cell_tables::check_format() {
-  const auto version = read_number("PRAGMA user_version");
-  if (read_number("PRAGMA application_id") != cell_application_id || version == 0)
+  const auto version = db_.query_number("PRAGMA user_version");
+  if (db_.query_number("PRAGMA application_id") != cell_application_id || version == 0)
     throw db_error(db_.file() + ": is damaged, or does not hold a voter's saved state",
                    db_fault::damaged);
   if (version > format)
@@ -328,7 +323,7 @@ void cell_tables::forget_erased(std::size_t most, cell_summary& summary) {
 }
 
 std::uint64_t cell_tables::free_pages() {
-  return read_number("PRAGMA freelist_count");
+  return db_.query_number("PRAGMA freelist_count");
 }
 
 } // namespace paxtor::storage

@@ -108,7 +108,6 @@ private:
     return area == registry::cell_area::main ? main_ : staged_;
   }
   void create_table(registry::cell_area area, cell_summary& summary);
-  [[nodiscard]] std::uint64_t read_number(const char* query);
   /// Reads the table without its indexes, and adds up its rows.
   [[nodiscard]] registry::row_tally check_rows(registry::cell_area area,
                                                const std::function<void()>& on_row);

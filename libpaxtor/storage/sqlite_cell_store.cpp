@@ -62,13 +62,13 @@ constexpr std::chrono::minutes unreadable_patience{5};
 
 void ignore_progress(const char* /*step*/, std::uint64_t /*done*/, std::uint64_t /*total*/) {}
 
-/// None: there is no such file.
-std::optional<std::filesystem::file_time_type::duration> age_of(const std::string& path) {
-  std::error_code missing;
-  const auto written = std::filesystem::last_write_time(path, missing);
-  if (missing)
-    return std::nullopt;
-  return std::filesystem::file_time_type::clock::now() - written;
+/// The note is empty until a start has failed to read the file, and goes when one has succeeded.
+std::chrono::nanoseconds time_since_first_failed_start(const std::string& note, const char* error) {
+  std::error_code unknown;
+  if (std::filesystem::is_empty(note, unknown))
+    std::ofstream{note} << error;
+  const auto written = std::filesystem::last_write_time(note, unknown);
+  return unknown ? std::chrono::nanoseconds{0} : decltype(written)::clock::now() - written;
 }
 
 [[noreturn]] void throw_file_error(const std::string& path) {
@@ -197,9 +197,8 @@ struct sqlite_cell_store::database {
 void sqlite_cell_store::database::fail(const db_error& error) const {
   if (!writable || (error.fault() != db_fault::bad_page && error.fault() != db_fault::unreadable))
     throw_cell_error(error);
-  // The first note stays, for its age. It is not synced: without it the voter meets the page again.
-  if (const auto note = directory + recheck_note; !age_of(note))
-    std::ofstream{note} << error.what();
+  // It is not synced: without it the voter meets the page again.
+  std::ofstream{directory + recheck_note, std::ios::app}.close();
   throw registry::cell_store_error(std::string{error.what()}
                                    + "; the voter checks the whole file at its next start");
 }
@@ -233,7 +232,8 @@ void sqlite_cell_store::database::open(access how, const check_progress& progres
 }
 
 bool sqlite_cell_store::database::load_sums(cell_tables& tables, const sums_link& link) try {
-  if (age_of(directory + recheck_note) || !sums->load(directory + sums_file, link))
+  if (::access((directory + recheck_note).c_str(), F_OK) == 0
+      || !sums->load(directory + sums_file, link))
     return false;
   if (!sums->in_checkpoint())
     tables.db().check_pages(0, first_pages);
@@ -362,7 +362,8 @@ sqlite_cell_store::sqlite_cell_store(const std::string& directory, voter_id owne
       ::unlink(note.c_str());
     throw;
   } catch (const registry::cell_store_error&) {
-    if (db_->failure->fault() == db_fault::unreadable && age_of(note) >= unreadable_patience)
+    if (db_->writable && db_->failure->fault() == db_fault::unreadable
+        && time_since_first_failed_start(note, db_->failure->what()) >= unreadable_patience)
       throw registry::cell_damage(db_->file + ": no start could read it for "
                                   + std::to_string(unreadable_patience.count()) + " minutes");
     throw;
@@ -388,12 +389,14 @@ void sqlite_cell_store::add_owner(voter_id heir) {
 void sqlite_cell_store::check_whole(const check_progress& progress) {
   if (db_->checked)
     return;
+  // After a crash in a checkpoint, pages that the WAL hides differ from their sums, rightly.
+  if (db_->sums->in_checkpoint())
+    db_->sums->forget(page_file::database, 0,
+                      std::filesystem::file_size(db_->file) / db_page_bytes);
   std::ignore = db_->read([&](cell_tables& tables) {
     tables.check_whole(progress ? progress : ignore_progress);
     return true;
   });
-  // The pages that are free, too: a voter's scrub would stop at them.
-  check_pages(0, std::numeric_limits<std::uint64_t>::max());
 }
 
 bool sqlite_cell_store::check_pages(std::uint64_t first, std::uint64_t count) {

@@ -209,6 +209,15 @@ void connection::execute(const std::string& text) {
   throw_vfs_error();
 }
 
+std::uint64_t connection::query_number(const std::string& text) {
+  sqlite3_stmt* raw = nullptr;
+  if (sqlite3_prepare_v2(db_, text.c_str(), -1, &raw, nullptr) != SQLITE_OK)
+    fail(db_, file_);
+  const std::unique_ptr<sqlite3_stmt, decltype(&sqlite3_finalize)> prepared{raw, sqlite3_finalize};
+  statement query{db_, raw, file_};
+  return query.step() ? query.number(0) : 0;
+}
+
 void connection::check_integrity(const std::function<void()>& still_working) {
   constexpr int steps_between_calls = 100'000;
   auto callback = still_working;

@@ -73,6 +73,8 @@ public:
 
   /// Several statements, or a pragma, that are not worth keeping.
   void execute(const std::string& text);
+  /// The same for a query. Returns the first column of its first row, or 0.
+  [[nodiscard]] std::uint64_t query_number(const std::string& text);
 
   /// Reads all pages that are in use, and compares each index with its table. Calls `still_working`
   /// now and then, which must not throw. Throws db_error.

@@ -45,6 +45,7 @@ std::FILE* hooked_fopen(const char* path, const char* mode) __asm__("fopen");
 std::FILE* hooked_fdopen(int fd, const char* mode) __asm__("fdopen");
 int hooked_mkostemp(char* pattern, int flags) __asm__("mkostemp");
 int hooked_fsync(int fd) __asm__("fsync");
+int hooked_fdatasync(int fd) __asm__("fdatasync");
 int hooked_rename(const char* from, const char* to) __asm__("rename");
 int hooked_unlink(const char* path) __asm__("unlink");
 int hooked_ftruncate(int fd, off_t size) __asm__("ftruncate");
@@ -70,6 +71,10 @@ int hooked_mkostemp(char* pattern, int flags) {
 
 int hooked_fsync(int fd) {
   return call_or_fail("fsync", __builtin_return_address(0), -1, fd);
+}
+
+int hooked_fdatasync(int fd) {
+  return call_or_fail("fdatasync", __builtin_return_address(0), -1, fd);
 }
 
 int hooked_rename(const char* from, const char* to) {

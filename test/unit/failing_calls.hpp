@@ -13,10 +13,10 @@
 
 namespace paxtor::test {
 
-/// While it lives, `before_call` runs before each open, fopen, fdopen, mkostemp, fsync, rename,
-/// unlink, ftruncate, flock, fstatfs and statx, except those of SQLite and the C++ library. If it
-/// returns true, the call fails with EIO. Only one may live at a time, and no call may be under way
-/// when it ends.
+/// While it lives, `before_call` runs before each open, fopen, fdopen, mkostemp, fsync, fdatasync,
+/// rename, unlink, ftruncate, flock, fstatfs and statx, except those of SQLite and the C++ library.
+/// If it returns true, the call fails with EIO. Only one may live at a time, and no call may be
+/// under way when it ends.
 class call_hook {
 public:
   using function = std::function<bool(std::string_view call)>;

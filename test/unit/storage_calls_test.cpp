@@ -214,6 +214,18 @@ TEST_CASE("failing calls: an unfinished backup has no name, also without O_TMPFI
   }
 }
 
+TEST_CASE("failing calls: without O_TMPFILE, the copy of a backup is synced before its rename") {
+  const folder dir;
+  calls made;
+  const paxtor::test::call_hook hook{[&made](std::string_view call) {
+    made.emplace_back(call);
+    return call == "open" && std::ranges::count(made, "open") == 1;
+  }};
+  REQUIRE(storage::write_snapshot_file(dir.path + "/backup", backup_of("new")).ok());
+  const calls ending{"mkostemp", "fsync", "rename", "open", "fsync"};
+  CHECK_FALSE(std::ranges::search(made, ending).empty());
+}
+
 TEST_CASE("failing calls: a backup on a disk that fills leaves the earlier one") {
   const auto large = backup_of(std::string(1'500'000, 'x'));
   for (const std::uint64_t room : {0U, 50U, 5000U, 1'100'000U, 1'500'000U}) {

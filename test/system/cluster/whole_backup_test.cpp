@@ -12,9 +12,13 @@
 #include <doctest/doctest.h>
 #include <sys/stat.h>
 
+#include "libpaxtor/base/random.hpp"
+#include "libpaxtor/registry/cells/map_cell_store.hpp"
+#include "libpaxtor/registry/image.hpp"
 #include "libpaxtor/storage/cell_tables.hpp"
 #include "libpaxtor/storage/snapshot_file.hpp"
 #include "test/system/cluster/support.hpp"
+#include "tools/state/stamp_store.hpp"
 
 namespace whole_backup_test {
 
@@ -165,6 +169,39 @@ TEST_CASE("whole backup: inspect, restore and export agree on a missing or outda
   rewrite_backup(cluster.backup, copy,
                  [](row_list& rows) { rows.front().stamp = rows.front().stamp.next(); });
   check_refused("out of date");
+}
+
+TEST_CASE("whole backup: the store of stamps adds up as a store of rows does") {
+  paxtor::generator random{1};
+  const auto stamps = paxtor::tools::make_stamp_store();
+  registry::map_cell_store model;
+  for (std::uint64_t stamp = 1; stamp <= 200; ++stamp) {
+    const auto area = random.chance(50) ? registry::cell_area::main : registry::cell_area::staged;
+    const row_list rows{{std::to_string(random.below(5)), paxtor::index{stamp}, 0, 0,
+                         paxtor::blob{random.chance(40) ? "" : "head"}}};
+    const bool promotes = random.chance(5);
+    for (registry::cell_store* store : {stamps.get(), static_cast<registry::cell_store*>(&model)}) {
+      store->write(area, rows, {});
+      if (promotes)
+        store->promote_staged({});
+    }
+    REQUIRE(stamps->tally(area).cells == model.tally(area).cells);
+    REQUIRE(stamps->tally(area).checksum == model.tally(area).checksum);
+  }
+}
+
+TEST_CASE("whole backup: one of a later release is not called damaged") {
+  const scratch files;
+  registry::image_writer image;
+  image.text("paxtor registry");
+  image.number(registry::image_version + 1);
+  const auto file = storage::make_snapshot_file(
+    {"shop", paxtor::cluster_id{7}, 3000, 1000, paxtor::slot{1}, paxtor::index{1}},
+    paxtor::blob{image.take()});
+  REQUIRE(storage::write_snapshot_file(files.file("backup"), file).ok());
+  const auto result = marked{}.run({"snapshot", "inspect", files.file("backup")});
+  CHECK(result.status == 1);
+  CHECK_MESSAGE(contains(result.err, "holds data of a newer version"), result.err);
 }
 
 TEST_CASE("whole backup: a leader that has lost a row gives no backup and no export") {
