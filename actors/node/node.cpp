@@ -133,9 +133,8 @@ caf::expected<std::shared_ptr<node>> node::join(caf::actor_system& sys, const pl
   if (how == outcome::joined) {
     if (result->data_)
       result->data_->joined();
-    // The cluster has a majority without the damaged voter, and so all that it had decided.
     if (result->data_ && what.keeps_log())
-      storage::damaged_store{what.options.data_dir}.remove();
+      result->remove_damaged_store();
     // Joining can be quicker than that, and the first lock needs a guardian too.
     if (result->guardian_)
       result->guardian_->await_first_start();
@@ -291,6 +290,17 @@ caf::error node::start_voter(const std::string& seal, bool may_set_aside) {
     progress_->voters_are(std::move(names));
   }
   return {};
+}
+
+void node::remove_damaged_store() const {
+  const storage::damaged_store damaged{plan_.options.data_dir};
+  if (!damaged.exists())
+    return;
+  damaged.remove_those_of(cluster_id{status().cluster_id});
+  if (damaged.exists())
+    log_.warn("keeps the files of a damaged voter, which may be of another cluster: remove them if "
+              "this cluster has all data",
+              {{"folder", damaged.folder()}});
 }
 
 caf::expected<std::uint16_t> node::start_hub(const session::hello_frame& hello) {

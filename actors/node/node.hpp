@@ -120,6 +120,8 @@ private:
   [[nodiscard]] std::function<void(const paxos::configuration&)> guardian_news() const;
   /// `may_set_aside`: a blank store takes the place of a damaged one.
   [[nodiscard]] caf::error start_voter(const std::string& seal, bool may_set_aside);
+  /// REQUIRES: the node has joined, so its cluster has a majority.
+  void remove_damaged_store() const;
   /// Takes the data directory, if there is one. Its lives that have ended are proofs (F4).
   [[nodiscard]] caf::error open_data(agent_setup& setup);
   /// Null if it is off, or there can be none: then a line has said why.

@@ -13,10 +13,14 @@ constexpr std::chrono::seconds report_check_every{5};
 
 /// Nobody could repair this voter. So if the check of its whole file has found damage, it goes on,
 /// and serves the keys whose pages match their checksums. Without valid checksums it fails again.
-std::shared_ptr<registry::cell_store> open_unrepairable(store_access& store,
-                                                        std::size_t engine_bytes) try {
+std::shared_ptr<registry::cell_store>
+open_unrepairable(store_access& store, std::size_t engine_bytes, const net::logger& log) try {
   return store.cells(engine_bytes);
-} catch (const registry::cell_damage&) {
+} catch (const registry::cell_damage& error) {
+  log.error(
+    "its saved state is damaged, and no other voter can repair it: see \"No voter has whole "
+    "state\" in docs/operate/recovery.md",
+    {{"why", error.what()}});
   return store.cells(engine_bytes);
 }
 
@@ -24,15 +28,15 @@ std::shared_ptr<registry::cell_store> open_unrepairable(store_access& store,
 
 storage::check_progress log_progress(net::logger log) {
   using clock = std::chrono::steady_clock;
-  return [log = std::move(log), next = clock::now() + std::chrono::seconds{1}](
-           const char* step, std::uint64_t done, std::uint64_t total) mutable {
+  return [log = std::move(log), next = clock::time_point{}](const char* step, std::uint64_t done,
+                                                            std::uint64_t total) mutable {
     if (clock::now() < next)
       return;
     next = clock::now() + report_check_every;
     if (total == 0)
       log.info(step);
     else
-      log.info(step, {{"rows_checked", done}, {"rows_in_all", total}});
+      log.info(step, {{"percent", done * 100 / total}});
   };
 }
 
@@ -43,8 +47,9 @@ registry::cell_storage open_cells(store_access& store, paxos::recovered& state,
   auto damage = repairable ? store.noted_damage() : std::string{};
   try {
     if (damage.empty()) {
-      const registry::cell_storage found{
-        repairable ? store.cells(engine_bytes) : open_unrepairable(store, engine_bytes), limits};
+      const registry::cell_storage found{repairable ? store.cells(engine_bytes)
+                                                    : open_unrepairable(store, engine_bytes, log),
+                                         limits};
       // A process that was killed may have left writes that only the kernel has.
       found.store->sync();
       const auto why = session::check_cell_store(state, found);

@@ -52,8 +52,10 @@ caf::expected<voter_handles> spawn_voter(caf::actor_system& sys, voter_setup set
   result.stored = session::stored_voters(*state);
   if (result.stored.known())
     result.cluster = state->formation->cluster;
+  // A store that an operator has restored from a backup is meant to found a cluster.
+  const bool replaces_damaged = setup.replaces_damaged && !state->seed;
   result.start = {std::move(state),           store->openings(), std::move(setup.initial_names),
-                  std::move(setup.addresses), store->leases(),   setup.replaces_damaged};
+                  std::move(setup.addresses), store->leases(),   replaces_damaged};
   if (!store->in_place())
     result.storage = net::spawn_own_thread<storage_actor>(sys, setup.name, store, setup.peers);
   result.snapshots = net::spawn_own_thread<snapshot_actor>(sys, setup.name, cells);

@@ -10,6 +10,7 @@
 #include "libpaxtor/storage/db_error.hpp"
 #include "libpaxtor/storage/directory_sync.hpp"
 #include "libpaxtor/storage/file_bytes.hpp"
+#include "libpaxtor/storage/sqlite_inspect.hpp"
 
 namespace paxtor::storage {
 
@@ -42,7 +43,7 @@ bool damaged_store::exists() const {
 }
 
 void damaged_store::set_aside() const {
-  if (!create_synced_directory(draft(), 0700))
+  if (!create_synced_directory(folder(), 0700) || !create_synced_directory(draft(), 0700))
     throw_move_error(draft(), errno);
   resume();
 }
@@ -57,18 +58,25 @@ void damaged_store::resume() const try {
       fs::rename(entry.path(), draft() / name);
   sync_names(draft());
   sync_names(directory_);
-  if (exists())
-    fs::remove_all(draft());
-  else
-    fs::rename(draft(), folder());
-  sync_names(directory_);
+  int number = 1;
+  while (fs::exists(folder() + "/" + std::to_string(number)))
+    ++number;
+  fs::rename(draft(), folder() + "/" + std::to_string(number));
+  sync_names(folder());
 } catch (const std::filesystem::filesystem_error& error) {
   throw_move_error(folder(), error.code().value());
 }
 
-void damaged_store::remove() const {
-  std::error_code stays; // It only takes space.
-  std::filesystem::remove_all(folder(), stays);
+void damaged_store::remove_those_of(cluster_id cluster) const try {
+  namespace fs = std::filesystem;
+  const std::vector<fs::directory_entry> voters{fs::directory_iterator{folder()}, {}};
+  for (const auto& voter : voters)
+    if (const auto formation = inspect(voter.path()).formation;
+        formation && formation->cluster == cluster)
+      fs::remove_all(voter.path());
+  fs::remove(folder());
+} catch (const std::filesystem::filesystem_error&) {
+  // What is left only takes space.
 }
 
 } // namespace paxtor::storage

@@ -110,8 +110,6 @@ void sqlite_store::database::open(const std::string& file, voter_id fresh, acces
     tables.emplace(file, reading ? sqlite_tables::access::read : sqlite_tables::access::write);
     adopting = how == access::adopt;
     salvaging = how == access::salvage;
-    if (how == access::make && !tables->blank())
-      tables->check_whole();
     const auto lost = tables->blank() ? "" : tables->lost_log();
     if (!lost.empty() && salvaging)
       losses.push_back(lost);
@@ -122,8 +120,15 @@ void sqlite_store::database::open(const std::string& file, voter_id fresh, acces
     warning = tables->dropped_commit();
     if (reading)
       return;
-    if (!adopting && !tables->blank())
+    // SQLite's lock has ended if `lost_log` has opened the file to compare it with the link.
+    if (std::uint64_t was_open = 0; !adopting && !tables->blank() && tables->lacks_log()
+                                    && tables->read_fact(open_fact, was_open) && was_open == 1)
+      tables.emplace(file, sqlite_tables::access::write);
+    // Only now, because a file without its log may look damaged until the log is put back.
+    if (!adopting && !tables->blank()) {
+      tables->check_whole();
       check_place(file);
+    }
     auto& db = tables->db();
     if (!lost.empty()) {
       // Before there is a log again, with which it would pass for whole until it is replaced.

@@ -81,6 +81,7 @@ public:
   void check_whole();
   /// The WAL is there, but has lost a commit that was synced.
   [[nodiscard]] bool has_damaged_log() const;
+  [[nodiscard]] bool lacks_log() const { return log_ == log_state::missing; }
 
   /// Makes the tables in a blank file.
   void make();

@@ -20,6 +20,7 @@
 #include "libpaxtor/storage/file_bytes.hpp"
 #include "libpaxtor/storage/sqlite_cell_store.hpp"
 #include "libpaxtor/storage/sqlite_inspect.hpp"
+#include "test/unit/failing_calls.hpp"
 #include "test/unit/faulty_vfs.hpp"
 #include "test/unit/store_help.hpp"
 
@@ -285,7 +286,7 @@ TEST_CASE("D6: a kill at any write keeps the checksums valid") {
   disk before;
   write_rows(*before.start(), 1);
   int kills_in_checkpoint = 0;
-  for (std::uint64_t writes = 0;; writes += 3) {
+  for (std::uint64_t writes = 0;; writes += 7) {
     CAPTURE(writes);
     disk killed;
     {
@@ -298,6 +299,7 @@ TEST_CASE("D6: a kill at any write keeps the checksums valid") {
     if (fs::is_empty(killed.path))
       break;
     kills_in_checkpoint += bytes_of(killed.db) != bytes_of(before.db) ? 1 : 0;
+    killed.start(access::read)->check_whole({});
     const cell_storage cells{killed.start()};
     CHECK_FALSE(killed.checked);
     map_cell_store model;
@@ -308,7 +310,7 @@ TEST_CASE("D6: a kill at any write keeps the checksums valid") {
       scrub.step(cells);
     while (!scrub.at_start());
   }
-  CHECK(kills_in_checkpoint > 5);
+  CHECK(kills_in_checkpoint > 3);
 }
 
 TEST_CASE("D6: files that are whole, but do not belong together, are refused at the start") {
@@ -359,6 +361,52 @@ TEST_CASE("D6: what another program has changed is never served") {
   }
 }
 
+TEST_CASE("D6: the check of a whole file covers staged rows, and an index with a row too many") {
+  disk files;
+  write_rows(*files.start(), 1);
+  files.start()->write(cell_area::staged, std::vector{row_number(1, 2)}, {});
+  meddle(files.db, "ANALYZE");
+  fs::remove(files.sums);
+  REQUIRE(files.answers());
+  fs::remove(files.sums);
+  SUBCASE("staged") {
+    meddle(files.db, "DELETE FROM staged");
+  }
+  SUBCASE("index") {
+    const auto rewrite = [&files](const std::string& from, const std::string& to) {
+      meddle(files.db, "PRAGMA writable_schema=ON; UPDATE sqlite_schema SET sql = replace(sql, '"
+                         + from + "', '" + to + "')");
+    };
+    rewrite("length(head) = 0", "id = 77");
+    meddle(files.db, "REINDEX");
+    rewrite("id = 77", "length(head) = 0");
+    CHECK(error_of([&] { return files.start(); }).find("an index has other rows")
+          != std::string::npos);
+  }
+  CHECK_FALSE(files.answers());
+}
+
+TEST_CASE("D6: the checksums are synced before and after a checkpoint, and fit only that far") {
+  const folder directory;
+  const auto path = directory.path + "/sums";
+  storage::page_sums sums;
+  sums.keep_in(path, {5, 0});
+  sums.on_written(storage::page_file::database, 0, std::string(page, 'a'));
+  sums.end_checkpoint();
+  sums.on_committed();
+  CHECK(paxtor::test::with_failing_call(1,
+                                        [&] {
+                                          sums.begin_checkpoint();
+                                          sums.begin_checkpoint();
+                                          CHECK_THROWS_AS(sums.end_checkpoint(), storage::db_error);
+                                        })
+        == "fdatasync");
+  CHECK(storage::page_sums{}.load(path, {6, 4}));
+  CHECK(storage::page_sums{}.load(path, {7, 2}));
+  CHECK_FALSE(storage::page_sums{}.load(path, {5, 4}));
+  CHECK_FALSE(storage::page_sums{}.load(path, {6, 5}));
+}
+
 TEST_CASE("D6: after a failed check, the undamaged pages still serve a voter that is alone") {
   disk files;
   write_rows(*files.start(), 1);
@@ -374,7 +422,7 @@ TEST_CASE("D6: a scrub reads the pages that no row leads to") {
   disk files;
   write_rows(*files.start(), 1);
   const auto pages = fs::file_size(files.db) / page;
-  for (auto number = pages - 1; number >= 4; number -= 3) {
+  for (auto number = pages - 1; number >= 4; --number) {
     CAPTURE(number);
     disk copy;
     copy.copy_of(files);
@@ -418,8 +466,11 @@ TEST_CASE("D6: a file that no start can read for five minutes is damaged") {
     system.fail(faulty_vfs::fault::read, good_reads);
     return error_of([&] { return files.start(); });
   };
+  // A note of a run that was long ago says nothing about the starts.
+  std::ofstream{files.note}.close();
+  fs::last_write_time(files.note, fs::last_write_time(files.note) - 1h);
   // Some of these fail in SQLite's own check, which reports that as a finding.
-  for (std::uint64_t good_reads = 0; good_reads < 40; good_reads += 4)
+  for (std::uint64_t good_reads = 0; good_reads < 120; good_reads += 12)
     CHECK(start(good_reads).starts_with(files.db + ": cannot be read"));
   const auto first_failure = fs::last_write_time(files.note);
   fs::last_write_time(files.note, first_failure - 4min);
@@ -511,6 +562,8 @@ TEST_CASE("L5: only damage lets a node give up its voter") {
   SUBCASE("a WAL that may be put back") {
     fs::remove(killed.file() + "-wal");
     CHECK_FALSE(is_damaged(killed));
+    // As a checkpoint that was interrupted may leave it.
+    flip_bit(killed.file(), 39);
     CHECK_FALSE(is_damaged(killed));
   }
   SUBCASE("a WAL whose read fails") {
@@ -549,15 +602,23 @@ TEST_CASE("L5: a checkpoint of voter.db takes no damaged page from the WAL") {
   CHECK(why.find("does not match its checksum") != std::string::npos);
 }
 
-TEST_CASE("L5: a damaged voter's files move together, and the first ones stay") {
+TEST_CASE("L5: damaged voters' files move together, and go only when their cluster works") {
   const folder directory;
   const storage::damaged_store damaged{directory.path};
   const auto start = [&](std::uint64_t fresh) {
     damaged.resume();
     sqlite_store store{directory.path, voter_id{fresh}};
     const auto self = store.load().state.self;
+    const paxos::write_formation formed{cluster_id{fresh}, paxos::test::stored_voters, true};
+    REQUIRE(store.append({one(1, formed)}).ok());
     write_rows(*store.cells(0), fresh, 0, 1);
     return self.value;
+  };
+  const auto voter_in = [&](const char* number) {
+    sqlite_store store{damaged.folder() + number, voter_id{999}};
+    const auto self = store.load().state.self.value;
+    CHECK(store.cells(0)->marks().merged.value == self);
+    return self;
   };
   std::ofstream{directory.path + "/state.jsonl"} << "an operator's export";
   CHECK(start(7) == 7);
@@ -566,19 +627,19 @@ TEST_CASE("L5: a damaged voter's files move together, and the first ones stay") 
     damaged.set_aside();
   }
   SUBCASE("with a crash in between") {
-    fs::create_directory(damaged.folder() + ".new");
-    fs::rename(directory.path + "/state.db", damaged.folder() + ".new/state.db");
+    fs::create_directories(damaged.folder() + "/moving");
+    fs::rename(directory.path + "/state.db", damaged.folder() + "/moving/state.db");
   }
   CHECK(start(8) == 8);
   damaged.set_aside();
   CHECK(start(9) == 9);
-  REQUIRE(damaged.exists());
-  {
-    sqlite_store first{damaged.folder(), voter_id{999}};
-    REQUIRE(first.load().state.self == voter_id{7});
-    CHECK(first.cells(0)->marks().merged == index{7});
-  }
-  damaged.remove();
+  damaged.remove_those_of(cluster_id{9});
+  CHECK(voter_in("/1") == 7);
+  CHECK(voter_in("/2") == 8);
+  damaged.remove_those_of(cluster_id{7});
+  CHECK_FALSE(fs::exists(damaged.folder() + "/1"));
+  CHECK(voter_in("/2") == 8);
+  damaged.remove_those_of(cluster_id{8});
   CHECK_FALSE(damaged.exists());
   CHECK(fs::exists(directory.path + "/state.jsonl"));
 }

@@ -7,8 +7,10 @@
 #include <utility>
 
 #include "libpaxtor/session/voter/new_cluster.hpp"
+#include "libpaxtor/storage/damaged_store.hpp"
 #include "libpaxtor/storage/sqlite_cell_store.hpp"
 #include "libpaxtor/storage/sqlite_store.hpp"
+#include "tools/cli/exit_status.hpp"
 #include "tools/cli/progress.hpp"
 
 namespace paxtor::tools {
@@ -59,6 +61,16 @@ state_inspection inspect_state(const std::string& directory, voter_id owner) {
     found.damages.emplace_back(error.what());
   }
   return found;
+}
+
+void mention_damaged_voters(const std::string& directory) {
+  std::error_code none;
+  for (const auto& voter :
+       std::filesystem::directory_iterator{storage::damaged_store{directory}.folder(), none})
+    mention(
+      "this node has set a damaged voter aside; if that has the data which you need, run this "
+      "command on "
+      + voter.path().string());
 }
 
 } // namespace paxtor::tools

@@ -23,8 +23,11 @@ struct state_inspection {
   std::vector<std::string> damages;
 };
 
-/// Reads all pages and rows, checks that they belong to the snapshot in voter.db, and changes nothing.
+/// Reads all pages and rows, checks that they fit the snapshot in voter.db, and changes nothing.
 /// REQUIRES: no node uses the directory.
 [[nodiscard]] state_inspection inspect_state(const std::string& directory, voter_id owner);
+
+/// Tells the user if the node has set a voter aside, whose files may have what this store lacks.
+void mention_damaged_voters(const std::string& directory);
 
 } // namespace paxtor::tools

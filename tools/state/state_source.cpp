@@ -14,6 +14,7 @@
 #include "tools/state/backup_file.hpp"
 #include "tools/state/scratch_store.hpp"
 #include "tools/state/state_download.hpp"
+#include "tools/state/state_inspection.hpp"
 #include "tools/state/state_salvage.hpp"
 
 namespace paxtor::tools {
@@ -24,6 +25,7 @@ namespace {
 registry::machine registry_of_directory(const std::string& path,
                                         const cell_store_maker& make_salvage,
                                         progress_reporter& progress) {
+  mention_damaged_voters(path);
   const auto file = path + "/" + storage::sqlite_store::file_name;
   if (std::error_code ignored; !std::filesystem::exists(file, ignored))
     throw failure{"there is no " + file + ": give the data directory of a voter or standby",

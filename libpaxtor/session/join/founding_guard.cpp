@@ -79,9 +79,9 @@ founding_guard::ruling founding_guard::decide(time_point now, const std::vector<
   result.may_found = waited && (obstacle == nullptr || canary("FOUNDS_BESIDE_OLDER_CLUSTER"))
                      && !result.rejoin.valid() && !replaces_damaged_;
   if (replaces_damaged_ && waited && obstacle == nullptr && !result.rejoin.valid())
-    result.why = "this node has set its damaged store aside, and founds no new cluster: start the "
-                 "other voters. If a majority of them is lost, see \"A majority is lost for good\" "
-                 "in docs/operate/recovery.md";
+    result.why = "this node has set its damaged store aside, and founds no new cluster while its "
+                 "data directory has the folder damaged-voter: start the other voters. If a "
+                 "majority is damaged, see \"Damaged state\" in docs/operate/recovery.md";
   return result;
 }
 

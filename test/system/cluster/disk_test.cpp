@@ -170,7 +170,9 @@ TEST_CASE("disk: a damaged row, a torn file: the node comes back as a new voter"
     const auto said = nodes.running["a"]->read_errors(100ms);
     CHECK(contains(said, "has set its damaged store aside"));
     CHECK(contains(said, torn ? file : file + ": slot 2 does not match its checksum"));
-    CHECK_FALSE(fs::exists(nodes.dir("a") + "/damaged-voter"));
+    // The torn file does not tell its cluster any more.
+    CHECK(fs::exists(nodes.dir("a") + "/damaged-voter") == torn);
+    CHECK(contains(said, "keeps the files of a damaged voter") == torn);
     CHECK_FALSE(contains(nodes.run("members", {"--json"}).json().at("voters").dump(),
                          before.at("voter").dump()));
   }
@@ -181,6 +183,8 @@ TEST_CASE("disk: a damaged row, a torn file: the node comes back as a new voter"
 TEST_CASE("disk: voters that are all damaged found no cluster, and keep their files") {
   kept_nodes nodes;
   REQUIRE(nodes.run("put", {"cfg", "k", "1"}).status == 0);
+  const auto backup = nodes.files.file("backup");
+  REQUIRE(nodes.mark.run({"snapshot", "save", backup, "--voters", nodes.voters}).status == 0);
   for (const auto& name : nodes.names)
     nodes.running[name]->signal(SIGTERM);
   for (const auto& name : nodes.names) {
@@ -200,9 +204,25 @@ TEST_CASE("disk: voters that are all damaged found no cluster, and keep their fi
   for (const auto& name : nodes.names) {
     CHECK(nodes.running[name]->wait(in_time).value_or(0) != 0);
     CHECK(contains(nodes.running[name]->read_errors(1s), "founds no new cluster"));
-    const auto kept = nodes.mark.run({"store", "inspect", nodes.dir(name) + "/damaged-voter"});
+    const auto kept = nodes.mark.run({"store", "inspect", nodes.dir(name) + "/damaged-voter/1"});
     CHECK(contains(kept.err, "slot 2 does not match"));
   }
+
+  // A restored store founds a cluster. That is another one, so the damaged files stay.
+  nodes.flags.clear();
+  for (const auto& name : nodes.names) {
+    const auto restored = nodes.files.file("restored");
+    REQUIRE(nodes.mark.run({"snapshot", "restore", backup, "--data-dir", restored}).status == 0);
+    fs::rename(nodes.dir(name) + "/damaged-voter", restored + "/damaged-voter");
+    fs::remove_all(nodes.dir(name));
+    fs::rename(restored, nodes.dir(name));
+    nodes.begin(name);
+  }
+  for (const auto& name : nodes.names) {
+    nodes.wait_ready(name);
+    CHECK(fs::exists(nodes.dir(name) + "/damaged-voter/1/voter.db"));
+  }
+  CHECK(nodes.run("get", {"cfg", "k"}).out == "1\n");
 }
 
 TEST_CASE("disk: a copy of a data directory is refused, whether the original runs or not") {
