@@ -26,6 +26,10 @@ constexpr std::size_t least_snapshot_bytes = std::size_t{16} << 20;
 /// Election timeouts for which what somebody fetches is kept: longer than an answer is awaited.
 constexpr int catching_up_timeouts = 10;
 
+/// Election timeouts until a snapshot covers slots that a peer has taught. A voter that keeps
+/// falling behind makes no more snapshots than one in this time.
+constexpr int gap_timeouts = 10;
+
 } // namespace
 
 learner::learner(voter_id self, const recovered& state, configuration voters, timing times,
@@ -311,8 +315,8 @@ void learner::on_withheld(time_point now, voter_id from, const learned_values& t
   behind_upto_ = std::max(behind_upto_, told.decided_upto);
   // F8: this shows only that the slots are not on their way from this very peer. A follower gets
   // them from its leader, and a standby from the peer that it has asked.
-  const bool follows = heard_.at.voter.valid() && heard_.at.voter != self_
-                       && now - heard_at_ < times_.election_max;
+  const bool follows =
+    heard_.at.voter.valid() && heard_.at.voter != self_ && now - heard_at_ < times_.election_max;
   const auto sender = voters_.contains(self_) ? voter_id{} : fetching_from_;
   const auto expected = follows ? heard_.at.voter : sender;
   const auto waited = now - std::max(progress_at_, caught_up_at_);
@@ -476,9 +480,23 @@ void learner::cut_log() {
   }
 }
 
+// L4: only the acceptor stores slots, so those that it has missed are a gap in the store. If the
+// other voters are lost, a new cluster would lose everything behind that gap.
+void learner::close_gap_in_store(time_point now) {
+  if (taught_upto_ <= source_.upto() || !voters_.contains(self_) || canary("GAPS_STAY_IN_STORE")) {
+    gap_since_.reset();
+  } else if (!gap_since_) {
+    gap_since_ = now;
+  } else if (now - *gap_since_ >= gap_timeouts * times_.election_max) {
+    want_snapshot_of(last_index_);
+    gap_since_.reset();
+  }
+}
+
 void learner::tick(time_point now) {
   source_.tick(now, catching_up_timeouts * times_.election_max);
   cut_log();
+  close_gap_in_store(now);
   if (!behind()) {
     learning_ = {};
     fetching_from_ = {};

@@ -136,6 +136,7 @@ private:
   /// How many slots up to the end of a snapshot stay in the log.
   [[nodiscard]] std::size_t slots_to_keep(slot upto) const;
   void cut_log();
+  void close_gap_in_store(time_point now);
   [[nodiscard]] snapshot_task begin_snapshot();
   /// `patience`: until the next question if this voter does not know that it is behind.
   /// `in_full`: the answer may be bulk data.
@@ -200,6 +201,8 @@ private:
   bool fetching_paused_ = false;
   index wanted_;
   slot lost_upto_;
+  /// Since then, only memory has some slots that a peer has taught.
+  std::optional<time_point> gap_since_;
 
   slot advanced_upto_; // the last that the own proposer was told
   slot told_upto_;     // the last that was decided by another's word

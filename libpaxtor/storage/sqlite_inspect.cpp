@@ -87,6 +87,7 @@ private:
     if (note_) {
       out_.snapshot = paxos::write_snapshot{note_->upto, note_->last, note_->voters, {}};
       out_.snapshot_bytes = note_->bytes;
+      out_.recoverable = note_->upto;
     }
   }
 
@@ -98,6 +99,8 @@ private:
       const ballot at{row.number(1), voter_id{row.number(2)}};
       if (row.number(4) != checksum("accepted", key_of(where, at), row.bytes(3)))
         note("slot " + to_string(where) + " does not match its checksum");
+      else if (where == out_.recoverable.next())
+        out_.recoverable = where;
       if (out_.slots++ == 0)
         out_.first = where;
       out_.last = where;

@@ -26,6 +26,8 @@ struct inspection {
   // Accepted values.
   slot first;
   slot last;
+  /// The snapshot and the undamaged values have all slots up to this one.
+  slot recoverable;
   std::uint64_t slots = 0;
   std::uint64_t slot_bytes = 0;
 

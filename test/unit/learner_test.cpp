@@ -53,6 +53,35 @@ TEST_CASE("a majority of distinct voters in one ballot decides") {
   CHECK(x.decided_upto() == slot{1});
 }
 
+TEST_CASE("L4: a voter stores a snapshot soon after a peer has taught it slots") {
+  const auto wait = 10 * timing{}.election_max;
+  const auto snapshot_at = [](learner& x, time_point now) {
+    x.tick(now);
+    return x.take_output().want_snapshot;
+  };
+  auto standby = make(d);
+  teach(standby, 3);
+  CHECK_FALSE(snapshot_at(standby, start));
+  CHECK_FALSE(snapshot_at(standby, start + wait));
+
+  auto x = make(a);
+  teach(x, 3);
+  CHECK_FALSE(snapshot_at(x, start));
+  CHECK_FALSE(snapshot_at(x, start + wait - duration{1}));
+  const auto task = snapshot_at(x, start + wait);
+  REQUIRE(task);
+  CHECK(task->upto == slot{3});
+  x.snapshot_made(task->upto, blob{"image"});
+  x.persisted(x.take_output().writes.back().id);
+  // Its own acceptor has this one.
+  x.step(start, a, proposed{at(2, a), slot{4}, value("x")});
+  x.step(start, a, accepted{at(2, a), slot{4}});
+  x.step(start, b, accepted{at(2, a), slot{4}});
+  REQUIRE(x.decided_upto() == slot{4});
+  CHECK_FALSE(snapshot_at(x, start + 2 * wait));
+  CHECK_FALSE(snapshot_at(x, start + 4 * wait));
+}
+
 TEST_CASE("votes may overtake the value") {
   auto x = make(a);
   x.step(start, b, accepted{at(2, a), slot{1}});

@@ -92,6 +92,7 @@ json to_json(const store_args& args, const inspection& found, const state_inspec
            {"snapshot", nullptr},
            {"state", nullptr},
            {"last_slot", last_slot_of(found).value},
+           {"recoverable_slot", found.recoverable.value},
            {"awaits_first_start", awaits_first_start(found)},
            {"stale_parts", found.stale_parts},
            {"file_bytes", found.file_bytes},
@@ -183,6 +184,7 @@ void print_table(const store_args& args, const inspection& found, const state_in
                                                   + " of voter " + to_string(found.promised.voter)
                                               : std::string{"nothing"}});
   out.add({"last slot", to_string(last_slot_of(found))});
+  out.add({"recoverable", "up to slot " + to_string(found.recoverable)});
   out.add({"accepted", found.slots == 0
                          ? std::string{"nothing"}
                          : "slots " + to_string(found.first) + " to " + to_string(found.last) + ", "
@@ -223,6 +225,7 @@ int run_inspect(const store_args& args) {
   const auto visit = actors::visit_data_dir(args.directory);
   if (!visit)
     return complain(visit.error());
+  mention_damaged_voters(args.directory);
   if (!has_store(args))
     return complain_no_store(args);
   auto found = storage::inspect(args.directory);
@@ -242,12 +245,13 @@ int run_inspect(const store_args& args) {
   if (is_log_intact)
     return complain(
       "keep the directory. If another voter's saved state is intact, start this node: "
-      "it copies that state when it finds the damage",
+      "it copies that state when it finds the damage. Otherwise see \"No voter has whole state\" "
+      "in "
+      "docs/operate/recovery.md",
       exit_failure);
-  return complain("if you cannot repair it, and a majority of the voters is intact, move "
-                    + args.directory
-                    + " away and start the node again: it rejoins as a new voter. Otherwise keep "
-                      "it, and see 'paxtor store force-new-cluster --help'",
+  return complain("if a majority of the voters is intact, start this node: it rejoins as a new "
+                  "voter, or says what it needs. Otherwise keep "
+                    + args.directory + ", and see 'paxtor store force-new-cluster --help'",
                   exit_failure);
 }
 
@@ -284,6 +288,7 @@ int run_force(const store_args& args) {
   const auto fail = [](std::string why) {
     return complain(make_error(errc::cannot_open, std::move(why)));
   };
+  mention_damaged_voters(args.directory);
   // Before the lock, which would make the directory.
   if (!has_store(args))
     return fail("there is no " + file_of(args) + ": no voter keeps its log here");
@@ -306,6 +311,10 @@ int run_force(const store_args& args) {
   if (!now.why.empty())
     return fail(args.directory + ": " + now.why);
   const auto old = to_string(now.old_cluster);
+  if (now.left_out > 0)
+    complain("warning: this voter's log has a gap, so its last " + std::to_string(now.left_out)
+               + " slots would be lost; another voter's directory may have them",
+             0);
   if (!confirmed(args, old))
     return complain("that is not the cluster's id, " + old + ": nothing was changed", exit_failure);
   storage::sqlite_store store{args.directory, voter, storage::sqlite_store::access::adopt};
@@ -377,8 +386,8 @@ Example:
     ->type_name("CLUSTER");
   force->footer(
     R"(Use it only if a majority of the voters' data directories is lost for good. Stop all nodes,
-and choose the remaining directory with the highest "last slot" in 'paxtor store inspect'. If no
-directory is left, use 'paxtor snapshot restore'.
+and choose the remaining directory with the highest "recoverable" in 'paxtor store inspect'. If
+no directory is left, use 'paxtor snapshot restore'.
 
 It can lose data: writes that reached only the lost voters are gone, and writes that this voter
 had accepted count as committed even if they never were. The new cluster has a new id, so nodes

@@ -167,6 +167,38 @@ TEST_CASE("store: wrong directories and files give one clear line and a status")
   CHECK(contains(newer.err, "newer version of paxtor (format 99"));
 }
 
+TEST_CASE("store force-new-cluster: a voter that has missed slots loses none behind them") {
+  kept_nodes nodes;
+  nodes.running["a"]->kill_now();
+  REQUIRE(nodes.run("put", {"cfg", "missed", "1"}).status == 0);
+  nodes.begin("a");
+  nodes.wait_ready("a");
+  nodes.running["c"]->kill_now();
+  REQUIRE(nodes.run("put", {"cfg", "later", "2"}).status == 0);
+  // A copy shows what the directory would give if its voter were killed now.
+  const auto copy = nodes.files.file("copy");
+  nlohmann::json found;
+  REQUIRE(eventually(in_time, [&] {
+    fs::remove_all(copy);
+    std::error_code changed_meanwhile;
+    fs::copy(nodes.dir("a"), copy, changed_meanwhile);
+    const auto inspected = store(nodes, {"inspect", copy, "--json"});
+    found = inspected.status == 0 ? inspected.json() : nlohmann::json{};
+    return found.is_object() && found["recoverable_slot"] == found["last_slot"];
+  }));
+  for (const auto& name : nodes.names)
+    nodes.running[name]->kill_now();
+  REQUIRE(
+    store(nodes, {"force-new-cluster", nodes.dir("a"), "--yes-i-lose-data", found["cluster"]["id"]})
+      .status
+    == 0);
+  nodes.voters = nodes.voters.substr(0, nodes.voters.find(','));
+  nodes.begin("a");
+  nodes.wait_ready("a");
+  CHECK(nodes.run("get", {"cfg", "missed"}).out == "1\n");
+  CHECK(nodes.run("get", {"cfg", "later"}).out == "2\n");
+}
+
 TEST_CASE("store force-new-cluster: one voter of three is left, and goes on with what it had") {
   kept_nodes nodes;
   // So that a is one of the majority that stores the entry.
