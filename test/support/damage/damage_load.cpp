@@ -158,6 +158,7 @@ struct damage_load::host {
     for (const auto& [number, version] : versions)
       requests.emplace(number, send(number));
     for (auto& [number, request] : requests) {
+      // NOLINTNEXTLINE(performance-move-const-arg): CAF 1.x cannot copy it.
       auto found = receive<std::int64_t>(std::move(request));
       if (!found)
         found = ask<std::int64_t>(sleeper_name(number), [&, n = number] { return send(n); });

@@ -46,7 +46,7 @@ fs::path pick_file(const fs::path& dir, generator& random) {
     if (entry.is_regular_file() && entry.file_size() > 1)
       files.insert(files.end(), weight != weights.end() ? weight->second : 1, entry.path());
   }
-  if (const auto only = dir / setting("FILE"); std::ranges::count(files, only) != 0)
+  if (auto only = dir / setting("FILE"); std::ranges::count(files, only) != 0)
     return only;
   std::ranges::sort(files);
   return files.at(random.below(files.size()));
