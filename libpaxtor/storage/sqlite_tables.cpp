@@ -76,6 +76,12 @@ void sqlite_tables::check_whole() {
   for (auto row = db_.use("SELECT name, value, sum FROM facts"); row.step();)
     if (row.number(2) != checksum("facts", row.bytes(0), row.bytes(1)))
       damaged("'" + printable(shortened(row.bytes(0))) + "'");
+  // Two tables may have swapped their first pages. No checksum covers these rows, or their absence.
+  if (db_.query_number("SELECT count(*) FROM image WHERE typeof(bytes) != 'blob'") != 0)
+    damaged("the table of snapshots");
+  if (db_.query_number("SELECT count(*) FROM sqlite_schema WHERE name = 'place'") != 0
+      && db_.query_number("SELECT count(*) FROM place") != 1)
+    damaged("the table of the marker file");
 }
 
 bool sqlite_tables::has_damaged_log() const {

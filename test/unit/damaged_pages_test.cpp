@@ -56,17 +56,21 @@ void flip_bit(const std::string& path, std::size_t offset, std::uint64_t bit = 0
   overwrite(path, offset, {static_cast<char>(bytes_of(path).at(offset) ^ (1 << bit))});
 }
 
+void swap_pages(const std::string& path, std::size_t first_offset, std::size_t second_offset) {
+  const auto bytes = bytes_of(path);
+  overwrite(path, first_offset, bytes.substr(second_offset, page));
+  overwrite(path, second_offset, bytes.substr(first_offset, page));
+}
+
 /// Flips a bit, zeroes a page, or swaps two pages, within the first `size` bytes.
 void damage(const std::string& path, std::size_t size, generator& random) {
-  const auto bytes = bytes_of(path);
   const auto first = random.below(size / page) * page;
   const auto second = random.below(size / page) * page;
   const auto kind = random.below(4);
   if (kind == 0) {
     overwrite(path, first, std::string(page, '\0'));
   } else if (kind == 1) {
-    overwrite(path, first, bytes.substr(second, page));
-    overwrite(path, second, bytes.substr(first, page));
+    swap_pages(path, first, second);
   } else { // The first bytes of a page say how many rows it has.
     flip_bit(path, first + random.below(kind == 2 ? 12 : page), random.below(8));
   }
@@ -543,6 +547,22 @@ TEST_CASE("L5: random damage of voter.db loses no promise and no value unnoticed
     refused += found.outcome.ok() ? 0 : 1;
   }
   CHECK(refused > 100);
+}
+
+TEST_CASE("L5: tables of voter.db that have swapped their first pages are damage") {
+  // The facts, the accepted values, the snapshots, of which there is none, and the marker file.
+  for (std::size_t first = 1; first <= 4; ++first)
+    for (auto second = first + 1; second <= 4; ++second) {
+      CAPTURE(first);
+      CAPTURE(second);
+      const folder directory;
+      {
+        sqlite_store store{directory.path, owner};
+        fill(store);
+      }
+      swap_pages(directory.file(), first * page, second * page);
+      CHECK_FALSE(sqlite_store(directory.path, voter_id{999}).damage().empty());
+    }
 }
 
 TEST_CASE("L5: only damage lets a node give up its voter") {
