@@ -9,6 +9,7 @@
 #include <caf/system_messages.hpp>
 
 #include <paxtor/error.hpp>
+#include <paxtor/once.hpp>
 
 #include "actors/common/answers.hpp"
 #include "actors/singleton/name_table.hpp"
@@ -63,15 +64,20 @@ auto proxy_state::take_first() -> waiting_message {
 }
 
 bool proxy_state::refuse_missing(caf::mailbox_element& message, net::executor* context) {
-  const auto signature = std::ranges::find_if(missing_, [&](const std::string& candidate) {
-    return net::matches_signature(table_->system(), message.content(), candidate);
-  });
-  if (signature == missing_.end())
+  const auto& content = message.content();
+  // A durable singleton's handler need not name the key that a message begins with.
+  const bool has_key = !content.empty() && content.match_element<once>(0);
+  const auto takes = [&](const std::string& candidate) {
+    return net::matches_signature(table_->system(), content, candidate)
+           || (has_key && net::matches_signature(table_->system(), content, candidate, 1));
+  };
+  const auto signature = std::ranges::find_if(missing_, takes);
+  if (signature == missing_.end() || std::ranges::any_of(offered_, takes))
     return false;
-  const auto why = make_error(
-    errc::type_mismatch, name_.text() + " runs on a host whose type " + spec_.type
-                           + " does not have the message " + *signature
-                           + ": deploy the hosts first, and declare its types on both nodes");
+  const auto why = make_error(errc::type_mismatch,
+                              name_.text() + " runs on a host whose type " + spec_.type
+                                + " does not have the message " + *signature
+                                + ": deploy the hosts first, and declare its types on both nodes");
   auto sender = message.sender; // The answer takes it along, and this may be its last reference.
   if (!answer_with(why, message, context))
     table_->count_dropped(name_, 1, describe(why));
@@ -142,6 +148,7 @@ void proxy_state::connect(const caf::strong_actor_ptr& target, caf::strong_actor
     missing_.clear();
     if (offered != nullptr)
       std::ranges::set_difference(interface_, *offered, std::back_inserter(missing_));
+    offered_ = missing_.empty() ? std::set<std::string>{} : *offered;
     backlog_ = waiting_.size();
   }
   pass_part();

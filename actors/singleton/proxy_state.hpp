@@ -164,6 +164,8 @@ private:
   std::shared_ptr<net::instance_traffic> traffic_;
   /// The signatures of this handle that the target does not have. Changed like `by_`.
   std::vector<std::string> missing_;
+  /// Those that it has, if any are missing.
+  std::set<std::string> offered_;
 
   /// Recursive: a target that is just ending destroys the message that it gets, and a destructor
   /// may send to this name.

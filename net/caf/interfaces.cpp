@@ -90,15 +90,16 @@ std::set<std::string> interface_of_type(caf::actor_system& sys, const std::strin
   return portable_interface(sys, source(sys));
 }
 
-bool matches_signature(caf::actor_system& sys, const content& message, std::string_view signature) {
+bool matches_signature(caf::actor_system& sys, const content& message, std::string_view signature,
+                       std::size_t first) {
   const auto take = [&signature](std::string_view head) {
     const bool is_there = signature.starts_with(head);
     signature.remove_prefix(is_there ? head.size() : 0);
     return is_there;
   };
-  if (message.empty() || !take(request_begins))
+  if (message.size() <= first || !take(request_begins))
     return false;
-  for (std::size_t i = 0; i < message.size(); ++i) {
+  for (auto i = first; i < message.size(); ++i) {
     const auto take_element = [&](const std::string& name) {
       return take(portable_text(sys, name).append(i + 1 < message.size() ? "," : request_ends));
     };

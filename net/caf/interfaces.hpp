@@ -3,6 +3,7 @@
 /// \file
 /// Typed interfaces, as CAF spells them: a set of signatures, one for each message.
 
+#include <cstddef>
 #include <set>
 #include <string>
 #include <string_view>
@@ -17,8 +18,8 @@ namespace paxtor::net {
 [[nodiscard]] std::set<std::string> interface_of_type(caf::actor_system& sys,
                                                       const std::string& type);
 
-/// Whether `message` has the types of the signature's request.
+/// Whether `message` has the types of the signature's request, from its element `first` on.
 [[nodiscard]] bool matches_signature(caf::actor_system& sys, const content& message,
-                                     std::string_view signature);
+                                     std::string_view signature, std::size_t first = 0);
 
 } // namespace paxtor::net

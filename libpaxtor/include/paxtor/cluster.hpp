@@ -154,7 +154,8 @@ public:
       named(k, type, std::move(args), options, detail::interface_of_handle<Handle>));
   }
 
-  /// Sends `(once, args...)` with a new idempotency key to a durable singleton's handle.
+  /// Sends `args...` with a new idempotency key to a durable singleton's handle. A handler that
+  /// begins with `paxtor::once` gets that key.
   /// It sends the request again through any fail-over until `timeout`, and the request counts once.
   /// One that is sent again may be overtaken by later ones. The singleton's `current_sender` is
   /// not `self`.
@@ -167,15 +168,16 @@ public:
     timeout = within_limits(timeout);
     auto [relay, key] =
       relay_to(asker->home_system(), caf::actor_cast<caf::strong_actor_ptr>(singleton), timeout);
-    if constexpr (decltype(detail::check_request<Handle, once, Args...>())::value)
-      return detail::request_within(asker, caf::actor_cast<Handle>(std::move(relay)), timeout,
+    using target = typename detail::handle_for<Handle, once, Args...>::type;
+    if constexpr (decltype(detail::check_request<target, once, Args...>())::value)
+      return detail::request_within(asker, caf::actor_cast<target>(std::move(relay)), timeout,
                                     std::move(key), std::forward<Args>(args)...);
     else
       return detail::no_response{};
   }
 
-  /// As request_once, but without a key, and for any singleton. The handler may run several times,
-  /// so use it for reads, and for requests that are harmless to repeat.
+  /// As request_once, but it draws no key, and works for any singleton. The handler may run several
+  /// times, so use it for reads, and for requests that begin with a `paxtor::once` of your own.
   template <class Self, class Handle, class... Args>
   auto request_retrying(Self&& self, const Handle& singleton, std::chrono::milliseconds timeout,
                         Args&&... args) const {
@@ -184,8 +186,9 @@ public:
     auto relay = relay_to(asker->home_system(), caf::actor_cast<caf::strong_actor_ptr>(singleton),
                           timeout, asker->id())
                    .first;
-    if constexpr (decltype(detail::check_request<Handle, Args...>())::value)
-      return detail::request_within(asker, caf::actor_cast<Handle>(std::move(relay)), timeout,
+    using target = typename detail::handle_for<Handle, Args...>::type;
+    if constexpr (decltype(detail::check_request<target, Args...>())::value)
+      return detail::request_within(asker, caf::actor_cast<target>(std::move(relay)), timeout,
                                     std::forward<Args>(args)...);
     else
       return detail::no_response{};

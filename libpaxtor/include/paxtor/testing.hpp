@@ -99,7 +99,12 @@ public:
   [[nodiscard]] caf::expected<Answer> request(const Handle& receiver, Args&&... args) const {
     require_own(caf::actor_cast<caf::strong_actor_ptr>(receiver));
     const caf::scoped_actor self{system()};
-    if constexpr (decltype(detail::check_request<Handle, Args...>())::value) {
+    using target = typename detail::handle_for<Handle, Args...>::type;
+    if constexpr (!std::is_same_v<target, Handle>) {
+      return request<Answer>(
+        caf::actor_cast<target>(caf::actor_cast<caf::strong_actor_ptr>(receiver)),
+        std::forward<Args>(args)...);
+    } else if constexpr (decltype(detail::check_request<Handle, Args...>())::value) {
 #ifdef CAF_VERSION_MAJOR
       return receive<Answer>(self->mail(std::forward<Args>(args)...).request(receiver, timeout()));
 #else

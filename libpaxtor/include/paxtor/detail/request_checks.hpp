@@ -8,10 +8,13 @@
 #include <caf/config.hpp>
 #include <caf/message.hpp>
 #include <caf/response_type.hpp>
+#include <caf/typed_actor.hpp>
 
 #ifndef CAF_VERSION_MAJOR
 #include <caf/make_message.hpp>
 #endif
+
+#include <paxtor/once.hpp>
 
 namespace paxtor::detail {
 
@@ -34,13 +37,42 @@ auto check_element() {
 }
 
 template <class Handle, class... Args>
+inline constexpr bool takes_message = caf::response_type<
+  typename std::remove_pointer_t<Handle>::signatures,
+  typename caf::detail::implicit_conversions<std::decay_t<Args>>::type...>::valid;
+
+template <class Signature>
+struct with_key;
+#ifdef CAF_VERSION_MAJOR
+template <class Reply, class... Args>
+struct with_key<Reply(Args...)> : std::type_identity<Reply(once, Args...)> {};
+#else
+template <class Reply, class... Args>
+struct with_key<caf::typed_mpi<caf::detail::type_list<Args...>, Reply>>
+    : std::type_identity<caf::typed_mpi<caf::detail::type_list<once, Args...>, Reply>> {};
+#endif
+
+template <template <class...> class List, class... Signatures>
+caf::typed_actor<typename with_key<Signatures>::type...> keyed_handle(const List<Signatures...>*);
+
+/// The type of handle to send this message to. A durable singleton takes a key in front of any of
+/// its messages, and CAF's check of a typed handle must learn that.
+template <class Handle, class... Args>
+struct handle_for : std::type_identity<Handle> {};
+template <class Handle, class Key, class... Args>
+requires(std::is_same_v<
+           std::decay_t<Key>,
+           once> && !takes_message<Handle, Key, Args...> && takes_message<Handle, Args...>) struct
+  handle_for<Handle, Key, Args...> {
+  using type = decltype(keyed_handle(static_cast<const typename Handle::signatures*>(nullptr)));
+};
+
+template <class Handle, class... Args>
 auto check_request() {
-  constexpr bool is_in_interface = caf::response_type<
-    typename std::remove_pointer_t<Handle>::signatures,
-    typename caf::detail::implicit_conversions<std::decay_t<Args>>::type...>::valid;
+  constexpr bool is_in_interface = takes_message<Handle, Args...>;
   static_assert(is_in_interface,
                 "the handle's interface has no message with exactly these types: convert the "
-                "arguments, or add the message. For request_once, it begins with paxtor::once");
+                "arguments, or add the message. One that begins with paxtor::once needs a key");
   return std::bool_constant<(is_in_interface && ...
                              && decltype(check_element<sent_type<Args>>())::value)>{};
 }
