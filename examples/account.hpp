@@ -31,7 +31,7 @@ public:
       self_->set_alarm(due + 24h);
     });
     return {
-      [this](const paxtor::once&, caf::add_atom, std::int64_t cents) -> caf::result<std::int64_t> {
+      [this](caf::add_atom, std::int64_t cents) -> caf::result<std::int64_t> {
         if (self_->state().cents + cents < 0)
           return caf::make_error(caf::sec::invalid_argument);
         if (!self_->alarm())
@@ -48,7 +48,8 @@ private:
 };
 
 inline void add_accounts(caf::actor_system_config& config) {
-  paxtor::add_durable_type(config, "account", paxtor::durable_class<account, balance>{});
+  paxtor::add_durable_type(config, "account", paxtor::durable_class<account, balance>{},
+                           {.transactional = true});
 }
 
 } // namespace bank

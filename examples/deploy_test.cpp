@@ -44,12 +44,10 @@ PAXTOR_MESSAGE(release1::receipt, sold)
 
 namespace release1 {
 
-using office = caf::typed_actor<answers<receipt, paxtor::once, order>>;
+using office = caf::typed_actor<answers<receipt, order>>;
 
 office::behavior_type make_office(paxtor::durable<hall>* self) {
-  return {[self](const paxtor::once&, const order& wanted) {
-    return receipt{self->edit().sold += wanted.seats};
-  }};
+  return {[self](const order& wanted) { return receipt{self->edit().sold += wanted.seats}; }};
 }
 
 } // namespace release1
@@ -75,15 +73,14 @@ PAXTOR_MESSAGE(release2::refund, seats)
 
 namespace release2 {
 
-using office =
-  caf::typed_actor<answers<receipt, paxtor::once, order>, answers<int, paxtor::once, refund>>;
+using office = caf::typed_actor<answers<receipt, order>, answers<int, refund>>;
 
 office::behavior_type make_office(paxtor::durable<hall>* self) {
   return {
-    [self](const paxtor::once&, const order& wanted) {
+    [self](const order& wanted) {
       return receipt{self->edit().sold += wanted.seats, wanted.area};
     },
-    [self](const paxtor::once&, const refund& back) { return self->edit().sold -= back.seats; },
+    [self](const refund& back) { return self->edit().sold -= back.seats; },
   };
 }
 
@@ -98,10 +95,10 @@ struct deployment {
   void configure(caf::actor_system_config& config, const std::string& node) const {
     if (upgraded.contains(node)) {
       paxtor::testing::use_release(config, "release2");
-      paxtor::add_durable_type(config, "office", release2::make_office);
+      paxtor::add_durable_type(config, "office", release2::make_office, {.transactional = true});
     } else {
       paxtor::testing::use_release(config, "release1");
-      paxtor::add_durable_type(config, "office", release1::make_office);
+      paxtor::add_durable_type(config, "office", release1::make_office, {.transactional = true});
     }
   }
 
@@ -172,7 +169,8 @@ TEST_CASE_FIXTURE(deployment, "a singleton that a new caller starts goes to a ne
 /// One host, whose next start runs whatever `install` has given it.
 struct single_host {
   template <class Function>
-  void install(Function function, const paxtor::durable_options& options = {}) {
+  void install(Function function, paxtor::durable_options options = {}) {
+    options.transactional = true;
     add_type = [=](auto& config) { paxtor::add_durable_type(config, "till", function, options); };
     cluster.node("n1").restart();
   }

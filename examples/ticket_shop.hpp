@@ -151,9 +151,11 @@ inline void add_shop(caf::actor_system_config& config, const payment_call& charg
                            {.jobs = {{"charge", charge}, {"refund", refund}},
                             .job_threads = 4,
                             .calls = {{"buy", paxtor::json_call<std::string(purchase)>},
-                                      {"status", paxtor::json_call<std::string(caf::get_atom)>}}});
-  paxtor::add_durable_type(config, "event", event,
-                           {.calls = {{"sales", paxtor::json_call<sales(caf::get_atom)>}}});
+                                      {"status", paxtor::json_call<std::string(caf::get_atom)>}},
+                            .transactional = true});
+  paxtor::add_durable_type(
+    config, "event", event,
+    {.calls = {{"sales", paxtor::json_call<sales(caf::get_atom)>}}, .transactional = true});
 }
 
 } // namespace shop

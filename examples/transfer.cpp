@@ -34,10 +34,7 @@ caf::behavior bank(paxtor::durable<account>* self) {
       self->send_durably(payee, caf::add_atom_v, cents);
       return self->edit().cents -= cents;
     },
-    [=](caf::add_atom, std::int64_t cents) { self->edit().cents += cents; },
-    [=](const paxtor::once&, caf::add_atom, std::int64_t cents) {
-      return self->edit().cents += cents;
-    },
+    [=](caf::add_atom, std::int64_t cents) { return self->edit().cents += cents; },
     [=](caf::get_atom) { return self->state().cents; },
   };
 }
@@ -48,7 +45,7 @@ caf::behavior bank(paxtor::durable<account>* self) {
 void configure(caf::actor_system_config& config, paxtor::node_options& options) {
   options.capacity = 1;
   if (options.name != "v1")
-    paxtor::add_durable_type(config, "account", bank);
+    paxtor::add_durable_type(config, "account", bank, {.transactional = true});
 }
 
 template <class... Args>

@@ -86,7 +86,7 @@ void durable_actor::cancel_alarm() {
 }
 
 std::optional<wall_time> durable_actor::alarm() const {
-  return time_of_alarm(core_->alarm_ms());
+  return time_of_alarm(core_->rows().alarm_ms());
 }
 
 void durable_actor::on_alarm(const std::string& kind,
@@ -95,11 +95,11 @@ void durable_actor::on_alarm(const std::string& kind,
 }
 
 void durable_actor::set_alarm_to(const std::string& kind, const std::string& id, wall_time due) {
-  detail::require(core_->edit_rows().set_alarm(core_->now_ms(), {kind, id, ms_of_alarm(due)}));
+  detail::require(core_->edit_rows().set_alarm({kind, id, ms_of_alarm(due)}));
 }
 
 void durable_actor::cancel_alarm(const std::string& kind, const std::string& id) {
-  detail::require(core_->edit_rows().set_alarm(0, {kind, id, 0}));
+  detail::require(core_->edit_rows().set_alarm({kind, id, 0}));
 }
 
 std::optional<wall_time> durable_actor::alarm(const std::string& kind,

@@ -272,6 +272,10 @@ void to_json(json& out, const singleton_report& what) {
   if (const auto& told = what.failures) {
     out["restart_in_ms"] = value_of(told->restart_in);
     out["failed_with"] = told->in_a_row > 0 ? shown(told->last) : json(nullptr);
+    if (const auto& handlers = told->handlers)
+      out["failed_handlers"] = {{"count", handlers->count},
+                                {"last", shown(handlers->last)},
+                                {"at", value_of(handlers->at)}};
   }
   if (!what.unreachable.empty())
     out["unreachable"] = shown(what.unreachable);

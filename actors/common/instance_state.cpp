@@ -16,6 +16,17 @@
 
 namespace paxtor::detail {
 
+void instance_state::note_failed_handler(std::string text, wall_time at) {
+  const std::lock_guard guard{failures_mutex_};
+  const auto before = failures_ ? failures_->count : 0;
+  failures_ = std::make_unique<handler_failures>(handler_failures{before + 1, std::move(text), at});
+}
+
+std::optional<handler_failures> instance_state::failed_handlers() const {
+  const std::lock_guard guard{failures_mutex_};
+  return failures_ ? std::optional{*failures_} : std::nullopt;
+}
+
 bool instance_state::is_over() const {
   const auto why = reason();
   // I21: the node has no later session while this instance lives, so any valid lease is its own.

@@ -9,6 +9,7 @@
 #include <functional>
 #include <memory>
 #include <mutex>
+#include <optional>
 #include <stdexcept>
 #include <string>
 #include <thread>
@@ -20,31 +21,32 @@
 
 #include <paxtor/message_type.hpp>
 #include <paxtor/options.hpp>
+#include <paxtor/reports.hpp>
 
 #include "actors/common/lease_view.hpp"
 #include "actors/common/time_of_day.hpp"
 #include "actors/common/type_meter.hpp"
 #include "libpaxtor/registry/cell.hpp"
 #include "libpaxtor/registry/commands.hpp"
-#include "libpaxtor/session/durable/alarm_pauses.hpp"
+#include "libpaxtor/session/durable/recent_refusals.hpp"
 
 namespace paxtor::actors {
 
-/// A node's alarm_pauses, for instances on any thread.
-class shared_alarm_pauses {
+/// A node's recent_refusals, for instances on any thread.
+class shared_refusals {
 public:
-  void remember(const term& name, const session::alarm_pause& pause) {
+  void remember(const term& name, const session::after_refusal& next) {
     const std::lock_guard guard{mutex_};
-    pauses_.remember(name, pause);
+    refusals_.remember(name, next);
   }
-  [[nodiscard]] session::alarm_pause find(const term& name) const {
+  [[nodiscard]] session::after_refusal find(const term& name) const {
     const std::lock_guard guard{mutex_};
-    return pauses_.find(name);
+    return refusals_.find(name);
   }
 
 private:
   mutable std::mutex mutex_;
-  session::alarm_pauses pauses_;
+  session::recent_refusals refusals_;
 };
 
 /// As once_relay::post, to the singleton with this name and spec. Returns its handle; null: the
@@ -58,7 +60,7 @@ struct durable_start {
   std::string node;
   caf::actor_addr agent;
   std::shared_ptr<const time_of_day> clock;
-  std::shared_ptr<shared_alarm_pauses> pauses = std::make_shared<shared_alarm_pauses>();
+  std::shared_ptr<shared_refusals> refusals = std::make_shared<shared_refusals>();
   /// How long an instance that is asked to end waits for the replies to its own requests.
   std::chrono::milliseconds reply_patience{};
   /// Whatever durable_options::verify_saves says.
@@ -116,6 +118,9 @@ public:
   /// Messages that have reached its handlers. Only the instance counts them.
   void count_handled() { handled_.add(); }
   [[nodiscard]] std::uint64_t handled() const { return handled_.value(); }
+  /// A handler or a job has failed. `why` shows the latest one.
+  void note_failed_handler(std::string text, wall_time at);
+  [[nodiscard]] std::optional<handler_failures> failed_handlers() const;
 
   // -- for the host -------------------------------------------------------------------------------
   /// From now on `retire` tells the host. Returns true if it was called before.
@@ -133,6 +138,9 @@ private:
   std::unique_ptr<actors::durable_start> durable_start_;
   std::atomic<std::uint64_t> alarm_ms_ = 0;
   net::counter handled_;
+  mutable std::mutex failures_mutex_;
+  /// Null until the first, because a host may have a million instances.
+  std::unique_ptr<handler_failures> failures_;
   std::atomic<caf::actor_id> adopted_as_ = 0;
   std::atomic<stop_reason> reason_ = stop_reason::none;
   std::atomic<bool> awaits_replies_ = false;

@@ -12,8 +12,10 @@
 #include "actors/durable/durable_core.hpp"
 #include "actors/durable/job_pool.hpp"
 #include "libpaxtor/base/codec.hpp"
+#include "libpaxtor/paxos/visit.hpp"
 #include "libpaxtor/session/durable/row_names.hpp"
 #include "net/caf/arguments.hpp"
+#include "net/caf/error_marks.hpp"
 #include "net/caf/user_content.hpp"
 
 namespace paxtor::detail {
@@ -21,15 +23,6 @@ namespace paxtor::detail {
 namespace {
 
 constexpr std::size_t max_receivers_kept = 256;
-
-result<blob> pack_saved_message(caf::actor_system& sys, const caf::message& values) {
-  if (const auto type = net::unknown_type(sys, values); !type.empty())
-    return problem{"the type " + type + " is not known: register it with add_message_type"};
-  blob bytes;
-  if (const auto error = net::pack_arguments(sys, values, bytes))
-    return problem{describe(error)};
-  return bytes;
-}
 
 /// Throws if it cannot.
 caf::message unpack_saved_message(caf::actor_system& sys, const blob& bytes) {
@@ -39,24 +32,24 @@ caf::message unpack_saved_message(caf::actor_system& sys, const blob& bytes) {
   return values;
 }
 
-/// Runs the handler for a saved message, and returns its answer for saving. Throws if there is no
-/// such handler, or what that throws.
-blob answer_saved_message(caf::actor_system& sys, caf::behavior& handlers, const blob& body) {
-  auto values = unpack_saved_message(sys, body);
-  net::handler_call call{values};
-  if (values.empty() || !call.invoke(handlers))
-    throw std::runtime_error{"no handler takes (" + net::names_of(sys, values)
-                             + "), which comes without a paxtor::once"};
+/// The handler's reply, which is missing if it has made a promise.
+caf::message answer_or_error(std::optional<caf::message> reply) {
   // Another try would delegate it again.
-  if (!call.reply)
-    call.reply =
-      caf::make_message(net::lost_reply("was not returned: the handler of a durable message must "
-                                        "not delegate it, or make a promise"));
-  // A sender would take an error here for a refusal, although the handler has changed the state.
-  const auto packed = pack_saved_message(sys, *call.reply);
-  if (!packed)
-    throw std::runtime_error{"its answer cannot be saved: " + packed.why()};
-  return *packed;
+  return reply ? std::move(*reply)
+               : caf::make_message(net::lost_reply(
+                 "was not returned: the handler of a durable message must not delegate it, or make "
+                 "a promise"));
+}
+
+/// Throws if the job does not take its arguments, or what it throws.
+caf::message run_saved_job(caf::actor_system& sys, const durable_job& job,
+                           const session::outbox::job_try& next) {
+  auto values = unpack_saved_message(sys, next.arguments);
+  auto function = job.bind(once{next.id});
+  net::handler_call call{values};
+  if (values.empty() || !call.invoke(function))
+    throw std::runtime_error{"it does not take (" + net::names_of(sys, values) + ")"};
+  return answer_or_error(std::move(call.reply));
 }
 
 result<session::delivery_reply> reply_of_delivery(const caf::message& values) {
@@ -70,18 +63,27 @@ result<session::delivery_reply> reply_of_delivery(const caf::message& values) {
   return problem{"the receiver is no durable singleton, or its host is older than Paxtor 0.3.0"};
 }
 
-void tell_end_of_try(const caf::actor_addr& instance, actors::try_ended ended) {
+void tell_end_of_try(const caf::actor_addr& instance, auto ended) {
   if (const auto alive = caf::actor_cast<caf::actor>(instance))
     caf::anon_send(alive, std::move(ended));
 }
 
 } // namespace
 
+result<blob> courier::pack(const caf::message& values) const {
+  if (const auto type = net::unknown_type(self_->system(), values); !type.empty())
+    return problem{"the type " + type + " is not known: register it with add_message_type"};
+  blob bytes;
+  if (const auto error = net::pack_arguments(self_->system(), values, bytes))
+    return problem{describe(error)};
+  return bytes;
+}
+
 // -- what handlers call ---------------------------------------------------------------------------
 
 void courier::on_answer(const std::string& name, answer_handlers handlers) {
   require({session::check_short_name(name)});
-  core_->use_rows();
+  core_->turns().use_rows();
   answer_handlers_[name] = std::make_shared<answer_handlers>(std::move(handlers));
 }
 
@@ -94,7 +96,7 @@ void courier::queue(session::outgoing_message message, const answer_to* answer,
     message.answer_handler = answer->handler;
     message.answer_id = answer->id;
   }
-  const auto packed = pack_saved_message(self_->system(), body);
+  const auto packed = pack(body);
   if (!packed)
     require({"the message cannot be saved: " + packed.why()});
   message.body = *packed;
@@ -112,78 +114,98 @@ void courier::queue_job(const answer_to& job, const caf::message& args) {
 
 // -- sending --------------------------------------------------------------------------------------
 
-void courier::send_due(std::uint64_t now_ms, bool with_jobs) {
-  while (const auto next = core_->rows().take_try(now_ms, with_jobs))
-    if (const auto why = next->spec.empty() ? start_job(*next) : send(*next); !why.empty())
-      core_->rows().on_try_failed(now_ms, next->lane, why);
+std::optional<problem> courier::send_try(const session::outbox::attempt& next) {
+  using session::outbox;
+  return std::visit(
+    paxos::overloaded{
+      [&](const outbox::message_try& messages) { return send(next.lane, messages); },
+      [&](const outbox::job_try& job) { return start_job(next.lane, job); },
+      [&](const outbox::job_result_try& job) -> std::optional<problem> {
+        tell_end_of_try(self_->address(),
+                        actors::job_ended{next.lane, job.id, job_results_.at(job.id)});
+        return std::nullopt;
+      },
+    },
+    next.what);
 }
 
-std::string courier::send(const session::outbox::attempt& next) {
+std::optional<problem> courier::send(const std::string& lane,
+                                     const session::outbox::message_try& next) {
   const auto name = term::parse(next.receiver);
   registry::singleton_spec spec;
   if (!name || !registry::decode(next.spec.view(), spec))
-    return "its receiver's key or definition is malformed";
+    return problem{"its receiver's key or definition is malformed"};
   auto receiver =
     post_(*name, spec, caf::make_message(delivery_atom::value, paxtor::encode(next.content)),
-          [instance = self_->address(), lane = next.lane](const caf::message& values) {
-            tell_end_of_try(instance, {lane, reply_of_delivery(values)});
+          [instance = self_->address(), lane](const caf::message& values) {
+            tell_end_of_try(instance, actors::try_ended{lane, reply_of_delivery(values)});
           });
   if (!receiver)
-    return "this node has left the cluster";
+    return problem{"this node has left the cluster"};
   if (receivers_.size() >= max_receivers_kept)
     receivers_.clear();
-  receivers_[next.lane] = std::move(receiver);
-  return {};
+  receivers_[lane] = std::move(receiver);
+  return std::nullopt;
 }
 
-std::string courier::start_job(const session::outbox::attempt& next) {
-  if (next.known_result) {
-    tell_end_of_try(self_->address(), {next.lane, session::delivery_reply{{*next.known_result}}});
-    return {};
-  }
+std::optional<problem> courier::start_job(const std::string& lane,
+                                          const session::outbox::job_try& next) {
   const auto& setup = core_->setup();
-  if (!setup.options->jobs.contains(next.receiver) || next.content.messages.empty())
-    return "this host's durable_options::jobs lacks it";
-  auto task = [next, options = setup.options, state = actors::find_instance(self_->ctrl()),
-               instance = self_->address(), sys = &self_->system()] {
-    actors::try_ended ended{next.lane, problem{"its host has lost its lease"}, true};
+  if (!setup.options->jobs.contains(next.name))
+    return problem{"this host's durable_options::jobs lacks it"};
+  auto run = [next, options = setup.options, state = actors::find_instance(self_->ctrl()),
+              sys = &self_->system()]() -> result<caf::message> {
+    // Otherwise the next instance runs it.
+    if (!state || !state->valid())
+      return problem{"its host has lost its lease"};
     try {
-      // Otherwise the next instance runs it.
-      if (state && state->valid()) {
-        const actors::working_for culprit{state};
-        const auto& job = next.content.messages.front();
-        auto function = options->jobs.at(next.receiver).bind(once{job.id});
-        ended.reply = session::delivery_reply{{answer_saved_message(*sys, function, job.body)}};
-      }
+      const actors::working_for culprit{state};
+      return run_saved_job(*sys, options->jobs.at(next.name), next);
     } catch (...) {
-      ended.reply = problem{actors::text_of_exception()};
+      return problem{actors::text_of_exception()};
     }
-    tell_end_of_try(instance, std::move(ended));
   };
-  return setup.jobs->submit(self_->system(), std::move(task))
-           ? ""
-           : "its host cannot start a thread: raise the process limit";
+  auto on_end = [instance = self_->address(), lane, id = next.id](result<caf::message> outcome) {
+    tell_end_of_try(instance, actors::job_ended{lane, id, std::move(outcome)});
+  };
+  // An import can give two singletons jobs with the same id.
+  if (setup.jobs->submit(self_->system(), next.id + ' ' + core_->context().key(),
+                         {std::move(run), std::move(on_end)}))
+    return std::nullopt;
+  return problem{"its host cannot start a thread: raise the process limit"};
 }
 
-void courier::on_try_ended(const actors::try_ended& ended) {
-  if (!ended.reply) {
-    if (ended.is_job)
-      core_->warn("a durable singleton's job has failed, and will run again", ended.reply.why());
-    core_->rows().on_try_failed(core_->now_ms(), ended.lane, ended.reply.why());
+void courier::on_job_ended(const actors::job_ended& ended) {
+  if (!ended.outcome) {
+    core_->warn("a durable singleton's job has failed, and will run again", ended.outcome.why());
+    core_->count_failure("a job: " + ended.outcome.why());
+    (void)core_->turns().on_try_ended(ended.lane, problem{ended.outcome.why()});
     return;
   }
-  const auto run = [this](const session::outgoing_message& message, const blob& answer) {
-    auto why = core_->run_turn([&] { handle_answer(message, answer); });
-    answer_id_.clear();
-    if (why.empty())
-      return why;
-    core_->warn("a durable singleton cannot handle an answer, and will try again", why);
-    return "the handler of its answer '" + message.answer_handler + "' failed: " + why;
-  };
-  core_->rows().on_reply(core_->now_ms(), ended.lane, *ended.reply, run);
+  job_results_.insert_or_assign(ended.id, *ended.outcome);
+  if (core_->turns().on_try_ended(ended.lane, session::delivery_reply{{blob{}}}))
+    job_results_.erase(ended.id);
 }
 
-void courier::handle_answer(const session::outgoing_message& message, const blob& answer) {
+// -- the user's code ------------------------------------------------------------------------------
+
+session::turn_result courier::run_answer(const session::outgoing_message& message,
+                                         const blob& answer) {
+  session::turn_result failure;
+  try {
+    if (auto missing = handle_answer(message, answer))
+      failure = {session::turn_failure::kind::no_handler, std::move(missing->text)};
+  } catch (...) {
+    failure = core_->caught({});
+  }
+  answer_id_.clear();
+  if (failure)
+    failure->subject = "'" + message.answer_handler + "'";
+  return failure;
+}
+
+std::optional<problem> courier::handle_answer(const session::outgoing_message& message,
+                                              const blob& answer) {
   if (message.answer_handler.empty()) {
     caf::message values;
     if (!net::unpack_arguments(self_->system(), answer, values)
@@ -191,42 +213,41 @@ void courier::handle_answer(const session::outgoing_message& message, const blob
       core_->warn(
         "the receiver of a durable message has refused it: use request_durably to handle that",
         message.receiver + ": " + describe(values.get_as<caf::error>(0)));
-    return;
+    return std::nullopt;
   }
   const auto known = answer_handlers_.find(message.answer_handler);
   if (known == answer_handlers_.end())
-    throw std::runtime_error{"the singleton's function has not called on_answer for it"};
+    return problem{"the singleton's function has not called on_answer for it"};
   const auto handlers = known->second;
-  auto values = unpack_saved_message(self_->system(), answer);
+  auto values =
+    message.is_job() ? job_results_.at(message.id) : unpack_saved_message(self_->system(), answer);
   answer_id_ = message.answer_id;
   if (values.match_elements<caf::error>() && values.get_as<caf::error>(0))
     handlers->on_error(values.get_as<caf::error>(0));
   else if (!handlers->on_value(values))
-    throw std::runtime_error{"it does not take (" + net::names_of(self_->system(), values) + ")"};
+    return problem{"it does not take (" + net::names_of(self_->system(), values) + ")"};
+  return std::nullopt;
 }
 
-// -- receiving ------------------------------------------------------------------------------------
-
-caf::message courier::receive(const std::string& bytes, caf::behavior& handlers) {
-  session::delivery arrived;
-  if (!paxtor::decode(bytes, arrived))
-    return caf::make_message(make_error(errc::invalid, "a durable message is malformed"));
-  const auto reply =
-    core_->rows().receive(core_->now_ms(), arrived, [&](const blob& body) -> result<blob> {
-      blob answer;
-      const auto why =
-        core_->run_turn([&] { answer = answer_saved_message(self_->system(), handlers, body); });
-      if (why.empty())
-        return answer;
-      core_->warn("a durable singleton cannot handle a durable message, which will come again",
-                  why);
-      return problem{"its receiver failed: " + why};
-    });
-  return caf::make_message(delivery_atom::value, paxtor::encode(reply));
+auto courier::run_message(const session::delivery::message& message)
+  -> std::variant<session::message_answer, session::turn_failure> {
+  caf::message values;
+  try {
+    values = unpack_saved_message(self_->system(), message.body);
+    const once key{message.id};
+    auto reply = core_->call_handler(values, &key);
+    if (!reply)
+      return session::turn_failure{session::turn_failure::kind::no_handler, reply.why()};
+    const auto answer = answer_or_error(reply.take());
+    return session::message_answer{pack(answer), answer.match_elements<caf::error>()};
+  } catch (...) {
+    return core_->caught("(" + net::names_of(self_->system(), values) + ")");
+  }
 }
 
 void courier::on_exit() {
   answer_handlers_.clear();
+  job_results_.clear();
   receivers_.clear();
 }
 

@@ -8,8 +8,10 @@
 #include <functional>
 #include <map>
 #include <memory>
+#include <optional>
 #include <string>
 #include <utility>
+#include <variant>
 
 #include <caf/actor_control_block.hpp>
 #include <caf/behavior.hpp>
@@ -20,7 +22,7 @@
 
 #include "actors/common/instance_state.hpp"
 #include "actors/durable/save_messages.hpp"
-#include "libpaxtor/session/durable/outbox.hpp"
+#include "libpaxtor/session/durable/turn.hpp"
 
 namespace paxtor::detail {
 
@@ -47,20 +49,28 @@ public:
   void on_answer(const std::string& name, answer_handlers handlers);
   [[nodiscard]] const std::string& answer_id() const { return answer_id_; }
 
-  /// Begins the tries that are due.
-  void send_due(std::uint64_t now_ms, bool with_jobs);
-  void on_try_ended(const actors::try_ended& ended);
-  /// Runs the messages of a delivery, and returns its reply.
-  [[nodiscard]] caf::message receive(const std::string& bytes, caf::behavior& handlers);
+  // As in session::turn_driver.
+  [[nodiscard]] std::optional<problem> send_try(const session::outbox::attempt& next);
+  [[nodiscard]] std::variant<session::message_answer, session::turn_failure>
+  run_message(const session::delivery::message& message);
+  [[nodiscard]] session::turn_result run_answer(const session::outgoing_message& message,
+                                                const blob& answer);
+
+  void on_job_ended(const actors::job_ended& ended);
+  /// The bytes in which a message or an answer is saved. ERRORS: its size, or one of its types.
+  [[nodiscard]] result<blob> pack(const caf::message& values) const;
   /// Drops all that may hold handles.
   void on_exit();
 
 private:
-  /// Both return why the try cannot begin, or an empty text.
-  [[nodiscard]] std::string send(const session::outbox::attempt& next);
-  [[nodiscard]] std::string start_job(const session::outbox::attempt& next);
-  /// Throws if the answer cannot be handled.
-  void handle_answer(const session::outgoing_message& message, const blob& answer);
+  /// Both return why the try cannot begin.
+  [[nodiscard]] std::optional<problem> send(const std::string& lane,
+                                            const session::outbox::message_try& next);
+  [[nodiscard]] std::optional<problem> start_job(const std::string& lane,
+                                                 const session::outbox::job_try& next);
+  /// Returns why no handler takes the answer. It throws what the handler throws.
+  [[nodiscard]] std::optional<problem> handle_answer(const session::outgoing_message& message,
+                                                     const blob& answer);
 
   durable_actor* self_;
   durable_core* core_;
@@ -68,6 +78,8 @@ private:
   /// Shared, because a handler may replace itself.
   std::map<std::string, std::shared_ptr<answer_handlers>> answer_handlers_;
   std::string answer_id_;
+  /// By the id of the job, until their handler has succeeded.
+  std::map<std::string, caf::message> job_results_;
   /// The handles of the latest receivers. A name without a handle would be resolved for each try.
   std::map<std::string, caf::strong_actor_ptr> receivers_;
 };

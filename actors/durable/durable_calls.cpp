@@ -6,16 +6,18 @@
 #include <stdexcept>
 #include <string>
 #include <utility>
+#include <variant>
 
 #include <paxtor/error.hpp>
 
 #include "actors/durable/durable_core.hpp"
 #include "actors/durable/json_caller.hpp"
-#include "actors/durable/once_relay.hpp"
 #include "libpaxtor/base/cbor.hpp"
 #include "libpaxtor/base/json.hpp"
 #include "libpaxtor/base/text.hpp"
+#include "libpaxtor/paxos/visit.hpp"
 #include "net/caf/content_hash.hpp"
+#include "net/caf/error_marks.hpp"
 #include "net/caf/user_content.hpp"
 
 namespace paxtor::detail {
@@ -114,6 +116,20 @@ std::string unique_call_key() {
   return "call-" + std::to_string(any(random)) + "-" + std::to_string(any(random));
 }
 
+/// The handler's message. ERRORS: the host lacks the call, or the argument does not fit.
+caf::expected<caf::message> message_of_json_call(const durable_call* offer,
+                                                 const std::string& title,
+                                                 const std::string& argument,
+                                                 const std::string& key) {
+  if (offer == nullptr)
+    return make_error(errc::type_mismatch,
+                      "the singleton's host lacks " + title + ": deploy the hosts first");
+  auto converted = message_from_json(*offer, argument, once{key.empty() ? unique_call_key() : key});
+  if (!converted)
+    return make_error(errc::invalid, title + ": " + converted.why());
+  return converted.take();
+}
+
 } // namespace
 
 std::string example_argument(const durable_call& offer) {
@@ -128,82 +144,84 @@ std::string example_argument(const durable_call& offer) {
   }
 }
 
-void durable_core::on_json_call(net::handler_call& call, caf::behavior& handlers) {
+void durable_core::on_json_call(net::handler_call& call) {
+  using session::call_result;
+  using session::turn_failure;
   call.outcome = net::handler_call::status::handled;
   if (!self_->current_mailbox_element()->mid.is_request())
     return;
-  const auto& key = call.message.get_as<std::string>(3);
+  auto& sys = self_->system();
+  const auto& name = call.message.get_as<std::string>(1);
+  const once key{call.message.get_as<std::string>(3)};
   // The promise takes the sender, which could not read a reply that a handler sent by itself.
-  held answer{.promise = self_->make_response_promise(), .since = handler_began_};
-  bool is_repeat = false;
-  answer.reply = answer_json_call(call.message.get_as<std::string>(1),
-                                  call.message.get_as<std::string>(2), key, handlers, is_repeat);
-  answer.call_failed = !call_succeeded(answer.reply);
-  admit_actions();
-  const session::reply_id id{++last_reply_};
-  if (is_repeat ? rules_.admit_repeat(id, key) : rules_.admit(id, instance_->valid()))
-    send_reply(answer);
-  else
-    held_.emplace_hint(held_.end(), id, std::move(answer));
-  settle_soon();
-}
+  held_reply answer{.promise = self_->make_response_promise(), .since = handler_began_};
 
-caf::message durable_core::answer_json_call(const std::string& name, const std::string& argument,
-                                            const std::string& key, caf::behavior& handlers,
-                                            bool& is_repeat) {
-  const auto title = "the call '" + shortened(name) + "' of the type " + mistakes_.type;
-  const auto offer = setup_.options->calls.find(name);
-  if (offer == setup_.options->calls.end())
-    return caf::make_message(make_error(errc::type_mismatch, "the singleton's host lacks " + title
-                                                               + ": deploy the hosts first"));
-  const auto converted =
-    message_from_json(offer->second, argument, once{key.empty() ? unique_call_key() : key});
-  if (!converted)
-    return caf::make_message(make_error(errc::invalid, title + ": " + converted.why()));
-  auto message = *converted;
+  const auto subject = "'" + shortened(name) + "'";
+  const auto title = "the call " + subject + " of the type " + mistakes_.type;
+  const auto known = setup_.options->calls.find(name);
+  const auto* offer = known != setup_.options->calls.end() ? &known->second : nullptr;
+  const auto message =
+    message_of_json_call(offer, title, call.message.get_as<std::string>(2), key.key);
+  session::incoming_call incoming{session::turn_cause::json_call};
+  if (message && !key.key.empty())
+    incoming.key = {
+      key.key,
+      0,
+      {net::build_hash(sys), net::content_hash(*message, message->match_element<once>(0) ? 1 : 0)}};
 
-  const auto now = read_clocks();
-  session::request_hash request;
-  if (!key.empty()) {
-    using status = session::durable_instance::key_status;
-    request = {net::build_hash(self_->system()),
-               net::content_hash(message, message.match_element<once>(0) ? 1 : 0)};
-    // A key in the form of request_once's would free the receipts of that node's requests.
-    const auto found =
-      rules_.is_drawn(key) ? status::invalid : rules_.check_key(now, key, 0, request);
-    is_repeat = found == status::repeated;
-    if (is_repeat)
-      return json_of_reply(self_->system(), offer->second, unpacked(rules_.reply_of(key)));
-    if (found == status::reused)
-      return json_reply(json_reply_kind::reused_key,
-                        "the singleton has carried out a different request with this idempotency "
-                        "key: give each request its own key, and repeat a request unchanged");
-    if (found == status::no_room)
-      return caf::make_message(actors::no_room_for_key());
-    if (found != status::fresh)
-      return caf::make_message(make_error(
-        errc::invalid, "choose another idempotency key, of 1 to "
-                         + std::to_string(session::max_idempotency_key_bytes) + " bytes"));
-  }
+  caf::message returned;
+  // A call that cannot be converted takes a turn too: the next host may know it if this one closes.
+  const auto handler = [&]() -> std::variant<session::call_reply, turn_failure> {
+    if (!message)
+      return session::call_reply{true};
+    try {
+      auto values = call_handler(*message, incoming.key ? &key : nullptr);
+      if (!values)
+        return turn_failure{turn_failure::kind::no_handler,
+                            values.why() + ": give json_call the handler's parameters", errc::none,
+                            subject};
+      returned = *values ? **values
+                         : caf::make_message(net::lost_reply(
+                           "was not returned: the handler of a json_call must not delegate it, or "
+                           "make a promise"));
+      return session::call_reply{true, incoming.key ? packed(returned) : std::nullopt};
+    } catch (...) {
+      return caught(subject);
+    }
+  };
+  const auto [outcome, held] = turns_.on_call(incoming, handler);
 
-  // Any client can choose the argument, so an exception undoes the turn, and the actor goes on.
-  net::handler_call typed{message};
-  const auto why = run_turn([&] {
-    if (!typed.invoke(handlers))
-      throw std::runtime_error{"no handler takes (" + net::names_of(self_->system(), message)
-                               + "): give json_call the handler's parameters"};
-  });
-  if (!why.empty()) {
-    warn("a durable singleton cannot handle a call", title + ": " + why);
-    return json_reply(json_reply_kind::not_handled,
-                      title + " has failed, and nothing has changed: " + why);
-  }
-  if (!typed.reply)
-    typed.reply = caf::make_message(net::lost_reply(
-      "was not returned: the handler of a json_call must not delegate it, or make a promise"));
-  if (!key.empty())
-    rules_.record(now, key, 0, packed(typed.reply), request);
-  return json_of_reply(self_->system(), offer->second, *typed.reply);
+  answer.values = std::visit(
+    paxos::overloaded{
+      [&](call_result::handled) {
+        return message ? json_of_reply(sys, *offer, returned) : caf::make_message(message.error());
+      },
+      [&](const call_result::repeated& repeat) {
+        return json_of_reply(sys, *offer, unpacked(repeat.reply));
+      },
+      [&](session::call_refusal refusal) {
+        if (refusal != session::call_refusal::reused_key)
+          return caf::make_message(error_of(refusal, key.key));
+        return json_reply(json_reply_kind::reused_key,
+                          "the singleton has carried out a different request with this idempotency "
+                          "key: give each request its own key, and repeat a request unchanged");
+      },
+      [&](const turn_failure& failure) {
+        // Clients of other types have always got status 500 at a limit.
+        return json_reply(json_reply_kind::not_handled,
+                          title + " has failed, and nothing has changed: " + failure.why,
+                          setup_.options->transactional ? failure.code : errc::none);
+      },
+      [](call_result::instance_ends) {
+        return caf::make_message(make_error(errc::outcome_unknown));
+      },
+    },
+    outcome);
+  answer.is_error = !call_succeeded(answer.values);
+  if (answer.is_error && !std::holds_alternative<turn_failure>(outcome)
+      && !std::holds_alternative<call_result::instance_ends>(outcome))
+    meter_->count_error();
+  reply(std::move(answer), held);
 }
 
 } // namespace paxtor::detail

@@ -1,18 +1,50 @@
-// The turns of a durable_core: what the user's code changes, and how one turn is undone.
+// The user's code in a durable_core: what it calls, how it is run, and how it fails.
 
 #include <algorithm>
-#include <stdexcept>
+#include <exception>
 #include <utility>
+
+#include <paxtor/error.hpp>
 
 #include "actors/durable/durable_core.hpp"
 #include "libpaxtor/session/durable/row_names.hpp"
+#include "net/caf/instance_traffic.hpp"
+#include "net/caf/user_content.hpp"
 
 namespace paxtor::detail {
 
 namespace {
 
-/// Then the messages in the mailbox get their turns.
-constexpr int max_alarms_in_a_row = 64;
+using session::turn_cause;
+using session::turn_failure;
+
+const char* words_for(turn_cause cause) {
+  switch (cause) {
+    case turn_cause::request:
+      return "the request";
+    case turn_cause::one_way_message:
+      return "the message";
+    case turn_cause::json_call:
+      return "the call";
+    case turn_cause::durable_message:
+      return "the durable message";
+    case turn_cause::answer:
+      return "the answer";
+    case turn_cause::alarm:
+      return "the alarm";
+    case turn_cause::response:
+      return "the response";
+    case turn_cause::after_save:
+      break;
+  }
+  return "an action of after_save";
+}
+
+/// As in "the alarm 'expire' 7: no such seat".
+std::string text_of_failure(turn_cause cause, const turn_failure& failure) {
+  return words_for(cause) + (failure.subject.empty() ? "" : ' ' + failure.subject) + ": "
+         + failure.why;
+}
 
 } // namespace
 
@@ -21,198 +53,200 @@ void require(const session::row_refusal& refusal) {
     throw state_error{refusal.code, refusal.why};
 }
 
-void durable_core::warn(const std::string& text, const std::string& why) const {
-  mistakes_.log.warn(text, {{"name", instance_->key()}, {"why", why}});
-}
-
-// -- turns ----------------------------------------------------------------------------------------
-
-void durable_core::begin_turn(bool keeps_copy) {
-  rules_.end_turn();
-  if (rules_.is_save_full()) {
-    // A value that cannot be saved is refused when no save is open.
-    if (const auto value = encode_value())
-      rules_.queue_save(read_clocks(), *value);
-    send_save(rules_.take_queued());
-  }
-  turn_ = {keeps_copy || uses_rows_ || checks_size(), rules_.edited(), erased_, actions_.size()};
-}
+// -- what handlers call ---------------------------------------------------------------------------
 
 void durable_core::note_change() {
-  // CAF runs the handler of a `.then` without asking, so its first change begins its turn.
-  const auto* element = instance_->awaits_replies() ? self_->current_mailbox_element() : nullptr;
-  if (element != nullptr && element->mid.is_response() && element->mid != turn_.response) {
-    begin_turn(false);
-    turn_.response = element->mid;
-  }
   answer_path_.set_has_changed(true);
   settle_soon();
 }
 
-void durable_core::check_turn_size() {
-  if (!turn_.has_edited || !checks_size())
-    return;
-  (void)read_clocks();
-  const auto value = encode_value();
-  require({value ? rules_.check_size(*value) : value.why()});
-  encoded_ = *value;
-}
-
-bool durable_core::undo_turn() {
-  if (turn_.copy) {
-    self_->state_from_json(turn_.copy->first);
-    unknown_ = std::move(turn_.copy->second);
-  } else if (turn_.has_edited) {
-    if (turn_.had_edits)
-      return false;
-    self_->reset_state();
-    unknown_ = {};
-    load_value();
-  }
-  erased_ = turn_.was_erased;
-  actions_.resize(turn_.actions);
-  rules_.undo_turn();
-  turn_ = {};
-  return true;
-}
-
-std::string durable_core::finish_turn(const std::function<void()>& handler) {
-  try {
-    handler();
-    check_turn_size();
-    return {};
-  } catch (...) {
-    const auto why = actors::text_of_exception();
-    undo_turn();
-    return why.empty() ? "an exception without a text" : why;
-  }
-}
-
-std::string durable_core::run_turn(const std::function<void()>& handler) {
-  begin_turn(true);
-  return rules_.is_backlogged() ? "too many of its saves are waiting" : finish_turn(handler);
-}
-
-void durable_core::run_action(const std::function<void()>& action) {
-  begin_turn(false);
-  action();
-}
-
-// -- what handlers call ---------------------------------------------------------------------------
-
 void durable_core::note_edit() {
   note_change();
-  if (!turn_.has_edited && turn_.had_edits && turn_.keeps_copy)
-    turn_.copy.emplace(self_->state_to_json(), unknown_);
-  turn_.has_edited = true;
-  encoded_.reset();
-  erased_ = false;
-  rules_.on_edit();
+  turns_.on_edit();
 }
 
 session::collections& durable_core::edit_rows() {
   note_change();
-  use_rows();
+  turns_.use_rows();
   return rows();
 }
 
-void durable_core::raise_schema() {
-  if (rules_.schema() < write_schema_ && !rules_.edited())
-    note_edit();
-}
-
 void durable_core::erase() {
-  note_edit();
+  note_change();
+  turns_.on_erase();
   self_->reset_state();
-  erased_ = true;
   unknown_ = {};
-  set_alarm(0);
-  rows().erase_user_data();
 }
 
 state_room durable_core::room() const {
-  const auto used = registry::part_size(registry::value_part, rules_.value().size());
-  return {registry::max_cell_bytes - std::min(used, registry::max_cell_bytes),
-          rules_.rows().room()};
+  const auto& saved = turns_.instance();
+  const auto used = registry::part_size(registry::value_part, saved.value().size());
+  return {registry::max_cell_bytes - std::min(used, registry::max_cell_bytes), saved.rows().room()};
 }
 
 void durable_core::after_save(std::function<void()> action) {
   if (!action)
     return;
-  actions_.push_back(std::move(action));
+  actions_.emplace_hint(actions_.end(), turns_.after_save(), std::move(action));
   settle_soon();
 }
 
-// -- alarms ---------------------------------------------------------------------------------------
-
 void durable_core::on_alarm(std::function<void(wall_time)> handler) {
-  alarm_handler_ =
-    handler ? std::make_shared<std::function<void(wall_time)>>(std::move(handler)) : nullptr;
+  alarm_handlers_.erase(std::string{});
+  if (handler)
+    alarm_handlers_[{}] = std::make_shared<named_alarm_handler>(
+      [handler = std::move(handler)](const std::string&, wall_time due) { handler(due); });
 }
 
 void durable_core::on_alarm(const std::string& kind, named_alarm_handler handler) {
   require({session::check_short_name(kind)});
-  use_rows();
-  named_alarm_handlers_[kind] = std::make_shared<named_alarm_handler>(std::move(handler));
+  turns_.use_rows();
+  alarm_handlers_[kind] = std::make_shared<named_alarm_handler>(std::move(handler));
 }
 
 void durable_core::set_alarm(std::uint64_t due_ms) {
   note_change();
-  rules_.set_alarm(due_ms);
+  rows().set_alarm(due_ms);
 }
 
-void durable_core::run_alarm(std::uint64_t now) {
-  if (rules_.alarm_ms() == 0 || rules_.alarm_ms() > now || rules_.is_backlogged())
-    return;
-  begin_turn(true);
-  const auto due = rules_.take_due_alarm(now);
-  if (!due)
-    return;
-  const auto handler = alarm_handler_;
-  if (!handler) {
-    mistakes_.log.warn(
-      "a durable singleton's alarm is due, but it has no handler, so the alarm stays: call "
-      "on_alarm or cancel_alarm",
-      {{"name", instance_->key()}});
-    rules_.on_alarm_failed(now, *due);
-    return;
-  }
-  meter_->count_alarm(*due, now);
-  const auto why = finish_turn([&] { (*handler)(wall_time{std::chrono::milliseconds{*due}}); });
-  if (!why.empty()) {
-    warn("a durable singleton's alarm handler threw: its changes are undone, and it will run again",
-         why);
-    rules_.on_alarm_failed(now, *due);
-    return;
-  }
-  rules_.on_alarm_done();
-  admit_actions();
+// -- running it -----------------------------------------------------------------------------------
+
+result<std::optional<caf::message>> durable_core::call_handler(caf::message values,
+                                                               const once* key) {
+  if (values.empty())
+    return problem{"no handler takes an empty message"};
+  if (net::handler_call call{values}; call.invoke(handlers_))
+    return std::move(call.reply);
+  caf::message other;
+  if (values.match_element<once>(0))
+    other = net::without_first(values);
+  else if (key != nullptr)
+    other = net::joined(caf::make_message(*key), values);
+  if (net::handler_call call{other}; !other.empty() && call.invoke(handlers_))
+    return std::move(call.reply);
+  return problem{"no handler takes (" + net::names_of(self_->system(), values) + ")"};
 }
 
-void durable_core::run_named_alarms(std::uint64_t now) {
-  for (int done = 0; done < max_alarms_in_a_row && rows().has_due_alarm(now) && !rules_.closing()
-                     && !rules_.is_backlogged();
-       ++done) {
-    begin_turn(true);
-    const auto alarm = rows().take_due_alarm(now);
-    if (!alarm)
-      return;
-    meter_->count_alarm(alarm->due_ms, now);
-    const auto why = finish_turn([&] {
-      const auto known = named_alarm_handlers_.find(alarm->kind);
-      if (known == named_alarm_handlers_.end())
-        throw std::runtime_error{"the singleton's function has not called on_alarm for this kind"};
-      const auto handler = known->second;
-      (*handler)(alarm->id, wall_time{std::chrono::milliseconds{alarm->due_ms}});
+void durable_core::keep_requests() {
+  // CAF would run the handler of a `.then` without asking.
+  net::intercept_responses(*self_, [this](const caf::behavior& handlers) {
+    return net::intercept(handlers, [this, inner = handlers](net::handler_call& call) mutable {
+      on_response(call, inner);
     });
-    if (!why.empty()) {
-      warn("a durable singleton's named alarm has failed: its changes are undone, and it will run "
-           "again",
-           alarm->kind + " " + alarm->id + ": " + why);
-      rows().on_alarm_failed(now);
+  });
+}
+
+void durable_core::drop_requests() {
+  net::intercept_responses(*self_, [this](const caf::behavior& /*dropped*/) {
+    return net::intercept({}, [this](net::handler_call& call) {
+      call.outcome = net::handler_call::status::handled;
+      call.reply.emplace();
+      settle_soon();
+    });
+  });
+}
+
+void durable_core::on_response(net::handler_call& call, caf::behavior& handlers) {
+  turns_.on_response([&]() -> session::turn_result {
+    try {
+      (void)call.invoke(handlers);
+      return std::nullopt;
+    } catch (...) {
+      // Otherwise CAF would call the handler of errors next.
+      call.outcome = net::handler_call::status::handled;
+      call.reply.emplace();
+      return caught("in a .then");
     }
-    admit_actions();
+  });
+  if (!net::awaits_replies(*self_))
+    settle_soon();
+  after_message();
+}
+
+session::turn_result durable_core::run_alarm(const session::named_alarm& alarm) {
+  const auto subject = [&alarm] {
+    return alarm.kind.empty() ? std::string{} : "'" + alarm.kind + "' " + alarm.id;
+  };
+  const auto known = alarm_handlers_.find(alarm.kind);
+  if (known == alarm_handlers_.end())
+    return turn_failure{turn_failure::kind::no_handler,
+                        "it has no handler: call on_alarm in the singleton's function", errc::none,
+                        subject()};
+  meter_->count_alarm(alarm.due_ms, now_ms());
+  try {
+    const auto handler = known->second;
+    (*handler)(alarm.id, wall_time{std::chrono::milliseconds{alarm.due_ms}});
+    return std::nullopt;
+  } catch (...) {
+    return caught(subject());
   }
+}
+
+session::turn_result durable_core::run_action(session::reply_id action) {
+  try {
+    actions_.extract(action).mapped()();
+    return std::nullopt;
+  } catch (...) {
+    return caught({});
+  }
+}
+
+// -- its failures ---------------------------------------------------------------------------------
+
+turn_failure durable_core::caught(std::string subject) {
+  thrown_ = std::current_exception();
+  auto why = actors::text_of_exception(thrown_);
+  turn_failure failure{turn_failure::kind::exception,
+                       why.empty() ? "an exception without a text" : std::move(why), errc::none,
+                       std::move(subject)};
+  try {
+    std::rethrow_exception(thrown_);
+  } catch (const state_error& error) {
+    failure.what = turn_failure::kind::limit;
+    failure.code = error.code() != errc::none ? error.code() : errc::invalid;
+    return failure;
+  } catch (...) {
+    return failure;
+  }
+}
+
+caf::error durable_core::error_of(const turn_failure& failure) const {
+  const auto singleton = "the singleton " + instance_->key() + " of type " + mistakes_.type;
+  switch (failure.what) {
+    case turn_failure::kind::exception:
+      return caf::make_error(caf::sec::runtime_error,
+                             singleton + " threw an exception: " + failure.why);
+    case turn_failure::kind::no_handler:
+      return make_error(errc::invalid, "in " + singleton + ", " + failure.why);
+    case turn_failure::kind::limit:
+      break;
+  }
+  return make_error(failure.code,
+                    "nothing has changed in " + instance_->key() + ": " + failure.why);
+}
+
+void durable_core::count_failure(std::string text) {
+  meter_->count_error();
+  instance_->note_failed_handler(std::move(text), wall_time{std::chrono::milliseconds{now_ms()}});
+}
+
+void durable_core::warn(const std::string& text, const std::string& why) const {
+  mistakes_.log.warn(text, {{"name", instance_->key()}, {"why", why}});
+}
+
+void durable_core::on_turn_undone(turn_cause cause, const turn_failure& failure) {
+  thrown_ = nullptr;
+  auto text = text_of_failure(cause, failure);
+  // Callers are told of a limit, and a full singleton would flood the log.
+  if (failure.what != turn_failure::kind::limit || cause != turn_cause::request)
+    warn("a durable singleton's handler has failed, and its changes are undone", text);
+  count_failure(std::move(text));
+}
+
+void durable_core::on_fatal_turn(turn_cause cause, const turn_failure& failure) {
+  count_failure(text_of_failure(cause, failure));
+  // CAF then calls the actor's exception handler, and tells the caller.
+  fatal_ = thrown_ ? thrown_ : std::make_exception_ptr(state_error{failure.code, failure.why});
 }
 
 } // namespace paxtor::detail

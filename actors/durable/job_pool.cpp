@@ -10,14 +10,19 @@
 
 namespace paxtor::detail {
 
-bool job_pool::submit(caf::actor_system& sys, std::function<void()> task) {
+bool job_pool::submit(caf::actor_system& sys, const std::string& id, job added) {
   const std::lock_guard guard{mutex_};
+  if (const auto known = jobs_.find(id); known != jobs_.end()) {
+    // The old one is destroyed when the mutex is free.
+    std::swap(known->second, added);
+    return true;
+  }
   if (threads_ < max_threads_) {
     try {
       // Not counted: the system would wait for all jobs before its node stops their singletons.
       sys.spawn<caf::detached + caf::hidden>([pool = shared_from_this()] {
-        while (const auto next = pool->next_task())
-          next();
+        for (bool has_run = true; has_run;)
+          has_run = pool->run_next();
       });
       ++threads_;
     } catch (const std::system_error&) {
@@ -26,19 +31,27 @@ bool job_pool::submit(caf::actor_system& sys, std::function<void()> task) {
         return false;
     }
   }
-  waiting_.push_back(std::move(task));
+  jobs_.emplace(id, std::move(added));
+  waiting_.push_back(id);
   return true;
 }
 
-std::function<void()> job_pool::next_task() {
-  const std::lock_guard guard{mutex_};
+bool job_pool::run_next() {
+  std::unique_lock guard{mutex_};
   if (waiting_.empty()) {
     --threads_;
-    return nullptr;
+    return false;
   }
-  auto task = std::move(waiting_.front());
+  const auto next = jobs_.find(waiting_.front());
   waiting_.pop_front();
-  return task;
+  const auto run = std::move(next->second.run);
+  guard.unlock();
+  auto outcome = run();
+  guard.lock();
+  const auto ended = jobs_.extract(next);
+  guard.unlock();
+  ended.mapped().on_end(std::move(outcome));
+  return true;
 }
 
 } // namespace paxtor::detail

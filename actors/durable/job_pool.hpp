@@ -6,10 +6,15 @@
 #include <cstddef>
 #include <deque>
 #include <functional>
+#include <map>
 #include <memory>
 #include <mutex>
+#include <string>
 
 #include <caf/fwd.hpp>
+#include <caf/message.hpp>
+
+#include "libpaxtor/base/result.hpp"
 
 namespace paxtor::detail {
 
@@ -17,18 +22,28 @@ namespace paxtor::detail {
 /// them at its end. Thread-safe.
 class job_pool : public std::enable_shared_from_this<job_pool> {
 public:
+  /// Neither function may throw.
+  struct job {
+    std::function<result<caf::message>()> run;
+    std::function<void(result<caf::message>)> on_end;
+  };
+
   explicit job_pool(std::size_t max_threads) : max_threads_(max_threads) {}
 
-  /// Tasks begin in their order, and must not throw. False: it has no thread, and can start none.
-  [[nodiscard]] bool submit(caf::actor_system& sys, std::function<void()> task);
+  /// Jobs begin in their order. One that has the `id` of a job that waits takes its place. If that
+  /// job runs, the new one only gets its result: a job outlives an instance that fails, and the
+  /// next one must not start it beside itself. False: it has no thread, and can start none.
+  [[nodiscard]] bool submit(caf::actor_system& sys, const std::string& id, job added);
 
 private:
-  /// Null: there is none, and the calling thread must end.
-  [[nodiscard]] std::function<void()> next_task();
+  /// False: no job waits, and the calling thread must end.
+  [[nodiscard]] bool run_next();
 
   const std::size_t max_threads_;
   std::mutex mutex_;
-  std::deque<std::function<void()>> waiting_;
+  /// Those that wait or run.
+  std::map<std::string, job> jobs_;
+  std::deque<std::string> waiting_;
   std::size_t threads_ = 0;
 };
 

@@ -64,7 +64,10 @@ json_result result_of_call_reply(std::uint32_t kind, std::uint32_t number,
     case json_reply_kind::wrong_reply:
       return {500, call_outcome::done, text};
     case json_reply_kind::not_handled:
-      return {500, call_outcome::not_done, text};
+      return {code == errc::full      ? 507
+              : code == errc::invalid ? 400
+                                      : 500,
+              call_outcome::not_done, text, name_of_call_error(code)};
     case json_reply_kind::reused_key:
       return {409, call_outcome::not_done, text, to_string(errc::conflict)};
   }

@@ -31,7 +31,7 @@ enum class json_reply_kind : std::uint8_t {
   error = 1,
   /// The handler has run, and its reply is not of the declared type.
   wrong_reply = 2,
-  /// There is no such handler, or it threw and was undone.
+  /// There is no such handler, or it has failed and was undone. A code names a limit.
   not_handled = 3,
   /// The idempotency key belongs to a different request.
   reused_key = 4,

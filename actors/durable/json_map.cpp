@@ -45,7 +45,7 @@ void read_map_row(const actors::value_format& format, const std::string& name,
 json_map::json_map(durable_core& core, std::string name, round_trip convert)
     : core_(&core), name_(std::move(name)), convert_(convert) {
   require({session::check_short_name(name_)});
-  core_->use_rows();
+  core_->turns().use_rows();
 }
 
 auto json_map::get(const json& key) const -> std::optional<json> {
@@ -71,7 +71,7 @@ void json_map::put(const json& key, json value) const {
   if (!bytes)
     require({"a row of the map '" + name_ + "' cannot be saved: " + bytes.why()});
   require(core_->edit_rows().put(name, *bytes, format.write_schema));
-  core_->raise_schema();
+  core_->turns().on_row_written();
 }
 
 bool json_map::erase(const json& key) const {

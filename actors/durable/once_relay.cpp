@@ -13,8 +13,8 @@
 #include <paxtor/once.hpp>
 
 #include "net/caf/atoms.hpp"
+#include "net/caf/error_marks.hpp"
 #include "net/caf/open_request.hpp"
-#include "net/caf/user_content.hpp"
 #include "net/caf/version.hpp"
 
 namespace paxtor::actors {
@@ -48,12 +48,6 @@ void send_hint(const caf::strong_actor_ptr& target, std::string hint, net::execu
 }
 
 } // namespace
-
-caf::error no_room_for_key() {
-  return make_error(errc::overloaded,
-                    "the singleton has no room for another idempotency key: try again later, "
-                    "shorten durable_options::remember, or use more singletons");
-}
 
 once_relay::once_relay(caf::actor_config& cfg) : net::passive_actor(cfg), keys_(random_caller()) {}
 
@@ -164,7 +158,8 @@ void once_relay::on_reply(caf::mailbox_element& element, net::executor* context)
   const auto error =
     reply.match_elements<caf::error>() ? reply.get_as<caf::error>(0) : caf::error{};
   const auto code = code_of(error);
-  const bool no_room = code == errc::overloaded && describe(error) == describe(no_room_for_key());
+  const auto mark = net::mark_of(error);
+  const bool no_room = mark == net::error_mark::no_room_for_key;
   const auto number = id & ((std::uint64_t{1} << call_number_bits) - 1);
   std::unique_lock guard{mutex_};
   const auto found = calls_.find(number);
@@ -173,7 +168,7 @@ void once_relay::on_reply(caf::mailbox_element& element, net::executor* context)
     return;
   auto& open = found->second;
   const bool caller_waits = open.caller && !net::has_ended(open.caller.get());
-  const auto step = net::is_lost_reply(error) ? session::once_caller::on_reply_lost()
+  const auto step = mark == net::error_mark::lost_reply ? session::once_caller::on_reply_lost()
                     : no_room ? open.rules.on_no_room(once_relay_now(), caller_waits)
                               : open.rules.on_reply(once_relay_now(), code, caller_waits);
   if (const auto* retry = std::get_if<session::once_caller::retry>(&step)) {

@@ -24,10 +24,6 @@
 
 namespace paxtor::actors {
 
-/// A singleton's error for a key that it has no room for. Its code is `overloaded`, which a full
-/// handle or a handler may give too. So the relay knows it by its text, which 0.2.0 also sends.
-[[nodiscard]] caf::error no_room_for_key();
-
 /// Passes a request on to its singleton, sends it again when session::once_caller says so, and
 /// passes the reply back. It runs on the threads of its senders.
 ///

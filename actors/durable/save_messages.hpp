@@ -7,6 +7,7 @@
 #include <string>
 
 #include <caf/actor_addr.hpp>
+#include <caf/message.hpp>
 
 #include <paxtor/message_type.hpp>
 
@@ -24,11 +25,17 @@ struct save_request {
   registry::save command;
 };
 
-/// The relay or a job's thread -> instance: a try of its outbox has ended.
+/// The relay -> instance: a try of its outbox has ended.
 struct try_ended {
   std::string lane;
   result<session::delivery_reply> reply = problem{};
-  bool is_job = false;
+};
+
+/// A job's thread -> instance. The result stays in the process, so it may have any size and type.
+struct job_ended {
+  std::string lane;
+  std::string id;
+  result<caf::message> outcome = problem{};
 };
 
 /// Agent -> host: (level_atom, the cluster's feature level).
@@ -40,6 +47,7 @@ using time_moved_atom = detail::atom<"pxTimeMove">;
 
 PAXTOR_MESSAGE_TYPE(paxtor::actors::save_request)
 PAXTOR_MESSAGE_TYPE(paxtor::actors::try_ended)
+PAXTOR_MESSAGE_TYPE(paxtor::actors::job_ended)
 PAXTOR_MESSAGE_TYPE(paxtor::session::save_result)
 // Host -> agent, and its answer.
 PAXTOR_MESSAGE_TYPE(paxtor::session::host_output::load_state)

@@ -246,6 +246,9 @@ caf::result<std::string> host_actor::failures_of(const term& name, token grant) 
   auto failures = host_.failures_of(boot_now(), name, grant);
   if (!failures)
     return make_error(errc::not_delivered, "it does not run here");
+  if (const auto running = instances_.find(host_.instance_of(name, grant));
+      running != instances_.end())
+    failures->handlers = running->second.state->failed_handlers();
   return registry::encode(registry::report{std::move(*failures)});
 }
 

@@ -1,10 +1,14 @@
 #include "net/caf/handler_call.hpp"
 
+#include <tuple>
 #include <utility>
+#include <vector>
 
 #include <caf/detail/behavior_impl.hpp>
 #include <caf/detail/invoke_result_visitor.hpp>
 #include <caf/make_counted.hpp>
+#include <caf/message_builder.hpp>
+#include <caf/scheduled_actor.hpp>
 #include <caf/sec.hpp>
 
 namespace paxtor::net {
@@ -74,6 +78,12 @@ private:
   std::function<void(handler_call&)> around_;
 };
 
+/// Names the handlers of an actor's open requests, which CAF protects.
+struct response_handlers : caf::scheduled_actor {
+  using caf::scheduled_actor::awaited_responses_;
+  using caf::scheduled_actor::multiplexed_responses_;
+};
+
 } // namespace
 
 bool handler_call::invoke(caf::behavior& handlers) {
@@ -92,6 +102,54 @@ bool handler_call::invoke(caf::behavior& handlers) {
 caf::behavior intercept(const caf::behavior& inner, std::function<void(handler_call&)> around) {
   return caf::behavior{
     caf::behavior::impl_ptr{caf::make_counted<intercepting_behavior>(inner, std::move(around))}};
+}
+
+void intercept_responses(caf::scheduled_actor& self,
+                         const std::function<caf::behavior(const caf::behavior&)>& replace) {
+  // The user's destructors run at the end, because they might send a request.
+  std::vector<caf::behavior> replaced;
+  // False: it has been done before.
+  const auto wrap = [&](caf::behavior& handlers) {
+    if (dynamic_cast<const intercepting_behavior*>(handlers.as_behavior_impl().get()) != nullptr)
+      return false;
+    handlers = replace(replaced.emplace_back(handlers));
+    return true;
+  };
+  // CAF adds new requests at the front of this list, and at the back of the next one.
+  for (auto& awaited : self.*&response_handlers::awaited_responses_)
+    if (!wrap(std::get<1>(awaited)))
+      break;
+  auto& others = self.*&response_handlers::multiplexed_responses_;
+  for (auto next = others.end(); next != others.begin();) {
+#if CAF_VERSION_MAJOR < 1
+    auto& handlers = (--next)->second;
+#else
+    auto& handlers = (--next)->second.first;
+#endif
+    if (!wrap(handlers))
+      break;
+  }
+}
+
+caf::message without_first(const caf::message& values) {
+#if CAF_VERSION_MAJOR < 1
+  return values.drop(1);
+#else
+  if (values.size() == 1)
+    return {};
+  return caf::message_builder{}.append_from(values, 1, values.size() - 1).to_message();
+#endif
+}
+
+caf::message joined(const caf::message& first, const caf::message& second) {
+#if CAF_VERSION_MAJOR < 1
+  return caf::message::concat(first, second);
+#else
+  return caf::message_builder{}
+    .append_from(first, 0, first.size())
+    .append_from(second, 0, second.size())
+    .to_message();
+#endif
 }
 
 void break_promise(caf::response_promise& promise, const caf::error& why) {

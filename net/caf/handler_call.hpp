@@ -9,6 +9,7 @@
 
 #include <caf/behavior.hpp>
 #include <caf/error.hpp>
+#include <caf/fwd.hpp>
 #include <caf/message.hpp>
 #include <caf/response_promise.hpp>
 
@@ -37,6 +38,15 @@ struct handler_call {
 /// A behavior that passes every message to `around`, and has the time-out of `inner`.
 [[nodiscard]] caf::behavior intercept(const caf::behavior& inner,
                                       std::function<void(handler_call&)> around);
+
+/// Replaces the handlers of each request that `self` waits for by what `replace` returns for them,
+/// unless it has done so before. Only `self` may call it. REQUIRES: `replace` uses `intercept`.
+void intercept_responses(caf::scheduled_actor& self,
+                         const std::function<caf::behavior(const caf::behavior&)>& replace);
+
+/// REQUIRES: `values` is not empty.
+[[nodiscard]] caf::message without_first(const caf::message& values);
+[[nodiscard]] caf::message joined(const caf::message& first, const caf::message& second);
 
 /// Gives a request this error. The sender of any other message hears nothing, since an error would
 /// end it.

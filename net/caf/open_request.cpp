@@ -13,9 +13,9 @@
 #include <paxtor/error.hpp>
 
 #include "libpaxtor/base/check.hpp"
+#include "net/caf/error_marks.hpp"
 #include "net/caf/passive_actor.hpp"
 #include "net/caf/types.hpp"
-#include "net/caf/user_content.hpp"
 
 namespace paxtor::net {
 

@@ -7,6 +7,7 @@
 
 #include <paxtor/error.hpp>
 
+#include "net/caf/error_marks.hpp"
 #include "net/caf/message_bytes.hpp"
 #include "net/caf/named_types.hpp"
 #include "net/caf/own_actor.hpp"
@@ -18,21 +19,6 @@
 #endif
 
 namespace paxtor::net {
-
-namespace {
-
-constexpr const char* lost_reply_words = "the request was handled, but its reply ";
-
-} // namespace
-
-caf::error lost_reply(const std::string& why) {
-  return make_error(errc::outcome_unknown, lost_reply_words + why);
-}
-
-bool is_lost_reply(const caf::error& error) {
-  return code_of(error) == errc::outcome_unknown
-         && describe(error).find(lost_reply_words) != std::string::npos;
-}
 
 void lost_message::refuse(log_limiter& log, executor* context) const {
   const auto fault = "(" + types + ") cannot be " + how + ": " + why;

@@ -36,14 +36,6 @@ struct lost_message {
   void refuse(log_limiter& log, executor* context) const;
 };
 
-/// The error for a request whose handler has run, but whose reply does not reach the caller. `why`
-/// continues the words "its reply". The code is outcome_unknown, because all others say that
-/// nothing was changed.
-[[nodiscard]] caf::error lost_reply(const std::string& why);
-
-/// True for such an error. Sending the request again would only get the same one.
-[[nodiscard]] bool is_lost_reply(const caf::error& error);
-
 /// Of what an `inspect` has thrown.
 [[nodiscard]] std::string text_of(const std::exception_ptr& problem);
 

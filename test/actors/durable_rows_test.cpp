@@ -451,7 +451,8 @@ TEST_CASE_FIXTURE(world, "turns: what is undone or checked leaves the other edit
   CHECK(run([](actor self) { return self->state().size(); }) == 900'002);
 }
 
-TEST_CASE_FIXTURE(world, "jobs: a job runs again only if its instance was killed meanwhile") {
+TEST_CASE_FIXTURE(world,
+                  "jobs: a job runs once, whatever happens to its instance on the same host") {
   std::promise<void> release;
   std::atomic<int> runs = 0;
   std::atomic<int> answers = 0;
@@ -474,7 +475,6 @@ TEST_CASE_FIXTURE(world, "jobs: a job runs again only if its instance was killed
   for (int i = 0; i < 2; ++i)
     run([](actor self) { self->run_job("slow", 1); });
   cluster->wait_until("one runs", [&] { return runs == 1; });
-  int expected = 2;
   SUBCASE("the handler of its answer throws") {
     failures = 2;
   }
@@ -485,14 +485,13 @@ TEST_CASE_FIXTURE(world, "jobs: a job runs again only if its instance was killed
     std::this_thread::sleep_for(500ms);
     CHECK(context->valid());
   }
-  SUBCASE("the instance is killed, so the job that waits is dropped") {
+  SUBCASE("the instance is killed, and the next one takes both jobs over") {
     caf::anon_send_exit(handle("a"), caf::exit_reason::kill);
     cluster->wait_until("it runs again", [&] { return text().is_string() && starts == 2; });
-    expected = 3;
   }
   release.set_value();
   await_text("a", "xx");
-  CHECK(runs == expected);
+  CHECK(runs == 2);
 }
 
 } // namespace durable_rows_test

@@ -469,8 +469,7 @@ TEST_CASE("durable: request_once leaves no keys behind, and fails at once if it 
   const auto code_for = [&](const caf::actor& receiver) {
     return wait<int>(api.request_once(self, receiver, 10min, inc_atom::value, 1)).code;
   };
-  CHECK(wait<int>(api.request_once(self, world.alice, 10min, where_atom::value)).code
-        == errc::invalid); // Its handler takes no key.
+  CHECK(wait<int>(api.request_once(self, world.alice, 10min, 1.5)).code == errc::invalid);
   CHECK(code_for(api.name("x", "misspelt")) == errc::no_host);
   CHECK(code_for(api.name("x", "")) == errc::invalid);
   CHECK(code_for(caf::actor{}) == errc::invalid);
@@ -753,7 +752,7 @@ TEST_CASE("durable: a message without a handler names the singleton, and the mis
   CHECK(mentions(reply, "alice"));
   CHECK(mentions(reply, "of type account has no handler for ("));
   CHECK(mentions(reply, "needs request_once or a key"));
-  CHECK(mentions(world.ask(once{"k"}, where_atom::value), "of type account takes this message"));
+  CHECK(mentions(world.ask(once{"k"}, 1), "of type account, no handler takes ("));
   CHECK(seen->starts == 1);
 }
 

@@ -54,6 +54,7 @@ struct stats {
   std::uint64_t saves_refused = 0;
   std::uint64_t states_loaded = 0;
   std::uint64_t state_answers = 0;
+  std::uint64_t turns_undone = 0;
   std::uint64_t repeats = 0;
   std::uint64_t alarms = 0;
   std::uint64_t row_effects = 0;
@@ -108,6 +109,7 @@ struct stats {
     f("saves_refused", self.saves_refused);
     f("states_loaded", self.states_loaded);
     f("state_answers", self.state_answers);
+    f("turns_undone", self.turns_undone);
     f("repeats", self.repeats);
     f("alarms", self.alarms);
     f("row_effects", self.row_effects);

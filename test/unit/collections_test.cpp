@@ -21,6 +21,7 @@ using namespace paxtor::registry::test;
 using nlohmann::json;
 using paxtor::session::durable_instance;
 using paxtor::session::reply_id;
+using message_try = paxtor::session::outbox::message_try;
 
 namespace {
 
@@ -56,7 +57,7 @@ struct rows_world : cluster_world {
     return all;
   }
 
-  durable_instance load(const std::string& name, const paxtor::session::alarm_pause& pause = {}) {
+  durable_instance load(const std::string& name, const paxtor::session::after_refusal& pause = {}) {
     ++settings.nonce;
     return {key(name), token{report(name).token}, registry::cell_of(stored(name)), settings, pause};
   }
@@ -97,12 +98,14 @@ struct rows_world : cluster_world {
 /// "a" sends to "b".
 struct message_world : rows_world {
   void send(const std::string& body) {
-    REQUIRE(sender.rows().send({"\"b\"", blob{"spec"}, blob{body}, {}, {}, now_ms}).why.empty());
+    REQUIRE(
+      sender.rows().send({"\"b\"", blob{"spec"}, blob{body}, "told", {}, now_ms}).why.empty());
     sender.end_turn();
   }
 
   paxtor::session::delivery_reply arrive(const paxtor::session::delivery& copy) {
-    auto reply = receiver.rows().receive(now_ms, copy, [this](const blob& body) -> result<blob> {
+    auto reply = receiver.rows().receive(now_ms, copy, [this](const auto& message) -> result<blob> {
+      const blob& body = message.body;
       if (body.view() == failing)
         return problem{"a bug"};
       received += body.view();
@@ -116,13 +119,14 @@ struct message_world : rows_world {
   paxtor::session::delivery exchange() {
     const auto next = sender.rows().take_try(now_ms);
     REQUIRE(next);
-    sender.rows().on_reply(now_ms, next->lane, arrive(next->content),
+    const auto& content = std::get<message_try>(next->what).content;
+    sender.rows().on_reply(now_ms, next->lane, arrive(content),
                            [this](const auto&, const blob& answer) {
                              answered += answer.view();
-                             return "";
+                             return std::nullopt;
                            });
     sender.end_turn();
-    return next->content;
+    return content;
   }
 
   /// Returns all tries.
@@ -328,47 +332,33 @@ TEST_CASE_FIXTURE(rows_world,
   CHECK(stored("a").tag == "open");
 }
 
-TEST_CASE_FIXTURE(rows_world,
-                  "C13: a named alarm wakes its singleton, and pauses if its save is refused") {
+TEST_CASE_FIXTURE(rows_world, "C13: a named alarm wakes its singleton") {
   auto instance = load("a");
-  (void)instance.rows().set_alarm(now_ms, {"kind", "late", noon + 9000});
-  (void)instance.rows().set_alarm(now_ms, {"kind", "early", noon + 5});
+  (void)instance.rows().set_alarm({"kind", "late", noon + 9000});
+  (void)instance.rows().set_alarm({"kind", "early", noon + 5});
   save_once(instance);
-  CHECK_FALSE(instance.rows().take_due_alarm(noon + 4));
-  CHECK(instance.pause_after_refusal(noon, errc::full).rows.length_ms == 0);
-  now_ms += 5;
-  for (const std::uint64_t pause_ms : {1000, 2000}) {
-    CHECK(instance.rows().take_due_alarm(now_ms).value().id == "early");
-    paxtor::session::alarm_pauses pauses;
-    pauses.remember(key("a"), instance.pause_after_refusal(now_ms, errc::full));
-    instance = load("a", pauses.find(key("a")));
-    CHECK(instance.next_wake_ms() == (now_ms += pause_ms));
-    CHECK_FALSE(instance.rows().has_due_alarm(now_ms - 1));
-  }
+  CHECK_FALSE(instance.rows().due_alarm(noon + 4));
+  REQUIRE(instance.rows().due_alarm(noon + 9000));
+  CHECK(instance.rows().take_due_alarm().id == "early");
   quit("a");
   CHECK(reg.next_wake_ms() == noon + 5);
 }
 
-TEST_CASE_FIXTURE(rows_world, "C13: a clock that is set back does not prolong an alarm's pause") {
+TEST_CASE_FIXTURE(rows_world, "C13: a clock that is set back makes no paused alarm early") {
   constexpr std::uint64_t day_ms = 86'400'000;
   auto instance = load("a");
-  (void)instance.rows().set_alarm(now_ms, {"kind", "today", noon});
-  (void)instance.rows().set_alarm(now_ms, {"kind", "tomorrow", noon + day_ms});
+  (void)instance.rows().set_alarm({"kind", "today", noon});
+  (void)instance.rows().set_alarm({"kind", "tomorrow", noon + day_ms});
   save_once(instance);
-  now_ms = noon + 365 * day_ms;
   for (const auto* id : {"today", "tomorrow"}) {
-    CHECK(instance.rows().take_due_alarm(now_ms).value().id == id);
+    CHECK(instance.rows().take_due_alarm().id == id);
     instance.undo_turn();
-    instance.rows().on_alarm_failed(now_ms);
+    instance.rows().on_alarm_failed(noon + 365 * day_ms);
   }
-  instance.tick(now_ms + 500);
-  CHECK(instance.next_wake_ms() == now_ms + 1000);
   instance.tick(noon + 5000);
-  instance.tick(noon + 5500);
-  CHECK(instance.next_wake_ms() == noon + 6000);
   now_ms = noon + 6000;
-  REQUIRE(instance.rows().has_due_alarm(now_ms));
-  CHECK(instance.rows().take_due_alarm(now_ms).value().id == "today");
+  REQUIRE(instance.rows().due_alarm(now_ms));
+  CHECK(instance.rows().take_due_alarm().id == "today");
   save_once(instance);
   CHECK(instance.next_wake_ms() == noon + day_ms);
 }
@@ -492,8 +482,8 @@ TEST_CASE_FIXTURE(message_world,
   fill(receiver, 1);
   send("x");
   save_once(sender);
-  const auto copy = sender.rows().take_try(now_ms).value().content;
-  (void)receiver.rows().receive(now_ms, copy, [](const blob& body) { return body; });
+  const auto copy = std::get<message_try>(sender.rows().take_try(now_ms).value().what).content;
+  (void)receiver.rows().receive(now_ms, copy, [](const auto& message) { return message.body; });
   receiver = load("b", receiver.pause_after_refusal(now_ms, errc::full));
   CHECK(arrive(copy).answers.empty());
   now_ms += 1000;
@@ -508,7 +498,7 @@ TEST_CASE_FIXTURE(rows_world,
                   "turns: an alarm that shares its time with a cancelled one still wakes") {
   auto instance = load("a");
   for (const auto& [id, due_ms] : {std::pair{"1", noon}, {"2", noon}, {"1", 0}}) {
-    (void)instance.rows().set_alarm(now_ms, {"kind", id, due_ms});
+    (void)instance.rows().set_alarm({"kind", id, due_ms});
     instance.end_turn();
   }
   CHECK(instance.first_alarm_ms() == noon);

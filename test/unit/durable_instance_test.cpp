@@ -1,4 +1,4 @@
-// session::durable_instance alone: the test plays the actor and the registry.
+// session::durable_instance alone: the test plays the turn_runner and the registry.
 
 #include "libpaxtor/session/durable/durable_instance.hpp"
 
@@ -30,11 +30,10 @@ struct fixture {
   std::uint64_t now = 1000 * hour;
   term name = term::from_canonical("1");
   registry::cell stored;
-  session::alarm_pauses pauses;
   session::durable_instance instance = next_life();
 
   [[nodiscard]] session::durable_instance next_life(std::uint64_t schema = 1) const {
-    return {name, token{7}, stored, {.schema = schema}, pauses.find(name)};
+    return {name, token{7}, stored, {.schema = schema}};
   }
 
   registry::save send(const std::string& value = {}) {
@@ -55,19 +54,6 @@ struct fixture {
     stored = {stored.version.next(), command.schema, command.alarm_ms, command.tidy_ms,
               stored.parts};
     return instance.on_saved(stored.version);
-  }
-
-  /// The instance ends because a save has failed, and the next one begins.
-  void fail(errc code) {
-    pauses.remember(name, instance.pause_after_refusal(now, code));
-    instance = next_life();
-  }
-
-  /// The alarm is due, and its handler edits the value.
-  void ring() {
-    REQUIRE(instance.take_due_alarm(now));
-    instance.on_edit();
-    instance.on_alarm_done();
   }
 
   /// A request with this key edits the value, and replies "ok".
@@ -118,61 +104,32 @@ TEST_CASE_FIXTURE(fixture, "C3: changes during a save are merged into the next o
   CHECK_FALSE(instance.wants_save());
 
   instance.on_edit();
-  instance.set_alarm(now);
+  instance.rows().set_alarm(now);
   CHECK(send("b").parts.empty()); // An equal value is not sent again.
 }
 
 TEST_CASE_FIXTURE(fixture, "C3: a save that would change nothing is skipped, if there is a lease") {
   instance.on_edit();
-  instance.set_alarm(now);
+  instance.rows().set_alarm(now);
   CHECK_FALSE(instance.admit(first, false));
   commit(send("a"));
   SUBCASE("an edit") {
     instance.on_edit();
   }
   SUBCASE("an alarm that is set back") {
-    instance.set_alarm(0);
-    instance.set_alarm(now);
+    instance.rows().set_alarm(0);
+    instance.rows().set_alarm(now);
   }
-  SUBCASE("an alarm's edit that is undone, in a build with a later schema") {
+  SUBCASE("an edit that is undone, in a build with a later schema") {
     instance = next_life(2);
-    REQUIRE(instance.take_due_alarm(now));
     instance.on_edit();
-    instance.on_alarm_failed(now, now);
+    instance.undo_turn();
   }
   CHECK_FALSE(instance.admit(first, true));
   CHECK(instance.skip_save(blob{"a"}) == replies{first});
   CHECK_FALSE(instance.wants_save());
   CHECK_FALSE(instance.admit(second, false));
   CHECK(commit(send("a")) == replies{second});
-}
-
-TEST_CASE_FIXTURE(fixture, "C5: an alarm that is undone keeps the edits before it") {
-  instance.set_alarm(now);
-  instance.on_edit();
-  REQUIRE(instance.take_due_alarm(now));
-  instance.on_alarm_failed(now, now);
-  CHECK(send("a").parts.size() == 1);
-}
-
-TEST_CASE_FIXTURE(fixture, "C3: an instance exits only after its last save") {
-  instance.on_edit();
-  const auto open = send("a");
-  instance.on_edit();
-  instance.close();
-  CHECK_FALSE(instance.may_exit());
-  commit(open);
-  CHECK_FALSE(instance.may_exit());
-  commit(send("b"));
-  CHECK(instance.may_exit());
-}
-
-TEST_CASE_FIXTURE(fixture, "C3: an instance that is asked to end waits a while for its replies") {
-  const time_point limit{duration{10}};
-  instance.close(limit);
-  CHECK(instance.may_exit({}, false));
-  CHECK_FALSE(instance.may_exit(limit - duration{1}, true));
-  CHECK(instance.may_exit(limit, true));
 }
 
 TEST_CASE_FIXTURE(fixture, "C3: a value that is too large is refused before it is sent") {
@@ -183,7 +140,6 @@ TEST_CASE_FIXTURE(fixture, "C3: a value that is too large is refused before it i
   CHECK_FALSE(instance.admit(first, true));
   const auto refused = instance.take_save(now, blob{std::string(most + 1, 'x')});
   CHECK(refused.why().starts_with("the state would have 1048577 bytes"));
-  CHECK(instance.abandon() == replies{first});
 }
 
 TEST_CASE_FIXTURE(fixture, "C2: a value keeps its schema until it is edited") {
@@ -192,7 +148,8 @@ TEST_CASE_FIXTURE(fixture, "C2: a value keeps its schema until it is edited") {
   instance = next_life(3);
   CHECK(instance.value().view() == "a");
   CHECK(instance.schema() == 1);
-  instance.set_alarm(now);
+  instance.rows().set_alarm(now);
+  instance.end_turn();
   commit(send());
   CHECK(stored.schema == 1);
   instance.on_edit();
@@ -234,7 +191,7 @@ TEST_CASE_FIXTURE(fixture, "C6: a repeat waits for its own receipt and for nothi
   CHECK_FALSE(instance.admit_repeat(third, "a"));
   CHECK(commit(open) == replies{first, third});
   CHECK(instance.admit_repeat(first, "a"));
-  CHECK(instance.abandon() == replies{second});
+  CHECK(commit(send("b")) == replies{second});
 }
 
 TEST_CASE_FIXTURE(fixture, "C6: a receipt stays until its time is over") {
@@ -411,127 +368,6 @@ TEST_CASE_FIXTURE(fixture, "C6: a long or damaged reply still keeps its request 
     REQUIRE(instance.check_key(now, key) == key_status::repeated);
     CHECK_FALSE(instance.reply_of(key));
   }
-}
-
-TEST_CASE_FIXTURE(fixture, "C5: an alarm is unset by the save that has its change") {
-  instance.set_alarm(now + 10);
-  commit(send());
-  instance = next_life();
-  CHECK(instance.next_wake_ms() == now + 10);
-  CHECK_FALSE(instance.take_due_alarm(now + 9));
-  CHECK(instance.take_due_alarm(now + 50) == now + 10);
-  instance.on_edit();
-  instance.on_alarm_done();
-  commit(send("rung"));
-  CHECK(stored.alarm_ms == 0);
-}
-
-TEST_CASE_FIXTURE(fixture, "C5: the alarm of a start rings before the one that the function sets") {
-  const auto start = [&](std::uint64_t saved_ms, std::uint64_t set_ms) {
-    stored.alarm_ms = saved_ms;
-    instance = next_life();
-    instance.set_alarm(set_ms);
-    instance.on_started(now);
-    return instance.alarm_ms();
-  };
-  CHECK(start(0, now + hour) == now + hour);
-  CHECK(start(now + 5001, now + hour) == now + hour);
-  CHECK(start(now + 5000, now + hour) == now + 5000); // The leader's clock is ahead.
-  CHECK(start(now + 1000, now + 5) == now + 5);
-  CHECK(start(now - 5, now) == now);
-  CHECK(start(now - 5, 0) == 0);
-
-  REQUIRE(start(now - 5, now + hour) == now - 5);
-  CHECK(instance.take_due_alarm(now) == now - 5);
-  CHECK(instance.alarm_ms() == 0);
-  auto next_ms = now + hour;
-  SUBCASE("the function's alarm follows") {}
-  SUBCASE("also after a handler that cancelled it and failed") {
-    instance.set_alarm(0);
-    instance.on_alarm_failed(now, now - 5);
-    REQUIRE(instance.take_due_alarm(now + 1000));
-  }
-  SUBCASE("unless the handler sets one") {
-    instance.set_alarm(next_ms = now + 2 * hour);
-  }
-  SUBCASE("or cancels it") {
-    instance.set_alarm(next_ms = 0);
-  }
-  instance.on_alarm_done();
-  CHECK(send().alarm_ms == next_ms);
-}
-
-TEST_CASE_FIXTURE(fixture, "C5: an alarm that fails stays set and is tried after a longer pause") {
-  const auto due = now;
-  instance.set_alarm(due);
-  for (const std::uint64_t pause : {1000U, 2000U, 4000U}) {
-    REQUIRE(instance.take_due_alarm(now) == due);
-    instance.on_alarm_failed(now, due);
-    CHECK(instance.next_wake_ms() == now + pause);
-    CHECK_FALSE(instance.take_due_alarm(now + pause - 1));
-    now += pause;
-  }
-  instance.close();
-  CHECK_FALSE(instance.take_due_alarm(now));
-  CHECK(send().alarm_ms == due);
-}
-
-TEST_CASE_FIXTURE(fixture, "C5: a clock that was ahead makes no pause longer") {
-  instance.set_alarm(now);
-  REQUIRE(instance.take_due_alarm(now + 100 * hour) == now);
-  instance.on_alarm_failed(now + 100 * hour, now);
-  instance.tick(now);
-  CHECK(instance.next_wake_ms() == now + 1000);
-}
-
-TEST_CASE_FIXTURE(fixture, "C5: an alarm whose save is refused pauses in the next instance") {
-  instance.set_alarm(now);
-  (void)commit(send());
-  for (const std::uint64_t pause : {1000U, 2000U, 4000U}) {
-    ring();
-    (void)send("larger");
-    run("a request behind the save");
-    fail(errc::full);
-    CHECK(instance.next_wake_ms() == now + pause);
-    // The refusal of a request neither ends the pause nor makes it longer.
-    run("another");
-    (void)send("larger");
-    fail(errc::full);
-    CHECK(instance.next_wake_ms() == now + pause);
-    now += pause;
-  }
-  ring();
-  instance.set_alarm(now);
-  (void)commit(send("larger"));
-  ring();
-  fail(errc::invalid);
-  CHECK(instance.next_wake_ms() == now + 1000);
-}
-
-TEST_CASE_FIXTURE(fixture, "C5: an alarm does not pause for the failures of others") {
-  instance.set_alarm(now);
-  (void)commit(send());
-  auto code = errc::full;
-  SUBCASE("a request before it") {
-    run("key");
-    ring();
-  }
-  SUBCASE("a request behind it") {
-    ring();
-    run("key");
-  }
-  SUBCASE("a lost session") {
-    ring();
-    code = errc::ownership_lost;
-  }
-  SUBCASE("an alarm that was set for another time") {
-    pauses.remember(name, {now - 1, hour, now + hour});
-    instance = next_life();
-    run("key");
-  }
-  (void)send("larger");
-  fail(code);
-  CHECK(instance.next_wake_ms() == now);
 }
 
 } // namespace durable_instance_test

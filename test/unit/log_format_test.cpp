@@ -111,7 +111,7 @@ std::vector<answer_sample> answers() {
     {entry_list{"bucket", {}, "2"}, "920393a66275636b657490a132"},
     {std::optional{some_singleton(end, at)},
      "9204dc0012a13102a5636c6f636ba26e3102a3683a3103040891a26e320a96a26e30050605a762792068616e640"
-     "7a26d65ce000111709781a47a6f6e65a162c3c3c3c3c309a3776879019302c0a4626f6f6d"},
+     "7a26d65ce000111709781a47a6f6e65a162c3c3c3c3c309a3776879019402c0a4626f6f6dc0"},
     {cluster_counts{1, 2, 3, 4, 5, 6, 7, 8, 9, 10, 11, false, 12, 13, 14, 15, 16, 17, at},
      "9205dc001b0102030405060708090a0bc20c0d0e0f1011ce00011170000000c0a0a0a0a0"},
     {voter_set{change_state::refused, "why", {voter}, {}, 1, 2, 3, "a, b"},
@@ -119,7 +119,8 @@ std::vector<answer_sample> answers() {
     {drain_report{"n1", 2, 3, true, 4, 5, 6, {moving}, true, 7, {{"1", "n2", "e"}}},
      "92079ba26e310203c30405069195a131a5636c6f636b01a26e32c3c3079193a131a26e32a165"},
     {release_report{1, {}}, "920892019ea00000000000c3c0c0c0a0c00001"},
-    {singleton_failures{1, ms, "no file"}, "92099301cd012ca76e6f2066696c65"},
+    {singleton_failures{1, ms, "no file", handler_failures{2, "a", at}},
+     "92099401cd012ca76e6f2066696c659302a161ce00011170"},
     {lock_list{{}, "2"}, "920a9290a132"},
     {name_list{{}, "2"}, "920b9290a132"},
     {event_list{{freed}, 8, 9, 10, 11},
@@ -286,6 +287,7 @@ TEST_CASE("an answer, and an event that is kept, have the bytes that they always
         ("920097a132019ca26e310203040801c2cd012ccd025896a26e30050605a762792068616e6407a26d65ce00011"
          "1709198a26e31020304010ba26d65ce000111700cc090"),
         "92069802a37768799198a26e31a3683a3102c3c3cd012c030490010203a4612c2062",
+        "92099301cd012ca76e6f2066696c65",
         "9205dc00130102030405060708090a0bc20c0d0e0f1011ce00011170",
         "92119d01a13102ce0001117003a17404ce00011170ce00011170c30581a576616c7565a176a173",
         "920799a26e310203c30405069195a131a5636c6f636b01a26e32c3c3"}) {

@@ -137,6 +137,11 @@ void print_singleton(const singleton_report& name) {
               << (told->restart_in ? "it restarts in " + show(told->restart_in)
                                    : std::string{paused ? "it restarts soon" : "it runs again"})
               << ".\n";
+  if (name.failures && name.failures->handlers) {
+    const auto& failed = *name.failures->handlers;
+    std::cout << "  Failed handlers since it started: " << failed.count << ". The last was "
+              << show_age(failed.at) << " ago, for " << printable(failed.last) << "\n";
+  }
 }
 
 void print_saved(const stored_state& state) {

@@ -207,6 +207,14 @@ function singleton(one) {
         one.restarts > 0 &&
           fact('Restarted', plural(one.restarts, 'time in a row', 'times in a row')),
         one.failed_with && fact('Failed with', el('bdi', null, visible(one.failed_with))),
+        one.failed_handlers &&
+          fact(
+            'Failed handlers',
+            `${one.failed_handlers.count}, the last `,
+            since(one.failed_handlers.at),
+            ' ago, for ',
+            el('bdi', {class: 'bad-text'}, visible(one.failed_handlers.last)),
+          ),
         one.unreachable && fact('Unreachable', el('bdi', null, visible(one.unreachable))),
         fact('Used by', plural(one.watcher_count, 'node')),
       ),

@@ -54,9 +54,7 @@ struct durable_options {
   /// Reads each value back before it is saved, and refuses the save as `invalid` if `from_json`
   /// throws. That decodes the whole value once more. The test kit always does it.
   bool verify_saves = false;
-  /// Refuses a message as `invalid` if a different one has had its idempotency key. Otherwise it
-  /// gets the first one's reply, and the host logs a warning. Turn it on unless your repeats
-  /// differ, for example by a timestamp or the order of an unordered container.
+  /// Turns on only the part of `transactional` that is about idempotency keys.
   bool refuse_reused_keys = false;
   /// Saved fields that T lacks are written back at any depth, and the start fails if such a field
   /// is in a list, or T lacks an enum value. If false, all of these are dropped but top-level
@@ -84,6 +82,13 @@ struct durable_options {
   /// What `paxtor call` and HTTP clients may send, by name: see `json_call`. A name has 1 to 64
   /// letters, digits, '_' and '-'.
   std::map<std::string, durable_call> calls{};
+  /// Set it in every new type. A handler that throws, or reaches a limit, is then undone, and the
+  /// singleton goes on. A message is refused as `invalid` if a different one has had its
+  /// idempotency key. The struct is encoded after each handler that edits it.
+  ///
+  /// Without it, a type behaves as in 0.3.0: most exceptions end the instance, and a message with a
+  /// reused key gets the first one's reply.
+  bool transactional = false;
 };
 
 /// Says which handler of `on_answer` gets an answer. That handler can read `id` by `answer_id`.
@@ -135,9 +140,10 @@ struct durable_setup {
 /// their changes share the next save. The gate does not hold back `send`, `request`, `delegate`,
 /// your own response promises, or any other side effect: put those into `after_save`.
 ///
-/// A returned error undoes nothing. An exception ends the actor, and drops its unsaved changes. So
-/// does a refused save: then the callers that wait hear `full` or `invalid`. The calls for maps,
-/// named alarms, the tag, durable messages and jobs need feature level 2, and throw `state_error`.
+/// A returned error undoes nothing. For exceptions, see `durable_options::transactional`. A save
+/// that the cluster refuses ends the actor, and the callers that wait hear `full` or `invalid`. The
+/// calls for maps, named alarms, the tag, durable messages and jobs need feature level 2, and throw
+/// `state_error`.
 class durable_actor : public caf::event_based_actor {
 public:
   ~durable_actor() override;
@@ -289,7 +295,10 @@ private:
     static_assert(
       sizeof...(Args) > 0 && !(std::is_same_v<std::decay_t<Args>, once> || ...),
       "a durable message is not empty, and needs no paxtor::once: it counts once anyway");
-    if constexpr (decltype(detail::check_request<Handle, Args...>())::value)
+    // A handler that begins with a key gets the id of the message.
+    using checked =
+      std::conditional_t<detail::takes_message<Handle, once, Args...>, caf::actor, Handle>;
+    if constexpr (decltype(detail::check_request<checked, Args...>())::value)
       queue_message(answer, caf::actor_cast<caf::strong_actor_ptr>(receiver),
                     caf::make_message(std::forward<Args>(args)...));
   }

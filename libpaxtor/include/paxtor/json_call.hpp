@@ -84,7 +84,7 @@ constexpr durable_call call_of_signature(Reply (* /*signature*/)(Args...)) {
 
 /// Offers the handler with this signature, `Reply(Parameters...)`, in `durable_options::calls`:
 ///
-///     {.calls = {{"deposit", paxtor::json_call<int(paxtor::once, caf::add_atom, int)>}}}
+///     {.calls = {{"deposit", paxtor::json_call<int(caf::add_atom, int)>}}}
 ///
 /// The host fills in `once` and the atoms. The caller gives the one other parameter as JSON, or an
 /// array if there are several. `Reply` is what the handler returns, without `caf::result`, or void.

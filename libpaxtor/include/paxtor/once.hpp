@@ -19,7 +19,9 @@ namespace paxtor {
 /// message count once: a later message with the same key gets the first one's reply, and no handler
 /// runs. The key is saved together with the handler's changes, and is remembered for
 /// `durable_options::remember`. For a different message with the same key, see
-/// `durable_options::refuse_reused_keys`.
+/// `durable_options::transactional`.
+///
+/// A handler need not name it. One that does takes no message without a key.
 struct once {
   /// 1 to 256 bytes.
   std::string key;

@@ -103,13 +103,25 @@ struct lock_waiter : owner_info {
   }
 };
 
+/// The handlers and jobs of a durable singleton that have failed since its instance started.
+struct handler_failures {
+  std::uint64_t count = 0;
+  /// Names the latest one and its error, for people.
+  std::string last{};
+  std::optional<wall_time> at{};
+  bool operator==(const handler_failures&) const = default;
+  void fields(auto& archive) { archive(count, last, at); }
+};
+
 /// How often a singleton with restart_on_failure has failed in a row, by its host.
 struct singleton_failures {
   std::uint64_t in_a_row = 0;
   std::optional<std::chrono::milliseconds> restart_in{}; ///< none: it runs
   std::string last;                                      ///< the error that it ended with
+  /// Known only to `why`, like `restart_in`. None: no handler has failed.
+  std::optional<handler_failures> handlers{};
   bool operator==(const singleton_failures&) const = default;
-  void fields(auto& archive) { archive(in_a_row, restart_in, last); }
+  void fields(auto& archive) { archive(in_a_row, restart_in, last, handlers); }
 };
 
 enum class singleton_state : std::uint8_t {

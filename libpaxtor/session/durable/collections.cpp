@@ -2,7 +2,9 @@
 
 #include <algorithm>
 #include <utility>
+#include <vector>
 
+#include "libpaxtor/base/canary.hpp"
 #include "libpaxtor/base/json.hpp"
 #include "libpaxtor/base/text.hpp"
 
@@ -16,19 +18,21 @@ constexpr std::size_t row_wrapping_bytes = 24;
 } // namespace
 
 collections::collections(const registry::cell& stored, const durable_settings& settings,
-                         retry_pause pause)
+                         back_off pause)
     : settings_(settings),
       rows_(stored.parts, settings.sweep_bytes),
+      alarm_ms_(stored.alarm_ms),
       outbox_(settings.nonce, settings.messages),
       inbox_(stored.version, settings.nonce, settings.max_forgotten),
       pause_(pause) {
   on_progress({.version = stored.version});
   for (const auto& [name, row] : rows_.all())
     follow(name, 0);
+  alarms_.set({}, alarm_ms_);
 }
 
 void collections::follow(const std::string& name, std::uint64_t save) {
-  alarms_.on_changed(rows_, name);
+  alarms_.set(name, due_ms_of(name));
   outbox_.on_changed(rows_, name, save);
 }
 
@@ -71,25 +75,51 @@ row_refusal collections::erase(const std::string& name) {
 }
 
 void collections::erase_user_data() {
+  set_alarm(0);
   rows_.clear(registry::map_prefix);
   rows_.erase(std::string{tag_row});
+  if (!started_)
+    for (const auto& name : rows_.changed_in_turn())
+      forget_if_cancelled(name);
 }
 
-row_refusal collections::set_alarm(std::uint64_t now_ms, const named_alarm& alarm) {
+void collections::forget_if_cancelled(const std::string& name) {
+  if (!started_ && rows_.find(name) == nullptr)
+    alarms_.set(name, 0);
+}
+
+void collections::set_alarm(std::uint64_t due_ms) {
+  is_ringing_ = false;
+  const auto before_ms = std::exchange(alarm_ms_, std::min(due_ms, registry::latest_alarm_ms));
+  if (before_ms != alarm_ms_ && !alarm_before_turn_ms_)
+    alarm_before_turn_ms_ = before_ms;
+}
+
+row_refusal collections::set_alarm(const named_alarm& alarm) {
   const auto name = name_of_alarm(alarm.kind, alarm.id);
   if (!name)
     return {name.why()};
-  if (alarm.due_ms == 0)
-    return erase(*name);
-  if (!started_ && alarm.due_ms > now_ms && rows_.find(*name) != nullptr
-      && alarms_.set_after_ringing(*name, now_ms + settings_.clock_tolerance_ms, alarm.due_ms))
-    return {};
-  return put(*name, content_of_alarm(alarm.due_ms));
+  auto refusal = alarm.due_ms == 0 ? erase(*name) : put(*name, content_of_alarm(alarm.due_ms));
+  forget_if_cancelled(*name);
+  return refusal;
 }
 
 std::uint64_t collections::alarm_ms(const std::string& kind, const std::string& id) const {
   const auto name = name_of_alarm(kind, id);
-  return name ? read_alarm(rows_, *name).value_or(named_alarm{}).due_ms : 0;
+  return name ? due_ms_of(*name) : 0;
+}
+
+std::uint64_t collections::due_ms_of(const std::string& name) const {
+  return name.empty() ? alarm_ms_ : read_alarm(rows_, name).value_or(named_alarm{}).due_ms;
+}
+
+void collections::write_alarm(const std::string& name, std::uint64_t due_ms) {
+  if (name.empty())
+    set_alarm(due_ms);
+  else if (due_ms == 0)
+    rows_.erase(name);
+  else
+    rows_.put(name, content_of_alarm(due_ms));
 }
 
 row_refusal collections::set_tag(const std::string& text) {
@@ -115,38 +145,43 @@ row_refusal collections::send(outgoing_message message) {
 
 // -- turns that nobody has requested --------------------------------------------------------------
 
-bool collections::has_due_alarm(std::uint64_t now_ms) const {
-  return alarms_.next_run_ms() != 0 && std::max(alarms_.next_run_ms(), pause_.until_ms) <= now_ms;
+std::optional<std::string> collections::due_alarm(std::uint64_t now_ms) const {
+  if (alarms_.next_run_ms() == 0 || std::max(alarms_.next_run_ms(), pause_.until_ms()) > now_ms)
+    return std::nullopt;
+  return alarms_.next_name();
 }
 
-std::optional<named_alarm> collections::take_due_alarm(std::uint64_t now_ms) {
-  if (!has_due_alarm(now_ms))
-    return std::nullopt;
+named_alarm collections::take_due_alarm() {
+  const auto& name = alarms_.next_name();
+  auto alarm = read_alarm(rows_, name).value_or(named_alarm{{}, {}, alarm_ms_});
+  write_alarm(name, alarms_.find(name)->afterwards_ms);
+  is_ringing_ = name.empty();
   unrequested_save_ = progress_.next;
-  return alarms_.take_due(rows_, now_ms);
+  return alarm;
 }
 
 void collections::on_alarm_failed(std::uint64_t now_ms) {
-  alarms_.pause_next(now_ms, settings_);
+  alarms_.pause_next(now_ms, settings_.alarm_pauses);
 }
 
 std::optional<outbox::attempt> collections::take_try(std::uint64_t now_ms, bool with_jobs) {
-  return now_ms < pause_.until_ms ? std::nullopt : outbox_.take_try(now_ms, with_jobs);
+  return now_ms < pause_.until_ms() ? std::nullopt : outbox_.take_try(now_ms, with_jobs);
 }
 
-void collections::on_reply(std::uint64_t now_ms, const std::string& lane,
+bool collections::on_reply(std::uint64_t now_ms, const std::string& lane,
                            const delivery_reply& reply, const outbox::answer_handler& run) {
-  outbox_.on_reply(rows_, now_ms, lane, reply, run);
+  const bool is_complete = outbox_.on_reply(rows_, now_ms, lane, reply, run);
   if (!reply.answers.empty())
     unrequested_save_ = progress_.next;
+  return is_complete;
 }
 
 delivery_reply collections::receive(std::uint64_t now_ms, const delivery& arrived,
                                     const inbox::handler& run) {
-  return inbox_.receive(rows_, arrived, [&](const blob& body) -> result<blob> {
-    if (now_ms < pause_.until_ms)
+  return inbox_.receive(rows_, arrived, [&](const delivery::message& message) -> result<blob> {
+    if (now_ms < pause_.until_ms())
       return problem{"its receiver's last save was refused: see paxtor status"};
-    auto answer = run(body);
+    auto answer = run(message);
     unrequested_save_ = progress_.next;
     return answer;
   });
@@ -154,11 +189,43 @@ delivery_reply collections::receive(std::uint64_t now_ms, const delivery& arrive
 
 // -- for the durable_instance ---------------------------------------------------------------------
 
+bool collections::on_started(std::uint64_t now_ms, bool has_alarm_handler) {
+  started_ = true;
+  auto names = rows_.changed_in_turn();
+  // Without a handler, the single alarm only wakes the singleton, whose function sets the next one.
+  if (has_alarm_handler)
+    names.emplace_back();
+  std::vector<std::pair<std::string, std::uint64_t>> postponed;
+  for (const auto& name : names) {
+    const auto* saved = alarms_.find(name);
+    if (saved != nullptr && saved->due_ms <= now_ms + settings_.clock_tolerance_ms
+        && due_ms_of(name) > std::max(now_ms, saved->due_ms) && !canary("START_POSTPONES_ALARM")) {
+      postponed.emplace_back(name, due_ms_of(name));
+      write_alarm(name, saved->due_ms);
+    }
+  }
+  const bool has_changed = end_turn();
+  for (const auto& [name, afterwards_ms] : postponed)
+    alarms_.set(name, due_ms_of(name), afterwards_ms);
+  return has_changed;
+}
+
 bool collections::end_turn() {
+  is_ringing_ = false;
   const auto changed = rows_.end_turn();
   for (const auto& name : changed)
     follow(name, progress_.next);
-  return !changed.empty();
+  if (!std::exchange(alarm_before_turn_ms_, std::nullopt))
+    return !changed.empty();
+  alarms_.set({}, alarm_ms_);
+  return true;
+}
+
+void collections::undo_turn() {
+  is_ringing_ = false;
+  rows_.undo_turn();
+  if (!canary("FAILED_TURN_KEEPS_ALARM"))
+    alarm_ms_ = std::exchange(alarm_before_turn_ms_, std::nullopt).value_or(alarm_ms_);
 }
 
 void collections::on_progress(const save_progress& progress) {
@@ -170,30 +237,28 @@ void collections::on_progress(const save_progress& progress) {
 }
 
 void collections::tick(std::uint64_t now_ms, std::uint64_t ahead_ms) {
-  // The clock may have been set back since the pause began.
-  pause_.until_ms = std::min(pause_.until_ms, now_ms + pause_.length_ms);
-  alarms_.tick(now_ms);
+  pause_.follow_clock(now_ms);
+  alarms_.follow_clock(now_ms);
   outbox_.tick(now_ms, ahead_ms);
   sweep_ms_ = rows_.has_hidden() ? now_ms - ahead_ms + settings_.messages.wake_every_ms : 0;
 }
 
 std::uint64_t collections::next_wake_ms() const {
   const auto work_ms = registry::wake_time(alarms_.next_run_ms(), outbox_.next_try_ms());
-  return registry::wake_time(work_ms != 0 ? std::max(work_ms, pause_.until_ms) : 0,
+  return registry::wake_time(work_ms != 0 ? std::max(work_ms, pause_.until_ms()) : 0,
                              outbox_.next_tick_ms());
 }
 
 registry::cell_extension collections::extension() const {
   const auto upkeep_ms = registry::wake_time(outbox_.wake_ms(), sweep_ms_);
-  return {registry::wake_time(alarms_.first_due_ms(), upkeep_ms), tag(), outbox_.stuck()};
+  return {registry::wake_time(alarms_.first_named_ms(), upkeep_ms), tag(), outbox_.stuck()};
 }
 
-retry_pause collections::pause_after(std::uint64_t now_ms, bool refused) const {
-  if (!refused || unrequested_save_ <= progress_.committed)
-    return pause_;
-  const auto length_ms =
-    std::min(settings_.pause_after(pause_.length_ms), settings_.messages.longest_pause_ms);
-  return {length_ms, now_ms + length_ms};
+back_off collections::pause_after(std::uint64_t now_ms, bool refused) const {
+  auto next = pause_;
+  if (refused && unrequested_save_ > progress_.committed)
+    next.on_failure(now_ms, settings_.refusal_pauses);
+  return next;
 }
 
 } // namespace paxtor::session

@@ -1,7 +1,8 @@
 #pragma once
 
 /// \file
-/// All that a durable instance keeps in rows: maps, named alarms, its tag, and durable messages.
+/// All that a durable instance keeps beside its value and its receipts: maps, alarms, its tag, and
+/// durable messages. All but the single alarm are rows.
 
 #include <cstddef>
 #include <cstdint>
@@ -10,7 +11,8 @@
 
 #include <paxtor/errc.hpp>
 
-#include "libpaxtor/session/durable/alarm_pauses.hpp"
+#include "libpaxtor/session/durable/alarm_queue.hpp"
+#include "libpaxtor/session/durable/back_off.hpp"
 #include "libpaxtor/session/durable/durable_settings.hpp"
 #include "libpaxtor/session/durable/inbox.hpp"
 #include "libpaxtor/session/durable/named_alarms.hpp"
@@ -25,16 +27,11 @@ struct row_refusal {
   errc code = errc::invalid;
 };
 
-/// A durable_instance owns it, ends its turns and takes its changes. The driver calls the rest.
-///
-/// - A named alarm: begin a turn; `take_due_alarm`; the handler. If that fails, undo the turn, and
-///   call `on_alarm_failed`.
-/// - Between turns: send what `take_try` returns. Each try ends with `on_reply` or `on_try_failed`.
-/// - A delivery: `receive`, and pass its result through the reply gate.
+/// A durable_instance owns it, ends its turns and takes its changes. The turn_runner and the user's
+/// code call the rest.
 class collections {
 public:
-  collections(const registry::cell& stored, const durable_settings& settings,
-              retry_pause pause = {});
+  collections(const registry::cell& stored, const durable_settings& settings, back_off pause = {});
 
   // -- during a turn ------------------------------------------------------------------------------
   [[nodiscard]] const row_table& table() const { return rows_; }
@@ -42,10 +39,12 @@ public:
   [[nodiscard]] row_refusal erase(const std::string& name);
   /// REQUIRES: it begins with `registry::map_prefix`.
   void clear(std::string_view prefix) { rows_.clear(prefix); }
-  /// Erases the maps, the named alarms and the tag. Messages stay, because they were promised.
+  /// Erases the maps, the alarms and the tag. Messages stay, because they were promised.
   void erase_user_data();
   /// A `due_ms` of 0 cancels it.
-  [[nodiscard]] row_refusal set_alarm(std::uint64_t now_ms, const named_alarm& alarm);
+  void set_alarm(std::uint64_t due_ms);
+  [[nodiscard]] std::uint64_t alarm_ms() const { return is_ringing_ ? 0 : alarm_ms_; }
+  [[nodiscard]] row_refusal set_alarm(const named_alarm& alarm);
   [[nodiscard]] std::uint64_t alarm_ms(const std::string& kind, const std::string& id) const;
   [[nodiscard]] row_refusal set_tag(const std::string& text);
   [[nodiscard]] std::string tag() const;
@@ -54,15 +53,17 @@ public:
   [[nodiscard]] std::size_t room() const;
 
   // -- turns that nobody has requested ------------------------------------------------------------
-  /// The actor's function has run. Until then it cannot postpone an alarm that is due.
-  void on_started() { started_ = true; }
-  [[nodiscard]] bool has_due_alarm(std::uint64_t now_ms) const;
-  [[nodiscard]] std::optional<named_alarm> take_due_alarm(std::uint64_t now_ms);
+  /// The name that the next alarm has in the alarm_queue, if it is due. REQUIRES: the last turn has
+  /// ended.
+  [[nodiscard]] std::optional<std::string> due_alarm(std::uint64_t now_ms) const;
+  /// Unsets that alarm, as a change of the present turn. The single alarm has no kind.
+  [[nodiscard]] named_alarm take_due_alarm();
+  /// That turn was undone.
   void on_alarm_failed(std::uint64_t now_ms);
   /// REQUIRES: the last turn has ended.
   [[nodiscard]] std::optional<outbox::attempt> take_try(std::uint64_t now_ms,
                                                         bool with_jobs = true);
-  void on_reply(std::uint64_t now_ms, const std::string& lane, const delivery_reply& reply,
+  bool on_reply(std::uint64_t now_ms, const std::string& lane, const delivery_reply& reply,
                 const outbox::answer_handler& run);
   void on_try_failed(std::uint64_t now_ms, const std::string& lane, const std::string& why) {
     outbox_.on_failed(now_ms, lane, why);
@@ -73,9 +74,12 @@ public:
   [[nodiscard]] bool is_sending() const { return outbox_.is_sending(); }
 
   // -- for the durable_instance -------------------------------------------------------------------
-  /// True: the turn has changed rows.
+  /// Ends the changes of the actor's function, as `end_turn`. If that function has postponed an
+  /// alarm that is due, the alarm rings first: otherwise each start would postpone it again.
+  [[nodiscard]] bool on_started(std::uint64_t now_ms, bool has_alarm_handler);
+  /// True: the turn has changed something.
   [[nodiscard]] bool end_turn();
-  void undo_turn() { rows_.undo_turn(); }
+  void undo_turn();
   [[nodiscard]] registry::cell_parts take_changes() { return rows_.take_changes(); }
   void on_progress(const save_progress& progress);
   /// What the value and the receipts count.
@@ -88,20 +92,31 @@ public:
   [[nodiscard]] registry::cell_extension extension() const;
   /// The pause for the next instance. It grows if an unrequested turn was `refused`, which
   /// would otherwise end every new instance before its first request.
-  [[nodiscard]] retry_pause pause_after(std::uint64_t now_ms, bool refused) const;
+  [[nodiscard]] back_off pause_after(std::uint64_t now_ms, bool refused) const;
 
 private:
   [[nodiscard]] row_refusal check_turn(const std::string& name, std::size_t bytes) const;
+  /// These two take a name of the alarm_queue.
+  [[nodiscard]] std::uint64_t due_ms_of(const std::string& name) const;
+  void write_alarm(const std::string& name, std::uint64_t due_ms);
+  /// A named alarm that the actor's function has cancelled does not ring, even if it is set again.
+  void forget_if_cancelled(const std::string& name);
   void follow(const std::string& name, std::uint64_t save);
 
   durable_settings settings_;
   row_table rows_;
-  named_alarms alarms_;
+  std::uint64_t alarm_ms_;
+  /// Set if this turn has changed the single alarm.
+  std::optional<std::uint64_t> alarm_before_turn_ms_;
+  /// Its handler runs, and has not set it. That handler does not see the time that follows.
+  bool is_ringing_ = false;
+  alarm_queue alarms_;
   outbox outbox_;
   inbox inbox_;
-  retry_pause pause_;
+  /// As in `after_refusal`.
+  back_off pause_;
   save_progress progress_;
-  /// The last save with the changes of a named alarm, a message or an answer.
+  /// The last save with the changes of an alarm, a message or an answer.
   std::uint64_t unrequested_save_ = 0;
   /// Not 0: hidden rows are left, and the singleton must run by then to erase them.
   std::uint64_t sweep_ms_ = 0;

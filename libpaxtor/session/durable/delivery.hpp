@@ -8,9 +8,18 @@
 #include <vector>
 
 #include "libpaxtor/base/blob.hpp"
+#include "libpaxtor/base/fields.hpp"
 #include "libpaxtor/base/ids.hpp"
 
 namespace paxtor::session {
+
+/// Whether the sender has a handler for the answer. Nodes of different releases send these numbers.
+enum class answer_use : std::uint8_t {
+  /// A sender of 0.3.0 does not say.
+  unknown = 0,
+  wanted = 1,
+  unwanted = 2,
+};
 
 /// It may be lost, repeated, or delayed for any time.
 struct delivery {
@@ -18,7 +27,8 @@ struct delivery {
     /// No other message has it, of whichever sender.
     std::string id;
     blob body;
-    void fields(auto& archive) { archive(id, body); }
+    answer_use answer = answer_use::unknown;
+    void fields(auto& archive) { archive(id, body, unless_default{answer}); }
   };
 
   /// A version of the sender's cell in which `messages` had no answers, and `answered` had theirs.

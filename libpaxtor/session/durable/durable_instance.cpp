@@ -23,21 +23,25 @@ std::size_t size_of_value(const blob& encoded) {
 
 } // namespace
 
+std::uint64_t schema_to_write(std::uint64_t schema, std::uint64_t wanted,
+                              const registry::cell& stored) {
+  const bool has_data = stored.parts.contains(registry::value_part) || stored.extension;
+  return stored.schema > wanted && has_data && !canary("SCHEMA_GOES_BACK") ? schema : wanted;
+}
+
 durable_instance::durable_instance(term name, token grant, const registry::cell& stored,
-                                   durable_settings settings, const alarm_pause& pause)
+                                   durable_settings settings, const after_refusal& refusal)
     : name_(std::move(name)),
       grant_(grant),
       settings_(settings),
       receipts_(stored),
-      rows_(stored, settings, pause.rows),
+      rows_(stored, settings, refusal.pause),
       version_(stored.version),
       schema_(settings.schema),
-      alarm_ms_(stored.alarm_ms),
       saved_alarm_ms_(stored.alarm_ms),
       tidy_ms_(stored.tidy_ms),
       saved_extension_(stored.extension),
-      pause_(pause.due_ms == stored.alarm_ms ? pause : alarm_pause{}),
-      committed_alarm_ms_(stored.alarm_ms) {
+      checks_size_until_ms_(refusal.checks_size_until_ms) {
   for (const auto& [part, bytes] : stored.parts) {
     if (part == registry::value_part)
       value_ = bytes;
@@ -52,34 +56,21 @@ durable_instance::durable_instance(term name, token grant, const registry::cell&
 
 void durable_instance::on_edit() {
   edited_ = true;
-  only_alarm_changed_ = false;
-  gate_.on_change();
-}
-
-void durable_instance::set_alarm(std::uint64_t due_ms) {
-  due_ms = std::min(due_ms, registry::latest_alarm_ms);
-  later_alarm_ms_ = 0;
-  if (std::exchange(alarm_ms_, due_ms) == due_ms)
-    return;
   gate_.on_change();
 }
 
 void durable_instance::end_turn() {
-  if (rows_.end_turn()) {
-    only_alarm_changed_ = false;
+  if (rows_.end_turn())
     gate_.on_change();
-  }
   if (rows_.needs_proof())
     gate_.demand_proof();
   rows_.set_other_bytes(foreign_bytes_ + size_of_value(value_) + receipts_.bytes());
-  turn_ = {alarm_ms_, later_alarm_ms_, edited_};
+  edited_before_turn_ = edited_;
 }
 
 void durable_instance::undo_turn() {
   rows_.undo_turn();
-  alarm_ms_ = turn_.alarm_ms;
-  later_alarm_ms_ = turn_.later_alarm_ms;
-  edited_ = turn_.edited;
+  edited_ = edited_before_turn_;
 }
 
 // -- sizes ----------------------------------------------------------------------------------------
@@ -101,9 +92,10 @@ std::string durable_instance::check_size(const blob& encoded) const {
          + (may_extend() ? ", or over the rows of a map" : "");
 }
 
-bool durable_instance::is_near_limit() const {
-  return registry::is_near_limit(size_of_value(value_),
-                                 bytes_beside_receipts(value_) + receipts_.bytes());
+bool durable_instance::may_grow_too_large() const {
+  return checks_size_until_ms_ != 0
+         || registry::is_near_limit(size_of_value(value_),
+                                    bytes_beside_receipts(value_) + receipts_.bytes());
 }
 
 std::optional<registry::cell_extension> durable_instance::extension() const {
@@ -153,7 +145,6 @@ void durable_instance::record(std::uint64_t now_ms, const std::string& key,
   const auto until_ms =
     drawn ? expires_ms : std::max(now_ms + behind_ms_ + settings_.remember_ms, expires_ms);
   receipts_.add(key, {until_ms, std::move(reply), request}, gate_.next_save());
-  only_alarm_changed_ = false;
   gate_.on_change();
 }
 
@@ -180,31 +171,20 @@ bool durable_instance::admit_repeat(reply_id reply, std::string_view key) {
 
 // -- time -----------------------------------------------------------------------------------------
 
-void durable_instance::on_started(std::uint64_t now_ms) {
-  const auto soon_ms = now_ms + settings_.clock_tolerance_ms;
-  if (committed_alarm_ms_ != 0 && committed_alarm_ms_ <= soon_ms
-      && alarm_ms_ > std::max(now_ms, committed_alarm_ms_) && !canary("START_POSTPONES_ALARM"))
-    later_alarm_ms_ = std::exchange(alarm_ms_, committed_alarm_ms_);
-}
-
-std::uint64_t durable_instance::alarm_runs_at() const {
-  if (alarm_ms_ == 0 || closing_)
-    return 0;
-  return alarm_ms_ == pause_.due_ms ? std::max(alarm_ms_, pause_.until_ms) : alarm_ms_;
-}
-
-alarm_pause durable_instance::longer_pause(std::uint64_t now_ms, std::uint64_t due_ms) const {
-  const auto length_ms = settings_.pause_after(pause_.length_ms);
-  return {due_ms, length_ms, now_ms + length_ms};
+void durable_instance::on_started(std::uint64_t now_ms, bool has_alarm_handler) {
+  if (now_ms >= checks_size_until_ms_)
+    checks_size_until_ms_ = 0;
+  if (rows_.on_started(now_ms, has_alarm_handler))
+    gate_.on_change();
+  end_turn();
 }
 
 std::uint64_t durable_instance::next_wake_ms() const {
   // The next `on_saved` comes first.
   if (is_backlogged())
     return 0;
-  return registry::wake_time(
-    registry::wake_time(alarm_runs_at(), closing_ ? 0 : rows_.next_wake_ms()),
-    tidy_ms_ != 0 ? tidy_ms_ + ahead_ms_ : 0);
+  return registry::wake_time(closing_ ? 0 : rows_.next_wake_ms(),
+                             tidy_ms_ != 0 ? tidy_ms_ + ahead_ms_ : 0);
 }
 
 void durable_instance::tick(std::uint64_t now_ms) {
@@ -212,35 +192,11 @@ void durable_instance::tick(std::uint64_t now_ms) {
   rows_.tick(now_ms, ahead_ms_);
   if (!closing_ && (rows_.table().has_changes() || extension() != saved_extension_))
     gate_.on_change();
-  // The clock may have been set back since the pause began.
-  pause_.until_ms = std::min(pause_.until_ms, now_ms + pause_.length_ms);
   if (tidy_ms_ == 0 || now_ms - ahead_ms_ < tidy_ms_)
     return;
   tidy_ms_ = 0;
   tidy_is_due_ = true;
   gate_.on_change();
-}
-
-std::optional<std::uint64_t> durable_instance::take_due_alarm(std::uint64_t now_ms) {
-  const auto at = alarm_runs_at();
-  if (at == 0 || now_ms < at)
-    return std::nullopt;
-  end_turn();
-  alarm_is_alone_ = (!edited_ && rows_.table().changed_bytes() == 0) || only_alarm_changed_;
-  return std::exchange(alarm_ms_, 0);
-}
-
-void durable_instance::on_alarm_done() {
-  if (later_alarm_ms_ != 0)
-    alarm_ms_ = std::exchange(later_alarm_ms_, 0);
-  end_turn();
-  only_alarm_changed_ = alarm_is_alone_;
-  gate_.on_change();
-}
-
-void durable_instance::on_alarm_failed(std::uint64_t now_ms, std::uint64_t due_ms) {
-  undo_turn();
-  pause_ = longer_pause(now_ms, due_ms);
 }
 
 // -- saves ----------------------------------------------------------------------------------------
@@ -252,10 +208,10 @@ bool durable_instance::changes_value(const blob& encoded) const {
 std::optional<std::vector<reply_id>> durable_instance::skip_save(const blob& encoded) {
   end_turn();
   if (receipts_.has_changes() || rows_.table().has_changes() || extension() != saved_extension_
-      || alarm_ms_ != saved_alarm_ms_ || tidy_is_due_ || changes_value(encoded)
+      || rows_.alarm_ms() != saved_alarm_ms_ || tidy_is_due_ || changes_value(encoded)
       || (gate_.needs_proof() && !canary("PROOF_IS_SKIPPED")))
     return std::nullopt;
-  edited_ = only_alarm_changed_ = false;
+  edited_ = false;
   gate_.on_save_sent();
   auto replies = gate_.on_saved();
   tell_progress();
@@ -263,7 +219,7 @@ std::optional<std::vector<reply_id>> durable_instance::skip_save(const blob& enc
 }
 
 void durable_instance::tell_progress() {
-  rows_.on_progress({gate_.next_save(), gate_.last_saved(), version_});
+  rows_.on_progress(progress());
   end_turn();
 }
 
@@ -296,7 +252,7 @@ void durable_instance::queue_save(std::uint64_t now_ms, const blob& encoded) {
     command.parts.emplace(registry::value_part, encoded);
   }
   if (!writes_value || !canary("ALARM_SAVED_APART"))
-    saved_alarm_ms_ = alarm_ms_;
+    saved_alarm_ms_ = rows_.alarm_ms();
   if (!writes_value || !canary("ROWS_SAVED_APART"))
     command.parts.merge(rows_.take_changes());
   rows_.tick(now_ms, ahead_ms_);
@@ -311,10 +267,9 @@ void durable_instance::queue_save(std::uint64_t now_ms, const blob& encoded) {
   command.alarm_ms = saved_alarm_ms_;
   command.tidy_ms = tidy_ms_;
   edited_ = tidy_is_due_ = false;
-  only_alarm_sent_ = std::exchange(only_alarm_changed_, false);
   gate_.on_save_sent();
   // Only the canaries leave something behind.
-  if (receipts_.has_changes() || saved_alarm_ms_ != alarm_ms_)
+  if (receipts_.has_changes() || saved_alarm_ms_ != rows_.alarm_ms())
     gate_.on_change();
   tell_progress();
   queued_bytes_ += sum_of_parts(command.parts, registry::wire_size);
@@ -322,36 +277,27 @@ void durable_instance::queue_save(std::uint64_t now_ms, const blob& encoded) {
 }
 
 std::optional<registry::save> durable_instance::take_queued() {
-  if (queued_.empty() || open_alarm_ms_)
+  if (queued_.empty() || has_open_save_)
     return std::nullopt;
   auto command = std::move(queued_.front());
   queued_.pop_front();
   queued_bytes_ -= sum_of_parts(command.parts, registry::wire_size);
   command.if_version = version_.value;
-  open_alarm_ms_ = command.alarm_ms;
+  has_open_save_ = true;
   return command;
 }
 
 std::vector<reply_id> durable_instance::on_saved(index version) {
   version_ = version;
-  only_alarm_sent_ = only_alarm_sent_ && !queued_.empty();
-  committed_alarm_ms_ = std::exchange(open_alarm_ms_, std::nullopt).value_or(0);
-  if (pause_.due_ms != committed_alarm_ms_ && pause_.due_ms != alarm_ms_)
-    pause_ = {};
+  has_open_save_ = false;
   auto replies = gate_.on_saved();
   tell_progress();
   return replies;
 }
 
-alarm_pause durable_instance::pause_after_refusal(std::uint64_t now_ms, errc code) const {
-  // Otherwise the next instance runs the alarm before any request, and so finds out.
-  const bool refused = code_for_callers(code) != errc::outcome_unknown;
-  const bool by_alarm = (only_alarm_sent_ || only_alarm_changed_) && committed_alarm_ms_ != 0;
-  auto next = refused && by_alarm ? longer_pause(now_ms, committed_alarm_ms_) : pause_;
-  next.rows = rows_.pause_after(now_ms, refused);
-  if (code == errc::invalid)
-    next.checks_size_until_ms = now_ms + settings_.longest_alarm_pause_ms;
-  return next;
+after_refusal durable_instance::pause_after_refusal(std::uint64_t now_ms, errc code) const {
+  return {rows_.pause_after(now_ms, code_for_callers(code) != errc::outcome_unknown),
+          code == errc::invalid ? now_ms + settings_.checks_size_for_ms : checks_size_until_ms_};
 }
 
 errc durable_instance::code_for_callers(errc code) {
@@ -361,18 +307,11 @@ errc durable_instance::code_for_callers(errc code) {
 
 // -- the end --------------------------------------------------------------------------------------
 
-void durable_instance::close(time_point patient_until) {
+void durable_instance::close() {
   closing_ = true;
-  patient_until_ = patient_until;
   // Otherwise the receipts that are forgotten would stay in the cell until they expire.
   if (receipts_.has_changes())
     gate_.on_change();
-}
-
-bool durable_instance::may_exit(time_point now, bool awaits_replies) const {
-  if (awaits_replies && now < patient_until_ && !canary("EXIT_BEFORE_REPLY"))
-    return false;
-  return closing_ && (gate_.settled() || canary("EXIT_BEFORE_SAVE"));
 }
 
 } // namespace paxtor::session

@@ -3,10 +3,10 @@
 /// \file
 /// What the driver of a durable instance chooses. The simulator makes the sizes tiny.
 
-#include <algorithm>
 #include <cstddef>
 #include <cstdint>
 
+#include "libpaxtor/session/durable/back_off.hpp"
 #include "libpaxtor/session/durable/outbox.hpp"
 
 namespace paxtor::session {
@@ -21,9 +21,14 @@ struct durable_settings {
   std::uint64_t schema = 1;
   /// How long an idempotency key is remembered.
   std::uint64_t remember_ms = 3'600'000;
-  /// The pause after an alarm's handler has failed. It doubles up to the second value.
-  std::uint64_t first_alarm_pause_ms = 1000;
-  std::uint64_t longest_alarm_pause_ms = 300'000;
+  /// As durable_options::transactional and refuse_reused_keys.
+  bool transactional = false;
+  bool refuses_reused_keys = false;
+  /// The pauses of an alarm whose handler fails, and those of `after_refusal`.
+  back_off_limits alarm_pauses{1000, 300'000};
+  back_off_limits refusal_pauses{1000, 30'000};
+  /// For so long after a value was too large, new instances check each turn's size.
+  std::uint64_t checks_size_for_ms = 300'000;
   /// The leader starts a singleton for its alarm by its own clock, which may be so far ahead
   /// before operators get a warning.
   std::uint64_t clock_tolerance_ms = 5000;
@@ -31,15 +36,11 @@ struct durable_settings {
   std::uint64_t nonce = 1;
   /// With so many changed bytes, the next turn goes into a save of its own.
   std::size_t full_save_bytes = std::size_t{256} << 10U;
+  std::size_t max_queued_bytes = max_queued_save_bytes;
   /// As in `row_table` and `inbox`.
   std::size_t sweep_bytes = std::size_t{64} << 10U;
   std::size_t max_forgotten = 8192;
   outbox_limits messages{};
-
-  /// The length of an alarm's next pause. `last_ms` is 0 before the first.
-  [[nodiscard]] std::uint64_t pause_after(std::uint64_t last_ms) const {
-    return std::min(std::max(last_ms * 2, first_alarm_pause_ms), longest_alarm_pause_ms);
-  }
 };
 
 } // namespace paxtor::session

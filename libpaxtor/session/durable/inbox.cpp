@@ -25,7 +25,8 @@ delivery_reply inbox::receive(row_table& rows, const delivery& arrived, const ha
     forget(rows, id, arrived.as_of);
   delivery_reply reply;
   std::size_t bytes = 0;
-  for (const auto& [id, body] : arrived.messages) {
+  for (const auto& message : arrived.messages) {
+    const auto& id = message.id;
     bytes += reply.answers.empty() ? 0 : reply.answers.back().size();
     if (bytes >= max_reply_bytes)
       break;
@@ -40,7 +41,7 @@ delivery_reply inbox::receive(row_table& rows, const delivery& arrived, const ha
     const auto answer = id.size() > max_message_id_bytes ? problem{"its id is too long"}
                         : rows.bytes() > max_bytes_with_answers
                           ? result<blob>{problem{"the receiver is full"}}
-                          : run(body);
+                          : run(message);
     if (!answer) {
       reply.problem = answer.why();
       break;

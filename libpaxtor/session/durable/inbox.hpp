@@ -24,9 +24,9 @@ namespace paxtor::session {
 /// week. It must not run again. The inbox tells such a copy by its log index, and uses no clock.
 class inbox {
 public:
-  /// Begins a turn, and runs the handler for this body. Returns its answer, and leaves the turn
-  /// open. ERRORS: it has undone the turn.
-  using handler = std::function<result<blob>(const blob& body)>;
+  /// Begins a turn, and runs the handler for this message. Returns its answer, and leaves the turn
+  /// open. ERRORS: it has undone the turn, and the message must come again.
+  using handler = std::function<result<blob>(const delivery::message&)>;
 
   /// `version` is that of the cell at the start. `nonce` is random and not 0. It remembers the
   /// latest `max_forgotten` messages whose rows it has erased.

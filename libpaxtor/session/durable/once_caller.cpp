@@ -1,6 +1,6 @@
 #include "libpaxtor/session/durable/once_caller.hpp"
 
-#include <algorithm>
+#include <chrono>
 
 #include "libpaxtor/base/canary.hpp"
 
@@ -25,8 +25,7 @@ bool comes_from_singleton(errc code) {
 } // namespace
 
 auto once_caller::on_reply(time_point now, errc code, bool caller_waits) -> step {
-  return next_step(now, code,
-                   caller_waits && is_worth_another_try(code, pause_ == duration::zero()));
+  return next_step(now, code, caller_waits && is_worth_another_try(code, pause_.length_ms() == 0));
 }
 
 auto once_caller::on_no_room(time_point now, bool caller_waits) -> step {
@@ -35,12 +34,12 @@ auto once_caller::on_no_room(time_point now, bool caller_waits) -> step {
 
 auto once_caller::next_step(time_point now, errc code, bool may_retry) -> step {
   may_have_run_ = may_have_run_ || code == errc::outcome_unknown;
-  const auto pause = std::clamp<duration>(pause_ * 2, first_pause, longest_pause);
+  // The driver times the pause by a steady clock, so only its length matters.
+  pause_.on_failure(0, pauses);
+  const duration pause = std::chrono::milliseconds{pause_.length_ms()};
   // The next try gets at least as long as the pause before it.
-  if (may_retry && now + 2 * pause < deadline_) {
-    pause_ = pause;
+  if (may_retry && now + 2 * pause < deadline_)
     return retry{pause};
-  }
   if (may_have_run_ && !comes_from_singleton(code) && code != errc::outcome_unknown
       && !canary("LAST_ERROR_HIDES_EARLIER_TRY"))
     return report_unknown{};

@@ -3,12 +3,12 @@
 /// \file
 /// The caller's rules for a request that counts once (C6).
 
-#include <chrono>
 #include <variant>
 
 #include <paxtor/errc.hpp>
 
 #include "libpaxtor/base/time.hpp"
+#include "libpaxtor/session/durable/back_off.hpp"
 
 namespace paxtor::session {
 
@@ -20,9 +20,8 @@ namespace paxtor::session {
 /// `retry`.
 class once_caller {
 public:
-  /// The pause between two tries doubles from the first value to the second.
-  static constexpr std::chrono::milliseconds first_pause{1};
-  static constexpr std::chrono::milliseconds longest_pause{500};
+  /// Between two tries.
+  static constexpr back_off_limits pauses{1, 500};
 
   /// Send the request again after `pause`.
   struct retry {
@@ -54,8 +53,8 @@ private:
   [[nodiscard]] step next_step(time_point now, errc code, bool may_retry);
 
   time_point deadline_;
-  /// The pause before the latest try. Zero during the first one.
-  duration pause_{};
+  /// The pause before the latest try. It has no length during the first one.
+  back_off pause_;
   /// A try has ended with `outcome_unknown`.
   bool may_have_run_ = false;
 };

@@ -77,10 +77,10 @@ void outbox::schedule(const std::string& lane_name) {
     return;
   auto& ready = queue_of(found->second).ready;
   if (found->second.rows.empty()) {
-    ready.erase({found->second.retry_ms, lane_name});
+    ready.erase({found->second.retry_ms(), lane_name});
     lanes_.erase(found);
   } else {
-    ready.emplace(found->second.retry_ms, lane_name);
+    ready.emplace(found->second.retry_ms(), lane_name);
   }
 }
 
@@ -94,13 +94,9 @@ std::uint64_t outbox::next_try_ms() const {
   return registry::wake_time(next_try_ms(messages_), next_try_ms(jobs_));
 }
 
-auto outbox::fill_try(const std::string& lane_name, lane& known) const -> attempt {
+delivery outbox::fill_delivery(lane& known) const {
   const auto& first = entries_.at(*known.rows.begin()).message;
-  attempt next{lane_name,
-               first.receiver,
-               first.spec,
-               {progress_.version, {}, {}, known.challenge},
-               known.job_result};
+  delivery next{progress_.version, {}, {}, known.challenge};
   if (known.challenge_save > progress_.committed && !canary("CHALLENGE_NEEDS_NO_SAVE"))
     return next;
   std::size_t bytes = 0;
@@ -109,33 +105,43 @@ auto outbox::fill_try(const std::string& lane_name, lane& known) const -> attemp
     const bool saved =
       save <= progress_.committed
       || (message.answered ? canary("FORGOTTEN_BEFORE_SAVE") : canary("SENT_BEFORE_SAVE"));
-    if (!saved || message.spec != first.spec
-        || next.content.messages.size() >= limits_.delivery_messages
+    if (!saved || message.spec != first.spec || next.messages.size() >= limits_.delivery_messages
         || bytes >= limits_.delivery_bytes)
       break;
     known.sent.push_back(name);
     bytes += message.id.size() + message.body.size();
     if (message.answered)
-      next.content.answered.push_back(message.id);
+      next.answered.push_back(message.id);
     else
-      next.content.messages.push_back({message.id, message.body});
+      next.messages.push_back(
+        {message.id, message.body,
+         message.answer_handler.empty() ? answer_use::unwanted : answer_use::wanted});
   }
   return next;
 }
 
+auto outbox::make_try(const std::string& lane_name, delivery content) const -> attempt {
+  const auto& known = lanes_.at(lane_name);
+  const auto& first = entries_.at(*known.rows.begin()).message;
+  if (!known.is_job)
+    return {lane_name, message_try{first.receiver, first.spec, std::move(content)}};
+  if (known.job_has_run && !canary("FAILED_ANSWER_RERUNS_JOB"))
+    return {lane_name, job_result_try{first.id}};
+  return {lane_name, job_try{first.receiver, first.id, first.body}};
+}
+
 auto outbox::take_try(std::uint64_t now_ms, bool with_jobs) -> std::optional<attempt> {
-  // A pause that ends later than any can is from before the clock was set back.
-  const auto is_due = [&](std::uint64_t retry_ms) {
-    return retry_ms != 0 && (retry_ms <= now_ms || retry_ms > now_ms + limits_.longest_pause_ms);
+  const auto is_due = [now_ms](std::uint64_t retry_ms) {
+    return retry_ms != 0 && retry_ms <= now_ms;
   };
   for (auto* queue : {&messages_, &jobs_}) {
     while (is_due(next_try_ms(*queue)) && (with_jobs || queue != &jobs_)) {
       const auto lane_name = queue->ready.extract(queue->ready.begin()).value().second;
       auto& known = lanes_.at(lane_name);
-      auto next = fill_try(lane_name, known);
+      auto content = fill_delivery(known);
       if (!known.sent.empty()) {
         ++queue->open;
-        return next;
+        return make_try(lane_name, std::move(content));
       }
       lanes_awaiting_save_.insert(lane_name);
     }
@@ -143,20 +149,23 @@ auto outbox::take_try(std::uint64_t now_ms, bool with_jobs) -> std::optional<att
   return std::nullopt;
 }
 
-void outbox::on_reply(row_table& rows, std::uint64_t now_ms, const std::string& lane_name,
+bool outbox::on_reply(row_table& rows, std::uint64_t now_ms, const std::string& lane_name,
                       const delivery_reply& reply, const answer_handler& run) {
   auto& known = lanes_.at(lane_name);
-  if (known.is_job && !reply.answers.empty())
-    known.job_result = reply.answers.front();
+  known.job_has_run = known.is_job && !reply.answers.empty();
   auto answer = reply.answers.begin();
+  bool is_complete = true;
   for (const auto& name : known.sent) {
     auto message = entries_.at(name).message;
     if (!message.answered) {
-      if (answer == reply.answers.end())
+      is_complete = answer != reply.answers.end();
+      if (!is_complete)
         break;
-      if (const auto why = run(message, *answer++); !why.empty())
-        return close_try(now_ms, lane_name, why);
-      known.pause_ms = 0;
+      if (const auto why = run(message, *answer++)) {
+        close_try(now_ms, lane_name, why->text);
+        return false;
+      }
+      known.pause.on_success(now_ms);
     }
     if (message.answered || message.is_job())
       rows.erase(name);
@@ -172,6 +181,7 @@ void outbox::on_reply(row_table& rows, std::uint64_t now_ms, const std::string& 
     proof_save_ = known.challenge_save = progress_.next;
   }
   close_try(now_ms, lane_name, reply.problem);
+  return is_complete;
 }
 
 void outbox::on_failed(std::uint64_t now_ms, const std::string& lane_name, const std::string& why) {
@@ -186,11 +196,25 @@ void outbox::close_try(std::uint64_t now_ms, const std::string& lane_name, const
   if (known.last_error.empty() && !why.empty() && !stuck_.empty())
     next_tick_ms_ = 0;
   known.last_error = why;
-  known.pause_ms =
-    why.empty() ? 0
-                : std::clamp(known.pause_ms * 2, limits_.first_pause_ms, limits_.longest_pause_ms);
-  known.retry_ms = now_ms + known.pause_ms;
+  if (why.empty())
+    known.pause.on_success(now_ms);
+  else
+    known.pause.on_failure(now_ms, limits_.pauses);
+  closed_at_ms_ = std::max(closed_at_ms_, now_ms);
   schedule(lane_name);
+}
+
+void outbox::follow_clock(std::uint64_t now_ms) {
+  if (now_ms >= closed_at_ms_ || canary("LANE_PAUSE_KEEPS_OLD_CLOCK"))
+    return;
+  closed_at_ms_ = now_ms;
+  for (auto& [lane_name, known] : lanes_) {
+    auto& ready = queue_of(known).ready;
+    const bool was_ready = ready.erase({known.retry_ms(), lane_name}) != 0;
+    known.pause.follow_clock(now_ms);
+    if (was_ready)
+      ready.emplace(known.retry_ms(), lane_name);
+  }
 }
 
 // -- what the registry is told --------------------------------------------------------------------
@@ -206,6 +230,7 @@ std::string outbox::describe_oldest(std::uint64_t now_ms) const {
 }
 
 void outbox::tick(std::uint64_t now_ms, std::uint64_t ahead_ms) {
+  follow_clock(now_ms);
   const bool is_stuck =
     !entries_.empty()
     && now_ms >= entries_.begin()->second.message.queued_ms + limits_.stuck_after_ms;

@@ -3,6 +3,7 @@
 /// \file
 /// The sender's side of durable messages and jobs (C14).
 
+#include <algorithm>
 #include <cstddef>
 #include <cstdint>
 #include <functional>
@@ -11,8 +12,11 @@
 #include <set>
 #include <string>
 #include <utility>
+#include <variant>
 #include <vector>
 
+#include "libpaxtor/base/result.hpp"
+#include "libpaxtor/session/durable/back_off.hpp"
 #include "libpaxtor/session/durable/delivery.hpp"
 #include "libpaxtor/session/durable/row_table.hpp"
 
@@ -52,9 +56,8 @@ struct outbox_limits {
   std::size_t delivery_bytes = std::size_t{256} << 10U;
   /// Tries that are under way at once. Messages and jobs each get so many.
   std::size_t open_tries = 256;
-  /// The pause after a try has failed doubles from the first value to the second.
-  std::uint64_t first_pause_ms = 10;
-  std::uint64_t longest_pause_ms = 30'000;
+  /// After a try has failed.
+  back_off_limits pauses{10, 30'000};
   /// A sender that has ended is started again after at most so long. Each time costs a save, so
   /// it grows to the second value while the newest message gets older.
   std::uint64_t wake_every_ms = 10'000;
@@ -77,19 +80,31 @@ struct save_progress {
 /// It follows the rows as they are at the end of each turn. A message leaves only when it is saved.
 class outbox {
 public:
-  /// The driver answers each with one call of `on_reply` or `on_failed`.
-  struct attempt {
-    std::string lane;
-    /// As in `outgoing_message`.
+  /// These are as in `outgoing_message`.
+  struct message_try {
     std::string receiver;
     blob spec;
     delivery content;
-    /// Of a job that has run, but whose handler has failed. The driver replies with it.
-    std::optional<blob> known_result{};
+  };
+  struct job_try {
+    std::string name;
+    std::string id;
+    blob arguments;
+  };
+  /// The job has run, and the handler of its result has failed. The driver has kept that result.
+  struct job_result_try {
+    std::string id;
+  };
+
+  /// The driver answers each with one call of `on_reply` or `on_failed`.
+  struct attempt {
+    std::string lane;
+    std::variant<message_try, job_try, job_result_try> what;
   };
   /// Begins a turn, runs the sender's handler for this answer, and leaves the turn open. Returns
-  /// why it has undone the turn instead, or an empty text.
-  using answer_handler = std::function<std::string(const outgoing_message&, const blob& answer)>;
+  /// why it has undone the turn instead.
+  using answer_handler =
+    std::function<std::optional<problem>(const outgoing_message&, const blob& answer)>;
 
   /// `nonce` is random, and makes the ids of this instance's messages unique.
   outbox(std::uint64_t nonce, outbox_limits limits) : nonce_(nonce), limits_(limits) {}
@@ -103,7 +118,8 @@ public:
   /// When `take_try` has work. 0: not before the next save or reply.
   [[nodiscard]] std::uint64_t next_try_ms() const;
   [[nodiscard]] std::optional<attempt> take_try(std::uint64_t now_ms, bool with_jobs);
-  void on_reply(row_table& rows, std::uint64_t now_ms, const std::string& lane_name,
+  /// Returns false if a message of the try is left without a handled answer.
+  bool on_reply(row_table& rows, std::uint64_t now_ms, const std::string& lane_name,
                 const delivery_reply& reply, const answer_handler& run);
   void on_failed(std::uint64_t now_ms, const std::string& lane_name, const std::string& why);
   [[nodiscard]] bool runs_jobs() const { return jobs_.open > 0; }
@@ -133,13 +149,17 @@ private:
     std::set<std::string> rows{};
     /// Those of the try that is under way. Empty: there is none.
     std::vector<std::string> sent{};
-    std::uint64_t retry_ms = 1;
-    std::uint64_t pause_ms = 0;
+    back_off pause{};
     std::string last_error{};
-    std::optional<blob> job_result{};
+    bool job_has_run = false;
     std::uint64_t challenge = 0;
     /// No try leaves before this save is committed.
     std::uint64_t challenge_save = 0;
+
+    /// Never 0, which stands for no time.
+    [[nodiscard]] std::uint64_t retry_ms() const {
+      return std::max<std::uint64_t>(pause.until_ms(), 1);
+    }
   };
 
   /// Slow jobs must not hold up messages, so each kind of lane has one of these.
@@ -152,11 +172,14 @@ private:
   [[nodiscard]] lane_queue& queue_of(const lane& known) { return known.is_job ? jobs_ : messages_; }
   [[nodiscard]] std::uint64_t next_try_ms(const lane_queue& queue) const;
   /// Its `sent` stays empty if nothing is saved that it could send.
-  [[nodiscard]] attempt fill_try(const std::string& lane_name, lane& known) const;
+  [[nodiscard]] delivery fill_delivery(lane& known) const;
+  [[nodiscard]] attempt make_try(const std::string& lane_name, delivery content) const;
   /// `why` is empty unless the try has failed.
   void close_try(std::uint64_t now_ms, const std::string& lane_name, const std::string& why);
   /// Puts it into its queue, or erases it if it is empty, unless a try is under way.
   void schedule(const std::string& lane_name);
+  /// As back_off::follow_clock, for all lanes.
+  void follow_clock(std::uint64_t now_ms);
   [[nodiscard]] std::string describe_oldest(std::uint64_t now_ms) const;
 
   std::uint64_t nonce_;
@@ -169,6 +192,8 @@ private:
   lane_queue messages_;
   lane_queue jobs_;
   std::set<std::string> lanes_awaiting_save_;
+  /// No try has ended later.
+  std::uint64_t closed_at_ms_ = 0;
   std::uint64_t next_tick_ms_ = 0;
   std::uint64_t wake_ms_ = 0;
   std::string stuck_;

@@ -33,11 +33,4 @@ std::vector<reply_id> reply_gate::on_saved() {
   return released ? std::move(released.mapped()) : std::vector<reply_id>{};
 }
 
-std::vector<reply_id> reply_gate::abandon() {
-  std::vector<reply_id> all;
-  for (const auto& [save, replies] : std::exchange(waiting_, {}))
-    all.insert(all.end(), replies.begin(), replies.end());
-  return all;
-}
-
 } // namespace paxtor::session

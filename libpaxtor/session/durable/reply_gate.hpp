@@ -9,7 +9,7 @@
 
 namespace paxtor::session {
 
-/// Names a reply, or anything else that must wait for a save. The driver picks the numbers.
+/// Names a reply, or anything else that must wait for a save. The turn_runner picks the numbers.
 enum class reply_id : std::uint64_t {};
 
 /// An instance has at most one *open* save, which is sent and not answered. All that changes
@@ -24,7 +24,7 @@ public:
   /// The next save must reach the log, even if it changes nothing.
   void demand_proof() { changed_ = needs_proof_ = true; }
 
-  /// A handler has returned. True: its reply leaves now. False: `on_saved` or `abandon` names it.
+  /// A handler has returned. True: its reply leaves now. False: `on_saved` names it.
   /// REQUIRES: `lease_valid` was read after the handler returned.
   [[nodiscard]] bool admit(reply_id reply, bool lease_valid);
   /// The same for a reply that depends on nothing but the save with this number.
@@ -42,8 +42,6 @@ public:
   void on_save_sent();
   /// The open save is committed. Returns the replies that leave now.
   [[nodiscard]] std::vector<reply_id> on_saved();
-  /// Returns all replies that wait. They must never leave.
-  [[nodiscard]] std::vector<reply_id> abandon();
 
 private:
   bool changed_ = false;

@@ -154,6 +154,14 @@ void row_table::undo_turn() {
   }
 }
 
+std::vector<std::string> row_table::changed_in_turn() const {
+  std::vector<std::string> names;
+  names.reserve(before_turn_.size());
+  for (const auto& [name, before] : before_turn_)
+    names.push_back(name);
+  return names;
+}
+
 std::size_t row_table::turn_bytes() const {
   return changed_bytes_ - std::min(changed_bytes_, changed_bytes_before_turn_);
 }

@@ -65,6 +65,7 @@ public:
   /// These keep or undo the changes since either was last called. The first returns their names.
   [[nodiscard]] std::vector<std::string> end_turn();
   void undo_turn();
+  [[nodiscard]] std::vector<std::string> changed_in_turn() const;
   /// How much those changes have added to `changed_bytes`.
   [[nodiscard]] std::size_t turn_bytes() const;
 

@@ -86,11 +86,13 @@ caf::behavior durable_counter(durable<saved_count>* self, const std::string& nod
 void add_durable_counter(caf::actor_system_config& config, const std::string& type,
                          const std::string& node,
                          const std::function<void(caf::event_based_actor*)>& on_start) {
-  add_durable_type(config, type, [node, on_start](durable<saved_count>* self) {
-    if (on_start)
-      on_start(self);
-    return durable_counter(self, node);
-  });
+  add_durable_type(config, type,
+                   [node, on_start](durable<saved_count>* self) {
+                     if (on_start)
+                       on_start(self);
+                     return durable_counter(self, node);
+                   },
+                   {.transactional = true});
 }
 
 } // namespace paxtor::tools

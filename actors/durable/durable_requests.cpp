@@ -1,0 +1,228 @@
+// The messages that a durable_core gets, and their replies.
+
+#include <functional>
+#include <string>
+#include <utility>
+#include <variant>
+
+#include <paxtor/error.hpp>
+
+#include "actors/durable/durable_core.hpp"
+#include "actors/durable/json_caller.hpp"
+#include "libpaxtor/base/codec.hpp"
+#include "libpaxtor/paxos/visit.hpp"
+#include "net/caf/arguments.hpp"
+#include "net/caf/content_hash.hpp"
+#include "net/caf/error_marks.hpp"
+#include "net/caf/user_content.hpp"
+
+namespace paxtor::detail {
+
+namespace {
+
+/// True if somebody would get the reply. A handler that makes a promise has taken the sender.
+bool has_receiver(const caf::mailbox_element& element, const std::optional<caf::message>& reply) {
+  return reply && element.sender && (element.mid.is_request() || !reply->empty());
+}
+
+} // namespace
+
+void durable_core::on_message(net::handler_call& call) {
+  const bool is_request = self_->current_message_id().is_request();
+  handler_began_ = actors::type_meter::clock::now();
+  if (call.message.match_elements<delivery_atom, std::string>())
+    on_delivery(call);
+  else if (call.message
+             .match_elements<actors::json_call_atom, std::string, std::string, std::string>())
+    on_json_call(call);
+  else
+    on_plain_message(call);
+  // With CAF 1.x, exit and down messages come here too, and match no handler.
+  if (call.outcome != net::handler_call::status::handled && !is_request)
+    return;
+  const auto time = actors::type_meter::clock::now() - handler_began_;
+  instance_->count_handled();
+  meter_->count_handler(time);
+  if (is_request && call.reply)
+    meter_->count_reply(time);
+}
+
+// -- requests and one-way messages ----------------------------------------------------------------
+
+void durable_core::on_plain_message(net::handler_call& call) {
+  using session::call_result;
+  const auto& element = *self_->current_mailbox_element();
+  const bool is_request = element.mid.is_request();
+  session::incoming_call incoming{is_request ? session::turn_cause::request
+                                             : session::turn_cause::one_way_message};
+  if (!call.message.empty() && call.message.match_element<once>(0)) {
+    const auto& key = call.message.get_as<once>(0);
+    incoming.key = {key.key, key.expires_ms};
+    if (!turns_.instance().is_drawn(key.key))
+      incoming.key->request = {net::build_hash(self_->system()),
+                               net::content_hash(call.message, 1)};
+  }
+  const auto handler = [&] { return run_handler(call, incoming.key.has_value()); };
+  const auto [outcome, held] = turns_.on_call(incoming, std::cref(handler));
+
+  const auto key = [&incoming] { return incoming.key ? incoming.key->text : std::string{}; };
+  const auto reply_with = [&](caf::message values) {
+    call.outcome = net::handler_call::status::handled;
+    call.reply.reset();
+    // An error would end the sender of a message that is no request.
+    if (is_request || !values.match_elements<caf::error>())
+      call.reply = std::move(values);
+  };
+  std::visit(paxos::overloaded{
+               [](call_result::handled) {},
+               [&](const call_result::repeated& repeat) {
+                 if (repeat.differs && !std::exchange(warned_of_reused_key_, true))
+                   mistakes_.log.warn(
+                     "two different requests have one idempotency key, so the second did "
+                     "not run: give each its own, and set durable_options::transactional",
+                     {{"name", instance_->key()}, {"key", key()}});
+                 reply_with(unpacked(repeat.reply));
+               },
+               [&](session::call_refusal refusal) {
+                 auto error = error_of(refusal, key());
+                 if (!is_request && refusal != session::call_refusal::closing)
+                   warn("a durable singleton dropped a message", describe(error));
+                 reply_with(caf::make_message(std::move(error)));
+               },
+               [&](const session::turn_failure& failure) {
+                 reply_with(caf::make_message(error_of(failure)));
+               },
+               [&](call_result::instance_ends) {
+                 call.outcome = net::handler_call::status::handled;
+                 call.reply.reset();
+               },
+             },
+             outcome);
+
+  const bool is_error = call.reply && call.reply->match_elements<caf::error>();
+  if (is_error && !std::holds_alternative<session::turn_failure>(outcome))
+    meter_->count_error();
+  if (held && has_receiver(element, call.reply))
+    reply({self_->make_response_promise(), *std::exchange(call.reply, std::nullopt), handler_began_,
+           is_error},
+          held);
+}
+
+auto durable_core::run_handler(net::handler_call& call, bool has_key)
+  -> std::variant<session::call_reply, session::turn_failure> {
+  auto& element = *self_->current_mailbox_element();
+  const bool had_sender = element.sender != nullptr;
+  answer_path_ = net::answer_path{element};
+  // Set if the handler takes no key, and `call` has then lost its message.
+  std::optional<caf::message> rest;
+  const auto types = [&] {
+    return "(" + net::names_of(self_->system(), rest ? *rest : net::take_content(element)) + ")";
+  };
+  session::turn_result failure;
+  try {
+    if (!call.invoke(handlers_) && has_key) {
+      net::handler_call keyless{rest.emplace(net::without_first(net::take_content(element)))};
+      if (rest->empty() || !keyless.invoke(handlers_))
+        failure = {session::turn_failure::kind::no_handler, "no handler takes " + types()};
+      call.outcome = net::handler_call::status::handled;
+      call.reply = std::move(keyless.reply);
+    }
+  } catch (...) {
+    failure = caught(types());
+  }
+  // The gate answers unless the handler has taken the sender, and the gate's errors are true.
+  if (element.sender)
+    answer_path_.set_has_changed(false);
+  answer_path_ = {};
+  if (failure)
+    return std::move(*failure);
+  // A handler that makes a promise takes the sender, whatever it returns.
+  if (has_key && had_sender && !element.sender)
+    call.reply.reset();
+  return session::call_reply{has_receiver(element, call.reply),
+                             has_key ? packed(call.reply) : std::nullopt};
+}
+
+caf::error durable_core::error_of(session::call_refusal refusal, const std::string& key) const {
+  switch (refusal) {
+    case session::call_refusal::closing:
+      return make_error(errc::not_delivered, "the singleton was ending: resend the request");
+    case session::call_refusal::backlogged:
+      return make_error(errc::overloaded, "the singleton changes its state faster than the cluster "
+                                          "saves it: send fewer requests at once");
+    case session::call_refusal::reused_key:
+      return make_error(errc::invalid,
+                        "the singleton " + instance_->key()
+                          + " has carried out a different request with the idempotency key '" + key
+                          + "': give each request its own key, and repeat a request unchanged");
+    case session::call_refusal::no_room_for_key:
+      return net::no_room_for_key();
+    case session::call_refusal::expired_key:
+      return make_error(errc::timed_out, "the request had expired by the clock of the singleton's "
+                                         "host: check the nodes' clocks");
+    case session::call_refusal::invalid_key:
+      break;
+  }
+  return make_error(errc::invalid, "choose another idempotency key, of 1 to "
+                                     + std::to_string(session::max_idempotency_key_bytes)
+                                     + " bytes");
+}
+
+std::optional<blob> durable_core::packed(const std::optional<caf::message>& reply) const {
+  if (!reply)
+    return std::nullopt;
+  auto bytes = courier_.pack(*reply);
+  return bytes ? std::optional{bytes.take()} : std::nullopt;
+}
+
+caf::message durable_core::unpacked(const std::optional<blob>& reply) const {
+  caf::message values;
+  if (reply && !net::unpack_arguments(self_->system(), *reply, values))
+    return values;
+  return caf::make_message(
+    net::lost_reply("could not be kept for its idempotency key: read the singleton's state"));
+}
+
+// -- durable messages -----------------------------------------------------------------------------
+
+void durable_core::on_delivery(net::handler_call& call) {
+  call.outcome = net::handler_call::status::handled;
+  // The promise takes the sender, so that no handler can answer in its place.
+  held_reply answer{.promise = self_->make_response_promise(), .since = handler_began_};
+  const auto refuse = [&](caf::error why) {
+    meter_->count_error();
+    answer.is_error = true;
+    answer.values = caf::make_message(std::move(why));
+  };
+  session::delivery arrived;
+  if (!paxtor::decode(call.message.get_as<std::string>(1), arrived)) {
+    refuse(make_error(errc::invalid, "a durable message is malformed"));
+    return reply(std::move(answer), std::nullopt);
+  }
+  const auto [outcome, held] = turns_.on_delivery(arrived);
+  if (const auto* answers = std::get_if<session::delivery_reply>(&outcome))
+    answer.values = caf::make_message(delivery_atom::value, paxtor::encode(*answers));
+  else
+    refuse(error_of(std::get<session::call_refusal>(outcome), {}));
+  reply(std::move(answer), held);
+  settle_soon();
+}
+
+// -- replies --------------------------------------------------------------------------------------
+
+void durable_core::reply(held_reply answer, std::optional<session::reply_id> held) {
+  if (held) {
+    held_.emplace_hint(held_.end(), *held, std::move(answer));
+    return;
+  }
+  meter_->count_reply(actors::type_meter::clock::now() - answer.since);
+  answer.promise.deliver(std::move(answer.values));
+}
+
+void durable_core::send_reply(session::reply_id id) {
+  // The runner also holds the replies that have no receiver.
+  if (auto held = held_.extract(id))
+    reply(std::move(held.mapped()), std::nullopt);
+}
+
+} // namespace paxtor::detail

@@ -1,0 +1,188 @@
+#pragma once
+
+/// \file
+/// The terms in which a turn_runner and its driver talk. A *turn* is one run of the user's code. A
+/// *call* asks for one from outside.
+
+#include <cstdint>
+#include <functional>
+#include <optional>
+#include <string>
+#include <variant>
+
+#include <paxtor/errc.hpp>
+
+#include "libpaxtor/base/blob.hpp"
+#include "libpaxtor/base/result.hpp"
+#include "libpaxtor/registry/commands.hpp"
+#include "libpaxtor/session/durable/delivery.hpp"
+#include "libpaxtor/session/durable/named_alarms.hpp"
+#include "libpaxtor/session/durable/outbox.hpp"
+#include "libpaxtor/session/durable/receipts.hpp"
+#include "libpaxtor/session/durable/recent_refusals.hpp"
+#include "libpaxtor/session/durable/reply_gate.hpp"
+
+namespace paxtor::session {
+
+enum class turn_cause : std::uint8_t {
+  request,
+  one_way_message,
+  json_call,
+  durable_message,
+  /// To a durable request or a job.
+  answer,
+  alarm,
+  /// To an ordinary request of the instance: the handler of a `.then`.
+  response,
+  after_save,
+};
+
+struct turn_failure {
+  enum class kind : std::uint8_t {
+    exception,
+    /// A call of the handler was refused, or the value that it has left cannot be saved.
+    limit,
+    no_handler,
+  };
+
+  kind what = kind::exception;
+  /// For people.
+  std::string why{};
+  /// Of a limit: `full` or `invalid`.
+  errc code = errc::none;
+  /// Names the message, the alarm or the answer, for people. It may be empty.
+  std::string subject{};
+};
+
+/// None: the user's code has returned.
+using turn_result = std::optional<turn_failure>;
+
+struct incoming_call {
+  struct idempotency_key {
+    std::string text;
+    /// 0: the call never expires.
+    std::uint64_t expires_ms = 0;
+    request_hash request{};
+  };
+
+  /// A request, a one-way message or a JSON call.
+  turn_cause cause = turn_cause::request;
+  std::optional<idempotency_key> key{};
+};
+
+/// The handler of a call has returned. The driver keeps its reply.
+struct call_reply {
+  /// False: the driver has nothing to send, as after a promise.
+  bool has_receiver = false;
+  /// For the receipt of a call with a key. None: the reply cannot be kept.
+  std::optional<blob> packed{};
+};
+using call_handler = std::function<std::variant<call_reply, turn_failure>()>;
+
+/// Why no handler has run.
+enum class call_refusal : std::uint8_t {
+  closing,
+  /// Too many saves wait.
+  backlogged,
+  /// A different call has had the key.
+  reused_key,
+  no_room_for_key,
+  /// The call may have run, and its receipt be gone.
+  expired_key,
+  /// The key is empty, too long, or in a form that only `request_once` may use.
+  invalid_key,
+};
+
+struct call_result {
+  struct handled {};
+  struct repeated {
+    /// None: the first reply was not kept.
+    std::optional<blob> reply;
+    /// The first call with this key was a different one, and the type does not refuse that.
+    bool differs = false;
+  };
+  /// The turn was not undone, so the instance ends. The driver sends no reply.
+  struct instance_ends {};
+
+  /// With a `turn_failure`, the turn is undone.
+  std::variant<handled, repeated, call_refusal, turn_failure, instance_ends> outcome;
+  /// Set: the reply must wait until turn_driver::send_reply names it.
+  std::optional<reply_id> held{};
+};
+
+struct delivery_result {
+  std::variant<delivery_reply, call_refusal> outcome;
+  /// As in call_result.
+  std::optional<reply_id> held{};
+};
+
+/// The handler of a durable message has returned.
+struct message_answer {
+  /// ERRORS: it cannot be saved.
+  result<blob> packed;
+  bool is_error = false;
+};
+
+struct clock_reading {
+  /// The host's time of day, and the cluster's. The second is 0 if it is not known.
+  std::uint64_t now_ms = 0;
+  std::uint64_t cluster_ms = 0;
+  /// The cluster's feature level.
+  std::uint64_t level = 0;
+};
+
+/// The actor, or the simulator. It keeps the user's value and runs the user's code, and decides
+/// nothing. None of its functions may throw. Those that run the user's code may call the runner's
+/// functions for handlers, and the others must not change the runner.
+class turn_driver {
+public:
+  turn_driver() = default;
+  virtual ~turn_driver() = default;
+  turn_driver(const turn_driver&) = delete;
+  turn_driver& operator=(const turn_driver&) = delete;
+  turn_driver(turn_driver&&) = delete;
+  turn_driver& operator=(turn_driver&&) = delete;
+
+  // -- readings -----------------------------------------------------------------------------------
+  [[nodiscard]] virtual clock_reading read_clocks() = 0;
+  [[nodiscard]] virtual bool has_lease() = 0;
+  /// The instance has sent an ordinary request that is not answered yet.
+  [[nodiscard]] virtual bool awaits_responses() = 0;
+
+  // -- the user's value ---------------------------------------------------------------------------
+  /// Empty bytes stand for the default value. ERRORS: the value cannot be saved.
+  [[nodiscard]] virtual result<blob> encode_value() = 0;
+  /// Replaces the value. False: it cannot be read.
+  [[nodiscard]] virtual bool restore_value(const blob& encoded, std::uint64_t schema) = 0;
+
+  // -- the user's code ----------------------------------------------------------------------------
+  /// The single alarm has no kind.
+  [[nodiscard]] virtual turn_result run_alarm(const named_alarm& alarm) = 0;
+  [[nodiscard]] virtual std::variant<message_answer, turn_failure>
+  run_message(const delivery::message& message) = 0;
+  [[nodiscard]] virtual turn_result run_answer(const outgoing_message& message,
+                                               const blob& answer) = 0;
+  /// One of these two follows each `after_save`, unless the instance ends first.
+  [[nodiscard]] virtual turn_result run_action(reply_id action) = 0;
+  virtual void drop_action(reply_id action) = 0;
+  /// The handlers of the requests that were sent since either was last called will run, or not.
+  virtual void keep_requests() = 0;
+  virtual void drop_requests() = 0;
+  /// The answer that tells the sender of a durable request about this limit.
+  [[nodiscard]] virtual result<blob> pack_refusal(const turn_failure& limit) = 0;
+
+  // -- outputs ------------------------------------------------------------------------------------
+  virtual void send_reply(reply_id reply) = 0;
+  /// To the node's save_queue, whose result goes to `on_saved` or `on_save_failed`.
+  virtual void send_save(registry::save command) = 0;
+  /// Returns why the try cannot begin. Otherwise `on_try_ended` follows.
+  [[nodiscard]] virtual std::optional<problem> send_try(const outbox::attempt& next) = 0;
+  /// Each failed turn leads to one of these two. After the second, the instance must end.
+  virtual void on_turn_undone(turn_cause cause, const turn_failure& failure) = 0;
+  virtual void on_fatal_turn(turn_cause cause, const turn_failure& failure) = 0;
+  /// The memory is ahead of the cell for good, so the instance must end. All callers that wait get
+  /// `code`, and the node's next instance begins with `next`.
+  virtual void on_save_refused(errc code, const std::string& why, const after_refusal& next) = 0;
+};
+
+} // namespace paxtor::session

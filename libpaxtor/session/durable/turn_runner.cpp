@@ -1,0 +1,453 @@
+#include "libpaxtor/session/durable/turn_runner.hpp"
+
+#include <algorithm>
+#include <chrono>
+#include <utility>
+
+#include "libpaxtor/base/canary.hpp"
+
+namespace paxtor::session {
+
+namespace {
+
+/// Then the messages in the mailbox get their turns.
+constexpr int max_alarms_in_a_row = 64;
+
+/// So long an instance that closes goes on sending.
+constexpr std::chrono::milliseconds last_sends{200};
+
+constexpr const char* too_many_saves = "too many of its saves are waiting";
+
+/// True for the turns that are undone after any failure, also if the type is not transactional.
+bool is_always_undone(turn_cause cause) {
+  return cause == turn_cause::json_call || cause == turn_cause::durable_message
+         || cause == turn_cause::answer || cause == turn_cause::alarm;
+}
+
+/// False: the instance ends, as programs of 0.3.0 expect. They may keep variables beside their
+/// state, which only a new instance brings back in line with it.
+bool is_undone(const durable_settings& settings, turn_cause cause, turn_failure::kind failure) {
+  if (settings.transactional && !canary("FAILED_TURN_ENDS_INSTANCE"))
+    return true;
+  const bool is_message = cause == turn_cause::request || cause == turn_cause::one_way_message;
+  return is_always_undone(cause) || (is_message && failure != turn_failure::kind::exception)
+         || canary("OLD_PROGRAMS_ARE_UNDONE");
+}
+
+/// What the sender of a durable message gets of the handler's answer. Nobody reads the value of a
+/// one-way message, so it must not block its lane by being too large.
+result<blob> answer_to_keep(answer_use use, const message_answer& answer) {
+  if (use != answer_use::unwanted || canary("UNWANTED_ANSWER_IS_KEPT"))
+    return answer.packed;
+  return answer.is_error && answer.packed ? *answer.packed : blob{};
+}
+
+} // namespace
+
+std::uint64_t turn_runner::read_clocks() {
+  const auto clocks = driver_->read_clocks();
+  instance_.on_clocks_read(clocks.now_ms, clocks.cluster_ms);
+  if (clocks.level >= registry::extended_cells_level)
+    instance_.allow_extension();
+  return clocks.now_ms;
+}
+
+// -- for the user's code --------------------------------------------------------------------------
+
+void turn_runner::on_edit() {
+  if (turn_ && std::holds_alternative<not_edited>(turn_->before))
+    turn_->before = keep_value();
+  encoded_.reset();
+  instance_.on_edit();
+}
+
+auto turn_runner::keep_value() -> value_before {
+  if (!instance_.edited() || canary("UNDO_DROPS_EARLIER_EDITS"))
+    return as_saved{};
+  if (encoded_ || turn_->keeps_value)
+    if (const auto value = encoded_value())
+      return *value;
+  return not_kept{};
+}
+
+void turn_runner::on_erase() {
+  on_edit();
+  encoded_ = blob{};
+  rows().erase_user_data();
+}
+
+void turn_runner::use_rows() {
+  uses_rows_ = true;
+  if (turn_)
+    turn_->keeps_value = true;
+}
+
+void turn_runner::on_row_written() {
+  if (instance_.schema() < instance_.settings().schema && !instance_.edited()
+      && !canary("ROW_KEEPS_OLD_SCHEMA"))
+    on_edit();
+}
+
+reply_id turn_runner::after_save() {
+  return new_actions_.emplace_back(reply_id{++last_reply_});
+}
+
+// -- steps 1 and 2: admit, and recognise a repeat -------------------------------------------------
+
+std::optional<call_refusal> turn_runner::refusal_of(turn_cause cause) const {
+  if (!is_running() && !canary("CLOSING_TAKES_CALLS"))
+    return call_refusal::closing;
+  // Nobody would send a one-way message again.
+  if (instance_.is_backlogged() && cause != turn_cause::one_way_message
+      && !canary("BACKLOG_TAKES_CALLS"))
+    return call_refusal::backlogged;
+  return std::nullopt;
+}
+
+std::optional<call_result> turn_runner::recognise(const incoming_call& call, std::uint64_t now_ms) {
+  using status = durable_instance::key_status;
+  const auto& key = *call.key;
+  const bool is_json = call.cause == turn_cause::json_call;
+  const auto refuse = [&](call_refusal why) {
+    return call_result{why,
+                       call.cause != turn_cause::one_way_message ? hold_reply() : std::nullopt};
+  };
+  // A client could free the receipts of a node's requests with a key in the form of theirs.
+  if (is_json && instance_.is_drawn(key.text) && !canary("CLIENTS_USE_DRAWN_KEYS"))
+    return refuse(call_refusal::invalid_key);
+  const auto found = instance_.check_key(now_ms, key.text, key.expires_ms, key.request);
+  const auto& settings = instance_.settings();
+  switch (found) {
+    case status::fresh:
+      return std::nullopt;
+    case status::no_room:
+      return refuse(call_refusal::no_room_for_key);
+    case status::expired:
+      return refuse(call_refusal::expired_key);
+    case status::invalid:
+      return refuse(call_refusal::invalid_key);
+    case status::reused:
+      if ((is_json || settings.transactional || settings.refuses_reused_keys)
+          && !canary("REUSED_KEY_IS_REPEATED"))
+        return refuse(call_refusal::reused_key);
+      break;
+    case status::repeated:
+      break;
+  }
+  call_result repeat{call_result::repeated{instance_.reply_of(key.text), found == status::reused}};
+  if (const reply_id id{++last_reply_}; !instance_.admit_repeat(id, key.text))
+    repeat.held = id;
+  return repeat;
+}
+
+// -- steps 3 and 4: run, and commit or undo -------------------------------------------------------
+
+void turn_runner::begin_turn(turn_cause cause) {
+  instance_.end_turn();
+  if (instance_.is_save_full() && !has_failed()) {
+    // A value that cannot be saved is refused when no save is open.
+    if (const auto value = encoded_value())
+      instance_.queue_save(read_clocks(), *value);
+    send_queued();
+  }
+  driver_->keep_requests();
+  turn_ = open_turn{is_always_undone(cause) || uses_rows_ || checks_size(), new_actions_.size()};
+}
+
+bool turn_runner::checks_size() const {
+  return (instance_.settings().transactional && !canary("LARGE_VALUE_ENDS_INSTANCE"))
+         || instance_.may_grow_too_large();
+}
+
+turn_result turn_runner::check_value() {
+  if (std::holds_alternative<not_edited>(turn_->before) || !checks_size())
+    return std::nullopt;
+  (void)read_clocks();
+  const auto value = encoded_value();
+  auto why = value ? instance_.check_size(*value) : value.why();
+  if (why.empty())
+    return std::nullopt;
+  return turn_failure{turn_failure::kind::limit, std::move(why), errc::invalid};
+}
+
+turn_result turn_runner::run_turn(turn_cause cause, const std::function<turn_result()>& code) {
+  begin_turn(cause);
+  auto failure = code();
+  // Otherwise the save is refused, which tells the callers that nothing has changed.
+  if (!failure && is_undone(instance_.settings(), cause, turn_failure::kind::limit))
+    failure = check_value();
+  if (failure && is_undone(instance_.settings(), cause, failure->what) && undo_turn()) {
+    driver_->on_turn_undone(cause, *failure);
+  } else if (failure) {
+    phase_ = failed{};
+    driver_->on_fatal_turn(cause, *failure);
+  }
+  // Its rows stay open, so that a receipt or an answer is saved together with them.
+  turn_.reset();
+  return failure;
+}
+
+bool turn_runner::undo_turn() {
+  if (std::holds_alternative<not_kept>(turn_->before))
+    return false;
+  if (!std::holds_alternative<not_edited>(turn_->before) && !canary("FAILED_TURN_KEEPS_VALUE")) {
+    const auto* unsaved = std::get_if<blob>(&turn_->before);
+    if (!(unsaved != nullptr ? driver_->restore_value(*unsaved, instance_.settings().schema)
+                             : driver_->restore_value(instance_.value(), instance_.schema())))
+      return false;
+    encoded_ = unsaved != nullptr ? std::optional{*unsaved} : std::nullopt;
+  }
+  for (; new_actions_.size() > turn_->earlier_actions && !canary("FAILED_TURN_KEEPS_ACTIONS");
+       new_actions_.pop_back())
+    driver_->drop_action(new_actions_.back());
+  // A `.then` would go on with what its handler has begun. Programs of 0.3.0 may rely on that.
+  if (instance_.settings().transactional && !canary("FAILED_TURN_KEEPS_THEN"))
+    driver_->drop_requests();
+  instance_.undo_turn();
+  return true;
+}
+
+// -- step 5: hold the answer ----------------------------------------------------------------------
+
+std::optional<reply_id> turn_runner::hold_reply() {
+  const reply_id id{++last_reply_};
+  return instance_.admit(id, driver_->has_lease()) ? std::nullopt : std::optional{id};
+}
+
+void turn_runner::hold_actions() {
+  for (const auto action : std::exchange(new_actions_, {})) {
+    if (has_failed())
+      return;
+    if (instance_.admit(action, driver_->has_lease()))
+      run_action(action);
+    else
+      held_actions_.insert(action);
+  }
+}
+
+void turn_runner::release(const std::vector<reply_id>& replies) {
+  // Their save is committed, so all of them leave even if an action ends the instance.
+  for (const auto id : replies) {
+    if (held_actions_.erase(id) != 0)
+      run_action(id);
+    else
+      driver_->send_reply(id);
+  }
+  // The gate learns of an action's rows only now, and an instance that closes must wait for them.
+  if (!canary("EXIT_BEFORE_ACTION_IS_SAVED"))
+    instance_.end_turn();
+}
+
+// -- the ways in ----------------------------------------------------------------------------------
+
+void turn_runner::on_started(bool has_alarm_handler) {
+  instance_.on_started(read_clocks(), has_alarm_handler);
+}
+
+call_result turn_runner::on_call(const incoming_call& call, const call_handler& handler) {
+  if (const auto refusal = refusal_of(call.cause))
+    return {*refusal};
+  const auto now_ms = call.key ? read_clocks() : 0;
+  if (call.key)
+    if (auto known = recognise(call, now_ms))
+      return std::move(*known);
+  call_reply reply;
+  auto failure = run_turn(call.cause, [&handler, &reply]() -> turn_result {
+    auto outcome = handler();
+    if (auto* thrown = std::get_if<turn_failure>(&outcome))
+      return std::move(*thrown);
+    reply = std::get<call_reply>(std::move(outcome));
+    return std::nullopt;
+  });
+  // A call that has changed nothing may run when it comes again.
+  if (call.key && (!failure || canary("FAILED_TURN_LEAVES_RECEIPT")))
+    instance_.record(now_ms, call.key->text, call.key->expires_ms, std::move(reply.packed),
+                     call.key->request);
+  hold_actions();
+  if (has_failed())
+    return {call_result::instance_ends{}};
+  if (!failure)
+    return {call_result::handled{}, reply.has_receiver ? hold_reply() : std::nullopt};
+  // The error may tell of a state that is not saved yet.
+  const bool waits = call.cause != turn_cause::one_way_message && !canary("ERROR_PASSES_GATE");
+  return {std::move(*failure), waits ? hold_reply() : std::nullopt};
+}
+
+delivery_result turn_runner::on_delivery(const delivery& arrived) {
+  if (const auto refusal = refusal_of(turn_cause::durable_message))
+    return {*refusal};
+  auto reply = rows().receive(read_clocks(), arrived, [this](const delivery::message& message) {
+    return run_message(message);
+  });
+  hold_actions();
+  if (has_failed())
+    return {call_refusal::closing};
+  return {std::move(reply), hold_reply()};
+}
+
+result<blob> turn_runner::run_message(const delivery::message& message) {
+  if (instance_.is_backlogged())
+    return problem{std::string{"its receiver failed: "} + too_many_saves};
+  blob answer;
+  const auto failure = run_turn(turn_cause::durable_message, [&]() -> turn_result {
+    auto outcome = driver_->run_message(message);
+    if (auto* thrown = std::get_if<turn_failure>(&outcome))
+      return std::move(*thrown);
+    const auto kept = answer_to_keep(message.answer, std::get<message_answer>(outcome));
+    // The sender would take an error in its place for a refusal, so the changes must go too.
+    if (!kept)
+      return turn_failure{turn_failure::kind::limit, "its answer cannot be saved: " + kept.why(),
+                          errc::invalid};
+    answer = *kept;
+    return std::nullopt;
+  });
+  if (!failure)
+    return answer;
+  // A message whose sender does not listen would be lost, so that one waits for room.
+  const bool has_listener =
+    message.answer == answer_use::wanted || canary("LIMIT_DROPS_ONE_WAY_MESSAGE");
+  if (failure->what == turn_failure::kind::limit && instance_.settings().transactional
+      && has_listener && !has_failed() && !canary("LIMIT_BLOCKS_DURABLE_REQUEST"))
+    return driver_->pack_refusal(*failure);
+  return problem{"its receiver failed: " + failure->why};
+}
+
+bool turn_runner::on_try_ended(const std::string& lane, const result<delivery_reply>& reply) {
+  const auto now_ms = read_clocks();
+  if (!reply) {
+    rows().on_try_failed(now_ms, lane, reply.why());
+    return false;
+  }
+  const auto run = [this](const outgoing_message& message,
+                          const blob& answer) -> std::optional<problem> {
+    const auto failure =
+      instance_.is_backlogged()
+        ? turn_failure{.why = too_many_saves}
+        : run_turn(turn_cause::answer, [&] { return driver_->run_answer(message, answer); });
+    if (!failure)
+      return std::nullopt;
+    return problem{"the handler of its answer '" + message.answer_handler
+                   + "' failed: " + failure->why};
+  };
+  return rows().on_reply(now_ms, lane, *reply, run);
+}
+
+void turn_runner::on_response(const std::function<turn_result()>& handler) {
+  (void)run_turn(turn_cause::response, handler);
+  hold_actions();
+}
+
+void turn_runner::run_action(reply_id action) {
+  (void)run_turn(turn_cause::after_save, [this, action] { return driver_->run_action(action); });
+}
+
+void turn_runner::run_alarms(std::uint64_t now_ms) {
+  std::optional<std::string> last;
+  for (int done = 0; done < max_alarms_in_a_row && is_running() && !instance_.is_backlogged();
+       ++done) {
+    instance_.end_turn();
+    auto name = rows().due_alarm(now_ms);
+    // An alarm that sets itself to now does long work in steps, and messages must come between.
+    if (!name || (name == last && !canary("ALARM_RUNS_IN_A_LOOP")))
+      return;
+    last = std::move(name);
+    const auto failure =
+      run_turn(turn_cause::alarm, [this] { return driver_->run_alarm(rows().take_due_alarm()); });
+    if (failure && !has_failed() && !canary("FAILED_ALARM_RUNS_AT_ONCE"))
+      rows().on_alarm_failed(now_ms);
+    hold_actions();
+  }
+}
+
+// -- between turns --------------------------------------------------------------------------------
+
+void turn_runner::settle() {
+  hold_actions();
+  const auto now_ms = read_clocks();
+  instance_.tick(now_ms);
+  run_alarms(now_ms);
+  if (has_failed() && !canary("FAILED_INSTANCE_SAVES"))
+    return;
+  instance_.end_turn();
+  // A job that began now would outlive the instance.
+  while (const auto next = rows().take_try(now_ms, is_running() || canary("CLOSING_STARTS_JOBS")))
+    if (const auto why = driver_->send_try(*next))
+      rows().on_try_failed(now_ms, next->lane, why->text);
+  if (instance_.wants_save())
+    save(now_ms);
+}
+
+bool turn_runner::wants_settle() const {
+  return !has_failed() && (instance_.wants_save() || !new_actions_.empty());
+}
+
+bool turn_runner::awaits_results() const {
+  return instance_.rows().runs_jobs() || driver_->awaits_responses();
+}
+
+// -- saves ----------------------------------------------------------------------------------------
+
+result<blob> turn_runner::encoded_value() {
+  if (!instance_.edited())
+    return blob{};
+  if (!encoded_) {
+    auto value = driver_->encode_value();
+    if (!value)
+      return value;
+    encoded_ = value.take();
+  }
+  return *encoded_;
+}
+
+void turn_runner::save(std::uint64_t now_ms) {
+  const auto value = encoded_value();
+  if (!value)
+    return on_save_failed(errc::invalid, value.why());
+  if (const auto replies = instance_.skip_save(*value))
+    return release(*replies);
+  auto command = instance_.take_save(now_ms, *value);
+  if (command)
+    driver_->send_save(command.take());
+  else
+    on_save_failed(errc::invalid, command.why());
+}
+
+void turn_runner::send_queued() {
+  if (auto command = instance_.take_queued())
+    driver_->send_save(std::move(*command));
+}
+
+void turn_runner::on_saved(index version) {
+  const auto replies = instance_.on_saved(version);
+  send_queued();
+  release(replies);
+}
+
+void turn_runner::on_save_failed(errc code, const std::string& why) {
+  phase_ = failed{};
+  driver_->on_save_refused(durable_instance::code_for_callers(code), why,
+                           instance_.pause_after_refusal(read_clocks(), code));
+}
+
+// -- the end --------------------------------------------------------------------------------------
+
+void turn_runner::close(time_point now, duration patience, bool was_asked) {
+  if (!is_running())
+    return;
+  phase_ = closing{was_asked ? now + patience : time_point{},
+                   now + std::min<duration>(last_sends, patience)};
+  instance_.close();
+}
+
+bool turn_runner::may_exit(time_point now) const {
+  const auto* limits = std::get_if<closing>(&phase_);
+  if (limits == nullptr || !new_actions_.empty())
+    return false;
+  if (now < limits->awaits_results_until && awaits_results() && !canary("EXIT_BEFORE_REPLY"))
+    return false;
+  if (now < limits->sends_until && instance_.rows().is_sending() && !canary("EXIT_BEFORE_SENDS"))
+    return false;
+  return instance_.is_saved() || canary("EXIT_BEFORE_SAVE");
+}
+
+} // namespace paxtor::session

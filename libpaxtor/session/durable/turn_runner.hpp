@@ -1,0 +1,154 @@
+#pragma once
+
+/// \file
+/// Takes every turn of a durable instance through the same steps (C16).
+
+#include <cstddef>
+#include <cstdint>
+#include <functional>
+#include <optional>
+#include <set>
+#include <string>
+#include <string_view>
+#include <variant>
+#include <vector>
+
+#include "libpaxtor/base/time.hpp"
+#include "libpaxtor/session/durable/durable_instance.hpp"
+#include "libpaxtor/session/durable/turn.hpp"
+
+namespace paxtor::session {
+
+/// A handler that fails half-way must leave nothing behind, and no caller may see a change that a
+/// crash could undo. So each turn takes these steps, whatever has caused it:
+///
+/// 1. Admit: an instance that closes, or has too many saves waiting, refuses it.
+/// 2. Recognise a repeat, by its receipt or by the inbox.
+/// 3. Run the user's code.
+/// 4. Commit its changes to the next save, or undo them.
+/// 5. Hold the answer until that save is committed.
+///
+/// The driver calls `on_started` after the actor's function. It calls `settle` soon after that and
+/// after each other input, and at `next_wake_ms`. Turns that come before then share a save.
+class turn_runner {
+public:
+  /// REQUIRES: `driver` outlives this.
+  turn_runner(turn_driver& driver, durable_instance instance)
+      : driver_(&driver), instance_(std::move(instance)) {}
+
+  [[nodiscard]] const durable_instance& instance() const { return instance_; }
+
+  // -- for the user's code ------------------------------------------------------------------------
+  // Changes outside a turn, as by the actor's function, are saved too, and cannot be undone.
+  /// Call it before the value changes.
+  void on_edit();
+  /// Call it before the value is reset. It erases the maps, the alarms and the tag.
+  void on_erase();
+  [[nodiscard]] collections& rows() { return instance_.rows(); }
+  /// The user's code may reach a limit of the rows from now on.
+  void use_rows();
+  /// A row of a map has the schema of this build's saves. The cell needs it too, to keep older
+  /// hosts away.
+  void on_row_written();
+  /// Returns the id of an action that runs when the changes so far are saved.
+  [[nodiscard]] reply_id after_save();
+
+  // -- inputs -------------------------------------------------------------------------------------
+  /// `has_alarm_handler` is about the single alarm.
+  void on_started(bool has_alarm_handler);
+  [[nodiscard]] call_result on_call(const incoming_call& call, const call_handler& handler);
+  [[nodiscard]] delivery_result on_delivery(const delivery& arrived);
+  /// Runs the handler of a `.then`.
+  void on_response(const std::function<turn_result()>& handler);
+  /// Returns false if a message of the try is left without a handled answer.
+  bool on_try_ended(const std::string& lane, const result<delivery_reply>& reply);
+  /// As durable_instance::forget.
+  void forget(std::string_view hint) { instance_.forget(hint); }
+  void on_saved(index version);
+  void on_save_failed(errc code, const std::string& why);
+
+  // -- between turns ------------------------------------------------------------------------------
+  /// Runs the alarms that are due, begins the tries of the outbox, and saves.
+  void settle();
+  /// True if `settle` has work now, apart from what `next_wake_ms` announces.
+  [[nodiscard]] bool wants_settle() const;
+  /// The host's time of day. 0: never.
+  [[nodiscard]] std::uint64_t next_wake_ms() const { return instance_.next_wake_ms(); }
+  /// The instance waits for a response or a job, so its host must not passivate it.
+  [[nodiscard]] bool awaits_results() const;
+
+  // -- the end ------------------------------------------------------------------------------------
+  /// Takes no more calls. An instance that `was_asked` to end waits up to `patience` for its
+  /// results: their handlers may change the state, and nobody would ask again.
+  void close(time_point now, duration patience, bool was_asked);
+  /// Ask after `settle`, and from time to time while the instance closes.
+  [[nodiscard]] bool may_exit(time_point now) const;
+
+private:
+  /// The value before the first edit of a turn.
+  struct not_edited {};
+  struct as_saved {};
+  struct not_kept {};
+  using value_before = std::variant<not_edited, as_saved, blob, not_kept>;
+
+  struct open_turn {
+    /// It keeps a value with unsaved edits before it edits that too.
+    bool keeps_value = false;
+    std::size_t earlier_actions = 0;
+    value_before before{};
+  };
+
+  struct running {};
+  struct closing {
+    time_point awaits_results_until;
+    /// It goes on with its durable messages until then. The rest waits for its next start.
+    time_point sends_until;
+  };
+  /// A turn was not undone, or a save was refused. Nothing more may be saved.
+  struct failed {};
+
+  [[nodiscard]] bool has_failed() const { return std::holds_alternative<failed>(phase_); }
+  [[nodiscard]] bool is_running() const { return std::holds_alternative<running>(phase_); }
+  [[nodiscard]] std::uint64_t read_clocks();
+
+  // Step 1.
+  [[nodiscard]] std::optional<call_refusal> refusal_of(turn_cause cause) const;
+  // Step 2. None: the key is fresh.
+  [[nodiscard]] std::optional<call_result> recognise(const incoming_call& call,
+                                                     std::uint64_t now_ms);
+  // Steps 3 and 4.
+  [[nodiscard]] turn_result run_turn(turn_cause cause, const std::function<turn_result()>& code);
+  void begin_turn(turn_cause cause);
+  [[nodiscard]] value_before keep_value();
+  [[nodiscard]] bool checks_size() const;
+  [[nodiscard]] turn_result check_value();
+  /// False: the value cannot be brought back.
+  [[nodiscard]] bool undo_turn();
+  // Step 5.
+  [[nodiscard]] std::optional<reply_id> hold_reply();
+  void hold_actions();
+  void release(const std::vector<reply_id>& replies);
+
+  [[nodiscard]] result<blob> run_message(const delivery::message& message);
+  void run_alarms(std::uint64_t now_ms);
+  void run_action(reply_id action);
+
+  /// Empty unless the value is edited.
+  [[nodiscard]] result<blob> encoded_value();
+  void save(std::uint64_t now_ms);
+  void send_queued();
+
+  turn_driver* driver_;
+  durable_instance instance_;
+  std::variant<running, closing, failed> phase_;
+  std::optional<open_turn> turn_;
+  /// The value, if it was encoded after its last edit.
+  std::optional<blob> encoded_;
+  bool uses_rows_ = instance_.is_extended();
+  /// Actions whose turn has not reached the gate yet, and those that wait in it.
+  std::vector<reply_id> new_actions_;
+  std::set<reply_id> held_actions_;
+  std::uint64_t last_reply_ = 0;
+};
+
+} // namespace paxtor::session

@@ -1,0 +1,155 @@
+#pragma once
+
+/// \file
+/// One instance of a durable singleton.
+
+#include <cstddef>
+#include <cstdint>
+#include <functional>
+#include <map>
+#include <memory>
+#include <optional>
+#include <string>
+#include <variant>
+
+#include "libpaxtor/base/random.hpp"
+#include "libpaxtor/session/durable/save_queue.hpp"
+#include "libpaxtor/session/durable/turn_runner.hpp"
+#include "test/sim/durable_model.hpp"
+#include "test/sim/sim_context.hpp"
+#include "test/sim/state_call.hpp"
+
+namespace paxtor::sim {
+
+/// Drives the product's session::turn_runner, as `durable_core` does, and plays the user's code.
+/// That code fails now and then, in every kind of turn. It tells the checkers all that it does.
+class instance_model final : private session::turn_driver {
+public:
+  /// Why the instance must end now.
+  struct ending {
+    bool failed = false;
+    const char* why = "";
+  };
+
+  instance_model(durable_model& owner, local_actor_id id, const registry::start_singleton& order);
+
+  /// Call these through durable_model::run, which ends the instance if they ask for that.
+  void start(const registry::start_singleton& order);
+  void handle(const state_call& call, durable_model::reply answer);
+  void on_save_result(const session::save_result& outcome);
+  void quit(const char* why);
+  /// Answers all callers that wait.
+  void on_ended();
+
+  [[nodiscard]] const std::optional<ending>& must_end() const { return must_end_; }
+  [[nodiscard]] std::uint64_t alarm_ms() const { return turns_.instance().first_alarm_ms(); }
+
+private:
+  /// What the user's code keeps in memory.
+  struct memory {
+    turn_id state = 0;
+    bool erased = true;
+    std::size_t padding = 0;
+    /// A handler has changed it on its way to a failure.
+    bool is_spoiled = false;
+
+    [[nodiscard]] blob encoded() const { return erased ? blob{} : value_of_turn(state, padding); }
+  };
+
+  /// A reply or an action of `after_save`.
+  struct held_reply {
+    durable_model::reply answer;
+    /// What it tells, if it tells a state.
+    std::optional<turn_id> state{};
+    std::uint64_t asked = 0;
+    errc code = errc::none;
+    /// It says that `state` is this call's change. The key is set for a repeat.
+    bool is_change = false;
+    std::string repeated_key{};
+  };
+
+  // -- session::turn_driver -----------------------------------------------------------------------
+  [[nodiscard]] session::clock_reading read_clocks() override;
+  [[nodiscard]] bool has_lease() override;
+  [[nodiscard]] bool awaits_responses() override { return !open_requests_.empty(); }
+  [[nodiscard]] result<blob> encode_value() override;
+  [[nodiscard]] bool restore_value(const blob& encoded, std::uint64_t schema) override;
+  [[nodiscard]] session::turn_result run_alarm(const session::named_alarm& alarm) override;
+  [[nodiscard]] session::turn_result run_action(session::reply_id action) override;
+  void drop_action(session::reply_id action) override { held_.erase(action); }
+  void keep_requests() override { kept_requests_ = last_request_; }
+  void drop_requests() override;
+  void send_reply(session::reply_id reply) override;
+  void send_save(registry::save command) override;
+  void on_turn_undone(session::turn_cause cause, const session::turn_failure& failure) override;
+  void on_fatal_turn(session::turn_cause cause, const session::turn_failure& failure) override;
+  void on_save_refused(errc code, const std::string& why,
+                       const session::after_refusal& next) override;
+
+  void wrong_if(bool is_wrong, const char* rule, const std::string& text);
+  /// The instance gets a message of its own after `delay`, unless it has ended by then.
+  void later(duration delay, std::function<void(instance_model&)> step);
+  void settle_after(duration delay);
+  void settle();
+  void arm();
+
+  /// Each run of the user's code begins with the first, and ends with the second. That makes it
+  /// fail now and then, after it has spoiled all that it can.
+  void begin_handler();
+  [[nodiscard]] session::turn_result end_handler();
+  [[nodiscard]] std::variant<session::call_reply, session::turn_failure>
+  run_call(const state_call& call);
+  void request_something();
+  [[nodiscard]] std::uint64_t draw_alarm();
+  void change(const state_call& call);
+  void release(const held_reply& held);
+  void notice_skipped_save();
+
+  // -- instance_model_rows.cpp --------------------------------------------------------------------
+  [[nodiscard]] std::variant<session::message_answer, session::turn_failure>
+  run_message(const session::delivery::message& message) override;
+  [[nodiscard]] session::turn_result run_answer(const session::outgoing_message& message,
+                                                const blob& answer) override;
+  [[nodiscard]] result<blob> pack_refusal(const session::turn_failure& limit) override;
+  [[nodiscard]] std::optional<problem> send_try(const session::outbox::attempt& next) override;
+
+  [[nodiscard]] bool uses_rows();
+  [[nodiscard]] deed_id record(row_checker::deed done);
+  void check_map();
+  void change_rows(turn_id before);
+  void spoil_rows();
+  void open_inbox();
+  void receive(const session::delivery& arrived, const delivery_answer& answer);
+
+  durable_model& owner_;
+  sim_context& all_;
+  generator& random_;
+  local_actor_id id_;
+  state_checker::place where_;
+  token grant_;
+  session::turn_runner turns_;
+  memory memory_;
+  /// The latest durable message to each receiver.
+  std::map<std::string, deed_id> last_sent_;
+  /// These two as they were when the latest handler began.
+  memory memory_before_;
+  std::map<std::string, deed_id> last_sent_before_;
+  /// The state that each save has, by its number, and the one of the last save that was sent.
+  std::map<std::uint64_t, turn_id> state_by_save_;
+  turn_id saved_state_ = 0;
+  std::uint64_t committed_saves_ = 0;
+  std::map<session::reply_id, held_reply> held_;
+  /// Its own requests by their numbers. True: the handler of the response is to run.
+  std::map<std::uint64_t, bool> open_requests_;
+  std::uint64_t last_request_ = 0;
+  std::uint64_t kept_requests_ = 0;
+  /// The durable message whose handler has run last.
+  session::delivery::message last_message_;
+  const char* quits_because_ = "";
+  time_point patient_until_{};
+  moment wake_at_ = moment::max();
+  std::optional<ending> must_end_;
+  std::shared_ptr<bool> alive_ = std::make_shared<bool>();
+};
+
+} // namespace paxtor::sim

@@ -1,0 +1,696 @@
+// session::turn_runner alone (C16): the test plays the user's code, the actor and the registry.
+
+#include "libpaxtor/session/durable/turn_runner.hpp"
+
+#include <algorithm>
+#include <chrono>
+#include <cstdint>
+#include <functional>
+#include <map>
+#include <optional>
+#include <string>
+#include <utility>
+#include <variant>
+#include <vector>
+
+#include <doctest/doctest.h>
+#include <nlohmann/json.hpp>
+
+#include "libpaxtor/session/durable/row_names.hpp"
+
+namespace turn_runner_test {
+
+using namespace paxtor;
+using namespace std::chrono_literals;
+using session::answer_use;
+using session::call_refusal;
+using session::call_result;
+using session::reply_id;
+using session::turn_cause;
+using session::turn_failure;
+using session::turn_result;
+
+namespace {
+
+constexpr std::uint64_t hour = 3'600'000;
+constexpr turn_cause all_causes[] = {turn_cause::request,         turn_cause::one_way_message,
+                                     turn_cause::json_call,       turn_cause::answer,
+                                     turn_cause::durable_message, turn_cause::alarm,
+                                     turn_cause::response,        turn_cause::after_save};
+
+const turn_failure thrown{.why = "a bug"};
+const turn_failure too_full{turn_failure::kind::limit, "no room", errc::full};
+
+using user_code = std::function<turn_result()>;
+
+/// The user's value is a text, and is its own encoding.
+struct turn_world : session::turn_driver {
+  turn_world() { start(); }
+
+  // -- what the test chooses ----------------------------------------------------------------------
+  session::durable_settings settings{.transactional = true};
+  std::uint64_t now = 1000 * hour;
+  term name = term::from_canonical("1");
+  /// Runs for every cause but a call and a response.
+  user_code code = [] { return turn_result{}; };
+  session::message_answer answer{blob{"answer"}};
+  bool open_request = false;
+  bool is_readable = true;
+
+  // -- what it sees -------------------------------------------------------------------------------
+  registry::cell stored{paxtor::index{1}};
+  session::recent_refusals refusals;
+  std::optional<session::turn_runner> turns;
+  std::string value;
+  std::optional<registry::save> open_save;
+  std::vector<reply_id> sent;
+  std::vector<session::outbox::attempt> tries;
+  std::vector<session::named_alarm> rung;
+  std::map<reply_id, user_code> actions;
+  int undone = 0;
+  int requests_dropped = 0;
+  int encodings = 0;
+  bool is_fatal = false;
+  errc refused = errc::none;
+
+  session::clock_reading read_clocks() override { return {now, 0, 2}; }
+  bool has_lease() override { return true; }
+  bool awaits_responses() override { return open_request; }
+  result<blob> encode_value() override {
+    ++encodings;
+    if (value == "deep")
+      return problem{"it is too deep"};
+    return blob{value};
+  }
+  bool restore_value(const blob& encoded, std::uint64_t /*schema*/) override {
+    value = encoded.view();
+    return is_readable;
+  }
+  turn_result run_alarm(const session::named_alarm& alarm) override {
+    rung.push_back(alarm);
+    return code();
+  }
+  std::variant<session::message_answer, turn_failure>
+  run_message(const session::delivery::message& /*message*/) override {
+    if (auto failure = code())
+      return *failure;
+    return answer;
+  }
+  turn_result run_answer(const session::outgoing_message& /*message*/,
+                         const blob& /*answer*/) override {
+    return code();
+  }
+  turn_result run_action(reply_id action) override { return actions.extract(action).mapped()(); }
+  void drop_action(reply_id action) override { actions.erase(action); }
+  void keep_requests() override {}
+  void drop_requests() override { ++requests_dropped; }
+  result<blob> pack_refusal(const turn_failure& limit) override {
+    return blob{"refused: " + limit.why};
+  }
+  void send_reply(reply_id reply) override { sent.push_back(reply); }
+  void send_save(registry::save command) override {
+    CHECK_FALSE(open_save);
+    open_save = std::move(command);
+  }
+  std::optional<problem> send_try(const session::outbox::attempt& next) override {
+    tries.push_back(next);
+    return std::nullopt;
+  }
+  void on_turn_undone(turn_cause /*cause*/, const turn_failure& /*failure*/) override { ++undone; }
+  void on_fatal_turn(turn_cause /*cause*/, const turn_failure& /*failure*/) override {
+    is_fatal = true;
+  }
+  void on_save_refused(errc why, const std::string& /*text*/,
+                       const session::after_refusal& next) override {
+    refused = why;
+    refusals.remember(name, next);
+  }
+
+  /// Begins the next instance. `function` is the actor's.
+  void start(
+    const std::function<void()>& function = [] {}, bool has_alarm_handler = true) {
+    open_save.reset();
+    turns.emplace(*this,
+                  session::durable_instance{name, token{7}, stored, settings, refusals.find(name)});
+    value = turns->instance().value().view();
+    function();
+    turns->on_started(has_alarm_handler);
+  }
+
+  void append(const std::string& text) {
+    turns->on_edit();
+    value += text;
+  }
+  void after_save(user_code action) { actions.emplace(turns->after_save(), std::move(action)); }
+  void put_row(const std::string& content) {
+    turns->use_rows();
+    REQUIRE(turns->rows()
+              .put(*session::name_of_row("m", content.substr(0, 9)), blob{content})
+              .why.empty());
+  }
+  void queue(bool is_job) {
+    const blob spec{is_job ? "" : "spec"};
+    REQUIRE(turns->rows().send({"b", spec, blob{"body"}, "told", {}, now}).why.empty());
+  }
+
+  call_result call(const session::incoming_call& incoming, const user_code& handler) {
+    return turns->on_call(incoming, [&]() -> std::variant<session::call_reply, turn_failure> {
+      if (auto failure = handler())
+        return *failure;
+      return session::call_reply{true, blob{value}};
+    });
+  }
+  call_result request(const std::string& text, const session::incoming_call& incoming = {}) {
+    return call(incoming, [&] { return append(text), turn_result{}; });
+  }
+  session::delivery_reply deliver(answer_use use, const std::string& id = "id") {
+    const auto [outcome, held] = turns->on_delivery({stored.version, {{id, blob{"body"}, use}}});
+    const auto* reply = std::get_if<session::delivery_reply>(&outcome);
+    return reply != nullptr ? *reply : session::delivery_reply{.problem = "refused"};
+  }
+
+  /// Commits the open save, and then all that follow.
+  void save_all() {
+    for (turns->settle(); open_save; turns->settle()) {
+      const auto command = *std::exchange(open_save, std::nullopt);
+      for (const auto& [part, bytes] : command.parts) {
+        stored.parts.erase(part);
+        if (!bytes.empty())
+          stored.parts.emplace(part, bytes);
+      }
+      stored = {stored.version.next(), command.schema, command.alarm_ms,
+                command.tidy_ms,       stored.parts,   command.extension};
+      turns->on_saved(stored.version);
+    }
+  }
+  [[nodiscard]] std::string saved_value() const {
+    const auto part = stored.parts.find(registry::value_part);
+    return part != stored.parts.end() ? std::string{part->second.view()} : "";
+  }
+
+  /// Saves what a turn of this cause needs before it can run.
+  void prepare(turn_cause cause) {
+    if (cause == turn_cause::alarm)
+      turns->rows().set_alarm(now + 1);
+    if (cause == turn_cause::answer)
+      queue(false);
+    save_all();
+    if (cause == turn_cause::after_save) {
+      (void)request("");
+      put_row("open");
+      after_save([this] { return code(); });
+      turns->settle();
+    }
+  }
+  /// Runs `code` in a turn of this cause.
+  void take_turn(turn_cause cause) {
+    if (cause == turn_cause::durable_message) {
+      (void)deliver(answer_use::unwanted);
+    } else if (cause == turn_cause::answer) {
+      (void)turns->on_try_ended(tries.at(0).lane, session::delivery_reply{{blob{}}});
+    } else if (cause == turn_cause::alarm) {
+      ++now;
+      turns->settle();
+    } else if (cause == turn_cause::response) {
+      turns->on_response(code);
+    } else if (cause == turn_cause::after_save) {
+      open_save.reset();
+      turns->on_saved(stored.version = stored.version.next());
+    } else {
+      (void)call({cause}, code);
+    }
+  }
+};
+
+template <class Outcome>
+bool is(const call_result& result) {
+  return std::holds_alternative<Outcome>(result.outcome);
+}
+
+bool is_refused(const call_result& result, call_refusal why) {
+  return is<call_refusal>(result) && std::get<call_refusal>(result.outcome) == why;
+}
+
+session::incoming_call keyed(const std::string& key, std::uint64_t content = 1,
+                             turn_cause cause = turn_cause::request) {
+  return {cause, {{key, 0, {1, content}}}};
+}
+
+} // namespace
+
+// -- one contract for all turns -------------------------------------------------------------------
+
+TEST_CASE("C16: a turn that fails leaves nothing and harms nobody, whatever its cause") {
+  const std::vector<std::function<turn_result(turn_world&)>> endings{
+    [](turn_world&) { return thrown; },
+    [](turn_world&) { return too_full; },
+    [](turn_world& w) { return w.append(std::string(1U << 20U, 'x')), turn_result{}; },
+    [](turn_world& w) { return w.value = "deep", turn_result{}; },
+    [](turn_world& w) { return w.turns->on_erase(), w.value.clear(), turn_result{thrown}; },
+  };
+  for (const auto cause : all_causes) {
+    for (std::size_t ending = 0; ending < 2 * endings.size(); ++ending) {
+      CAPTURE(cause);
+      CAPTURE(ending);
+      turn_world w;
+      (void)w.request("saved ");
+      w.prepare(cause);
+      const auto alarm_ms = w.turns->rows().alarm_ms();
+      std::optional<reply_id> other;
+      if (ending % 2 == 1)
+        other = w.request("unsaved").held;
+      w.code = [&] {
+        w.append("undone");
+        w.put_row("undone");
+        w.turns->rows().set_alarm(w.now + hour);
+        w.after_save([&w] { return w.append("action"), turn_result{}; });
+        return endings[ending / 2](w);
+      };
+      w.take_turn(cause);
+      w.save_all();
+      CHECK((w.undone == 1 && w.requests_dropped == 1));
+      CHECK((!w.is_fatal && w.refused == errc::none && w.actions.empty()));
+      CHECK(w.value == (other ? "saved unsaved" : "saved "));
+      CHECK(w.saved_value() == w.value);
+      CHECK(w.stored.alarm_ms == alarm_ms);
+      CHECK_FALSE(w.stored.parts.contains(*session::name_of_row("m", "undone")));
+      CHECK((!other || w.sent.end() != std::ranges::find(w.sent, *other)));
+    }
+  }
+}
+
+TEST_CASE("C16: a type that is not transactional ends where 0.3.0 has ended it") {
+  for (const auto cause : all_causes) {
+    for (const auto& failure : {thrown, too_full}) {
+      CAPTURE(cause);
+      CAPTURE(failure.why);
+      turn_world w;
+      w.settings.transactional = false;
+      w.start();
+      w.prepare(cause);
+      w.code = [&] { return w.append("half"), failure; };
+      w.take_turn(cause);
+      const bool is_message = cause == turn_cause::request || cause == turn_cause::one_way_message;
+      CHECK(w.is_fatal
+            == (cause == turn_cause::response || cause == turn_cause::after_save
+                || (is_message && failure.code == errc::none)));
+      CHECK((w.undone == (w.is_fatal ? 0 : 1) && w.requests_dropped == 0));
+      w.save_all();
+      CHECK(w.saved_value().empty());
+    }
+  }
+}
+
+TEST_CASE_FIXTURE(turn_world, "C16: a turn that cannot be undone ends the instance") {
+  SUBCASE("its value cannot be read back") {
+    is_readable = false;
+  }
+  SUBCASE("an older type has kept no copy") {
+    settings.transactional = false;
+    start();
+    (void)request("unsaved");
+  }
+  CHECK(is<call_result::instance_ends>(call({}, [this] { return append("x"), too_full; })));
+  CHECK(is_fatal);
+  CHECK(is_refused(request("later"), call_refusal::closing));
+}
+
+TEST_CASE_FIXTURE(turn_world, "C16: an older type keeps a copy once it uses rows") {
+  settings.transactional = false;
+  start();
+  for (int i = 0; i < 3; ++i)
+    (void)request("a");
+  CHECK(encodings == 0);
+  CHECK(is<turn_failure>(call({}, [this] { return put_row("x"), append("x"), too_full; })));
+  CHECK(value == "aaa");
+}
+
+TEST_CASE_FIXTURE(turn_world, "C16: a value is encoded once for each turn that edits it") {
+  for (int i = 0; i < 3; ++i) {
+    (void)request("a");
+    (void)call({}, [] { return turn_result{}; });
+  }
+  save_all();
+  CHECK(encodings == 3);
+}
+
+TEST_CASE_FIXTURE(turn_world, "C16: an error waits for the changes that its handler could see") {
+  const auto first = request("a").held.value();
+  const auto failed = call({}, [] { return thrown; });
+  REQUIRE(failed.held);
+  save_all();
+  CHECK(sent == std::vector{first, *failed.held});
+}
+
+TEST_CASE_FIXTURE(turn_world, "C16: a call that has failed runs when it comes again") {
+  CHECK(is<turn_failure>(call(keyed("k"), [] { return thrown; })));
+  CHECK(is<call_result::handled>(request("a", keyed("k"))));
+  const auto repeat = request("a", keyed("k"));
+  CHECK(std::get<call_result::repeated>(repeat.outcome).reply == blob{"a"});
+  CHECK(repeat.held);
+  CHECK(value == "a");
+}
+
+TEST_CASE_FIXTURE(turn_world, "C16: a reused key is refused, unless an older type repeats") {
+  for (const int type : {0, 1, 2}) {
+    settings = {.transactional = type == 1, .refuses_reused_keys = type == 2};
+    start();
+    (void)request("a", keyed("k"));
+    CHECK(is_refused(request("b", keyed("k", 2, turn_cause::json_call)), call_refusal::reused_key));
+    const auto other = request("b", keyed("k", 2));
+    CHECK((type == 0 ? std::get<call_result::repeated>(other.outcome).differs
+                     : is_refused(other, call_refusal::reused_key)));
+    CHECK(value == "a");
+  }
+}
+
+TEST_CASE_FIXTURE(turn_world, "C16: only request_once may use a key in its form") {
+  const auto key = session::drawn_keys{1}.open(&name);
+  CHECK(is_refused(request("a", keyed(key, 1, turn_cause::json_call)), call_refusal::invalid_key));
+  CHECK(is<call_result::handled>(request("a", keyed(key))));
+}
+
+TEST_CASE_FIXTURE(turn_world, "C16: with too many saves waiting, only one-way messages run") {
+  settings.full_save_bytes = settings.max_queued_bytes = 1;
+  start();
+  queue(false);
+  save_all();
+  turns->rows().set_alarm(now);
+  for (const char* row : {"open", "queued", "next"})
+    (void)call({}, [&] { return put_row(row), turn_result{}; });
+  code = [this] { return append("wrong"), turn_result{}; };
+  CHECK(is_refused(request("wrong"), call_refusal::backlogged));
+  CHECK(deliver(answer_use::wanted).problem == "refused");
+  CHECK_FALSE(turns->on_try_ended(tries.at(0).lane, session::delivery_reply{{blob{}}}));
+  turns->settle();
+  CHECK(turns->next_wake_ms() == 0);
+  (void)request("a", {turn_cause::one_way_message});
+  CHECK(value == "a");
+}
+
+// -- durable messages and jobs --------------------------------------------------------------------
+
+TEST_CASE_FIXTURE(turn_world, "C16: a limit is told to a sender that listens, and others wait") {
+  code = [this] { return append("undone"), too_full; };
+  for (const auto use : {answer_use::unwanted, answer_use::unknown})
+    CHECK(deliver(use).problem == "its receiver failed: no room");
+  CHECK(deliver(answer_use::wanted).answers == std::vector{blob{"refused: no room"}});
+  code = [] { return thrown; };
+  CHECK(deliver(answer_use::wanted, "next").problem == "its receiver failed: a bug");
+
+  // The refusal is final, or the message would count although its sender has made up for it.
+  code = [this] { return append("late"), turn_result{}; };
+  save_all();
+  start();
+  CHECK(deliver(answer_use::wanted).answers == std::vector{blob{"refused: no room"}});
+  CHECK(value.empty());
+
+  settings.transactional = false;
+  start();
+  code = [] { return too_full; };
+  CHECK(deliver(answer_use::wanted, "next").answers.empty());
+}
+
+TEST_CASE_FIXTURE(turn_world, "C16: a value that nobody has asked for blocks nothing") {
+  code = [this] { return append("a"), turn_result{}; };
+  CHECK(deliver(answer_use::unwanted, "1").answers == std::vector{blob{}});
+  answer = {blob{"an error"}, true};
+  CHECK(deliver(answer_use::unwanted, "2").answers == std::vector{blob{"an error"}});
+  answer = {problem{"too large"}};
+  CHECK(deliver(answer_use::unwanted, "3").answers == std::vector{blob{}});
+  CHECK(deliver(answer_use::unknown, "4").answers.empty());
+  CHECK(deliver(answer_use::wanted, "4").answers
+        == std::vector{blob{"refused: its answer cannot be saved: too large"}});
+  CHECK(value == "aaa");
+}
+
+TEST_CASE_FIXTURE(turn_world, "C16: a job does not run again because its answer has failed") {
+  queue(true);
+  save_all();
+  REQUIRE(std::holds_alternative<session::outbox::job_try>(tries.at(0).what));
+  CHECK(turns->awaits_results());
+  code = [] { return thrown; };
+  CHECK_FALSE(turns->on_try_ended(tries.at(0).lane, session::delivery_reply{{blob{}}}));
+  now += 10;
+  save_all();
+  CHECK(std::holds_alternative<session::outbox::job_result_try>(tries.at(1).what));
+  code = [] { return turn_result{}; };
+  CHECK(turns->on_try_ended(tries.at(1).lane, session::delivery_reply{{blob{}}}));
+  CHECK_FALSE(turns->awaits_results());
+}
+
+TEST_CASE_FIXTURE(turn_world, "C14: a clock that is set back does not prolong a lane's pause") {
+  queue(false);
+  save_all();
+  now += 100 * hour;
+  (void)turns->on_try_ended(tries.at(0).lane, problem{"no host"});
+  now -= 100 * hour;
+  save_all();
+  CHECK(turns->next_wake_ms() == now + 10);
+}
+
+// -- schemas --------------------------------------------------------------------------------------
+
+TEST_CASE_FIXTURE(turn_world, "C2: a row raises the schema of its cell, which never goes back") {
+  (void)request("a");
+  save_all();
+  settings.schema = 2;
+  start();
+  put_row("new");
+  turns->on_row_written();
+  save_all();
+  CHECK(stored.schema == 2);
+  CHECK(session::schema_to_write(3, 2, stored) == 2);
+  CHECK(session::schema_to_write(3, 1, stored) == 3);
+  CHECK(session::schema_to_write(3, 1, {{}, 2}) == 1);
+}
+
+// -- alarms ---------------------------------------------------------------------------------------
+
+namespace {
+
+/// Each test runs for the single alarm, and for a named one.
+struct alarm_world : turn_world {
+  alarm_world() {
+    SUBCASE("the single alarm") {}
+    SUBCASE("a named alarm") {
+      kind = "kind";
+    }
+  }
+  void set_alarm(std::uint64_t due_ms) {
+    if (kind.empty())
+      turns->rows().set_alarm(due_ms);
+    else
+      REQUIRE(turns->rows().set_alarm({kind, "id", due_ms}).why.empty());
+  }
+  [[nodiscard]] std::uint64_t alarm_ms() {
+    return kind.empty() ? turns->rows().alarm_ms() : turns->rows().alarm_ms(kind, "id");
+  }
+  /// Saves the alarm without running it, and begins the next instance.
+  void start_with(
+    std::uint64_t saved_ms, const std::function<void()>& function = [] {}) {
+    const auto present = std::exchange(now, 1);
+    start();
+    set_alarm(saved_ms);
+    save_all();
+    now = present;
+    start(function);
+  }
+
+  std::string kind;
+};
+
+} // namespace
+
+TEST_CASE_FIXTURE(alarm_world, "C5: an alarm is unset by the save that has its change") {
+  start_with(now + 10);
+  CHECK(turns->next_wake_ms() == now + 10);
+  CHECK(turns->instance().first_alarm_ms() == now + 10);
+  code = [this] { return append(std::to_string(alarm_ms())), turn_result{}; };
+  now += 9;
+  save_all();
+  CHECK(rung.empty());
+  now += 41;
+  save_all();
+  CHECK((rung.size() == 1 && rung[0].kind == kind && rung[0].due_ms == now - 40));
+  start();
+  CHECK((value == "0" && alarm_ms() == 0 && turns->next_wake_ms() == 0));
+}
+
+TEST_CASE_FIXTURE(alarm_world,
+                  "C5: the alarm of a start rings before the one that the function sets") {
+  const auto started = [&](std::uint64_t saved_ms, std::uint64_t set_ms) {
+    start_with(saved_ms, [&] { set_alarm(set_ms); });
+    return alarm_ms();
+  };
+  CHECK(started(0, now + hour) == now + hour);
+  CHECK(started(now + 5001, now + hour) == now + hour);
+  CHECK(started(now + 5000, now + hour) == now + 5000); // The leader's clock is ahead.
+  CHECK(started(now + 1000, now + 5) == now + 5);
+  CHECK(started(now - 5, now) == now);
+  CHECK(started(now - 5, 0) == 0);
+
+  // The function's alarm follows, unless the handler sets or cancels it, and does not fail.
+  const auto later_ms = now + hour;
+  for (const auto set_ms : {later_ms, now + 2 * hour, std::uint64_t{0}}) {
+    rung.clear();
+    REQUIRE(started(now - 5, later_ms) == now - 5);
+    code = [this] { return set_alarm(0), thrown; };
+    save_all();
+    now += 1000;
+    code = [&] { return set_ms != later_ms ? set_alarm(set_ms) : void(), turn_result{}; };
+    save_all();
+    CHECK(rung.size() == 2);
+    start();
+    CHECK(alarm_ms() == set_ms);
+  }
+}
+
+TEST_CASE_FIXTURE(turn_world, "C5: the single alarm is unset in its handler, also if one follows") {
+  stored.alarm_ms = now;
+  start([this] { turns->rows().set_alarm(now + hour); });
+  code = [this] { return append(std::to_string(turns->rows().alarm_ms())), turn_result{}; };
+  save_all();
+  CHECK((value == "0" && stored.alarm_ms == now + hour));
+}
+
+TEST_CASE_FIXTURE(turn_world, "C13: a named alarm that the function has cancelled does not ring") {
+  REQUIRE(turns->rows().set_alarm({"kind", "id", now + 1}).why.empty());
+  save_all();
+  start([this] {
+    SUBCASE("by itself") {
+      (void)turns->rows().set_alarm({"kind", "id", 0});
+    }
+    SUBCASE("with all else") {
+      turns->on_erase();
+    }
+    (void)turns->rows().set_alarm({"kind", "id", now + hour});
+  });
+  CHECK(turns->next_wake_ms() == now + hour);
+}
+
+TEST_CASE_FIXTURE(turn_world, "C5: without a handler, the function may postpone the single alarm") {
+  stored.alarm_ms = now;
+  start([this] { turns->rows().set_alarm(now + hour); }, false);
+  save_all();
+  CHECK((rung.empty() && stored.alarm_ms == now + hour));
+}
+
+TEST_CASE_FIXTURE(alarm_world,
+                  "C5: an alarm that fails stays set and is tried after a longer pause") {
+  const auto due_ms = now;
+  start_with(due_ms);
+  code = [] { return thrown; };
+  for (const std::uint64_t pause_ms : {1000U, 2000U, 4000U}) {
+    save_all();
+    CHECK(turns->next_wake_ms() == now + pause_ms);
+    now += pause_ms - 1;
+    save_all();
+    ++now;
+  }
+  CHECK(rung.size() == 3);
+  turns->close({}, 1s, true);
+  save_all();
+  CHECK(rung.size() == 3);
+  start();
+  CHECK(alarm_ms() == due_ms);
+}
+
+TEST_CASE_FIXTURE(alarm_world, "C5: a clock that is set back does not prolong an alarm's pause") {
+  start_with(now);
+  code = [] { return thrown; };
+  now += 100 * hour;
+  save_all();
+  now -= 100 * hour;
+  save_all();
+  now += 500;
+  save_all();
+  CHECK(turns->next_wake_ms() == now + 500);
+}
+
+TEST_CASE_FIXTURE(alarm_world, "C5: an alarm whose save is refused pauses in the next instance") {
+  start_with(now);
+  code = [this] { return append("larger"), turn_result{}; };
+  const auto refuse = [this](errc why) {
+    turns->settle();
+    REQUIRE(open_save);
+    turns->on_save_failed(why, "");
+    start();
+  };
+  refuse(errc::ownership_lost);
+  CHECK((refused == errc::outcome_unknown && turns->next_wake_ms() == now));
+  for (const std::uint64_t pause_ms : {1000U, 2000U, 4000U}) {
+    refuse(errc::full);
+    CHECK((refused == errc::full && turns->next_wake_ms() == now + pause_ms));
+    // The refusal of a request neither ends the pause nor makes it longer.
+    (void)request("larger");
+    refuse(errc::full);
+    CHECK(turns->next_wake_ms() == now + pause_ms);
+    now += pause_ms;
+  }
+  save_all();
+  set_alarm(now);
+  refuse(errc::invalid);
+  set_alarm(now);
+  turns->settle();
+  CHECK(turns->next_wake_ms() == now + 1000);
+}
+
+TEST_CASE_FIXTURE(alarm_world, "C5: messages come between the steps of an alarm that sets itself") {
+  start_with(now);
+  code = [this] { return set_alarm(now - rung.size()), turn_result{}; };
+  turns->settle();
+  CHECK(rung.size() == 1);
+  CHECK(turns->next_wake_ms() <= now);
+}
+
+// -- the end --------------------------------------------------------------------------------------
+
+TEST_CASE_FIXTURE(turn_world, "C3: an instance exits only after its last save, and takes no call") {
+  (void)request("a");
+  CHECK_FALSE(turns->may_exit({}));
+  turns->close({}, 1s, false);
+  CHECK(is_refused(request("b"), call_refusal::closing));
+  CHECK(deliver(answer_use::wanted).problem == "refused");
+  turns->settle();
+  CHECK_FALSE(turns->may_exit({}));
+  save_all();
+  CHECK((turns->may_exit({}) && saved_value() == "a"));
+}
+
+TEST_CASE_FIXTURE(turn_world, "C3: an instance saves the rows of its last action before it exits") {
+  (void)call({}, [this] {
+    append("");
+    after_save([this] { return put_row("last"), turn_result{}; });
+    return turn_result{};
+  });
+  turns->close({}, 1s, false);
+  turns->settle();
+  REQUIRE((actions.empty() && !open_save));
+  CHECK((turns->wants_settle() && !turns->may_exit({})));
+}
+
+TEST_CASE_FIXTURE(turn_world,
+                  "C3: an instance that is asked to end waits a while for its replies") {
+  const time_point begin{1s};
+  open_request = true;
+  turns->close(begin, 1s, true);
+  CHECK_FALSE(turns->may_exit(begin + 999ms));
+  CHECK(turns->may_exit(begin + 1s));
+  start();
+  turns->close(begin, 1s, false);
+  CHECK(turns->may_exit(begin));
+}
+
+TEST_CASE_FIXTURE(turn_world, "C3: an instance that closes sends its messages, and begins no job") {
+  queue(false);
+  queue(true);
+  turns->close({}, 1s, true);
+  save_all();
+  REQUIRE(tries.size() == 1);
+  CHECK(std::holds_alternative<session::outbox::message_try>(tries[0].what));
+  CHECK_FALSE(turns->may_exit(time_point{199ms}));
+  CHECK(turns->may_exit(time_point{200ms}));
+}
+
+} // namespace turn_runner_test
