@@ -2,7 +2,7 @@
 cmake_minimum_required(VERSION 3.25)
 project(paxtor_examples LANGUAGES CXX)
 if(PROJECT_IS_TOP_LEVEL)
-  find_package(paxtor 0.1 REQUIRED)
+  find_package(paxtor 0.4 REQUIRED)
 endif()
 
 function(paxtor_example name)
@@ -39,7 +39,7 @@ endforeach()
 # These examples test a service with doctest, which Paxtor's test kit does not need.
 find_package(doctest QUIET)
 if(doctest_FOUND)
-  foreach(name IN ITEMS account_test deploy_test service_test ticket_shop_test transfer)
+  foreach(name IN ITEMS account_test counter deploy_test service_test ticket_shop_test transfer)
     paxtor_example(${name} doctest::doctest)
     if(PAXTOR_BUILD_TESTS)
       add_test(NAME "examples: ${name}" COMMAND example-${name})
