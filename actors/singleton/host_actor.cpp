@@ -162,7 +162,9 @@ bool host_actor::takes_from_afar(const caf::mailbox_element& what) const {
 
 bool host_actor::is_urgent(const caf::mailbox_element& what) const {
   const auto& content = what.content();
-  return content.match_elements<stop_singletons>() || content.match_elements<caf::down_msg>()
+  // A start must not overtake `begin`: its starter would never know the agent that takes saves.
+  return content.match_elements<begin>() || content.match_elements<stop_singletons>()
+         || content.match_elements<caf::down_msg>()
          || content.match_elements<registry::start_singleton>()
          || content.match_elements<level_atom, std::uint64_t>()
          || content.match_elements<session::load_result>()

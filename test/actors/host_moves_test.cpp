@@ -1,16 +1,20 @@
 // The host alone, with an agent and users that a test plays: when it asks a singleton to end.
 
 #include <atomic>
+#include <future>
 #include <memory>
 #include <mutex>
+#include <optional>
 #include <string>
 #include <vector>
 
 #include <caf/all.hpp>
 #include <doctest/doctest.h>
 
+#include <paxtor/durable.hpp>
 #include <paxtor/message_type.hpp>
 
+#include "actors/durable/save_messages.hpp"
 #include "actors/singleton/host_actor.hpp"
 #include "net/caf/arguments.hpp"
 #include "net/caf/version.hpp"
@@ -166,12 +170,52 @@ struct fixture {
   }
 };
 
+/// Its thread stands still at first, as on a busy machine.
+class late_host final : public actors::host_actor {
+public:
+  late_host(caf::actor_config& cfg, net::parking_unit* unit, std::shared_future<void> go)
+      : host_actor(cfg, "test", unit), go_(std::move(go)) {}
+
+  caf::behavior make_behavior() override {
+    go_.wait();
+    return host_actor::make_behavior();
+  }
+
+private:
+  std::shared_future<void> go_;
+};
+
 /// Some time, in which what must not happen would: the test does not depend on how long it is.
 void a_while() {
   std::this_thread::sleep_for(50ms);
 }
 
 } // namespace
+
+TEST_CASE("host: a durable singleton can save, although its start came before the host ran") {
+  caf::actor_system_config cfg;
+  paxtor::add_durable_type(cfg, "writer", [](paxtor::durable<int>* self) {
+    self->edit() = 1;
+    return caf::behavior{[](int) {}};
+  });
+  std::optional<net::parking_unit> unit; // Outlives the actors.
+  caf::actor_system sys{cfg};
+  unit.emplace(&sys);
+  const caf::scoped_actor agent{sys};
+  std::promise<void> go;
+  const auto host = net::spawn_own_thread<late_host>(sys, &*unit, go.get_future().share());
+  actors::begin hello;
+  hello.agent = caf::actor{agent};
+  caf::anon_send(host, hello);
+  caf::anon_send(
+    host, registry::start_singleton{term::from_canonical("1"), token{7}, {"writer", {}, {}}});
+  go.set_value();
+  bool has_saved = false;
+  agent->receive([&](const actors::save_request&) { has_saved = true; },
+                 caf::after(patience) >> [] {});
+  CHECK(has_saved);
+  caf::anon_send(host, actors::quit_atom::value);
+}
 
 TEST_CASE("host: a singleton ends when all its users have let go, behind what they sent") {
   fixture f{"target"};

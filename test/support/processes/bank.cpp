@@ -165,9 +165,8 @@ void ask_account(caf::event_based_actor* self, const cluster& api, const nlohman
 } // namespace
 
 void add_bank(caf::actor_system_config& config) {
-  add_durable_type(
-    config, "account", bank_account,
-    {.idle = account_idle, .remember = std::chrono::minutes{10}, .transactional = true});
+  add_durable_type(config, "account", bank_account,
+                   {.idle = account_idle, .remember = std::chrono::minutes{10}});
 }
 
 caf::actor account_of(const cluster& api, const std::string& name) {
