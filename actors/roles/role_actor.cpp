@@ -133,7 +133,13 @@ caf::behavior role_actor::make_behavior() {
       took_input();
       return counters;
     },
-    [this](net::stop_atom) { end(); },
+    [this](net::stop_atom) {
+      if (!is_away())
+        return end();
+      // The last role to end closes the store, and an I/O thread must not wait for a disk.
+      (void)go_home();
+      send(this, net::stop_atom::value);
+    },
   };
 }
 
