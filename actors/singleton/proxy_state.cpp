@@ -72,7 +72,10 @@ bool proxy_state::refuse_missing(caf::mailbox_element& message, net::executor* c
            || (has_key && net::matches_signature(table_->system(), content, candidate, 1));
   };
   const auto signature = std::ranges::find_if(missing_, takes);
-  if (signature == missing_.end() || std::ranges::any_of(offered_, takes))
+  const auto serves_instead = [&](const std::string& offered) {
+    return takes(offered) && net::have_same_reply(offered, *signature);
+  };
+  if (signature == missing_.end() || std::ranges::any_of(offered_, serves_instead))
     return false;
   const auto why = make_error(errc::type_mismatch,
                               name_.text() + " runs on a host whose type " + spec_.type

@@ -109,6 +109,11 @@ bool matches_signature(caf::actor_system& sys, const content& message, std::stri
   return true;
 }
 
+bool have_same_reply(std::string_view signature, std::string_view other) {
+  const auto reply = signature.rfind(request_ends);
+  return reply != std::string_view::npos && other.ends_with(signature.substr(reply));
+}
+
 } // namespace paxtor::net
 
 void paxtor::detail::note_interface(caf::actor_system_config& cfg, const std::string& name,

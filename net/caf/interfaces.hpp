@@ -22,4 +22,6 @@ namespace paxtor::net {
 [[nodiscard]] bool matches_signature(caf::actor_system& sys, const content& message,
                                      std::string_view signature, std::size_t first = 0);
 
+[[nodiscard]] bool have_same_reply(std::string_view signature, std::string_view other);
+
 } // namespace paxtor::net
