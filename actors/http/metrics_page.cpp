@@ -201,7 +201,7 @@ void add_type_metrics(page& to, const actors::type_meters& meters) {
   to.count("paxtor_type_requests_total", "Requests; for a durable type also one-way messages", all,
            &type_counts::requests);
   to.count("paxtor_type_errors_total",
-           "Durable types: requests that failed, including errors that a handler returned", durable,
+           "Durable types: handlers and jobs that failed, and requests that got an error", durable,
            &type_counts::errors);
   to.show("paxtor_type_handler_seconds", "Durable types: time in a message handler", durable,
           &type_counts::handler);
