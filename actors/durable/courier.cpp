@@ -122,7 +122,7 @@ std::optional<problem> courier::send_try(const session::outbox::attempt& next) {
       [&](const outbox::job_try& job) { return start_job(next.lane, job); },
       [&](const outbox::job_result_try& job) -> std::optional<problem> {
         tell_end_of_try(self_->address(),
-                        actors::job_ended{next.lane, job.id, job_results_.at(job.id)});
+                        actors::job_ended{next.lane, job.id, {}, job_results_.at(job.id)});
         return std::nullopt;
       },
     },
@@ -165,8 +165,9 @@ std::optional<problem> courier::start_job(const std::string& lane,
       return problem{actors::text_of_exception()};
     }
   };
-  auto on_end = [instance = self_->address(), lane, id = next.id](result<caf::message> outcome) {
-    tell_end_of_try(instance, actors::job_ended{lane, id, std::move(outcome)});
+  auto on_end = [instance = self_->address(), lane, id = next.id,
+                 name = next.name](result<caf::message> outcome) {
+    tell_end_of_try(instance, actors::job_ended{lane, id, name, std::move(outcome)});
   };
   // An import can give two singletons jobs with the same id.
   if (setup.jobs->submit(self_->system(), next.id + ' ' + core_->context().key(),
@@ -177,8 +178,9 @@ std::optional<problem> courier::start_job(const std::string& lane,
 
 void courier::on_job_ended(const actors::job_ended& ended) {
   if (!ended.outcome) {
-    core_->warn("a durable singleton's job has failed, and will run again", ended.outcome.why());
-    core_->count_failure("a job: " + ended.outcome.why());
+    auto text = "the job '" + ended.name + "': " + ended.outcome.why();
+    core_->warn("a durable singleton's job has failed, and will run again", text);
+    core_->count_failure(std::move(text));
     (void)core_->turns().on_try_ended(ended.lane, problem{ended.outcome.why()});
     return;
   }

@@ -137,13 +137,7 @@ void durable_core::keep_requests() {
 }
 
 void durable_core::drop_requests() {
-  net::intercept_responses(*self_, [this](const caf::behavior& /*dropped*/) {
-    return net::intercept({}, [this](net::handler_call& call) {
-      call.outcome = net::handler_call::status::handled;
-      call.reply.emplace();
-      settle_soon();
-    });
-  });
+  net::forget_new_requests(*self_);
 }
 
 void durable_core::on_response(net::handler_call& call, caf::behavior& handlers) {

@@ -35,6 +35,7 @@ struct try_ended {
 struct job_ended {
   std::string lane;
   std::string id;
+  std::string name;
   result<caf::message> outcome = problem{};
 };
 

@@ -1,5 +1,6 @@
 #include "net/caf/handler_call.hpp"
 
+#include <iterator>
 #include <tuple>
 #include <utility>
 #include <vector>
@@ -78,11 +79,25 @@ private:
   std::function<void(handler_call&)> around_;
 };
 
-/// Names the handlers of an actor's open requests, which CAF protects.
+/// Names the handlers of an actor's open requests, which CAF protects. It adds a new request at the
+/// front of the first list, or at the back of the second.
 struct response_handlers : caf::scheduled_actor {
   using caf::scheduled_actor::awaited_responses_;
   using caf::scheduled_actor::multiplexed_responses_;
 };
+
+/// Takes a value of the second list.
+caf::behavior& handlers_in(auto& request) {
+#if CAF_VERSION_MAJOR < 1
+  return request;
+#else
+  return request.first;
+#endif
+}
+
+bool is_intercepted(const caf::behavior& handlers) {
+  return dynamic_cast<const intercepting_behavior*>(handlers.as_behavior_impl().get()) != nullptr;
+}
 
 } // namespace
 
@@ -106,28 +121,39 @@ caf::behavior intercept(const caf::behavior& inner, std::function<void(handler_c
 
 void intercept_responses(caf::scheduled_actor& self,
                          const std::function<caf::behavior(const caf::behavior&)>& replace) {
-  // The user's destructors run at the end, because they might send a request.
-  std::vector<caf::behavior> replaced;
-  // False: it has been done before.
-  const auto wrap = [&](caf::behavior& handlers) {
-    if (dynamic_cast<const intercepting_behavior*>(handlers.as_behavior_impl().get()) != nullptr)
-      return false;
-    handlers = replace(replaced.emplace_back(handlers));
-    return true;
-  };
-  // CAF adds new requests at the front of this list, and at the back of the next one.
-  for (auto& awaited : self.*&response_handlers::awaited_responses_)
-    if (!wrap(std::get<1>(awaited)))
+  for (auto& awaited : self.*&response_handlers::awaited_responses_) {
+    auto& handlers = std::get<1>(awaited);
+    if (is_intercepted(handlers))
       break;
+    handlers = replace(handlers);
+  }
   auto& others = self.*&response_handlers::multiplexed_responses_;
   for (auto next = others.end(); next != others.begin();) {
-#if CAF_VERSION_MAJOR < 1
-    auto& handlers = (--next)->second;
-#else
-    auto& handlers = (--next)->second.first;
-#endif
-    if (!wrap(handlers))
+    auto& handlers = handlers_in((--next)->second);
+    if (is_intercepted(handlers))
       break;
+    handlers = replace(handlers);
+  }
+}
+
+void forget_new_requests(caf::scheduled_actor& self) {
+  // The user's destructors run at the end, because they might send a request.
+  std::vector<caf::behavior> forgotten;
+  auto& awaited = self.*&response_handlers::awaited_responses_;
+  for (; !awaited.empty() && !is_intercepted(std::get<1>(awaited.front())); awaited.pop_front()) {
+    forgotten.push_back(std::get<1>(awaited.front()));
+#if CAF_VERSION_MAJOR >= 1
+    std::get<2>(awaited.front()).dispose(); // Its timeout.
+#endif
+  }
+  auto& others = self.*&response_handlers::multiplexed_responses_;
+  while (!others.empty() && !is_intercepted(handlers_in(std::prev(others.end())->second))) {
+    const auto last = std::prev(others.end());
+    forgotten.push_back(handlers_in(last->second));
+#if CAF_VERSION_MAJOR >= 1
+    last->second.second.dispose();
+#endif
+    others.erase(last);
   }
 }
 

@@ -44,6 +44,10 @@ struct handler_call {
 void intercept_responses(caf::scheduled_actor& self,
                          const std::function<caf::behavior(const caf::behavior&)>& replace);
 
+/// Forgets the requests whose handlers `intercept_responses` has not replaced yet. CAF drops their
+/// responses. Only `self` may call it.
+void forget_new_requests(caf::scheduled_actor& self);
+
 /// REQUIRES: `values` is not empty.
 [[nodiscard]] caf::message without_first(const caf::message& values);
 [[nodiscard]] caf::message joined(const caf::message& first, const caf::message& second);

@@ -494,4 +494,42 @@ TEST_CASE_FIXTURE(world,
   CHECK(runs == 2);
 }
 
+TEST_CASE_FIXTURE(world, "jobs: they begin in their order, and only for an instance that runs") {
+  std::promise<void> release;
+  std::atomic<int> runs = 0;
+  std::string order;
+  options.job_threads = 1;
+  options.jobs.emplace(
+    "slow", [&, released = release.get_future().share()](const once&, const std::string& name) {
+      ++runs;
+      released.wait_for(patience);
+      const std::lock_guard guard{mutex};
+      // After a third start, it runs for the next instance of "a".
+      order += name != "orphan" || starts == 2 ? name : "";
+    });
+  on_start = [](actor self) {
+    self->on_answer(
+      "slow", [self] { self->edit() += "x"; }, [](const caf::error&) {});
+  };
+  const auto run_jobs = [this](const char* name, const std::vector<std::string>& jobs) {
+    for (const auto& job : jobs)
+      run([job](actor self) { self->run_job("slow", job); }, name);
+    (void)text(name); // The last one has been handed to the pool.
+  };
+  run_jobs("a", {"1", "orphan"});
+  run_jobs("b", {"2", "3"});
+  cluster->wait_until("one runs", [&] { return runs == 1; });
+  std::optional<paxtor::singleton_context> context;
+  run([&](actor self) { context.emplace(self->singleton()); });
+  caf::anon_send_exit(handle("a"), caf::exit_reason::kill);
+  cluster->wait_until("it has ended", [&] { return !context->valid(); });
+  release.set_value();
+  await_text("b", "xx");
+  {
+    const std::lock_guard guard{mutex};
+    CHECK(order == "123");
+  }
+  cluster.reset(); // Its jobs refer to this frame.
+}
+
 } // namespace durable_rows_test

@@ -11,6 +11,7 @@
 #include <paxtor/testing.hpp>
 
 #include "actors/client/call.hpp"
+#include "actors/common/instance_state.hpp"
 #include "actors/durable/json_caller.hpp"
 #include "actors/node/cluster_activity.hpp"
 #include "net/caf/error_marks.hpp"
@@ -26,9 +27,9 @@ using paxtor::testing::test_cluster;
 using diary = paxtor::durable<std::string>;
 /// (route_atom, the way, an order) makes the order reach a handler in that way.
 using route_atom = paxtor::detail::atom<"route">;
-using keyed_atom = paxtor::detail::atom<"keyed">;
-using plain_diary = caf::typed_actor<answers<std::string, std::string>>;
-using keyed_diary = caf::typed_actor<answers<std::string, once, std::string>>;
+using keyed_atom = paxtor::detail::atom<"namesKey">;
+using plain_diary = caf::typed_actor<answers<std::string, std::string>, answers<int, int>>;
+using keyed_diary = caf::typed_actor<answers<std::string, once, std::string>, answers<int, int>>;
 
 namespace {
 
@@ -39,15 +40,20 @@ std::atomic<bool> is_mended = false;
 std::string carry_out(diary* self, const std::string& order) {
   if (order.empty())
     return self->state();
+  // The kill comes before the save.
+  if (order == "die" && !is_mended.exchange(true))
+    caf::anon_send_exit(caf::actor{self}, caf::exit_reason::kill);
   self->edit() += order + ' ';
   if (is_mended)
     return self->state();
   if (order == "throw") {
-    // Neither may run.
+    // None of these may run.
     self->after_save([self] { self->edit() += "action "; });
-    paxtor::cluster::of(self->system()).counts(self).then([self](const paxtor::cluster_counts&) {
-      self->edit() += "then ";
-    });
+    const auto on_counts = [self](const paxtor::cluster_counts&) { self->edit() += "then "; };
+    for (int i = 0; i < 2; ++i) {
+      paxtor::cluster::of(self->system()).counts(self).then(on_counts);
+      paxtor::cluster::of(self->system()).counts(self).await(on_counts);
+    }
     throw std::runtime_error{"a bug"};
   }
   if (order == "row")
@@ -103,6 +109,13 @@ caf::behavior make_diary(diary* self) {
   return {
     [self](const std::string& order) { return carry_out(self, order); },
     [self](const once& key, keyed_atom) { return self->edit() = key.key; },
+    [self](hang_atom, const caf::actor& silent, bool throws) {
+      paxtor::cluster::of(self->system())
+        .request_retrying(self, silent, 1h, 1)
+        .then([](int) {}, [](const caf::error&) {});
+      return throws ? carry_out(self, "throw") : "";
+    },
+    [self](where_atom) { return paxtor::actors::find_instance(self->ctrl())->awaits_replies(); },
     [self](route_atom, const std::string& way, const std::string& order) {
       self->edit() += "kept ";
       route(self, way, order);
@@ -112,11 +125,13 @@ caf::behavior make_diary(diary* self) {
 }
 
 plain_diary::behavior_type make_plain(diary* self) {
-  return {[self](const std::string& order) { return carry_out(self, order); }};
+  return {[self](const std::string& order) { return carry_out(self, order); },
+          [](int number) { return number; }};
 }
 
 keyed_diary::behavior_type make_keyed(diary* self) {
-  return {[self](const once&, const std::string& order) { return carry_out(self, order); }};
+  return {[self](const once&, const std::string& order) { return carry_out(self, order); },
+          [](int number) { return number; }};
 }
 
 void add_diaries(caf::actor_system_config& config, paxtor::node_options& node) {
@@ -303,6 +318,29 @@ TEST_CASE_FIXTURE(diaries,
   CHECK(diary_starts == 1);
 }
 
+TEST_CASE_FIXTURE(diaries, "turns: an open request keeps its instance, unless its turn is undone") {
+  auto& host = cluster.node("n1");
+  const auto local = host.cluster().name("a", "diary");
+  const caf::scoped_actor silent{host.system()};
+  for (const bool throws : {true, false}) {
+    CHECK(static_cast<bool>(
+            host.request<std::string>(local, hang_atom::value, caf::actor{silent}, throws))
+          != throws);
+    CHECK(host.request<bool>(local, where_atom::value) == !throws);
+  }
+}
+
+TEST_CASE_FIXTURE(diaries,
+                  "turns: a handle serves a host that has only the other form of a message") {
+  using wrong_caller = caf::typed_actor<answers<int, once, std::string>, answers<int, int>>;
+  const auto api = caller.cluster();
+  const std::string order{"x"};
+  CHECK(caller.request_once<std::string>(api.name<keyed_diary>("1", "plain"), order) == "x ");
+  CHECK(caller.request_once<std::string>(api.name<plain_diary>("2", "keyed"), order) == "x ");
+  const auto wrong = caller.request_once<int>(api.name<wrong_caller>("3", "plain"), order);
+  CHECK((!wrong && paxtor::code_of(wrong.error()) == errc::type_mismatch));
+}
+
 TEST_CASE_FIXTURE(diaries, "turns: a durable request hears of a limit, and blocks nothing") {
   for (const char* order : {"row", "grow", "big", "next"})
     send_by("ask", order);
@@ -311,6 +349,12 @@ TEST_CASE_FIXTURE(diaries, "turns: a durable request hears of a limit, and block
                             "the state would have", "its answer cannot be saved"})
     CHECK(contains(text(), limit));
   CHECK(text("b") == "next ");
+}
+
+TEST_CASE_FIXTURE(diaries, "turns: a durable message is answered only when its change is saved") {
+  send_by("ask", "die");
+  await_text("a", "4 bytes ");
+  CHECK(text("b") == "die ");
 }
 
 TEST_CASE_FIXTURE(diaries, "turns: a value that need not be saved may have any size") {

@@ -268,15 +268,14 @@ auto instance_model::run_call(const state_call& call)
 }
 
 void instance_model::drop_requests() {
-  for (; kept_requests_ < last_request_; ++kept_requests_)
-    open_requests_.at(kept_requests_ + 1) = false;
+  open_requests_.erase(open_requests_.upper_bound(kept_requests_), open_requests_.end());
 }
 
 void instance_model::request_something() {
-  open_requests_.emplace(++last_request_, true);
+  open_requests_.insert(++last_request_);
   later(draw(random_, 0us, all_.how.delay_max * 4), [number = last_request_](instance_model& self) {
-    if (!self.open_requests_.extract(number).mapped())
-      return self.settle_after(0us);
+    if (self.open_requests_.erase(number) == 0)
+      return;
     self.turns_.on_response([&self] {
       self.begin_handler();
       if (!self.all_.calm)

@@ -9,6 +9,7 @@
 #include <map>
 #include <memory>
 #include <optional>
+#include <set>
 #include <string>
 #include <variant>
 
@@ -139,8 +140,8 @@ private:
   turn_id saved_state_ = 0;
   std::uint64_t committed_saves_ = 0;
   std::map<session::reply_id, held_reply> held_;
-  /// Its own requests by their numbers. True: the handler of the response is to run.
-  std::map<std::uint64_t, bool> open_requests_;
+  /// The numbers of its own requests that it waits for.
+  std::set<std::uint64_t> open_requests_;
   std::uint64_t last_request_ = 0;
   std::uint64_t kept_requests_ = 0;
   /// The durable message whose handler has run last.

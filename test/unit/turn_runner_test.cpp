@@ -70,6 +70,7 @@ struct turn_world : session::turn_driver {
   int undone = 0;
   int requests_dropped = 0;
   int encodings = 0;
+  std::uint64_t restored_schema = 0;
   bool is_fatal = false;
   errc refused = errc::none;
 
@@ -82,7 +83,8 @@ struct turn_world : session::turn_driver {
       return problem{"it is too deep"};
     return blob{value};
   }
-  bool restore_value(const blob& encoded, std::uint64_t /*schema*/) override {
+  bool restore_value(const blob& encoded, std::uint64_t schema) override {
+    restored_schema = schema;
     value = encoded.view();
     return is_readable;
   }
@@ -313,6 +315,28 @@ TEST_CASE_FIXTURE(turn_world, "C16: a turn that cannot be undone ends the instan
   CHECK(is<call_result::instance_ends>(call({}, [this] { return append("x"), too_full; })));
   CHECK(is_fatal);
   CHECK(is_refused(request("later"), call_refusal::closing));
+}
+
+TEST_CASE_FIXTURE(turn_world, "C16: an undo reads the value in the schema that it was encoded in") {
+  (void)request("old");
+  save_all();
+  settings.schema = 2;
+  start();
+  for (const std::uint64_t schema : {1U, 2U}) {
+    (void)call({}, [this] { return append("undone"), thrown; });
+    CHECK(restored_schema == schema);
+    (void)request("new");
+  }
+}
+
+TEST_CASE_FIXTURE(turn_world, "C16: an undo keeps the actions of the turns before it") {
+  code = [this] {
+    after_save([this] { return append("action "), turn_result{}; });
+    return actions.size() > 1 ? turn_result{thrown} : std::nullopt;
+  };
+  (void)turns->on_delivery({stored.version, {{"first", {}}, {"second", {}}}});
+  save_all();
+  CHECK((undone == 1 && value == "action "));
 }
 
 TEST_CASE_FIXTURE(turn_world, "C16: an older type keeps a copy once it uses rows") {
