@@ -15,7 +15,7 @@ using namespace std::chrono_literals;
 
 caf::behavior counter(paxtor::durable<int>* self) {
   return {
-    // The reply leaves when a majority of the cluster has the new count on disk.
+    // The reply leaves when the new count is on the disks of a quorum.
     [self](caf::add_atom, int amount) { return self->edit() += amount; },
     [self](caf::get_atom) { return self->state(); },
   };
