@@ -26,6 +26,7 @@
 #include "tools/cli/text.hpp"
 #include "tools/commands/commands.hpp"
 #include "tools/state/state_census.hpp"
+#include "tools/state/state_digests.hpp"
 #include "tools/state/state_file.hpp"
 #include "tools/state/state_import.hpp"
 #include "tools/state/state_rows.hpp"
@@ -57,6 +58,7 @@ struct state_args : query_args {
   // import
   std::string file;
   bool overwrite = false;
+  bool force = false;
   bool skip_existing = false;
   bool dry_run = false;
   // quota
@@ -262,11 +264,13 @@ int run_state_erase(const state_args& args, std::chrono::milliseconds patience) 
 
 // -- export and import ----------------------------------------------------------------------------
 
-void print_export(state_source& source, const stored_state& first_page) {
-  if (first_page.schema == registry::unfinished_import_schema)
+void print_export(state_source& source, const stored_state& first_page, digest_writer& digests) {
+  if (first_page.schema == registry::unfinished_import_schema) {
     complain("warning: " + first_page.key + " is left out, because its import has not finished", 0);
-  else if (const auto state = source.with_all_parts(first_page))
+  } else if (const auto state = source.with_all_parts(first_page)) {
     std::cout << export_line(*state) << '\n';
+    digests.add(*state);
+  }
 }
 
 int export_one_key(const state_args& args, std::chrono::milliseconds patience) {
@@ -274,10 +278,11 @@ int export_one_key(const state_args& args, std::chrono::milliseconds patience) {
   auto source = open_source(args, patience);
   // Before any output: an import behind a pipe must fail, too, if the key has no state.
   const auto states = states_of_key(source, args, name);
+  digest_writer digests;
   std::cout << first_export_line() << '\n';
   for (const auto& state : states)
-    print_export(source, state);
-  std::cout << last_export_line() << '\n';
+    print_export(source, state, digests);
+  std::cout << last_export_line(digests) << '\n';
   flush_output();
   return exit_ok;
 }
@@ -292,10 +297,11 @@ int run_state_export(const state_args& args, std::chrono::milliseconds patience)
   const auto total = is_whole ? census.total_bytes() : 0;
   std::uint64_t done = 0;
   progress_reporter progress;
+  digest_writer digests;
   std::cout << first_export_line() << '\n';
   const auto take = [&](const std::vector<stored_state>& page) {
     for (const auto& state : page) {
-      print_export(source, state);
+      print_export(source, state, digests);
       done += state.bytes;
       if (is_whole)
         census.add(state);
@@ -312,7 +318,7 @@ int run_state_export(const state_args& args, std::chrono::milliseconds patience)
       census.add_all(progress);
     census.check(progress);
   }
-  std::cout << last_export_line() << '\n';
+  std::cout << last_export_line(digests) << '\n';
   flush_output();
   if (done == 0 && args.prefix)
     mention("no saved state has the prefix '" + *args.prefix + "'; to export one key, use --key");
@@ -321,13 +327,14 @@ int run_state_export(const state_args& args, std::chrono::milliseconds patience)
   return exit_ok;
 }
 
-void read_import_file(const std::string& file, state_spool& spool, progress_reporter& progress) {
+void read_import_file(const std::string& file, state_spool& spool, digest_checker& digests,
+                      progress_reporter& progress) {
   const auto report = [&progress](std::uint64_t total) {
     return
       [&progress, total](std::uint64_t done) { progress.step("checking the file", done, total); };
   };
   if (file == "-")
-    return read_export(std::cin, "stdin", spool, report(0));
+    return read_export(std::cin, "stdin", spool, digests, report(0));
   if (std::error_code ignored; std::filesystem::is_directory(file, ignored))
     throw failure{file + " is a directory: give a file that 'paxtor state export' wrote",
                   exit_unavailable};
@@ -336,19 +343,25 @@ void read_import_file(const std::string& file, state_spool& spool, progress_repo
     throw failure{"cannot read " + file + ": " + std::strerror(errno), exit_unavailable};
   std::error_code no_size;
   const auto size = std::filesystem::file_size(file, no_size);
-  read_export(input, file, spool, report(no_size ? 0 : size));
+  read_export(input, file, spool, digests, report(no_size ? 0 : size));
 }
 
 int run_state_import(const state_args& args, std::chrono::milliseconds patience) {
   progress_reporter progress;
   state_spool spool;
-  read_import_file(args.file, spool, progress);
+  digest_checker digests;
+  read_import_file(args.file, spool, digests, progress);
   progress.step("joining the cluster");
   state_source target{args.given, patience};
   auto choice = args.overwrite ? on_difference::overwrite : on_difference::refuse;
+  if (args.force)
+    choice = on_difference::force;
   if (args.skip_existing)
     choice = on_difference::skip;
-  const auto plan = plan_import(target, spool, choice, patience, progress);
+  const auto plan = plan_import(target, spool, digests, choice, patience, progress);
+  if (plan.was_saved)
+    mention("an earlier run has saved all states of this file, so this one only releases those "
+            "that are still hidden");
   if (!args.dry_run)
     carry_out_import(target.node(), spool, plan, patience, progress);
   if (args.given.json)
@@ -454,7 +467,8 @@ void add_state_readers(CLI::App& group, command_line& line) {
     sub->remove_option(sub->get_option("--json"));
     sub->footer(
       R"(From a running cluster, each state is whole, but the states are of different moments. With
---from, all are of one moment.
+--from, all are of one moment. If you edit the export, keep its last line: with it, an import
+notices that a state has changed meanwhile.
 
 Example:
   paxtor state export --from nightly.snap > states.jsonl)");
@@ -469,13 +483,19 @@ void add_state_writers(CLI::App& group, command_line& line) {
       ->required();
     auto* overwrite =
       sub->add_flag("--overwrite", args->overwrite, "replace states that differ from the file's");
+    sub
+      ->add_flag("--force", args->force,
+                 "replace them even if the file was edited and they have changed since")
+      ->needs(overwrite);
     sub->add_flag("--skip-existing", args->skip_existing, "keep states that differ from the file's")
       ->excludes(overwrite);
     sub->add_flag("--dry-run", args->dry_run, "check everything, and change nothing");
     add_query_flags(*sub, *args);
     sub->footer(
       R"(It first checks the whole file, and changes nothing if a line is wrong, a key has another
-state or an owner, or the quota has no room. An import that was interrupted can be run again.
+state or an owner, or the quota has no room. If the export was edited, --overwrite refuses to
+replace a state that has changed since. No imported alarm or message starts a singleton before
+all states are saved. Finish an import that was interrupted by running it again.
 A large import needs about as much room in TMPDIR (default: /var/tmp) as the file has.
 
 Example:

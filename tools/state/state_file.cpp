@@ -152,8 +152,11 @@ std::string first_export_line() {
     {{"begin", export_format}, {"format", export_version}, {"at", to_string(now())}});
 }
 
-std::string last_export_line() {
-  return json_line({{"end", export_format}});
+std::string last_export_line(const digest_writer& digests) {
+  // By hand, so that the line begins with "end".
+  const auto text = digests.text();
+  return R"({"end":")" + std::string{export_format} + (text ? R"(","digests":")" + *text : "")
+         + "\"}";
 }
 
 std::string export_line(const stored_state& state) {
@@ -200,7 +203,7 @@ std::string export_line(const stored_state& state) {
 }
 
 void read_export(std::istream& input, const std::string& name, state_spool& spool,
-                 const std::function<void(std::uint64_t)>& on_progress) {
+                 digest_checker& digests, const std::function<void(std::uint64_t)>& on_progress) {
   json_record_reader records{input, {max_import_line_bytes, max_import_items}};
   bool lacks_end = false;
   // The state whose rows may follow, and its line. 0: there is none.
@@ -211,6 +214,7 @@ void read_export(std::istream& input, const std::string& name, state_spool& spoo
     if (state_line == 0)
       return;
     state_is_wrong = true;
+    digests.add(state);
     complete_state(state);
     if (const auto earlier = spool.add(state, state_line))
       refuse_line("the key " + state.key + " is also in line " + std::to_string(*earlier));
@@ -226,8 +230,12 @@ void read_export(std::istream& input, const std::string& name, state_spool& spoo
       if (lacks_end)
         refuse_line("the export before this line is truncated");
       check_export_version(line);
+      digests.on_boundary(std::nullopt);
       lacks_end = true;
     } else if (text_in(line, "end") == export_format) {
+      digests.on_boundary(line.contains("digests")
+                            ? std::optional{hex_field("digests", line["digests"])}
+                            : std::nullopt);
       lacks_end = false;
     } else {
       state = state_of_line(line);
@@ -241,7 +249,8 @@ void read_export(std::istream& input, const std::string& name, state_spool& spoo
     }
     end_state();
     if (lacks_end)
-      refuse_line("the export is truncated: its last line, " + last_export_line() + ", is missing");
+      refuse_line("the export is truncated: its last line, " + json_line({{"end", export_format}})
+                  + ", is missing");
     if (records.bytes_read() == 0)
       refuse_line("it is empty");
   } catch (const failure& error) {

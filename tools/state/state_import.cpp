@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <functional>
+#include <iterator>
 #include <optional>
 #include <string>
 #include <tuple>
@@ -11,6 +12,7 @@
 #include <paxtor/admin.hpp>
 
 #include "libpaxtor/registry/cell.hpp"
+#include "libpaxtor/registry/level.hpp"
 #include "libpaxtor/registry/reports.hpp"
 #include "tools/cli/batch.hpp"
 #include "tools/cli/exit_status.hpp"
@@ -26,6 +28,9 @@ namespace {
 constexpr std::size_t reads_per_batch = 8;
 constexpr std::size_t saves_per_batch = 256;
 constexpr std::size_t bytes_per_batch = std::size_t{1} << 20;
+
+/// Ends the tag of the hidden state that is released last, once all states are saved.
+constexpr const char* all_saved_suffix = " saved";
 
 std::string state_name(state_kind kind, const std::string& key_text) {
   return to_string(kind) + " " + registry::brief(key_text);
@@ -108,7 +113,8 @@ void check_no_owners(client& node, state_spool& spool, std::chrono::milliseconds
 }
 
 void check_room(const cluster_counts& counts, const import_plan& plan) {
-  const auto total = static_cast<std::int64_t>(counts.state_bytes) + plan.growth;
+  const auto total = static_cast<std::int64_t>(counts.state_bytes)
+                     + std::max(plan.growth, plan.growth - plan.late_growth);
   if (plan.any_grows && total > static_cast<std::int64_t>(counts.state_quota))
     throw failure{"the import would bring the saved state to "
                     + show_size(static_cast<std::uint64_t>(total)) + ", but the quota is "
@@ -133,46 +139,212 @@ std::vector<stored_state> read_batch(client& node, const std::vector<spooled_sta
   return found;
 }
 
-/// Saves each state unless its key has changed since the plan. Returns an answer for each.
+bool is_hidden_with(const stored_state& found, const std::string& tag) {
+  return found.schema == registry::unfinished_import_schema && found.tag == tag;
+}
+
+/// Whether an earlier run has saved all states of the file, and has not released all.
+bool was_all_saved(client& node, state_spool& spool, const std::string& hidden_tag,
+                   std::chrono::milliseconds patience) {
+  bool is_marked = false;
+  in_batches(spool, &state_spool::for_each_waking, reads_per_batch, [&](const auto& batch) {
+    for (const auto& found : read_batch(node, batch, patience))
+      is_marked = is_marked || is_hidden_with(found, hidden_tag + all_saved_suffix);
+  });
+  return is_marked;
+}
+
+/// `found` is the cluster's state of that key.
+void plan_one_save(import_plan& plan, state_spool& spool, const spooled_state& wanted,
+                   const stored_state& found) {
+  const auto growth =
+    static_cast<std::int64_t>(wanted.state.bytes) - static_cast<std::int64_t>(found.bytes);
+  plan.growth += growth;
+  plan.any_grows = plan.any_grows || growth > 0;
+  auto order = growth > 0 ? save_order::grows : save_order::shrinks;
+  if (plan.hidden_tag.empty() && has_wake_time(wanted.state)) {
+    plan.late_growth += growth;
+    order = growth > 0 ? save_order::late_grows : save_order::late_shrinks;
+  }
+  spool.plan_save(wanted.id, found.version, order);
+}
+
+/// It keeps an alarm that never rings, because the cluster would otherwise drop its spec, and a
+/// state without parts. Its release then needs no room in the quota.
+stored_state hidden_form(stored_state state, const std::string& tag) {
+  state.schema = registry::unfinished_import_schema;
+  state.extended = true;
+  state.tag = tag;
+  state.alarm = wall_time{std::chrono::milliseconds{registry::latest_alarm_ms}};
+  state.tidy_at.reset();
+  state.wake_at.reset();
+  return state;
+}
+
+/// One step of an import for one key. It fails if the key has another version than `replaces`.
+struct import_step {
+  stored_state state;
+  std::uint64_t replaces = 0;
+  /// The cluster has all parts already, so only the other fields change.
+  bool keeps_parts = false;
+};
+
+/// Only a save that replaces all parts can make a hidden state one that is not extended.
+import_step release_step(const spooled_state& hidden) {
+  return {hidden.state, hidden.replaces, hidden.state.extended};
+}
+
+/// Returns an answer for each step.
 std::vector<caf::expected<save_report>> save_batch(client& node,
-                                                   const std::vector<spooled_state>& batch,
+                                                   const std::vector<import_step>& steps,
                                                    std::chrono::milliseconds patience) {
-  const auto save = [&](caf::scoped_actor& self, const spooled_state& wanted) {
-    const auto pages = pages_of(wanted.state);
-    state_options options{.if_version = wanted.replaces, .deadline = patience, .page = 0};
+  const auto save = [&](caf::scoped_actor& self, const import_step& step) {
+    auto pages = pages_of(step.state);
+    state_options options{.if_version = step.replaces, .deadline = patience, .page = 0};
+    if (step.keeps_parts) {
+      // A page without an alarm needs a part, so it repeats one.
+      if (auto& parts = pages.back().parts; !parts.empty())
+        parts.erase(parts.begin(), std::prev(parts.end()));
+      options.page = pages.size();
+    }
     for (auto& page = *options.page; page + 1 < pages.size(); ++page)
       options.if_version = ask_cluster<save_report>(node, patience, [&](auto* asker) {
                              return admin{node.api()}.import_state(asker, pages[page], options);
                            }).version;
     return admin{node.api()}.import_state(self, pages.back(), options);
   };
-  return ask_all<save_report>(node, batch, save);
+  return ask_all<save_report>(node, steps, save);
+}
+
+/// Returns the new versions, and adds the steps that succeed to `done`. THROWS: if one fails.
+std::vector<std::uint64_t> take_steps(client& node, const std::vector<import_step>& steps,
+                                      std::chrono::milliseconds patience, std::uint64_t& done) {
+  const auto answers = save_batch(node, steps, patience);
+  std::vector<std::uint64_t> versions;
+  for (const auto& answer : answers)
+    if (answer)
+      versions.push_back(answer->version);
+  done += versions.size();
+  const auto is_saved = [](const auto& answer) { return static_cast<bool>(answer); };
+  if (const auto failed = std::ranges::find_if_not(answers, is_saved); failed != answers.end()) {
+    const auto& state = steps[static_cast<std::size_t>(failed - answers.begin())].state;
+    throw failure{state_name(state.kind, state.key) + ": " + describe(failed->error()),
+                  status_of(failed->error())};
+  }
+  return versions;
+}
+
+/// Returns how many states are hidden now.
+std::uint64_t save_planned(client& node, state_spool& spool, const import_plan& plan,
+                           std::chrono::milliseconds patience, progress_reporter& progress) {
+  const auto total = plan.created + plan.replaced;
+  // A single state waits for no other.
+  const bool may_hide = !plan.hidden_tag.empty() && total > 1;
+  auto done = plan.hidden;
+  auto hidden = plan.hidden;
+  const auto save = [&](const std::vector<spooled_state>& batch) {
+    progress.step("importing", done, total);
+    std::vector<import_step> steps;
+    steps.reserve(batch.size());
+    for (const auto& wanted : batch) {
+      const bool hides = may_hide && has_wake_time(wanted.state);
+      steps.push_back(
+        {hides ? hidden_form(wanted.state, plan.hidden_tag) : wanted.state, wanted.replaces});
+      hidden += hides ? 1 : 0;
+    }
+    const auto versions = take_steps(node, steps, patience, done);
+    for (std::size_t i = 0; i < batch.size(); ++i)
+      if (is_hidden_with(steps[i].state, plan.hidden_tag))
+        spool.note_hidden(batch[i].id, versions[i]);
+  };
+  try {
+    in_batches(spool, &state_spool::for_each_planned, saves_per_batch, save);
+  } catch (const failure& error) {
+    throw failure{
+      error.what() + (". " + std::to_string(done)) + " of " + std::to_string(total)
+        + " states were imported; run the import again to continue"
+        + (hidden > 0
+             ? ". Until then, those with an alarm, a message or an idempotency key cannot start"
+             : ""),
+      error.status};
+  }
+  return hidden;
+}
+
+void release_hidden(client& node, state_spool& spool, const import_plan& plan, std::uint64_t total,
+                    std::chrono::milliseconds patience, progress_reporter& progress) {
+  auto last = spool.take_last_hidden();
+  if (!last)
+    return;
+  std::uint64_t done = 0;
+  const auto release = [&](const std::vector<spooled_state>& batch) {
+    progress.step("releasing alarms and messages", done, total);
+    std::vector<import_step> steps;
+    std::ranges::transform(batch, std::back_inserter(steps), release_step);
+    (void)take_steps(node, steps, patience, done);
+  };
+  std::string advice = "run the import again to release the others";
+  try {
+    const import_step mark{hidden_form(last->state, plan.hidden_tag + all_saved_suffix),
+                           last->replaces, true};
+    std::uint64_t marked = 0;
+    last->replaces = take_steps(node, {mark}, patience, marked).front();
+    in_batches(spool, &state_spool::for_each_hidden, saves_per_batch, release);
+    // This save removes the mark. If only its answer is lost, another run would be a new import.
+    advice = "run the import again only if 'paxtor state list --no-host' says that the import of "
+             + state_name(last->state.kind, last->state.key) + " has not finished";
+    release({*last});
+  } catch (const failure& error) {
+    throw failure{error.what() + (". All states are saved, and " + std::to_string(done))
+                    + " of the " + std::to_string(total) + " hidden ones were released; " + advice,
+                  error.status};
+  }
 }
 
 } // namespace
 
-import_plan plan_import(state_source& cluster_state, state_spool& spool, on_difference choice,
+import_plan plan_import(state_source& cluster_state, state_spool& spool,
+                        const digest_checker& digests, on_difference choice,
                         std::chrono::milliseconds patience, progress_reporter& progress) {
   auto& node = cluster_state.node();
   const auto counts = cluster_state.counts();
   import_plan plan;
+  if (counts.level >= registry::extended_cells_level) {
+    progress.step("looking for an unfinished import");
+    plan.hidden_tag = "import " + digests.file_id();
+    plan.was_saved = counts.states > 0 && was_all_saved(node, spool, plan.hidden_tag, patience);
+  }
   blocking_keys differing;
-  const auto add = [&](const spooled_state& wanted, const stored_state& found) {
-    const bool exists = found.version != 0 && found.schema != registry::unfinished_import_schema;
-    if (exists
-        && has_same_content(wanted.state, cluster_state.with_all_parts(found).value_or(found))) {
+  blocking_keys changed;
+  const auto add_existing = [&](const spooled_state& wanted, const stored_state& found) {
+    const auto whole = cluster_state.with_all_parts(found).value_or(found);
+    if (has_same_content(wanted.state, whole)) {
       ++plan.unchanged;
-    } else if (exists && choice == on_difference::skip) {
+    } else if (choice == on_difference::skip) {
       ++plan.skipped;
-    } else if (exists && choice == on_difference::refuse) {
+    } else if (choice == on_difference::refuse) {
       differing.add(wanted.state.kind, wanted.state.key);
+    } else if (choice == on_difference::overwrite && digests.would_lose_change(wanted.id, whole)) {
+      changed.add(wanted.state.kind, wanted.state.key);
     } else {
-      ++(exists ? plan.replaced : plan.created);
-      const auto growth =
-        static_cast<std::int64_t>(wanted.state.bytes) - static_cast<std::int64_t>(found.bytes);
-      plan.growth += growth;
-      plan.any_grows = plan.any_grows || growth > 0;
-      spool.plan_save(wanted.id, found.version, growth > 0);
+      ++plan.replaced;
+      plan_one_save(plan, spool, wanted, found);
+    }
+  };
+  const auto add = [&](const spooled_state& wanted, const stored_state& found) {
+    const bool is_hidden = found.schema == registry::unfinished_import_schema;
+    if (is_hidden && !plan.hidden_tag.empty() && found.tag.starts_with(plan.hidden_tag)) {
+      ++plan.created;
+      ++plan.hidden;
+      spool.note_hidden(wanted.id, found.version);
+    } else if (plan.was_saved && !is_hidden) {
+      // It was imported, and may have changed or erased itself since.
+      ++plan.skipped;
+    } else if (found.version != 0 && !is_hidden) {
+      add_existing(wanted, found);
+    } else {
+      ++plan.created;
+      plan_one_save(plan, spool, wanted, found);
     }
   };
   std::uint64_t done = 0;
@@ -188,6 +360,9 @@ import_plan plan_import(state_source& cluster_state, state_spool& spool, on_diff
   in_batches(spool, &state_spool::for_each, reads_per_batch, compare);
   differing.throw_if_any("the cluster has another state for", "add --overwrite or --skip-existing",
                          exit_failure);
+  changed.throw_if_any(
+    "the file was edited, and these states have changed since its export",
+    "export them again and repeat the edit, or add --force to lose their changes", exit_failure);
   progress.step("looking for owners");
   check_no_owners(node, spool, patience);
   check_room(counts, plan);
@@ -196,26 +371,8 @@ import_plan plan_import(state_source& cluster_state, state_spool& spool, on_diff
 
 void carry_out_import(client& node, state_spool& spool, const import_plan& plan,
                       std::chrono::milliseconds patience, progress_reporter& progress) {
-  const auto total = plan.created + plan.replaced;
-  std::uint64_t done = 0;
-  const auto save = [&](const std::vector<spooled_state>& batch) {
-    progress.step("importing", done, total);
-    const auto answers = save_batch(node, batch, patience);
-    const auto is_saved = [](const auto& answer) { return static_cast<bool>(answer); };
-    done += static_cast<std::uint64_t>(std::ranges::count_if(answers, is_saved));
-    if (const auto failed = std::ranges::find_if_not(answers, is_saved); failed != answers.end()) {
-      const auto& state = batch[static_cast<std::size_t>(failed - answers.begin())].state;
-      throw failure{state_name(state.kind, state.key) + ": " + describe(failed->error()),
-                    status_of(failed->error())};
-    }
-  };
-  try {
-    in_batches(spool, &state_spool::for_each_planned, saves_per_batch, save);
-  } catch (const failure& error) {
-    throw failure{error.what() + (". " + std::to_string(done)) + " of " + std::to_string(total)
-                    + " states were imported; run the import again to continue",
-                  error.status};
-  }
+  const auto hidden = save_planned(node, spool, plan, patience, progress);
+  release_hidden(node, spool, plan, hidden, patience, progress);
 }
 
 } // namespace paxtor::tools

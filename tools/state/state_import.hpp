@@ -2,18 +2,27 @@
 
 /// \file
 /// `paxtor state import`: compares the states of a file with the cluster's, and then saves them.
+///
+/// An imported sender must not reach a receiver that is not imported yet. So a state with a wake
+/// time is first saved *hidden*: with a schema that no host reads. The import *releases* these
+/// states when all are saved. The tag of a hidden state names its file, and that of the last one
+/// also says that all are saved. A second run then keeps what the released states have done.
+/// Feature level 1 cannot hide a state, so there the states with a wake time are saved last.
 
 #include <chrono>
 #include <cstdint>
+#include <string>
 
 #include "tools/cli/progress.hpp"
+#include "tools/state/state_digests.hpp"
 #include "tools/state/state_source.hpp"
 #include "tools/state/state_spool.hpp"
 
 namespace paxtor::tools {
 
-/// What to do with a key that has another state in the cluster than in the file.
-enum class on_difference : std::uint8_t { refuse, overwrite, skip };
+/// What to do with a key that has another state in the cluster than in the file. `overwrite`
+/// refuses if the file was edited and the key has changed since the export, and `force` does not.
+enum class on_difference : std::uint8_t { refuse, overwrite, force, skip };
 
 struct import_plan {
   std::uint64_t created = 0;
@@ -22,14 +31,23 @@ struct import_plan {
   std::uint64_t skipped = 0;
   /// Of all saves together, in bytes of the quota.
   std::int64_t growth = 0;
+  /// Of the saves that are late, because they have a wake time and cannot be hidden.
+  std::int64_t late_growth = 0;
   bool any_grows = false;
+  /// The tag of this file's hidden states. Empty: no state is hidden.
+  std::string hidden_tag;
+  /// Those of `created` that an earlier run has saved hidden.
+  std::uint64_t hidden = 0;
+  /// An earlier run has saved all states, and has not released all.
+  bool was_saved = false;
 };
 
 /// Plans the saves in `spool`, and changes nothing in the cluster. THROWS: a `failure` if a state
 /// differs and `choice` refuses that, if a key that must change has an owner, or if the quota has
 /// no room.
 [[nodiscard]] import_plan plan_import(state_source& cluster_state, state_spool& spool,
-                                      on_difference choice, std::chrono::milliseconds patience,
+                                      const digest_checker& digests, on_difference choice,
+                                      std::chrono::milliseconds patience,
                                       progress_reporter& progress);
 
 /// THROWS: a `failure` that says how far it came. The same import can then be run again.

@@ -55,9 +55,10 @@ void visit_spooled(storage::statement& rows, const state_spool::visitor& visit) 
 state_spool::state_spool() {
   on_spool([this] {
     begin_temporary_database(db_, spool_cache_kib);
-    db_.execute("CREATE TEMP TABLE states(id INTEGER PRIMARY KEY, state);"
+    db_.execute("CREATE TEMP TABLE states(id INTEGER PRIMARY KEY, wakes, state);"
                 "CREATE TEMP TABLE keys(kind, key, id, line, PRIMARY KEY(kind, key)) WITHOUT ROWID;"
-                "CREATE TEMP TABLE saves(id INTEGER PRIMARY KEY, replaces, grows)");
+                "CREATE TEMP TABLE saves(id INTEGER PRIMARY KEY, replaces, save_order);"
+                "CREATE TEMP TABLE hidden(id INTEGER PRIMARY KEY, version)");
   });
 }
 
@@ -69,7 +70,8 @@ std::optional<std::uint64_t> state_spool::add(const stored_state& state, std::ui
       return earlier.number(0);
     const auto id = ++size_;
     const auto bytes = encode_spooled(state);
-    db_.use("INSERT INTO states VALUES(?, ?)").bind(id).bind(bytes).run();
+    const auto wakes = has_wake_time(state) ? 1U : 0U;
+    db_.use("INSERT INTO states VALUES(?, ?, ?)").bind(id).bind(wakes).bind(bytes).run();
     auto insert = db_.use("INSERT INTO keys VALUES(?, ?, ?, ?)");
     insert.bind(kind).bind(state.key).bind(id).bind(line).run();
     return std::nullopt;
@@ -83,12 +85,19 @@ void state_spool::for_each(const visitor& visit) {
   });
 }
 
-void state_spool::plan_save(std::uint64_t id, std::uint64_t replaces, bool grows) {
+void state_spool::for_each_waking(const visitor& visit) {
+  on_spool([&] {
+    auto rows = db_.use("SELECT id, state, 0 FROM states WHERE wakes = 1 ORDER BY id");
+    visit_spooled(rows, visit);
+  });
+}
+
+void state_spool::plan_save(std::uint64_t id, std::uint64_t replaces, save_order order) {
   on_spool([&] {
     db_.use("INSERT INTO saves VALUES(?, ?, ?)")
       .bind(id)
       .bind(replaces)
-      .bind(grows ? 1U : 0U)
+      .bind(static_cast<std::uint64_t>(order))
       .run();
   });
 }
@@ -103,11 +112,38 @@ bool state_spool::is_planned(state_kind kind, const std::string& key_text) {
 
 void state_spool::for_each_planned(const visitor& visit) {
   on_spool([&] {
-    for (const auto grows : {0U, 1U}) {
+    for (const auto order : {save_order::shrinks, save_order::grows, save_order::late_shrinks,
+                             save_order::late_grows}) {
       auto rows = db_.use("SELECT id, state, replaces FROM saves CROSS JOIN states USING(id)"
-                          " WHERE grows = ? ORDER BY saves.id");
-      visit_spooled(rows.bind(grows), visit);
+                          " WHERE save_order = ? ORDER BY saves.id");
+      visit_spooled(rows.bind(static_cast<std::uint64_t>(order)), visit);
     }
+  });
+}
+
+void state_spool::note_hidden(std::uint64_t id, std::uint64_t version) {
+  on_spool([&] { db_.use("INSERT INTO hidden VALUES(?, ?)").bind(id).bind(version).run(); });
+}
+
+void state_spool::for_each_hidden(const visitor& visit) {
+  on_spool([&] {
+    auto rows = db_.use("SELECT id, state, version FROM hidden CROSS JOIN states USING(id)"
+                        " ORDER BY hidden.id");
+    visit_spooled(rows, visit);
+  });
+}
+
+std::optional<spooled_state> state_spool::take_last_hidden() {
+  return on_spool([this] {
+    std::optional<spooled_state> last;
+    {
+      auto row = db_.use("SELECT id, state, version FROM hidden CROSS JOIN states USING(id)"
+                         " ORDER BY hidden.id DESC LIMIT 1");
+      visit_spooled(row, [&last](spooled_state found) { last = std::move(found); });
+    }
+    if (last)
+      db_.use("DELETE FROM hidden WHERE id = ?").bind(last->id).run();
+    return last;
   });
 }
 

@@ -16,11 +16,20 @@
 namespace paxtor::tools {
 
 struct spooled_state {
+  /// Counts the states from 1.
   std::uint64_t id = 0;
   stored_state state;
-  /// The version that its planned save replaces; 0: there is no state yet.
+  /// The version that its next save replaces; 0: there is no state yet.
   std::uint64_t replaces = 0;
 };
+
+/// Whether the cluster acts on this state by itself, now or later.
+[[nodiscard]] inline bool has_wake_time(const stored_state& state) {
+  return state.alarm || state.tidy_at || state.wake_at;
+}
+
+/// Planned saves are made in this order. A state that grows finds the room that the others leave.
+enum class save_order : std::uint8_t { shrinks, grows, late_shrinks, late_grows };
 
 /// A temporary database. Beyond its cache it uses a file without a name, so a process that is
 /// killed leaves nothing behind. Every function throws a `failure` if the disk refuses.
@@ -33,13 +42,22 @@ public:
   /// If it has this key already, it adds nothing, and returns the line of that state.
   [[nodiscard]] std::optional<std::uint64_t> add(const stored_state& state, std::uint64_t line);
   [[nodiscard]] std::uint64_t size() const { return size_; }
-  /// In the order of `add`. `visit` may call `plan_save`.
+  /// In the order of `add`. `visit` may call `plan_save` and `note_hidden`.
   void for_each(const visitor& visit);
+  /// Only the states that have a wake time.
+  void for_each_waking(const visitor& visit);
 
-  void plan_save(std::uint64_t id, std::uint64_t replaces, bool grows);
+  void plan_save(std::uint64_t id, std::uint64_t replaces, save_order order);
   [[nodiscard]] bool is_planned(state_kind kind, const std::string& key_text);
-  /// The states that grow come last, so that they find the room that the others leave.
+  /// `visit` may call `note_hidden`.
   void for_each_planned(const visitor& visit);
+
+  /// The cluster has this state hidden, with this version.
+  void note_hidden(std::uint64_t id, std::uint64_t version);
+  /// In the order of `add`.
+  void for_each_hidden(const visitor& visit);
+  /// Removes the last of the hidden states from their list, and returns it.
+  [[nodiscard]] std::optional<spooled_state> take_last_hidden();
 
 private:
   storage::connection db_{storage::connection::in_memory, true};

@@ -250,9 +250,9 @@ TEST_CASE("stored state: the exports of damaged voters fill each other's gaps") 
     CHECK_MESSAGE(contains(result.err, "warning: 1 of "), result.err);
     const auto lines = nodes.files.lines("out.jsonl");
     REQUIRE(lines.size() == expected.size() - 1);
-    salvaged.insert(lines.begin() + 1, lines.end());
+    salvaged.insert(lines.begin() + 1, lines.end() - 1);
   }
-  CHECK((salvaged == std::set<std::string>{expected.begin() + 1, expected.end()}));
+  CHECK((salvaged == std::set<std::string>{expected.begin() + 1, expected.end() - 1}));
 }
 
 TEST_CASE("stored state: while one voter's disk is below its reserve, only growth is refused") {
