@@ -137,6 +137,14 @@ void durable_actor::queue_job(const answer_to& job, const caf::message& args) {
   core_->messages().queue_job(job, args);
 }
 
+bool durable_actor::cancel_request(const answer_to& answer) {
+  // A message without an answer has no handler's name either.
+  if (answer.handler.empty())
+    return false;
+  detail::require(core_->rows().check_cancel(answer.handler, answer.id));
+  return core_->edit_rows().cancel(answer.handler, answer.id) > 0;
+}
+
 void durable_actor::set_answer_handlers(const std::string& name,
                                         std::function<bool(caf::message&)> on_value,
                                         std::function<void(const caf::error&)> on_error) {

@@ -14,6 +14,7 @@
 #include "libpaxtor/base/cbor.hpp"
 #include "libpaxtor/base/json.hpp"
 #include "libpaxtor/registry/cell.hpp"
+#include "libpaxtor/registry/stuck_text.hpp"
 
 namespace paxtor {
 
@@ -230,7 +231,7 @@ std::string to_string(event_kind what) {
   return name_of(what, {"lock_granted", "lock_freed", "singleton_started", "singleton_ended",
                         "node_joined", "node_ended", "leader_elected", "voters_changed",
                         "singleton_start_failed", "singleton_quarantined", "operator_call",
-                        "operator_call_refused"});
+                        "operator_call_refused", "message_order"});
 }
 
 std::string to_string(wall_time when) {
@@ -349,6 +350,7 @@ void to_json(json& out, const stored_state& state) {
          {"tag", shown_or_null(state.tag)},
          {"wake_at", value_of(state.wake_at)},
          {"stuck", shown_or_null(state.stuck)},
+         {"stuck_causes", registry::causes_in(state.stuck)},
          {"near_limit", state.near_limit},
          {"problem", shown_or_null(state.problem)}};
   if (const auto part = state.parts.find(std::string{registry::value_part});
@@ -507,6 +509,7 @@ void to_json(json& out, const key_history& what) {
   }
   out = {{"key", term_of(what.key)},
          {"owners", std::move(owners)},
+         {"orders", what.orders},
          {"more", what.more},
          {"known_since", value_of(what.known_since)}};
 }

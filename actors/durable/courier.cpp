@@ -1,5 +1,6 @@
 #include "actors/durable/courier.hpp"
 
+#include <algorithm>
 #include <optional>
 #include <stdexcept>
 #include <utility>
@@ -13,6 +14,7 @@
 #include "actors/durable/job_pool.hpp"
 #include "libpaxtor/base/codec.hpp"
 #include "libpaxtor/paxos/visit.hpp"
+#include "libpaxtor/registry/reports.hpp"
 #include "libpaxtor/session/durable/row_names.hpp"
 #include "net/caf/arguments.hpp"
 #include "net/caf/error_marks.hpp"
@@ -63,6 +65,32 @@ result<session::delivery_reply> reply_of_delivery(const caf::message& values) {
   return problem{"the receiver is no durable singleton, or its host is older than Paxtor 0.3.0"};
 }
 
+/// False for the errors of a handle that has not passed the delivery on, and of an instance that
+/// has refused it whole.
+bool may_have_reached_handler(const caf::message& reply) {
+  if (!reply.match_elements<caf::error>())
+    return true;
+  const auto code = code_of(reply.get_as<caf::error>(0));
+  return code != errc::no_host && code != errc::start_failed && code != errc::type_mismatch
+         && code != errc::not_delivered && code != errc::overloaded;
+}
+
+caf::error error_of_withdrawn(const session::outgoing_message& message, bool may_have_run) {
+  using session::withdrawal;
+  const bool is_late = message.withdrawn == withdrawal::deadline;
+  const auto subject =
+    message.is_job() ? "the job '" + message.receiver + "'" : "the request to " + message.receiver;
+  const auto* event = is_late                                      ? " has passed its deadline"
+                      : message.withdrawn == withdrawal::cancelled ? " was cancelled"
+                                                                   : " was dropped by an operator";
+  if (may_have_run)
+    return make_error(errc::outcome_unknown,
+                      subject + event
+                        + ", and may have run or still run: check before you repeat it");
+  return make_error(is_late ? errc::timed_out : errc::not_delivered,
+                    subject + event + ". It has not run, and never will");
+}
+
 void tell_end_of_try(const caf::actor_addr& instance, auto ended) {
   if (const auto alive = caf::actor_cast<caf::actor>(instance))
     caf::anon_send(alive, std::move(ended));
@@ -95,11 +123,18 @@ void courier::queue(session::outgoing_message message, const answer_to* answer,
                + "' has no handler: call on_answer in the singleton's function"});
     message.answer_handler = answer->handler;
     message.answer_id = answer->id;
+    if (answer->timeout && answer->timeout->count() < 1)
+      require({"the timeout of '" + answer->handler + "' must be at least 1 ms"});
+    if (answer->timeout)
+      message.deadline_ms =
+        std::min(core_->now_ms() + static_cast<std::uint64_t>(answer->timeout->count()),
+                 registry::latest_alarm_ms);
   }
   const auto packed = pack(body);
   if (!packed)
     require({"the message cannot be saved: " + packed.why()});
   message.body = *packed;
+  message.types = registry::brief(net::readable_types(self_->system(), body));
   message.queued_ms = core_->now_ms();
   require(core_->edit_rows().send(std::move(message)));
 }
@@ -135,10 +170,12 @@ std::optional<problem> courier::send(const std::string& lane,
   registry::singleton_spec spec;
   if (!name || !registry::decode(next.spec.view(), spec))
     return problem{"its receiver's key or definition is malformed"};
+  spec.for_message = true;
   auto receiver =
     post_(*name, spec, caf::make_message(delivery_atom::value, paxtor::encode(next.content)),
           [instance = self_->address(), lane](const caf::message& values) {
-            tell_end_of_try(instance, actors::try_ended{lane, reply_of_delivery(values)});
+            tell_end_of_try(instance, actors::try_ended{lane, reply_of_delivery(values),
+                                                        may_have_reached_handler(values)});
           });
   if (!receiver)
     return problem{"this node has left the cluster"};
@@ -169,14 +206,23 @@ std::optional<problem> courier::start_job(const std::string& lane,
                  name = next.name](result<caf::message> outcome) {
     tell_end_of_try(instance, actors::job_ended{lane, id, name, std::move(outcome)});
   };
-  // An import can give two singletons jobs with the same id.
-  if (setup.jobs->submit(self_->system(), next.id + ' ' + core_->context().key(),
-                         {std::move(run), std::move(on_end)}))
-    return std::nullopt;
-  return problem{"its host cannot start a thread: raise the process limit"};
+  if (!setup.jobs->submit(self_->system(), id_in_pool(next.id),
+                          {std::move(run), std::move(on_end)}))
+    return problem{"its host cannot start a thread: raise the process limit"};
+  submitted_jobs_.insert(next.id);
+  return std::nullopt;
+}
+
+std::string courier::id_in_pool(const std::string& id) const {
+  return id + ' ' + core_->context().key();
+}
+
+bool courier::recall_job(const std::string& id) {
+  return core_->setup().jobs->recall(id_in_pool(id)) && submitted_jobs_.erase(id) != 0;
 }
 
 void courier::on_job_ended(const actors::job_ended& ended) {
+  submitted_jobs_.erase(ended.id);
   if (!ended.outcome) {
     auto text = "the job '" + ended.name + "': " + ended.outcome.why();
     core_->warn("a durable singleton's job has failed, and will run again", text);
@@ -193,9 +239,38 @@ void courier::on_job_ended(const actors::job_ended& ended) {
 
 session::turn_result courier::run_answer(const session::outgoing_message& message,
                                          const blob& answer) {
+  if (!message.answer_handler.empty())
+    return run_outcome(message, [&] {
+      return message.is_job() ? job_results_.at(message.id)
+                              : unpack_saved_message(self_->system(), answer);
+    });
+  caf::message values;
+  if (!net::unpack_arguments(self_->system(), answer, values)
+      && values.match_elements<caf::error>())
+    core_->warn(
+      "the receiver of a durable message has refused it: use request_durably to handle that",
+      message.receiver + ": " + describe(values.get_as<caf::error>(0)));
+  return std::nullopt;
+}
+
+session::turn_result courier::run_no_answer(const session::outgoing_message& message,
+                                            bool may_have_run) {
+  if (message.answer_handler.empty()) {
+    core_->warn("an operator has dropped a durable message",
+                "(" + message.types + ") to " + message.receiver
+                  + (may_have_run ? ", which may have run" : ", which has not run"));
+    return std::nullopt;
+  }
+  job_results_.erase(message.id);
+  return run_outcome(message,
+                     [&] { return caf::make_message(error_of_withdrawn(message, may_have_run)); });
+}
+
+session::turn_result courier::run_outcome(const session::outgoing_message& message,
+                                          const std::function<caf::message()>& read) {
   session::turn_result failure;
   try {
-    if (auto missing = handle_answer(message, answer))
+    if (auto missing = handle_answer(message, read()))
       failure = {session::turn_failure::kind::no_handler, std::move(missing->text)};
   } catch (...) {
     failure = core_->caught({});
@@ -207,22 +282,11 @@ session::turn_result courier::run_answer(const session::outgoing_message& messag
 }
 
 std::optional<problem> courier::handle_answer(const session::outgoing_message& message,
-                                              const blob& answer) {
-  if (message.answer_handler.empty()) {
-    caf::message values;
-    if (!net::unpack_arguments(self_->system(), answer, values)
-        && values.match_elements<caf::error>())
-      core_->warn(
-        "the receiver of a durable message has refused it: use request_durably to handle that",
-        message.receiver + ": " + describe(values.get_as<caf::error>(0)));
-    return std::nullopt;
-  }
+                                              caf::message values) {
   const auto known = answer_handlers_.find(message.answer_handler);
   if (known == answer_handlers_.end())
     return problem{"the singleton's function has not called on_answer for it"};
   const auto handlers = known->second;
-  auto values =
-    message.is_job() ? job_results_.at(message.id) : unpack_saved_message(self_->system(), answer);
   answer_id_ = message.answer_id;
   if (values.match_elements<caf::error>() && values.get_as<caf::error>(0))
     handlers->on_error(values.get_as<caf::error>(0));
@@ -248,6 +312,8 @@ auto courier::run_message(const session::delivery::message& message)
 }
 
 void courier::on_exit() {
+  for (const auto& id : std::exchange(submitted_jobs_, {}))
+    core_->setup().jobs->recall(id_in_pool(id));
   answer_handlers_.clear();
   job_results_.clear();
   receivers_.clear();

@@ -9,6 +9,7 @@
 #include <map>
 #include <memory>
 #include <optional>
+#include <set>
 #include <string>
 #include <utility>
 #include <variant>
@@ -55,6 +56,9 @@ public:
   run_message(const session::delivery::message& message);
   [[nodiscard]] session::turn_result run_answer(const session::outgoing_message& message,
                                                 const blob& answer);
+  [[nodiscard]] session::turn_result run_no_answer(const session::outgoing_message& message,
+                                                   bool may_have_run);
+  [[nodiscard]] bool recall_job(const std::string& id);
 
   void on_job_ended(const actors::job_ended& ended);
   /// The bytes in which a message or an answer is saved. ERRORS: its size, or one of its types.
@@ -68,9 +72,14 @@ private:
                                             const session::outbox::message_try& next);
   [[nodiscard]] std::optional<problem> start_job(const std::string& lane,
                                                  const session::outbox::job_try& next);
-  /// Returns why no handler takes the answer. It throws what the handler throws.
+  /// Gives what `read` returns to the handlers of the message's answer. `read` may throw.
+  [[nodiscard]] session::turn_result run_outcome(const session::outgoing_message& message,
+                                                 const std::function<caf::message()>& read);
+  /// Returns why no handler takes the values. It throws what the handler throws.
   [[nodiscard]] std::optional<problem> handle_answer(const session::outgoing_message& message,
-                                                     const blob& answer);
+                                                     caf::message values);
+  /// An import can give two singletons jobs with the same id.
+  [[nodiscard]] std::string id_in_pool(const std::string& id) const;
 
   durable_actor* self_;
   durable_core* core_;
@@ -80,6 +89,8 @@ private:
   std::string answer_id_;
   /// By the id of the job, until their handler has succeeded.
   std::map<std::string, caf::message> job_results_;
+  /// The ids of the jobs that wait in the pool, or run.
+  std::set<std::string> submitted_jobs_;
   /// The handles of the latest receivers. A name without a handle would be resolved for each try.
   std::map<std::string, caf::strong_actor_ptr> receivers_;
 };

@@ -90,7 +90,7 @@ caf::behavior durable_core::own_handlers() {
       settle();
     },
     [this](const actors::try_ended& ended) {
-      (void)turns_.on_try_ended(ended.lane, ended.reply);
+      (void)turns_.on_try_ended(ended.lane, ended.reply, ended.may_have_run);
       settle_soon();
     },
     [this](const actors::job_ended& ended) {
@@ -214,7 +214,7 @@ void durable_core::settle_soon() {
 void durable_core::settle() {
   turns_.settle();
   instance_->set_alarm_ms(turns_.instance().first_alarm_ms());
-  instance_->set_awaits_replies(turns_.awaits_results());
+  instance_->set_awaits_replies(turns_.is_busy());
   if (turns_.instance().closing() && turns_.may_exit(actors::boot_now()))
     self_->scheduled_actor::quit(exit_reason_);
   else

@@ -145,6 +145,7 @@ private:
   [[nodiscard]] std::variant<session::call_reply, session::turn_failure>
   run_handler(net::handler_call& call, bool has_key);
   void on_delivery(net::handler_call& call);
+  void on_order(net::handler_call& call);
   [[nodiscard]] caf::error error_of(session::call_refusal refusal, const std::string& key) const;
   [[nodiscard]] std::optional<blob> packed(const std::optional<caf::message>& reply) const;
   [[nodiscard]] caf::message unpacked(const std::optional<blob>& reply) const;
@@ -164,6 +165,11 @@ private:
                                                 const blob& answer) override {
     return courier_.run_answer(message, answer);
   }
+  [[nodiscard]] session::turn_result run_no_answer(const session::outgoing_message& message,
+                                                   bool may_have_run) override {
+    return courier_.run_no_answer(message, may_have_run);
+  }
+  [[nodiscard]] bool recall_job(const std::string& id) override { return courier_.recall_job(id); }
   [[nodiscard]] result<blob> pack_refusal(const session::turn_failure& limit) override {
     return courier_.pack(caf::make_message(error_of(limit)));
   }

@@ -32,6 +32,8 @@ void durable_core::on_message(net::handler_call& call) {
   handler_began_ = actors::type_meter::clock::now();
   if (call.message.match_elements<delivery_atom, std::string>())
     on_delivery(call);
+  else if (call.message.match_elements<actors::message_order_atom, std::string>())
+    on_order(call);
   else if (call.message
              .match_elements<actors::json_call_atom, std::string, std::string, std::string>())
     on_json_call(call);
@@ -202,8 +204,28 @@ void durable_core::on_delivery(net::handler_call& call) {
   const auto [outcome, held] = turns_.on_delivery(arrived);
   if (const auto* answers = std::get_if<session::delivery_reply>(&outcome))
     answer.values = caf::make_message(delivery_atom::value, paxtor::encode(*answers));
+  else if (fatal_) // The messages before the fatal one may be saved already.
+    refuse(make_error(errc::outcome_unknown, "its receiver has ended during the delivery"));
   else
     refuse(error_of(std::get<session::call_refusal>(outcome), {}));
+  reply(std::move(answer), held);
+  settle_soon();
+}
+
+void durable_core::on_order(net::handler_call& call) {
+  call.outcome = net::handler_call::status::handled;
+  held_reply answer{.promise = self_->make_response_promise(), .since = handler_began_};
+  session::message_order order;
+  if (!session::decode_order(call.message.get_as<std::string>(1), order)) {
+    answer.values = caf::make_message(
+      make_error(errc::invalid, "the singleton's host cannot read this order: upgrade that host"));
+    return reply(std::move(answer), std::nullopt);
+  }
+  const auto [outcome, held] = turns_.on_order(order);
+  if (const auto* found = std::get_if<std::size_t>(&outcome))
+    answer.values = caf::make_message(actors::message_order_atom::value, std::uint64_t{*found});
+  else
+    answer.values = caf::make_message(error_of(std::get<session::call_refusal>(outcome), {}));
   reply(std::move(answer), held);
   settle_soon();
 }

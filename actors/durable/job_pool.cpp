@@ -14,7 +14,7 @@ bool job_pool::submit(caf::actor_system& sys, const std::string& id, job added) 
   const std::lock_guard guard{mutex_};
   if (const auto known = jobs_.find(id); known != jobs_.end()) {
     // The old one is destroyed when the mutex is free.
-    std::swap(known->second, added);
+    std::swap(known->second.work, added);
     return true;
   }
   if (threads_ < max_threads_) {
@@ -31,8 +31,19 @@ bool job_pool::submit(caf::actor_system& sys, const std::string& id, job added) 
         return false;
     }
   }
-  jobs_.emplace(id, std::move(added));
-  waiting_.push_back(id);
+  jobs_.emplace(id, known_job{std::move(added), waiting_.insert(waiting_.end(), id)});
+  return true;
+}
+
+bool job_pool::recall(const std::string& id) {
+  job recalled; // It is destroyed when the mutex is free.
+  const std::lock_guard guard{mutex_};
+  const auto known = jobs_.find(id);
+  if (known == jobs_.end() || !known->second.place)
+    return false;
+  waiting_.erase(*known->second.place);
+  recalled = std::move(known->second.work);
+  jobs_.erase(known);
   return true;
 }
 
@@ -44,13 +55,14 @@ bool job_pool::run_next() {
   }
   const auto next = jobs_.find(waiting_.front());
   waiting_.pop_front();
-  const auto run = std::move(next->second.run);
+  next->second.place.reset();
+  const auto run = std::move(next->second.work.run);
   guard.unlock();
   auto outcome = run();
   guard.lock();
   const auto ended = jobs_.extract(next);
   guard.unlock();
-  ended.mapped().on_end(std::move(outcome));
+  ended.mapped().work.on_end(std::move(outcome));
   return true;
 }
 

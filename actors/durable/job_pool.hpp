@@ -4,11 +4,12 @@
 /// The threads on which the jobs of one durable type run.
 
 #include <cstddef>
-#include <deque>
 #include <functional>
+#include <list>
 #include <map>
 #include <memory>
 #include <mutex>
+#include <optional>
 #include <string>
 
 #include <caf/fwd.hpp>
@@ -34,16 +35,24 @@ public:
   /// job runs, the new one only gets its result: a job outlives an instance that fails, and the
   /// next one must not start it beside itself. False: it has no thread, and can start none.
   [[nodiscard]] bool submit(caf::actor_system& sys, const std::string& id, job added);
+  /// True: the job has waited, and is gone without a call of `on_end`.
+  bool recall(const std::string& id);
 
 private:
+  struct known_job {
+    job work;
+    /// In `waiting_`. None: it runs.
+    std::optional<std::list<std::string>::iterator> place;
+  };
+
   /// False: no job waits, and the calling thread must end.
   [[nodiscard]] bool run_next();
 
   const std::size_t max_threads_;
   std::mutex mutex_;
   /// Those that wait or run.
-  std::map<std::string, job> jobs_;
-  std::deque<std::string> waiting_;
+  std::map<std::string, known_job> jobs_;
+  std::list<std::string> waiting_;
   std::size_t threads_ = 0;
 };
 

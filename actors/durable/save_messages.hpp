@@ -13,6 +13,7 @@
 
 #include "libpaxtor/registry/commands.hpp"
 #include "libpaxtor/session/durable/delivery.hpp"
+#include "libpaxtor/session/durable/message_order.hpp"
 #include "libpaxtor/session/durable/save_queue.hpp"
 #include "libpaxtor/session/singleton/host_output.hpp"
 
@@ -29,6 +30,8 @@ struct save_request {
 struct try_ended {
   std::string lane;
   result<session::delivery_reply> reply = problem{};
+  /// False: it has not reached its receiver's handlers, and never will.
+  bool may_have_run = true;
 };
 
 /// A job's thread -> instance. The result stays in the process, so it may have any size and type.
@@ -39,6 +42,9 @@ struct job_ended {
   result<caf::message> outcome = problem{};
 };
 
+/// An operator's program -> instance: (message_order_atom, a session::message_order from
+/// `encode_order`). The reply is (message_order_atom, a std::uint64_t that counts the messages).
+using message_order_atom = detail::atom<"pxMsgOrder">;
 /// Agent -> host: (level_atom, the cluster's feature level).
 using level_atom = detail::atom<"pxLevel">;
 /// Test kit -> host -> its durable instances: the time of day has jumped.

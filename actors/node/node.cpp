@@ -23,6 +23,7 @@
 #include "libpaxtor/storage/memory_store.hpp"
 #include "libpaxtor/storage/sqlite_store.hpp"
 #include "net/caf/actor_types.hpp"
+#include "net/caf/content_hash.hpp"
 #include "net/caf/version.hpp"
 #include "net/links/hello.hpp"
 #include "net/links/hub.hpp"
@@ -382,6 +383,9 @@ caf::error node::start(net::parking_unit* unit, const std::function<void()>& sta
   if (hosts_singletons_ && !durable_types(*sys_).empty()
       && setup.info.types.size() < registry::max_types_per_node)
     setup.info.types.emplace_back(registry::extended_cells_tag);
+  if (hosts_singletons_ && !durable_types(*sys_).empty()
+      && setup.info.labels.size() < registry::max_labels)
+    setup.info.labels.emplace(registry::build_label, std::to_string(net::build_hash(*sys_)));
   add_interface_tags(*sys_, setup.info.types);
   guardian_ = make_guardian();
   if (guardian_)

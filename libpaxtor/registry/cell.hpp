@@ -26,6 +26,8 @@ inline constexpr std::string_view value_part = "value";
 inline constexpr std::string_view receipt_prefix = "once:";
 /// The rows of maps and the named alarms (C12) are parts whose names begin so.
 inline constexpr std::string_view map_prefix = "map:";
+/// The same for the durable messages and jobs that wait (C14).
+inline constexpr std::string_view outbox_prefix = "out:";
 
 /// What each cell and each part counts beside its texts: about what a voter needs to keep it.
 inline constexpr std::size_t cell_overhead = 256;

@@ -347,6 +347,9 @@ struct validator {
   }
 
   bool operator()(const record_backup& x) const { return check_origin(x.from, why); }
+  bool operator()(const record_order& x) const {
+    return check_origin(x.from, why) && check_term(x.key, why) && check_text(x.order, why);
+  }
 
   bool operator()(const record_call& x) const {
     return check_text(x.operator_name, why) && check_text(x.summary, why);
@@ -387,6 +390,10 @@ std::string control::summary() const {
 std::string save::summary() const {
   return std::string{replace && parts.empty() ? "erase" : "write"} + " the state of "
          + (kind == state_kind::lock ? "lock " : "singleton ") + brief(key.text());
+}
+
+std::string record_order::summary() const {
+  return "change the messages of singleton " + brief(key.text());
 }
 
 std::string set_quota::summary() const {

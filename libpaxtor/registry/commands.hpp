@@ -59,6 +59,9 @@ inline constexpr const char* votes_label = "paxtor.votes";
 /// The version of Paxtor that a node runs. Nodes of 0.1.0 do not carry it.
 inline constexpr const char* version_label = "paxtor.version";
 
+/// Of a host of durable types: a hash of its program. Nodes before 0.4.0 do not carry it.
+inline constexpr const char* build_label = "paxtor.build";
+
 /// The secret of a certificate, in bytes. Its SHA-256 is the session's seal.
 inline constexpr std::size_t min_secret_bytes = 16;
 inline constexpr std::size_t max_secret_bytes = 64;
@@ -116,7 +119,10 @@ struct singleton_spec {
   bool provisional = false;
   /// The `interface_codes` of its callers' typed handle. It only guides the placement, and is no
   /// setting that callers must agree on. Below level 2 the registry ignores it.
-  std::string interface{};
+  std::string interface {};
+  /// Only in a resolve: a durable message waits for the singleton, so it may take a full host's
+  /// spare room (C18). The registry does not keep it.
+  bool for_message = false;
   /// True if an instance needs a restart to follow `other`: its host has its own copy of these
   /// settings, or may not be the right one any more.
   [[nodiscard]] bool starts_unlike(const singleton_spec& other) const {
@@ -125,7 +131,7 @@ struct singleton_spec {
   bool operator==(const singleton_spec&) const = default;
   void fields(auto& archive) {
     archive(type, args, labels, where, restart, unless_default{note}, unless_default{activate},
-            unless_default{provisional}, unless_default{interface});
+            unless_default{provisional}, unless_default{interface}, unless_default{for_message});
   }
 };
 
@@ -447,6 +453,9 @@ struct save {
   disk_room room = disk_room::enough;
   /// As in `cell`. Each save sets or removes it.
   std::optional<cell_extension> extension{};
+  /// C18: the bytes that durable messages will free because of this save, here or in other cells.
+  /// So much of its growth is allowed in a full cluster. Below level 3 it is ignored.
+  std::uint64_t credit = 0;
 
   /// A strict holder keeps its lock when its session is lost, and may save in the next one.
   [[nodiscard]] bool repeatable() const { return actor.valid() && replace && !if_version; }
@@ -459,7 +468,7 @@ struct save {
   void fields(auto& archive) {
     archive(from, kind, key, grant, actor, by_operator, if_version, replace, parts, schema,
             alarm_ms, tidy_ms, unless_default{type}, unless_default{spec}, unless_default{stopped},
-            unless_default{room}, unless_default{extension});
+            unless_default{room}, unless_default{extension}, unless_default{credit});
   }
 };
 
@@ -541,12 +550,29 @@ struct record_backup {
   void fields(auto& archive) { archive(from); }
 };
 
+/// C17: puts an operator's order about a singleton's messages into the history of its key. The
+/// operator's program sends it before it carries the order out. No rule reads it.
+struct record_order {
+  /// It is empty.
+  using reply = control_report;
+
+  origin from;
+  term key;
+  /// As in "drop 2 messages: (refund) to "bank"".
+  std::string order;
+
+  [[nodiscard]] static std::uint64_t level() { return message_orders_level; }
+  [[nodiscard]] static bool needs_operator() { return true; }
+  [[nodiscard]] std::string summary() const;
+  void fields(auto& archive) { archive(from, key, order); }
+};
+
 /// Append only: the position is the number in the log. A new command needs a new feature level.
-using command = std::variant<open_session, close_session, expire_session, acquire, withdraw,
-                             owner_exited, resolve, forget, started, start_failed, singleton_exited,
-                             put, certify_end, drain, reap, set_level, advance_clock, backing_off,
-                             control, rebalance, save, set_quota, record_call, erase_entry,
-                             singleton_crashed, record_backup>;
+using command =
+  std::variant<open_session, close_session, expire_session, acquire, withdraw, owner_exited,
+               resolve, forget, started, start_failed, singleton_exited, put, certify_end, drain,
+               reap, set_level, advance_clock, backing_off, control, rebalance, save, set_quota,
+               record_call, erase_entry, singleton_crashed, record_backup, record_order>;
 
 template <class Command>
 concept has_reply = requires {

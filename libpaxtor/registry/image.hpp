@@ -15,9 +15,11 @@
 namespace paxtor::registry {
 
 /// Raised whenever the bytes change their meaning. It is part of each image. This one is written
-/// at feature level 2.
+/// at feature level 3. It has the layout of the next, and tells Paxtor 0.3.0 that it is too old.
+inline constexpr std::uint64_t level_3_image = 11;
+inline constexpr std::uint64_t image_version = level_3_image;
+/// Written at feature level 2, so that Paxtor 0.3.0 can still read it (V1).
 inline constexpr std::uint64_t level_2_image = 10;
-inline constexpr std::uint64_t image_version = level_2_image;
 /// Written at feature level 1, so that Paxtor 0.2.0 can still read it (V1).
 inline constexpr std::uint64_t level_1_image = 9;
 /// Written at feature level 0, so that Paxtor 0.1.0 can still read it (V1).

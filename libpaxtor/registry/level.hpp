@@ -14,7 +14,9 @@ namespace paxtor::registry {
 /// - Level 1 adds the command `set_level`, the entry `begin`, image 9, the supervision of
 ///   singletons (singletons/failure_policy.hpp), and saved state (cell.hpp).
 /// - Level 2 adds image 10, a ttl of its own for each session (S8), and crash reports (R9).
-inline constexpr std::uint64_t newest_level = 2;
+/// - Level 3 adds image 11, the command `record_order`, and the rules that keep durable messages
+///   moving (C18).
+inline constexpr std::uint64_t newest_level = 3;
 /// S8: from this level on, the log knows the ttl of each session.
 inline constexpr std::uint64_t own_ttl_level = 2;
 /// R12 to R14: from this level on, locks can be shared, observed and delayed.
@@ -43,6 +45,16 @@ inline constexpr std::uint64_t backup_time_level = 2;
 
 /// C11: from this level on, a singleton's cell may be extended.
 inline constexpr std::uint64_t extended_cells_level = 2;
+
+/// C18: from this level on, the quota and the disks' reserve heed `save::credit`.
+inline constexpr std::uint64_t save_credit_level = 3;
+/// C18: from this level on, a full host has spare room for the receivers of durable messages.
+inline constexpr std::uint64_t spare_room_level = 3;
+/// R9: from this level on, a stop or an erase does not end a quarantine.
+inline constexpr std::uint64_t lasting_quarantine_level = 3;
+/// C17: from this level on, the history has operators' orders about messages, and a stop marks the
+/// singleton's messages as stuck.
+inline constexpr std::uint64_t message_orders_level = 3;
 
 /// The number of each phase is stored in images.
 enum class cluster_phase : std::uint8_t {

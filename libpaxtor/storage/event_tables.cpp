@@ -376,9 +376,14 @@ key_history event_tables::find(const registry::query_history& what, key_history 
       }
       const auto together = read_events(row.bytes(0));
       looked += together.size();
-      for (auto x = together.rbegin(); x != together.rend(); ++x)
-        if (x->what.key == what.key.text())
+      for (auto x = together.rbegin(); x != together.rend(); ++x) {
+        if (x->what.key != what.key.text())
+          continue;
+        if (x->what.kind != event_kind::message_order)
           add_past(x->what, owners);
+        else if (ms_of(x->what.at) >= what.since_ms && known.orders.size() < registry::max_listed)
+          known.orders.push_back(x->what);
+      }
     }
   }
   std::erase_if(owners, [&](const past_owner& x) { return x.to && ms_of(x.to) < what.since_ms; });

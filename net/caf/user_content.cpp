@@ -78,6 +78,19 @@ std::string names_of(caf::actor_system& sys, const caf::message& what) {
   return result;
 }
 
+std::string readable_types(caf::actor_system& sys, const caf::message& what) {
+  std::string result;
+  for (std::size_t i = 0; i < what.size(); ++i) {
+    auto name = name_of(sys, what, i);
+#if CAF_VERSION_MAJOR < 1
+    if (what.match_element<caf::atom_value>(i))
+      name = to_string(what.get_as<caf::atom_value>(i));
+#endif
+    result.append(i > 0 ? ", " : "").append(name, name.starts_with('@') ? 1 : 0);
+  }
+  return result;
+}
+
 #if CAF_VERSION_MAJOR < 1
 
 std::string unknown_type(caf::actor_system& sys, const caf::message& what) {

@@ -51,6 +51,9 @@ struct lost_message {
 /// As the log names them.
 [[nodiscard]] std::string names_of(caf::actor_system& sys, const caf::message& what);
 
+/// For operators, who know a message by its atom or its struct: "refund, i32".
+[[nodiscard]] std::string readable_types(caf::actor_system& sys, const caf::message& what);
+
 /// What `source` has behind the names of nodes. If it cannot be read, `one` says so, and its types.
 [[nodiscard]] caf::message read_content(caf::binary_deserializer& source, stages& behind,
                                         lost_message& one);

@@ -381,6 +381,107 @@ TEST_CASE_FIXTURE(world,
   CHECK(text("b") == "xyz");
 }
 
+/// Notes the id of each answer "told" and "slow", and the code of its error.
+void note_outcomes(actor self) {
+  for (const char* name : {"told", "slow"})
+    self->on_answer(
+      name, [self] { self->edit() += self->answer_id() + ":done "; },
+      [self](const caf::error& error) {
+        self->edit() += self->answer_id() + ':' + to_string(paxtor::code_of(error)) + ' ';
+      });
+}
+
+TEST_CASE_FIXTURE(world, "rows: a request that is given up gets one error, and blocks nothing") {
+  on_start = note_outcomes;
+  const auto poison = add([](actor) { throw std::runtime_error{"a bug"}; });
+  CHECK(run([](actor self) {
+          self->request_durably({"told", "", 0s}, other(self), 0);
+        })
+        == "invalid");
+  run([poison](actor self) {
+    const auto nowhere = paxtor::cluster::of(self->system()).name("c", "unhosted");
+    self->request_durably({"told", "lost", 1h}, nowhere, 0);
+    const auto cannot_start =
+      paxtor::cluster::of(self->system()).name("d", "thing", caf::make_message(1));
+    self->request_durably({"told", "broken", 1h}, cannot_start, 0);
+    self->request_durably({"told", "late", 2h}, other(self), poison);
+    self->request_durably({"told", "bad"}, other(self), poison);
+    self->request_durably({"told", "good"}, other(self), std::string{"x"});
+  });
+  cluster->advance_time(61min);
+  cluster->wait_until("both have their error", [this] {
+    const std::string all = text();
+    return all == "lost:timed_out broken:timed_out " || all == "broken:timed_out lost:timed_out ";
+  });
+  run([](actor self) { self->edit().clear(); });
+  crash();
+  cluster->advance_time(1h);
+  await_text("a", "late:timed_out ");
+  CHECK(run([](actor self) { return self->cancel_request({"told", "late"}); }) == false);
+  CHECK(run([](actor self) { return self->cancel_request({"told", "bad"}); }) == true);
+  await_text("a", "late:timed_out bad:not_delivered good:done ");
+  cluster->wait_until("no row is left", [&] {
+    return std::ranges::none_of(list(), &paxtor::stored_state::extended);
+  });
+  CHECK(text("b") == "x");
+}
+
+TEST_CASE_FIXTURE(world,
+                  "rows: a job does not begin after a cancel, or after its key was stopped") {
+  std::promise<void> release;
+  std::mutex begun_mutex;
+  std::vector<int> begun;
+  const auto count_begun = [&] {
+    const std::lock_guard guard{begun_mutex};
+    return begun.size();
+  };
+  options.job_threads = 1;
+  options.jobs.emplace("slow",
+                       [&, released = release.get_future().share()](const once&, int number) {
+                         std::unique_lock guard{begun_mutex};
+                         begun.push_back(number);
+                         guard.unlock();
+                         released.wait_for(patience);
+                         return number;
+                       });
+  on_start = note_outcomes;
+  run([](actor self) { self->run_job({"slow", "running", 1h}, 1); });
+  cluster->wait_until("the first job runs", [&] { return count_begun() == 1; });
+  run([](actor self) { self->run_job({"slow", "queued"}, 2); });
+  run([](actor self) { self->run_job("slow", 3); }, "b");
+  run([](actor self) { self->cancel_request({"slow", "queued"}); });
+  await_text("a", "queued:not_delivered ");
+  caf::scoped_actor self{caller().system()};
+  paxtor::admin{caller().cluster()}.stop_singleton(self, "b").receive(
+    [](const paxtor::control_report&) {},
+    [](const caf::error& error) { FAIL(paxtor::describe(error)); });
+  cluster->wait_until("b has stopped", [&] { return list({.prefix = "b"}).at(0).stopped; });
+  CHECK(list({.warnings = true}).at(0).stuck.starts_with("it is stopped"));
+  cluster->wait_until("the deadline has passed", [&] {
+    cluster->advance_time(1h);
+    return text() == "queued:not_delivered running:outcome_unknown ";
+  });
+  release.set_value();
+  run([](actor sender) { sender->run_job({"slow", "last"}, 4); });
+  await_text("a", "queued:not_delivered running:outcome_unknown last:done ");
+  CHECK(begun == std::vector{1, 4});
+}
+
+TEST_CASE_FIXTURE(world, "rows: a cancel of too many requests is refused, and changes nothing") {
+  on_start = note_outcomes;
+  const std::string long_id(500'000, 'i');
+  for (int i = 0; i < 5; ++i)
+    run([&long_id](actor self) {
+      const auto nowhere = paxtor::cluster::of(self->system()).name("c", "unhosted");
+      self->request_durably({"told", long_id}, nowhere, 0);
+    });
+  CHECK(run([&long_id](actor self) {
+          return self->cancel_request({"told", long_id});
+        })
+        == "invalid");
+  CHECK(text() == "");
+}
+
 TEST_CASE_FIXTURE(world, "rows: jobs share few threads, and block neither requests nor messages") {
   std::promise<void> release;
   std::atomic<int> begun = 0;

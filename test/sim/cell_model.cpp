@@ -11,6 +11,7 @@ namespace {
 constexpr const char* fenced_state = "fenced state";
 constexpr const char* handed_on = "state handed on";
 constexpr const char* bounded_state = "bounded state";
+constexpr const char* text_of_stop = "it is stopped, so its messages wait until a call starts it";
 
 bool has_wake_time(const registry::cell& content) {
   return content.alarm_ms != 0 || content.tidy_ms != 0
@@ -32,6 +33,19 @@ std::uint64_t size_in_quota(const term& key, const cell_model::kept& cell) {
   if (is_empty_cell(cell.content))
     return 0;
   return 256 + key.text().size() + cell.type.size() + cell.spec_bytes + size_of_parts(cell.content);
+}
+
+/// What the save adds to the inbox. These rows go when their senders have saved the answers.
+std::uint64_t size_of_new_answers(const registry::save& command, const registry::cell& before) {
+  std::uint64_t sum = 0;
+  for (const auto& [name, bytes] : command.parts)
+    if (name.starts_with("in:") && !bytes.empty() && !before.parts.contains(name))
+      sum += 128 + name.size() + bytes.size();
+  return sum;
+}
+
+bool is_marked_by_stop(const registry::cell& content) {
+  return content.extension && content.extension->stuck == text_of_stop;
 }
 
 cell_model::kept after_save(cell_model::kept cell, index at, const registry::save& command,
@@ -67,7 +81,8 @@ registry::cell content_of(const stored_state& report) {
 
 std::string outline_of(const registry::cell& content) {
   return "version " + to_string(content.version) + " with " + std::to_string(content.parts.size())
-         + " parts and the alarm " + std::to_string(content.alarm_ms);
+         + " parts and the alarm " + std::to_string(content.alarm_ms)
+         + (is_marked_by_stop(content) ? ", marked by a stop" : "");
 }
 
 verdict check_answer(const char* rule, index at, const cell_key& key, registry::status answered,
@@ -105,13 +120,15 @@ registry::status cell_model::expected(const registry::save& command, const kept&
     return registry::status::invalid;
   const auto old_size = size_in_quota(command.key, before);
   const auto new_size = size_in_quota(command.key, after);
-  if (keeps_reserve_ && new_size > old_size
+  const auto credit = level_ >= 3 ? command.credit : 0;
+  if (new_size <= old_size + credit)
+    return registry::status::ok;
+  if (level_ >= 2
       && (command.room == disk_room::none || (command.room == disk_room::low && old_size == 0)))
     return registry::status::full;
-  const bool is_new = keeps_reserve_ && old_size == 0 && !command.by_operator;
-  const auto most = is_new ? quota_ - quota_ / 20 : quota_;
-  return new_size > old_size && bytes() - old_size + new_size > most ? registry::status::full
-                                                                     : registry::status::ok;
+  const bool is_new = level_ >= 2 && old_size == 0 && !command.by_operator;
+  const auto most = credit != 0 ? quota_ + quota_ / 20 : is_new ? quota_ - quota_ / 20 : quota_;
+  return bytes() - old_size + new_size > most ? registry::status::full : registry::status::ok;
 }
 
 verdict cell_model::saved(index at, const registry::save& command, const ownership& owner,
@@ -131,6 +148,12 @@ verdict cell_model::saved(index at, const registry::save& command, const ownersh
 
   const auto before = find(key);
   const auto after = after_save(before, at, command, owner.spec);
+  if (const auto answers = size_of_new_answers(command, before.content);
+      level_ >= 3 && reply.code == status::full && answers != 0
+      && size_in_quota(command.key, after) <= size_in_quota(command.key, before) + answers)
+    return wrong("a backlog drains",
+                 "the save of " + name_of_cell(key) + " in entry " + to_string(at)
+                   + " grows only by its answers to messages, and is refused for room");
   const auto code = expected(command, before, after);
   if (code != status::ok || reply.code != status::ok)
     return check_answer(bounded_state, at, key, reply.code, code);
@@ -153,7 +176,9 @@ verdict cell_model::saved(index at, const registry::save& command, const ownersh
 void cell_model::ordered(const registry::control& order) {
   if (order.action == registry::control_action::erase)
     to_erase_.insert(order.name);
-  else if (order.action != registry::control_action::stop)
+  else if (order.action == registry::control_action::stop)
+    to_stop_.insert(order.name);
+  else
     return;
   stopped_.insert(order.name);
 }
@@ -164,8 +189,11 @@ verdict cell_model::started(const registry::open_session& host,
     stopped_.erase(order.name);
   const cell_key key{state_kind::singleton, order.name};
   // R10: one entry can erase the state of an always-on singleton and start it again.
-  if (!held_back)
+  if (!held_back) {
     erase_if_ordered(index{order.grant.value}, key);
+    stop_if_ordered(key, order.state);
+    stopped_unmarked_.erase(order.name);
+  }
   if (order.state.tidy_ms == 0)
     expire_if_due(index{order.grant.value}, key);
   auto cell = find(key);
@@ -214,9 +242,25 @@ void cell_model::erase_if_ordered(index at, const cell_key& key) {
   changes_.push_back({at, key, {}, 0, true});
 }
 
+void cell_model::stop_if_ordered(const cell_key& key, const registry::cell& told) {
+  if (to_stop_.erase(key.second) == 0)
+    return;
+  if (level_ < 3)
+    stopped_unmarked_.insert(key.second);
+  const auto found = all_.find(key);
+  if (level_ < 3 || found == all_.end()
+      || (stopped_unmarked_.contains(key.second) && !is_marked_by_stop(told)))
+    return;
+  auto& content = found->second.content;
+  const auto is_message = [](const auto& part) { return part.first.starts_with("out:"); };
+  if (content.extension && std::ranges::any_of(content.parts, is_message))
+    content.extension->stuck = text_of_stop;
+}
+
 std::set<cell_key> cell_model::take_touched() {
-  for (const auto& name : to_erase_)
-    touched_.emplace(state_kind::singleton, name);
+  for (const auto* names : {&to_erase_, &to_stop_})
+    for (const auto& name : *names)
+      touched_.emplace(state_kind::singleton, name);
   return std::exchange(touched_, {});
 }
 
@@ -228,8 +272,11 @@ verdict cell_model::look_at(index at, const cell_key& key, const std::optional<s
     erase_if_ordered(at, key);
   if (!owner.has_owner && !(says && says->tidy_at))
     expire_if_due(at, key);
-  const auto cell = find(key);
   const auto told = says ? content_of(*says) : registry::cell{};
+  if (key.first == state_kind::singleton && !owner.has_owner
+      && (owner.certain || (is_marked_by_stop(told) && !is_marked_by_stop(find(key).content))))
+    stop_if_ordered(key, told);
+  const auto cell = find(key);
   if (told != cell.content || says.has_value() != all_.contains(key))
     return wrong(fenced_state, "after entry " + to_string(at) + " " + name_of_cell(key) + " has "
                                  + outline_of(told) + ", not " + outline_of(cell.content));

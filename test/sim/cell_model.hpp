@@ -46,6 +46,9 @@ struct cell_change {
 ///   effect with the end of the instance, and not before.
 /// - C6: the registry erases receipts only when all have expired, and no instance runs.
 /// - C7: a save is refused for room if and only if it grows beyond a limit. No cell is empty.
+/// - C17: from level 3 on, a stop marks the messages of its singleton as stuck.
+/// - C18: from level 3 on, a save may grow by its credit. Whatever credit its host claims, a save
+///   that grows only by the answers to durable messages is never refused for room.
 class cell_model {
 public:
   /// What the models of locks and singletons say of a save's key.
@@ -69,8 +72,8 @@ public:
   [[nodiscard]] verdict saved(index at, const registry::save& command, const ownership& owner,
                               const registry::answer& reply);
   void set_quota(std::uint64_t bytes) { quota_ = bytes; }
-  /// From level 2 on, new keys get only 95 % of the quota.
-  void keep_reserve() { keeps_reserve_ = true; }
+  /// The cluster's feature level. From level 2 on, new keys get only 95 % of the quota.
+  void use_level(std::uint64_t level) { level_ = level; }
   /// This entry may erase the receipts that have expired by `cluster_ms`.
   void reaped(index at, std::uint64_t cluster_ms);
   /// The registry has accepted an operator's order.
@@ -81,8 +84,8 @@ public:
 
   /// The keys that `look_at` should be shown after this entry.
   [[nodiscard]] std::set<cell_key> take_touched();
-  /// Compares a cell with what the registry says of it. An erase that was ordered takes effect
-  /// here, if `owner` allows that.
+  /// Compares a cell with what the registry says of it. An erase or a stop that was ordered
+  /// takes effect here, if `owner` allows that.
   [[nodiscard]] verdict look_at(index at, const cell_key& key,
                                 const std::optional<stored_state>& says, const ownership& owner);
   [[nodiscard]] verdict look_at(const cluster_counts& says) const;
@@ -98,18 +101,23 @@ private:
   /// The registry has changed a cell without an owner. Follows it if `reaped` allows that.
   void expire_if_due(index at, const cell_key& key);
   void erase_if_ordered(index at, const cell_key& key);
+  /// `told` is what the registry has afterwards.
+  void stop_if_ordered(const cell_key& key, const registry::cell& told);
   [[nodiscard]] registry::status expected(const registry::save& command, const kept& before,
                                           const kept& after) const;
 
   std::map<cell_key, kept> all_;
-  bool keeps_reserve_ = false;
+  std::uint64_t level_ = 0;
   std::uint64_t quota_ = std::uint64_t{64} << 20U;
   /// The newest command of each session that has replaced the state of a lock.
   std::map<std::pair<session_id, term>, seq> replaced_;
   index reaped_at_;
   std::uint64_t reaped_ms_ = 0;
   std::set<term> to_erase_;
+  std::set<term> to_stop_;
   std::set<term> stopped_;
+  /// These were stopped below level 3, and not started since. Another stop may change nothing.
+  std::set<term> stopped_unmarked_;
   std::set<cell_key> touched_;
   std::vector<cell_change> changes_;
 };

@@ -94,7 +94,8 @@ verdict host_checker::judge(time_point now, const session::host_output::any& out
         hosted.handing_over_since = hosted.handing_over_since.value_or(now);
         const auto idle = limits_.capacity == 0
                             ? hosted.times.idle_timeout
-                            : std::min(hosted.times.idle_timeout, limits_.idle_when_full);
+                            : std::min({hosted.times.idle_timeout, limits_.idle_when_full,
+                                        limits_.idle_in_spare_room});
         if (x.reason == stop_reason::idle && hosted.alarm_in && *hosted.alarm_in <= idle)
           return wrong_if(true, x.name, " is passivated, but its alarm is near");
         return wrong_if(x.reason == stop_reason::idle

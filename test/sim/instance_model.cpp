@@ -41,7 +41,10 @@ session::durable_settings durable_settings_of(const knobs& how, const process& h
                        .pauses = {10, whole_ms(how.hold) + 10},
                        .wake_every_ms = whole_ms(how.ttl),
                        .longest_sleep_ms = whole_ms(how.ttl * 2),
-                       .stuck_after_ms = whole_ms(how.ttl)};
+                       .stuck_after_ms = whole_ms(how.ttl),
+                       .withdrawal_ms = random.between(
+                         1, whole_ms(random.chance(50) ? how.ttl : how.delay_max * 4) + 1),
+                       .saves_error_after_ms = whole_ms(how.hold)};
   return settings;
 }
 

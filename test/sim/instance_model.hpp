@@ -111,8 +111,11 @@ private:
   run_message(const session::delivery::message& message) override;
   [[nodiscard]] session::turn_result run_answer(const session::outgoing_message& message,
                                                 const blob& answer) override;
+  [[nodiscard]] session::turn_result run_no_answer(const session::outgoing_message& message,
+                                                   bool may_have_run) override;
   [[nodiscard]] result<blob> pack_refusal(const session::turn_failure& limit) override;
   [[nodiscard]] std::optional<problem> send_try(const session::outbox::attempt& next) override;
+  [[nodiscard]] bool recall_job(const std::string& id) override;
 
   [[nodiscard]] bool uses_rows();
   [[nodiscard]] deed_id record(row_checker::deed done);
@@ -121,6 +124,19 @@ private:
   void spoil_rows();
   void open_inbox();
   void receive(const session::delivery& arrived, const delivery_answer& answer);
+  /// Sends a job if `receiver` is empty.
+  void send_request(const std::string& receiver);
+  /// Some of the outbox's messages, by the names of their rows. There may be fewer than `most`.
+  [[nodiscard]] std::map<std::string, session::outgoing_message> draw_messages(std::size_t most);
+  void cancel_something();
+  /// Now and then, an operator's order follows.
+  void alert_operator();
+  void obey_operator();
+  void end_try(const std::string& lane, const result<session::delivery_reply>& reply,
+               bool may_have_run = true);
+  void queue_job(const std::string& lane, const session::outbox::job_try& job);
+  void send_delivery(const std::string& lane, const session::outbox::message_try& messages);
+  [[nodiscard]] session::turn_result run_outcome(row_checker::deed outcome);
 
   durable_model& owner_;
   sim_context& all_;
@@ -146,6 +162,8 @@ private:
   std::uint64_t kept_requests_ = 0;
   /// The durable message whose handler has run last.
   session::delivery::message last_message_;
+  /// The ids of the jobs that wait for a thread.
+  std::set<std::string> queued_jobs_;
   const char* quits_because_ = "";
   time_point patient_until_{};
   moment wake_at_ = moment::max();

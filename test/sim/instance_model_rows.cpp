@@ -2,7 +2,9 @@
 
 #include <chrono>
 #include <memory>
+#include <string>
 #include <utility>
+#include <vector>
 
 #include "libpaxtor/session/durable/row_names.hpp"
 #include "test/sim/instance_model.hpp"
@@ -18,6 +20,13 @@ namespace {
 using deed_kind = row_checker::deed::kind;
 
 const std::string simulated_map = session::prefix_of_map("m");
+
+/// The body of a poison message has this padding. Its handler always fails.
+constexpr std::size_t poison_padding = 7;
+
+deed_id deed_of_request(const session::outgoing_message& message) {
+  return std::stoull(message.answer_id);
+}
 
 } // namespace
 
@@ -65,7 +74,6 @@ void instance_model::change_rows(turn_id before) {
     rows.clear(simulated_map);
     expected.clear();
   }
-  const auto now_ms = owner_.home_.wall_ms();
   for (auto left = changes ? random_.between(1, 4) : 0; left > 0; --left) {
     const auto name = simulated_map + std::to_string(random_.below(8));
     const auto pick = random_.below(100);
@@ -80,20 +88,12 @@ void instance_model::change_rows(turn_id before) {
     } else if (pick < 62) {
       const auto id = record({deed_kind::alarm_set});
       (void)rows.set_alarm({"ring", std::to_string(id), draw_alarm()});
-    } else if (pick < 68) {
-      // For the checker, the result of a job is like an alarm: it takes effect once.
-      const auto id = record({deed_kind::alarm_set});
-      (void)rows.send({"work", {}, value_of_turn(id, 0), "work", {}, now_ms});
+    } else if (pick < 70) {
+      send_request({});
+    } else if (pick < 95) {
+      send_request(singleton_name(random_.below(all_.how.names)).text());
     } else {
-      const auto receiver = singleton_name(random_.below(all_.how.names)).text();
-      auto& last = last_sent_[receiver];
-      last = record({deed_kind::sent, last});
-      (void)rows.send({receiver,
-                       blob{"spec"},
-                       value_of_turn(last, 0),
-                       random_.chance(70) ? "told" : "",
-                       {},
-                       now_ms});
+      cancel_something();
     }
   }
 }
@@ -134,7 +134,10 @@ auto instance_model::run_message(const session::delivery::message& message)
   -> std::variant<session::message_answer, session::turn_failure> {
   begin_handler();
   last_message_ = message;
-  const auto done = record({deed_kind::received, turn_of_value(message.body.view())});
+  const auto about = turn_of_value(message.body.view());
+  const auto done = record({deed_kind::received, about});
+  if (message.body == value_of_turn(about, poison_padding))
+    return session::turn_failure{.why = "it is poison"};
   if (auto failure = end_handler())
     return std::move(*failure);
   if (random_.chance(5))
@@ -151,53 +154,177 @@ result<blob> instance_model::pack_refusal(const session::turn_failure& /*limit*/
 
 // -- sending --------------------------------------------------------------------------------------
 
+void instance_model::send_request(const std::string& receiver) {
+  const bool is_job = receiver.empty();
+  const auto id = record({deed_kind::sent, is_job ? 0 : last_sent_[receiver]});
+  const bool is_poison = !is_job && random_.chance(4);
+  // A withdrawn message has no body, so its handler knows it only by `answer_id`.
+  session::outgoing_message message{is_job ? "work" : receiver,
+                                    is_job ? blob{} : blob{"spec"},
+                                    value_of_turn(id, is_poison ? poison_padding : 0),
+                                    is_job || random_.chance(70) ? "told" : "",
+                                    std::to_string(id),
+                                    owner_.home_.wall_ms()};
+  if (!message.answer_handler.empty() && random_.chance(is_poison ? 70 : 30)) {
+    const auto longest = random_.chance(50) ? all_.how.ttl : all_.how.delay_max * 16;
+    const auto timeout = std::chrono::ceil<std::chrono::milliseconds>(draw(random_, 0us, longest));
+    message.deadline_ms = message.queued_ms + static_cast<std::uint64_t>(timeout.count());
+  }
+  if (!is_job)
+    last_sent_[receiver] = id;
+  (void)turns_.rows().send(std::move(message));
+  alert_operator();
+}
+
+void instance_model::end_try(const std::string& lane, const result<session::delivery_reply>& reply,
+                             bool may_have_run) {
+  later(draw(random_, 0us, all_.how.delay_max), [lane, reply, may_have_run](instance_model& self) {
+    if (!self.turns_.on_try_ended(lane, reply, may_have_run))
+      self.alert_operator();
+    self.settle_after(draw(self.random_, 0us, 300us));
+  });
+}
+
 std::optional<problem> instance_model::send_try(const session::outbox::attempt& next) {
-  // The first call ends the try.
-  const auto end =
-    [this, alive = std::weak_ptr{alive_}, lane = next.lane,
-     open = std::make_shared<bool>(true)](const std::optional<session::delivery_reply>& outcome) {
-      if (alive.expired() || !std::exchange(*open, false))
-        return;
-      later(draw(random_, 0us, all_.how.delay_max), [lane, outcome](instance_model& self) {
-        (void)self.turns_.on_try_ended(lane, outcome ? result<session::delivery_reply>{*outcome}
-                                                     : problem{"no reply"});
-        self.settle_after(draw(self.random_, 0us, 300us));
-      });
-    };
   const auto* messages = std::get_if<session::outbox::message_try>(&next.what);
-  if (messages == nullptr) {
-    const bool throws = std::holds_alternative<session::outbox::job_try>(next.what) && !all_.calm
-                        && random_.chance(20);
-    end(throws ? std::nullopt : std::optional{session::delivery_reply{{blob{}}}});
-    return std::nullopt;
-  }
+  const auto* job = std::get_if<session::outbox::job_try>(&next.what);
+  if (!all_.calm && random_.chance(3))
+    return problem{"it cannot begin"};
+  if (job != nullptr)
+    queue_job(next.lane, *job);
+  else if (messages == nullptr)
+    end_try(next.lane, session::delivery_reply{{blob{}}});
   // A delivery starts no singleton here. So that the run can end, the outboxes are then emptied.
-  if (all_.calm) {
-    end(session::delivery_reply{std::vector<blob>(messages->content.messages.size())});
-    return std::nullopt;
-  }
-  all_.events.after(draw(random_, 1ms, all_.how.ttl / 2), [end] { end(std::nullopt); });
+  else if (all_.calm)
+    end_try(next.lane,
+            session::delivery_reply{std::vector<blob>(messages->content.messages.size())});
+  else if (random_.chance(15))
+    end_try(next.lane, problem{"no host"}, false);
+  else
+    send_delivery(next.lane, *messages);
+  return std::nullopt;
+}
+
+void instance_model::send_delivery(const std::string& lane,
+                                   const session::outbox::message_try& messages) {
+  // The first call ends the try.
+  const auto end = [this, alive = std::weak_ptr{alive_}, lane, open = std::make_shared<bool>(true)](
+                     const result<session::delivery_reply>& reply) {
+    if (!alive.expired() && std::exchange(*open, false))
+      end_try(lane, reply);
+  };
+  all_.events.after(draw(random_, 1ms, all_.how.ttl / 2), [end] { end(problem{"no reply"}); });
   const state_checker::place to{where_.cluster,
-                                {state_kind::singleton, term::from_canonical(messages->receiver)}};
+                                {state_kind::singleton, term::from_canonical(messages.receiver)}};
   // Each instance of the receiver gets it, also one that has been replaced.
-  const auto arrive = [&all = all_, to, content = messages->content, end] {
+  const auto arrive = [&all = all_, to, content = messages.content, end] {
     std::erase_if(all.inboxes[to], [&](const auto& inbox) { return !inbox(content, end); });
   };
-  all_.events.after(draw(random_, 0us, all_.how.delay_max), arrive);
+  if (random_.chance(90))
+    all_.events.after(draw(random_, 0us, all_.how.delay_max), arrive);
+  // The first of these copies mostly meets the same instance, and the second a later one.
+  if (random_.chance(50))
+    all_.events.after(draw(random_, 0us, all_.how.hold + all_.how.delay_max * 16), arrive);
   if (random_.chance(50))
     all_.events.after(draw(random_, 0us, all_.how.ttl * 2), arrive);
-  return std::nullopt;
+}
+
+void instance_model::queue_job(const std::string& lane, const session::outbox::job_try& job) {
+  const auto draw_wait = [this] {
+    return !all_.calm && random_.chance(40) ? draw_around(random_, all_.how.hold) : 0us;
+  };
+  queued_jobs_.insert(job.id);
+  later(draw_wait(), [lane, job, takes = draw_wait()](instance_model& begins) {
+    if (begins.queued_jobs_.erase(job.id) == 0)
+      return;
+    begins.all_.judge.hear(
+      begins.all_.rows.job_begins(begins.where_.cluster, turn_of_value(job.arguments.view())));
+    begins.later(takes, [lane](instance_model& self) {
+      if (!self.all_.calm && self.random_.chance(20))
+        self.end_try(lane, problem{"it throws"});
+      else
+        self.end_try(lane, session::delivery_reply{{blob{}}});
+    });
+  });
+}
+
+bool instance_model::recall_job(const std::string& id) {
+  return queued_jobs_.erase(id) != 0;
+}
+
+// -- outcomes -------------------------------------------------------------------------------------
+
+session::turn_result instance_model::run_outcome(row_checker::deed outcome) {
+  begin_handler();
+  (void)record(outcome);
+  if (!all_.calm && random_.chance(5))
+    cancel_something();
+  return end_handler();
 }
 
 session::turn_result instance_model::run_answer(const session::outgoing_message& message,
                                                 const blob& answer) {
-  begin_handler();
-  const auto about = turn_of_value(message.body.view());
-  if (message.is_job())
-    (void)record({deed_kind::rang, about});
-  else if (!answer.empty())
-    (void)record({deed_kind::answered, about, turn_of_value(answer.view())});
-  return end_handler();
+  return run_outcome({deed_kind::answered, deed_of_request(message),
+                      answer.empty() ? 0 : turn_of_value(answer.view())});
+}
+
+session::turn_result instance_model::run_no_answer(const session::outgoing_message& message,
+                                                   bool may_have_run) {
+  return run_outcome(
+    {may_have_run ? deed_kind::unknown : deed_kind::not_run, deed_of_request(message)});
+}
+
+// -- giving up ------------------------------------------------------------------------------------
+
+auto instance_model::draw_messages(std::size_t most)
+  -> std::map<std::string, session::outgoing_message> {
+  const auto& table = turns_.rows().table();
+  std::vector<std::string> names;
+  for (const auto& [name, row] : table.all())
+    if (name.starts_with(session::outbox_prefix))
+      names.push_back(name);
+  std::map<std::string, session::outgoing_message> drawn;
+  for (; most > 0 && !names.empty(); --most) {
+    // The oldest is the one that blocks its lane.
+    const auto& name = names[random_.chance(30) ? 0 : random_.below(names.size())];
+    if (auto message = session::read_message(table, name))
+      drawn.emplace(name, std::move(*message));
+  }
+  return drawn;
+}
+
+void instance_model::cancel_something() {
+  for (const auto& [name, message] : draw_messages(1))
+    (void)turns_.rows().cancel("told", message.answer_id);
+}
+
+void instance_model::alert_operator() {
+  if (!all_.calm && random_.chance(10))
+    later(draw(random_, 0us, all_.how.hold), [](instance_model& self) { self.obey_operator(); });
+}
+
+void instance_model::obey_operator() {
+  using order_kind = session::message_order::kind;
+  const auto pick = random_.below(4);
+  session::message_order order{pick == 0   ? order_kind::retry
+                               : pick == 1 ? order_kind::erase
+                                           : order_kind::drop};
+  // A larger order may take several saves, and the deed must be in the one that erases its row.
+  const bool erases = order.action == order_kind::erase;
+  const auto messages = draw_messages(erases ? 1 : random_.between(1, 3));
+  for (const auto& [name, message] : messages)
+    order.ids.emplace(name, message.id);
+  if (all_.calm || messages.empty()
+      || !std::holds_alternative<std::size_t>(turns_.on_order(order).outcome))
+    return;
+  for (const auto& [name, message] : messages) {
+    all_.note(pick, owner_.home_.name() + " " + name_of_cell(where_.key) + " obeys order "
+                      + std::to_string(static_cast<int>(order.action)) + " about " + message.id
+                      + " of deed " + message.answer_id);
+    if (erases && !message.answered)
+      (void)record({deed_kind::erased, deed_of_request(message)});
+  }
+  settle_after(draw(random_, 0us, 300us));
 }
 
 } // namespace paxtor::sim

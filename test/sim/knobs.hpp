@@ -164,6 +164,8 @@ struct knobs {
   /// In runs that join: the cluster stays at feature level 1, where all nodes need the same ttl. An
   /// operator changes it now and then, and no cluster is founded again or restored.
   bool level_1 = false;
+  /// In the other runs: so many of the new builds have level 2. A restart may upgrade them again.
+  unsigned level_2_percent = 0;
 
   /// S6: the voters want an operator's certificate for operators' calls. Processes with odd numbers
   /// have none, and claim one in their frames. It follows from the seed's number: see knobs_of.
@@ -301,6 +303,7 @@ void knobs::each(Self& self, F&& f) {
   f("cell_io_max_us", self.cell_io_max);
   f("new_options_percent", self.new_options_percent);
   f("level_1", self.level_1);
+  f("level_2_percent", self.level_2_percent);
   f("require_operator", self.require_operator);
   f("load", self.load);
   f("salt", self.salt);

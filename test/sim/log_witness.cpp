@@ -71,10 +71,10 @@ verdict log_witness::apply(const paxos::entry& what) {
   if (what.unix_ms != 0)
     judged_.told().time_is_known();
   const bool was_blank = state_.standing().phase == registry::cluster_phase::blank;
+  const bool was_reaped = !state_.has_to_reap();
   if (!session::apply_entry(state_, {last_, upto_, what}, result))
     return {};
-  if (level() >= 2)
-    judged_.at_level_2(was_blank);
+  judged_.at_level(level(), was_blank);
   if (auto voters = paxos::configuration_of(what))
     voters_ = std::move(*voters);
   if (auto bad = check_level())
@@ -106,7 +106,7 @@ verdict log_witness::apply(const paxos::entry& what) {
     if (auto bad = judged_.placed_at_once(done, result))
       return bad;
   if (level() > 0)
-    if (auto bad = supervision_.applied(done, result, judged_.sessions(), level()))
+    if (auto bad = supervision_.applied(done, result, judged_.sessions(), level(), was_reaped))
       return bad;
   // R7; now and then, since it costs more than the entry.
   if (const auto& key = judged_.last_key(); !key.empty() && draw_of(last_) % 4 == 1)
@@ -133,8 +133,8 @@ verdict log_witness::check_rights(const registry::command& done) const {
   if (sender == nullptr || !no_operators_.contains(sender->node))
     return {};
   if (const auto call = registry::operator_call_of(done, sender->name); !call.empty())
-    return wrong("operators", "by entry " + to_string(last_) + ", " + sender->name
-                                + " may " + call + ", though it is no operator");
+    return wrong("operators", "by entry " + to_string(last_) + ", " + sender->name + " may " + call
+                                + ", though it is no operator");
   return {};
 }
 
@@ -153,6 +153,8 @@ verdict log_witness::look() {
     return wrong("level", "at level 0 an image is written that Paxtor 0.1.0 cannot read");
   if (level() == 1 && registry::version_of_image(image.view()) != registry::level_1_image)
     return wrong("level", "at level 1 an image is written that Paxtor 0.2.0 cannot read");
+  if (level() == 2 && registry::version_of_image(image.view()) != registry::level_2_image)
+    return wrong("level", "at level 2 an image is written that Paxtor 0.3.0 cannot read");
   if (draw % 32 == 0) {
     state_.check_all();
     registry::machine copy;

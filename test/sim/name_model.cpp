@@ -38,7 +38,7 @@ auto name_model::find(const term& name) const -> const life* {
 }
 
 verdict name_model::started_by_order(index at, session_id to, const registry::open_session& host,
-                                     const registry::start_singleton& what) {
+                                     const registry::start_singleton& what, bool for_message) {
   const auto& name = what.name.text();
   if (what.grant.value != at.value)
     return wrong("token order", name + " is started under token " + to_string(what.grant)
@@ -52,10 +52,15 @@ verdict name_model::started_by_order(index at, session_id to, const registry::op
                                 + ", which does not host " + what.spec.type);
   auto load =
     std::count_if(all_.begin(), all_.end(), [to](const auto& x) { return x.second.host == to; });
-  if (host.capacity != 0 && static_cast<std::uint64_t>(load) >= host.capacity)
+  // A singleton that moves had its place before a receiver took the spare room.
+  const bool has_spare_room = for_message || std::ranges::any_of(all_, [to](const auto& x) {
+                                return x.second.host == to && x.second.for_message;
+                              });
+  const auto spare = has_spare_room ? std::max<std::uint64_t>(host.capacity / 10, 1) : 0;
+  if (host.capacity != 0 && static_cast<std::uint64_t>(load) >= host.capacity + spare)
     return wrong("placement",
                  name + " is started at " + place_of(to, what.grant) + ", which has no room");
-  all_[name] = {to, what.grant, {}, what.spec};
+  all_[name] = {to, what.grant, {}, what.spec, for_message};
   touched_.insert(name);
   if (moving_.erase(name) == 0 && !failed_.contains(name) && votes(host))
     with_voters_.push_back(what);

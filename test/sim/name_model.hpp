@@ -31,6 +31,7 @@ public:
     token grant;
     local_actor_id actor; ///< not valid() while it starts
     registry::singleton_spec spec{};
+    bool for_message = false;
   };
 
   /// Null if no node has the singleton.
@@ -40,9 +41,11 @@ public:
   }
 
   /// `host`: what the session said of its node when it opened.
+  /// `for_message`: it may take the spare room of a full host (C18).
   [[nodiscard]] verdict started_by_order(index at, session_id to,
                                          const registry::open_session& host,
-                                         const registry::start_singleton& what);
+                                         const registry::start_singleton& what,
+                                         bool for_message = false);
 
   /// It moves, to a place that was chosen before it has ended.
   void moves(const term& name) { moving_.insert(name.text()); }

@@ -177,8 +177,12 @@ void name_user::resolve(Use what) {
 
 void name_user::use(const term& name, const registry::singleton_spec& spec, generator own) {
   auto& one = proxies_[{name, spec.type}];
-  if (!one)
-    one = std::make_shared<proxy>(*this, name, spec);
+  if (!one) {
+    auto wanted = spec;
+    // C18: as the handle that delivers durable messages.
+    wanted.for_message = all_.how.state && all_.how.rows_percent != 0 && own.chance(30);
+    one = std::make_shared<proxy>(*this, name, std::move(wanted));
+  }
   one->hold();
   if (own.chance(10))
     one->send_exit();
@@ -226,8 +230,7 @@ state_call name_user::draw_call(const term& name, generator& own) {
     call.expires_ms = home_.wall_ms() + own.below(5'000);
   // For a while, all nodes use the same few other keys.
   const auto period = micros(all_.events.now()) / static_cast<std::uint64_t>(all_.how.ttl.count());
-  call.key = call.own_key ? keys_.open(&name)
-                          : "common-" + std::to_string(period + own.below(3));
+  call.key = call.own_key ? keys_.open(&name) : "common-" + std::to_string(period + own.below(3));
   return call;
 }
 
@@ -251,9 +254,8 @@ void name_user::call_ended(std::uint64_t message, errc code) {
   }
   if (retry == nullptr)
     return handle->release();
-  home_.later(retry->pause, [handle, ended = std::move(ended)] {
-    handle->send(ended.call, ended.once);
-  });
+  home_.later(retry->pause,
+              [handle, ended = std::move(ended)] { handle->send(ended.call, ended.once); });
 }
 
 // -- links ----------------------------------------------------------------------------------------

@@ -92,7 +92,7 @@ void process::choose_build() {
   auto own = generator{random_}.fork();
   if (life_ == 1 ? own.chance(all_.how.new_build_percent)
                  : all_.clusters.current().log.is_in_use() && own.chance(60))
-    level_ = registry::newest_level;
+    level_ = own.chance(all_.how.level_2_percent) ? 2 : registry::newest_level;
 }
 
 duration process::choose_ttl(generator& random, bool anew) {

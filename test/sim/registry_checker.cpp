@@ -28,6 +28,9 @@ verdict registry_checker::applied(index at, const registry::command& what,
                    "entry " + to_string(at) + " took effect, and must not: " + describe(what));
     return {};
   }
+  const auto* use = std::get_if<registry::resolve>(&what);
+  resolved_for_message_ =
+    use != nullptr && use->spec.for_message ? std::optional{use->name} : std::nullopt;
   if (auto bad = events(what, at, out))
     return bad;
   if (const auto* step = std::get_if<registry::reap>(&what))
@@ -199,8 +202,10 @@ verdict registry_checker::looks_at_cells(index at, const registry::machine& stat
     auto owner = ownership_of(key);
     const auto record = state.ask(registry::query_name{key.second});
     // R10: an erase leaves an always-on singleton its record, and the same entry may place it anew.
+    // R9: a quarantined one keeps its record too.
     owner.certain = owner.certain || !record || (locks_.paused() && record->token == at.value)
-                    || (record->state == singleton_state::backing_off && record->session == 0);
+                    || (record->state == singleton_state::backing_off && record->session == 0)
+                    || record->state == singleton_state::quarantined;
     if (auto bad =
           cells_.look_at(at, key, state.ask(registry::query_state{key.first, key.second}), owner))
       return bad;
@@ -244,28 +249,31 @@ verdict registry_checker::effects(index at, const registry::outcome& out) {
 
 verdict registry_checker::effect_of(index at, const registry::effects_for& to,
                                     const registry::effect& what) {
-  return std::visit(cases{
-                      [&](const registry::lock_granted& x) {
-                        grants_.emplace_back(owner_id{to.session, x.actor}, x);
-                        return verdict{};
-                      },
-                      [&](const registry::start_singleton& x) {
-                        if (locks_.paused())
-                          return wrong("new cluster", x.name.text() + " is started before `begin`");
-                        const auto& host = sessions_.find(to.session)->what;
-                        if (auto bad = names_.started_by_order(at, to.session, host, x))
-                          return bad;
-                        return cells_.started(host, x, begins_);
-                      },
-                      [&](const registry::name_located& x) { return names_.located(x.where); },
-                      [](const registry::name_gone&) { return verdict{}; },
-                      [](const registry::name_pending&) { return verdict{}; },
-                      [&](const registry::hand_over& x) {
-                        names_.moves(x.name);
-                        return verdict{};
-                      },
-                    },
-                    what);
+  return std::visit(
+    cases{
+      [&](const registry::lock_granted& x) {
+        grants_.emplace_back(owner_id{to.session, x.actor}, x);
+        return verdict{};
+      },
+      [&](const registry::start_singleton& x) {
+        if (locks_.paused())
+          return wrong("new cluster", x.name.text() + " is started before `begin`");
+        const auto& host = sessions_.find(to.session)->what;
+        // B1: an order that was held back may be that of any resolve.
+        const bool for_message = level_ >= 3 && (begins_ || resolved_for_message_ == x.name);
+        if (auto bad = names_.started_by_order(at, to.session, host, x, for_message))
+          return bad;
+        return cells_.started(host, x, begins_);
+      },
+      [&](const registry::name_located& x) { return names_.located(x.where); },
+      [](const registry::name_gone&) { return verdict{}; },
+      [](const registry::name_pending&) { return verdict{}; },
+      [&](const registry::hand_over& x) {
+        names_.moves(x.name);
+        return verdict{};
+      },
+    },
+    what);
 }
 
 void registry_checker::keep_versions(index at) {

@@ -43,10 +43,12 @@ public:
   [[nodiscard]] verdict looks_at(const registry::machine& state, const std::string& key) const;
   /// Compares the cells that entry `at` may have changed. REQUIRES: after every entry.
   [[nodiscard]] verdict looks_at_cells(index at, const registry::machine& state);
-  /// C7: the cluster is at level 2. `founded`: it begins there, with a larger quota.
-  void at_level_2(bool founded) {
-    cells_.keep_reserve();
-    if (founded)
+  /// The cluster is at this feature level.
+  /// C7: one that is `founded` at level 2 or above has a larger quota.
+  void at_level(std::uint64_t level, bool founded) {
+    level_ = level;
+    cells_.use_level(level);
+    if (founded && level >= 2)
       cells_.set_quota(std::uint64_t{8} << 30U);
   }
 
@@ -94,6 +96,9 @@ private:
   bool took_effect_ = false;
   /// B1: the entry is the cluster's `begin`.
   bool begins_ = false;
+  /// C18: the entry resolves this name for a durable message.
+  std::optional<term> resolved_for_message_;
+  std::uint64_t level_ = 0;
   versions reads_;
   std::uint64_t applied_ = 0;
   std::uint64_t deadlocks_ = 0;

@@ -93,9 +93,10 @@ std::string summary(const stats& all, std::size_t findings, double seconds) {
          + " refused for room, " + n(all.states_loaded) + " loads by hosts, " + n(all.state_answers)
          + " answers (" + n(all.repeats) + " to repeats), " + n(all.alarms) + " alarms, "
          + n(all.turns_undone) + " turns undone, " + n(all.row_effects)
-         + " answers to durable messages and named alarms, " + n(all.clock_jumps)
-         + " jumps of wall clocks, " + n(all.cell_writes) + " writes of cell stores, "
-         + n(all.cell_copies) + " copies of them, " + n(all.repairs) + " repairs\n";
+         + " answers to durable messages and named alarms, " + n(all.requests_given_up)
+         + " messages and jobs given up, " + n(all.clock_jumps) + " jumps of wall clocks, "
+         + n(all.cell_writes) + " writes of cell stores, " + n(all.cell_copies)
+         + " copies of them, " + n(all.repairs) + " repairs\n";
   out += "checked: " + n(all.grants) + " grants (" + n(all.overlaps_exempted)
          + " overlaps of a frozen owner), " + n(all.requests) + " requests, " + n(all.slots_chosen)
          + " slots, " + n(all.images_compared) + " registry images, " + n(all.durability_checked)

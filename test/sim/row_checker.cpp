@@ -1,6 +1,7 @@
 #include "test/sim/row_checker.hpp"
 
 #include "libpaxtor/base/codec.hpp"
+#include "libpaxtor/session/durable/outgoing_message.hpp"
 #include "libpaxtor/session/durable/row_table.hpp"
 
 namespace paxtor::sim {
@@ -11,48 +12,121 @@ deed_id row_checker::did(const deed& done) {
 }
 
 verdict row_checker::saved(cluster_id cluster, const cell_change& change) {
+  const state_checker::place where{cluster, change.key};
   if (change.by_operator)
-    done_.erase({cluster, change.key});
-  const auto part = change.written.find(deed_row);
-  session::stored_row row;
-  if (part == change.written.end() || !paxtor::decode(part->second.view(), row))
-    return {};
+    cells_.erase(where);
   std::set<deed_id> added;
-  for (auto id = turn_of_value(row.content.view()); id != 0 && !saved_.contains({cluster, id});
-       id = deeds_.at(id).parent)
-    added.insert(id);
+  const auto part = change.written.find(deed_row);
+  if (session::stored_row row;
+      part != change.written.end() && paxtor::decode(part->second.view(), row))
+    for (auto id = turn_of_value(row.content.view()); id != 0 && !saved_.contains({cluster, id});
+         id = deeds_.at(id).parent)
+      added.insert(id);
   for (const auto id : added)
-    if (auto bad = judge({cluster, change.key}, id))
+    if (auto bad = judge(where, id))
       return bad;
-  return {};
+  return judge_outbox(where, change.written);
+}
+
+verdict row_checker::job_begins(cluster_id cluster, deed_id job) {
+  auto& known = fates_[{cluster, job}];
+  known.job_has_begun = true;
+  if (known.outcome != deed::kind::not_run)
+    return {};
+  return wrong("exactly once", "the job of deed " + std::to_string(job)
+                                 + " begins, but its sender has saved that it never will");
 }
 
 verdict row_checker::judge(const state_checker::place& where, deed_id id) {
   const auto& done = deeds_.at(id);
-  const auto fault = [&](const char* text) {
-    return wrong("exactly once", "deed " + std::to_string(id) + " of " + name_of_cell(where.key)
-                                   + ", about deed " + std::to_string(done.about) + ", " + text);
-  };
   saved_.emplace(where.cluster, id);
+  if (done.what == deed::kind::sent)
+    cells_[where].open_requests.insert(id);
   if (done.what == deed::kind::sent || done.what == deed::kind::alarm_set)
     return {};
+  const char* fault = nullptr;
   if (!saved_.contains({where.cluster, done.about}))
-    return fault("is saved before its cause");
-  if (!done_[where].emplace(done.what, done.about).second)
-    return fault("takes effect a second time");
-  if (done.what == deed::kind::received) {
-    const auto before = deeds_.at(done.about).about;
-    ever_received_.emplace(where.cluster, done.about);
-    return before == 0 || ever_received_.contains({where.cluster, before})
-             ? verdict{}
-             : fault("overtakes an earlier message");
+    fault = "is saved before its cause";
+  else if (done.what != deed::kind::received && done.what != deed::kind::rang)
+    fault = judge_outcome(where, done);
+  else if (!cells_[where].taken.insert(done.about).second)
+    fault = "takes effect a second time";
+  else if (done.what == deed::kind::received)
+    fault = judge_receipt(where, done.about);
+  else
+    ++effects_;
+  if (fault == nullptr)
+    return {};
+  return wrong("exactly once", "deed " + std::to_string(id) + " of " + name_of_cell(where.key)
+                                 + ", about deed " + std::to_string(done.about) + ", " + fault);
+}
+
+const char* row_checker::judge_receipt(const state_checker::place& where, deed_id message) {
+  auto& known = fates_[{where.cluster, message}];
+  known.receiver = where;
+  if (known.outcome == deed::kind::not_run)
+    return "runs, but its sender has saved that it never will";
+  if (known.is_overtaken && known.outcome != deed::kind::unknown
+      && known.outcome != deed::kind::erased)
+    return "runs after a later message";
+  for (auto id = deeds_.at(message).about; id != 0; id = deeds_.at(id).about) {
+    auto& earlier = fates_[{where.cluster, id}];
+    if (earlier.receiver || earlier.is_overtaken)
+      break;
+    // The receiver hears of a withdrawal before the sender has the outcome.
+    if (!earlier.is_withdrawn
+        && earlier.outcome.value_or(deed::kind::answered) == deed::kind::answered)
+      return "overtakes an earlier message";
+    earlier.is_overtaken = true;
   }
-  ++effects_;
-  if (done.what == deed::kind::answered
+  return nullptr;
+}
+
+const char* row_checker::judge_outcome(const state_checker::place& where, const deed& done) {
+  auto& known = fates_[{where.cluster, done.about}];
+  if (std::exchange(known.outcome, done.what))
+    return "is a second outcome";
+  cells_[where].open_requests.erase(done.about);
+  ++(done.what == deed::kind::answered ? effects_ : given_up_);
+  // A receiver that an operator has erased does not know what it has run.
+  const bool has_run =
+    known.job_has_begun || (known.receiver && cells_[*known.receiver].taken.contains(done.about));
+  if (done.what == deed::kind::not_run && has_run)
+    return "says that it has not run, but it has";
+  if (done.answer != 0
       && (!saved_.contains({where.cluster, done.answer})
           || deeds_.at(done.answer).about != done.about))
-    return fault("has an answer that the receiver has not saved for it");
-  return {};
+    return "has an answer that the receiver has not saved for it";
+  return nullptr;
+}
+
+verdict row_checker::judge_outbox(const state_checker::place& where,
+                                  const registry::cell_parts& written) {
+  auto& cell = cells_[where];
+  for (const auto& [name, bytes] : written) {
+    if (!name.starts_with("out:"))
+      continue;
+    cell.open_rows.erase(name);
+    session::stored_row row;
+    session::outgoing_message message;
+    if (!paxtor::decode(bytes.view(), row) || !paxtor::decode(row.content.view(), message)
+        || message.answered)
+      continue;
+    const auto id = cell.open_rows[name] = std::stoull(message.answer_id);
+    if (message.withdrawn != session::withdrawal::none)
+      fates_[{where.cluster, id}].is_withdrawn = true;
+  }
+  const auto fault = [&](deed_id id, const char* text) {
+    return wrong("exactly once", "the request of deed " + std::to_string(id) + " of "
+                                   + name_of_cell(where.key) + text);
+  };
+  auto without_row = cell.open_requests;
+  for (const auto& [name, id] : cell.open_rows)
+    if (without_row.erase(id) == 0)
+      return fault(id, " is in the outbox, but awaits no outcome");
+  return without_row.empty()
+           ? verdict{}
+           : fault(*without_row.begin(), " has left the outbox without an outcome");
 }
 
 } // namespace paxtor::sim

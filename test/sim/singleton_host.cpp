@@ -22,7 +22,8 @@ session::peer_id peer_of(process_number node, std::uint64_t link) {
 session::host_limits limits_of(const knobs& how, std::uint64_t capacity) {
   // Few at once, so that other inputs come between those of one kind.
   const auto idle_when_full = how.hold / 4 + how.delay_max * 8;
-  return {how.ttl, how.ttl, how.reaped_at_once, how.reaped_at_once, capacity, idle_when_full};
+  return {how.ttl,  how.ttl,        how.reaped_at_once, how.reaped_at_once,
+          capacity, idle_when_full, idle_when_full};
 }
 
 } // namespace

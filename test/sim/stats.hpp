@@ -58,6 +58,7 @@ struct stats {
   std::uint64_t repeats = 0;
   std::uint64_t alarms = 0;
   std::uint64_t row_effects = 0;
+  std::uint64_t requests_given_up = 0;
 
   /// Calls `f(name, number)` for each.
   template <class Self, class F>
@@ -113,6 +114,7 @@ struct stats {
     f("repeats", self.repeats);
     f("alarms", self.alarms);
     f("row_effects", self.row_effects);
+    f("requests_given_up", self.requests_given_up);
   }
 };
 

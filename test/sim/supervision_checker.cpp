@@ -40,7 +40,8 @@ auto supervision_checker::find(const registry::origin& from, const term& name, t
 }
 
 verdict supervision_checker::applied(const registry::command& command, const registry::outcome& out,
-                                     const session_model& sessions, std::uint64_t level) {
+                                     const session_model& sessions, std::uint64_t level,
+                                     bool was_reaped) {
   // Level 2 forgets what level 1 has guessed.
   if (level >= 2 && !std::exchange(blames_by_report_, true))
     for (auto& [name, known] : records_)
@@ -49,8 +50,9 @@ verdict supervision_checker::applied(const registry::command& command, const reg
     !out.answers.empty() && out.answers.front().what.code == registry::status::ok;
   if (const auto* step = std::get_if<registry::advance_clock>(&command))
     clock_ms_ += step->elapsed_ms;
+  // A stop that comes before the registry has counted the crash prevents the quarantine.
   if (accepted)
-    on_command(command);
+    on_command(command, level >= 3 && was_reaped);
   // Even if it is refused, a resolve with another type clears a dormant record.
   if (const auto* use = std::get_if<registry::resolve>(&command))
     if (const auto known = records_.find(use->name);
@@ -90,7 +92,7 @@ verdict supervision_checker::ordered(const registry::outcome& out, bool begins) 
   return {};
 }
 
-void supervision_checker::on_command(const registry::command& command) {
+void supervision_checker::on_command(const registry::command& command, bool stop_keeps_quarantine) {
   if (const auto* start = std::get_if<registry::started>(&command)) {
     if (auto* known = find(start->from, start->name, start->grant)) {
       known->failed_on.clear();
@@ -107,10 +109,12 @@ void supervision_checker::on_command(const registry::command& command) {
       known->reported = true;
   } else if (const auto* order = std::get_if<registry::control>(&command)) {
     auto& known = records_[order->name];
-    known.crashes = 0;
+    const bool stops = order->action == registry::control_action::stop
+                       || order->action == registry::control_action::erase;
+    if (!stops || !stop_keeps_quarantine || known.crashes < 2)
+      known.crashes = 0;
     known.leaves = {};
-    if (order->action == registry::control_action::stop
-        || order->action == registry::control_action::erase) {
+    if (stops) {
       known.stopping = true;
       always_on_.erase(order->name);
     }

@@ -18,15 +18,18 @@ inline constexpr const char* crashed_by_singleton = "killed by signal 6 (SIGABRT
 /// Judges the supervision of singletons from the log's commands and orders alone:
 /// - R5: a failed start is tried on another host, and a drain halts when a move fails.
 /// - R9: a singleton that has crashed two hosts in a row is not started for 30 s. From level 2
-///   on, a crash is what a report says, and no singleton is quarantined without one.
+///   on, a crash is what a report says, and no singleton is quarantined without one. From level 3
+///   on, a stop or an erase does not end a quarantine.
 /// - R10: an always-on singleton is never forgotten, and waits only while no node can host it.
 ///
 /// Where the log does not show enough, it demands nothing.
 class supervision_checker {
 public:
   /// REQUIRES: every command from feature level 1 on, in order. `sessions` has seen this one.
+  /// `was_reaped`: before it, the registry had finished the end of every session (S5).
   [[nodiscard]] verdict applied(const registry::command& command, const registry::outcome& out,
-                                const session_model& sessions, std::uint64_t level);
+                                const session_model& sessions, std::uint64_t level,
+                                bool was_reaped = true);
   /// B1: a `begin` entry gives the orders that were held back. A stop before it still holds.
   [[nodiscard]] verdict began(const registry::outcome& out) { return ordered(out, true); }
   [[nodiscard]] verdict looks(const registry::machine& state, const session_model& sessions) const;
@@ -54,7 +57,7 @@ private:
   /// The record that a host's report is about, or null if the report is old.
   [[nodiscard]] record* find(const registry::origin& from, const term& name, token grant);
   [[nodiscard]] verdict ordered(const registry::outcome& out, bool begins);
-  void on_command(const registry::command& command);
+  void on_command(const registry::command& command, bool stop_keeps_quarantine);
   void on_session_end(const registry::session_closed& end, std::uint64_t culprit_hash);
   [[nodiscard]] verdict on_start_order(session_id host, const registry::start_singleton& order,
                                        bool begins);

@@ -115,6 +115,20 @@ TEST_CASE("supervision checker: at level 2 a crash counts at any age, but only w
   }
 }
 
+TEST_CASE("supervision checker: from level 3 on, a stop does not end a quarantine") {
+  for (const std::uint64_t level : {2U, 3U}) {
+    history log;
+    log.level = level;
+    for (std::uint64_t host = 1; host <= 2; ++host) {
+      CHECK_FALSE(log.objects_to_start(host));
+      CHECK_FALSE(log.objects(singleton_crashed{log.failure_on(host).from, log.name, token{host}}));
+      log.crash(host);
+    }
+    CHECK_FALSE(log.objects(control{{}, log.name, control_action::stop, {}}));
+    CHECK(log.objects_to_start(3) == (level == 3));
+  }
+}
+
 TEST_CASE("supervision checker: an always-on singleton must not be forgotten") {
   history log;
   log.spec.activate = activation::always;

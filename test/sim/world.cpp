@@ -346,6 +346,7 @@ void world::count() {
     c.deadlocks += cluster.log.judged().deadlocks();
   }
   c.row_effects = all_.rows.effects_checked();
+  c.requests_given_up = all_.rows.given_up();
   c.saves_checked = all_.states.saves_checked();
   c.state_answers = all_.states.answers_checked();
   c.messages_to_names = all_.letters.handled_count();

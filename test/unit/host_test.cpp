@@ -348,6 +348,16 @@ TEST_CASE("C5: an instance is not passivated if its alarm is due within the idle
   CHECK(passivates({.due_ms = 0, .now_ms = 100'000}));
 }
 
+TEST_CASE("C18: a singleton in the spare room leaves it soon after its last message") {
+  fixture f{{.capacity = 1}};
+  f.start({.idle_timeout = 1h});
+  f.start({.idle_timeout = 1h}, 2);
+  f.ask(alice, 2);
+  f.pass(100ms);
+  f.host.on_idle_checked(f.now, f.take_one<out::check_idle>().instance, false);
+  CHECK(f.take_one<out::handing_over>().instance == second);
+}
+
 TEST_CASE("C5: a full host passivates its longest unused instances, until a tenth is free") {
   fixture f{{.capacity = 20}};
   const auto passivated_after = [&f](duration time) {

@@ -126,7 +126,7 @@ std::vector<answer_sample> answers() {
     {event_list{{freed}, 8, 9, 10, 11},
      "920c95919c070101ce00011170a13195a26e31020304a26d650802a673696c656e74cd012ccd02580e08090b0a"},
     {key_history{"1", {past}, true, at},
-     "920d94a131919ca26e31020304a26d650802ce00011170ce0001129ccd012c01a4646f6e65c3ce00011170"},
+     "920d95a131919ca26e31020304a26d650802ce00011170ce0001129ccd012c01a4646f6e65c3ce0001117090"},
     {backup_part{
        voter_id{1}, slot{2}, slot{3}, paxtor::index{4}, 5, 6, blob{"c"}, slot{7}, {blob{"v"}}, {}},
      "920e9a010203040506c401630791c40176c400"},
@@ -194,6 +194,7 @@ std::vector<sample> samples() {
      "920c97010305a0a16400c3"},
     {singleton_crashed{from, name, token{11}}, "92189393cd012cce0001117007a75b2261222c315d0b"},
     {record_backup{from}, "92199193cd012cce0001117007"},
+    {record_order{from, name, "drop"}, "921a9393cd012cce0001117007a75b2261222c315da464726f70"},
     {drain{from, "n1", false}, "920d9393cd012cce0001117007a26e31c2"},
     {reap{40}, "920e9128"},
     {set_level{1, ballot{4, voter_id{5}}, true}, "920f9301920405c3"},

@@ -61,6 +61,57 @@ TEST_CASE("R9: two reported crashes quarantine an old singleton, and none of its
   CHECK(w.query(query_counts{}).quarantined == 1);
 }
 
+TEST_CASE("R9: from level 3 on, neither a stop nor an erase ends a quarantine") {
+  for (const auto action : {control_action::stop, control_action::erase})
+    for (const auto level : {crash_report_level, lasting_quarantine_level}) {
+      crash_world w{4, false, level};
+      w.run("poison", job(activation::always));
+      w.crash("poison");
+      w.crash("poison");
+      w.order(action, "poison");
+      w.check_image();
+      CHECK((w.state("poison") == "quarantined") == (level == lasting_quarantine_level));
+      if (level != lasting_quarantine_level)
+        continue;
+      CHECK(w.use("poison").code == status::quarantined);
+      w.pass(first_quarantine_ms + 500);
+      w.settle();
+      // Only a stop turns it off.
+      CHECK(w.state("poison") == (action == control_action::stop ? "absent" : "running"));
+      w.use("poison");
+      w.settle();
+      w.crash("poison");
+      CHECK(w.state("poison") == "quarantined");
+    }
+}
+
+TEST_CASE("R9: the alarm of a singleton that was stopped in quarantine waits until it is used") {
+  for (const auto activate : {activation::usual, activation::always}) {
+    crash_world w{0, false, lasting_quarantine_level};
+    for (const std::string name : {"h1", "h2", "h3"}) {
+      const std::vector<std::string> types{"job", schema_tag("job", 1)};
+      const auto node = w.nodes[name] = node_id{w.next_node++};
+      w.hosts[name] =
+        w.ask(open_session{node, 1, name, {}, types, {}, 0, sha256(w.secret())}).opened;
+    }
+    w.run("poison");
+    w.ask(save{.from = w.from(w.hosts.at(w.host("poison"))),
+               .key = key("poison"),
+               .grant = token{w.report("poison").token},
+               .schema = 1,
+               .alarm_ms = 5});
+    w.crash("poison");
+    w.crash("poison");
+    w.order(control_action::stop, "poison");
+    CHECK(w.use("poison").code == status::quarantined);
+    CHECK(w.query(query_counts{}).alarms == 0);
+    w.use("poison", job(activate));
+    w.pass(first_quarantine_ms + 500);
+    w.use("poison");
+    CHECK(w.query(query_counts{}).alarms == 1);
+  }
+}
+
 TEST_CASE("R9: a host's own crash report counts without a guardian") {
   crash_world w{3};
   w.use("constructor");

@@ -96,6 +96,13 @@ TEST_CASE("S6: only an operator may record a backup") {
         == texts{"alice: record a backup", "call"});
 }
 
+TEST_CASE("S6: only an operator may drop messages") {
+  guarded_lessor leader{true, registry::message_orders_level};
+  const registry::record_order order{{}, term::from_canonical("1"), "drop 1 message"};
+  CHECK(proposed(leader.send_command(client, order))
+        == texts{": change the messages of singleton 1"});
+}
+
 TEST_CASE("S6: the record of a refusal names the certificate") {
   const auto out =
     guarded_lessor{}.send_command({node, "", "jobs"}, registry::drain{{}, "other", true});

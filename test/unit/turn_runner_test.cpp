@@ -102,6 +102,11 @@ struct turn_world : session::turn_driver {
                          const blob& /*answer*/) override {
     return code();
   }
+  turn_result run_no_answer(const session::outgoing_message& /*message*/,
+                            bool /*may_have_run*/) override {
+    return code();
+  }
+  bool recall_job(const std::string& /*id*/) override { return false; }
   turn_result run_action(reply_id action) override { return actions.extract(action).mapped()(); }
   void drop_action(reply_id action) override { actions.erase(action); }
   void keep_requests() override {}

@@ -44,6 +44,9 @@ std::string sentence(const event& what) {
              + printable(what.detail);
     case event_kind::singleton_quarantined:
       return "singleton " + key + ": " + printable(what.detail);
+    case event_kind::message_order:
+      return "singleton " + key + ": an operator on node " + node + " asks to "
+             + printable(what.detail);
     case event_kind::node_joined:
       return "node " + node + " has joined";
     case event_kind::node_ended:

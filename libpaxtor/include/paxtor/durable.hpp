@@ -94,11 +94,15 @@ struct durable_options {
 /// Says which handler of `on_answer` gets an answer. That handler can read `id` by `answer_id`.
 struct answer_to {
   answer_to(const char* name) : handler(name) {}
-  answer_to(std::string name, std::string answer_id = {})
-      : handler(std::move(name)), id(std::move(answer_id)) {}
+  answer_to(std::string name, std::string answer_id = {},
+            std::optional<std::chrono::milliseconds> answer_timeout = std::nullopt)
+      : handler(std::move(name)), id(std::move(answer_id)), timeout(answer_timeout) {}
 
   std::string handler;
   std::string id;
+  /// After this time, the request or job is given up as by `cancel_request`. The error for one that
+  /// has not run is then `timed_out`. At least 1 ms.
+  std::optional<std::chrono::milliseconds> timeout{};
 };
 
 /// How many more bytes a singleton may save. The first is as of the struct's last save.
@@ -224,6 +228,12 @@ public:
     if constexpr (decltype(detail::check_request<caf::actor, Args...>())::value)
       queue_job(job, caf::make_message(std::forward<Args>(args)...));
   }
+  /// Gives up the durable requests and jobs that have this handler and id, and have had no answer.
+  /// Returns whether there was one. Each still gets exactly one outcome, in a later turn:
+  /// - its answer, if it has run already;
+  /// - the error `not_delivered`, if it has not run and never will;
+  /// - the error `outcome_unknown`, if 5 s have not been enough to find that out.
+  bool cancel_request(const answer_to& answer);
   /// Sets the handlers of the answers with this name. Call it in the actor's function, because an
   /// answer may reach a later instance. If they throw, their changes are undone, and they rerun.
   template <class OnValue>

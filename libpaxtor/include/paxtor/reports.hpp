@@ -645,6 +645,7 @@ enum class event_kind : std::uint8_t {
   singleton_quarantined,  ///< `key` is not started for now: `detail`
   operator_call,          ///< the operator `who.note` has asked on `who.node` for `detail`
   operator_call_refused,  ///< `who.node` was refused `detail`; `who.note` names its certificate
+  message_order,          ///< an operator on `who.node` has ordered `detail` for `key`'s messages
 };
 
 /// Something that the log decided. Every voter tells the same of it.
@@ -704,8 +705,10 @@ struct key_history {
   bool more = false;              ///< there were earlier ones
   /// How far back the voter that answered knows everything. None: it knows nothing yet.
   std::optional<wall_time> known_since{};
+  /// The events of the kind `message_order`, latest first.
+  std::vector<event> orders{};
   bool operator==(const key_history&) const = default;
-  void fields(auto& archive) { archive(key, owners, more, known_since); }
+  void fields(auto& archive) { archive(key, owners, more, known_since, orders); }
 };
 
 /// As in JSON: "process_died", "held", "running", "waiting".

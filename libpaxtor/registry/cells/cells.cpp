@@ -92,12 +92,47 @@ std::vector<spill_change> plan_parts(index at, const kept_cell& before, const sa
   return changes;
 }
 
+/// What operators read while a stopped singleton cannot say so itself.
+constexpr const char* stopped_with_messages =
+  "it is stopped, so its messages wait until a call starts it";
+
 } // namespace
 
 void cells::use_level(std::uint64_t level) {
   level_ = level;
   if (level >= stored_cells_level)
     cache_.allow_merges();
+}
+
+refusal cells::check_room(const registry::save& cmd, std::size_t size_before,
+                          std::size_t size_after) const {
+  const bool exists = size_before != 0;
+  const auto total = cache_.totals().bytes - size_before + size_after;
+  // C18: a message frees its room only after its receiver has saved.
+  const auto credit = level_ >= save_credit_level && !canary("QUOTA_BLOCKS_MESSAGES")
+                        ? std::min<std::uint64_t>(cmd.credit, size_after)
+                        : 0;
+  const bool grows = size_after > size_before + credit;
+  // A handler that sends the next message grows by more than its own has freed.
+  const auto overdraft = credit != 0 ? quota_ / 20 : 0;
+  if (total > quota_ + overdraft && (grows || canary("FULL_REFUSES_ALL")))
+    return {status::full, "the saved state has reached its quota of " + std::to_string(quota_)
+                            + " bytes; see paxtor state list, erase and quota"};
+
+  // Work that is under way can then finish. An import checks the quota before it begins.
+  if (!exists && !cmd.by_operator && credit == 0 && level_ >= quota_reserve_level
+      && total > quota_ - quota_ / 20 && !canary("NEW_KEYS_TAKE_ALL"))
+    return {status::full, "the saved state has reached 95 % of its quota of "
+                            + std::to_string(quota_)
+                            + " bytes, and the rest is for keys that have state already; see "
+                              "paxtor state list, erase and quota"};
+
+  if (grows && cmd.room >= (exists ? disk_room::none : disk_room::low)
+      && level_ >= stored_cells_level && !canary("DISKS_FILL_UP"))
+    return {status::full, std::string{"a voter's disk is nearly full, so the saved state "}
+                            + (exists ? "may not grow" : "takes no new keys")
+                            + "; paxtor status names the voter"};
+  return {};
 }
 
 refusal cells::write(index at, std::uint64_t now_ms, const registry::save& cmd,
@@ -124,26 +159,10 @@ refusal cells::write(index at, std::uint64_t now_ms, const registry::save& cmd,
   if (cmd.by_operator && !is_well_formed(cmd.kind, after))
     return {status::invalid, "a singleton's state needs its type and schema, and for an alarm the "
                              "spec of that type; take them from paxtor state export"};
-  const auto size_before = exists ? quota_size(cmd.key, before) : 0;
-  const auto size_after = quota_size(cmd.key, after);
-  if (cache_.totals().bytes - size_before + size_after > quota_
-      && (size_after > size_before || canary("FULL_REFUSES_ALL")))
-    return {status::full, "the saved state has reached its quota of " + std::to_string(quota_)
-                            + " bytes; see paxtor state list, erase and quota"};
-
-  // Work that is under way can then finish. An import checks the quota before it begins.
-  if (!exists && !cmd.by_operator && level_ >= quota_reserve_level
-      && cache_.totals().bytes + size_after > quota_ - quota_ / 20 && !canary("NEW_KEYS_TAKE_ALL"))
-    return {status::full, "the saved state has reached 95 % of its quota of "
-                            + std::to_string(quota_)
-                            + " bytes, and the rest is for keys that have state already; see "
-                              "paxtor state list, erase and quota"};
-
-  if (size_after > size_before && cmd.room >= (exists ? disk_room::none : disk_room::low)
-      && level_ >= stored_cells_level && !canary("DISKS_FILL_UP"))
-    return {status::full, std::string{"a voter's disk is nearly full, so the saved state "}
-                            + (exists ? "may not grow" : "takes no new keys")
-                            + "; paxtor status names the voter"};
+  if (auto refused =
+        check_room(cmd, exists ? quota_size(cmd.key, before) : 0, quota_size(cmd.key, after));
+      refused.code != status::ok)
+    return refused;
 
   after.content.version = at;
   after.at = now_ms;
@@ -229,8 +248,29 @@ void cells::set_awake(const term& name, bool awake) {
 }
 
 void cells::set_stopped(const term& name, bool stopped) {
-  if (const auto* known = find(state_kind::singleton, name); known && known->stopped != stopped)
-    amend(name, [stopped](kept_cell& kept) { kept.stopped = stopped; });
+  const auto* known = find(state_kind::singleton, name);
+  if (known == nullptr || known->stopped == stopped)
+    return;
+  // Its next instance replaces the text.
+  const bool strands_messages = stopped && level_ >= message_orders_level
+                                && known->content.extension && has_messages(name)
+                                && !canary("STOP_HIDES_MESSAGES");
+  amend(name, [stopped, strands_messages](kept_cell& kept) {
+    kept.stopped = stopped;
+    if (strands_messages && kept.content.extension)
+      kept.content.extension->stuck = stopped_with_messages;
+  });
+}
+
+bool cells::has_messages(const term& name) const {
+  const auto& kept = *cache_.find(state_kind::singleton, name, true);
+  const auto first = kept.content.parts.lower_bound(outbox_prefix);
+  bool found = first != kept.content.parts.end() && first->first.starts_with(outbox_prefix);
+  cache_.scan_parts(kept.spill, outbox_prefix, {}, false, [&found](const cell_row&) {
+    found = true;
+    return false;
+  });
+  return found;
 }
 
 bool cells::wakes_for_expiry() const {

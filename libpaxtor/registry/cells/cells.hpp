@@ -106,6 +106,11 @@ public:
   [[nodiscard]] bool load(image_reader& in);
 
 private:
+  /// C7, D5: the quota and the disks. The sizes are the cell's `quota_size`, or 0 without a cell.
+  [[nodiscard]] refusal check_room(const registry::save& cmd, std::size_t size_before,
+                                   std::size_t size_after) const;
+  /// REQUIRES: the singleton has a cell.
+  [[nodiscard]] bool has_messages(const term& name) const;
   void discard_spill(const kept_cell& kept);
   /// Changes a singleton's cell without a save. REQUIRES: it has one.
   void amend(const term& name, const std::function<void(kept_cell&)>& change);

@@ -145,6 +145,17 @@ void event_recorder::called(const record_call& call, session_id caller) {
   }
 }
 
+void event_recorder::ordered(const record_order& order, session_id caller) {
+  if (now_ == 0)
+    return;
+  count();
+  if (auto* made = make(event_kind::message_order)) {
+    made->key = order.key.text();
+    made->who = describe({caller, {}}, {});
+    made->detail = order.order;
+  }
+}
+
 void event_recorder::save(image_writer& out) const {
   out.number(now_);
   out.number(number_);

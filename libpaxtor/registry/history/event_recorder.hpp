@@ -95,6 +95,8 @@ public:
   void voters_are(std::string names);
   /// S6. `caller` is not valid() if the node has no session.
   void called(const record_call& call, session_id caller);
+  /// C17. It is recorded even when the budget is spent.
+  void ordered(const record_order& order, session_id caller);
 
   /// False: events are counted as ever, but not made. For who wants the state alone.
   void tell(bool on) { telling_ = on; }

@@ -16,7 +16,10 @@ bool may_read(const cell_cache& cache, const Command& cmd) {
   if constexpr (std::is_same_v<Command, save>)
     return cache.needs_read(cmd.kind, cmd.key) || cache.has_spill(cmd.kind, cmd.key);
   else if constexpr (requires { cmd.from, cmd.name; })
-    return !std::is_same_v<Command, forget> && cache.needs_read(state_kind::singleton, cmd.name);
+    return !std::is_same_v<Command, forget>
+           && (cache.needs_read(state_kind::singleton, cmd.name)
+               || (std::is_same_v<Command, control>
+                   && cache.has_spill(state_kind::singleton, cmd.name)));
   // These place any singletons, or count alarms.
   else if constexpr (requires { cmd.from; })
     return std::disjunction_v<std::is_same<Command, drain>, std::is_same<Command, rebalance>,

@@ -22,6 +22,13 @@ bool is_readable(std::uint64_t version) {
          || (version >= level_0_image && version <= image_version);
 }
 
+/// The version that is written at a feature level, unless a cluster serves at level 0.
+std::uint64_t image_of_level(std::uint64_t level) {
+  if (level >= save_credit_level)
+    return level_3_image;
+  return level >= own_ttl_level ? level_2_image : level_1_image;
+}
+
 /// What an image has before its tables.
 struct image_front {
   std::uint64_t level = 0;
@@ -44,7 +51,7 @@ std::optional<image_front> load_front(image_reader& in, bool with_rows) {
     front.level = in.number_upto(newest_level);
     front.phase = static_cast<cluster_phase>(
       in.number_upto(static_cast<std::uint64_t>(cluster_phase::restored)));
-    if ((front.level >= own_ttl_level) != in.has(level_2_image))
+    if (image_of_level(front.level) != version)
       return std::nullopt;
     if ((front.level == 0) != (front.phase == cluster_phase::legacy)
         && !canary("IMAGE_ABOVE_LEVEL"))
@@ -94,7 +101,7 @@ std::string machine::impl::save(image_scope scope, std::size_t most_bytes) const
     out.number(level_0_image);
     out.version_is(level_0_image);
   } else {
-    const auto version = level >= own_ttl_level ? level_2_image : level_1_image;
+    const auto version = image_of_level(level);
     out.number(version);
     out.version_is(version);
     out.number(level);

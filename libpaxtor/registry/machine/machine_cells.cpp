@@ -133,4 +133,14 @@ void machine::impl::repeat(const record_backup& /*cmd*/, const session& /*from*/
   accept_with(reply, ask(query_counts{}, {}));
 }
 
+void machine::impl::run(index /*at*/, session& from, const record_order& cmd, answer& reply,
+                        effect_list& /*out*/) {
+  events.ordered(cmd, from.id);
+  repeat(cmd, from, reply);
+}
+
+void machine::impl::repeat(const record_order& /*cmd*/, const session& /*from*/, answer& reply) {
+  accept_with(reply, control_report{});
+}
+
 } // namespace paxtor::registry

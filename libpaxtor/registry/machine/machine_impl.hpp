@@ -82,6 +82,8 @@ struct machine::impl {
   void repeat(const set_quota& cmd, const session& from, answer& reply) const;
   void run(index at, session& from, const record_backup& cmd, answer& reply, effect_list& out);
   void repeat(const record_backup& cmd, const session& from, answer& reply) const;
+  void run(index at, session& from, const record_order& cmd, answer& reply, effect_list& out);
+  static void repeat(const record_order& cmd, const session& from, answer& reply);
   [[nodiscard]] refusal check_lock_writer(const session& from, const registry::save& cmd) const;
 
   /// Every other command goes to the one table that applies it.

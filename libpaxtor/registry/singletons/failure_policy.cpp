@@ -129,9 +129,13 @@ public:
       forget_deaths();
   }
 
-  next_step::any on(trigger::requested) {
+  next_step::any on(trigger::requested event) {
     if (const auto* host = best_host())
       return start_on(*host);
+    if (event.takes_spare_room && !canary("SENDERS_FILL_HOST"))
+      if (const auto* host =
+            choose_host(context_.hosts, context_.name, {record_.spec, context_.format, true}))
+        return start_on(*host);
     return give_up({});
   }
 

@@ -46,7 +46,10 @@ inline constexpr std::size_t max_hosts_tried = 16;
 namespace trigger {
 
 /// A caller resolves a singleton that has no host and is not quarantined.
-struct requested {};
+struct requested {
+  /// As in `host_needs`. It does so only if no host has other room.
+  bool takes_spare_room = false;
+};
 /// C5: a singleton that sleeps is due.
 struct alarm_due {
   /// Hosts that have too many open start orders.

@@ -47,7 +47,8 @@ bool can_host(const session& who, const host_needs& needs) {
     return true;
   if (!who.open || !who.hosts_type(spec.type) || !reads_schema(who, needs))
     return false;
-  if (who.capacity != 0 && who.load() >= who.capacity)
+  if (who.capacity != 0 && who.load() >= who.capacity
+      && (!needs.takes_spare_room || who.load() - who.capacity >= spare_room(who.capacity)))
     return false;
   for (const auto& [key, value] : spec.labels) {
     auto pos = who.labels.find(key);

@@ -23,7 +23,14 @@ class sessions;
 struct host_needs {
   const singleton_spec& spec;
   cell_format format{};
+  /// C18: it may go beyond a host's capacity, by `spare_room`.
+  bool takes_spare_room = false;
 };
+
+/// Senders that wait for their receivers may fill a host. So many receivers can start all the same.
+[[nodiscard]] constexpr std::uint64_t spare_room(std::uint64_t capacity) {
+  return capacity < 10 ? 1 : capacity / 10;
+}
 
 /// See `schema_tag` and `extended_cells_tag`.
 [[nodiscard]] bool reads_schema(const session& who, const host_needs& needs);

@@ -136,6 +136,8 @@ private:
                                                  token grant) const;
   [[nodiscard]] refusal obey(index at, const control& order, effect_list& out);
   void obey_stop(index at, const term& name, stop_order order, effect_list& out);
+  /// R9: keeps the record, because a waiting message would otherwise crash the next hosts at once.
+  void stop_quarantined(name_it entry, stop_order order);
 
   // -- singleton_table_cells.cpp -----------------------------------------------------------------
 

@@ -66,7 +66,8 @@ void singleton_table::apply(const resolve& cmd, const command_context& context) 
   if (record.is_unhosted(unhosted_reason::quarantined))
     return refuse_with(context.reply, status::quarantined, record.problem());
   if (!record.host().valid()) {
-    auto step = decide(*entry, trigger::requested{});
+    auto step =
+      decide(*entry, trigger::requested{cmd.spec.for_message && level_ >= spare_room_level});
     const bool starts = std::holds_alternative<next_step::start>(step);
     if (!starts)
       refuse_with(context.reply, status::no_host,
@@ -83,10 +84,14 @@ std::optional<name_it> singleton_table::define_or_adopt(const resolve& cmd,
                                                         const command_context& context) {
   auto spec = cmd.spec;
   spec.interface = heeded_interface(cmd.spec.interface, level_);
+  spec.for_message = false;
   if (const auto known = names_.find(cmd.name)) {
     if (!check_type(cmd, (*known)->second, context.reply))
       return std::nullopt;
     adopt(context.at, *known, spec, context.effects);
+    // A program has turned it on again after a stop in quarantine, so its alarms must ring.
+    if (level_ >= lasting_quarantine_level && (*known)->second.is_wanted())
+      cells_.set_stopped(cmd.name, false);
     return known;
   }
   if (auto refused = check_cell_type(cmd); refused.code != status::ok) {
@@ -336,6 +341,9 @@ void singleton_table::obey_stop(index at, const term& name, stop_order order, ef
   if (!entry)
     return stop_cell(name, order);
   const auto& record = (*entry)->second;
+  if (record.is_unhosted(unhosted_reason::quarantined) && level_ >= lasting_quarantine_level
+      && !canary("STOP_ENDS_QUARANTINE"))
+    return stop_quarantined(*entry, order);
   if (!record.host().valid())
     return carry_out(at, *entry, complete_stop(*entry, order, {}), out);
   // A stop and an erase count as one erase, which must still turn the singleton off.
@@ -351,6 +359,16 @@ void singleton_table::obey_stop(index at, const term& name, stop_order order, ef
   // A later stop does not take an erase back.
   if (record.order() != stop_order::erase)
     names_.stop(at, *entry, order, out);
+}
+
+void singleton_table::stop_quarantined(name_it entry, stop_order order) {
+  stop_cell(entry->first, order);
+  names_.set_woken(entry, false);
+  if (order == stop_order::stop && entry->second.spec.activate == activation::always) {
+    auto spec = entry->second.spec;
+    spec.activate = activation::usual;
+    names_.set_spec(entry, std::move(spec));
+  }
 }
 
 void singleton_table::repeat(const control& cmd, const session&, answer& reply) const {

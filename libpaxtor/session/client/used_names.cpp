@@ -130,6 +130,7 @@ void used_names::serve(use& one) {
     // Typed and untyped handles of one name must not cost a log entry by turns.
     if (!registry::interface_grows(one.spec.interface, wanted.interface))
       wanted.interface = one.spec.interface;
+    wanted.for_message = one.spec.for_message;
     const auto type = wanted.type;
     // Only the registry knows whether other settings replace those in force, or are ignored.
     if (type == where.type && wanted != one.spec && !one.asked

@@ -15,6 +15,11 @@ namespace {
 /// The most that a `stored_row` takes beside its content.
 constexpr std::size_t row_wrapping_bytes = 24;
 
+/// C18: a message frees its body and its row's overhead. Its handler may use the body and half of
+/// the overhead, and the handler of its answer the other half. A new message costs more than that,
+/// so a chain of messages cannot grow without end.
+constexpr std::size_t share_of_message_row = registry::part_overhead / 2;
+
 } // namespace
 
 collections::collections(const registry::cell& stored, const durable_settings& settings,
@@ -39,8 +44,11 @@ void collections::follow(const std::string& name, std::uint64_t save) {
 // -- during a turn --------------------------------------------------------------------------------
 
 std::size_t collections::room() const {
-  return registry::max_singleton_bytes
-         - std::min(registry::max_singleton_bytes, rows_.bytes() + other_bytes_);
+  // The next saves erase what was cleared. Until then, the cell has room for one turn beside it.
+  const auto cleared = canary("CLEAR_FREES_NO_ROOM") ? 0 : rows_.hidden_bytes();
+  const auto limit =
+    registry::max_singleton_bytes + room_of_message_ + std::min(cleared, max_turn_bytes);
+  return limit - std::min(limit, rows_.bytes() + other_bytes_);
 }
 
 row_refusal collections::check_turn(const std::string& name, std::size_t bytes) const {
@@ -143,7 +151,39 @@ row_refusal collections::send(outgoing_message message) {
   return put(name, std::move(content));
 }
 
+std::size_t collections::cancel(const std::string& handler, const std::string& id) {
+  const auto names = outbox_.find_requests(rows_, handler, id);
+  for (const auto& name : names)
+    if (auto message = read_message(rows_, name))
+      rows_.put(name, content_of_message(as_withdrawn(std::move(*message), withdrawal::cancelled)));
+  return names.size();
+}
+
+row_refusal collections::check_cancel(const std::string& handler, const std::string& id) const {
+  std::size_t bytes = 0;
+  for (const auto& name : outbox_.find_requests(rows_, handler, id))
+    if (auto message = read_message(rows_, name)) {
+      const auto content = content_of_message(as_withdrawn(*message, withdrawal::cancelled));
+      bytes += registry::wire_size(name, content.size() + row_wrapping_bytes);
+    }
+  return check_turn({}, bytes);
+}
+
 // -- turns that nobody has requested --------------------------------------------------------------
+
+template <class Handler>
+auto collections::with_room_of_message(std::size_t bytes, const Handler& handler) {
+  room_of_message_ = canary("FULL_SINGLETON_BLOCKS_MESSAGES") ? 0 : bytes;
+  auto outcome = handler();
+  room_of_message_ = 0;
+  return outcome;
+}
+
+void collections::rewrite(const std::function<void()>& change) {
+  const auto before = rows_.bytes();
+  change();
+  credit_ += rows_.bytes() - std::min(rows_.bytes(), before);
+}
 
 std::optional<std::string> collections::due_alarm(std::uint64_t now_ms) const {
   if (alarms_.next_run_ms() == 0 || std::max(alarms_.next_run_ms(), pause_.until_ms()) > now_ms)
@@ -165,12 +205,57 @@ void collections::on_alarm_failed(std::uint64_t now_ms) {
 }
 
 std::optional<outbox::attempt> collections::take_try(std::uint64_t now_ms, bool with_jobs) {
-  return now_ms < pause_.until_ms() ? std::nullopt : outbox_.take_try(now_ms, with_jobs);
+  // A message whose deadline has passed must be withdrawn first.
+  if (now_ms < pause_.until_ms() || (must_give_up(now_ms) && !canary("OVERDUE_MESSAGE_IS_SENT")))
+    return std::nullopt;
+  return outbox_.take_try(now_ms, with_jobs);
+}
+
+bool collections::must_give_up(std::uint64_t now_ms) const {
+  const auto due_ms = outbox_.next_give_up_ms();
+  return due_ms != 0 && std::max(due_ms, pause_.until_ms()) <= now_ms;
+}
+
+void collections::give_up_next(std::uint64_t now_ms, const outbox::give_up_calls& calls) {
+  const auto tell_sender = [&](const outgoing_message& message, bool may_have_run) {
+    auto failure = with_room_of_message(share_of_message_row,
+                                        [&] { return calls.tell_sender(message, may_have_run); });
+    if (!failure) {
+      credit_ += share_of_message_row;
+      unrequested_save_ = progress_.next;
+    }
+    return failure;
+  };
+  outbox_.give_up_next(rows_, now_ms, {calls.recall_job, tell_sender});
+}
+
+bool collections::save_next_error() {
+  bool has_written = false;
+  rewrite([&] { has_written = outbox_.save_next_error(rows_); });
+  return has_written;
+}
+
+bool collections::obey(std::uint64_t now_ms, const message_order& order, const std::string& name) {
+  auto message = read_message(rows_, name);
+  if (!message || (message->id != order.ids.at(name) && !canary("ORDER_HITS_ANY_MESSAGE")))
+    return false;
+  outbox_.retry_now(now_ms, name);
+  if (const auto changed = after_order(order, std::move(*message)))
+    rewrite([&] { rows_.put(name, content_of_message(*changed)); });
+  else
+    rows_.erase(name);
+  return true;
 }
 
 bool collections::on_reply(std::uint64_t now_ms, const std::string& lane,
                            const delivery_reply& reply, const outbox::answer_handler& run) {
-  const bool is_complete = outbox_.on_reply(rows_, now_ms, lane, reply, run);
+  const auto run_with_room = [&](const outgoing_message& message, const blob& answer) {
+    auto failure = with_room_of_message(message.body.size() + share_of_message_row,
+                                        [&] { return run(message, answer); });
+    credit_ += failure ? 0 : share_of_message_row;
+    return failure;
+  };
+  const bool is_complete = outbox_.on_reply(rows_, now_ms, lane, reply, run_with_room);
   if (!reply.answers.empty())
     unrequested_save_ = progress_.next;
   return is_complete;
@@ -179,10 +264,16 @@ bool collections::on_reply(std::uint64_t now_ms, const std::string& lane,
 delivery_reply collections::receive(std::uint64_t now_ms, const delivery& arrived,
                                     const inbox::handler& run) {
   return inbox_.receive(rows_, arrived, [&](const delivery::message& message) -> result<blob> {
-    if (now_ms < pause_.until_ms())
+    if (now_ms < pause_.until_ms() && !message.withdrawn)
       return problem{"its receiver's last save was refused: see paxtor status"};
-    auto answer = run(message);
+    const auto freed = message.body.size() + share_of_message_row;
+    auto answer = message.withdrawn ? blob{std::string{withdrawn_answer}}
+                                    : with_room_of_message(freed, [&] { return run(message); });
     unrequested_save_ = progress_.next;
+    // The row of its answer goes again too.
+    if (answer)
+      credit_ += freed + inbox_prefix.size()
+                 + registry::part_size(message.id, answer->size() + row_wrapping_bytes);
     return answer;
   });
 }
@@ -244,7 +335,8 @@ void collections::tick(std::uint64_t now_ms, std::uint64_t ahead_ms) {
 }
 
 std::uint64_t collections::next_wake_ms() const {
-  const auto work_ms = registry::wake_time(alarms_.next_run_ms(), outbox_.next_try_ms());
+  const auto work_ms = registry::wake_time(
+    alarms_.next_run_ms(), registry::wake_time(outbox_.next_try_ms(), outbox_.next_give_up_ms()));
   return registry::wake_time(work_ms != 0 ? std::max(work_ms, pause_.until_ms()) : 0,
                              outbox_.next_tick_ms());
 }

@@ -6,8 +6,10 @@
 
 #include <cstddef>
 #include <cstdint>
+#include <functional>
 #include <optional>
 #include <string>
+#include <utility>
 
 #include <paxtor/errc.hpp>
 
@@ -15,6 +17,7 @@
 #include "libpaxtor/session/durable/back_off.hpp"
 #include "libpaxtor/session/durable/durable_settings.hpp"
 #include "libpaxtor/session/durable/inbox.hpp"
+#include "libpaxtor/session/durable/message_order.hpp"
 #include "libpaxtor/session/durable/named_alarms.hpp"
 #include "libpaxtor/session/durable/outbox.hpp"
 #include "libpaxtor/session/durable/row_table.hpp"
@@ -49,6 +52,11 @@ public:
   [[nodiscard]] row_refusal set_tag(const std::string& text);
   [[nodiscard]] std::string tag() const;
   [[nodiscard]] row_refusal send(outgoing_message message);
+  /// Withdraws the requests and jobs whose answer would go to this handler with this id. Returns
+  /// how many.
+  std::size_t cancel(const std::string& handler, const std::string& id);
+  /// Why that would change too many rows for one turn.
+  [[nodiscard]] row_refusal check_cancel(const std::string& handler, const std::string& id) const;
   /// How many more bytes the rows may count.
   [[nodiscard]] std::size_t room() const;
 
@@ -65,13 +73,26 @@ public:
                                                         bool with_jobs = true);
   bool on_reply(std::uint64_t now_ms, const std::string& lane, const delivery_reply& reply,
                 const outbox::answer_handler& run);
-  void on_try_failed(std::uint64_t now_ms, const std::string& lane, const std::string& why) {
-    outbox_.on_failed(now_ms, lane, why);
+  void on_try_failed(std::uint64_t now_ms, const std::string& lane, const std::string& why,
+                     bool may_have_run = true) {
+    outbox_.on_failed(now_ms, lane, why, may_have_run);
+  }
+  /// A message has passed its deadline, or a withdrawn one needs its next step.
+  [[nodiscard]] bool must_give_up(std::uint64_t now_ms) const;
+  /// REQUIRES, for these three: the last turn has ended.
+  void give_up_next(std::uint64_t now_ms, const outbox::give_up_calls& calls);
+  /// As outbox::save_next_error.
+  bool save_next_error();
+  /// Carries the order out for one of its messages. False: that one is gone.
+  bool obey(std::uint64_t now_ms, const message_order& order, const std::string& name);
+  void recall_jobs(std::uint64_t now_ms, const std::function<bool(const std::string& id)>& recall) {
+    outbox_.recall_jobs(now_ms, recall);
   }
   [[nodiscard]] delivery_reply receive(std::uint64_t now_ms, const delivery& arrived,
                                        const inbox::handler& run);
   [[nodiscard]] bool runs_jobs() const { return outbox_.runs_jobs(); }
   [[nodiscard]] bool is_sending() const { return outbox_.is_sending(); }
+  [[nodiscard]] bool has_withdrawn() const { return outbox_.has_withdrawn(); }
 
   // -- for the durable_instance -------------------------------------------------------------------
   /// Ends the changes of the actor's function, as `end_turn`. If that function has postponed an
@@ -81,6 +102,8 @@ public:
   [[nodiscard]] bool end_turn();
   void undo_turn();
   [[nodiscard]] registry::cell_parts take_changes() { return rows_.take_changes(); }
+  /// As registry::save::credit, for those changes.
+  [[nodiscard]] std::size_t take_credit() { return std::exchange(credit_, 0); }
   void on_progress(const save_progress& progress);
   /// What the value and the receipts count.
   void set_other_bytes(std::size_t bytes) { other_bytes_ = bytes; }
@@ -102,6 +125,11 @@ private:
   /// A named alarm that the actor's function has cancelled does not ring, even if it is set again.
   void forget_if_cancelled(const std::string& name);
   void follow(const std::string& name, std::uint64_t save);
+  /// Runs a handler that may take `bytes` of room, because its message frees them afterwards.
+  template <class Handler>
+  auto with_room_of_message(std::size_t bytes, const Handler& handler);
+  /// Changes a row of the outbox, whose growth no limit may refuse.
+  void rewrite(const std::function<void()>& change);
 
   durable_settings settings_;
   row_table rows_;
@@ -121,6 +149,9 @@ private:
   /// Not 0: hidden rows are left, and the singleton must run by then to erase them.
   std::uint64_t sweep_ms_ = 0;
   std::size_t other_bytes_ = 0;
+  /// What the message whose handler runs will free.
+  std::size_t room_of_message_ = 0;
+  std::size_t credit_ = 0;
   bool started_ = false;
 };
 

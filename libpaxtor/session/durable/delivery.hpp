@@ -5,6 +5,7 @@
 
 #include <cstdint>
 #include <string>
+#include <string_view>
 #include <vector>
 
 #include "libpaxtor/base/blob.hpp"
@@ -21,6 +22,10 @@ enum class answer_use : std::uint8_t {
   unwanted = 2,
 };
 
+/// Stands for the answer of a message that has not run, and never will. Inboxes store it, and no
+/// handler's answer has these bytes.
+inline constexpr std::string_view withdrawn_answer = "\xff\xff\xff\xff withdrawn";
+
 /// It may be lost, repeated, or delayed for any time.
 struct delivery {
   struct message {
@@ -28,12 +33,17 @@ struct delivery {
     std::string id;
     blob body;
     answer_use answer = answer_use::unknown;
-    void fields(auto& archive) { archive(id, body, unless_default{answer}); }
+    /// C17: the sender has given it up, so it has no body. A receiver that has not run it answers
+    /// with `withdrawn_answer`, and never will. One of 0.3.0 reports a problem instead.
+    bool withdrawn = false;
+    void fields(auto& archive) {
+      archive(id, body, unless_default{answer}, unless_default{withdrawn});
+    }
   };
 
   /// A version of the sender's cell in which `messages` had no answers, and `answered` had theirs.
   index as_of;
-  /// The sender's oldest messages to this receiver that have no answer, in their order.
+  /// The withdrawn messages to this receiver, and then the oldest without an answer, in order.
   std::vector<message> messages{};
   /// The ids of messages whose answers the sender has saved. It never sends them again.
   std::vector<std::string> answered{};

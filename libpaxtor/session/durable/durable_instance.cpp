@@ -262,6 +262,7 @@ void durable_instance::queue_save(std::uint64_t now_ms, const blob& encoded) {
       && sum_of_parts(command.parts, registry::part_size) > registry::max_cell_bytes)
     saved_extension_.emplace();
   command.extension = saved_extension_;
+  command.credit = rows_.take_credit();
   tidy_ms_ = receipts_.last_expiry_ms();
   command.schema = schema_;
   command.alarm_ms = saved_alarm_ms_;

@@ -58,8 +58,10 @@ void inbox::on_saved(index version) {
 }
 
 void inbox::forget(row_table& rows, const std::string& id, index as_of) {
-  if (!rows.erase(name_of_answer(id)))
+  if (id.size() > max_message_id_bytes)
     return;
+  // A message that its sender has given up may have no row, and a copy of it still be on its way.
+  rows.erase(name_of_answer(id));
   const auto [known, is_new] = forgotten_.try_emplace(id);
   known->second = std::max(known->second, as_of);
   if (is_new)

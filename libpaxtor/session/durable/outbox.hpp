@@ -36,6 +36,10 @@ struct outbox_limits {
   std::uint64_t wake_every_ms = 10'000;
   std::uint64_t longest_sleep_ms = 300'000;
   std::uint64_t stuck_after_ms = 60'000;
+  /// So long a withdrawn message waits for its receiver's word, or a job for its result.
+  std::uint64_t withdrawal_ms = 5000;
+  /// A message's error is saved once it is this old, and changes at most this often.
+  std::uint64_t saves_error_after_ms = 1000;
 };
 
 /// How far an instance's saves have come. The numbers are those of reply_gate.
@@ -51,6 +55,10 @@ struct save_progress {
 /// numbers, which would go back when the sender is erased or imported.
 ///
 /// It follows the rows as they are at the end of each turn. A message leaves only when it is saved.
+///
+/// **Giving up (C17).** A deadline, a cancel or an operator *withdraws* a message. If no try can
+/// have reached its receiver, it has not run. Otherwise it goes ahead of its lane, and the receiver
+/// either has its answer or promises never to run it. Without that word, the outcome is unknown.
 class outbox {
 public:
   /// These are as in `outgoing_message`.
@@ -79,12 +87,21 @@ public:
   using answer_handler =
     std::function<std::optional<problem>(const outgoing_message&, const blob& answer)>;
 
+  /// What `give_up_next` needs of the driver.
+  struct give_up_calls {
+    /// True: the job has waited for a thread, and will neither begin nor end.
+    std::function<bool(const std::string& id)> recall_job;
+    /// As `answer_handler`, for a withdrawn message that gets no answer.
+    std::function<std::optional<problem>(const outgoing_message&, bool may_have_run)> tell_sender;
+  };
+
   /// `nonce` is random, and makes the ids of this instance's messages unique.
   outbox(std::uint64_t nonce, outbox_limits limits) : nonce_(nonce), limits_(limits) {}
 
   /// Returns the name and content of the row for a new message.
   [[nodiscard]] std::pair<std::string, blob> make_row(outgoing_message message);
-  /// Call it for each row at the start, and for each that a turn has changed. `save` has the row.
+  /// Call it for each row at the start, with a `save` of 0, and for each that a turn has changed.
+  /// `save` has the row.
   void on_changed(const row_table& rows, const std::string& name, std::uint64_t save);
   void on_progress(const save_progress& progress);
 
@@ -94,7 +111,16 @@ public:
   /// Returns false if a message of the try is left without a handled answer.
   bool on_reply(row_table& rows, std::uint64_t now_ms, const std::string& lane_name,
                 const delivery_reply& reply, const answer_handler& run);
-  void on_failed(std::uint64_t now_ms, const std::string& lane_name, const std::string& why);
+  /// Without `may_have_run`, the try has not reached its receiver and never will, or its job has
+  /// not begun.
+  void on_failed(std::uint64_t now_ms, const std::string& lane_name, const std::string& why,
+                 bool may_have_run = true);
+  /// Ends the pauses that hold back the message in this row.
+  void retry_now(std::uint64_t now_ms, const std::string& name);
+  /// Writes the error of one failed try into its message's row. False: none is left to write.
+  bool save_next_error(row_table& rows);
+  /// Ends the tries of the jobs that wait for a thread.
+  void recall_jobs(std::uint64_t now_ms, const std::function<bool(const std::string& id)>& recall);
   [[nodiscard]] bool runs_jobs() const { return jobs_.open > 0; }
   /// A try is under way, or waits only for a save.
   [[nodiscard]] bool is_sending() const {
@@ -103,32 +129,69 @@ public:
   /// A receiver has challenged it, so the next save must reach the log even if it changes nothing.
   [[nodiscard]] bool needs_proof() const { return proof_save_ >= progress_.next; }
 
+  // -- outbox_withdrawals.cpp ---------------------------------------------------------------------
+  /// The rows of the waiting messages whose answer would go to this handler with this id, also
+  /// those of the present turn.
+  [[nodiscard]] std::vector<std::string>
+  find_requests(const row_table& rows, const std::string& handler, const std::string& id) const;
+  /// When `give_up_next` has work. 0: not before the next reply.
+  [[nodiscard]] std::uint64_t next_give_up_ms() const;
+  /// Takes one step for the message that is due. REQUIRES: the last turn has ended.
+  void give_up_next(row_table& rows, std::uint64_t now_ms, const give_up_calls& calls);
+  [[nodiscard]] bool has_withdrawn() const { return !withdrawn_.empty(); }
+
   /// Brings the next three up to date. The host's clock is `ahead_ms` ahead of the cluster's.
   void tick(std::uint64_t now_ms, std::uint64_t ahead_ms);
   [[nodiscard]] std::uint64_t next_tick_ms() const { return next_tick_ms_; }
   /// These two are as in registry::cell_extension.
-  [[nodiscard]] std::uint64_t wake_ms() const { return wake_ms_; }
+  [[nodiscard]] std::uint64_t wake_ms() const;
   [[nodiscard]] const std::string& stuck() const { return stuck_; }
 
 private:
   struct entry {
     outgoing_message message;
     std::uint64_t save = 0;
+    /// A try that has ended may have run it, or an earlier instance's.
+    bool may_have_run = false;
+    /// The try that is under way may run it.
+    bool is_under_way = false;
+    /// Of a withdrawn one: when its outcome counts as unknown. 0: not set yet.
+    std::uint64_t unknown_at_ms = 0;
+    /// After the handler of its outcome has failed.
+    back_off pause{};
+    /// Its place in `deadlines_` or `withdrawn_`. 0: it has none.
+    std::uint64_t due_ms = 0;
+  };
+
+  /// A row in a try. It may change or go while the try is under way.
+  struct sent_row {
+    std::string name;
+    /// It was sent in `delivery::answered`, and so gets no answer.
+    bool was_answered = false;
   };
 
   struct lane {
     bool is_job = false;
-    /// The names of its rows. The answered ones come first.
-    std::set<std::string> rows{};
+    /// The names of its rows: those that are answered or withdrawn, and the others.
+    std::set<std::string> settling{};
+    std::set<std::string> waiting{};
     /// Those of the try that is under way. Empty: there is none.
-    std::vector<std::string> sent{};
+    std::vector<sent_row> sent{};
     back_off pause{};
     std::string last_error{};
     bool job_has_run = false;
     std::uint64_t challenge = 0;
     /// No try leaves before this save is committed.
     std::uint64_t challenge_save = 0;
+    /// The same for a save that erases a message without an answer. A crash could bring that one
+    /// back, to run after those behind it.
+    std::uint64_t erasing_save = 0;
 
+    [[nodiscard]] bool empty() const { return settling.empty() && waiting.empty(); }
+    /// REQUIRES: not empty.
+    [[nodiscard]] const std::string& first() const {
+      return *(settling.empty() ? waiting : settling).begin();
+    }
     /// Never 0, which stands for no time.
     [[nodiscard]] std::uint64_t retry_ms() const {
       return std::max<std::uint64_t>(pause.until_ms(), 1);
@@ -145,10 +208,23 @@ private:
   [[nodiscard]] lane_queue& queue_of(const lane& known) { return known.is_job ? jobs_ : messages_; }
   [[nodiscard]] std::uint64_t next_try_ms(const lane_queue& queue) const;
   /// Its `sent` stays empty if nothing is saved that it could send.
-  [[nodiscard]] delivery fill_delivery(lane& known) const;
+  [[nodiscard]] delivery fill_delivery(lane& known);
   [[nodiscard]] attempt make_try(const std::string& lane_name, delivery content) const;
-  /// `why` is empty unless the try has failed.
-  void close_try(std::uint64_t now_ms, const std::string& lane_name, const std::string& why);
+  /// `why` is empty unless the try has failed. `failed_row` is the row that it has failed for.
+  void close_try(std::uint64_t now_ms, const std::string& lane_name, const std::string& why,
+                 const std::string& failed_row, bool may_have_run = true);
+  /// Takes the row out of its lane and its timer, or puts it in.
+  void unlink(const std::string& name, entry& known);
+  void link(const std::string& name, entry& known);
+  /// Puts it into `deadlines_` or `withdrawn_`, as it is now.
+  void plan_give_up(const std::string& name, entry& known);
+  void note_error(std::uint64_t now_ms, const std::string& name, const back_off& pause,
+                  const std::string& why);
+  /// No canonical key begins with a space.
+  [[nodiscard]] static std::string lane_of(const outgoing_message& message,
+                                           const std::string& name) {
+    return message.is_job() ? ' ' + name : message.receiver;
+  }
   /// Puts it into its queue, or erases it if it is empty, unless a try is under way.
   void schedule(const std::string& lane_name);
   /// As back_off::follow_clock, for all lanes.
@@ -165,7 +241,12 @@ private:
   lane_queue messages_;
   lane_queue jobs_;
   std::set<std::string> lanes_awaiting_save_;
-  /// No try has ended later.
+  /// The names of rows, by their `due_ms`.
+  std::set<std::pair<std::uint64_t, std::string>> deadlines_;
+  std::set<std::pair<std::uint64_t, std::string>> withdrawn_;
+  /// The errors that `save_next_error` will write, by the name of the row.
+  std::map<std::string, std::string> unsaved_errors_;
+  /// No pause has begun later.
   std::uint64_t closed_at_ms_ = 0;
   std::uint64_t next_tick_ms_ = 0;
   std::uint64_t wake_ms_ = 0;

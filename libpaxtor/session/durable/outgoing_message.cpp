@@ -1,6 +1,7 @@
 #include "libpaxtor/session/durable/outgoing_message.hpp"
 
 #include "libpaxtor/base/codec.hpp"
+#include "libpaxtor/registry/commands.hpp"
 
 namespace paxtor::session {
 
@@ -9,6 +10,40 @@ std::string sixteen_hex_digits(std::uint64_t number) {
   for (unsigned shift = 64; shift > 0; shift -= 4)
     digits += "0123456789abcdef"[(number >> (shift - 4)) & 15U];
   return digits;
+}
+
+outgoing_message as_withdrawn(outgoing_message message, withdrawal why) {
+  message.body = {};
+  message.deadline_ms = 0;
+  message.withdrawn = why;
+  return message;
+}
+
+outgoing_message as_answered(const outgoing_message& message, std::uint64_t now_ms) {
+  return {.receiver = message.receiver,
+          .spec = message.spec,
+          .queued_ms = now_ms,
+          .id = message.id,
+          .answered = true};
+}
+
+bool have_same_receiver_type(const outgoing_message& one, const outgoing_message& other) {
+  if (one.spec == other.spec)
+    return true;
+  registry::singleton_spec first;
+  registry::singleton_spec second;
+  return registry::decode(one.spec.view(), first) && registry::decode(other.spec.view(), second)
+         && first.type == second.type;
+}
+
+blob spec_with_labels_of(const outgoing_message& message, const outgoing_message& newer) {
+  registry::singleton_spec spec;
+  registry::singleton_spec newer_spec;
+  if (message.spec == newer.spec || !registry::decode(message.spec.view(), spec)
+      || !registry::decode(newer.spec.view(), newer_spec) || spec.type != newer_spec.type)
+    return message.spec;
+  spec.labels = newer_spec.labels;
+  return blob{registry::encode(spec)};
 }
 
 std::string name_of_message(std::uint64_t number) {

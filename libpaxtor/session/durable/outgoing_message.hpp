@@ -13,6 +13,15 @@
 
 namespace paxtor::session {
 
+/// C17: why a sender has given a message up. Cells store these numbers.
+enum class withdrawal : std::uint8_t {
+  none = 0,
+  deadline = 1,
+  cancelled = 2,
+  /// By an operator.
+  dropped = 3,
+};
+
 /// What a row of the outbox holds.
 struct outgoing_message {
   /// The canonical key of a singleton, or the name of a job.
@@ -27,12 +36,35 @@ struct outgoing_message {
   /// The outbox sets these two. An answered message stays until its receiver has been told so.
   std::string id{};
   bool answered = false;
+  // A host of 0.3.0 ignores the rest.
+  /// The types in `body`, for people.
+  std::string types{};
+  /// The sender withdraws it at this time of day. 0: never.
+  std::uint64_t deadline_ms = 0;
+  /// A withdrawn message has no body. It stays until its sender's handler has heard the outcome.
+  withdrawal withdrawn = withdrawal::none;
+  /// Why a recent try has failed, for people. The messages behind it have none.
+  std::string error{};
 
   [[nodiscard]] bool is_job() const { return spec.empty(); }
+  /// It is neither answered nor withdrawn.
+  [[nodiscard]] bool is_waiting() const { return !answered && withdrawn == withdrawal::none; }
   void fields(auto& archive) {
-    archive(receiver, spec, body, answer_handler, answer_id, queued_ms, id, answered);
+    archive(receiver, spec, body, answer_handler, answer_id, queued_ms, id, answered,
+            unless_default{types}, unless_default{deadline_ms}, unless_default{withdrawn},
+            unless_default{error});
   }
 };
+
+[[nodiscard]] outgoing_message as_withdrawn(outgoing_message message, withdrawal why);
+/// What stays of a message until its receiver has been told to forget it.
+[[nodiscard]] outgoing_message as_answered(const outgoing_message& message, std::uint64_t now_ms);
+/// Whether both specs name one type, so that either may start the receiver.
+[[nodiscard]] bool have_same_receiver_type(const outgoing_message& one,
+                                           const outgoing_message& other);
+/// The spec of `message` with the labels of `newer`, if that one names the same type.
+[[nodiscard]] blob spec_with_labels_of(const outgoing_message& message,
+                                       const outgoing_message& newer);
 
 /// The names of the rows are in the order of their numbers, which is the order of sending.
 [[nodiscard]] std::string name_of_message(std::uint64_t number);

@@ -70,6 +70,7 @@ auto row_table::take_slot(const std::string& name) -> slot {
       counts_.erase(counted);
   } else if (const auto hidden = hidden_.extract(name)) {
     bytes_ -= taken.hidden_bytes = hidden.mapped();
+    hidden_bytes_ -= taken.hidden_bytes;
   }
   if (auto changed = changes_.extract(name)) {
     changed_bytes_ -= registry::wire_size(name, changed.mapped().size());
@@ -85,6 +86,7 @@ void row_table::put_slot(const std::string& name, slot next) {
     live_.emplace_hint(live_.end(), name, std::move(*next.live));
   } else if (next.hidden_bytes != 0) {
     bytes_ += next.hidden_bytes;
+    hidden_bytes_ += next.hidden_bytes;
     hidden_.emplace_hint(hidden_.end(), name, next.hidden_bytes);
   }
   if (next.change) {

@@ -19,7 +19,7 @@
 namespace paxtor::session {
 
 /// Rows have these names, beside those with `registry::map_prefix`.
-inline constexpr std::string_view outbox_prefix = "out:";
+using registry::outbox_prefix;
 inline constexpr std::string_view inbox_prefix = "in:";
 inline constexpr std::string_view tag_row = "tag:";
 /// The name of a mark goes on with the prefix that was cleared.
@@ -71,6 +71,7 @@ public:
 
   /// What the rows count towards the size of the cell, with the hidden ones.
   [[nodiscard]] std::size_t bytes() const { return bytes_; }
+  [[nodiscard]] std::size_t hidden_bytes() const { return hidden_bytes_; }
   /// The `wire_size` of the changes that no save has taken.
   [[nodiscard]] std::size_t changed_bytes() const { return changed_bytes_; }
   [[nodiscard]] bool has_hidden() const { return !hidden_.empty(); }
@@ -102,6 +103,7 @@ private:
   std::map<std::string, std::size_t, std::less<>> counts_;
   std::uint64_t generation_ = 0;
   std::size_t bytes_ = 0;
+  std::size_t hidden_bytes_ = 0;
   std::size_t changed_bytes_ = 0;
   std::size_t changed_bytes_before_turn_ = 0;
 };

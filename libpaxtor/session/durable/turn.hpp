@@ -4,6 +4,7 @@
 /// The terms in which a turn_runner and its driver talk. A *turn* is one run of the user's code. A
 /// *call* asks for one from outside.
 
+#include <cstddef>
 #include <cstdint>
 #include <functional>
 #include <optional>
@@ -123,6 +124,13 @@ struct message_answer {
   bool is_error = false;
 };
 
+struct order_result {
+  /// How many of the order's messages were still there.
+  std::variant<std::size_t, call_refusal> outcome;
+  /// As in call_result.
+  std::optional<reply_id> held{};
+};
+
 struct clock_reading {
   /// The host's time of day, and the cluster's. The second is 0 if it is not known.
   std::uint64_t now_ms = 0;
@@ -162,6 +170,10 @@ public:
   run_message(const delivery::message& message) = 0;
   [[nodiscard]] virtual turn_result run_answer(const outgoing_message& message,
                                                const blob& answer) = 0;
+  /// Tells the same handlers that a withdrawn message gets no answer. Without `may_have_run`, it
+  /// has not run and never will.
+  [[nodiscard]] virtual turn_result run_no_answer(const outgoing_message& message,
+                                                  bool may_have_run) = 0;
   /// One of these two follows each `after_save`, unless the instance ends first.
   [[nodiscard]] virtual turn_result run_action(reply_id action) = 0;
   virtual void drop_action(reply_id action) = 0;
@@ -177,6 +189,8 @@ public:
   virtual void send_save(registry::save command) = 0;
   /// Returns why the try cannot begin. Otherwise `on_try_ended` follows.
   [[nodiscard]] virtual std::optional<problem> send_try(const outbox::attempt& next) = 0;
+  /// True: the job of a try has waited for a thread. It will not begin, and its try is over.
+  [[nodiscard]] virtual bool recall_job(const std::string& id) = 0;
   /// Each failed turn leads to one of these two. After the second, the instance must end.
   virtual void on_turn_undone(turn_cause cause, const turn_failure& failure) = 0;
   virtual void on_fatal_turn(turn_cause cause, const turn_failure& failure) = 0;

@@ -12,6 +12,7 @@ namespace {
 
 /// Then the messages in the mailbox get their turns.
 constexpr int max_alarms_in_a_row = 64;
+constexpr int max_give_ups_in_a_row = 256;
 
 /// So long an instance that closes goes on sending.
 constexpr std::chrono::milliseconds last_sends{200};
@@ -47,6 +48,7 @@ result<blob> answer_to_keep(answer_use use, const message_answer& answer) {
 std::uint64_t turn_runner::read_clocks() {
   const auto clocks = driver_->read_clocks();
   instance_.on_clocks_read(clocks.now_ms, clocks.cluster_ms);
+  level_ = clocks.level;
   if (clocks.level >= registry::extended_cells_level)
     instance_.allow_extension();
   return clocks.now_ms;
@@ -142,7 +144,7 @@ std::optional<call_result> turn_runner::recognise(const incoming_call& call, std
 
 // -- steps 3 and 4: run, and commit or undo -------------------------------------------------------
 
-void turn_runner::begin_turn(turn_cause cause) {
+void turn_runner::make_room_in_save() {
   instance_.end_turn();
   if (instance_.is_save_full() && !has_failed()) {
     // A value that cannot be saved is refused when no save is open.
@@ -150,6 +152,10 @@ void turn_runner::begin_turn(turn_cause cause) {
       instance_.queue_save(read_clocks(), *value);
     send_queued();
   }
+}
+
+void turn_runner::begin_turn(turn_cause cause) {
+  make_room_in_save();
   driver_->keep_requests();
   turn_ = open_turn{is_always_undone(cause) || uses_rows_ || checks_size(), new_actions_.size()};
 }
@@ -312,24 +318,78 @@ result<blob> turn_runner::run_message(const delivery::message& message) {
   return problem{"its receiver failed: " + failure->why};
 }
 
-bool turn_runner::on_try_ended(const std::string& lane, const result<delivery_reply>& reply) {
+std::optional<problem> turn_runner::run_outcome(const outgoing_message& message,
+                                                const std::function<turn_result()>& code) {
+  const auto failure = instance_.is_backlogged() ? turn_failure{.why = too_many_saves}
+                                                 : run_turn(turn_cause::answer, code);
+  if (!failure)
+    return std::nullopt;
+  return problem{"the handler of its answer '" + message.answer_handler
+                 + "' failed: " + failure->why};
+}
+
+bool turn_runner::on_try_ended(const std::string& lane, const result<delivery_reply>& reply,
+                               bool may_have_run) {
   const auto now_ms = read_clocks();
+  // The outbox must know what the last turn has withdrawn or erased.
+  instance_.end_turn();
   if (!reply) {
-    rows().on_try_failed(now_ms, lane, reply.why());
+    rows().on_try_failed(now_ms, lane, reply.why(), may_have_run);
     return false;
   }
-  const auto run = [this](const outgoing_message& message,
-                          const blob& answer) -> std::optional<problem> {
-    const auto failure =
-      instance_.is_backlogged()
-        ? turn_failure{.why = too_many_saves}
-        : run_turn(turn_cause::answer, [&] { return driver_->run_answer(message, answer); });
-    if (!failure)
-      return std::nullopt;
-    return problem{"the handler of its answer '" + message.answer_handler
-                   + "' failed: " + failure->why};
+  const auto run = [this](const outgoing_message& message, const blob& answer) {
+    return run_outcome(message, [&] {
+      return answer.view() == withdrawn_answer ? driver_->run_no_answer(message, false)
+                                               : driver_->run_answer(message, answer);
+    });
   };
   return rows().on_reply(now_ms, lane, *reply, run);
+}
+
+order_result turn_runner::on_order(const message_order& order) {
+  if (const auto refusal = refusal_of(turn_cause::request))
+    return {*refusal};
+  const auto now_ms = read_clocks();
+  if (order.action == message_order::kind::erase) {
+    std::set<std::string> erased;
+    for (const auto& [name, id] : order.ids)
+      erased.insert(id);
+    instance_.end_turn();
+    rows().recall_jobs(now_ms, [&](const std::string& id) {
+      return erased.contains(id) && driver_->recall_job(id);
+    });
+  }
+  std::size_t found = 0;
+  for (const auto& [name, id] : order.ids) {
+    make_room_in_save();
+    found += rows().obey(now_ms, order, name) ? 1 : 0;
+  }
+  return {found, hold_reply()};
+}
+
+void turn_runner::give_up_messages(std::uint64_t now_ms) {
+  const outbox::give_up_calls calls{
+    [this](const std::string& id) { return driver_->recall_job(id); },
+    [this](const outgoing_message& message, bool may_have_run) {
+      return run_outcome(message, [&] { return driver_->run_no_answer(message, may_have_run); });
+    }};
+  for (int done = 0; done < max_give_ups_in_a_row && is_running() && !instance_.is_backlogged();
+       ++done) {
+    instance_.end_turn();
+    if (!rows().must_give_up(now_ms))
+      return;
+    make_room_in_save();
+    rows().give_up_next(now_ms, calls);
+    hold_actions();
+  }
+}
+
+void turn_runner::save_errors() {
+  // Without a credit, a full quota would refuse the save and so end the instance.
+  if (level_ < registry::save_credit_level)
+    return;
+  while (is_running() && !instance_.is_backlogged() && rows().save_next_error())
+    make_room_in_save();
 }
 
 void turn_runner::on_response(const std::function<turn_result()>& handler) {
@@ -366,13 +426,15 @@ void turn_runner::settle() {
   const auto now_ms = read_clocks();
   instance_.tick(now_ms);
   run_alarms(now_ms);
+  give_up_messages(now_ms);
+  save_errors();
   if (has_failed() && !canary("FAILED_INSTANCE_SAVES"))
     return;
   instance_.end_turn();
   // A job that began now would outlive the instance.
   while (const auto next = rows().take_try(now_ms, is_running() || canary("CLOSING_STARTS_JOBS")))
     if (const auto why = driver_->send_try(*next))
-      rows().on_try_failed(now_ms, next->lane, why->text);
+      rows().on_try_failed(now_ms, next->lane, why->text, false);
   if (instance_.wants_save())
     save(now_ms);
 }
@@ -383,6 +445,12 @@ bool turn_runner::wants_settle() const {
 
 bool turn_runner::awaits_results() const {
   return instance_.rows().runs_jobs() || driver_->awaits_responses();
+}
+
+bool turn_runner::is_busy() const {
+  const auto& messages = instance_.rows();
+  return awaits_results() || messages.has_withdrawn()
+         || (messages.is_sending() && !canary("SENDER_SLEEPS_DURING_TRY"));
 }
 
 // -- saves ----------------------------------------------------------------------------------------
@@ -437,6 +505,10 @@ void turn_runner::close(time_point now, duration patience, bool was_asked) {
   phase_ = closing{was_asked ? now + patience : time_point{},
                    now + std::min<duration>(last_sends, patience)};
   instance_.close();
+  // The next instance runs them, unless an operator has stopped or erased the singleton.
+  if (!canary("CLOSING_KEEPS_QUEUED_JOBS"))
+    rows().recall_jobs(read_clocks(),
+                       [this](const std::string& id) { return driver_->recall_job(id); });
 }
 
 bool turn_runner::may_exit(time_point now) const {

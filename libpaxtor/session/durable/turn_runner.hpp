@@ -60,22 +60,28 @@ public:
   [[nodiscard]] delivery_result on_delivery(const delivery& arrived);
   /// Runs the handler of a `.then`.
   void on_response(const std::function<turn_result()>& handler);
-  /// Returns false if a message of the try is left without a handled answer.
-  bool on_try_ended(const std::string& lane, const result<delivery_reply>& reply);
+  /// Returns false if a message of the try is left without a handled answer. `may_have_run` is
+  /// about a try without a reply, as in outbox::on_failed.
+  bool on_try_ended(const std::string& lane, const result<delivery_reply>& reply,
+                    bool may_have_run = true);
+  [[nodiscard]] order_result on_order(const message_order& order);
   /// As durable_instance::forget.
   void forget(std::string_view hint) { instance_.forget(hint); }
   void on_saved(index version);
   void on_save_failed(errc code, const std::string& why);
 
   // -- between turns ------------------------------------------------------------------------------
-  /// Runs the alarms that are due, begins the tries of the outbox, and saves.
+  /// Runs the alarms and deadlines that are due, begins the tries of the outbox, and saves.
   void settle();
   /// True if `settle` has work now, apart from what `next_wake_ms` announces.
   [[nodiscard]] bool wants_settle() const;
   /// The host's time of day. 0: never.
   [[nodiscard]] std::uint64_t next_wake_ms() const { return instance_.next_wake_ms(); }
-  /// The instance waits for a response or a job, so its host must not passivate it.
+  /// The instance waits for a response or a job.
   [[nodiscard]] bool awaits_results() const;
+  /// Its host must not passivate it. A sender that is gone when its receiver starts must try again,
+  /// and on a full host the two might never meet.
+  [[nodiscard]] bool is_busy() const;
 
   // -- the end ------------------------------------------------------------------------------------
   /// Takes no more calls. An instance that `was_asked` to end waits up to `patience` for its
@@ -118,6 +124,8 @@ private:
                                                      std::uint64_t now_ms);
   // Steps 3 and 4.
   [[nodiscard]] turn_result run_turn(turn_cause cause, const std::function<turn_result()>& code);
+  /// Ends the last turn, and begins a new save if the next one is full.
+  void make_room_in_save();
   void begin_turn(turn_cause cause);
   [[nodiscard]] value_before keep_value();
   [[nodiscard]] bool checks_size() const;
@@ -130,6 +138,11 @@ private:
   void release(const std::vector<reply_id>& replies);
 
   [[nodiscard]] result<blob> run_message(const delivery::message& message);
+  /// `code` runs one of the sender's handlers for this message.
+  [[nodiscard]] std::optional<problem> run_outcome(const outgoing_message& message,
+                                                   const std::function<turn_result()>& code);
+  void give_up_messages(std::uint64_t now_ms);
+  void save_errors();
   void run_alarms(std::uint64_t now_ms);
   void run_action(reply_id action);
 
@@ -144,6 +157,7 @@ private:
   std::optional<open_turn> turn_;
   /// The value, if it was encoded after its last edit.
   std::optional<blob> encoded_;
+  std::uint64_t level_ = 0;
   bool uses_rows_ = instance_.is_extended();
   /// Actions whose turn has not reached the gate yet, and those that wait in it.
   std::vector<reply_id> new_actions_;

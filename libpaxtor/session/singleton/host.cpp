@@ -34,6 +34,7 @@ void host::on_start(const registry::start_singleton& order) {
   auto& hosted = all_[++last_number_];
   hosted.number = last_number_;
   hosted.order = order;
+  hosted.is_in_spare_room = limits_.capacity != 0 && all_.size() > limits_.capacity;
   by_name_.emplace(std::pair{order.name, order.grant}, hosted.number);
   start_instance(hosted);
 }
@@ -238,7 +239,7 @@ void host::on_idle_checked(time_point now, local_actor_id instance, bool active,
   auto* hosted = find(instance);
   if (hosted == nullptr || hosted->step != hand_over_step::none || hosted->stopped)
     return;
-  const auto idle = shortened(hosted->times.idle_timeout);
+  const auto idle = idle_timeout_of(*hosted);
   if (active || (is_due_within(alarm, idle) && !canary("PASSIVATES_BEFORE_ALARM")))
     hosted->active_at = now;
   if (!hosted->retires && now - hosted->active_at >= idle)
@@ -268,12 +269,17 @@ duration host::shortened(duration usual) const {
   return makes_room_ ? std::min(usual, limits_.idle_when_full) : usual;
 }
 
+duration host::idle_timeout_of(const singleton& hosted) const {
+  const auto idle = shortened(hosted.times.idle_timeout);
+  return hosted.is_in_spare_room ? std::min(idle, limits_.idle_in_spare_room) : idle;
+}
+
 void host::plan_passivation(time_point now, singleton& hosted) {
   // The message that started the instance still waits at its sender. If the instance ended before
   // that node has the handle, the message would start one instance after the other.
   const auto earliest =
     hosted.used ? hosted.spawned_at : hosted.spawned_at + shortened(limits_.peer_timeout);
-  const auto idle = shortened(hosted.times.idle_timeout);
+  const auto idle = idle_timeout_of(hosted);
   if (hosted.retires && earliest <= now)
     begin_hand_over(now, hosted, stop_reason::retire);
   else if (hosted.retires)

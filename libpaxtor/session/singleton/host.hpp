@@ -40,6 +40,8 @@ struct host_limits {
   std::uint64_t capacity = 0;
   /// No idle timeout is longer than this while the host makes room.
   duration idle_when_full = std::chrono::seconds{1};
+  /// The same for a singleton that has started beyond the capacity, in the spare room (C18).
+  duration idle_in_spare_room = std::chrono::milliseconds{100};
 };
 
 /// The times that a singleton's caller has chosen. They travel with its packed arguments, so the
@@ -165,6 +167,7 @@ private:
     /// A peer has got the handle of this instance.
     bool used = false;
     bool retires = false;
+    bool is_in_spare_room = false;
 
     std::uint64_t failures = 0;
     std::string last_failure;
@@ -211,6 +214,8 @@ private:
   void make_room_if_full(time_point now);
   /// Shortens a time for which an unused instance stays, if the host makes room.
   [[nodiscard]] duration shortened(duration usual) const;
+  /// Zero: it is never passivated.
+  [[nodiscard]] duration idle_timeout_of(const singleton& hosted) const;
   /// Sets the timer for the next idle check, or retires the instance.
   void plan_passivation(time_point now, singleton& hosted);
 

@@ -22,7 +22,8 @@ BEGIN {
   data = " paxos/bounds paxos/config paxos/messages paxos/output paxos/visit session/wire/frame " \
          "session/wire/lease_options session/join/join_messages session/voter/voter_news " \
          "session/voter/cell_jobs registry/cell_store " \
-         "registry/cell registry/commands registry/effects registry/interface_codes registry/level registry/reports "
+         "registry/cell registry/commands registry/effects registry/interface_codes registry/level registry/reports " \
+         "registry/stuck_text "
   drives["acceptor_actor"] = " paxos/acceptor "
   drives["proposer_actor"] = " session/voter/leader_side "
   drives["learner_actor"] = " session/voter/applier "
@@ -39,7 +40,8 @@ BEGIN {
   drives["durable_core"] = " session/durable/turn_runner session/durable/unknown_data "
   drives["once_relay"] = " session/durable/once_caller session/durable/drawn_keys "
   drives["instance_state"] = " session/durable/recent_refusals "
-  drives["save_messages"] = " session/singleton/host_output session/durable/save_queue session/durable/delivery "
+  drives["save_messages"] = " session/singleton/host_output session/durable/save_queue session/durable/delivery " \
+                            "session/durable/message_order "
   drives["durable_turns"] = drives["json_map"] = " session/durable/row_names "
   drives["courier"] = " session/durable/turn session/durable/row_names "
   drives["state_view"] = " session/durable/named_alarms session/durable/row_names session/durable/row_table "

@@ -89,7 +89,7 @@ void check_migrated(const kept_nodes& nodes) {
   const auto spare = nodes.run("entries", {"kinds", "paxtor.migrated"});
   CHECK(contains(spare.out, R"(["paxtor.migrated",1,)"));
   CHECK(contains(spare.out, R"("float")"));
-  CHECK(nodes.run("status", {"--json"}).json()["level"] == 2);
+  CHECK(nodes.run("status", {"--json"}).json()["level"] == 3);
 }
 
 void open_19d7842(const std::string& kind) {
@@ -170,15 +170,15 @@ void open_020fd0a6(const std::string& kind) {
   CHECK(contains(nodes.run("history", {"finished"}).out, "true"));
 }
 
-/// The export of a directory, without its first line, which has the time, and without alice, whose
-/// idempotency key expires at level 2.
+/// The export of a directory, without its first line, which has the time, and without alice and her
+/// digests in the last line, because her idempotency key expires at level 2.
 std::string lasting_states(const marked& mark, const std::string& directory) {
   const auto exported = mark.run({"state", "export", "--from", directory});
   REQUIRE_MESSAGE(exported.status == 0, exported.err);
   CHECK(contains(exported.out, R"("cents":970)"));
   const auto carol = exported.out.find(R"("key":"carol")");
   REQUIRE(exported.out.find(R"("key":"alice")") < carol);
-  return exported.out.substr(carol);
+  return exported.out.substr(carol, exported.out.rfind(R"({"end":)") - carol);
 }
 
 /// Raises the level. Each voter is killed at its own sync, given as "N:FILE", and started again.
@@ -220,7 +220,7 @@ void kill_during_raise(const std::string& kind, std::map<std::string, std::strin
     }
     return false;
   }));
-  CHECK(nodes.run("status", {"--json"}).json()["level"] == 2);
+  CHECK(nodes.run("status", {"--json"}).json()["level"] == 3);
   for (const auto& name : nodes.names) {
     nodes.wait_ready(name);
     CHECK(
@@ -395,7 +395,7 @@ TEST_CASE("old data: 020fd0a6 with a snapshot") {
   open_020fd0a6("snapshot");
 }
 
-TEST_CASE("old data: 020fd0a6 survives kill -9 at each step of the raise to level 2") {
+TEST_CASE("old data: 020fd0a6 survives kill -9 at each step of the raise to the newest level") {
   // Around the log entry and the first snapshot.
   kill_during_raise("log", {{"a", "2:voter.db"}, {"b", "3:voter.db"}, {"c", "4:voter.db"}});
   // While state.db is made, before its first rows, and after them.

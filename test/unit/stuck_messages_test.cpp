@@ -1,0 +1,744 @@
+// Two turn runners against a real registry: messages that are given up (C17), and limits that must
+// not keep a backlog from draining (C18).
+
+#include <algorithm>
+#include <functional>
+#include <map>
+#include <optional>
+#include <set>
+#include <string>
+#include <tuple>
+#include <utility>
+#include <variant>
+#include <vector>
+
+#include <nlohmann/json.hpp>
+
+#include "libpaxtor/base/random.hpp"
+#include "libpaxtor/registry/stuck_text.hpp"
+#include "libpaxtor/session/durable/row_names.hpp"
+#include "libpaxtor/session/durable/turn_runner.hpp"
+#include "test/unit/cluster_world.hpp"
+
+namespace stuck_messages_test {
+
+using namespace paxtor;
+using namespace paxtor::registry::test;
+using session::message_order;
+using session::outbox;
+using session::turn_failure;
+using session::turn_result;
+using texts = std::vector<std::string>;
+
+namespace {
+
+constexpr std::uint64_t withdrawal_ms = session::outbox_limits{}.withdrawal_ms;
+
+struct host_world : cluster_world {
+  explicit host_world(std::uint64_t level = registry::newest_level, std::uint64_t capacity = 0)
+      : cluster_world(0, false, level) {
+    const texts types{"job", registry::schema_tag("job", 1), registry::extended_cells_tag};
+    const auto node = nodes["host"] = node_id{next_node++};
+    hosts["host"] =
+      ask(registry::open_session{node, 1, "host", {}, types, {}, capacity, sha256(secret())})
+        .opened;
+    set_quota(std::uint64_t{1} << 30U);
+  }
+
+  void set_quota(std::uint64_t bytes) { ask(registry::set_quota{from(caller), bytes}); }
+  [[nodiscard]] std::uint64_t used() const { return query(registry::query_counts{}).state_bytes; }
+
+  [[nodiscard]] stored_state stored(const std::string& name) const {
+    const auto page = [&](const std::string& next) {
+      return reg.ask(registry::query_state{state_kind::singleton, key(name), next});
+    };
+    auto all = page({}).value_or(stored_state{});
+    while (!all.next_part.empty())
+      REQUIRE(registry::append_page(all, page(all.next_part)));
+    return all;
+  }
+
+  std::uint64_t now_ms = 1'800'000'000'000;
+  std::uint64_t last_nonce = 0;
+  disk_room room = disk_room::enough;
+};
+
+/// One singleton. Its value is the text of all that its handlers have seen.
+struct party : session::turn_driver {
+  party(host_world& in, std::string own_name) : world(&in), name(std::move(own_name)) {
+    world->run(name);
+    restart();
+  }
+
+  /// A crash: what is not saved is lost.
+  void restart() {
+    open_save.reset();
+    tries.clear();
+    turns.emplace(*this,
+                  session::durable_instance{key(name),
+                                            token{world->report(name).token},
+                                            registry::cell_of(world->stored(name)),
+                                            {.transactional = true, .nonce = ++world->last_nonce}});
+    value = turns->instance().value().view();
+    turns->on_started(true);
+  }
+
+  /// Settles, and commits all saves. A refusal restarts it.
+  void save() {
+    for (turns->settle(); open_save; turns->settle()) {
+      auto command = *std::exchange(open_save, std::nullopt);
+      command.from = world->from(world->hosts.at("host"));
+      command.room = world->room;
+      registry::outcome out;
+      world->reg.apply(world->at = world->at.next(), command, out);
+      const auto& answer = out.answers.at(0).what;
+      if (answer.code != registry::status::ok) {
+        ++refusals;
+        return restart();
+      }
+      turns->on_saved(paxtor::index{answer.grant.value});
+    }
+  }
+
+  void send(const std::string& body, std::uint64_t timeout_ms = 0,
+            const std::string& spec = "spec") {
+    session::outgoing_message message{"\"b\"", blob{spec}, blob{body}, "told", body.substr(0, 9)};
+    message.queued_ms = world->now_ms;
+    message.deadline_ms = timeout_ms != 0 ? world->now_ms + timeout_ms : 0;
+    REQUIRE(turns->rows().send(std::move(message)).why.empty());
+  }
+  void run_job(const std::string& body, std::uint64_t timeout_ms = 0) {
+    send(body, timeout_ms, "");
+  }
+  std::size_t cancel(const std::string& body) { return turns->rows().cancel("told", body); }
+
+  [[nodiscard]] std::map<std::string, session::outgoing_message> saved_messages() const {
+    const session::row_table rows{registry::cell_of(world->stored(name)).parts};
+    std::map<std::string, session::outgoing_message> found;
+    for (const auto& [row, content] : rows.all())
+      if (auto message = session::read_message(rows, row))
+        found.emplace(row, std::move(*message));
+    return found;
+  }
+  /// Returns how many messages the order has found.
+  std::size_t order(message_order::kind action, const std::string& body) {
+    message_order wanted{action};
+    for (const auto& [row, message] : saved_messages())
+      if (message.answer_id == body)
+        wanted.ids.emplace(row, message.id);
+    return std::get<std::size_t>(turns->on_order(wanted).outcome);
+  }
+
+  outbox::attempt next_try() {
+    REQUIRE(tries.size() == 1);
+    return std::exchange(tries, {}).front();
+  }
+  session::delivery_reply receive(const outbox::attempt& sent) {
+    const auto& content = std::get<outbox::message_try>(sent.what).content;
+    auto reply = std::get<session::delivery_reply>(turns->on_delivery(content).outcome);
+    const auto before = refusals;
+    save();
+    return refusals == before ? reply : session::delivery_reply{.problem = "full"};
+  }
+
+  turn_result note(const std::string& text) {
+    turns->on_edit();
+    value += text + ' ';
+    if (failing.contains(text))
+      return turn_failure{.why = "a bug " + text};
+    if (const auto refusal = fills ? put(text, 1000) : session::row_refusal{}; !refusal.why.empty())
+      return turn_failure{.why = refusal.why};
+    return std::nullopt;
+  }
+  session::row_refusal put(const std::string& row, std::size_t bytes) {
+    return turns->rows().put(*session::name_of_row("m", row), blob{std::string(bytes, 'x')});
+  }
+
+  session::clock_reading read_clocks() override {
+    return {world->now_ms, 0, world->reg.standing().level};
+  }
+  bool has_lease() override { return true; }
+  bool awaits_responses() override { return false; }
+  result<blob> encode_value() override { return blob{value}; }
+  bool restore_value(const blob& encoded, std::uint64_t /*schema*/) override {
+    value = encoded.view();
+    return true;
+  }
+  turn_result run_alarm(const session::named_alarm& /*alarm*/) override { return {}; }
+  std::variant<session::message_answer, turn_failure>
+  run_message(const session::delivery::message& message) override {
+    if (auto failure = note(std::string{message.body.view().substr(0, 9)}))
+      return *failure;
+    return session::message_answer{blob{"ok"}};
+  }
+  turn_result run_answer(const session::outgoing_message& message,
+                         const blob& /*answer*/) override {
+    return note(message.answer_id + ":done");
+  }
+  turn_result run_no_answer(const session::outgoing_message& message, bool may_have_run) override {
+    return note(message.answer_id + (may_have_run ? ":unknown" : ":not_run"));
+  }
+  turn_result run_action(session::reply_id /*action*/) override { return {}; }
+  void drop_action(session::reply_id /*action*/) override {}
+  void keep_requests() override {}
+  void drop_requests() override {}
+  result<blob> pack_refusal(const turn_failure& /*limit*/) override { return blob{"refused"}; }
+  void send_reply(session::reply_id /*reply*/) override { ++replies; }
+  void send_save(registry::save command) override { open_save = std::move(command); }
+  std::optional<problem> send_try(const outbox::attempt& next) override {
+    tries.push_back(next);
+    return std::nullopt;
+  }
+  bool recall_job(const std::string& /*id*/) override {
+    if (jobs_wait)
+      tries.clear();
+    return jobs_wait;
+  }
+  void on_turn_undone(session::turn_cause /*cause*/, const turn_failure& /*failure*/) override {}
+  void on_fatal_turn(session::turn_cause /*cause*/, const turn_failure& failure) override {
+    FAIL(failure.why);
+  }
+  void on_save_refused(errc /*code*/, const std::string& why,
+                       const session::after_refusal& /*next*/) override {
+    FAIL(why);
+  }
+
+  host_world* world;
+  std::string name;
+  std::optional<session::turn_runner> turns;
+  std::string value;
+  std::optional<registry::save> open_save;
+  std::vector<outbox::attempt> tries;
+  /// The handlers that throw, by what they note.
+  std::set<std::string> failing;
+  /// Each handler puts a row.
+  bool fills = false;
+  /// No thread takes a job.
+  bool jobs_wait = false;
+  int refusals = 0;
+  int replies = 0;
+};
+
+/// "a" sends to "b".
+struct pair_world : host_world {
+  using host_world::host_world;
+
+  void pass(std::uint64_t ms) {
+    now_ms += ms;
+    a.save();
+  }
+  void finish(const outbox::attempt& sent) {
+    (void)a.turns->on_try_ended(sent.lane, b.receive(sent));
+    a.save();
+  }
+  /// Carries all tries there and back, until none is due.
+  void exchange() {
+    a.save();
+    for (int left = 1000; left > 0 && !a.tries.empty(); --left)
+      finish(a.next_try());
+  }
+  void fail_try(bool may_have_run, const std::string& why = "no host") {
+    a.save();
+    (void)a.turns->on_try_ended(a.next_try().lane, problem{why}, may_have_run);
+    a.save();
+  }
+  /// No row of a message is left on either side.
+  [[nodiscard]] bool is_tidy() const { return !stored("a").extended && !stored("b").extended; }
+
+  party a{*this, "a"};
+  party b{*this, "b"};
+};
+
+} // namespace
+
+// -- C17 ------------------------------------------------------------------------------------------
+
+TEST_CASE_FIXTURE(pair_world, "C17: a message that no try has delivered has not run") {
+  a.send("1", 1000);
+  a.send("2");
+  fail_try(false);
+  CHECK(stored("a").wake_at == wall_time{std::chrono::milliseconds{now_ms + 1000}});
+  now_ms += 999;
+  fail_try(false);
+  CHECK(a.value.empty());
+  now_ms += 1;
+  a.turns->settle();
+  CHECK(a.value == "1:not_run ");
+  // A crash would bring it back, behind the second.
+  CHECK(a.tries.empty());
+  exchange();
+  CHECK(a.value == "1:not_run 2:done ");
+  CHECK(b.value == "2 ");
+  CHECK(is_tidy());
+}
+
+TEST_CASE_FIXTURE(pair_world, "C17: a try that may have arrived makes the outcome unknown") {
+  a.send("1", 1000);
+  SUBCASE("its reply is lost") {
+    fail_try(true);
+  }
+  SUBCASE("it is still under way") {
+    a.save();
+    (void)a.next_try();
+  }
+  SUBCASE("an earlier instance has made it") {
+    a.save();
+    a.restart();
+  }
+  pass(1000);
+  pass(withdrawal_ms - 1);
+  CHECK(a.value.empty());
+  CHECK(a.turns->is_busy());
+  pass(1);
+  CHECK(a.value == "1:unknown ");
+}
+
+TEST_CASE_FIXTURE(pair_world, "C17: a late answer is no second outcome, and leaves no row") {
+  b.turns->on_edit();
+  b.value = "b ";
+  b.save();
+  a.send("1", 1000);
+  a.save();
+  const auto slow = a.next_try();
+  SUBCASE("after its deadline") {}
+  SUBCASE("after a cancel") {
+    a.cancel("1");
+  }
+  pass(1000);
+  pass(withdrawal_ms);
+  finish(slow);
+  exchange();
+  CHECK(a.value == "1:unknown ");
+  CHECK(b.value == "b 1 ");
+  CHECK(is_tidy());
+}
+
+TEST_CASE_FIXTURE(pair_world, "C17: a receiver knows whether a withdrawn message has run") {
+  a.send("0");
+  exchange();
+  a.send("1");
+  a.save();
+  const auto copy = a.next_try();
+  std::string expected = "1:not_run ";
+  SUBCASE("it has") {
+    (void)b.receive(copy);
+    expected = "1:done ";
+  }
+  SUBCASE("it has not"){}(void)a.turns->on_try_ended(copy.lane, problem{"the link is lost"});
+  CHECK(a.cancel("1") == 1);
+  CHECK(a.cancel("1") == 0);
+  a.turns->settle();
+  // After a crash the message would wait again, and its receiver refuse it for no reason.
+  CHECK(a.tries.empty());
+  a.save();
+  finish(a.next_try());
+  CHECK(a.value == "0:done " + expected);
+  const auto before = b.value;
+  (void)b.receive(copy);
+  exchange();
+  (void)b.receive(copy);
+  CHECK(b.value == before);
+  CHECK(is_tidy());
+}
+
+TEST_CASE_FIXTURE(pair_world, "C17: a withdrawal overtakes a message that fails") {
+  b.failing = {"1"};
+  for (const auto* body : {"1", "2", "3"})
+    a.send(body, body == std::string{"2"} ? 500 : 0);
+  exchange();
+  pass(500);
+  exchange();
+  CHECK(a.value == "2:not_run ");
+  CHECK(a.order(message_order::kind::drop, "1") == 1);
+  CHECK(a.replies == 0);
+  exchange();
+  CHECK(a.replies == 1);
+  CHECK(a.value == "2:not_run 1:not_run 3:done ");
+  CHECK(b.value == "3 ");
+  CHECK(is_tidy());
+}
+
+TEST_CASE_FIXTURE(pair_world,
+                  "C17: a cancel counts in the turn that sends, and is undone with it") {
+  a.send("1");
+  a.send("2");
+  CHECK(a.cancel("1") == 1);
+  CHECK(a.turns->rows().cancel("other", "2") == 0);
+  a.turns->on_response([this] {
+    CHECK(a.cancel("2") == 1);
+    return turn_result{turn_failure{.why = "a bug"}};
+  });
+  exchange();
+  CHECK(a.value == "1:not_run 2:done ");
+}
+
+TEST_CASE_FIXTURE(pair_world, "C17: a cancel counts towards the limit of its turn") {
+  for (int i = 0; i < 3; ++i) {
+    CHECK(a.turns->rows().check_cancel("told", "m").why.empty());
+    a.send("m", 0, std::string(800'000, 's'));
+    a.save();
+  }
+  CHECK(a.turns->rows().check_cancel("told", "m").why.starts_with("one handler may change"));
+}
+
+TEST_CASE_FIXTURE(pair_world, "C17: a copy does not run after its receiver was told to forget it") {
+  a.send("0");
+  exchange();
+  a.send("1", 10);
+  a.save();
+  const auto copy = a.next_try();
+  pass(10);
+  pass(withdrawal_ms);
+  (void)a.turns->on_try_ended(copy.lane, problem{"the link is lost"});
+  now_ms += 10;
+  exchange();
+  CHECK(b.receive(copy).answers.empty());
+  CHECK(is_tidy());
+}
+
+TEST_CASE_FIXTURE(pair_world, "C17: no overdue message leaves, however many there are") {
+  for (int i = 0; i < 1000; ++i)
+    a.send("m", 10);
+  a.save();
+  a.restart();
+  now_ms += 10;
+  a.turns->settle();
+  CHECK(a.tries.empty());
+  CHECK(a.turns->next_wake_ms() <= now_ms);
+}
+
+TEST_CASE_FIXTURE(pair_world, "C17: a drop gets rid of an answer that its handler cannot take") {
+  a.failing = {"1:done", "1:unknown"};
+  a.send("1");
+  a.send("2");
+  exchange();
+  (void)a.order(message_order::kind::drop, "1");
+  exchange();
+  pass(withdrawal_ms);
+  CHECK(a.value.empty());
+  CHECK(a.saved_messages().begin()->second.error.ends_with("a bug 1:unknown"));
+  SUBCASE("its error handler is mended") {
+    a.failing = {"1:done"};
+    pass(10);
+    CHECK(a.value == "1:unknown ");
+  }
+  SUBCASE("it is erased") {
+    (void)a.order(message_order::kind::erase, "1");
+  }
+  exchange();
+  pass(1000);
+  exchange();
+  CHECK(a.value.ends_with("2:done "));
+  CHECK(a.saved_messages().empty());
+}
+
+TEST_CASE_FIXTURE(pair_world, "C17: a drop leaves nothing if the receiver is gone for good") {
+  a.send("1", 10);
+  a.send("2");
+  fail_try(true);
+  (void)a.order(message_order::kind::drop, "2");
+  for (const auto ms : {std::uint64_t{10}, withdrawal_ms, withdrawal_ms}) {
+    pass(ms);
+    fail_try(false);
+  }
+  CHECK(a.value == "1:unknown 2:unknown ");
+  REQUIRE(a.saved_messages().size() == 1);
+  CHECK(a.order(message_order::kind::drop, "") == 1);
+  a.save();
+  CHECK(a.saved_messages().empty());
+}
+
+TEST_CASE("C17: a drop leaves an answered message alone, so that its receiver can forget it") {
+  const auto answered = session::as_answered({"\"b\""}, 1);
+  CHECK(session::after_order({message_order::kind::drop}, answered));
+}
+
+TEST_CASE_FIXTURE(pair_world,
+                  "C17: an order names a message by its id, and a retry ends its pause") {
+  a.send("1");
+  fail_try(false);
+  const message_order stale{message_order::kind::erase, {{session::name_of_message(1), "old"}}};
+  CHECK(std::get<std::size_t>(a.turns->on_order(stale).outcome) == 0);
+  a.save();
+  CHECK(a.tries.empty());
+  CHECK(a.order(message_order::kind::retry, "1") == 1);
+  exchange();
+  CHECK(a.value == "1:done ");
+}
+
+TEST_CASE_FIXTURE(pair_world, "C17: the newest message says which host its receiver needs") {
+  const auto spec_with = [](const std::string& type, const std::string& zone,
+                            const std::string& args = "first") {
+    return registry::encode(registry::singleton_spec{type, blob{args}, {{"zone", zone}}});
+  };
+  const auto tried = [this] {
+    a.save();
+    const auto next = a.next_try();
+    (void)a.turns->on_try_ended(next.lane, problem{"no host"}, false);
+    now_ms += 1000;
+    const auto& sent = std::get<outbox::message_try>(next.what);
+    return std::pair{std::string{sent.spec.view()}, sent.content.messages.size()};
+  };
+  a.send("1", 0, spec_with("job", "old"));
+  a.send("2", 0, spec_with("job", "new", "second"));
+  CHECK(tried() == std::pair{spec_with("job", "new"), std::size_t{2}});
+  a.send("3", 0, spec_with("other", "new"));
+  CHECK(tried() == std::pair{spec_with("job", "old"), std::size_t{2}});
+  set_quota(1);
+  const auto saved = a.saved_messages();
+  const auto& [row, oldest] = *saved.begin();
+  (void)a.turns->on_order(
+    {message_order::kind::relabel, {{row, oldest.id}}, {{"zone", "anywhere"}}});
+  CHECK(tried() == std::pair{spec_with("job", "anywhere"), std::size_t{2}});
+}
+
+TEST_CASE_FIXTURE(pair_world, "C17: a job that is given up says whether it has begun") {
+  a.run_job("j", 1000);
+  a.save();
+  const auto run = a.tries.at(0);
+  SUBCASE("it waits for a thread") {
+    a.jobs_wait = true;
+    pass(1000);
+    CHECK(a.value == "j:not_run ");
+  }
+  SUBCASE("an operator erases it while it waits") {
+    a.jobs_wait = true;
+    (void)a.order(message_order::kind::erase, "j");
+    a.save();
+    CHECK(a.tries.empty());
+    CHECK(a.value.empty());
+  }
+  SUBCASE("an operator erases another message") {
+    a.jobs_wait = true;
+    (void)a.order(message_order::kind::erase, "other");
+    CHECK(a.tries.size() == 1);
+    pass(1000);
+  }
+  SUBCASE("it has thrown") {
+    fail_try(true);
+    pass(1000);
+    CHECK(a.value == "j:unknown ");
+    CHECK(a.tries.empty());
+  }
+  SUBCASE("it has thrown, and so does the error handler") {
+    a.failing = {"j:unknown"};
+    fail_try(true);
+    pass(1000);
+    CHECK(a.tries.empty());
+    a.failing.clear();
+    pass(10);
+    CHECK(a.value == "j:unknown ");
+  }
+  SUBCASE("it ends in time") {
+    pass(1000);
+    pass(withdrawal_ms - 1);
+    (void)a.turns->on_try_ended(run.lane, session::delivery_reply{{blob{}}});
+    pass(1);
+    CHECK(a.value == "j:done ");
+  }
+  SUBCASE("it ends too late") {
+    pass(1000);
+    pass(withdrawal_ms);
+    (void)a.turns->on_try_ended(run.lane, session::delivery_reply{{blob{}}});
+    pass(1);
+    CHECK(a.value == "j:unknown ");
+  }
+  CHECK(is_tidy());
+  CHECK_FALSE(a.turns->is_busy());
+}
+
+TEST_CASE_FIXTURE(pair_world, "C17: an instance that closes takes back its jobs that wait") {
+  a.jobs_wait = true;
+  a.run_job("j");
+  a.save();
+  a.turns->close(time_point{}, std::chrono::seconds{10}, true);
+  a.save();
+  CHECK(a.tries.empty());
+  CHECK(a.turns->may_exit(time_point{}));
+  CHECK(a.saved_messages().size() == 1);
+}
+
+TEST_CASE_FIXTURE(pair_world, "C17: a clock that is set back does not delay an outcome") {
+  a.send("1", 10);
+  fail_try(true);
+  pass(10);
+  now_ms -= 3'600'000;
+  pass(0);
+  pass(withdrawal_ms);
+  CHECK(a.value == "1:unknown ");
+}
+
+TEST_CASE("C17: from level 3 on, the message that fails has its error, also in a full cluster") {
+  for (const std::uint64_t level : {2U, 3U}) {
+    pair_world w{level};
+    w.b.failing = {"2"};
+    for (const auto* body : {"1", "2", "3"})
+      w.a.send(body);
+    w.exchange();
+    CHECK(w.a.saved_messages().rbegin()->second.error.empty());
+    w.pass(10);
+    w.exchange();
+    w.set_quota(w.used() / 2);
+    w.pass(1000);
+    w.exchange();
+    const auto saved = w.a.saved_messages();
+    CHECK(saved.begin()->second.error == (level == 3 ? "its receiver failed: a bug 2" : ""));
+    CHECK(saved.rbegin()->second.error.empty());
+    CHECK(w.a.refusals == 0);
+  }
+}
+
+TEST_CASE_FIXTURE(pair_world, "C17: a stuck sender names each cause, without keys and numbers") {
+  a.send("1");
+  a.run_job("j");
+  a.save();
+  for (const auto& next : std::exchange(a.tries, {}))
+    (void)a.turns->on_try_ended(
+      next.lane, problem{next.lane == "\"b\"" ? R"(no host for ["b",17])" : "no product 4711"});
+  pass(61'000);
+  CHECK(registry::causes_in(stored("a").stuck)
+        == texts{R"(no host for ["...",#])", "no product #"});
+  CHECK(registry::causes_in({}).empty());
+  CHECK(registry::cause_of("an open \" stays") == "an open \" stays");
+  const std::string long_text(300, 'x');
+  CHECK(registry::stuck_text(long_text, long_text, {"a" + long_text, "b" + long_text}).size()
+        <= registry::max_text_bytes);
+}
+
+TEST_CASE("C17: from level 3 on, a stopped singleton with messages counts as stuck") {
+  for (const std::uint64_t level : {2U, 3U})
+    for (const std::size_t bytes : {10U, 200'000U}) {
+      pair_world w{level};
+      w.a.send(std::string(bytes, 'x'));
+      w.a.save();
+      CHECK(w.b.put("row", 10).why.empty());
+      w.b.save();
+      for (const auto* name : {"a", "b"})
+        w.order(registry::control_action::stop, name);
+      w.settle();
+      CHECK(w.query(registry::query_counts{}).stuck_outboxes == level - 2);
+      w.run("a");
+      w.a.restart();
+      w.a.save();
+      CHECK(w.stored("a").stuck.empty());
+    }
+}
+
+TEST_CASE("C17: an order about messages needs level 3") {
+  for (const std::uint64_t level : {2U, 3U}) {
+    host_world w{level};
+    CHECK(w.ask(registry::record_order{w.from(w.caller), key("a"), "drop 1 message"}).code
+          == (level == 3 ? registry::status::ok : registry::status::invalid));
+  }
+}
+
+// -- C18 ------------------------------------------------------------------------------------------
+
+TEST_CASE("C18: a backlog drains, however far the cluster is beyond its quota or its disks") {
+  for (std::uint64_t seed = 1; seed <= 20; ++seed) {
+    CAPTURE(seed);
+    generator random{seed};
+    pair_world w;
+    if (random.chance(50)) {
+      w.a.send("0");
+      w.exchange();
+    }
+    // A receiver without state needs as much room as a few messages.
+    const auto count = random.between(w.b.value.empty() ? 10 : 1, 400);
+    for (std::uint64_t i = 0; i < count; ++i)
+      w.a.send(std::string(random.between(1, random.chance(5) ? 5000 : 9), 'm'));
+    w.a.turns->on_edit();
+    w.a.value += "a ";
+    w.a.save();
+    const auto before = w.used();
+    if (random.chance(30))
+      w.room = disk_room::none;
+    else
+      w.set_quota(random.between(1, before));
+    w.exchange();
+    CHECK(w.a.refusals + w.b.refusals == 0);
+    CHECK(w.is_tidy());
+    CHECK(w.used() < before);
+  }
+}
+
+TEST_CASE("C18: below level 3 the quota ignores a credit, as a voter of 0.3.0 does") {
+  pair_world w{2};
+  w.a.send("1");
+  w.a.save();
+  w.set_quota(w.used());
+  w.exchange();
+  CHECK(w.b.refusals > 0);
+  CHECK(w.b.value.empty());
+}
+
+TEST_CASE_FIXTURE(pair_world, "C18: messages that need more than they free get 5 % of the quota") {
+  CHECK(a.put("ballast", 50'000).why.empty());
+  b.fills = true;
+  a.save();
+  const auto quota = used() + 1000;
+  set_quota(quota);
+  for (int i = 0; i < 4 && b.refusals == 0; ++i) {
+    set_quota(std::uint64_t{1} << 30U);
+    a.send(std::to_string(i));
+    a.save();
+    set_quota(quota);
+    exchange();
+  }
+  CHECK(b.refusals == 1);
+  CHECK(used() > quota + 1000);
+  CHECK(used() < quota + quota / 20 + 500);
+  CHECK(a.put("more", 10).why.empty());
+  a.save();
+  CHECK(a.refusals == 1);
+}
+
+TEST_CASE_FIXTURE(pair_world,
+                  "C18: a full singleton has the room that a message or a clear frees") {
+  const auto fill = [](party& full) {
+    for (int row = 0; full.turns->rows().room() > 500; ++row) {
+      const auto bytes = std::min<std::size_t>(full.turns->rows().room() - 300, 900'000);
+      REQUIRE(full.put(std::to_string(row), bytes).why.empty());
+      full.save();
+    }
+    REQUIRE(full.put("one more", 1000).code == errc::full);
+  };
+  a.send(std::string(2000, 'm'));
+  fill(a);
+  fill(b);
+  a.fills = b.fills = true;
+  exchange();
+  CHECK(a.value == "mmmmmmmmm:done ");
+  CHECK(b.put("one more", 1000).code == errc::full);
+  CHECK(b.turns->rows().room() == 0);
+  b.turns->rows().clear(session::prefix_of_map("m"));
+  CHECK(b.put("one more", 900'000).why.empty());
+  CHECK(b.turns->rows().room() < session::max_turn_bytes);
+  b.save();
+  CHECK(b.refusals == 0);
+}
+
+TEST_CASE("C18: from level 3 on, a full host has spare room for the receivers of messages") {
+  for (const auto& [level, capacity, spare] :
+       {std::tuple{2U, 1U, 0U}, std::tuple{3U, 1U, 1U}, std::tuple{3U, 20U, 2U}}) {
+    host_world w{level, capacity};
+    for (unsigned i = 0; i < capacity; ++i)
+      w.run("sender " + std::to_string(i));
+    CHECK(w.use("called").code == registry::status::no_host);
+    auto receiver = job();
+    receiver.for_message = true;
+    for (unsigned i = 0; i < spare; ++i)
+      w.run("receiver " + std::to_string(i), receiver);
+    CHECK(w.use("one more", receiver).hosts_are_full);
+  }
+}
+
+TEST_CASE_FIXTURE(pair_world, "C18: a sender stays while its try is under way") {
+  a.send("1");
+  a.save();
+  CHECK(a.turns->is_busy());
+  fail_try(false);
+  CHECK_FALSE(a.turns->is_busy());
+}
+
+} // namespace stuck_messages_test
