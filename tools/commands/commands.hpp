@@ -37,6 +37,7 @@ void add_drain_command(CLI::App& app, command_line& line);
 void add_singleton_command(CLI::App& app, command_line& line);
 void add_rebalance_command(CLI::App& app, command_line& line);
 void add_state_command(CLI::App& app, command_line& line);
+void add_messages_command(CLI::App& app, command_line& line);
 void add_snapshot_command(CLI::App& app, command_line& line);
 void add_certs_command(CLI::App& app, command_line& line);
 void add_store_command(CLI::App& app, command_line& line);

@@ -2,15 +2,20 @@
 
 #include <algorithm>
 #include <iostream>
+#include <map>
+#include <set>
 #include <string>
 #include <thread>
 
 #include <CLI/CLI.hpp>
 #include <paxtor/admin.hpp>
 
+#include "libpaxtor/registry/commands.hpp"
 #include "tools/cli/exit_status.hpp"
+#include "tools/cli/progress.hpp"
 #include "tools/cli/query.hpp"
 #include "tools/commands/commands.hpp"
+#include "tools/state/state_messages.hpp"
 
 namespace paxtor::tools {
 
@@ -105,6 +110,89 @@ std::string first_failed_start(client& node, event_list seen, milliseconds patie
   return {};
 }
 
+/// The actor types that no other host runs in the build of this node. A build that is not known
+/// counts as one of its own.
+std::set<std::string> types_of_last_build(const member_list& list, const std::string& name) {
+  const auto build_of = [](const node_report& node) {
+    const auto label = node.labels.find(registry::build_label);
+    return label != node.labels.end() ? label->second : "of " + node.node;
+  };
+  const auto drained = std::ranges::find_if(
+    list.members, [&](const node_report& node) { return node.open && node.node == name; });
+  if (drained == list.members.end())
+    return {};
+  std::set<std::string> types{drained->types.begin(), drained->types.end()};
+  for (const auto& other : list.members)
+    if (other.open && !other.drained && build_of(other) == build_of(*drained))
+      for (const auto& type : other.types)
+        types.erase(type);
+  return types;
+}
+
+/// Whether a host of one of these types must have a handler for the message, or for its answer.
+bool needs_handler_of(const std::set<std::string>& types, const stored_state& sender,
+                      const listed_message& listed) {
+  const auto& message = listed.message;
+  return (message.is_waiting() && types.contains(listed.receiver_type))
+         || (!message.answer_handler.empty() && types.contains(sender.type));
+}
+
+/// Nothing tells which messages an untyped actor handles. So this waits until the other hosts have
+/// handled all that wait now and may need the build of the drained node. Describes those that are
+/// left at the deadline. Empty: none is.
+std::string unhandled_messages(client& node, const std::string& drained, clock::time_point deadline,
+                               milliseconds patience) {
+  const auto counts = ask_cluster<cluster_counts>(
+    node, patience, [&](auto* self) { return node.api().counts(self, {.deadline = patience}); });
+  const auto members = ask_cluster<member_list>(
+    node, patience, [&](auto* self) { return node.api().members(self, {.deadline = patience}); });
+  const auto types = types_of_last_build(members, drained);
+  if (counts.level < registry::extended_cells_level || types.empty())
+    return {};
+  const message_source source{node, patience};
+  progress_reporter progress;
+  // The ids of each sender's messages.
+  std::map<std::string, std::set<std::string>> awaited;
+  source.for_each(
+    {},
+    [&](const listed_sender& sender) {
+      for (const auto& listed : sender.messages)
+        if (needs_handler_of(types, sender.state, listed))
+          awaited[sender.state.key].insert(listed.message.id);
+      return true;
+    },
+    [&](std::size_t keys) {
+      progress.step("looking for messages", std::min<std::uint64_t>(keys, counts.states),
+                    counts.states);
+      return true;
+    });
+  const auto senders = awaited.size();
+  // Healthy messages need a moment too, even if the moves have used up the time.
+  deadline = std::max(deadline, clock::now() + std::chrono::seconds{3});
+  for (;; std::this_thread::sleep_for(look_every)) {
+    progress.step("waiting until the other hosts have handled the messages",
+                  senders - awaited.size(), senders);
+    std::string example;
+    std::size_t left = 0;
+    std::erase_if(awaited, [&](const auto& known) {
+      const auto before = left;
+      const auto sender = source.read(known.first).value_or(listed_sender{});
+      for (const auto& listed : sender.messages)
+        if (known.second.contains(listed.message.id)
+            && needs_handler_of(types, sender.state, listed) && left++ == 0)
+          example = show_message(listed.message) + " from " + sender.state.key
+                    + (listed.error.empty() ? "" : " (" + listed.error + ")");
+      return left == before;
+    });
+    if (left == 0)
+      return {};
+    if (clock::now() >= deadline)
+      return "it is the last host of its build, and the others have not handled "
+             + std::to_string(left) + " of the durable messages and jobs that may need it, such as "
+             + example;
+  }
+}
+
 int finish(const drain_args& args, const drain_report& found) {
   if (args.given.json)
     print_json(found);
@@ -148,6 +236,14 @@ int run_drain(const drain_args& args, std::chrono::milliseconds patience) {
       if (args.strict && !failed_start.empty())
         return fail_with(args, found, "all singletons have moved, but " + failed_start,
                          exit_failure);
+      if (const auto unhandled =
+            args.strict ? unhandled_messages(*node, args.node, deadline, patience) : "";
+          !unhandled.empty())
+        return fail_with(args, found,
+                         "do not stop node " + args.node + ": " + unhandled
+                           + ". See paxtor messages --summary. Then drop them, or run paxtor drain "
+                             "--undo and move their singletons back with paxtor singleton move",
+                         exit_failure);
       if (!failed_start.empty())
         complain("warning: " + failed_start, exit_ok);
       return finish(args, found);
@@ -180,7 +276,8 @@ void add_drain_command(CLI::App& app, command_line& line) {
   sub->add_option("NODE", args->node, "the node's name")->required();
   sub->add_flag("--undo", args->undo, "let the node accept singletons again");
   sub->add_flag("--strict", args->strict,
-                "exit with 1 if any host fails to start a singleton, even if another one can");
+                "exit with 1 if any host fails to start a singleton, even if another one can, or "
+                "if waiting durable messages may need this node's build");
   add_query_flags(*sub, *args);
   sub->footer(
     R"(The node accepts no new singletons until it is restarted or you run --undo. Each singleton

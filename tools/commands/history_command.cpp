@@ -41,6 +41,9 @@ void print(const key_history& all) {
                one.node, how_it_ended(one)});
     out.print(std::cout);
   }
+  for (const auto& order : all.orders)
+    std::cout << (order.at ? show_time(*order.at) : "?") << ": an operator on node "
+              << printable(order.who.node) << " asked to " << printable(order.detail) << ".\n";
   if (all.more)
     std::cout << "Earlier owners are not shown.\n";
   if (all.known_since)

@@ -65,7 +65,10 @@ int tell_outcome(const singleton_args& args, const key& name, const control_repo
   const auto about = "singleton " + printable(name.text());
   std::string outcome;
   std::string trouble;
-  if (args.order == singleton_order::stop)
+  if (args.order == singleton_order::stop && now && now->state == singleton_state::quarantined)
+    outcome = "is stopped, and stays in quarantine. paxtor why names the senders whose messages "
+              "would start it afterwards";
+  else if (args.order == singleton_order::stop)
     outcome =
       ordered.singleton
         ? "has stopped. It starts again with the next message, or when a program asks for it as "

@@ -10,6 +10,8 @@
 #include "actors/config/plan.hpp"
 #include "libpaxtor/registry/commands.hpp"
 #include "libpaxtor/registry/level.hpp"
+#include "libpaxtor/registry/reports.hpp"
+#include "libpaxtor/registry/stuck_text.hpp"
 #include "net/transport/tls.hpp"
 #include "tools/cli/exit_status.hpp"
 #include "tools/cli/owners.hpp"
@@ -128,28 +130,67 @@ std::string token_floor_warning(std::uint64_t last_known) {
          + std::to_string(std::min(last_known + generous, session::max_token_base));
 }
 
-/// Names the first few keys that are near their limit, or have a stuck message.
+/// The singletons whose messages are stuck for one cause.
+struct stuck_senders {
+  std::size_t count = 0;
+  std::string first;
+};
+
+/// One line for each cause, so that an outage does not hide a bug. The rarest come first.
+std::vector<std::string> stuck_warnings(const std::map<std::string, stuck_senders>& by_cause) {
+  constexpr std::size_t max_causes = 10;
+  std::vector<std::pair<std::string, stuck_senders>> causes{by_cause.begin(), by_cause.end()};
+  std::ranges::stable_sort(causes, {}, [](const auto& cause) { return cause.second.count; });
+  std::vector<std::string> lines;
+  for (std::size_t i = 0; i < causes.size(); ++i) {
+    const auto& [cause, senders] = causes[i];
+    // The commonest cause is never left out.
+    if (i + 1 < max_causes || i + 1 == causes.size())
+      lines.push_back(
+        "stuck messages of " + shortened(senders.first)
+        + (senders.count > 1 ? " and " + std::to_string(senders.count - 1) + " more" : "") + ": "
+        + cause);
+  }
+  if (!causes.empty())
+    lines.push_back((causes.size() > max_causes ? "stuck messages have more causes; " : "")
+                    + std::string{"paxtor messages --summary shows what waits, and why"});
+  return lines;
+}
+
+/// Names the first few keys that are near their limit, and the causes of stuck messages.
 std::vector<std::string> key_warnings(client& node, const cluster_counts& counts,
                                       std::chrono::milliseconds patience) {
   constexpr std::size_t max_named = 5;
+  constexpr std::size_t max_looked_at = 10'000;
   std::vector<std::string> lines;
   if (counts.states_near_limit + counts.stuck_outboxes == 0
       || counts.level < registry::extended_cells_level)
     return lines;
+  std::map<std::string, stuck_senders> by_cause;
+  const auto add = [&](const stored_state& state) {
+    if (state.near_limit && lines.size() < max_named)
+      lines.push_back(to_string(state.kind) + " " + shortened(state.key)
+                      + ": it has more than 80 % of its size limit");
+    for (const auto& cause : registry::causes_in(state.stuck))
+      if (auto& senders = by_cause[cause]; senders.count++ == 0)
+        senders.first = state.key;
+  };
+  bool is_complete = true;
   for (const auto kind : {state_kind::singleton, state_kind::lock}) {
-    list_options which{.limit = max_named + 1, .deadline = patience, .warnings = true};
+    list_options which{.limit = registry::max_listed, .deadline = patience, .warnings = true};
+    std::size_t looked_at = 0;
     do {
       const auto page = ask_cluster<state_list>(
         node, patience, [&](auto* self) { return node.api().list_states(self, kind, which); });
-      for (const auto& state : page.states)
-        lines.push_back(to_string(kind) + " " + shortened(state.key) + ": " + warning_of(state));
+      std::ranges::for_each(page.states, add);
+      looked_at += page.states.size();
       which.after = page.next;
-    } while (!which.after.empty() && lines.size() <= max_named);
+    } while (!which.after.empty() && looked_at < max_looked_at);
+    is_complete = is_complete && which.after.empty();
   }
-  if (lines.size() > max_named) {
-    lines.resize(max_named);
+  if (counts.states_near_limit > lines.size() || !is_complete)
     lines.emplace_back("more keys have such warnings: see paxtor state list --warnings");
-  }
+  std::ranges::move(stuck_warnings(by_cause), std::back_inserter(lines));
   return lines;
 }
 

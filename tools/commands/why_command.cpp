@@ -1,6 +1,8 @@
 /// `paxtor why`: who holds a key, since when it was last heard of, and who waits.
 
+#include <algorithm>
 #include <iostream>
+#include <map>
 
 #include <CLI/CLI.hpp>
 
@@ -9,6 +11,7 @@
 #include "tools/cli/query.hpp"
 #include "tools/cli/text.hpp"
 #include "tools/commands/commands.hpp"
+#include "tools/state/state_messages.hpp"
 
 namespace paxtor::tools {
 
@@ -161,14 +164,66 @@ void print_saved(const stored_state& state) {
     std::cout << "  Warning: " << printable(warning) << ".\n";
 }
 
+/// The singletons whose durable messages start this one again after each quarantine.
+struct waiting_senders {
+  /// How many messages each has for it.
+  std::map<std::string, std::size_t> counts;
+  bool is_complete = true;
+};
+
+waiting_senders find_senders(client& node, const std::string& receiver,
+                             std::chrono::milliseconds patience) {
+  constexpr std::size_t max_named = 10;
+  constexpr std::chrono::seconds longest_search{2};
+  waiting_senders found;
+  const auto until = std::chrono::steady_clock::now() + longest_search;
+  const auto goes_on = [&] {
+    found.is_complete = found.counts.size() < max_named && std::chrono::steady_clock::now() < until;
+    return found.is_complete;
+  };
+  const auto visit = [&](const listed_sender& sender) {
+    const auto count = std::ranges::count_if(sender.messages, [&](const listed_message& listed) {
+      return !listed.message.is_job() && listed.message.receiver == receiver;
+    });
+    if (count > 0)
+      found.counts[sender.state.key] = static_cast<std::size_t>(count);
+    return goes_on();
+  };
+  // The voters have an index of the senders that have been stuck for a minute.
+  for (const bool warnings : {true, false})
+    if (goes_on())
+      message_source{node, patience}.for_each({.warnings = warnings}, visit,
+                                              [&](std::size_t) { return goes_on(); });
+  return found;
+}
+
+void print_senders(const std::string& name, const waiting_senders& senders) {
+  for (const auto& [sender, count] : senders.counts)
+    std::cout << "  Durable messages of " << printable(sender)
+              << " start it again after each quarantine: " << count << ".\n";
+  if (!senders.counts.empty() || !senders.is_complete)
+    std::cout << "  List all messages to it with: paxtor messages --to " << name << "\n";
+}
+
 int run_why(const why_args& args, std::chrono::milliseconds patience) {
   const auto about = typed_key(args.key);
   const auto node = join_for_command(args.given, "why");
   const auto answer = ask_cluster<lock_report>(*node, patience, [&](caf::event_based_actor* self) {
     return node->api().why(self, about, {.deadline = patience});
   });
+  waiting_senders senders;
+  try {
+    if (answer.singleton && answer.singleton->state == singleton_state::quarantined)
+      senders = find_senders(*node, about.text(), patience);
+  } catch (const failure&) {
+    // A reader may see no saved state, and a cluster below feature level 2 has no index.
+    senders.is_complete = false;
+  }
   if (args.given.json) {
-    print_json(answer);
+    nlohmann::json report = answer;
+    for (const auto& [sender, count] : senders.counts)
+      report["senders"].push_back({{"key", nlohmann::json::parse(sender)}, {"messages", count}});
+    print_json(report);
     return exit_ok;
   }
   const auto name = printable(about.text());
@@ -192,6 +247,7 @@ int run_why(const why_args& args, std::chrono::milliseconds patience) {
   print_waiting(answer);
   if (answer.singleton)
     print_singleton(*answer.singleton);
+  print_senders(name, senders);
   for (const auto& state : answer.saved) {
     if (state.kind == state_kind::singleton && !answer.singleton)
       std::cout << "As a singleton it is not running. "

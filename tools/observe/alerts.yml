@@ -230,7 +230,7 @@ groups:
         annotations:
           summary: A durable message or job has waited for more than a minute. Later messages to its receiver wait too.
           action: >-
-            'paxtor state list --warnings' names the sender, the receiver and the last error.
+            'paxtor messages --summary' shows what waits, and why.
       - alert: PaxtorKeyNearLimit
         expr: min by (job) (paxtor_cluster_states_near_limit) > 0
         for: 5m

@@ -4,7 +4,7 @@ import {get} from './api.js';
 import {el, fill, find, now, sentenceParts} from './dom.js';
 import {lastCounts} from './nodes.js';
 import {largestState} from './states.js';
-import {byteSize, count, duration, isOverdue, plural} from './words.js';
+import {byteSize, count, duration, isOverdue, plural, visible} from './words.js';
 
 const mostNamed = 3;
 
@@ -14,6 +14,25 @@ function named(keys, all, what) {
   const parts = keys.slice(0, mostNamed).flatMap((key, at) => (at > 0 ? [', ', {key}] : [{key}]));
   const more = all - Math.min(keys.length, mostNamed);
   return more > 0 ? [...parts, ` and ${count(more)} more`] : parts;
+}
+
+const mostCauses = 10;
+
+/// A sentence for each cause of stuck messages, so that an outage does not hide a bug. The rarest
+/// come first. `all`: how many singletons have a stuck message.
+function stuckWarnings(states, all) {
+  const keysByCause = new Map();
+  for (const {key, stuck_causes: causes} of states) {
+    for (const cause of causes ?? []) keysByCause.set(cause, [...(keysByCause.get(cause) ?? []), key]);
+  }
+  const causes = [...keysByCause].sort(([, one], [, other]) => one.length - other.length);
+  // The commonest cause is never left out.
+  const shown = causes.filter((_, at) => at + 1 < mostCauses || at + 1 === causes.length);
+  const isComplete = shown.length === causes.length && states.filter(state => state.stuck).length >= all;
+  return [
+    ...shown.map(([cause, keys]) => ['Stuck messages of ', ...named(keys, keys.length), `: ${visible(cause)}.`]),
+    !isComplete && [`Messages of ${plural(all, 'singleton')} are stuck: see paxtor messages --summary.`],
+  ];
 }
 
 /// A sentence (see words.js) for each warning. `counts`: of /api/v1/cluster. `states`: some saved
@@ -33,7 +52,7 @@ export function keyWarnings({counts, states, largest}, time) {
       (given(counts.next_alarm_key).length === 0
         ? [`An alarm is overdue by ${overdue}.`]
         : ['The alarm of ', {key: counts.next_alarm_key}, ` is overdue by ${overdue}.`]),
-    about('A message is stuck', counts.stuck_outboxes, keysOf(state => state.stuck)),
+    ...stuckWarnings(states, counts.stuck_outboxes),
     about('Near the size limit', counts.states_near_limit, keysOf(state => state.near_limit)),
     about('No host reads the saved schema', counts.unreadable_states, keysOf(isUnreadable)),
     counts.state_bytes > 0.8 * counts.state_quota && [
@@ -48,7 +67,7 @@ async function statesWithWarnings(counts) {
   const list = async options => (await get('states', options)).states;
   const states = [];
   if (counts.stuck_outboxes + counts.states_near_limit > 0 && counts.level >= 2) {
-    for (const kind of ['singleton', 'lock']) states.push(...(await list({kind, warnings: true})));
+    for (const kind of ['singleton', 'lock']) states.push(...(await list({kind, warnings: true, limit: 1000})));
   }
   if (counts.unreadable_states > 0) {
     const type = counts.level >= 2 && counts.unreadable_type;

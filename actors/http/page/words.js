@@ -223,6 +223,7 @@ const sentences = {
   singleton_ended: e => [{key: e.key}, ' ended on ', {node: e.node}, `: ${ending(e.reason)}`],
   singleton_start_failed: e => [{key: e.key}, ' could not be started on ', {node: e.node}],
   singleton_quarantined: e => [{key: e.key}, ' is quarantined after the end of ', {node: e.node}],
+  message_order: e => [{key: e.key}, `: an operator asked to ${visible(e.detail ?? '')}`],
   node_joined: e => [{node: e.node}, ' joined'],
   node_ended: e => [{node: e.node}, ` ${nodeEnding(e.reason)}`],
   leader_elected: e => [{node: e.node}, ' is the new leader'],
@@ -243,7 +244,7 @@ export const singletonState = state =>
 export function mark(event) {
   if (event.event === 'lock_granted' || event.event === 'singleton_started') return 'got';
   if (event.event === 'leader_elected' || event.event === 'voters_changed') return 'lead';
-  if (event.event === 'operator_call') return 'lead';
+  if (['operator_call', 'message_order'].includes(event.event)) return 'lead';
   if (event.event === 'operator_call_refused') return 'lost';
   if (['singleton_start_failed', 'singleton_quarantined'].includes(event.event)) return 'lost';
   if (event.reason && !inGoodOrder(event.reason)) return 'lost';

@@ -446,11 +446,14 @@ test('each warning about singletons and saved state names its key', () => {
   ]);
   const states = [
     ...['a', 'b', 'c', 'd'].map(key => ({key, near_limit: true})),
-    {key: 's', stuck: 'to x'},
+    {key: 's', stuck: 'to x', stuck_causes: ['no host', 'a bug']},
+    {key: 't', stuck: 'to y', stuck_causes: ['no host']},
     {key: 'u', problem: 'no host reads schema 2'},
   ];
-  assert.deepEqual(warn({states_near_limit: 9, stuck_outboxes: 1, unreadable_states: 1}, states), [
-    'A message is stuck: s.',
+  assert.deepEqual(warn({states_near_limit: 9, stuck_outboxes: 3, unreadable_states: 1}, states), [
+    'Stuck messages of s: a bug.',
+    'Stuck messages of s, t: no host.',
+    'Messages of 3 singletons are stuck: see paxtor messages --summary.',
     'Near the size limit: a, b, c and 6 more.',
     'No host reads the saved schema: u.',
   ]);
