@@ -60,6 +60,23 @@ TEST_CASE("books: faults that leave the sum right") {
   CHECK(finds("not a line", {"booked a"}));
 }
 
+TEST_CASE("books: a refund needs its outcome, and excludes the payment") {
+  const std::string refund = "booked a 2 t1 5";
+  const std::string as_before = "audit 20 a 2 1000 b 0 1000";
+  CHECK(findings({refund, "outcome t1 dropped", "outcome t1 poison", as_before}) == "");
+  CHECK(findings({booked_in, "outcome t1 confirmed", balanced}) == "");
+  CHECK(finds("is booked as a -5 a 5\n", {refund, as_before}));
+  CHECK(finds("is booked as a -5 a 5\n", {refund, "outcome t1 confirmed", as_before}));
+  CHECK(finds("was refunded, and is booked as a -5 a 5 b 5",
+              {refund, booked_in, "outcome t1 timed_out", "audit 20 a 2 1000 b 1 1005"}));
+  CHECK(finds("was refunded, and", {booked_in, "outcome t1 poison", balanced}));
+  CHECK(finds("not a line", {"outcome t1 unexpected"}));
+  const auto counts =
+    judge_books({"outcome t1 full", "outcome t1 full", "outcome t2 full"}).outcomes;
+  CHECK(counts.at("full") == 2);
+  CHECK(counts.at("voided") == 0);
+}
+
 TEST_CASE("books: the storm's judge reads them among a worker's records") {
   history_reader reader;
   reader.read_worker("w1.1", {"bank audit 20 a 0 999"});

@@ -45,7 +45,8 @@ bool calm::formed() {
 }
 
 bool calm::come_to_rest() {
-  const bool result = all_joined() && all_vote() && all_answered() && all_probed();
+  const bool result =
+    all_joined() && all_vote() && all_answered() && backlog_drains() && all_probed();
   took_ = std::chrono::duration_cast<std::chrono::microseconds>(tools::boot_now() - start_);
   if (!result)
     explain();
@@ -148,6 +149,30 @@ bool calm::all_answered() {
   return done;
 }
 
+bool calm::backlog_drains() {
+  // The worker sets the quota too, so the operator must be done with it.
+  const auto& bank = crew_.operator_of_bank();
+  if (!wait([&] { return bank.has_set_quota(); })) {
+    stuck_.emplace_back("the quota cannot be raised");
+    return false;
+  }
+  if (crew_.workers().empty())
+    return true;
+  auto& worker = *crew_.workers().front();
+  const int id = next_id_++;
+  if (worker.running())
+    worker.process().write_json(
+      {{"op", "backlog"}, {"id", id}, {"patience_ms", milliseconds{options_.patience}.count()}});
+  const auto said = answer(worker, id, 3 * options_.patience);
+  if (!said.is_object()) {
+    stuck_.push_back(worker.life() + " does not answer what it is asked");
+    return false;
+  }
+  for (const auto& line : said["failed"])
+    stuck_.push_back(worker.life() + ": " + line.get<std::string>());
+  return said["failed"].empty();
+}
+
 json calm::what_to_probe() const {
   json order{{"op", "probe"}, {"patience_ms", milliseconds{options_.patience}.count()}};
   order["locks"] = json::array();
@@ -196,6 +221,7 @@ bool calm::all_probed() {
 }
 
 void calm::leave() {
+  crew_.operator_of_bank().stop();
   auto gone = [&](bool voters) {
     const auto& nodes = crew_.nodes();
     for (const auto& one : nodes)
@@ -223,6 +249,8 @@ void calm::explain() {
     crew_.workers().empty() ? crew_.nodes().front()->at() : crew_.workers().front()->at();
   stuck_.push_back("paxtor status: " + crew_.ask_program(at, {"status"}));
   stuck_.push_back("paxtor members: " + crew_.ask_program(at, {"members"}));
+  stuck_.push_back("paxtor messages: " + crew_.ask_program(at, {"messages", "--summary"}));
+  stuck_.push_back("the bank's operator had " + crew_.operator_of_bank().last_words());
 }
 
 } // namespace paxtor::storm

@@ -18,9 +18,9 @@ public:
   [[nodiscard]] bool formed();
 
   /// Every node runs and has joined; every voter votes; every request that was made before is
-  /// answered; on every worker each lock can be had, each singleton answers, and entries have the
-  /// values that were acknowledged. False: not within the patience for each; see stuck() and
-  /// wrong().
+  /// answered; a backlog drains at a full quota; on every worker each lock can be had, each
+  /// singleton answers, and entries have the values that were acknowledged. False: not within the
+  /// patience for each; see stuck() and wrong().
   [[nodiscard]] bool come_to_rest();
 
   /// All nodes leave, workers first.
@@ -41,6 +41,7 @@ private:
   /// Also those that came back without their store.
   [[nodiscard]] bool all_vote();
   [[nodiscard]] bool all_answered();
+  [[nodiscard]] bool backlog_drains();
   [[nodiscard]] bool all_probed();
   /// Its answer to the order with this id; null if none comes in time.
   [[nodiscard]] nlohmann::json answer(node& from, int id, milliseconds patience);

@@ -75,7 +75,10 @@ crew::crew(std::vector<machine> machines, bool tls, const storm_options& options
       setup_(setup_of(options, authority_.get())),
       voters_(voters_of(machines_)),
       events_(options.work + "/events"),
-      wires_(machines_) {
+      wires_(machines_),
+      operator_([this](const std::vector<std::string>& command) {
+        return start_program(machines_[operator_commands_++ % machines_.size()], command);
+      }) {
   build_lan(machines_);
   relay_ = std::make_unique<relay>(machines_);
   for (const auto& one : machines_) {
@@ -218,6 +221,7 @@ void crew::look() {
     one->look(now);
   }
   note_majority(now);
+  operator_.look(now);
 }
 
 void crew::note_majority(boot_time now) {
@@ -236,6 +240,7 @@ void crew::heal(bool not_all) {
     end_fault(one);
   faults_.clear();
   leader_moves_.clear();
+  operator_.begin_calm();
   if (not_all) {
     fault deaf;
     deaf.kind = fault_kind::isolate;
@@ -261,6 +266,7 @@ void crew::crash_somebody() {
 
 void crew::end() {
   hogs_.clear();
+  operator_.stop();
   leader_moves_.clear();
   for (const auto& one : nodes_) {
     one->stay_away();
@@ -299,6 +305,7 @@ void crew::count(report& out) const {
     if (!one->no_disk().empty())
       out.no_disk = one->no_disk();
   }
+  out.faults["full quota"] = operator_.times_lowered();
   out.relayed_bytes = relay_->bytes();
 }
 

@@ -7,6 +7,7 @@
 #include <set>
 
 #include "test/actors/authority.hpp"
+#include "test/storm/bank_operator.hpp"
 #include "test/storm/node.hpp"
 #include "test/storm/relay.hpp"
 #include "test/storm/storm.hpp"
@@ -42,6 +43,7 @@ public:
 
   [[nodiscard]] std::vector<std::unique_ptr<node>>& nodes() { return nodes_; }
   [[nodiscard]] std::vector<node*> workers();
+  [[nodiscard]] bank_operator& operator_of_bank() { return operator_; }
   [[nodiscard]] std::vector<std::string> crashes() const;
   [[nodiscard]] history read(std::optional<boot_time> now) const {
     return read_folder(setup_.work, now);
@@ -79,6 +81,9 @@ private:
   std::vector<std::unique_ptr<tools::process>> hogs_;
   /// Commands that move the leader. They may fail, because of the other faults.
   std::vector<std::unique_ptr<tools::process>> leader_moves_;
+  bank_operator operator_;
+  /// Its commands run on each machine in turn, so that one fault does not stop them all.
+  std::size_t operator_commands_ = 0;
   /// The rules that are in force, by machine.
   std::map<std::string, std::string> rules_;
   std::optional<bool> majority_;

@@ -93,6 +93,10 @@ std::string text_of(const report& all) {
        + " requests refused or unknown");
   line("bank           " + number(found.transfers) + " transfers booked out and in; "
        + number(found.audits) + " audits");
+  std::string outcomes;
+  for (const auto& [word, count] : found.outcomes)
+    outcomes += (outcomes.empty() ? "" : ", ") + number(count) + " " + word;
+  line("payments       " + outcomes);
   line("availability   seconds with a grant: " + share(windows.granted, windows.windows)
        + "; with a majority that had settled: " + share(windows.should_granted, windows.should));
   line("longest wait   " + fixed(ms(windows.longest_wait) / 1000, 1)
@@ -139,7 +143,8 @@ nlohmann::json json_of(const report& all) {
     {"lock_delays", found.delays},
     {"observers", {{"reports", found.reports}, {"not_current", found.unsure}}},
     {"entries", found.entries},
-    {"bank", {{"transfers", found.transfers}, {"audits", found.audits}}},
+    {"bank",
+     {{"transfers", found.transfers}, {"audits", found.audits}, {"outcomes", found.outcomes}}},
     {"calls", all.calls},
     {"failed_requests", all.failed_requests},
     {"relayed_bytes", all.relayed_bytes},

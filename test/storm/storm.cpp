@@ -22,6 +22,8 @@ namespace fs = std::filesystem;
 /// Rounds until the time is over; each has at least this much unrest.
 constexpr std::chrono::seconds shortest_unrest{5};
 constexpr milliseconds step{10};
+/// A shorter storm may miss one of the bank's outcomes by chance.
+constexpr std::chrono::seconds length_for_all_outcomes{180};
 
 std::vector<std::vector<fault>> draw_rounds(generator& random, const storm_options& options,
                                             const std::vector<machine>& machines) {
@@ -86,6 +88,7 @@ private:
         + tools::show_duration(std::chrono::duration_cast<std::chrono::microseconds>(length)));
     crew_.begin_unrest();
     const auto start = tools::boot_now();
+    crew_.operator_of_bank().begin_unrest(start + length / 3);
     auto next = faults.begin();
     auto before = start;
     for (auto now = start; now < start + length; now = tools::boot_now()) {
@@ -152,6 +155,11 @@ private:
     // Books without a booking are always right.
     if (report_.found.audits > 0 && report_.found.transfers == 0)
       report_.stuck.emplace_back("the bank has booked no transfer");
+    if (options_.length >= length_for_all_outcomes && report_.status() == clean
+        && crew_.crashes().empty())
+      for (const auto& [word, count] : report_.found.outcomes)
+        if (count == 0)
+          report_.stuck.push_back("no payment of the bank had the outcome " + word);
     report_.available = measure(all, 2 * options_.ttl);
     report_.crashes = crew_.crashes();
     crew_.count(report_);

@@ -9,7 +9,6 @@
 #include <caf/scoped_actor.hpp>
 #include <caf/send.hpp>
 
-#include "libpaxtor/base/random.hpp"
 #include "test/support/processes/bank.hpp"
 #include "tools/lock_runner/guard.hpp"
 
@@ -33,32 +32,14 @@ std::string ns_now() {
   return std::to_string(tools::boot_now().count());
 }
 
-void order_transfer(caf::event_based_actor* self, const cluster& api, const std::string& id,
-                    generator& random, const line_writer& write) {
-  const auto number = random.below(bank_accounts);
-  const auto from = account_name(number);
-  const auto to = account_name(number + random.between(1, bank_accounts - 1));
-  const auto cents = static_cast<std::int64_t>(random.between(1, 100));
-  write("bank order " + id + " " + from + " " + to + " " + std::to_string(cents));
-  const auto go_on = [self] { self->delayed_send(self, between_transfers, order_atom::value); };
-  const auto payer = tools::account_of(api, from);
-  const auto order = [&](const auto&... message) {
-    return api.request_once(self, payer, transfer_timeout, message...);
-  };
-  (random.chance(75) ? order(tools::durable_transfer_atom::value, id, to, cents)
-                     : order(tools::transfer_atom::value, id, to, cents, std::int64_t{0}))
-    .then(
-      [=](std::uint64_t booking) {
-        write("bank answer " + id + " " + std::to_string(booking) + " " + ns_now());
-        go_on();
-      },
-      [=](const caf::error&) { go_on(); });
-}
-
 /// Each of its steps throws std::runtime_error if the bank does not answer, or is not at rest.
 class auditor {
 public:
-  auditor(tools::client& node, const line_writer& write) : node_(node), write_(write) {}
+  auditor(tools::client& node, const line_writer& write, account_handles more_accounts)
+      : node_(node), write_(write), accounts_(std::move(more_accounts)) {
+    for (std::uint64_t number = 0; number < bank_accounts; ++number)
+      accounts_[account_name(number)] = tools::account_of(node.api(), account_name(number));
+  }
 
   void audit() {
     // A message would start an account that sleeps, and hide that its alarm has not done so.
@@ -67,12 +48,13 @@ public:
       throw std::runtime_error{std::to_string(counts.alarms) + " alarms are still set"};
     std::string line = "bank audit " + ns_now();
     const auto first = statements();
-    for (const auto& [name, again] : statements()) {
+    const auto second = statements();
+    for (const auto& [name, again] : second) {
       if (again["booked"] != first.at(name)["booked"] || !again["outbox"].empty())
         throw std::runtime_error{name + " is not at rest: " + again["outbox"].dump()};
       line += " " + name + " " + again["booked"].dump() + " " + again["cents"].dump();
     }
-    for (const auto& [name, statement] : first)
+    for (const auto& [name, statement] : second)
       archive(name, statement);
     write_(line);
   }
@@ -91,11 +73,9 @@ private:
 
   std::map<std::string, nlohmann::json> statements() {
     std::map<std::string, nlohmann::json> all;
-    for (std::uint64_t number = 0; number < bank_accounts; ++number) {
-      const auto name = account_name(number);
-      all[name] = nlohmann::json::parse(ask<std::string>(self_->request(
-        tools::account_of(node_.api(), name), audit_timeout, tools::statement_atom::value)));
-    }
+    for (const auto& [name, account] : accounts_)
+      all[name] = nlohmann::json::parse(
+        ask<std::string>(self_->request(account, audit_timeout, tools::statement_atom::value)));
     return all;
   }
 
@@ -104,25 +84,55 @@ private:
     for (const auto& booking : statement["journal"])
       write_("bank booked " + name + " " + booking["number"].dump() + " "
              + booking["id"].get<std::string>() + " " + booking["cents"].dump());
-    (void)ask<bool>(self_->request(tools::account_of(node_.api(), name), audit_timeout,
-                                   tools::archive_atom::value,
+    for (const auto& outcome : statement.value("outcomes", nlohmann::json::array()))
+      write_("bank outcome " + outcome["id"].get<std::string>() + " "
+             + outcome["word"].get<std::string>());
+    (void)ask<bool>(self_->request(accounts_.at(name), audit_timeout, tools::archive_atom::value,
                                    statement["booked"].get<std::uint64_t>()));
   }
 
   tools::client& node_;
   const line_writer& write_;
+  account_handles accounts_;
   caf::scoped_actor self_{node_.system()};
 };
 
 } // namespace
 
-teller::teller(tools::client& node, const std::string& author, const line_writer& write) {
-  node.system().spawn([api = node.api(), author, write,
+void order_transfer(caf::event_based_actor* self, const cluster& api, const std::string& id,
+                    generator& random, const line_writer& write) {
+  const auto number = random.below(bank_accounts);
+  const auto from = account_name(number);
+  const auto to = account_name(number + random.between(1, bank_accounts - 1));
+  const auto cents = static_cast<std::int64_t>(random.between(1, 100));
+  write("bank order " + id + " " + from + " " + to + " " + std::to_string(cents));
+  const auto payer = tools::account_of(api, from);
+  const auto order = [&](const auto&... message) {
+    return api.request_once(self, payer, transfer_timeout, message...);
+  };
+  (random.chance(75) ? order(tools::durable_transfer_atom::value, id, to, cents)
+                     : order(tools::transfer_atom::value, id, to, cents, std::int64_t{0}))
+    .then([=](std::uint64_t booking) { on_transfer_answered(self, id, booking, write); },
+          [=](const caf::error& why) { on_transfer_answered(self, id, why, write); });
+}
+
+void on_transfer_answered(caf::event_based_actor* self, const std::string& id,
+                          const caf::expected<std::uint64_t>& booking, const line_writer& write) {
+  if (booking)
+    write("bank answer " + id + " " + std::to_string(*booking) + " " + ns_now());
+  else if (code_of(booking.error()) == errc::full)
+    write("bank outcome " + id + " full");
+  self->delayed_send(self, between_transfers, order_atom::value);
+}
+
+teller::teller(tools::client& node, const std::string& author, const line_writer& write,
+               const transfer_order& order) {
+  node.system().spawn([api = node.api(), author, write, order,
                        shared = flags_](caf::event_based_actor* self) -> caf::behavior {
     self->send(self, order_atom::value);
     return {[=, random = generator{std::random_device{}()}](order_atom) mutable {
       if (!shared->stopping)
-        return order_transfer(self, api, author + "-" + ns_now(), random, write);
+        return order(self, api, author + "-" + ns_now(), random, write);
       shared->ended = true;
       self->quit();
     }};
@@ -136,11 +146,11 @@ void add_ballast(tools::client& node) {
 }
 
 void audit_bank(tools::client& node, const line_writer& write, std::chrono::milliseconds patience,
-                nlohmann::json& report) {
+                nlohmann::json& report, const account_handles& more_accounts) {
   const auto deadline = tools::boot_now() + patience;
   for (;; std::this_thread::sleep_for(between_transfers)) {
     try {
-      return auditor{node, write}.audit();
+      return auditor{node, write, more_accounts}.audit();
     } catch (const std::runtime_error& problem) {
       if (tools::boot_now() >= deadline)
         return report["failed"].push_back(std::string{"the bank: "} + problem.what());

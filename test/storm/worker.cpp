@@ -18,6 +18,7 @@
 #include "test/storm/singleton.hpp"
 #include "test/storm/teller.hpp"
 #include "test/storm/trials.hpp"
+#include "test/storm/wallet.hpp"
 #include "test/support/processes/bank.hpp"
 #include "test/support/processes/stamp.hpp"
 #include "test/support/processes/steady_load.hpp"
@@ -87,19 +88,27 @@ private:
       load_->stop();
       callers_->stop();
       teller_->stop();
+      wallet_teller_->stop();
       contest_.stop();
     }
     if (op == "poison")
       send_poison(node_, std::chrono::nanoseconds{order["until_ns"].get<std::int64_t>()});
     if (op == "ballast")
       add_ballast(node_);
+    if (op == "backlog") {
+      json result{{"failed", json::array()}};
+      drain_backlog_at_quota(node_, args_.records + ".backlog", write_,
+                             std::chrono::milliseconds{order["patience_ms"].get<int>()}, result);
+      return result;
+    }
     if (op != "probe")
       return counts();
     auto result = probe(node_, order);
     if (result["failed"].empty())
       contest_.probe_observer(std::chrono::milliseconds{order["patience_ms"].get<int>()}, result);
     if (result["failed"].empty())
-      audit_bank(node_, write_, std::chrono::milliseconds{order["patience_ms"].get<int>()}, result);
+      audit_bank(node_, write_, std::chrono::milliseconds{order["patience_ms"].get<int>()}, result,
+                 all_wallets(node_.api()));
     if (result["failed"].empty())
       run_trials(node_, args_.records + ".gate",
                  std::chrono::milliseconds{order["patience_ms"].get<int>()}, result);
@@ -126,6 +135,8 @@ private:
     load_ = std::make_unique<tools::steady_load>(node_, how);
     callers_ = std::make_unique<callers>(node_, 2, args_.names, std::chrono::milliseconds{80});
     teller_ = std::make_unique<teller>(node_, args_.author, write_);
+    wallet_teller_ =
+      std::make_unique<teller>(node_, args_.author + "w", write_, order_wallet_payment);
     contest_.start();
   }
 
@@ -133,8 +144,8 @@ private:
     if (!load_)
       return {{"busy", 0}};
     auto result = load_->counts();
-    result["busy"] =
-      result["busy"].get<int>() + callers_->busy() + teller_->busy() + contest_.busy();
+    result["busy"] = result["busy"].get<int>() + callers_->busy() + teller_->busy()
+                     + wallet_teller_->busy() + contest_.busy();
     result["failed"] = result["failed"].get<std::uint64_t>() + callers_->failed();
     result["calls"] = callers_->answered();
     return result;
@@ -150,6 +161,7 @@ private:
   std::unique_ptr<tools::steady_load> load_;
   std::unique_ptr<callers> callers_;
   std::unique_ptr<teller> teller_;
+  std::unique_ptr<teller> wallet_teller_;
 };
 
 int run_worker(const worker_args& args) {
@@ -171,6 +183,7 @@ int run_worker(const worker_args& args) {
     add_trial_type(config);
     add_deadly_type(config, args.records);
     tools::add_bank(config);
+    add_wallet_type(config);
   });
   if (!node)
     return tools::complain("cannot join: " + tools::why_not_joined(problem),

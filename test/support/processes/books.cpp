@@ -1,6 +1,8 @@
 #include "test/support/processes/books.hpp"
 
+#include <algorithm>
 #include <map>
+#include <set>
 #include <sstream>
 #include <utility>
 
@@ -19,11 +21,14 @@ public:
       orders_[name] = ordered;
     else if (answer told; kind == "answer" && in >> name >> told.number >> told.ns)
       answers_[name] = told;
-    else if (!(kind == "booked" && read_booking(in)) && !(kind == "audit" && read_audit(in)))
+    else if (!(kind == "booked" && read_booking(in)) && !(kind == "audit" && read_audit(in))
+             && !(kind == "outcome" && read_outcome(in)))
       object("not a line of the bank: " + line);
   }
 
   books_verdict judge() {
+    for (const auto& known : outcome_words)
+      result_.outcomes[std::string{known.word}] = outcomes_[known.word].size();
     for (const auto& [name, balance] : last_audit_)
       judge_account(name, balance);
     for (const auto& [id, booked] : transfers_)
@@ -62,6 +67,19 @@ private:
     if (known != booked)
       object("booking " + std::to_string(number) + " of " + account + " was " + known.first
              + ", and is " + booked.first);
+    return true;
+  }
+
+  bool read_outcome(std::istream& in) {
+    std::string id;
+    std::string word;
+    in >> id >> word;
+    const auto known = std::ranges::find(outcome_words, word, &outcome_word::word);
+    if (known == outcome_words.end())
+      return false;
+    outcomes_[known->word].insert(id);
+    if (known->is_refund)
+      refunded_.insert(id);
     return true;
   }
 
@@ -105,16 +123,18 @@ private:
   void judge_transfer(const std::string& id, const std::vector<entry>& booked) {
     const auto& ordered = orders_[id];
     const entry out{ordered.from, -ordered.cents};
-    const entry in{ordered.to, ordered.cents};
+    const bool is_refunded = refunded_.contains(id);
+    const entry in{is_refunded ? ordered.from : ordered.to, ordered.cents};
     if (booked == std::vector{out, in} || booked == std::vector{in, out}) {
-      ++result_.transfers;
+      result_.transfers += is_refunded ? 0 : 1;
       return;
     }
     std::string text;
     for (const auto& [account, cents] : booked)
       text += " " + account + " " + std::to_string(cents);
     object("transfer " + id + " of " + std::to_string(ordered.cents) + " cents from " + ordered.from
-           + " to " + ordered.to + " is booked as" + text);
+           + " to " + ordered.to + (is_refunded ? " was refunded, and" : "") + " is booked as"
+           + text);
   }
 
   void judge_answer(const std::string& id, const answer& told) {
@@ -134,6 +154,9 @@ private:
   books_verdict result_;
   std::map<std::string, order> orders_;
   std::map<std::string, answer> answers_;
+  /// The ids of the transfers, by word.
+  std::map<std::string_view, std::set<std::string>> outcomes_;
+  std::set<std::string> refunded_;
   /// By account and number.
   std::map<std::string, std::map<std::uint64_t, entry>> bookings_;
   std::int64_t last_audit_ns_ = 0;

@@ -19,6 +19,7 @@
 ///   {"op":"get","id":9,"bucket":"b","key":"k"}     -> {"id":9,"value":..}, null: no such entry
 ///   {"op":"why","id":12,"key":"vault"}             -> {"id":12,"why":{...}}, as `why --json`
 ///   {"op":"bank","id":13,"account":"alice"}        -> {"id":13,"value":{...}}; see bank.hpp
+///   {"op":"mailbox","id":14,"key":"a"}             -> {"id":14,"value":{...}}; see mailbox.hpp
 ///   {"op":"status","id":4}                         -> {"id":4,"status":{...}}
 
 #include <atomic>
@@ -40,6 +41,7 @@
 #include "test/support/processes/demo_node_command.hpp"
 #include "test/support/processes/durable_counter.hpp"
 #include "test/support/processes/held_locks.hpp"
+#include "test/support/processes/mailbox.hpp"
 #include "test/support/processes/process.hpp"
 #include "test/support/processes/stamp.hpp"
 #include "test/support/processes/steady_load.hpp"
@@ -250,6 +252,8 @@ private:
       sys.spawn(getter, node_.api(), order);
     } else if (op == "bank") {
       take_bank_order(node_, order, say);
+    } else if (op == "mailbox") {
+      take_mailbox_order(node_, order, say);
     } else if (op == "why") {
       sys.spawn(asker, node_.api(), order);
     } else if (op == "load" || op == "counts" || op == "load_end") {
@@ -296,7 +300,7 @@ private:
   std::map<int, caf::actor> holders_;
 };
 
-int run_demo_node(const settings& given) {
+int run_demo_node(const settings& given, const std::string& mailbox_release) {
   node_options usual;
   usual.log_level = "error";
   usual.memory = true; // unless it is given a directory
@@ -315,6 +319,8 @@ int run_demo_node(const settings& given) {
   caf::error problem;
   const auto node = client::join(options, problem, [&](auto& config) {
     add_bank(config);
+    if (!mailbox_release.empty())
+      add_mailbox(config, mailbox_release);
     paxtor::add_actor_type(config, "counter", [name = options.name](caf::event_based_actor* self) {
       return watched_counter(self, name);
     });
@@ -337,7 +343,11 @@ void add_demo_node_command(CLI::App& app, command_line& line) {
   auto* sub = app.add_subcommand("demo-node", "A node driven by JSON lines on stdin");
   sub->group("");
   given->add_to(*sub, stay::node);
-  sub->callback([given, &line] { line.chosen = [given] { return run_demo_node(*given); }; });
+  auto release = std::make_shared<std::string>();
+  sub->add_option("--mailbox", *release, "also host the type mailbox, as this release");
+  sub->callback([given, release, &line] {
+    line.chosen = [given, release] { return run_demo_node(*given, *release); };
+  });
 }
 
 } // namespace paxtor::tools

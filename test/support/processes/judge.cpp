@@ -240,6 +240,7 @@ verdict judge(const history& all, const judge_options& options) {
   const auto books = judge_books(all.bank);
   result.transfers = books.transfers;
   result.audits = books.audits;
+  result.outcomes = books.outcomes;
   for (const auto& finding : books.wrong)
     if (result.wrong.size() < 100)
       result.wrong.push_back(finding);

@@ -29,6 +29,8 @@ struct verdict {
   std::size_t entries = 0;
   std::size_t transfers = 0; ///< of the bank
   std::size_t audits = 0;
+  /// As in `books_verdict`.
+  std::map<std::string, std::size_t> outcomes;
   std::size_t delays = 0;  ///< lock delays whose next owner was checked
   std::size_t reports = 0; ///< to observers
   std::size_t unsure = 0;  ///< of these, not current

@@ -1,0 +1,336 @@
+// `paxtor messages`, and what `status`, `why` and `drain --strict` say about durable messages.
+
+#include <map>
+#include <memory>
+#include <set>
+#include <string>
+#include <vector>
+
+#include <doctest/doctest.h>
+
+#include "test/system/cluster/support.hpp"
+#include "tools/cli/text.hpp"
+
+namespace messages_test {
+
+using namespace paxtor::test;
+using nlohmann::json;
+
+namespace {
+
+/// Three voters, and hosts of the mailboxes of test/support/processes/mailbox.hpp.
+struct post_office {
+  three_nodes nodes;
+  std::map<std::string, std::unique_ptr<process>> hosts;
+  /// Takes the orders.
+  process* desk = nullptr;
+  int last_id = 0;
+
+  explicit post_office(const std::string& release = "old") : desk(&add_host("first", release)) {}
+
+  process& add_host(const std::string& name, const std::string& release, words flags = {}) {
+    flags.insert(flags.end(),
+                 {"--ttl", nodes.ttl(), "--listen", "127.0.0.1:0", "--mailbox", release});
+    return *(hosts[name] = nodes.mark().client(name, nodes.voters(), flags));
+  }
+
+  /// The cluster's flags come last, since a subcommand refuses any in front of it.
+  [[nodiscard]] words with_cluster(words args) const {
+    args.insert(args.end(), {"--voters", nodes.voters(), "--ttl", nodes.ttl()});
+    return args;
+  }
+
+  [[nodiscard]] outcome run(const words& args) const {
+    return nodes.mark().run(with_cluster(args));
+  }
+
+  /// The output of a command that must succeed.
+  std::string succeed(const words& args) const {
+    const auto result = run(args);
+    INFO(paxtor::tools::join_text(args, " "), ": ", result.err);
+    REQUIRE(result.status == 0);
+    return result.out;
+  }
+
+  /// The mailbox's state after the order.
+  json ask(const std::string& key, json order = json::object()) {
+    order.update({{"op", "mailbox"}, {"id", ++last_id}, {"key", key}});
+    desk->write_json(order);
+    const auto told = answer(*desk, last_id, in_time);
+    INFO(told.dump());
+    REQUIRE(told.contains("value"));
+    return told["value"];
+  }
+
+  void send(const std::string& from, const std::string& to, const std::string& text) {
+    ask(from, {{"to", to}, {"note", text}});
+  }
+
+  /// The lines of `paxtor messages --json ARGS`.
+  [[nodiscard]] std::vector<json> list(words args = {}) const {
+    args.insert(args.begin(), {"messages", "--json"});
+    std::vector<json> lines;
+    for (const auto& line : paxtor::tools::split(succeed(args), '\n'))
+      if (!line.empty())
+        lines.push_back(json::parse(line));
+    return lines;
+  }
+
+  /// The texts of the messages that match, in alphabetical order.
+  [[nodiscard]] std::string texts(const words& filter = {}) const {
+    std::set<std::string> found;
+    for (const auto& message : list(filter))
+      found.insert(message["answer_id"].get<std::string>());
+    return paxtor::tools::join_text(words{found.begin(), found.end()}, ", ");
+  }
+
+  /// A sender saves an error only after a second. Returns the first of those messages.
+  json await_errors(const std::string& error, std::size_t count = 1) const {
+    std::vector<json> found;
+    const bool are_listed = eventually(in_time, [&] {
+      return (found = list({"--error", error})).size() == count;
+    });
+    INFO(error, " in ", json(are_listed ? found : list()).dump());
+    REQUIRE(are_listed);
+    return found.front();
+  }
+
+  void await_state(const std::string& key, const std::string& field, const std::string& expected) {
+    json found;
+    (void)eventually(in_time, [&] { return (found = ask(key)[field]) == json::parse(expected); });
+    CHECK(found.dump() == json::parse(expected).dump());
+  }
+
+  [[nodiscard]] json why(const std::string& key) const {
+    return json::parse(succeed({"why", key, "--json"}));
+  }
+
+  [[nodiscard]] bool is_stopped(const std::string& key) const {
+    const auto report = why(key);
+    return report["singleton"].is_null() && report["saved"][0]["stopped"] == true;
+  }
+};
+
+} // namespace
+
+TEST_CASE_FIXTURE(post_office, "messages: the list, each filter, and the summary") {
+  CHECK(succeed({"messages"}) == "No message waits.\n");
+  send("shop", "stock", "bad 1");
+  send("shop", "stock", "behind");
+  send("kiosk", "stock", "bad 2");
+  ask("kiosk", {{"to", "depot"}, {"parcel", "box"}});
+  ask("shop", {{"print", "page"}});
+  await_errors("no such product", 2);
+  const auto job = await_errors("the printer is offline");
+  CHECK(job["job"] == "print");
+  CHECK(job["to"].is_null());
+
+  CHECK(texts() == "bad 1, bad 2, behind, box, page");
+  CHECK(texts({"--from", "shop"}) == "bad 1, behind, page");
+  CHECK(texts({"--to", "stock"}) == "bad 1, bad 2, behind");
+  CHECK(texts({"--job", "print"}) == "page");
+  CHECK(texts({"--type", "parcel"}) == "box");
+  CHECK(texts({"--error", "no such product", "--from", "kiosk"}) == "bad 2");
+  CHECK(texts({"--id", job["id"]}) == "page");
+  CHECK(texts({"--older-than", "500ms", "--to", "stock"}) == "bad 1, bad 2, behind");
+  CHECK(succeed({"messages", "--older-than", "1h"}) == "No waiting message matches.\n");
+  CHECK(list({"--from", "nobody"}).empty());
+
+  const auto lane = list({"--from", "shop", "--to", "stock"});
+  REQUIRE(lane.size() == 2);
+  CHECK(lane[0]["from"] == "shop");
+  CHECK(lane[0]["to"] == "stock");
+  CHECK(lane[0]["to_type"] == "mailbox");
+  CHECK(lane[0]["answer"] == "sent");
+  CHECK(lane[0]["state"] == "waiting");
+  CHECK(lane[0]["queued"].is_string());
+  CHECK(lane[0]["deadline"].is_null());
+  CHECK(lane[1]["error"].is_null());
+  CHECK(lane[1]["blocked_by"] == lane[0]["error"]);
+  const auto table = succeed({"messages"});
+  INFO(table);
+  for (const auto& part :
+       words{lane[0]["id"], "job print", "no such product", "(behind an earlier message)"})
+    CHECK(contains(table, part));
+
+  std::multiset<int> counts;
+  for (const auto& group : list({"--summary"})) {
+    counts.insert(group["count"].get<int>());
+    if (group["count"] == 2)
+      CHECK(group["oldest"]["answer_id"] == "bad 1");
+  }
+  CHECK(counts == std::multiset{1, 1, 1, 2});
+  CHECK(contains(succeed({"messages", "--summary"}), "no such product"));
+}
+
+TEST_CASE_FIXTURE(post_office, "messages: a drop loses no other change of a busy sender") {
+  send("shop", "stock", "bad");
+  send("shop", "stock", "behind");
+  ask("shop", {{"print", "page"}});
+  const auto id = await_errors("no such product")["id"].get<std::string>();
+
+  const auto dry = run({"messages", "drop", "--id", id, "--dry-run"});
+  CHECK(dry.status == 0);
+  CHECK(contains(dry.out, id));
+  CHECK(contains(dry.err, "this would drop 1 message;"));
+  CHECK(texts() == "bad, behind, page");
+  CHECK_FALSE(contains(succeed({"history", "shop"}), "asked to"));
+
+  const auto drop = nodes.mark().start(with_cluster({"messages", "drop", "--id", id}));
+  int added = 0;
+  REQUIRE(eventually(in_time, [&] {
+    CHECK(ask("shop", {{"add", 1}})["count"] == ++added);
+    return !drop->running();
+  }));
+  INFO(drop->read_errors(1s));
+  CHECK(drop->wait(0ms) == 0);
+  CHECK(contains(drop->read_all(1s), "Dropped 1 message."));
+  await_state("shop", "outcomes", R"([["bad", "not_delivered"], ["behind", "answered"]])");
+  CHECK(ask("stock")["received"] == json::array({"behind"}));
+  const auto history = succeed({"history", "shop"});
+  INFO(history);
+  CHECK(contains(history, "asked to drop 1 message"));
+  CHECK(contains(history, id));
+  CHECK(contains(succeed({"history", "shop", "--json"}), id));
+  CHECK(run({"messages", "drop", "--id", id}).status == 1);
+
+  // A job that has thrown may have had an effect.
+  succeed({"messages", "drop", "--all"});
+  await_state("shop", "outcomes",
+              R"([["bad", "not_delivered"], ["behind", "answered"], ["page", "outcome_unknown"]])");
+  CHECK(texts() == "");
+  succeed({"singleton", "stop", "shop"});
+  CHECK(ask("shop")["count"] == added);
+}
+
+TEST_CASE_FIXTURE(post_office, "messages: a stopped sender is warned of, and stays stopped") {
+  send("shop", "stock", "bad 1");
+  send("shop", "depot", "bad 2");
+  await_errors("no such product", 2);
+  succeed({"singleton", "stop", "shop"});
+  REQUIRE(is_stopped("shop"));
+  CHECK(contains(run({"status"}).out, R"(stuck messages of "shop": it is stopped)"));
+
+  const auto dropped = run({"messages", "drop", "--to", "stock"});
+  CHECK(dropped.status == 0);
+  CHECK(contains(dropped.err, R"(wait for paxtor messages retry --from KEY: "shop")"));
+  CHECK(contains(succeed({"messages", "drop", "--to", "depot", "--force"}), "Erased 1 message."));
+  const auto left = list();
+  REQUIRE(left.size() == 1);
+  CHECK(left[0]["answer_id"] == "bad 1");
+  CHECK(left[0]["state"] == "withdrawn");
+  CHECK(is_stopped("shop"));
+  CHECK(contains(succeed({"history", "shop"}), "asked to erase 1 message"));
+
+  CHECK(texts({"--error", "stopped"}) == "bad 1");
+  CHECK(run({"messages", "retry"}).status == 1);
+  CHECK(is_stopped("shop"));
+  succeed({"messages", "retry", "--from", "shop"});
+  CHECK_FALSE(is_stopped("shop"));
+  // It hears of the drop, and never of the erased message.
+  await_state("shop", "outcomes", R"([["bad 1", "not_delivered"]])");
+  CHECK(eventually(in_time, [&] { return list().empty(); }));
+  CHECK_FALSE(contains(run({"status"}).out, "stuck messages"));
+}
+
+TEST_CASE_FIXTURE(post_office, "messages: retry ends a pause, and replaces labels") {
+  send("shop", "stock", "bad");
+  ask("shop", {{"to", "depot"}, {"note", "far"}, {"labels", {{"zone", "moon"}}}});
+  await_errors("no such product");
+  // The pause has doubled to a second by now. So the next 8 tries would take minutes.
+  const auto tries = ask("stock")["tries"].get<int>();
+  CHECK(contains(succeed({"messages", "retry", "--to", "stock"}), "Retried 1 message."));
+  CHECK(eventually(in_time, [&] { return ask("stock")["tries"] >= tries + 8; }));
+
+  CHECK(list({"--to", "depot"}).at(0)["labels"] == json{{"zone", "moon"}});
+  succeed({"messages", "retry", "--to", "depot", "--labels", "zone=mars"});
+  CHECK(list({"--to", "depot"}).at(0)["labels"] == json{{"zone", "mars"}});
+  CHECK(contains(succeed({"messages", "retry", "--to", "depot", "--labels", ""}), "Relabelled 1"));
+  await_state("shop", "outcomes", R"([["far", "answered"]])");
+  CHECK(ask("depot")["received"] == json::array({"far"}));
+  CHECK(texts() == "bad");
+}
+
+TEST_CASE_FIXTURE(post_office, "messages: bad input changes nothing") {
+  send("shop", "stock", "bad");
+  const std::vector<std::pair<words, std::string>> mistakes{
+    {{"drop"}, "add --all"},
+    {{"drop", "--force"}, "add --all"},
+    {{"drop", "--error", ""}, "a filter is empty"},
+    {{"drop", "--type", ""}, "a filter is empty"},
+    {{"drop", "--id", ""}, "a filter is empty"},
+    {{"drop", "--older-than", "soon"}, "--older-than"},
+    {{"--to", "depot", "drop", "--all"}, "put --to behind 'drop'"},
+    {{"--to", "depot", "retry"}, "put --to behind 'retry'"},
+    {{"retry", "--labels", "a=b"}, "--labels needs a filter"},
+    {{"retry", "--to", "stock", "--labels", "moon"}, "KEY=VALUE"},
+  };
+  for (auto [args, hint] : mistakes) {
+    args.insert(args.begin(), "messages");
+    const auto refused = run(args);
+    const auto command = paxtor::tools::join_text(args, " ");
+    INFO(command, ": ", refused.err);
+    CHECK(refused.status == 64);
+    CHECK(contains(refused.err, hint));
+  }
+  // An unset shell variable must not match every message.
+  for (const auto* filter : {"--from", "--to"})
+    CHECK(run({"messages", "drop", filter, ""}).status != 0);
+  const auto left = list();
+  REQUIRE(left.size() == 1);
+  CHECK(left[0]["state"] == "waiting");
+  CHECK(left[0]["labels"].empty());
+}
+
+TEST_CASE_FIXTURE(post_office, "messages: why names the senders, and a stop keeps a quarantine") {
+  ask("shop"); // It starts on the one host that no message crashes.
+  for (const auto* name : {"second", "third", "fourth"})
+    add_host(name, "old", {"--labels", "risky=yes"});
+  const auto is_quarantined = [&] { return why("stock")["singleton"]["state"] == "quarantined"; };
+  ask("shop", {{"to", "stock"}, {"note", "crash"}, {"labels", {{"risky", "yes"}}}});
+  REQUIRE(eventually(in_time, is_quarantined));
+  CHECK(why("stock")["senders"] == json::parse(R"([{"key": "shop", "messages": 1}])"));
+  CHECK(contains(succeed({"why", "stock"}), R"(Durable messages of "shop" start it again)"));
+
+  CHECK(contains(succeed({"singleton", "stop", "stock"}), "stays in quarantine"));
+  succeed({"messages", "retry", "--to", "stock"});
+  await_errors("quarantine");
+  CHECK(is_quarantined());
+
+  succeed({"messages", "drop", "--to", "stock", "--force"});
+  succeed({"singleton", "lift", "stock"});
+  ask("shop", {{"to", "stock"}, {"note", "sound"}, {"labels", {{"risky", "yes"}}}});
+  await_state("shop", "outcomes", R"([["sound", "answered"]])");
+  int running = 0;
+  for (const auto& host : hosts)
+    running += host.second->running() ? 1 : 0;
+  CHECK(running == 2);
+}
+
+TEST_CASE("messages: a strict drain keeps the last host of a build that a message may need") {
+  post_office office{"new"};
+  office.send("shop", "stock", "for old");
+  office.await_errors("only the old release");
+  office.add_host("older", "old");
+  // The other host handles it.
+  office.succeed({"drain", "first", "--strict", "--timeout", "60s"});
+  CHECK(office.texts() == "");
+  CHECK(office.ask("stock")["received"] == json::array({"for old"}));
+
+  office.succeed({"drain", "first", "--undo"});
+  office.ask("shop", {{"to", "stock"}, {"parcel", "box"}});
+  const auto refused = office.run({"drain", "first", "--strict", "--timeout", "2s"});
+  INFO(refused.err);
+  CHECK(refused.status == 1);
+  CHECK(contains(refused.err, "do not stop node first: it is the last host of its build"));
+  CHECK(contains(refused.err, "parcel"));
+  office.succeed({"drain", "first"});
+
+  office.add_host("newer", "new");
+  office.succeed({"drain", "first", "--strict"});
+  CHECK(office.texts() == "box");
+  office.succeed({"singleton", "move", "stock", "newer"});
+  office.await_state("stock", "received", R"(["for old", "box"])");
+}
+
+} // namespace messages_test
