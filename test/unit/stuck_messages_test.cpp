@@ -398,7 +398,7 @@ TEST_CASE_FIXTURE(pair_world, "C17: a copy does not run after its receiver was t
 
 TEST_CASE_FIXTURE(pair_world, "C17: no overdue message leaves, however many there are") {
   for (int i = 0; i < 1000; ++i)
-    a.send("m", 10);
+    a.run_job("j", 10);
   a.save();
   a.restart();
   now_ms += 10;
