@@ -52,7 +52,7 @@ export function keyWarnings({counts, states, largest}, time) {
       (given(counts.next_alarm_key).length === 0
         ? [`An alarm is overdue by ${overdue}.`]
         : ['The alarm of ', {key: counts.next_alarm_key}, ` is overdue by ${overdue}.`]),
-    ...stuckWarnings(states, counts.stuck_outboxes),
+    ...stuckWarnings(states, counts.stuck_outboxes ?? 0),
     about('Near the size limit', counts.states_near_limit, keysOf(state => state.near_limit)),
     about('No host reads the saved schema', counts.unreadable_states, keysOf(isUnreadable)),
     counts.state_bytes > 0.8 * counts.state_quota && [
