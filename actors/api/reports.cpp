@@ -357,6 +357,64 @@ void to_json(json& out, const stored_state& state) {
       part != state.parts.end())
     if (const auto value = decode_cbor(part->second))
       out["value"] = to_plain_json(*value);
+  if (!state.value.empty())
+    out["value"] = term_of(state.value);
+}
+
+std::string to_string(change_kind kind) {
+  switch (kind) {
+    case change_kind::reset:
+      return "reset";
+    case change_kind::singleton:
+      return "singleton";
+    case change_kind::erase:
+      return "erase";
+    case change_kind::row:
+      return "row";
+    case change_kind::erase_row:
+      return "erase_row";
+    case change_kind::clear:
+      return "clear";
+    case change_kind::message:
+      return "message";
+    case change_kind::erase_message:
+      return "erase_message";
+  }
+  return "unknown";
+}
+
+void to_json(json& out, const state_change& change) {
+  const auto kind = change.kind;
+  out = {{"kind", to_string(kind)}};
+  if (kind != change_kind::reset)
+    out["key"] = term_of(change.key);
+  if (kind == change_kind::reset || kind == change_kind::erase)
+    return;
+  out["type"] = shown(change.type);
+  out["tag"] = shown_or_null(change.tag);
+  out["version"] = change.version;
+  if (!change.value.empty())
+    out["value"] = term_of(change.value);
+  if (kind == change_kind::singleton || kind == change_kind::row)
+    out["schema"] = change.schema != 0 ? json(change.schema) : json(nullptr);
+  if (kind == change_kind::singleton)
+    out["replaces_rows"] = change.replaces_rows;
+  else if (kind == change_kind::message || kind == change_kind::erase_message)
+    out["id"] = shown(change.row);
+  else
+    out["map"] = shown_or_null(change.map);
+  if (kind == change_kind::row || kind == change_kind::erase_row)
+    out["row"] = term_of(change.row);
+}
+
+void to_json(json& out, const change_list& page) {
+  if (page.error != errc::none)
+    out = {{"error", shown(page.problem)}, {"ended", page.ended}};
+  else
+    out = {{"changes", page.changes},
+           {"cursor", page.cursor},
+           {"current", page.current},
+           {"index", page.current ? json(page.index) : json(nullptr)}};
 }
 
 void to_json(json& out, const state_list& page) {

@@ -123,10 +123,17 @@ call get_state_page_call(const stored_state& page, const ask_options& options) {
 call list_states_call(state_kind kind, bool with_parts, const list_options& page) {
   if (!is_utf8(page.prefix))
     return invalid_call("the prefix is not UTF-8");
-  return make_call(
-    registry::query{registry::query_states{
-      kind, with_parts, page.prefix, page.after, page.limit, {page.type, page.tag, page.warnings}}},
-    page.deadline);
+  const bool only_value = page.values && !with_parts;
+  call_body body{registry::query{registry::query_states{kind,
+                                                        with_parts || only_value,
+                                                        page.prefix,
+                                                        page.after,
+                                                        page.limit,
+                                                        {page.type, page.tag, page.warnings},
+                                                        only_value}},
+                 page.deadline};
+  body.wants_document = only_value;
+  return {std::make_shared<const call_body>(std::move(body))};
 }
 
 call import_state_call(const stored_state& state, const state_options& options) {

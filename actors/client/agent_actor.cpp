@@ -540,6 +540,7 @@ void agent_actor::owner_down(time_point now, const caf::down_msg& what) {
   owners_.erase(known);
   observers_.erase(id);
   node_->observers().stop(id);
+  node_->followers().stop(now, id);
   agent().owner_exited(now, local_actor_id{id},
                        what.reason ? describe(what.reason) : std::string{});
 }

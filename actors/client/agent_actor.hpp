@@ -125,7 +125,8 @@ private:
   void take(const session::nothing_to_release& outcome);
   void take(const session::proof_settled& outcome);
   void take(session::observed& news);
-  /// Tells all observers that this node has left.
+  void take(session::followed& news);
+  /// Tells all observers and followers that this node has left.
   void end_observers();
   void take(const registry::start_singleton& what);
   void take(const registry::hand_over& what);
@@ -158,6 +159,8 @@ private:
   caf::result<caf::message> on_call(time_point now, const detail::call_body& call);
   caf::result<caf::message> submit(time_point now, registry::command command,
                                    const detail::call_body& call, local_actor_id asker);
+  /// Keeps the sender's request until its next report or page. False: this node has none for it.
+  [[nodiscard]] bool keep_observer();
   caf::result<caf::message> wait_for(session::request_id id, caf::actor_id owner = 0);
   void complete(const session::failed& what);
   void complete(const session::granted& what);
@@ -188,7 +191,7 @@ private:
 
   std::map<session::request_id, pending> waiting_;
   std::map<caf::actor_id, owner> owners_;
-  /// The observers that wait for their next report.
+  /// The observers and followers that wait for their next report or page.
   std::map<caf::actor_id, pending> observers_;
   std::vector<std::string> slow_starts_;
   /// Set from the loss of a session until the next one opens.

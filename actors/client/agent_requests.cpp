@@ -87,6 +87,14 @@ caf::result<caf::message> agent_actor::wait_for(session::request_id id, caf::act
   return caf::delegated<caf::message>{};
 }
 
+bool agent_actor::keep_observer() {
+  const auto sender = node_->is_leaving() ? std::nullopt : watch_sender();
+  if (sender)
+    observers_.emplace(sender->value,
+                       pending{net::guest{current_sender()}, make_response_promise()});
+  return sender.has_value();
+}
+
 // -- requests -------------------------------------------------------------------------------------
 
 caf::result<caf::message> agent_actor::on_call(time_point now, const detail::call_body& call) {
@@ -113,10 +121,15 @@ caf::result<caf::message> agent_actor::on_call(time_point now, const detail::cal
     return wait_for(node_->force_release(now, release->key, release->by,
                                          patience_for(call.deadline), asker, release->node));
   if (const auto* next = std::get_if<detail::next_holders>(&call.request)) {
-    if (node_->is_leaving() || !watch_sender())
+    if (!keep_observer())
       return make_error(errc::not_joined, "the observer's node is not in the cluster");
-    observers_.emplace(asker.value, pending{net::guest{current_sender()}, make_response_promise()});
     node_->observers().next(now, asker.value, next->key);
+    return caf::delegated<caf::message>{};
+  }
+  if (const auto* feed = std::get_if<session::follow_request>(&call.request)) {
+    if (!keep_observer())
+      return make_error(errc::not_joined, "the follower's node is not in the cluster");
+    node_->followers().next(now, asker.value, *feed);
     return caf::delegated<caf::message>{};
   }
   return std::get<caf::error>(call.request);
@@ -162,6 +175,14 @@ void agent_actor::take(const session::proof_settled& outcome) {
 void agent_actor::take(session::observed& news) {
   if (auto asked = observers_.extract(news.observer))
     asked.mapped().promise.deliver(std::move(news.report));
+}
+
+void agent_actor::take(session::followed& news) {
+  auto asked = observers_.extract(news.follower);
+  if (asked && news.page)
+    asked.mapped().promise.deliver(std::move(news));
+  else if (asked)
+    asked.mapped().promise.deliver(make_error(news.code, std::move(news.detail)));
 }
 
 void agent_actor::take(const session::nothing_to_release& outcome) {
@@ -221,6 +242,8 @@ void agent_actor::complete(const session::replied& what) {
           deliver_document(one.promise, document_for(told));
         else
           one.promise.deliver(told);
+      } else if constexpr (std::is_same_v<Report, state_list>) {
+        one.promise.deliver(one.wants_document ? with_plain_values(told) : told);
       } else if constexpr (caf::is_allowed_unsafe_message_type<Report>::value) {
         one.promise.deliver(told); // The others are asked for by nobody here.
       }

@@ -16,6 +16,7 @@
 #include <paxtor/message_type.hpp>
 
 #include "libpaxtor/session/client/agent.hpp"
+#include "libpaxtor/session/node/feed_followers.hpp"
 
 namespace paxtor::detail {
 
@@ -32,9 +33,11 @@ struct next_holders {
 };
 
 struct call_body {
-  /// An error is the answer itself: the arguments are invalid.
-  using content = std::variant<caf::error, registry::command, registry::query,
-                               session::change_voters, forced_release, next_holders>;
+  /// An error is the answer itself: the arguments are invalid. A `follow_request` asks for the
+  /// sender's next `session::followed`, and the sender follows that one feed until it ends.
+  using content =
+    std::variant<caf::error, registry::command, registry::query, session::change_voters,
+                 forced_release, next_holders, session::follow_request>;
 
   content request;
   std::optional<std::chrono::milliseconds> deadline{};
@@ -43,7 +46,8 @@ struct call_body {
   const char* needs_owner = nullptr;
   /// If set, this owner of a lock takes the sender's place. The request fails if it is stopped.
   std::optional<caf::actor_addr> on_behalf_of{};
-  /// A `query_state` is answered with its value as a `document`.
+  /// A `query_state` is answered with its value as a `document`, and a `query_states` with
+  /// `stored_state::value` in place of the parts.
   bool wants_document = false;
 };
 
@@ -74,3 +78,4 @@ struct call_sender {
 } // namespace paxtor::detail
 
 PAXTOR_MESSAGE_TYPE(paxtor::registry::backup_part)
+PAXTOR_MESSAGE_TYPE(paxtor::session::followed)

@@ -8,6 +8,7 @@
 #include <nlohmann/json.hpp>
 
 #include "libpaxtor/base/cbor.hpp"
+#include "libpaxtor/session/durable/feed_changes.hpp"
 
 namespace paxtor::actors {
 
@@ -84,6 +85,13 @@ caf::expected<document> document_for(const std::optional<stored_state>& state) {
   if (!value)
     return make_error(errc::invalid, value.why() + "; see paxtor state export and erase");
   return document{*value, true};
+}
+
+state_list with_plain_values(state_list page) {
+  for (auto& state : page.states)
+    state.value =
+      session::plain_value_text(std::exchange(state.parts, {})[std::string{registry::value_part}]);
+  return page;
 }
 
 } // namespace paxtor::actors

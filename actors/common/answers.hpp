@@ -31,4 +31,7 @@ namespace paxtor::actors {
 /// The value of a lock's state. ERRORS: invalid: an operator has imported bytes that are no CBOR.
 [[nodiscard]] caf::expected<document> document_for(const std::optional<stored_state>& state);
 
+/// For list_options::values: each state gets its `value`, and loses its parts.
+[[nodiscard]] state_list with_plain_values(state_list page);
+
 } // namespace paxtor::actors

@@ -16,6 +16,13 @@ constexpr std::array readers_routes{"buckets", "calls",   "cluster", "events",  
                                     "history", "largest", "locks",   "members", "names",
                                     "search",  "states",  "types",   "why"};
 
+bool shows_saved_values(const request& asked) {
+  const auto [first, last] = asked.query.equal_range("values");
+  const bool lists_values = std::any_of(first, last, [](const auto& x) { return x.second == "1"; });
+  return asked.path == "/api/v1/state" || asked.path.starts_with("/api/v1/state/")
+         || asked.path == feed_path || (asked.path == "/api/v1/states" && lists_values);
+}
+
 bool reader_may_get(std::string_view path) {
   constexpr std::string_view routes_prefix = "/api/v1/";
   if (!path.starts_with(routes_prefix))
@@ -30,9 +37,11 @@ bool reader_may_get(std::string_view path) {
 
 std::string access_rules::check(const request& asked,
                                 const std::optional<std::vector<std::string>>& names) const {
-  if (names && net::is_reader(*names) && (asked.is_call || !reader_may_get(asked.path)))
+  const bool shows_values = shows_saved_values(asked);
+  if (names && net::is_reader(*names)
+      && (asked.is_call || shows_values || !reader_may_get(asked.path)))
     return std::string{session::readers_refusal};
-  if (!http_values && (asked.path == "/api/v1/state" || asked.path.starts_with("/api/v1/state/")))
+  if (!http_values && shows_values)
     return "this node does not serve the values of saved state: start it with --http-values, or "
            "use 'paxtor state get'";
   if (!asked.is_call)

@@ -12,6 +12,8 @@ namespace paxtor::http {
 
 /// Only paths that begin so take POST, and they take nothing else.
 inline constexpr std::string_view call_prefix = "/api/v1/call/";
+/// The feed of changes.
+inline constexpr std::string_view feed_path = "/api/v1/changes";
 
 /// GET; HEAD, which is answered by the same, less its body; or the POST of a call.
 struct request {

@@ -44,12 +44,21 @@ server::~server() {
   answers_.clear(); // Waits for their threads.
 }
 
+std::pair<std::atomic<std::size_t>*, std::size_t> server::places_for(const request& asked) {
+  if (asked.is_call)
+    return {&open_calls_, max_open_calls};
+  if (asked.path == feed_path)
+    return {&open_feeds_, max_open_feeds};
+  return {&busy_, max_answers};
+}
+
 bool server::take(arrival& what) {
   std::erase_if(answers_, [](const auto& one) {
     return one.wait_for(std::chrono::seconds{0}) == std::future_status::ready;
   });
-  auto& count = what.asked.is_call ? open_calls_ : busy_;
-  if (count >= (what.asked.is_call ? max_open_calls : max_answers))
+  const auto places = places_for(what.asked);
+  auto& count = *places.first;
+  if (count >= places.second)
     return false;
   auto kept = std::make_shared<arrival>(std::move(what));
   ++count;

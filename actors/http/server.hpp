@@ -9,6 +9,7 @@
 #include <future>
 #include <optional>
 #include <string_view>
+#include <utility>
 #include <vector>
 
 #include "actors/http/exchange.hpp"
@@ -21,6 +22,8 @@ inline constexpr std::size_t max_answers = 48;
 /// Calls that are answered at once. They are counted apart, so slow singletons do not keep probes
 /// and the dashboard out.
 inline constexpr std::size_t max_open_calls = 64;
+/// The same for the pages and streams of the feed of changes.
+inline constexpr std::size_t max_open_feeds = 256;
 /// How long an answer, or a piece of a stream, may wait for a client that does not take it; and how
 /// long while others are turned away for want of room.
 inline constexpr std::chrono::seconds write_patience{20};
@@ -40,11 +43,13 @@ public:
 private:
   /// Starts a thread for the request. False: there is no room, and `what` is as it was.
   [[nodiscard]] bool take(arrival& what);
+  /// The count of the requests that are like this one, and its limit.
+  [[nodiscard]] std::pair<std::atomic<std::size_t>*, std::size_t> places_for(const request& asked);
   void respond(arrival& what) const;
   /// False: the client has gone or is too slow, or the server ends.
   [[nodiscard]] bool send(net::channel& to, std::string_view bytes) const;
   [[nodiscard]] bool is_full() const {
-    return busy_ >= max_answers || open_calls_ >= max_open_calls;
+    return busy_ >= max_answers || open_calls_ >= max_open_calls || open_feeds_ >= max_open_feeds;
   }
 
   const handler answer_;
@@ -53,6 +58,7 @@ private:
   std::atomic<bool> open_ = true;
   std::atomic<std::size_t> busy_ = 0;
   std::atomic<std::size_t> open_calls_ = 0;
+  std::atomic<std::size_t> open_feeds_ = 0;
   /// Each has a thread of its own. Those that are done go when the next begins.
   std::vector<std::future<void>> answers_;
   std::optional<intake> intake_;

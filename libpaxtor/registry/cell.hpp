@@ -28,6 +28,14 @@ inline constexpr std::string_view receipt_prefix = "once:";
 inline constexpr std::string_view map_prefix = "map:";
 /// The same for the durable messages and jobs that wait (C14).
 inline constexpr std::string_view outbox_prefix = "out:";
+/// The mark of a `clear` (C12). Its name goes on with the prefix that was cleared.
+inline constexpr std::string_view clear_mark_prefix = "cleared:";
+
+/// D9: whether the feed of changes needs this part, beside the value.
+[[nodiscard]] constexpr bool is_followed_row(std::string_view name) {
+  return name.starts_with(map_prefix) || name.starts_with(outbox_prefix)
+         || name.starts_with(clear_mark_prefix);
+}
 
 /// What each cell and each part counts beside its texts: about what a voter needs to keep it.
 inline constexpr std::size_t cell_overhead = 256;

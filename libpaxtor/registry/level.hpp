@@ -14,8 +14,8 @@ namespace paxtor::registry {
 /// - Level 1 adds the command `set_level`, the entry `begin`, image 9, the supervision of
 ///   singletons (singletons/failure_policy.hpp), and saved state (cell.hpp).
 /// - Level 2 adds image 10, a ttl of its own for each session (S8), and crash reports (R9).
-/// - Level 3 adds image 11, the command `record_order`, and the rules that keep durable messages
-///   moving (C18).
+/// - Level 3 adds image 11, the command `record_order`, the rules that keep durable messages
+///   moving (C18), and the feed of changes (D9).
 inline constexpr std::uint64_t newest_level = 3;
 /// S8: from this level on, the log knows the ttl of each session.
 inline constexpr std::uint64_t own_ttl_level = 2;
@@ -55,6 +55,9 @@ inline constexpr std::uint64_t lasting_quarantine_level = 3;
 /// C17: from this level on, the history has operators' orders about messages, and a stop marks the
 /// singleton's messages as stuck.
 inline constexpr std::uint64_t message_orders_level = 3;
+/// D9: from this level on, a spill names its singleton and has all of its maps and messages, so
+/// that the state can be followed.
+inline constexpr std::uint64_t feed_level = 3;
 
 /// The number of each phase is stored in images.
 enum class cluster_phase : std::uint8_t {

@@ -14,6 +14,7 @@
 
 #include "libpaxtor/base/ids.hpp"
 #include "libpaxtor/registry/backup_messages.hpp"
+#include "libpaxtor/registry/feed_messages.hpp"
 
 namespace paxtor::registry {
 
@@ -25,7 +26,7 @@ using report =
                std::optional<singleton_report>, cluster_counts, voter_set, drain_report,
                release_report, singleton_failures, lock_list, name_list, event_list, key_history,
                backup_part, control_report, rebalance_report, std::optional<stored_state>,
-               state_list, save_report, bucket_list, erase_report>;
+               state_list, save_report, bucket_list, erase_report, feed_page>;
 
 /// An event on its way to whoever keeps the past. All events that there ever were are numbered,
 /// also those that are not told: so whoever has some of them can say how many are missing.

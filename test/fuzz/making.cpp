@@ -468,6 +468,15 @@ query make_query(reader& in) {
       return query_buckets{in.text(2), in.text(2), in.number()};
     case 13:
       return query_holders{make_term(in), in.number()};
+    case 14:
+      return query_changes{{in.text(2), in.text(2), in.chance() ? make_term(in).text() : ""},
+                           {index{in.number()},
+                            in.chance() ? std::optional{in.text(4)} : std::nullopt,
+                            in.text(8),
+                            {in.number(), in.text(12)},
+                            in.chance()},
+                           in.number(),
+                           in.number()};
     default:
       return query_counts{in.number()};
   }

@@ -178,6 +178,7 @@ void node_side::on_notice(session::node_notice news) {
                  lost_session_ = lost_session_ || (x.session.valid() && !leaving());
                },
                [this](const session::observed& x) { actors_->observed(x.report); },
+               [](const session::followed&) {},
                [](const session::settings_ignored&) {},
                [this](const session::session_left&) {
                  all_.note(0, home_.name() + " has left");

@@ -245,8 +245,8 @@ public:
     return submit(self, detail::list_buckets_call(page));
   }
 
-  /// The saved states of singletons or of locks, without their parts. Answers a `state_list`.
-  /// Needs feature level 1.
+  /// The saved states of singletons or of locks, without their parts, but with their values if
+  /// `page.values` is set. Answers a `state_list`. Needs feature level 1.
   template <class Self>
   auto list_states(Self&& self, state_kind kind, const list_options& page = {}) const {
     return submit(self, detail::list_states_call(kind, false, page));
@@ -292,6 +292,18 @@ public:
   void observe(Self&& self, const key& k) const {
     auto* asker = detail::self_pointer(self);
     detail::start_observing(agent(asker->home_system()), caf::actor_cast<caf::actor>(asker), k);
+  }
+
+  /// Sends `self` the saved state of durable singletons as `change_list`s: first a copy, unless
+  /// there is a cursor, and then each change. It starts no singleton. A reader that applies all it
+  /// gets has the cluster's state whenever a list is `current`. The next list comes when `self` has
+  /// handled the one before, so it may skip a state that a later one has replaced. While nothing
+  /// changes, an empty list comes every few seconds. This ends with `self`, or with a list that
+  /// has `ended`. Needs feature level 3.
+  template <class Self>
+  void follow(Self&& self, const follow_options& which = {}) const {
+    auto* asker = detail::self_pointer(self);
+    detail::start_following(agent(asker->home_system()), caf::actor_cast<caf::actor>(asker), which);
   }
 
   /// The nodes in the cluster. Answers a `member_list`.

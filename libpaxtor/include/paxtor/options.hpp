@@ -101,6 +101,9 @@ struct list_options {
   std::string tag{};
   /// Saved states: only those that are `near_limit` or `stuck`. It needs feature level 2.
   bool warnings = false;
+  /// Saved states: with their `value`. It needs the right to read values, and a page may have fewer
+  /// states than `limit`.
+  bool values = false;
 };
 
 /// Which events a list has: those that fit the prefix, behind a place in the log.

@@ -28,6 +28,7 @@
 
 #include <paxtor/detail/json_abi.hpp>
 #include <paxtor/detail/legacy_status.hpp>
+#include <paxtor/errc.hpp>
 #include <paxtor/options.hpp>
 
 namespace paxtor {
@@ -224,12 +225,72 @@ struct stored_state {
   bool near_limit = false;
   /// Not empty: `parts` is only a page. Get the next one with admin::get_state_page.
   std::string next_part{};
+  /// With list_options::values: the saved value as JSON text, in the form that an export has.
+  std::string value{};
 
   bool operator==(const stored_state&) const = default;
   void fields(auto& archive) {
     archive(kind, key, version, at, bytes, type, schema, alarm, tidy_at, stopped, receipts, parts,
             spec, problem, extended, tag, wake_at, stuck, near_limit, next_part);
   }
+};
+
+/// What a reader of the feed does with a `state_change`.
+enum class change_kind : std::uint8_t {
+  /// Drop all that you have. A new copy follows.
+  reset,
+  /// Store the singleton's value. With `replaces_rows`, first drop its rows and messages.
+  singleton,
+  /// Drop the singleton with its rows and messages. You may never have had it.
+  erase,
+  /// Store, or drop, one row of a map.
+  row,
+  erase_row,
+  /// Drop all rows of `map`, or of all the singleton's maps if `map` is empty.
+  clear,
+  /// Store, or drop, one durable message or job that waits in the singleton.
+  message,
+  erase_message,
+};
+
+/// One item of the feed of changes: see cluster::follow.
+struct state_change {
+  change_kind kind = change_kind::reset;
+  std::string key{};
+  /// These three are the singleton's latest ones. A `reset` and an `erase` have none.
+  std::string type{};
+  std::string tag{};
+  std::uint64_t version = 0;
+  /// Of `value`. It is 0 for a message, and for a singleton whose import has not finished.
+  std::uint64_t schema = 0;
+  std::string map{};
+  /// The key of a row as JSON text, or the id of a message, which is unique in its sender.
+  std::string row{};
+  /// JSON text, in the form that an export has. A message has `to`, `job`, `types`, `queued_ms` and
+  /// `error`.
+  std::string value{};
+  bool replaces_rows = false;
+
+  bool operator==(const state_change&) const = default;
+};
+
+/// A page of the feed of changes.
+struct change_list {
+  /// Apply them in this order.
+  std::vector<state_change> changes{};
+  /// For follow_options::after. Store it together with the effects of `changes`.
+  std::string cursor{};
+  /// With this page, the reader has exactly the state of one moment, across all its keys.
+  bool current = false;
+  /// If `current`: that moment, as a position in the log.
+  std::uint64_t index = 0;
+  /// Not `none`: this is no page, and `problem` tells people why. The feed keeps trying, unless it
+  /// has `ended`: the options are invalid, the node may not read values, or it has left.
+  errc error = errc::none;
+  std::string problem{};
+  bool ended = false;
+
+  bool operator==(const change_list&) const = default;
 };
 
 /// A page of the saved states of one kind, by key.
@@ -722,9 +783,12 @@ struct key_history {
 [[nodiscard]] std::string to_string(event_kind what);
 /// As in RFC 3339, in UTC: "2026-01-31T03:12:11.042Z".
 [[nodiscard]] std::string to_string(wall_time when);
+[[nodiscard]] std::string to_string(change_kind kind);
 
 PAXTOR_JSON_ABI void to_json(nlohmann::json& out, const lock_report& what);
 PAXTOR_JSON_ABI void to_json(nlohmann::json& out, const holder_report& report);
+PAXTOR_JSON_ABI void to_json(nlohmann::json& out, const state_change& change);
+PAXTOR_JSON_ABI void to_json(nlohmann::json& out, const change_list& page);
 PAXTOR_JSON_ABI void to_json(nlohmann::json& out, const singleton_report& what);
 PAXTOR_JSON_ABI void to_json(nlohmann::json& out, const lock_list& what);
 PAXTOR_JSON_ABI void to_json(nlohmann::json& out, const name_list& what);

@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <iterator>
+#include <limits>
 
 #include "libpaxtor/base/canary.hpp"
 #include "libpaxtor/base/check.hpp"
@@ -215,6 +216,85 @@ void cell_cache::scan(state_kind kind, const std::string& from, bool with_parts,
             });
 }
 
+// -- by stamp -------------------------------------------------------------------------------------
+
+void cell_cache::scan_changes(const row_position& from,
+                              const std::function<bool(const changed_row&)>& visit) const {
+  constexpr std::size_t stored_row_overhead = 256;
+  const auto visit_stored = [&](const cell_row& row) {
+    changed_row changed{{row.stamp.value, row.key}};
+    changed.read_bytes = stored_row_overhead + row.size();
+    if (is_part_row(row.key)) {
+      changed.outdated = spilled_.is_unmerged(row.key);
+      changed.part = changed.outdated ? nullptr : &row;
+      return visit(changed);
+    }
+    const auto key = key_of_row(row.key);
+    const auto& in_memory = map_of(kind_of_row(row.key));
+    const auto held = in_memory.find(key);
+    changed.outdated = held != in_memory.end() && held->second.unmerged;
+    if (changed.outdated || row.erased())
+      return visit(changed);
+    const auto kept = decode_stored(key, row, true);
+    changed.kept = &kept;
+    return visit(changed);
+  };
+  scan_limit limit{1, storage_.limits.batch_bytes};
+  auto cursor = from;
+  for (bool more = stored_upto_.valid() && from.number <= stored_upto_.value; more;) {
+    limit.rows = std::min(limit.rows * 16, storage_.limits.batch_rows);
+    const auto rows = storage_.store->scan_changes(cursor, stored_upto_, limit);
+    if (!std::ranges::all_of(rows, visit_stored))
+      return;
+    more = limit.reached_by(rows);
+    if (more)
+      cursor = {rows.back().stamp.value, rows.back().key + '\0'};
+  }
+  if (!canary("FEED_MISSES_UNMERGED"))
+    scan_unmerged_changes(from, visit);
+}
+
+void cell_cache::scan_unmerged_changes(const row_position& from,
+                                       const std::function<bool(const changed_row&)>& visit) const {
+  const auto stamp_of_cell = [](const auto& held) { return held.second->second.stamp.value; };
+  const auto stamp_of_part = [](const cell_row* row) { return row->stamp.value; };
+  // Readers are mostly near the end.
+  const auto first_of = [&from](const auto& all, const auto& stamp_of) {
+    auto first = all.end();
+    while (first != all.begin() && stamp_of(*std::prev(first)) >= from.number)
+      --first;
+    return first;
+  };
+  const auto& parts = spilled_.by_stamp();
+  auto cell = first_of(unmerged_, stamp_of_cell);
+  auto part = first_of(parts, stamp_of_part);
+  constexpr auto no_stamp = std::numeric_limits<std::uint64_t>::max();
+  std::vector<changed_row> rows;
+  while (cell != unmerged_.end() || part != parts.end()) {
+    const auto stamp = std::min(cell != unmerged_.end() ? stamp_of_cell(*cell) : no_stamp,
+                                part != parts.end() ? stamp_of_part(*part) : no_stamp);
+    rows.clear();
+    for (; cell != unmerged_.end() && stamp_of_cell(*cell) == stamp; ++cell) {
+      const auto& [key, held] = *cell->second;
+      rows.push_back(
+        {{stamp, row_key(cell->first, key.text())}, held.kept ? &*held.kept : nullptr});
+    }
+    for (; part != parts.end() && stamp_of_part(*part) == stamp; ++part)
+      rows.push_back({{stamp, (*part)->key}, nullptr, *part});
+    std::ranges::sort(rows, {}, &changed_row::position);
+    for (const auto& row : rows)
+      if (row.position >= from && !visit(row))
+        return;
+  }
+}
+
+bool cell_cache::knows_erasures_from(std::uint64_t entry) const {
+  return entry > forgotten_upto_.value
+         && (entry > stored_upto_.value || entry > storage_.store->marks().horizon.value);
+}
+
+// -- by time --------------------------------------------------------------------------------------
+
 const row_position* cell_cache::first(cell_order order) {
   const auto counts = [this, order](const std::string& key) {
     const auto name = key_of_row(key);
@@ -273,6 +353,23 @@ void cell_cache::scan_parts(index spill, std::string_view prefix, std::string_vi
 
 void cell_cache::replace_part(const cell_row& before, index stamp, const blob& bytes) {
   spilled_.replace(before, stamp, bytes, may_merge_, totals_);
+  if (bytes.empty() && !may_merge_)
+    forgotten_upto_ = stamp;
+}
+
+std::optional<term> cell_cache::owner_of(index spill) {
+  const auto row = spilled_.find(store_in_use(), owner_row_key(spill), true);
+  if (row.erased())
+    return std::nullopt;
+  return term::from_canonical(std::string{row.parts.view()});
+}
+
+void cell_cache::set_owner(index spill, const term* key, index stamp) {
+  // The first spill of a cell must not wait for the disk.
+  const bool is_new = key != nullptr && spill == stamp;
+  const auto before = spilled_.find(is_new ? nullptr : store_in_use(), owner_row_key(spill));
+  if (before.erased() == (key != nullptr))
+    replace_part(before, stamp, key != nullptr ? blob{key->text()} : blob{});
 }
 
 void cell_cache::save_part_rows(image_writer& out, bool whole, bool with_erased) const {
@@ -306,8 +403,10 @@ void cell_cache::edit(state_kind kind, const term& key, index stamp,
     add_to_totals(totals_, kind, key, stamp, *held.kept);
     for_each_timer(key, *held.kept, &timer_queue::add);
   }
-  if (!held.kept && (!may_merge_ || canary("ERASED_CELLS_RETURN")))
+  if (!held.kept && (!may_merge_ || canary("ERASED_CELLS_RETURN"))) {
+    forgotten_upto_ = stamp;
     return evict(kind, pos);
+  }
   // An erased cell counts with its old size, so that a merge soon frees its disk space.
   account(pos->first, held, true, held.kept ? 0 : size_before);
 }
@@ -327,6 +426,8 @@ void cell_cache::set_awake(const term& name, bool awake) {
 void cell_cache::on_merged(index upto, bool any_rows) {
   PAXTOR_CHECK("I180", may_merge_ && upto >= stored_upto_);
   stored_upto_ = any_rows ? upto : index{};
+  if (!any_rows && !canary("EMPTY_STORE_HIDES_ERASES"))
+    forgotten_upto_ = std::max(forgotten_upto_, upto);
   spilled_.on_merged(upto);
   for (auto next = unmerged_.begin(); next != unmerged_.end();) {
     auto& [key, held] = *(next++)->second;
@@ -416,6 +517,9 @@ bool cell_cache::load_section(const cell_section& section) {
     return false;
   totals_ = section.totals;
   stored_upto_ = section.stored_upto;
+  // Such an image has no erased rows.
+  if (!stored_upto_.valid() && !canary("IMAGE_HIDES_ERASES"))
+    forgotten_upto_ = section.last;
   const auto marks = may_merge_ ? storage_.store->marks() : store_marks{};
   const bool merged = marks.merged == section.last && marks.reach == section.last;
   if (merged && totals_.rows() > 0)
@@ -442,6 +546,10 @@ bool cell_cache::load_section(const cell_section& section) {
     }
     account(key, held, true);
   }
+  spilled_.on_loaded();
+  unmerged_.sort([](const auto& one, const auto& other) {
+    return one.second->second.stamp < other.second->second.stamp;
+  });
   return true;
 }
 

@@ -31,6 +31,20 @@ enum class cell_order : std::uint8_t {
   all_by_alarm,
 };
 
+/// A row as it is now, at the place of its last change.
+struct changed_row {
+  row_position position;
+  /// Of a cell's row, with its parts. Null if it was erased.
+  const kept_cell* kept = nullptr;
+  /// Set if it is a part row.
+  const cell_row* part = nullptr;
+  /// About how many bytes the store has read for it. 0: it was in memory.
+  std::size_t read_bytes = 0;
+  /// The row has changed again since the last merge, and comes at a later place. It has no content
+  /// here, and is only visited so that the visitor can bound its work.
+  bool outdated = false;
+};
+
 /// A cell that changed after the last merge is *unmerged*. It stays in memory, also if it was
 /// erased, and hides its row. So a merge may write that row at any moment. Each function that looks
 /// for a cell may read the store, and throws cell_store_error then.
@@ -56,6 +70,12 @@ public:
   /// skips most of those that do not match `filter`, but not all.
   void scan(state_kind kind, const std::string& from, bool with_parts, const row_labels& filter,
             const visitor& visit) const;
+  /// D9: visits the rows of cells and of parts from `from` on, by stamp and key, erased ones too.
+  /// The visitor returns whether to go on, and may call the functions that only read.
+  void scan_changes(const row_position& from,
+                    const std::function<bool(const changed_row&)>& visit) const;
+  /// Whether each row that this entry or a later one has erased is still known.
+  [[nodiscard]] bool knows_erasures_from(std::uint64_t entry) const;
   /// The first cell in this order; null if there is none. It lives until the next change.
   [[nodiscard]] const row_position* first(cell_order order);
   /// As timer_queue::earliest_ms.
@@ -77,6 +97,10 @@ public:
   void scan_parts(index spill, std::string_view prefix, std::string_view from, bool with_parts,
                   const spilled_parts::visitor& visit) const;
   void replace_part(const cell_row& before, index stamp, const blob& bytes);
+  /// D9: the key in the spill's owner row. None if it has no such row.
+  [[nodiscard]] std::optional<term> owner_of(index spill);
+  /// Writes that row unless it exists. A null `key` erases it.
+  void set_owner(index spill, const term* key, index stamp);
 
   /// From now on snapshots may leave cells to the store, if there is one.
   void allow_merges() { may_merge_ = storage_.store != nullptr; }
@@ -140,6 +164,8 @@ private:
   /// Gets each unmerged cell as an entry, and each other one as a row.
   void scan_rows(state_kind kind, const std::string& from, bool with_parts,
                  const row_labels& filter, const row_visitor& visit) const;
+  void scan_unmerged_changes(const row_position& from,
+                             const std::function<bool(const changed_row&)>& visit) const;
   /// Null while no row is stored.
   [[nodiscard]] const cell_store* store_in_use() const;
   void save_part_rows(image_writer& out, bool whole, bool with_erased) const;
@@ -154,9 +180,12 @@ private:
   awake_test is_awake_;
   bool may_merge_ = false;
   index stored_upto_;
+  /// Rows that were erased up to this entry may be neither in memory nor in the store.
+  index forgotten_upto_;
   cell_totals totals_;
   std::array<entry_map, 2> all_;
   spilled_parts spilled_;
+  /// In the order of their stamps.
   entry_list unmerged_;
   /// The least recently used first.
   entry_list cached_;

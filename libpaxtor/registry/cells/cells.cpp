@@ -6,6 +6,7 @@
 
 #include "libpaxtor/base/canary.hpp"
 #include "libpaxtor/base/check.hpp"
+#include "libpaxtor/registry/cells/cell_feed.hpp"
 #include "libpaxtor/registry/history/event_recorder.hpp"
 #include "libpaxtor/registry/image.hpp"
 #include "libpaxtor/registry/level.hpp"
@@ -63,14 +64,19 @@ struct spill_change {
 };
 
 /// Brings the sums of `after` up to date, and changes nothing else.
+///
+/// D9: with `for_feed`, the cell's row keeps no row of a map and no message. Otherwise a reader
+/// could not tell which of those have changed, or were erased.
 std::vector<spill_change> plan_parts(index at, const kept_cell& before, const save& cmd,
-                                     kept_cell& after, cell_cache& cache) {
+                                     kept_cell& after, cell_cache& cache, bool for_feed) {
   std::vector<spill_change> changes;
   const auto spill = after.spill.valid() ? after.spill : at;
   for (const auto& [name, bytes] : cmd.parts) {
     cell_row old_row;
-    if (const auto old = before.content.parts.find(name);
-        !cmd.replace && old != before.content.parts.end())
+    const auto old = before.content.parts.find(name);
+    const bool was_in_cell_row = !cmd.replace && old != before.content.parts.end();
+    const bool must_spill = for_feed && is_followed_row(name);
+    if (was_in_cell_row)
       after.uncount_part(name, old->second.size());
     else if (after.spill.valid())
       old_row = cache.find_part(spill, name);
@@ -80,12 +86,25 @@ std::vector<spill_change> plan_parts(index at, const kept_cell& before, const sa
     }
     if (!bytes.empty())
       after.count_part(name, bytes.size());
-    if (!bytes.empty() && !stays_in_cell_row(name, after)) {
+    if (!bytes.empty() && (must_spill || !stays_in_cell_row(name, after))) {
       after.spilled_bytes += part_size(name, bytes.size());
       old_row.key = part_row_key(spill, name);
       changes.push_back({std::move(old_row), bytes});
     } else if (!old_row.erased()) {
       changes.push_back({std::move(old_row), {}});
+    } else if (must_spill && was_in_cell_row && !canary("MOVED_ROWS_LEAVE_NO_TRACE")) {
+      changes.push_back({{part_row_key(spill, name), {}}, {}});
+    }
+  }
+  // An old mark stays: with a new stamp, it would clear the rows that were written after it.
+  const auto& old_parts = before.content.parts;
+  for (const auto prefix : {map_prefix, outbox_prefix}) {
+    for (auto old = for_feed && !cmd.replace ? old_parts.lower_bound(prefix) : old_parts.end();
+         old != old_parts.end() && old->first.starts_with(prefix); ++old) {
+      if (cmd.parts.contains(old->first))
+        continue;
+      after.spilled_bytes += part_size(old->first, old->second.size());
+      changes.push_back({{part_row_key(spill, old->first), {}}, old->second});
     }
   }
   after.spill = after.spilled_bytes != 0 ? spill : index{};
@@ -147,7 +166,13 @@ refusal cells::write(index at, std::uint64_t now_ms, const registry::save& cmd,
                                      : "the key has no state"};
 
   auto after = outline_after(before, cmd, source);
-  const auto spills = plan_parts(at, before, cmd, after, cache_);
+  const bool for_feed = level_ >= feed_level && !canary("CELL_ROW_HIDES_CHANGES");
+  const bool had_spill = after.spill.valid();
+  auto spills = plan_parts(at, before, cmd, after, cache_, for_feed && had_spill);
+  if (for_feed && !had_spill && after.spill.valid()) {
+    after = outline_after(before, cmd, source);
+    spills = plan_parts(at, before, cmd, after, cache_, true);
+  }
   if (after.part_bytes == 0 && after.wake_ms() == 0) {
     erase(cmd.kind, cmd.key);
     return {};
@@ -168,6 +193,7 @@ refusal cells::write(index at, std::uint64_t now_ms, const registry::save& cmd,
   after.at = now_ms;
   if (cmd.replace)
     discard_spill(before);
+  note_for_feed(cmd.kind, cmd.key, before, &after);
   cache_.edit(cmd.kind, cmd.key, at, [&](std::optional<kept_cell>& kept) {
     auto& parts = after.content.parts;
     if (kept && !cmd.replace)
@@ -193,12 +219,36 @@ void cells::erase(state_kind kind, const term& key) {
   if (known == nullptr)
     return;
   discard_spill(*known);
+  note_for_feed(kind, key, *known, nullptr);
   cache_.edit(kind, key, entry_, [](std::optional<kept_cell>& kept) { kept.reset(); });
 }
 
 void cells::discard_spill(const kept_cell& kept) {
   if (kept.spill.valid() && !canary("SPILLED_PARTS_STAY"))
     discarded_.try_emplace(kept.spill);
+}
+
+void cells::note_for_feed(state_kind kind, const term& key, const kept_cell& before,
+                          kept_cell* after) {
+  if (kind != state_kind::singleton || level_ < feed_level)
+    return;
+  if (tracks_changes_)
+    changed_.push_back(key_number(key));
+  if (!before.type.empty() && (after == nullptr || after->type != before.type))
+    erasures_.add(entry_, key.text(), before.type);
+  const bool keeps_spill = after != nullptr && after->spill == before.spill;
+  if (before.spill.valid() && !keeps_spill)
+    cache_.set_owner(before.spill, nullptr, entry_);
+  if (after == nullptr || !after->spill.valid())
+    return;
+  if (!keeps_spill || !before.spill_has_owner)
+    cache_.set_owner(after->spill, &key, entry_);
+  after->spill_has_owner = true;
+}
+
+feed_page cells::read_feed(const feed_filter& filter, const feed_position& from,
+                           std::size_t page_bytes) const {
+  return registry::read_feed({cache_, erasures_, entry_}, filter, from, page_bytes);
 }
 
 void cells::remove_discarded_parts(std::uint64_t most) {
@@ -442,6 +492,7 @@ void cells::save(image_writer& out) const {
 }
 
 bool cells::load(image_reader& in) {
+  erasures_ = recent_erasures{entry_};
   if (!in.has(level_1_image))
     return true;
   quota_ = in.number_upto(in.has(level_2_image) ? max_quota : max_memory_quota);

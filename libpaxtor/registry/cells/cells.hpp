@@ -11,11 +11,14 @@
 #include <optional>
 #include <string>
 #include <utility>
+#include <vector>
 
 #include "libpaxtor/base/term.hpp"
 #include "libpaxtor/registry/cell.hpp"
 #include "libpaxtor/registry/cells/cell_cache.hpp"
+#include "libpaxtor/registry/cells/recent_erasures.hpp"
 #include "libpaxtor/registry/effects.hpp"
+#include "libpaxtor/registry/feed_messages.hpp"
 #include "libpaxtor/registry/table.hpp"
 
 namespace paxtor::registry {
@@ -90,6 +93,12 @@ public:
   [[nodiscard]] stored_state page_of(state_kind kind, const term& key, const kept_cell& kept,
                                      std::string_view next_part = {},
                                      std::size_t page_bytes = 0) const;
+  /// D9: as in cell_feed.hpp.
+  [[nodiscard]] feed_page read_feed(const feed_filter& filter, const feed_position& from,
+                                    std::size_t page_bytes) const;
+  /// As machine::track_cells.
+  void track_changes(bool on) { tracks_changes_ = on; }
+  [[nodiscard]] std::vector<std::uint64_t> take_changes() { return std::exchange(changed_, {}); }
   [[nodiscard]] const cell_totals::format_counts& formats() const {
     return cache_.totals().formats;
   }
@@ -112,6 +121,9 @@ private:
   /// REQUIRES: the singleton has a cell.
   [[nodiscard]] bool has_messages(const term& name) const;
   void discard_spill(const kept_cell& kept);
+  /// D9: keeps the owner row of the cell's spill, and notes the change for the feed. `after` is
+  /// null if the cell is erased.
+  void note_for_feed(state_kind kind, const term& key, const kept_cell& before, kept_cell* after);
   /// Changes a singleton's cell without a save. REQUIRES: it has one.
   void amend(const term& name, const std::function<void(kept_cell&)>& change);
   [[nodiscard]] bool wakes_for_expiry() const;
@@ -122,6 +134,9 @@ private:
   std::uint64_t level_ = 0;
   /// The spills that no cell has any more, each with the name from which its parts are left.
   std::map<index, std::string> discarded_;
+  recent_erasures erasures_;
+  bool tracks_changes_ = false;
+  std::vector<std::uint64_t> changed_;
 };
 
 } // namespace paxtor::registry

@@ -36,6 +36,8 @@ struct kept_cell {
   index spill;
   /// The table of singletons has its singleton, so no alarm needs to start that. No row has this.
   bool awake = false;
+  /// D9: its spill is known to have an owner row, so a save need not look for it. No row has this.
+  bool spill_has_owner = false;
   /// An operator has stopped its singleton. Only a message starts it again.
   bool stopped = false;
 

@@ -52,11 +52,27 @@ bool is_valid_part_row(const cell_row& row) {
          && row.head.view() == (row.parts.empty() ? "" : std::to_string(row.parts.size()));
 }
 
-cell_row spilled_parts::find(const cell_store* store, const std::string& key) const {
+std::string owner_row_key(index spill) {
+  return part_row_key({}, part_row_key(spill, {}).substr(1));
+}
+
+bool is_owner_row(std::string_view key) {
+  return key.starts_with(part_row_key({}, {}));
+}
+
+index spill_of_row(std::string_view key) {
+  std::uint64_t number = 0;
+  for (const char byte : key.substr(is_owner_row(key) ? part_key_front : 1, part_key_front - 1))
+    number = number << 8U | static_cast<unsigned char>(byte);
+  return index{number};
+}
+
+cell_row spilled_parts::find(const cell_store* store, const std::string& key,
+                             bool with_parts) const {
   if (const auto known = unmerged_.find(key); known != unmerged_.end())
     return known->second.row;
   if (store != nullptr)
-    if (auto rows = store->scan_keys(cell_area::main, key, {1, 1, false});
+    if (auto rows = store->scan_keys(cell_area::main, key, {1, 1, with_parts});
         !rows.empty() && rows.front().key == key)
       return std::move(rows.front());
   return {key, {}};
@@ -103,8 +119,10 @@ void spilled_parts::replace(const cell_row& before, index stamp, const blob& byt
     --totals.part_rows;
     totals.checksum -= checksum_term(before.key, before.stamp);
   }
-  if (const auto old = unmerged_.extract(before.key))
+  if (const auto old = unmerged_.extract(before.key)) {
     bytes_ -= old.mapped().bytes;
+    by_stamp_.erase(old.mapped().place);
+  }
   if (!bytes.empty()) {
     ++totals.part_rows;
     totals.checksum += checksum_term(before.key, stamp);
@@ -121,17 +139,26 @@ void spilled_parts::load(const cell_row& row) {
        row.parts.size());
 }
 
+void spilled_parts::on_loaded() {
+  by_stamp_.sort([](const auto* one, const auto* other) { return one->stamp < other->stamp; });
+}
+
 void spilled_parts::keep(cell_row row, std::size_t counted_bytes) {
   auto key = row.key;
   counted_bytes += part_entry_overhead + 2 * key.size();
   bytes_ += counted_bytes;
-  unmerged_.emplace(std::move(key), entry{std::move(row), counted_bytes});
+  const auto [held, is_new] =
+    unmerged_.emplace(std::move(key), entry{std::move(row), counted_bytes});
+  if (is_new)
+    held->second.place = by_stamp_.insert(by_stamp_.end(), &held->second.row);
 }
 
 void spilled_parts::on_merged(index upto) {
   std::erase_if(unmerged_, [&](const auto& held) {
     const bool merged = held.second.row.stamp <= upto;
     bytes_ -= merged ? held.second.bytes : 0;
+    if (merged)
+      by_stamp_.erase(held.second.place);
     return merged;
   });
 }

@@ -41,6 +41,12 @@ std::uint64_t machine::effort(const query& what) const {
   if (state != nullptr
       && (cache.needs_read(state->kind, state->key) || cache.has_spill(state->kind, state->key)))
     return effort_of_reading;
+  if (const auto* feed = std::get_if<query_changes>(&what)) {
+    const auto key = term::from_canonical(feed->filter.key);
+    if (feed->filter.key.empty() || cache.needs_read(state_kind::singleton, key)
+        || cache.has_spill(state_kind::singleton, key))
+      return effort_of_reading;
+  }
   return registry::effort(what);
 }
 

@@ -230,6 +230,14 @@ std::vector<std::uint64_t> machine::take_changed_locks() {
   return impl_->held.take_changes();
 }
 
+void machine::track_cells(bool on) {
+  impl_->states.track_changes(on);
+}
+
+std::vector<std::uint64_t> machine::take_changed_cells() {
+  return impl_->states.take_changes();
+}
+
 std::optional<effects_for> machine::sync(session_id session, index watermark) const {
   const auto* to = impl_->who.find_open(session);
   if (to == nullptr)

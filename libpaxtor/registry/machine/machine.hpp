@@ -23,6 +23,7 @@
 #include "libpaxtor/registry/cells/cell_section.hpp"
 #include "libpaxtor/registry/commands.hpp"
 #include "libpaxtor/registry/effects.hpp"
+#include "libpaxtor/registry/key_prefix.hpp"
 #include "libpaxtor/registry/level.hpp"
 #include "libpaxtor/registry/reports.hpp"
 
@@ -145,9 +146,12 @@ struct query_states {
   std::string after{};
   std::uint64_t limit = 100;
   row_labels wanted{};
+  /// With `with_parts`: only the value is needed. A leader of 0.3.0 sends the others too.
+  bool only_value = false;
   [[nodiscard]] std::uint64_t level() const { return wanted.empty() ? 1 : extended_cells_level; }
   void fields(auto& archive) {
-    archive(kind, with_parts, prefix, after, limit, unless_default{wanted});
+    archive(kind, with_parts, prefix, after, limit, unless_default{wanted},
+            unless_default{only_value});
   }
 };
 /// The buckets whose name begins with `prefix`; `after` is a name.
@@ -159,10 +163,23 @@ struct query_buckets {
   [[nodiscard]] static std::uint64_t level() { return 1; }
   void fields(auto& archive) { archive(prefix, after, limit); }
 };
+/// D9: the next page of a feed. If that is current, the leader tells the follower of the next
+/// change.
+struct query_changes {
+  using reply = feed_page;
+  feed_filter filter{};
+  feed_position from{};
+  /// As `query_holders::observer`, and unlike those on its node.
+  std::uint64_t follower = 0;
+  /// Not 0: asks for a smaller page.
+  std::uint64_t page_bytes = 0;
+  [[nodiscard]] static std::uint64_t level() { return feed_level; }
+  void fields(auto& archive) { archive(filter, from, follower, page_bytes); }
+};
 /// Append only. A leader drops a question that it does not know, so a new one has a `level()`.
 using query = std::variant<query_get, query_entries, query_why, query_members, query_name,
                            query_counts, query_locks, query_names, query_events, query_history,
-                           query_state, query_states, query_buckets, query_holders>;
+                           query_state, query_states, query_buckets, query_holders, query_changes>;
 
 [[nodiscard]] inline bool is_of_the_past(const query& what) {
   return std::holds_alternative<query_events>(what) || std::holds_alternative<query_history>(what);
@@ -177,13 +194,6 @@ using query = std::variant<query_get, query_entries, query_why, query_members, q
 [[nodiscard]] inline const backup_cursor* backup_cursor_of(const query& what) {
   const auto* counts = std::get_if<query_counts>(&what);
   return counts != nullptr && counts->backup ? &*counts->backup : nullptr;
-}
-
-/// What list_options::prefix means: canonical texts that begin with it, and those of arrays whose
-/// first part does. Empty: all.
-[[nodiscard]] std::string key_head(const std::string& prefix);
-[[nodiscard]] inline bool begins_with(std::string_view key, std::string_view head) {
-  return key.starts_with(head) || (key.starts_with('[') && key.substr(1).starts_with(head));
 }
 
 /// Whether `answer` is of the type that the question wants: a peer may say anything.
@@ -295,6 +305,9 @@ public:
   /// have changed. The image does not differ, and `restore` turns it off.
   void track_holders(bool on);
   [[nodiscard]] std::vector<std::uint64_t> take_changed_locks();
+  /// D9: the same for the cells of singletons.
+  void track_cells(bool on);
+  [[nodiscard]] std::vector<std::uint64_t> take_changed_cells();
 
   /// R4: what `session` should know and may have missed since `watermark`, from state. nullopt: it
   /// is not open.

@@ -172,6 +172,7 @@ struct machine::impl {
   [[nodiscard]] bucket_list ask(const query_buckets& query, const silences&) const;
   [[nodiscard]] lock_list ask(const query_locks& what, const silences& silent) const;
   [[nodiscard]] state_list ask(const query_states& what, const silences&) const;
+  [[nodiscard]] feed_page ask(const query_changes& query, const silences&) const;
   [[nodiscard]] name_list ask(const query_names& what, const silences&) const;
 
   /// The cheap part of I11-I13, after every command.

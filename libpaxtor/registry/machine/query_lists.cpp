@@ -5,9 +5,6 @@
 #include <optional>
 #include <type_traits>
 
-#include <nlohmann/json.hpp>
-
-#include "libpaxtor/base/json.hpp"
 #include "libpaxtor/registry/machine/machine_impl.hpp"
 
 namespace paxtor::registry {
@@ -96,14 +93,6 @@ std::string walk(const Map& all, const Query& what, Look look) {
 
 } // namespace
 
-std::string key_head(const std::string& prefix) {
-  if (prefix.empty())
-    return {};
-  auto result = json_text(prefix);
-  result.pop_back(); // the quote behind it
-  return result;
-}
-
 entry_list machine::impl::ask(const query_entries& what, const silences&) const {
   entry_list result;
   result.bucket = what.bucket;
@@ -181,10 +170,17 @@ state_list machine::impl::ask(const query_states& what, const silences&) const {
     }
     if (!kept->labels().matches(what.wanted))
       return false;
-    result.states.push_back(what.with_parts ? states.page_of(what.kind, key, *kept)
-                                            : outline_of(what.kind, key, *kept));
+    const bool whole = what.with_parts && !what.only_value;
+    auto& state = result.states.emplace_back(whole ? states.page_of(what.kind, key, *kept)
+                                                   : outline_of(what.kind, key, *kept));
+    const auto& parts = kept->content.parts;
+    if (const auto value = parts.find(value_part);
+        what.with_parts && !whole && value != parts.end())
+      state.parts.emplace(value_part, value->second.view());
     looked += who.all().size() / 64;
-    looked += (what.with_parts ? result.states.back().bytes : key.text().size()) / 128;
+    // Without its spilled parts, the row has been read all the same.
+    const auto read_bytes = state.bytes - (whole ? 0 : kept->spilled_bytes);
+    looked += (what.with_parts ? read_bytes : key.text().size()) / 128;
     return true;
   };
   const auto scan = [&](const std::string& from, const cell_cache::visitor& visit) {
@@ -192,6 +188,12 @@ state_list machine::impl::ask(const query_states& what, const silences&) const {
   };
   result.next = walk_by(scan, what, look);
   return result;
+}
+
+feed_page machine::impl::ask(const query_changes& query, const silences&) const {
+  const auto most = query.page_bytes != 0 ? query.page_bytes : max_feed_page_bytes;
+  return states.read_feed(query.filter, query.from,
+                          std::min<std::uint64_t>(most, max_feed_page_bytes));
 }
 
 name_list machine::impl::ask(const query_names& what, const silences&) const {

@@ -65,7 +65,8 @@ bool reads_stored_data(const registry::query& question) {
          || std::holds_alternative<registry::query_entries>(question)
          || std::holds_alternative<registry::query_buckets>(question)
          || std::holds_alternative<registry::query_state>(question)
-         || std::holds_alternative<registry::query_states>(question);
+         || std::holds_alternative<registry::query_states>(question)
+         || std::holds_alternative<registry::query_changes>(question);
 }
 
 } // namespace

@@ -19,11 +19,10 @@
 namespace paxtor::session {
 
 /// Rows have these names, beside those with `registry::map_prefix`.
+using registry::clear_mark_prefix;
 using registry::outbox_prefix;
 inline constexpr std::string_view inbox_prefix = "in:";
 inline constexpr std::string_view tag_row = "tag:";
-/// The name of a mark goes on with the prefix that was cleared.
-inline constexpr std::string_view clear_mark_prefix = "cleared:";
 
 [[nodiscard]] bool is_row_name(std::string_view part);
 

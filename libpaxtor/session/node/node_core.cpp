@@ -31,7 +31,8 @@ node_core::node_core(const node_setup& setup, name_links& links, generator rando
       names_(agent_, links, self_, 2 * setup.leases.expire_after(), setup.names_linger,
              setup.leases.names_at_once),
       saves_(agent_, setup.saves),
-      observers_(agent_, setup.leases.ttl) {}
+      observers_(agent_, setup.leases.ttl),
+      followers_(agent_, cluster_, setup.leases.ttl) {}
 
 // -- requests -------------------------------------------------------------------------------------
 
@@ -98,6 +99,7 @@ void node_core::prove_earlier_end(time_point now, registry::certify_end proof) {
 void node_core::leave(time_point now) {
   leaving_ = true;
   observers_.stop_all();
+  followers_.stop_all(now);
   agent_.leave(now);
 }
 
@@ -141,9 +143,12 @@ bool node_core::on_frame(time_point now, const voter_frame& frame) {
   if (frame.to != self_ || frame.cluster != cluster_)
     return false;
   agent_.step(now, frame.from, frame.what);
-  if (const auto* changed = std::get_if<holders_changed>(&frame.what))
+  if (const auto* changed = std::get_if<holders_changed>(&frame.what)) {
     observers_.on_changed(changed->observer);
+    followers_.on_changed(changed->observer);
+  }
   observers_.on_leader(agent_.leader());
+  followers_.on_leader(agent_.leader());
   return true;
 }
 
@@ -154,12 +159,14 @@ void node_core::tick(time_point now) {
   names_.tick(now);
   saves_.tick(now);
   observers_.tick(now);
+  followers_.tick(now);
 }
 
 time_point node_core::next_wake() const {
   constexpr auto never = time_point::max();
   return std::min({agent_.next_wake(), names_.next_wake().value_or(never),
-                   saves_.next_wake().value_or(never), observers_.next_wake().value_or(never)});
+                   saves_.next_wake().value_or(never), observers_.next_wake().value_or(never),
+                   followers_.next_wake().value_or(never)});
 }
 
 std::optional<time_point> node_core::valid_until(time_point now) const {
@@ -175,6 +182,8 @@ void node_core::flush(time_point now, node_driver& driver) {
     for (auto& result : saves_.take_output())
       std::visit([&driver](auto& outcome) { driver.on_notice(std::move(outcome)); }, result);
     for (auto& news : observers_.take_output())
+      driver.on_notice(std::move(news));
+    for (auto& news : followers_.take_output())
       driver.on_notice(std::move(news));
     if (out.send.empty() && out.notices.empty())
       return;
@@ -236,7 +245,8 @@ void node_core::route_failed(time_point now, failed& outcome, node_driver& drive
       driver.on_notice(proof_settled{proof.mapped(), std::move(outcome.detail)});
     return;
   }
-  if (names_.failed(now, outcome) || observers_.on_failed(outcome))
+  if (names_.failed(now, outcome) || observers_.on_failed(outcome)
+      || followers_.on_failed(now, outcome))
     return;
   if (const auto release = releases_.extract(outcome.id))
     outcome.id = release.mapped().id;
@@ -245,7 +255,7 @@ void node_core::route_failed(time_point now, failed& outcome, node_driver& drive
 
 void node_core::route_replied(time_point now, replied& outcome, node_driver& driver) {
   if (saves_.on_replied(now, outcome) || names_.replied(now, outcome)
-      || observers_.on_replied(outcome))
+      || observers_.on_replied(outcome) || followers_.on_replied(now, outcome))
     return;
   if (const auto proof = proofs_.extract(outcome.id))
     driver.on_notice(proof_settled{proof.mapped(), {}});

@@ -28,10 +28,10 @@ struct node_setup {
   duration names_linger = name_lingers;
 };
 
-/// Owns a node's session agent, name resolver, save queue and observers. The others make requests
-/// of the agent, and this class returns each outcome to the part that asked. It also holds the
-/// rules that concern all of them: a replaced cluster (L5), a stalled host (R8), and proofs of ends
-/// (F4).
+/// Owns a node's session agent, name resolver, save queue, observers and followers. The others make
+/// requests of the agent, and this class returns each outcome to the part that asked. It also holds
+/// the rules that concern all of them: a replaced cluster (L5), a stalled host (R8), and proofs of
+/// ends (F4).
 ///
 /// There is one per node. The agent's actor owns it in production, and test/sim/node_side.hpp in
 /// the simulator. The driver gives it inputs, calls `flush` after each turn, and calls `tick` at
@@ -51,6 +51,7 @@ public:
   [[nodiscard]] const name_resolver& names() const { return names_; }
   [[nodiscard]] save_queue& saves() { return saves_; }
   [[nodiscard]] key_observers& observers() { return observers_; }
+  [[nodiscard]] feed_followers& followers() { return followers_; }
 
   // -- requests -----------------------------------------------------------------------------------
 
@@ -68,7 +69,7 @@ public:
   /// F4: proves that an earlier process of this node has ended. `proof_settled` follows, unless
   /// this node leaves first or its cluster is replaced. The next start then needs the proof again.
   void prove_earlier_end(time_point now, registry::certify_end proof);
-  /// As `agent::leave`. It also stops all observers.
+  /// As `agent::leave`. It also stops all observers and followers.
   void leave(time_point now);
 
   // -- the cluster --------------------------------------------------------------------------------
@@ -139,8 +140,9 @@ private:
   name_resolver names_;
   save_queue saves_;
   key_observers observers_;
-
   cluster_id cluster_;
+  feed_followers followers_;
+
   voters_now voters_;
   /// The linked nodes that run a voter.
   std::map<node_id, voter_id> linked_voters_;

@@ -11,6 +11,7 @@
 #include "libpaxtor/base/time.hpp"
 #include "libpaxtor/session/client/agent_messages.hpp"
 #include "libpaxtor/session/durable/save_queue.hpp"
+#include "libpaxtor/session/node/feed_followers.hpp"
 #include "libpaxtor/session/node/key_observers.hpp"
 #include "libpaxtor/session/wire/frame.hpp"
 
@@ -33,7 +34,7 @@ struct nothing_to_release {
 using node_notice =
   std::variant<completion, nothing_to_release, proof_settled, save_result, load_result,
                registry::start_singleton, registry::hand_over, fence, session_up, session_down,
-               session_left, settings_ignored, observed>;
+               session_left, settings_ignored, observed, followed>;
 
 /// Carries out a node's outputs during `node_core::flush`. It gets them one by one, and not as a
 /// list, because the name resolver acts between them: a fence must kill its owners before the

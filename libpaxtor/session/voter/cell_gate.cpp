@@ -32,7 +32,21 @@ std::optional<prefetch_order::range> rows_for(const registry::command& command) 
   return std::nullopt;
 }
 
+prefetch_order::range rows_for(const registry::query_changes& feed) {
+  constexpr auto most = registry::max_feed_page_bytes / registry::cell_overhead;
+  const auto& filter = feed.filter;
+  const auto& from = feed.from;
+  if (!filter.key.empty())
+    return {registry::row_key(state_kind::singleton, filter.key), 1, true};
+  if (from.since.valid() && !from.next_key)
+    return {from.next_change.key, most, true, {}, from.next_change.number};
+  const auto first = std::max(from.next_key.value_or(""), registry::key_head(filter.prefix));
+  return {registry::row_key(state_kind::singleton, first), most, true, {.type = filter.type}};
+}
+
 row_ranges rows_for(const registry::query& query) {
+  if (const auto* feed = std::get_if<registry::query_changes>(&query))
+    return {rows_for(*feed)};
   if (const auto* state = std::get_if<registry::query_state>(&query))
     return {one_row(state->kind, state->key, true)};
   if (const auto* why = std::get_if<registry::query_why>(&query))

@@ -66,10 +66,15 @@ cell_read_output read_cells(const registry::cell_storage& cells, const cell_read
   if (const auto* page = std::get_if<page_order>(&order))
     return send_page(cells, *page);
   const auto& prefetch = std::get<prefetch_order>(order);
-  for (const auto& range : prefetch.ranges)
+  const auto& store = *cells.store;
+  for (const auto& range : prefetch.ranges) {
+    const registry::scan_limit limit{range.rows, max_prefetch_bytes, range.with_parts,
+                                     range.filter};
     std::ignore =
-      cells.store->scan_keys(registry::cell_area::main, range.from,
-                             {range.rows, max_prefetch_bytes, range.with_parts, range.filter});
+      range.first_stamp != 0
+        ? store.scan_changes({range.first_stamp, range.from}, store.marks().merged, limit)
+        : store.scan_keys(registry::cell_area::main, range.from, limit);
+  }
   return {.ticket = prefetch.ticket};
 }
 

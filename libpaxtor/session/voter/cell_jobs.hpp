@@ -74,6 +74,8 @@ struct prefetch_order {
     std::size_t rows = 1;
     bool with_parts = false;
     registry::row_labels filter{};
+    /// Not 0: the rows from this stamp and `from` on, in the order of their stamps.
+    std::uint64_t first_stamp = 0;
   };
   std::vector<range> ranges{};
   /// 0: nobody waits for it.

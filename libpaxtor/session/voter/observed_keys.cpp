@@ -7,9 +7,9 @@
 
 namespace paxtor::session {
 
-void observed_keys::add(node_id node, const registry::query_holders& query) {
+void observed_keys::add(std::uint64_t key, node_id node, std::uint64_t observer) {
   if (observers_.size() < max_observers && !canary("LEADER_FORGETS_OBSERVERS"))
-    observers_[{registry::key_number(query.key), node, query.observer}] = true;
+    observers_[{key, node, observer}] = true;
 }
 
 void observed_keys::on_changed(std::uint64_t key, std::vector<to_node>& send) {

@@ -11,8 +11,9 @@
 
 namespace paxtor::session {
 
-/// R13: the observers that the leader tells of a key's next change. Observers also ask regularly,
-/// so anything here may be forgotten, and the log knows none of it. Owned by the registrar.
+/// R13, D9: the observers that the leader tells of a key's next change. Observers also ask
+/// regularly, so anything here may be forgotten, and the log knows none of it. The registrar has
+/// one for locks, and one for the followers of cells.
 class observed_keys {
 public:
   /// Further observers learn of a change only by their regular query.
@@ -22,8 +23,8 @@ public:
 
   [[nodiscard]] bool empty() const { return observers_.empty(); }
 
-  /// The query has just been answered.
-  void add(node_id node, const registry::query_holders& query);
+  /// Its query has just been answered. `key` is a `key_number`.
+  void add(std::uint64_t key, node_id node, std::uint64_t observer);
   /// Tells the observers of the key with this `key_number`, and forgets them. So a busy key costs
   /// one message for each query, and not one for each change.
   void on_changed(std::uint64_t key, std::vector<to_node>& send);

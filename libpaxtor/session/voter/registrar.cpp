@@ -24,6 +24,9 @@ constexpr std::uint32_t sync_again_after = 8;
 /// The longest answer that a frame has room for.
 constexpr std::size_t max_report_bytes = max_frame_bytes - 1024;
 
+/// D9: followers of many keys wait under this number.
+constexpr std::uint64_t any_followed_key = 0;
+
 /// False: it asks for one thing already.
 bool ask_for_less(registry::query& what) {
   return std::visit(
@@ -56,6 +59,7 @@ registrar::registrar(std::size_t effect_bytes, registry::cell_storage cells)
 void registrar::tick() {
   events_due_ = !events_.empty();
   observed_.tick();
+  followed_.tick();
   machine_.trim_cache();
 }
 
@@ -70,6 +74,7 @@ void registrar::lead(bool leading) {
   leading_ = leading;
   lags_.clear();
   observed_ = {};
+  followed_ = {};
 }
 
 void registrar::install(const paxos::write_snapshot& snapshot) {
@@ -111,6 +116,7 @@ void registrar::apply(const std::vector<paxos::decided_entry>& entries) {
   if (leading_)
     result.answers.reserve(entries.size());
   machine_.track_holders(!observed_.empty());
+  machine_.track_cells(!followed_.empty());
   for (auto& entry : entries) {
     if (!apply_entry(machine_, entry, result))
       cannot_read(entry);
@@ -129,6 +135,11 @@ void registrar::apply(const std::vector<paxos::decided_entry>& entries) {
   gather(std::move(result));
   for (const auto key : machine_.take_changed_locks())
     observed_.on_changed(key, out_.send);
+  const auto changed_cells = machine_.take_changed_cells();
+  for (const auto key : changed_cells)
+    followed_.on_changed(key, out_.send);
+  if (!changed_cells.empty())
+    followed_.on_changed(any_followed_key, out_.send);
   answer_reads();
 }
 
@@ -238,10 +249,16 @@ void registrar::answer(const ready_read& what) {
     return;
   }
   if (const auto* query = std::get_if<registry::query_holders>(&what.what))
-    observed_.add(what.node, *query);
+    observed_.add(registry::key_number(query->key), what.node, query->observer);
   const registry::silences none;
   const auto& silent = what.silent ? *what.silent : none;
   auto known = machine_.ask(what.what, silent);
+  if (const auto* query = std::get_if<registry::query_changes>(&what.what);
+      query != nullptr && std::get<registry::feed_page>(known).current) {
+    const std::string_view key{query->filter.key};
+    followed_.add(key.empty() ? any_followed_key : registry::key_number(key), what.node,
+                  query->follower);
+  }
   if (registry::is_of_the_past(what.what)) {
     out_.past.questions.push_back({what.node, what.id, what.what, std::move(known)});
     return;

@@ -117,6 +117,7 @@ private:
   bool leading_ = false;
   std::map<session_id, lag> lags_;
   observed_keys observed_;
+  observed_keys followed_;
   slot applied_;
   index last_;
   std::multimap<slot, ready_read> reads_;

@@ -180,17 +180,17 @@ struct certified {
   void fields(auto& archive) { archive(node, session, closed, problem, unless_default{forbidden}); }
 };
 
-/// R13: the answer to this observer's last `query_holders` may be out of date. Only a node that has
-/// asked that gets this message, so it needs no frame version.
+/// R13, D9: the answer to this observer's last `query_holders` or `query_changes` may be out of
+/// date. Only a node that has asked that gets this message, so it needs no frame version.
 struct holders_changed {
   std::uint64_t observer = 0;
   void fields(auto& archive) { archive(observer); }
 };
 
 /// Voter -> node. Append only.
-using voter_message = std::variant<answers, registry::effects_for, renewed, session_over,
-                                   read_answer, not_leading, overloaded, certified,
-                                   holders_changed>;
+using voter_message =
+  std::variant<answers, registry::effects_for, renewed, session_over, read_answer, not_leading,
+               overloaded, certified, holders_changed>;
 
 /// Who votes, as of the slot that made it so. The higher slot is the newer.
 struct voters_now {

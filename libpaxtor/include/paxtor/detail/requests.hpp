@@ -25,6 +25,7 @@
 #include <caf/unit.hpp>
 
 #include <paxtor/detail/json_abi.hpp>
+#include <paxtor/follow_options.hpp>
 #include <paxtor/grant.hpp>
 #include <paxtor/key.hpp>
 #include <paxtor/message_type.hpp>
@@ -90,6 +91,8 @@ PAXTOR_JSON_ABI
 void start_watch(caf::actor agent, const caf::actor& watcher, std::string prefix);
 /// The same with `holder_report`s.
 void start_observing(caf::actor agent, const caf::actor& observer, const key& k);
+/// The same with `change_list`s.
+void start_following(caf::actor agent, const caf::actor& reader, const follow_options& options);
 
 template <class Self>
 Self* self_pointer(Self* self) {
@@ -135,6 +138,7 @@ caf::blocking_actor* self_pointer(const Other&) {
 PAXTOR_MESSAGE_TYPE(paxtor::detail::call)
 PAXTOR_MESSAGE_TYPE(paxtor::lock_report)
 PAXTOR_MESSAGE_TYPE(paxtor::holder_report)
+PAXTOR_MESSAGE_TYPE(paxtor::change_list)
 PAXTOR_MESSAGE_TYPE(paxtor::lock_list)
 PAXTOR_MESSAGE_TYPE(paxtor::name_list)
 PAXTOR_MESSAGE_TYPE(paxtor::member_list)

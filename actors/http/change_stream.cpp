@@ -1,0 +1,49 @@
+#include "actors/http/change_stream.hpp"
+
+#include <chrono>
+#include <string>
+#include <utility>
+
+#include <caf/after.hpp>
+#include <nlohmann/json.hpp>
+
+#include "libpaxtor/base/json.hpp"
+#include "libpaxtor/base/text.hpp"
+
+namespace paxtor::http {
+
+namespace {
+
+/// How soon an idle stream sees that its client has gone, or that the server ends.
+constexpr std::chrono::milliseconds change_stream_wakes_every{1000};
+
+std::string event_of_page(const change_list& page) {
+  const auto head = page.error == errc::none ? "id: " + page.cursor : "event: problem";
+  return head + "\ndata: " + printable_json(json_text(page)) + "\n\n";
+}
+
+} // namespace
+
+// The actor is hidden: an actor system that ends does not wait for it.
+change_stream::change_stream(caf::actor_system& sys, const cluster& node,
+                             const follow_options& options)
+    : reader_(std::make_shared<caf::scoped_actor>(sys, true)) {
+  node.follow(*reader_, options);
+  (*reader_)->receive([this](change_list& page) { first_ = std::move(page); });
+}
+
+std::optional<change_list> change_stream::wait_for_page() {
+  std::optional<change_list> next;
+  (*reader_)->receive([&next](change_list& page) { next = std::move(page); },
+                      caf::after(change_stream_wakes_every) >> [] {});
+  return next;
+}
+
+bool change_stream::operator()(const writer& write) {
+  if (!std::exchange(begun_, true))
+    return write(std::string{reconnect_advice} + event_of_page(std::exchange(first_, {})));
+  const auto page = wait_for_page();
+  return write(page ? event_of_page(*page) : "") && !(page && page->ended);
+}
+
+} // namespace paxtor::http

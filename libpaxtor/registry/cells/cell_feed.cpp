@@ -1,0 +1,320 @@
+#include "libpaxtor/registry/cells/cell_feed.hpp"
+
+#include <algorithm>
+#include <map>
+#include <optional>
+#include <string>
+#include <utility>
+
+#include "libpaxtor/base/canary.hpp"
+#include "libpaxtor/registry/key_prefix.hpp"
+
+namespace paxtor::registry {
+
+namespace {
+
+/// What a row counts towards the size of a page if it is only looked at. So a page takes a bounded
+/// time, however few rows fit the filter.
+constexpr std::size_t feed_look_bytes = 32;
+
+/// Makes one page.
+class feed_reader {
+public:
+  feed_reader(const feed_source& source, const feed_filter& filter, std::size_t page_bytes)
+      : source_(source), filter_(filter), head_(key_head(filter.prefix)), room_(page_bytes) {}
+
+  [[nodiscard]] feed_page read(const feed_position& from) {
+    page_.next = from;
+    if (!from.since.valid() || from.since > source_.last)
+      start_over();
+    page_.current = filter_.key.empty() ? read_rows() : read_one_key();
+    if (page_.current)
+      page_.next = {source_.last, std::nullopt, {}, after_last(), page_.next.has_key};
+    return std::move(page_);
+  }
+
+private:
+  /// The singleton that a spill belongs to.
+  struct spill_owner {
+    term key;
+    const kept_cell* kept = nullptr;
+  };
+
+  [[nodiscard]] row_position after_last() const { return {source_.last.value + 1, {}}; }
+
+  void start_over() {
+    page_.reset = true;
+    page_.changes.clear();
+    page_.next = {source_.last, std::string{}, {}, after_last()};
+  }
+
+  [[nodiscard]] bool fits_key(const term& key) const {
+    return (filter_.key.empty() || key.text() == filter_.key) && begins_with(key.text(), head_);
+  }
+
+  [[nodiscard]] bool fits(const term& key, const kept_cell* kept) const {
+    return kept != nullptr && fits_key(key) && (filter_.type.empty() || kept->type == filter_.type);
+  }
+
+  void spend(std::size_t bytes) { room_ -= std::min(room_, bytes); }
+
+  // Each function that returns a bool returns whether it has come to its end.
+
+  /// Looks at no other row unless a spill has changed, so an idle follower of a key costs no scan.
+  [[nodiscard]] bool read_one_key() {
+    const auto key = term::from_canonical(filter_.key);
+    const auto* kept = source_.cells.find(state_kind::singleton, key, true);
+    const auto& from = page_.next;
+    if (!fits(key, kept)) {
+      if (from.has_key)
+        add_erasure(key);
+      return true;
+    }
+    if (!from.next_key && from.has_key && kept->content.version.value < from.next_change.number)
+      return true;
+    if (kept->spill.valid())
+      return read_rows();
+    add_whole_row(key, *kept);
+    return true;
+  }
+
+  [[nodiscard]] bool read_rows() {
+    if (!page_.next.next_key) {
+      const auto first = page_.next.next_change.number;
+      const bool done = read_changes();
+      // Only after the scan, because a merge may forget erased rows meanwhile.
+      if (source_.cells.knows_erasures_from(first) || canary("FEED_MISSES_ERASES"))
+        return done;
+      start_over();
+    }
+    // The next page checks the erasures. Nothing can have changed since a copy of one page began.
+    return copy_cells() && (page_.reset || canary("FEED_ENDS_WITH_COPY"));
+  }
+
+  // -- by key -------------------------------------------------------------------------------------
+
+  [[nodiscard]] bool copy_cells() {
+    const auto first_key = page_.next.next_key.value_or("");
+    const auto first_part = page_.next.next_part;
+    bool done = true;
+    const auto copy = [&](const term& key, const kept_cell* kept) {
+      const auto from = key.text() == first_key ? first_part : std::string{};
+      done = copy_cell(key, kept, from);
+      return done;
+    };
+    const auto copy_range = [&](const std::string& head) {
+      source_.cells.scan(state_kind::singleton, std::max(first_key, head), true,
+                         {.type = filter_.type}, [&](const term& key, const kept_cell* kept) {
+                           return key.text().starts_with(head) && copy(key, kept);
+                         });
+    };
+    if (!filter_.key.empty()) {
+      const auto key = term::from_canonical(filter_.key);
+      copy(key, source_.cells.find(state_kind::singleton, key, true));
+    } else {
+      copy_range(head_);
+      if (done && !head_.empty())
+        copy_range("[" + head_);
+    }
+    if (done) {
+      page_.next.next_key.reset();
+      page_.next.next_part.clear();
+    }
+    return done;
+  }
+
+  /// If the cell has changed since its first page, the rows by stamp make up for that.
+  [[nodiscard]] bool copy_cell(const term& key, const kept_cell* kept, const std::string& from) {
+    const auto stop_at = [&](std::string_view part) {
+      page_.next.next_key = key.text();
+      page_.next.next_part = part;
+      return false;
+    };
+    if (room_ == 0)
+      return stop_at(from);
+    spend(4 * feed_look_bytes);
+    if (kept == nullptr || !fits(key, kept))
+      return true;
+    if (from.empty())
+      add_whole_row(key, *kept);
+    else
+      add_change(key, *kept);
+    bool done = true;
+    bool moved_on = from.empty();
+    for (const auto prefix : {map_prefix, outbox_prefix}) {
+      if (done)
+        source_.cells.scan_parts(kept->spill, prefix, from, true, [&](const cell_row& row) {
+          done = room_ > 0 || !moved_on || stop_at(name_of_part(row));
+          if (done)
+            add_row(*kept, name_of_part(row), row.parts);
+          moved_on = true;
+          return done;
+        });
+    }
+    return done;
+  }
+
+  // -- by stamp -----------------------------------------------------------------------------------
+
+  [[nodiscard]] bool read_changes() {
+    bool done = true;
+    const auto from = page_.next.next_change;
+    source_.cells.scan_changes(from, [&](const changed_row& row) {
+      if (room_ == 0) {
+        page_.next.next_change = row.position;
+        return done = false;
+      }
+      spend(feed_look_bytes + row.read_bytes / 2);
+      if (row.outdated)
+        return true;
+      if (row.part != nullptr)
+        read_part_change(*row.part);
+      else if (kind_of_row(row.position.key) == state_kind::singleton)
+        read_cell_change(index{row.position.number}, key_of_row(row.position.key), row.kept);
+      return true;
+    });
+    return done;
+  }
+
+  void read_cell_change(index stamp, const term& key, const kept_cell* kept) {
+    if (!fits_key(key))
+      return;
+    if (kept == nullptr || !fits(key, kept)) {
+      if (filter_.type.empty()
+          || source_.erasures.may_have(key.text(), filter_.type, page_.next.since))
+        add_erasure(key);
+    } else if (kept->spill.valid()) {
+      continue_change(stamp, key, *kept);
+      add_value(*kept);
+    } else {
+      add_whole_row(key, *kept);
+    }
+  }
+
+  void read_part_change(const cell_row& row) {
+    const bool names_owner = is_owner_row(row.key);
+    if (!names_owner && !is_followed_row(name_of_part(row)))
+      return;
+    const auto spill = spill_of_row(row.key);
+    const auto& [key, kept] = owner_of(spill);
+    if (kept == nullptr)
+      return;
+    if (!names_owner) {
+      continue_change(row.stamp, key, *kept);
+      add_row(*kept, name_of_part(row), row.parts);
+    } else if (row.stamp == spill && !canary("FEED_KEEPS_OLD_ROWS")) {
+      // All rows of a new spill come after this one. One of level 2 got its owner row later.
+      continue_change(row.stamp, key, *kept);
+      page_.changes.back().replaces_rows = true;
+      add_value(*kept);
+    }
+  }
+
+  /// It has no cell if the spill was discarded, or if its singleton does not fit the filter.
+  [[nodiscard]] const spill_owner& owner_of(index spill) {
+    const auto [known, is_new] = owners_.try_emplace(spill);
+    auto& owner = known->second;
+    if (!is_new)
+      return owner;
+    spend(8 * feed_look_bytes);
+    const auto key = source_.cells.owner_of(spill);
+    if (!key || !fits_key(*key))
+      return owner;
+    if (fits(*key, source_.cells.find(state_kind::singleton, *key, false))) {
+      owner = {*key, source_.cells.find(state_kind::singleton, *key, true)};
+      spend((owner.kept->part_bytes - owner.kept->spilled_bytes) / 16);
+    }
+    return owner;
+  }
+
+  /// The rows of one change have one stamp, so the order of their names is that of the feed.
+  void continue_change(index stamp, const term& key, const kept_cell& kept) {
+    if (page_.changes.empty() || page_.changes.back().key != key.text() || stamp != stamp_)
+      add_change(key, kept);
+    stamp_ = stamp;
+  }
+
+  // -- the page -----------------------------------------------------------------------------------
+
+  void add_erasure(const term& key) {
+    spend(cell_overhead + key.text().size());
+    page_.changes.push_back({.key = key.text(), .erased = true});
+    page_.next.has_key = false;
+  }
+
+  void add_change(const term& key, const kept_cell& kept) {
+    const auto& extension = kept.content.extension;
+    page_.changes.push_back({.key = key.text(),
+                             .type = kept.type,
+                             .tag = extension ? extension->tag : "",
+                             .schema = kept.content.schema,
+                             .version = kept.content.version});
+    spend(cell_overhead + key.text().size() + kept.type.size());
+    page_.next.has_key = !filter_.key.empty();
+  }
+
+  // These two add to the last change.
+
+  void add_value(const kept_cell& kept) {
+    auto& change = page_.changes.back();
+    change.has_value = true;
+    if (const auto part = kept.content.parts.find(value_part); part != kept.content.parts.end())
+      change.value = part->second;
+    spend(change.value.size());
+  }
+
+  void add_row(const kept_cell& kept, std::string_view name, const blob& bytes) {
+    auto& change = page_.changes.back();
+    if (change.rows.empty())
+      change.marks = marks_of(change.key, kept);
+    change.rows.emplace(name, bytes);
+    spend(part_size(name, bytes.size()));
+  }
+
+  /// The value, and the rows that are not spilled. They replace all that the reader has.
+  void add_whole_row(const term& key, const kept_cell& kept) {
+    add_change(key, kept);
+    page_.changes.back().replaces_rows = true;
+    add_value(kept);
+    for (const auto& [name, bytes] : kept.content.parts)
+      if (is_followed_row(name) && !name.starts_with(clear_mark_prefix))
+        add_row(kept, name, bytes);
+  }
+
+  [[nodiscard]] const cell_parts& marks_of(const std::string& key, const kept_cell& kept) {
+    const auto [known, is_new] = marks_.try_emplace(key);
+    auto& marks = known->second;
+    if (is_new) {
+      const auto& parts = kept.content.parts;
+      for (auto next = parts.lower_bound(clear_mark_prefix);
+           next != parts.end() && next->first.starts_with(clear_mark_prefix); ++next)
+        marks.insert(*next);
+      source_.cells.scan_parts(kept.spill, clear_mark_prefix, {}, true, [&](const cell_row& row) {
+        marks.emplace(name_of_part(row), row.parts);
+        return true;
+      });
+    }
+    for (const auto& [name, bytes] : marks)
+      spend(part_size(name, bytes.size()));
+    return marks;
+  }
+
+  const feed_source& source_;
+  const feed_filter& filter_;
+  std::string head_;
+  std::size_t room_;
+  feed_page page_;
+  /// Of the last `continue_change`.
+  index stamp_;
+  std::map<index, spill_owner> owners_;
+  std::map<std::string, cell_parts> marks_;
+};
+
+} // namespace
+
+feed_page read_feed(const feed_source& source, const feed_filter& filter, const feed_position& from,
+                    std::size_t page_bytes) {
+  return feed_reader{source, filter, std::max<std::size_t>(page_bytes, 1)}.read(from);
+}
+
+} // namespace paxtor::registry

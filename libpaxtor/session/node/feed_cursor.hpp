@@ -1,0 +1,31 @@
+#pragma once
+
+/// \file
+/// D9: the text that a reader of the feed keeps. Readers store it, so later versions must read it.
+
+#include <string>
+#include <string_view>
+
+#include "libpaxtor/base/ids.hpp"
+#include "libpaxtor/base/result.hpp"
+#include "libpaxtor/registry/feed_messages.hpp"
+
+namespace paxtor::session {
+
+/// The default is that of a reader which has nothing.
+struct feed_cursor {
+  /// A restored cluster uses the same log indexes for other changes.
+  cluster_id cluster{};
+  registry::feed_position position{};
+
+  bool operator==(const feed_cursor&) const = default;
+};
+
+/// Hexadecimal digits, which are safe in a URL and in a header.
+[[nodiscard]] std::string cursor_text(const feed_cursor& cursor,
+                                      const registry::feed_filter& filter);
+/// An empty text gives the default. ERRORS: it is damaged, or was made with another filter.
+[[nodiscard]] result<feed_cursor> read_cursor(std::string_view text,
+                                              const registry::feed_filter& filter);
+
+} // namespace paxtor::session
