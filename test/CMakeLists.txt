@@ -89,6 +89,13 @@ if(PAXTOR_BUILD_TOOLS AND NOT PAXTOR_SANITIZE)
   endforeach()
 endif()
 
+if(PAXTOR_BUILD_TOOLS AND PAXTOR_BUILD_EXAMPLES AND NOT PAXTOR_SANITIZE)
+  add_test(NAME "clients: curl, Python and Node call the ticket shop"
+           COMMAND python3 -B "${CMAKE_CURRENT_SOURCE_DIR}/system/clients/clients_test.py"
+                   $<TARGET_FILE:paxtor_program> $<TARGET_FILE:example-ticket_shop>)
+  set_tests_properties("clients: curl, Python and Node call the ticket shop" PROPERTIES LABELS clients TIMEOUT 600)
+endif()
+
 # Needs packages of its own, so it is a part of its own of `./tools/check --deep`.
 if(PAXTOR_BUILD_TOOLS)
   add_subdirectory(system/browser)

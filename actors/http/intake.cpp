@@ -21,11 +21,6 @@ using net::tls_step;
 
 namespace {
 
-/// For a client that still sends when it is refused: it would lose the answer if the connection
-/// were closed at once.
-constexpr std::chrono::seconds leave_patience{1};
-constexpr std::size_t max_thrown_away = std::size_t{2} << 20;
-
 /// What the kernel keeps for a client that does not read: it would take megabytes for each.
 constexpr int unread_bytes = 64 << 10;
 
@@ -45,6 +40,14 @@ bool has_name(X509* certificate, const std::string& host) {
                                X509_CHECK_FLAG_NEVER_CHECK_SUBJECT, nullptr)
                == 1
              || ::X509_check_ip_asc(certificate, host.c_str(), 0) == 1);
+}
+
+/// Reads once, so that an endless sender keeps no other client waiting, and below TLS, so that it
+/// costs little. True: the connection has ended.
+bool discard_input(int fd) {
+  char bytes[64 << 10];
+  const auto size = ::recv(fd, bytes, sizeof(bytes), 0);
+  return size == 0 || (size < 0 && errno != EAGAIN && errno != EINTR);
 }
 
 } // namespace
@@ -75,6 +78,22 @@ void intake::serve(std::list<client>::iterator one) {
   one->socket->wait_for({.read = !one->wants_write, .write = one->wants_write});
 }
 
+void intake::on_deadline(std::list<client>::iterator late) {
+  // A browser connects ahead of time, and would take an answer for that of its next request.
+  if (late->leaves || late->text.empty()) {
+    clients_.erase(late);
+    return;
+  }
+  const auto asked = read_head(late->text).parsed;
+  const std::string advice = !late->head              ? "end the headers with an empty line"
+                             : late->head->is_chunked ? "end the body with a chunk of size 0"
+                                                      : "send all bytes of its 'Content-Length'";
+  say(*late, asked,
+      refusal(asked, 408,
+              "the request was not complete within " + std::to_string(head_patience.count())
+                + " s: send it faster, and " + advice));
+}
+
 void intake::accept_some() {
   // Then the others have their turn.
   for (std::size_t i = 0; i < max_clients; ++i) {
@@ -100,7 +119,7 @@ void intake::accept_some() {
     const auto made = clients_.emplace(clients_.end());
     made->greets = socket.tls != nullptr;
     made->by = std::move(socket);
-    made->deadline.emplace(loop_, [this, made] { clients_.erase(made); });
+    made->deadline.emplace(loop_, [this, made] { on_deadline(made); });
     made->deadline->set(clock::now() + head_patience);
     // At once: the next flood may come before the loop has looked at it.
     serve(made);
@@ -116,17 +135,11 @@ bool intake::advance(client& one) {
       return step == tls_step::failed;
     one.greets = false;
   }
-  for (char bytes[4096];;) {
+  for (char bytes[4096]; !one.leaves;) {
     std::size_t moved = 0;
     const auto outcome = one.by.receive(bytes, sizeof(bytes), moved);
     if (outcome != tls_io::moved)
       return outcome == tls_io::closed;
-    if (one.leaves) {
-      one.thrown_away += moved;
-      if (one.thrown_away > max_thrown_away)
-        return true;
-      continue;
-    }
     std::string_view received{bytes, moved};
     if (!one.head) {
       const auto before = one.text.size();
@@ -135,9 +148,14 @@ bool intake::advance(client& one) {
       received.remove_prefix(one.text.size() - before);
       judge(one);
     }
-    if (one.head && collect_body(*one.head, received) && hand_over(one))
+    if (!one.head || !one.body.collect(*one.head, received))
+      continue;
+    if (const auto& head = *one.head; head.status != 0)
+      say(one, head.parsed, refusal(head.parsed, head.status, head.problem));
+    else if (hand_over(one))
       return true;
   }
+  return discard_input(one.by.fd());
 }
 
 void intake::judge(client& one) {
@@ -199,7 +217,7 @@ void intake::say(client& one, const request& asked, const reply& what) {
     ::SSL_shutdown(one.by.tls.get());
   ::shutdown(one.by.fd(), SHUT_WR);
   one.leaves = true;
-  one.deadline->set(clock::now() + leave_patience);
+  one.deadline->set(clock::now() + discard_patience);
 }
 
 } // namespace paxtor::http

@@ -15,6 +15,7 @@
 
 #include "actors/http/access.hpp"
 #include "actors/http/exchange.hpp"
+#include "actors/http/request_body.hpp"
 #include "actors/http/request_head.hpp"
 #include "net/transport/channel.hpp"
 #include "net/transport/event_loop.hpp"
@@ -27,6 +28,9 @@ namespace paxtor::http {
 inline constexpr std::size_t max_clients = 64;
 /// From the first byte of TLS to the last of the request.
 inline constexpr std::chrono::seconds head_patience{5};
+/// How long the rest of a refused request is read and thrown away. Many clients send all before
+/// they read, and would lose the answer if the connection were closed.
+inline constexpr std::chrono::seconds discard_patience{30};
 
 /// A request that may be answered, and the connection that it came by.
 struct arrival {
@@ -51,7 +55,7 @@ struct intake_options {
 
 /// Refuses by itself what nobody can answer: request_head.hpp, access.hpp, and a host that this
 /// node is not (DNS rebinding: a page of another site that calls itself ours). It does so before it
-/// reads a body.
+/// reads a body. Then it refuses a bad body (request_body.hpp), and a request that is late.
 class intake {
 public:
   /// ERRORS: throws std::runtime_error if there is no thread to be had.
@@ -74,13 +78,14 @@ private:
     std::string text{};
     /// Set once it is accepted.
     std::optional<request_head> head{};
-    std::size_t thrown_away = 0;
+    body_reader body{};
   };
 
   void accept_some();
   void serve(std::list<client>::iterator one);
   /// True: it is over, or somebody else's.
   [[nodiscard]] bool advance(client& one);
+  void on_deadline(std::list<client>::iterator late);
   /// Sets the client's `head`, or refuses it.
   void judge(client& one);
   /// True: the connection is somebody else's. Otherwise it is refused.

@@ -52,12 +52,6 @@ std::string_view take_until(std::string_view& rest, std::string_view separator) 
   return text;
 }
 
-/// Also '\r' or '\n' alone, which a proxy may have taken for the end of a line.
-bool has_control(std::string_view line) {
-  return std::any_of(line.begin(), line.end(),
-                     [](unsigned char c) { return (c < 0x20 && c != '\t') || c == 0x7f; });
-}
-
 /// As in browsers, a '%' without two hexadecimal digits stands for itself. '+' stands for `plus`.
 std::string percent_decoded(std::string_view text, char plus) {
   std::string result;
@@ -97,8 +91,9 @@ using header_map = std::multimap<std::string, std::string_view>;
 
 /// Completes the head of a call, or refuses it. `authority` is the host and port that it names.
 request_head read_call_headers(request_head head, const header_map& headers,
-                               std::string_view authority) {
-  for (const std::string name : {"content-length", "content-type", "idempotency-key", "origin"})
+                               std::string_view authority, bool is_http_1_0) {
+  for (const std::string name :
+       {"content-length", "content-type", "idempotency-key", "origin", "transfer-encoding"})
     if (headers.count(name) > 1)
       return refused(400, "the header '" + name + "' appears twice: send one");
   const auto header = [&headers](const std::string& name) {
@@ -116,22 +111,39 @@ request_head read_call_headers(request_head head, const header_map& headers,
   auto type = header("content-type");
   if (in_small_letters(trimmed(take_until(type, ";"))) != "application/json")
     return refused(415, "a call needs the header 'Content-Type: application/json'");
-  if (headers.contains("transfer-encoding"))
-    return refused(411, "a body in chunks is not supported: send a 'Content-Length' header");
+  if (headers.contains("transfer-encoding")) {
+    // RFC 9112, 6.1 and 6.3: a proxy could see another end of the body than this node.
+    if (headers.contains("content-length"))
+      return refused(400, "the request has 'Content-Length' and 'Transfer-Encoding': send one");
+    if (is_http_1_0)
+      return refused(400, "HTTP/1.0 has no 'Transfer-Encoding': use HTTP/1.1, or 'Content-Length'");
+    const auto codings = in_small_letters(header("transfer-encoding"));
+    if (codings != "chunked") {
+      const auto list = split(codings, ',');
+      const bool has_known_end =
+        list.size() > 1 && std::ranges::find(list, "chunked") == list.end() - 1;
+      return refused(has_known_end ? 501 : 400,
+                     "the header 'Transfer-Encoding' can only be 'chunked': send the body without "
+                     "any other coding");
+    }
+    head.is_chunked = true;
+  }
   if (const auto length = header("content-length"); headers.contains("content-length")) {
     if (length.empty() || length.find_first_not_of("0123456789") != std::string_view::npos)
       return refused(400, "the header 'Content-Length' is not a number");
     if (std::from_chars(length.data(), length.data() + length.size(), head.body_bytes).ec
           != std::errc{}
         || head.body_bytes > actors::max_json_bytes)
-      return refused(413, "the body is longer than " + std::to_string(actors::max_json_bytes)
-                            + " bytes: send less");
+      return refused(413, describe_long_body());
   }
+  const auto content_coding = in_small_letters(header("content-encoding"));
+  head.has_content_encoding = !content_coding.empty() && content_coding != "identity";
   head.parsed.idempotency_key = header("idempotency-key");
   // As from an unset variable. The caller believes that a repeat is safe.
   if (head.parsed.idempotency_key.empty() && headers.contains("idempotency-key"))
     return refused(400, "the header 'Idempotency-Key' is empty: give each request its own key");
-  head.expects_continue = in_small_letters(header("expect")) == "100-continue";
+  // A client of HTTP/1.0 would take "100 Continue" for the answer.
+  head.expects_continue = !is_http_1_0 && in_small_letters(header("expect")) == "100-continue";
   return head;
 }
 
@@ -174,12 +186,10 @@ request_head read_lines(std::string_view rest, bool is_complete) {
   bool has_host = false;
   while (rest.size() > 2) {
     const auto line = take_until(rest, "\r\n");
-    const auto colon = line.find(':');
-    const auto name = in_small_letters(line.substr(0, colon));
-    if (colon == std::string_view::npos || name.empty() || trimmed(name) != name
-        || has_control(line))
+    const auto name = header_name(line);
+    if (name.empty())
       return refused(400, "a header is not of the form 'Name: value'");
-    const auto value = trimmed(line.substr(colon + 1));
+    const auto value = trimmed(line.substr(name.size() + 1));
     if (is_call)
       call_headers.emplace(name, value);
     else if ((name == "content-length" && value != "0") || name == "transfer-encoding")
@@ -201,7 +211,8 @@ request_head read_lines(std::string_view rest, bool is_complete) {
   if (authority)
     result.host = host_of(*authority);
   if (is_call)
-    return read_call_headers(std::move(result), call_headers, authority.value_or(host_and_port));
+    return read_call_headers(std::move(result), call_headers, authority.value_or(host_and_port),
+                             words[2] == "HTTP/1.0");
   return result;
 }
 
@@ -227,10 +238,20 @@ request_head read_head(std::string_view bytes) {
   return result;
 }
 
-bool collect_body(request_head& head, std::string_view received) {
-  auto& body = head.parsed.body;
-  body.append(received.substr(0, head.body_bytes - body.size()));
-  return body.size() == head.body_bytes;
+bool has_control(std::string_view line) {
+  return std::any_of(line.begin(), line.end(),
+                     [](unsigned char c) { return (c < 0x20 && c != '\t') || c == 0x7f; });
+}
+
+std::string header_name(std::string_view line) {
+  const auto name = line.substr(0, line.find(':'));
+  if (name.size() == line.size() || trimmed(name) != name || has_control(line))
+    return {};
+  return in_small_letters(name);
+}
+
+std::string describe_long_body() {
+  return "the body is longer than " + std::to_string(actors::max_json_bytes) + " bytes: send less";
 }
 
 } // namespace paxtor::http

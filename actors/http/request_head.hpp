@@ -1,8 +1,8 @@
 #pragma once
 
 /// \file
-/// The parser of HTTP requests. It reads GET and HEAD without a body, and the POST of a call. It
-/// refuses all else. Pure.
+/// The parser of the heads of HTTP requests. It reads GET and HEAD without a body, and the POST of
+/// a call. It refuses all else. Pure.
 
 #include <cstddef>
 #include <string>
@@ -29,8 +29,11 @@ struct request_head {
   /// Refused with this HTTP status: `problem` says why, and what to do. 0: it is well.
   int status = 0;
   std::string problem{};
-  /// At most actors::max_json_bytes.
+  /// At most actors::max_json_bytes. 0 if `is_chunked`.
   std::size_t body_bytes = 0;
+  bool is_chunked = false;
+  /// It names a content coding other than "identity".
+  bool has_content_encoding = false;
   /// The client waits for "100 Continue" before it sends the body.
   bool expects_continue = false;
 };
@@ -39,11 +42,16 @@ struct request_head {
 /// too long. Bytes behind its end are not appended. REQUIRES: no earlier call has returned true.
 [[nodiscard]] bool collect_head(std::string& head, std::string_view received);
 
-/// REQUIRES: `bytes` end with their first `head_end`, or they are more than a head may have.
+/// Refuses a head that is not complete as too long. REQUIRES: nothing follows the first `head_end`.
 [[nodiscard]] request_head read_head(std::string_view bytes);
 
-/// Appends received bytes to the request's body. Returns true once that is complete. Bytes behind
-/// its end are dropped.
-[[nodiscard]] bool collect_body(request_head& head, std::string_view received);
+/// Also '\r' or '\n' alone, which a proxy may have taken for the end of a line.
+[[nodiscard]] bool has_control(std::string_view line);
+
+/// Of a header or a trailer, in small letters. Empty: `line` is not of the form "Name: value".
+[[nodiscard]] std::string header_name(std::string_view line);
+
+/// The error text for a body above actors::max_json_bytes.
+[[nodiscard]] std::string describe_long_body();
 
 } // namespace paxtor::http

@@ -46,6 +46,7 @@ foreach(target IN LISTS PAXTOR_FUZZ_TARGETS)
     list(APPEND sources "${PROJECT_SOURCE_DIR}/tools/cli/config_file.cpp")
   elseif(target STREQUAL "http")
     list(APPEND sources "${PROJECT_SOURCE_DIR}/actors/http/request_head.cpp"
+                        "${PROJECT_SOURCE_DIR}/actors/http/request_body.cpp"
                         "${PROJECT_SOURCE_DIR}/actors/http/exchange.cpp"
                         "${PROJECT_SOURCE_DIR}/actors/http/call_route.cpp"
                         "${PROJECT_SOURCE_DIR}/actors/durable/json_request.cpp")

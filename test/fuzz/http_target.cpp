@@ -1,6 +1,7 @@
 // The bytes of a connection to a node's HTTP server: head, target, query, percent-decoding, and
 // the body of a call.
 
+#include <optional>
 #include <string>
 #include <string_view>
 
@@ -8,6 +9,7 @@
 
 #include "actors/http/call_route.hpp"
 #include "actors/http/exchange.hpp"
+#include "actors/http/request_body.hpp"
 #include "actors/http/request_head.hpp"
 #include "libpaxtor/base/digest.hpp"
 #include "libpaxtor/base/json.hpp"
@@ -27,7 +29,9 @@ std::string head_in(std::string_view bytes, std::size_t piece) {
 }
 
 void check_refusal(const http::request_head& head) {
-  require(head.status >= 400 && head.status < 500 && !head.problem.empty(), "a refusal says why");
+  require(((head.status >= 400 && head.status < 500) || head.status == 501)
+            && !head.problem.empty(),
+          "a refusal says why");
   const auto response =
     http::response_bytes(head.parsed, http::refusal(head.parsed, head.status, head.problem));
   const auto body = response.substr(response.find(http::head_end) + http::head_end.size());
@@ -50,16 +54,66 @@ void check_argument(std::string_view text) {
   require(nlohmann::json::parse(answer).at("reply") == *value, "an echoed argument is the same");
 }
 
+/// `head` with the body in `bytes`, which arrive `piece` at a time. None: the server still waits.
+std::optional<http::request_head> with_body(http::request_head head, std::string_view bytes,
+                                            std::size_t piece) {
+  http::body_reader body;
+  bool is_over = body.collect(head, {});
+  for (std::size_t at = 0; at < bytes.size() && !is_over; at += piece)
+    is_over = body.collect(head, bytes.substr(at, piece));
+  require(head.parsed.body.size() <= actors::max_json_bytes, "the body is bounded");
+  return is_over ? std::optional{head} : std::nullopt;
+}
+
+bool is_same_body(const std::optional<http::request_head>& a,
+                  const std::optional<http::request_head>& b) {
+  return a && b
+           ? a->parsed.body == b->parsed.body && a->status == b->status && a->problem == b->problem
+           : !a && !b;
+}
+
 /// `rest` follows the head.
-void check_call(http::request_head head, std::string_view rest) {
-  require(head.body_bytes <= actors::max_json_bytes, "the body is bounded");
-  const auto piece = 1 + rest.size() % 7;
-  bool is_complete = http::collect_body(head, {});
-  for (std::size_t at = 0; at < rest.size() && !is_complete; at += piece)
-    is_complete = http::collect_body(head, rest.substr(at, piece));
-  require(is_complete == (rest.size() >= head.body_bytes)
-            && head.parsed.body == rest.substr(0, head.body_bytes),
-          "the body is the announced bytes, in any pieces");
+void check_body(const http::request_head& head, std::string_view rest) {
+  require(head.body_bytes <= actors::max_json_bytes, "the announced length is bounded");
+  const auto whole = with_body(head, rest, rest.size());
+  require(is_same_body(whole, with_body(head, rest, 1 + rest.size() % 7)),
+          "the body is the same in any pieces");
+  if (!head.is_chunked)
+    require(whole
+              ? whole->parsed.body.size() == head.body_bytes && rest.starts_with(whole->parsed.body)
+              : rest.size() < head.body_bytes,
+            "the body is the announced bytes");
+  if (!whole)
+    return;
+  require(is_same_body(whole, with_body(head, std::string{rest} + "1\r\nx\r\n0\r\n\r\n", 64)),
+          "bytes behind the end change nothing");
+  if (whole->status != 0)
+    check_refusal(*whole);
+  else
+    require(is_utf8(whole->parsed.body), "an accepted body is UTF-8");
+}
+
+/// A client sends `data` in chunks, and gets what it would get with a length.
+void check_chunks_round_trip(std::string_view data) {
+  std::string chunks;
+  for (auto rest = data; !rest.empty();) {
+    const auto chunk = rest.substr(0, 1 + static_cast<unsigned char>(rest.front()) % 255U);
+    chunks += to_hex(std::string(1, static_cast<char>(chunk.size())));
+    chunks.append(chunk.size() % 2 == 0 ? "\r\n" : ";a=\"b\"\r\n").append(chunk).append("\r\n");
+    rest.remove_prefix(chunk.size());
+  }
+  chunks += data.size() % 2 == 0 ? "0\r\n\r\n" : "0\r\nA: b\r\n\r\n";
+  http::request_head chunked;
+  chunked.is_chunked = true;
+  http::request_head sized;
+  sized.body_bytes = data.size();
+  require(is_same_body(with_body(chunked, chunks, 64), with_body(sized, data, 64)),
+          "a body is the same in chunks as with a length");
+}
+
+/// `rest` follows the head.
+void check_call(const http::request_head& head, std::string_view rest) {
+  check_body(head, rest);
   const auto call = http::read_call(head.parsed);
   require(call ? !call->key.empty() && call->timeout <= http::max_call_timeout
                : !call.why().empty(),
@@ -72,8 +126,11 @@ void check_connection(std::string_view bytes) {
   const auto text = head_in(bytes, bytes.size());
   require(text == head_in(bytes, 1 + bytes.size() % 7), "the head is the same in any pieces");
   require(text.size() <= http::max_head_bytes && bytes.starts_with(text), "the head is bounded");
-  if (text.empty())
+  if (text.empty()) {
+    // The answer to a late request needs its method.
+    check_refusal(http::read_head(bytes));
     return;
+  }
   const auto head = http::read_head(text);
   if (head.status != 0) {
     check_refusal(head);
@@ -121,5 +178,6 @@ extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size
       std::string{bytes}.insert(at, 2000 * std::min<std::size_t>(run, 9), '~'));
   }
   fuzz::check_round_trip(bytes.substr(0, 64));
+  fuzz::check_chunks_round_trip(bytes.substr(0, actors::max_json_bytes));
   return 0;
 }

@@ -126,11 +126,9 @@ TEST_CASE("request head: a call needs JSON of a bounded length, from no other or
     return "POST /api/v1/call/a/b/c HTTP/1.1\r\nHost: shop.example:8080\r\nContent-Type: "
            + std::string{type} + "\r\n" + headers + "\r\n";
   };
-  auto head = read_head(post("Content-Length: 3\r\nIdempotency-Key: k\r\n"));
+  const auto head = read_head(post("Content-Length: 3\r\nIdempotency-Key: k\r\n"));
   CHECK(head.parsed.idempotency_key == "k");
-  CHECK_FALSE(paxtor::http::collect_body(head, "[1"));
-  CHECK(paxtor::http::collect_body(head, "]GET"));
-  CHECK(head.parsed.body == "[1]");
+  CHECK(head.body_bytes == 3);
 
   CHECK(status_of(post("", "Application/JSON; charset=utf-8")) == 0);
   CHECK(status_of(post("", "text/plain")) == 415);
@@ -143,7 +141,7 @@ TEST_CASE("request head: a call needs JSON of a bounded length, from no other or
   CHECK(status_of(post("Content-Length: 18446744073709551617\r\n")) == 413);
   CHECK(status_of(post("Content-Length: -1\r\n")) == 400);
   CHECK(status_of(post("Content-Length: 1\r\nContent-Length: 2\r\n")) == 400);
-  CHECK(status_of(post("Content-Length: 1\r\nTransfer-Encoding: chunked\r\n")) == 411);
+  CHECK(status_of(post("Content-Length: 1\r\nTransfer-Encoding: chunked\r\n")) == 400);
   CHECK(status_of(post("Idempotency-Key:\r\n")) == 400);
   CHECK(status_of("OPTIONS" + post("").substr(4)) == 405);
 }
