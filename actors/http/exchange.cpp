@@ -111,7 +111,8 @@ std::string serialized(const request& asked, const reply& answer) {
 
 std::string response_bytes(const request& asked, const reply& answer) {
   // An EventSource gives up for good at any status but 200. It reconnects after a stream's end.
-  if (answer.status == 503 && asked.wants_events && asked.path == "/api/v1/events")
+  if (answer.status == 503 && asked.wants_events
+      && (asked.path == "/api/v1/events" || asked.path == feed_path))
     return serialized(
       asked, {200, "text/event-stream",
               std::string{reconnect_advice} + "event: unavailable\ndata: " + answer.body + "\n"});

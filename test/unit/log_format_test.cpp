@@ -141,6 +141,13 @@ std::vector<answer_sample> answers() {
     {save_report{1}, "92139101"},
     {bucket_list{{{"b", 1, 2}}, "c"}, "9214929193a1620102a163"},
     {erase_report{true}, "921591c3"},
+    {feed_page{
+       true,
+       {{"1", false, true, true, "t", "g", 2, paxtor::index{3}, blob{"v"}, {{"r", blob{"b"}}}}},
+       {paxtor::index{4}, "2", "p", {5, "k"}, true},
+       true},
+     "921694c3919ba131c2c3c3a174a1670203c4017681a172c4016280"
+     "9504a132a1709205a16bc3c3"},
   };
 }
 

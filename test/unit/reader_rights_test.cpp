@@ -38,6 +38,7 @@ TEST_CASE("S9: a reader sees no values") {
   CHECK_FALSE(may_ask(registry::query_entries{}));
   CHECK_FALSE(may_ask(registry::query_state{}));
   CHECK_FALSE(may_ask(registry::query_states{.with_parts = true}));
+  CHECK_FALSE(may_ask(registry::query_changes{}));
   CHECK_FALSE(may_ask(registry::query_counts{.backup = registry::backup_cursor{}}));
 }
 

@@ -94,8 +94,8 @@ TEST_CASE("R13: the leader tells an observer of one change for each query, until
     return all<holders_changed>(x.self.take_output()).size();
   };
   const auto end_of = [&](std::uint64_t number, std::uint64_t actor) {
-    return registry::owner_exited{{session, seq{number}, seq{1}}, session, local_actor_id{actor},
-                                  {}};
+    return registry::owner_exited{
+      {session, seq{number}, seq{1}}, session, local_actor_id{actor}, {}};
   };
   observe("1");
   observe("2");
@@ -108,6 +108,39 @@ TEST_CASE("R13: the leader tells an observer of one change for each query, until
   for (unsigned i = 0; i < 2 * observed_keys::sweep_ticks; ++i)
     x.self.tick();
   CHECK(told_after(x.acquire(session, 5, 3)) == 0);
+}
+
+TEST_CASE("D9: the leader tells a current follower of one change of its key, or of any key") {
+  bench x;
+  x.self.lead(true);
+  const auto session = x.open();
+  x.self.apply({x.command(registry::set_level{registry::feed_level, x.self.machine().epoch()})});
+  const auto follow = [&](const char* key, std::uint64_t follower) {
+    x.self.read({node, 1, registry::query_changes{{.key = key}, {}, follower}, slot{}, {}});
+  };
+  std::uint64_t number = 0;
+  const auto told_after_save = [&](const char* key) {
+    registry::save save{{session, seq{++number}, seq{1}},
+                        state_kind::singleton,
+                        term::from_canonical(key),
+                        {},
+                        {},
+                        true};
+    save.parts["value"] = blob{"v"};
+    save.type = "job";
+    save.schema = 1;
+    x.self.apply({x.command(save)});
+    std::vector<std::uint64_t> told;
+    for (const auto& news : all<holders_changed>(x.self.take_output()))
+      told.push_back(news.observer);
+    return told;
+  };
+  follow("1", 7);
+  follow("2", 8);
+  follow("", 9);
+  CHECK(told_after_save("1") == std::vector<std::uint64_t>{7, 9});
+  CHECK(told_after_save("1").empty());
+  CHECK(told_after_save("2") == std::vector<std::uint64_t>{8});
 }
 
 TEST_CASE("answers of one turn go out together, and only from the leader") {

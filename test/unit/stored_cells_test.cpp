@@ -12,6 +12,7 @@
 #include "libpaxtor/registry/cells/kept_cell.hpp"
 #include "libpaxtor/session/voter/cell_jobs.hpp"
 #include "test/support/ground/model_cell_store.hpp"
+#include "test/unit/cell_replica.hpp"
 #include "test/unit/cluster_world.hpp"
 
 namespace stored_cells_test {
@@ -24,24 +25,8 @@ namespace {
 
 constexpr std::uint64_t noon = 1'800'000'000'000;
 
-cell_section section_of(const blob& image) {
-  const auto section = cells_of_image(image, true);
-  REQUIRE(section);
-  return section.value_or(cell_section{});
-}
-
-/// All that an entry has told the nodes.
-std::string told_by(const outcome& out) {
-  std::string bytes;
-  for (const auto& reply : out.answers)
-    bytes += paxtor::encode(reply.what);
-  for (const auto& effects : out.effects)
-    bytes += paxtor::encode(effects);
-  return bytes;
-}
-
 /// A log of random commands, made with a registry that has no store.
-struct history {
+struct history : recorded_log {
   explicit history(generator& source) : random(source) {
     real.hosts["h"] = real
                         .ask(open_session{node_id{7},
@@ -113,87 +98,6 @@ struct history {
   std::uint64_t keys = random.between(2, 20);
   std::uint64_t now_ms = noon;
   cluster_world real{0, false, 2};
-  blob first_image;
-  paxtor::index first;
-  std::vector<command> commands;
-  std::vector<std::string> told;
-};
-
-/// A voter's registry, snapshot and cell store.
-struct replica {
-  replica(const history& log, generator& random)
-      : cells{store,
-              {random.below(3000), 0, random.between(1, 4), random.between(1, 30'000),
-               random.below(4)}},
-        snapshot(log.first_image) {
-    restart();
-  }
-
-  void restart() {
-    const auto section = section_of(snapshot);
-    merge.emplace(cells, section, scrub);
-    REQUIRE(fit_of(store->marks(), section) != store_fit::unfit);
-    while (fit_of(store->marks(), section) == store_fit::staged)
-      REQUIRE_FALSE(merge->step());
-    state = machine{cells};
-    REQUIRE(state.restore(snapshot));
-  }
-
-  /// False: it has applied all.
-  bool apply_next(const history& log) {
-    const auto last = state.standing().last;
-    const auto done = last.value - log.first.value;
-    if (done == log.commands.size())
-      return false;
-    const auto reads = state.cells_in_memory().reads;
-    const bool quick = state.effort(log.commands[done]) < effort_of_reading;
-    outcome out;
-    state.apply(last.next(), log.commands[done], out);
-    REQUIRE(told_by(out) == log.told[done]);
-    REQUIRE((!quick || state.cells_in_memory().reads == reads));
-    return true;
-  }
-
-  /// One step of the merge, or else one of the scrub, and the next snapshot.
-  void work() {
-    if (!merge) {
-      scrub->step(cells);
-      scrubs += scrub->at_start() ? 1 : 0;
-      snapshot = state.snapshot_image();
-      merge.emplace(cells, section_of(snapshot), scrub);
-    } else if (merge->step()) {
-      merge.reset();
-      state.on_merged(section_of(snapshot));
-    }
-    state.trim_cache();
-  }
-
-  /// Takes one page from `peer`, or its snapshot if that fits. True: it has installed that.
-  bool catch_up(const replica& peer, generator& random) {
-    const auto section = section_of(peer.snapshot);
-    if (merge || section.last <= state.standing().last)
-      return false;
-    if (random.chance(50) && fit_of(store->marks(), section) != store_fit::unfit) {
-      store->sync();
-      snapshot = peer.snapshot;
-      restart();
-      return true;
-    }
-    const auto copy = copy_of(store->marks());
-    const auto page =
-      serve_cells(*peer.store, {copy.cursor, copy.reach, 10'000}, peer.cells.limits);
-    REQUIRE(is_valid_page(page));
-    stage_page(*store, page);
-    return false;
-  }
-
-  std::shared_ptr<ground::model_cell_store> store = std::make_shared<ground::model_cell_store>();
-  cell_storage cells;
-  machine state;
-  blob snapshot;
-  std::optional<cell_merge> merge;
-  std::shared_ptr<cell_scrub> scrub = std::make_shared<cell_scrub>();
-  unsigned scrubs = 0;
 };
 
 void check_same_answers(const machine& stored, const machine& plain, generator& random) {
@@ -230,9 +134,9 @@ void check_same_answers(const machine& stored, const machine& plain, generator& 
 unsigned run_history(std::uint64_t seed) {
   generator random{seed};
   history log{random};
-  std::deque<replica> voters;
+  std::deque<cell_replica> voters;
   for (int i = 0; i < 3; ++i)
-    voters.emplace_back(log, random);
+    voters.emplace_back(log, random, 4);
   unsigned installed = 0;
   for (int step = 0; step < 500; ++step) {
     log.add_entry();
