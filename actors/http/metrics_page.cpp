@@ -22,6 +22,7 @@
 #include "actors/common/boot_clock.hpp"
 #include "libpaxtor/base/errc_texts.hpp"
 #include "libpaxtor/registry/level.hpp"
+#include "libpaxtor/storage/directory_size.hpp"
 #include "net/telemetry/metrics.hpp"
 
 namespace paxtor::http {
@@ -340,21 +341,12 @@ void add_stored_data(page& to, const net::metrics& from) {
 }
 
 void add_data_dir(page& to, const std::string& path) {
-  namespace fs = std::filesystem;
-  std::error_code failed;
-  std::uintmax_t bytes = 0;
-  for (fs::recursive_directory_iterator file{path, fs::directory_options::skip_permission_denied,
-                                             failed};
-       !failed && file != fs::recursive_directory_iterator{}; file.increment(failed)) {
-    std::error_code no_file;
-    const auto size = file->file_size(no_file);
-    bytes += no_file ? 0 : size;
-  }
-  if (!failed)
+  if (const auto bytes = storage::directory_size(path))
     to.show("paxtor_store_bytes", "Size of the files in the data directory",
-            static_cast<double>(bytes));
+            static_cast<double>(*bytes));
+  std::error_code failed;
   // Some file systems do not count their space.
-  if (const auto space = fs::space(path, failed); !failed && space.capacity != 0)
+  if (const auto space = std::filesystem::space(path, failed); !failed && space.capacity != 0)
     to.show("paxtor_disk_free_bytes", "Free space on the disk of the data directory",
             static_cast<double>(space.available));
 }

@@ -132,6 +132,18 @@ TEST_CASE("http, metrics: the size of the store, the free disk, and the age of t
     CHECK(metric("paxtor_disk_free_bytes") > 0);
     const auto bytes = metric("paxtor_store_bytes");
     CHECK(bytes > 0);
+    // The WAL has a second name, which takes no room.
+    CHECK(eventually([&] {
+      double files = 0;
+      double links = 0;
+      for (const auto& file : std::filesystem::recursive_directory_iterator{store.folder}) {
+        std::error_code no_file;
+        const auto size = static_cast<double>(file.file_size(no_file));
+        if (!no_file)
+          (file.path().filename().string().starts_with("voter.wal-") ? links : files) += size;
+      }
+      return links > 0 && metric("paxtor_store_bytes") == files;
+    }));
     caf::scoped_actor self{*a.sys};
     REQUIRE(wait<paxtor::document>(a.api.put(self, "b", "k", std::string(60'000, 'x'))).ok());
     CHECK(eventually([&] { return metric("paxtor_store_bytes") > bytes; }));
