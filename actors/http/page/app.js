@@ -3,7 +3,7 @@
 import {get, getText, repeat, repeatWhenOld} from './api.js';
 import {find, tick} from './dom.js';
 import {refreshLocks, wantLocks} from './locks.js';
-import {showAlarm, showNodes, showSummary} from './nodes.js';
+import {showAlarm, showCluster} from './nodes.js';
 import {searchAddress} from './words.js';
 
 let lastIndex = -1; // of the log, when the cluster last answered
@@ -26,8 +26,7 @@ const overview = repeat(
       if (life !== null && told.cluster_id !== life) location.reload();
       life = told.cluster_id;
     }
-    showSummary(told, members);
-    showNodes(members);
+    showCluster(told, members);
     if (told.counts.last_index !== lastIndex) setOld();
     lastIndex = told.counts.last_index;
   },

@@ -2,7 +2,7 @@
 // `none` says why there is no value. A point is {at, values: for each chart, for each line}.
 
 import {el} from './dom.js';
-import {exactTime} from './words.js';
+import {duration, exactTime} from './words.js';
 
 // As in panels.css.
 const least = 196;
@@ -24,18 +24,29 @@ export function d3() {
   return loaded;
 }
 
+/// The top of a scale from 0: the least of 1, 2 or 5 times a power of ten that `most` fits under.
+export function scaleTop(most) {
+  if (!(most > 0)) return 1;
+  const exponent = Math.floor(Math.log10(most));
+  return [1, 2, 5, 10].map(step => Number(`${step}e${exponent}`)).find(top => top >= most);
+}
+
+const letterWidth = 7; // px, of the scales' font at most
+
 function figure(lib, chart, own, width) {
-  const height = 72;
+  const height = 96;
+  const bottom = height - 18.5; // of the curves, above the scale of time
   const all = own.flatMap(({values}) => values).filter(value => value !== null);
   const last = own.at(-1).values;
   const {none} = chart;
   const end = own.at(-1).at;
   const first = Math.min(own[0].at, end - 20000);
-  const x = lib.scale.linear().domain([first, end]).range([0, width]);
-  const y = lib.scale
-    .linear()
-    .domain([0, Math.max(...all, 1e-6) * 1.1])
-    .range([height - 1, 4]);
+  const top = scaleTop(Math.max(...all));
+  // All lines of a chart have the same unit.
+  const marks = [0, top / 2, top].map(value => [value, value === 0 ? '0' : chart.lines[0].text(value)]);
+  const left = letterWidth * Math.max(...marks.map(([, text]) => text.length)) + 6;
+  const x = lib.scale.linear().domain([first, end]).range([left, width]);
+  const y = lib.scale.linear().domain([0, top]).range([bottom, 7.5]);
   const path = lib.svg
     .line()
     .defined(point => point[1] !== null)
@@ -74,7 +85,12 @@ function figure(lib, chart, own, width) {
         role: 'img',
         'aria-label': spoken,
       },
-      el('line', {class: 'axis', x1: 0, x2: width, y1: height - 0.5, y2: height - 0.5}),
+      marks.map(([value, text]) => [
+        el('line', {class: 'axis', x1: left, x2: width, y1: y(value), y2: y(value)}),
+        el('text', {class: 'value-mark', x: left - 6, y: y(value) + 4, 'text-anchor': 'end'}, text),
+      ]),
+      el('text', {class: 'time-mark', x: left, y: height - 3}, `${duration(end - first)} ago`),
+      el('text', {class: 'time-mark', x: width, y: height - 3, 'text-anchor': 'end'}, 'now'),
       chart.lines.map((_, at) =>
         el('path', {class: `line${at}`, d: path(own.map(one => [one.at, one.values[at]])) ?? ''}),
       ),

@@ -1,7 +1,7 @@
 // Whether there is a cluster at all, in a sentence or an alarm; and its nodes: who leads, who votes, who
 // is silent and for how long.
 
-import {el, fill, find, since} from './dom.js';
+import {el, fill, find, since, typeLink} from './dom.js';
 import {locksAddress} from './locks.js';
 import {
   count,
@@ -22,6 +22,21 @@ let counts = null;
 
 /// The counts that the cluster told last; null before its first answer.
 export const lastCounts = () => counts;
+
+const countListeners = [];
+
+/// A panel that shows one of these counts is redrawn with the headline, so that the two agree.
+export function onCounts(listener) {
+  countListeners.push(listener);
+}
+
+let latest = null; // the answer of /api/v1/members
+let activity = null; // see showActivity
+
+/// The singletons that run on a node. `running`: by node, what the hosts have told the table of types.
+/// That table is refreshed at other moments than the leader's count, so the page prefers its numbers.
+export const singletonsOn = (member, running) =>
+  member?.open ? (running?.get(member.node) ?? member.singletons) : 0;
 
 /// The warning about nodes that keep the log in memory without --memory; null if there are none.
 export function dataDirWarning(members) {
@@ -51,27 +66,59 @@ export function clockWarning(members) {
 const floorWarning =
   'This restored cluster grants nothing, because its fencing tokens could repeat: see paxtor status.';
 
-/// `told`, `members`: the answers of /api/v1/cluster and members.
-export function showSummary(told, members) {
-  lastGood = Date.now();
-  const leader = members.voters.find(voter => voter.leads)?.node;
-  const {level, text} = summary(members.voters, leader);
-  find('#summary').dataset.level = level;
+const mostFailingNamed = 3;
+
+function failures(failing) {
+  const more = failing.length - mostFailingNamed;
+  return [
+    failing
+      .slice(0, mostFailingNamed)
+      .map(({type, text}) => [typeLink(type, `failing/${type}`), ` ${text}. `]),
+    more > 0 && `${plural(more, 'more type fails', 'more types fail')} often. `,
+  ];
+}
+
+function showHeadline() {
+  const leader = latest.voters.find(voter => voter.leads)?.node;
+  const {level, text} = summary(latest.voters, leader);
+  const failing = activity?.failing ?? [];
+  find('#summary').dataset.level = level === 'good' && failing.length > 0 ? 'warn' : level;
   fill(
     find('#verdict'),
+    failures(failing),
     leader && [el('bdi', {class: 'strong'}, visible(leader)), ' leads. '],
     text,
   );
-  ({counts} = told);
-  const hasSingletons = counts.names + counts.states > 0;
+  const active = latest.more
+    ? counts.names
+    : latest.members.reduce((sum, member) => sum + singletonsOn(member, activity?.running), 0);
+  const hasSingletons = active + counts.names + counts.states > 0;
   const hasLocks = counts.locks + counts.waiters > 0;
   const order = counts.waiters > 0 ? 'waits' : '';
   fill(
     find('#amounts'),
-    hasSingletons && [el('a', {href: searchAddress('')}, singletonAmounts(counts)), ' '],
+    hasSingletons && [el('a', {href: searchAddress('')}, singletonAmounts(active, counts.states)), ' '],
     hasLocks && el('a', {href: locksAddress({order})}, lockAmounts(counts)),
     !hasSingletons && !hasLocks && 'No singleton is active, and no lock is held.',
   );
+}
+
+/// `news`: {failing, running}, see types.js; null while the hosts' numbers are not known.
+export function showActivity(news) {
+  activity = news;
+  if (!latest) return;
+  showHeadline();
+  showNodes();
+}
+
+/// `told`, `members`: the answers of /api/v1/cluster and members.
+export function showCluster(told, members) {
+  lastGood = Date.now();
+  ({counts} = told);
+  latest = members;
+  showHeadline();
+  showNodes();
+  for (const listener of countListeners) listener();
   const warnings = [
     members.needs_token_floor_above && floorWarning,
     dataDirWarning(members.members),
@@ -178,7 +225,6 @@ function row(name, member, voter, standbys) {
 const shownAtFirst = 12;
 const worrying = 1500; // ms of silence: a node says something several times a second
 let all = false;
-let latest = null;
 
 const tag = (kind, text, title = null) => el('span', {class: `tag ${kind}`, title}, text);
 
@@ -279,7 +325,7 @@ function nodeRow(one) {
       `#/locks?node=${encodeURIComponent(one.name)}&order=waits`,
       'request',
     ),
-    number(one.member?.singletons ?? 0, null, 'singleton'),
+    number(singletonsOn(one.member, activity?.running), null, 'singleton'),
   );
 }
 
@@ -303,7 +349,7 @@ function lately(ended) {
 
 function toggle() {
   all = !all;
-  showNodes(latest);
+  showNodes();
 }
 
 /// The others are commands like `paxtor lock`, often many, and each is seen beside its lock.
@@ -325,9 +371,8 @@ function rest(hidden, members) {
   );
 }
 
-/// `members`: the answer of /api/v1/members.
-export function showNodes(members) {
-  latest = members;
+function showNodes() {
+  const members = latest;
   const list = rows(members);
   const seen = all ? list : list.filter(matters).slice(0, shownAtFirst);
   const heading = (text, title = null, kind = 'number') =>

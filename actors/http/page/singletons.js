@@ -2,7 +2,7 @@
 
 import {get} from './api.js';
 import {el, fill, find, keyLink, now, occupy, since} from './dom.js';
-import {count, jsonText, plural, singletonState, visible} from './words.js';
+import {jsonText, plural, singletonState, visible} from './words.js';
 
 /// Singletons by node, in the order of the nodes' names: [{node, names}]. Those without a node come last.
 export function byNode(names) {
@@ -65,6 +65,7 @@ function chip(one) {
   );
 }
 
+// It shows no counts, because the list may be only the first page. The table of nodes has them.
 function group({node, names}) {
   const open = opened.has(node);
   const seen = open ? names : names.slice(0, shownAtFirst);
@@ -76,7 +77,7 @@ function group({node, names}) {
   return el(
     'section',
     {class: 'host'},
-    el('h3', null, el('bdi', null, title), ' ', el('span', {class: 'dim'}, count(names.length))),
+    el('h3', null, el('bdi', null, title)),
     el(
       'ul',
       {class: 'chips'},
@@ -91,9 +92,9 @@ function group({node, names}) {
               type: 'button',
               'data-focus': `more/${node}`,
               onclick: toggle,
-              'aria-label': open ? `Fewer of ${title}` : `All ${names.length} of ${title}`,
+              'aria-label': open ? `Fewer of ${title}` : `More of ${title}`,
             },
-            open ? 'fewer' : `and ${count(names.length - shownAtFirst)} more`,
+            open ? 'fewer' : 'more',
           ),
         ),
     ),

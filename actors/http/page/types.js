@@ -3,6 +3,7 @@
 
 import {get} from './api.js';
 import {el, fill, find, keyLink, meter, occupy, table, typeLink} from './dom.js';
+import {showActivity} from './nodes.js';
 import {count, duration, jsonText, measure, percent, plural} from './words.js';
 
 const kept = 10 * 60 * 1000; // ms
@@ -24,6 +25,39 @@ export function slowest(types) {
   const measured = types.filter(type => type.reply_ms);
   if (measured.length < 2) return null;
   return measured.reduce((worst, type) => (type.reply_ms.p99 > worst.reply_ms.p99 ? type : worst));
+}
+
+const failingShare = 0.1; // of a type's requests
+const leastErrors = 3; // in the window: one error of a quiet type is no headline
+
+/// The types that fail a large share of their requests, the worst first: [{type, text}].
+export function failingTypes({types, window_seconds: seconds}) {
+  return types
+    .map(({type, errors_per_second: errors, requests_per_second: requests}) => ({
+      type,
+      errors,
+      requests,
+      share: Math.min(1, errors / requests),
+    }))
+    .filter(({errors, share}) => Math.round(errors * seconds) >= leastErrors && share >= failingShare)
+    .sort((a, b) => b.share - a.share)
+    .map(({type, errors, requests}) => ({
+      type,
+      // Alarms and jobs fail without a request.
+      text:
+        errors > requests
+          ? `has ${measure(errors)} errors/s`
+          : `fails ${percent(errors, requests)} of its requests`,
+    }));
+}
+
+/// The running singletons of all types, for each host that has answered.
+export function runningByHost({hosts, types}) {
+  const sums = new Map(hosts.map(node => [node, 0]));
+  for (const {node, running} of types.flatMap(type => type.hosts)) {
+    sums.set(node, sums.get(node) + running);
+  }
+  return sums;
 }
 
 /// The `most` busiest keys of all types: [{key, node, type, requests_per_second}].
@@ -48,9 +82,10 @@ export function onTypes(callback) {
 const none = () => el('span', {class: 'dim'}, '–');
 
 /// A small curve from 0 to its own maximum. A value that is not known leaves a gap.
-function sparkline(name, read, kind) {
+function sparkline(name, read, text, kind) {
   const points = samples.slice(-90).map(({at, types}) => [at, read(types.get(name)) ?? null]);
-  const most = Math.max(1e-6, ...points.map(([, value]) => value)) * 1.1;
+  const highest = Math.max(0, ...points.map(([, value]) => value));
+  const most = Math.max(1e-6, highest) * 1.1;
   const end = points.at(-1)[0];
   const span = Math.max(20000, end - points[0][0]);
   const steps = points.map(([at, value], index) => {
@@ -62,6 +97,7 @@ function sparkline(name, read, kind) {
     'svg',
     {class: 'curve spark wide', width: 72, height: 20, 'aria-hidden': true},
     el('path', {class: kind, d: steps.join('')}),
+    el('title', null, `From 0 to ${text(highest)}, in the last ${duration(span)}`),
   );
 }
 
@@ -120,11 +156,14 @@ function row(type, isSlowest) {
       el('span', {class: 'sub narrow'}, top('narrow-top')),
       type.errors_per_second > 0 && el('span', {class: 'sub narrow'}, 'errors/s: ', errorRate(type)),
     ],
-    [sparkline(name, one => one?.requests_per_second), figureOf(measure(type.requests_per_second))],
+    [
+      sparkline(name, one => one?.requests_per_second, measure),
+      figureOf(measure(type.requests_per_second)),
+    ],
     errorRate(type),
     reply ? duration(reply.p50) : none(),
     [
-      sparkline(name, one => one?.reply_ms?.p99, 'line1'),
+      sparkline(name, one => one?.reply_ms?.p99, duration, 'line1'),
       figureOf(reply ? duration(reply.p99) : none(), isSlowest),
     ],
     spread(type),
@@ -223,7 +262,12 @@ function showBusiest() {
 }
 
 export async function refreshTypes() {
-  latest = await get('types');
+  try {
+    latest = await get('types');
+  } catch (error) {
+    showActivity(null);
+    throw error;
+  }
   const at = Date.now();
   // The page was hidden, or the cluster away: the curves get a gap.
   if (at - samples.at(-1)?.at > 30000) samples.push({at: at - 1, types: new Map()});
@@ -231,5 +275,6 @@ export async function refreshTypes() {
   while (samples[0].at < at - kept) samples.shift();
   showTypes();
   showBusiest();
+  showActivity({failing: failingTypes(latest), running: runningByHost(latest)});
   listener();
 }

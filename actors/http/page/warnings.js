@@ -2,7 +2,7 @@
 
 import {get} from './api.js';
 import {el, fill, find, now, sentenceParts} from './dom.js';
-import {lastCounts} from './nodes.js';
+import {lastCounts, onCounts} from './nodes.js';
 import {largestState} from './states.js';
 import {byteSize, count, duration, isOverdue, plural, visible} from './words.js';
 
@@ -77,12 +77,21 @@ async function statesWithWarnings(counts) {
   return states;
 }
 
-export async function refreshWarnings() {
-  const counts = lastCounts();
-  if (!counts) return;
-  const known = {counts, states: await statesWithWarnings(counts), largest: largestState()};
+let warned = null; // the saved states that were read last
+
+function show() {
+  const known = {counts: lastCounts(), states: warned, largest: largestState()};
   fill(
     find('#key-warnings'),
     keyWarnings(known, now()).map(parts => el('li', null, sentenceParts(parts, 'warning'))),
   );
 }
+
+export async function refreshWarnings() {
+  const counts = lastCounts();
+  if (!counts) return;
+  warned = await statesWithWarnings(counts);
+  show();
+}
+
+onCounts(() => warned && show());

@@ -310,9 +310,9 @@ export const lockAmounts = counts =>
   `${plural(counts.waiters, 'request is waiting', 'requests are waiting')}.`;
 
 /// "120 singletons are active, 5,000 keys have saved state."
-export const singletonAmounts = counts =>
-  `${plural(counts.names, 'singleton is', 'singletons are')} active, ` +
-  `${plural(counts.states, 'key has', 'keys have')} saved state.`;
+export const singletonAmounts = (active, states) =>
+  `${plural(active, 'singleton is', 'singletons are')} active, ` +
+  `${plural(states, 'key has', 'keys have')} saved state.`;
 
 /// When the first of a saved state's alarms is due; null if it has none.
 export const firstAlarm = state => [state.alarm, state.wake_at].filter(Boolean).sort()[0] ?? null;

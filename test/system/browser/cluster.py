@@ -61,11 +61,11 @@ class Cluster:
             command.append("--http-values")
         self.nodes[name] = self._start(command, name)
 
-    def start_service(self, name):
+    def start_service(self, name, *flags):
         """A host of service.cpp, which also makes requests."""
         program = os.path.join(os.path.dirname(self.program), "paxtor-page-service")
         self.commands.append(self._start(
-            [program, f"--paxtor.name={name}", "--paxtor.listen=127.0.0.1:0"], name))
+            [program, f"--paxtor.name={name}", "--paxtor.listen=127.0.0.1:0", *flags], name))
 
     def _start(self, command, log):
         with open(f"{self.folder.name}/{log}.log", "ab") as out:

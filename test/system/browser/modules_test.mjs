@@ -34,13 +34,14 @@ const {
   visible,
 } = await load('words.js');
 const {repeat} = await load('api.js');
+const {scaleTop} = await load('chart.js');
 const {layout} = await load('graph.js');
 const {parseMetrics, quantile, rate, total} = await load('metrics.js');
 const {ordered} = await load('locks.js');
-const {clockWarning, dataDirWarning, rows} = await load('nodes.js');
+const {clockWarning, dataDirWarning, rows, singletonsOn} = await load('nodes.js');
 const {Moves, byNode} = await load('singletons.js');
 const {SizeScan} = await load('states.js');
-const {busiestKeys, slowest} = await load('types.js');
+const {busiestKeys, failingTypes, runningByHost, slowest} = await load('types.js');
 const {keyWarnings} = await load('warnings.js');
 const {EventParser} = await load('stream.js');
 const {isPassing, mark, sentence, spoken, summary} = await load('words.js');
@@ -475,6 +476,40 @@ test('the slowest type and the busiest keys are those of all types', () => {
   assert.deepEqual(
     [percent(1, 3), percent(1, 2500), percent(3, 2)],
     ['33 %', '0.04 %', '100 %'],
+  );
+});
+
+test('a type is failing from a tenth of its requests on, and from three errors on', () => {
+  const types = [
+    ['healthy', 9, 100],
+    ['tenth', 10, 100],
+    ['quiet', 0.2, 0.2],
+    ['half', 0.3, 0.6],
+    ['plain', null, 50],
+    ['idle', 0, 0],
+    ['alarms', 2, 0],
+  ].map(([type, errors, requests]) => ({type, errors_per_second: errors, requests_per_second: requests}));
+  assert.deepEqual(
+    failingTypes({types, window_seconds: 10}).map(({type, text}) => `${type} ${text}`),
+    ['alarms has 2 errors/s', 'half fails 50 % of its requests', 'tenth fails 10 % of its requests'],
+  );
+});
+
+test("a node's singletons are those in the table of types, unless it has not answered", () => {
+  const types = [{hosts: [{node: 'a', running: 2}]}, {hosts: [{node: 'a', running: 3}]}];
+  const running = runningByHost({hosts: ['a', 'b'], types});
+  const member = (node, open = true) => ({node, open, singletons: 7});
+  assert.deepEqual(
+    [member('a'), member('b'), member('silent'), member('a', false), null].map(one => singletonsOn(one, running)),
+    [5, 0, 7, 0, 0],
+  );
+  assert.equal(singletonsOn(member('a'), undefined), 7);
+});
+
+test('a scale ends at a round number that all values fit under', () => {
+  assert.deepEqual(
+    [0, 0.0013, 0.3, 1, 1.01, 297, 501, 1000].map(scaleTop),
+    [1, 0.002, 0.5, 1, 2, 500, 1000, 1000],
   );
 });
 

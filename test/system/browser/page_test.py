@@ -4,6 +4,7 @@
 Usage: page_test.py PAXTOR FOLDER [TEST..]; pictures go to FOLDER."""
 
 import os
+import re
 import sys
 import unittest
 from urllib.parse import quote
@@ -245,6 +246,40 @@ class ServiceTest(Page):
         self.browser.press("Escape")
         wait_for("no sheet is open", lambda: not self.browser.texts("dialog"))
 
+    def test_counts_agree_while_singletons_start(self):
+        def numbers(texts):
+            return [int(re.match(r"[\d,]+", text)[0].replace(",", "")) for text in texts]
+
+        seen = set()
+
+        def look():
+            # One script, so that the page cannot change in between.
+            amounts, types, nodes, saved = self.browser.run(
+                "return arguments[0].map(all => [...document.querySelectorAll(all)].map(one => one.textContent))",
+                ["#amounts", "#types tbody .apart", "#nodes tbody td:last-child", "#states .hint a"])
+            active, keys = numbers(re.findall(r"([\d,]+) (?:singleton|key)", amounts[0]))
+            self.assertEqual((sum(numbers(types)), sum(numbers(nodes)), *numbers(saved)), (active, active, keys))
+            seen.add((active, keys))
+            return len(seen) >= 6
+
+        self.open()
+        self.browser.wait_text("#types", "on 2 hosts")
+        self.browser.wait_text("#states", "keys take")
+        wait_for("the counts have changed five times", look, patience=120)
+
+    def test_each_chart_has_scales_of_values_and_of_time(self):
+        def check(charts):
+            scales = wait_for(f"{charts} has charts", lambda: self.browser.run(
+                "return [...document.querySelectorAll(`${arguments[0]} figure`)].map("
+                "one => [...one.querySelectorAll('svg text')].map(mark => mark.textContent).join('|'))", charts))
+            for scale in scales:
+                self.assertRegex(scale, r"^0(\|[\d.,]+( m?s)?){2}\|\d+ (s|min).* ago\|now$")
+
+        self.open()
+        check("#curves")
+        self.browser.click("#types th a", "account")
+        check("#type")
+
     def test_a_value_is_shown_on_request_if_the_node_serves_values(self):
         wait_for("the cart is saved", lambda: self.why("cart/7001")["saved"])
         self.open("#/key/cart%2F7001")
@@ -276,6 +311,26 @@ class ServiceTest(Page):
             self.browser.save(f"{name}-type", whole=False)
             found += [f"{name}, a type: {one}" for one in self.browser.violations()]
         self.assertEqual(found, [])
+
+
+class FailingTest(Page):
+    """With a cluster of its own, in which one host sends bad requests to accounts for a while."""
+
+    def test_the_headline_names_a_type_while_it_fails(self):
+        def level():
+            return self.browser.run("return document.querySelector('#summary').dataset.level")
+
+        self.cluster.start_service("web-1")
+        self.cluster.start_service("web-2", "--bad-deposits")
+        self.open()
+        self.browser.wait_text("#verdict", "account fails", "% of its requests", "All 3 voters are up")
+        self.assertEqual(level(), "warn")
+        self.assertEqual(self.browser.texts("#verdict a"), ["account"])
+        self.browser.save("failing")
+        self.assertEqual(self.browser.violations(), [])
+        self.cluster.commands[-1].terminate()
+        wait_for("the headline is calm", lambda: level() == "good", patience=60)
+        self.assertNotIn("account", self.browser.text("#verdict"))
 
 
 class EmptyTest(Page):

@@ -1,6 +1,7 @@
 /// \file
 /// A service for the dashboard to show. Each process hosts accounts, carts, invoices and prices,
 /// and sends them requests until it is killed. Invoices are slow, and invoice/acme gets the most.
+/// With --bad-deposits, half of its requests to accounts fail.
 
 #include <chrono>
 #include <cstdint>
@@ -60,18 +61,23 @@ struct config : caf::actor_system_config {
     paxtor::add_durable_type(*this, "cart", cart);
     paxtor::add_durable_type(*this, "account", account);
     paxtor::add_durable_type(*this, "invoice", invoice);
+    opt_group{custom_options_, "global"}.add(bad_deposits, "bad-deposits", "half of them fail");
   }
+
+  bool bad_deposits = false;
 };
 
 /// Sends one request after the other, with random pauses of up to `pause`.
 class customer {
 public:
-  customer(caf::actor_system& sys, paxtor::cluster cluster, std::chrono::milliseconds pause)
-      : self_(sys), cluster_(std::move(cluster)), pause_(pause) {}
+  customer(caf::actor_system& sys, paxtor::cluster cluster, std::chrono::milliseconds pause,
+           bool bad_deposits)
+      : self_(sys), cluster_(std::move(cluster)), pause_(pause), bad_deposits_(bad_deposits) {}
 
   void deposit() {
     const auto key = "account/" + std::to_string(1001 + skewed(0.08));
-    ask<std::int64_t>(cluster_.name(key, "account"), caf::add_atom_v, below(200) - 1);
+    const int cents = below(200) - (bad_deposits_ ? 100 : 1);
+    ask<std::int64_t>(cluster_.name(key, "account"), caf::add_atom_v, cents);
   }
 
   void bill() {
@@ -104,6 +110,7 @@ private:
   caf::scoped_actor self_;
   paxtor::cluster cluster_;
   std::chrono::milliseconds pause_;
+  bool bad_deposits_;
   std::mt19937 random_{std::random_device{}()};
 };
 
@@ -114,8 +121,8 @@ void serve(caf::actor_system& sys, const config& cfg) {
     return;
   }
   const auto keep_doing = [&](void (customer::*step)(), std::chrono::milliseconds pause) {
-    return std::jthread{[&sys, &cluster, step, pause] {
-      for (customer one{sys, *cluster, pause};;)
+    return std::jthread{[&sys, &cfg, &cluster, step, pause] {
+      for (customer one{sys, *cluster, pause, cfg.bad_deposits};;)
         (one.*step)();
     }};
   };
