@@ -100,7 +100,8 @@ private:
     time_point since{};
     /// Who wants to own what it asks for.
     caf::actor_id owner = 0;
-    bool wants_document = false; ///< as in detail::call_body
+    bool wants_document = false;  ///< as in detail::call_body
+    bool wants_type_tags = false; ///< the same
   };
 
   /// Somebody who asked for something that ends with them.

@@ -11,6 +11,7 @@
 
 #include "actors/client/agent_actor.hpp"
 #include "actors/common/answers.hpp"
+#include "actors/durable/type_tags.hpp"
 #include "actors/singleton/host_actor.hpp"
 #include "net/caf/version.hpp"
 #include "net/links/hub.hpp"
@@ -113,6 +114,7 @@ caf::result<caf::message> agent_actor::on_call(time_point now, const detail::cal
     const auto id = agent().ask(now, *query, deadline, asker);
     auto result = wait_for(id);
     waiting_.at(id).wants_document = call.wants_document;
+    waiting_.at(id).wants_type_tags = call.wants_type_tags;
     return result;
   }
   if (const auto* change = std::get_if<session::change_voters>(&call.request))
@@ -244,6 +246,8 @@ void agent_actor::complete(const session::replied& what) {
           one.promise.deliver(told);
       } else if constexpr (std::is_same_v<Report, state_list>) {
         one.promise.deliver(one.wants_document ? with_plain_values(told) : told);
+      } else if constexpr (std::is_same_v<Report, member_list>) {
+        one.promise.deliver(one.wants_type_tags ? told : without_type_tags(told));
       } else if constexpr (caf::is_allowed_unsafe_message_type<Report>::value) {
         one.promise.deliver(told); // The others are asked for by nobody here.
       }

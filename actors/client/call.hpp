@@ -49,6 +49,8 @@ struct call_body {
   /// A `query_state` is answered with its value as a `document`, and a `query_states` with
   /// `stored_state::value` in place of the parts.
   bool wants_document = false;
+  /// A `query_members` is answered with the tags among the types: see type_tags.hpp.
+  bool wants_type_tags = false;
 };
 
 [[nodiscard]] inline call make_call(call_body::content request,

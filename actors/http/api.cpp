@@ -18,6 +18,7 @@
 #include "actors/http/key_lists.hpp"
 #include "actors/http/state_view.hpp"
 #include "actors/node/cluster_activity.hpp"
+#include "actors/node/cluster_report.hpp"
 #include "libpaxtor/base/json.hpp"
 #include "libpaxtor/base/text.hpp"
 
@@ -150,18 +151,25 @@ bool add_edges(const lock_report& from, json& edges) {
 api::api(caf::actor_system& sys, cluster door, std::string cluster_name)
     : sys_(sys), door_(std::move(door)), cluster_name_(std::move(cluster_name)) {}
 
-template <class X, class Question, class Show>
-reply api::ask(const Question& question, const Show& show) {
+template <class Answer>
+reply api::within_limit(const Answer& answer) {
   if (!questions_.try_acquire())
     return refusal(503, "the limit of " + std::to_string(max_questions)
                           + " concurrent cluster queries is reached: try again");
   const std::shared_ptr<void> place{nullptr, [this](void*) { questions_.release(); }};
-  reply result;
-  // Not counted: an actor system that ends does not wait for it.
-  caf::scoped_actor self{sys_, true};
-  question(self).receive([&](const X& answer) { result = show(answer); },
-                         [&](const caf::error& why) { result = refusal_of(why); });
-  return result;
+  return answer();
+}
+
+template <class X, class Question, class Show>
+reply api::ask(const Question& question, const Show& show) {
+  return within_limit([&] {
+    reply result;
+    // Not counted: an actor system that ends does not wait for it.
+    caf::scoped_actor self{sys_, true};
+    question(self).receive([&](const X& answer) { result = show(answer); },
+                           [&](const caf::error& why) { result = refusal_of(why); });
+    return result;
+  });
 }
 
 template <class X, class Question>
@@ -223,14 +231,15 @@ reply api::call(const request& what) {
 }
 
 reply api::calls(const std::string&, const request&) {
-  return ask<member_list>(
-    [&](auto& self) { return door_.members(self, {.deadline = question_patience}); },
-    [](const member_list& all) {
-      auto calls = json::array();
-      for (const auto& offer : actors::calls_offered_by(all))
-        calls.push_back(actors::json_of_offer(offer));
-      return shown({{"calls", std::move(calls)}});
-    });
+  return within_limit([this] {
+    const auto offers = caller_.list(question_patience);
+    if (!offers)
+      return refusal_of(offers.error());
+    auto calls = json::array();
+    for (const auto& offer : *offers)
+      calls.push_back(actors::json_of_offer(offer));
+    return shown({{"calls", std::move(calls)}});
+  });
 }
 
 reply api::locks(const std::string&, const request& what) {
@@ -399,35 +408,10 @@ reply api::events(const std::string&, const request& what) {
 }
 
 reply api::at_a_glance(const std::string&, const request&) {
-  json result{{"cluster", cluster_name_}, {"node", door_.node_name()}, {"leader", nullptr}};
-  auto voters = ask<voter_set>(
-    [&](auto& self) {
-      // A question too, to this node's actors.
-      auto status = door_.status();
-      status.legacy_json = nullptr; // It would wait for the voter's roles.
-      const json own = status;
-      result["cluster_id"] = own["cluster_id"];
-      result["slow_starts"] = own["slow_starts"];
-      return door_.voters(self, {.deadline = question_patience});
-    },
-    [&](const voter_set& all) {
-      result["voters"] = json::array();
-      for (const auto& one : all.voters) {
-        result["voters"].push_back({{"name", one.node}, {"address", one.address}});
-        if (one.leads)
-          result["leader"] = one.node;
-      }
-      return reply{};
-    });
-  if (voters.status != 200)
-    return voters;
-  return ask<cluster_counts>(
-    [&](auto& self) { return door_.counts(self, {.deadline = question_patience}); },
-    [&](const cluster_counts& all) {
-      result["members"] = all.sessions;
-      result["counts"] = all;
-      return shown(result);
-    });
+  return within_limit([this] {
+    const auto report = actors::ask_status(sys_, door_, cluster_name_, {question_patience});
+    return report ? shown(*report) : refusal_of(report.error());
+  });
 }
 
 reply api::once_voters_are_stored(const reply& yes) {
@@ -449,23 +433,10 @@ reply api::once_voters_are_stored(const reply& yes) {
 }
 
 reply api::members(const std::string&, const request&) {
-  json result;
-  auto voters =
-    ask<voter_set>([&](auto& self) { return door_.voters(self, {.deadline = question_patience}); },
-                   [&](const voter_set& all) {
-                     const json set = all;
-                     result = {{"voters", set.at("voters")}, {"standbys", set.at("standbys")}};
-                     result["needs_token_floor_above"] = set.at("needs_token_floor_above");
-                     return reply{};
-                   });
-  if (voters.status != 200)
-    return voters;
-  return ask<member_list>(
-    [&](auto& self) { return door_.members(self, {.deadline = question_patience}); },
-    [&](const member_list& all) {
-      result.update(json(all));
-      return shown(result);
-    });
+  return within_limit([this] {
+    const auto report = actors::ask_members(sys_, door_, {question_patience});
+    return report ? shown(*report) : refusal_of(report.error());
+  });
 }
 
 reply api::graph(const std::string&, const request&) {

@@ -57,6 +57,10 @@ private:
   };
   static const route routes[];
 
+  /// Returns `answer()`, or a refusal if `max_questions` such calls are running.
+  template <class Answer>
+  [[nodiscard]] reply within_limit(const Answer& answer);
+
   /// Sends `question(self)` and gives the answer, an X, to `show`.
   template <class X, class Question, class Show>
   [[nodiscard]] reply ask(const Question& question, const Show& show);

@@ -9,7 +9,7 @@
 #include <CLI/CLI.hpp>
 #include <paxtor/admin.hpp>
 
-#include "actors/durable/json_request.hpp"
+#include "actors/node/cluster_report.hpp"
 #include "tools/cli/exit_status.hpp"
 #include "tools/cli/query.hpp"
 #include "tools/cli/text.hpp"
@@ -46,8 +46,7 @@ void print_voters(const voter_set& all) {
 
 void print_nodes(const member_list& all) {
   table out{{"NODE", "ADDRESS", ">LOCKS", ">WAITS", ">SINGLETONS", ">SILENT", ">TTL", "TYPES"}};
-  for (auto one : all.members) {
-    std::erase_if(one.types, actors::is_call_tag);
+  for (const auto& one : all.members) {
     out.add({one.node, show(one.endpoint), std::to_string(one.locks), std::to_string(one.waits),
              std::to_string(one.singletons), one.open ? show(one.silent) : "gone",
              one.ttl ? duration_text(*one.ttl) : "-",
@@ -60,32 +59,19 @@ void print_nodes(const member_list& all) {
 
 int run_members(const query_args& args, std::chrono::milliseconds patience) {
   const auto node = join_for_command(args.given, "members");
-  auto found = ask_cluster<member_list>(*node, patience, [&](caf::event_based_actor* self) {
-    return node->api().members(self, {.deadline = patience});
-  });
-  const auto log = ask_cluster<voter_set>(*node, patience, [&](caf::event_based_actor* self) {
-    return node->api().voters(self, {.deadline = patience});
-  });
-  // The command's own stay is no news.
-  std::erase_if(found.members, [name = node->api().node_name()](const node_report& one) {
-    return one.node == name;
-  });
-  const auto warnings = link_warnings_of(*node);
+  const auto report =
+    actors::ask_members(node->system(), node->api(), {.patience = patience, .is_command = true});
+  if (!report)
+    throw failure{report.error()};
   if (args.given.json) {
-    nlohmann::json answer = found;
-    const nlohmann::json voters = log;
-    answer["voters"] = voters["voters"];
-    answer["standbys"] = voters["standbys"];
-    answer["warnings"] = warnings.lines;
-    answer["outdated_voter_lists"] = warnings.outdated;
-    print_json(answer);
+    print_json(*report);
     return exit_ok;
   }
-  print_voters(log);
+  print_voters(report->voters);
   std::cout << '\n';
-  print_nodes(found);
+  print_nodes(report->nodes);
   flush_output();
-  for (const auto& line : warnings.lines)
+  for (const auto& line : report->warnings)
     complain("warning: " + line, exit_ok);
   return exit_ok;
 }
