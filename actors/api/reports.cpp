@@ -10,7 +10,6 @@
 
 #include <nlohmann/json.hpp>
 
-#include "actors/durable/json_request.hpp"
 #include "libpaxtor/base/cbor.hpp"
 #include "libpaxtor/base/json.hpp"
 #include "libpaxtor/registry/cell.hpp"
@@ -112,8 +111,7 @@ json value_of(const node_report& x) {
     labels[shown(name).get<std::string>()] = shown(value);
   json types = json::array();
   for (const auto& type : x.types)
-    if (!actors::is_call_tag(type))
-      types.push_back(shown(type));
+    types.push_back(shown(type));
   return {{"session", x.session},
           {"node", shown(x.node)},
           {"node_id", id_of(x.node_id)},

@@ -11,6 +11,8 @@
 
 #include <paxtor/error.hpp>
 
+#include "actors/durable/type_tags.hpp"
+
 namespace paxtor::actors {
 
 namespace {
@@ -79,15 +81,10 @@ json_result result_of_call_reply(std::uint32_t kind, std::uint32_t number,
 json_caller::json_caller(caf::actor_system& sys, cluster api) : sys_(sys), api_(std::move(api)) {}
 
 caf::expected<std::vector<offered_call>> json_caller::list(std::chrono::milliseconds timeout) {
-  std::vector<offered_call> calls;
-  caf::error failure;
-  // Hidden: an actor system that ends does not wait for it.
-  caf::scoped_actor self{sys_, true};
-  api_.members(self, {.deadline = timeout})
-    .receive([&](const member_list& all) { calls = calls_offered_by(all); },
-             [&](const caf::error& error) { failure = error; });
-  if (failure)
-    return failure;
+  const auto nodes = members_with_type_tags(sys_, api_, timeout);
+  if (!nodes)
+    return nodes.error();
+  auto calls = calls_offered_by(*nodes);
   const std::lock_guard guard{mutex_};
   offered_ = calls;
   return calls;

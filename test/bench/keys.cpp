@@ -10,6 +10,7 @@
 
 #include <unistd.h>
 
+#include "libpaxtor/storage/directory_size.hpp"
 #include "test/bench/bench.hpp"
 
 namespace paxtor::tools {
@@ -55,17 +56,6 @@ caf::behavior taker(caf::event_based_actor* self, const std::shared_ptr<key_load
   return {[](ping_atom) {}};
 }
 
-std::uint64_t bytes_below(const std::string& directory) {
-  std::uint64_t sum = 0;
-  std::error_code gone;
-  for (const auto& file : std::filesystem::recursive_directory_iterator{directory, gone}) {
-    // A file may go while this looks.
-    const auto size = file.file_size(gone);
-    sum += gone ? 0 : size;
-  }
-  return sum;
-}
-
 /// What each voter, and this process, needs now.
 json look(test_cluster& voters, const std::shared_ptr<key_load>& shared, clock::time_point start) {
   json row{{"keys", shared->released.load()},
@@ -74,7 +64,7 @@ json look(test_cluster& voters, const std::shared_ptr<key_load>& shared, clock::
   for (const auto& member : voters.members()) {
     row["voters"][member->name] = {{"resident_bytes", resident_bytes(member->child().pid())}};
     if (const auto dir = voters.data_dir(member->name); !dir.empty())
-      row["voters"][member->name]["disk_bytes"] = bytes_below(dir);
+      row["voters"][member->name]["disk_bytes"] = storage::directory_size(dir).value_or(0);
   }
   return row;
 }

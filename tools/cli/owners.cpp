@@ -59,16 +59,8 @@ std::string show_time(wall_time when) {
   return format(same_day ? "%H:%M:%S" : "%Y-%m-%d %H:%M:%S", then);
 }
 
-std::string show_age(const std::optional<wall_time>& when) {
-  return when ? show_duration(std::max(now() - *when, std::chrono::milliseconds{0})) : "-";
-}
-
 std::string show_since(const std::optional<wall_time>& when) {
   return when ? ", since " + show_time(*when) + " (" + show_age(when) + ")" : std::string{};
-}
-
-bool is_overdue(const std::optional<wall_time>& alarm) {
-  return alarm && now() - *alarm > std::chrono::seconds{10};
 }
 
 std::optional<wall_time> first_alarm(const stored_state& state) {
@@ -92,14 +84,6 @@ std::string show_alarm(const stored_state& state) {
   else if (is_overdue(alarm))
     when = "overdue by " + show_duration(-left);
   return show_time(*alarm) + " (" + when + ")";
-}
-
-std::string show_state_usage(const cluster_counts& counts) {
-  const auto percent =
-    counts.state_quota == 0 ? 100 : counts.state_bytes * 100 / counts.state_quota;
-  return std::to_string(counts.states) + (counts.states == 1 ? " key, " : " keys, ")
-         + show_size(counts.state_bytes) + " of " + show_size(counts.state_quota) + " ("
-         + std::to_string(percent) + " %)";
 }
 
 } // namespace paxtor::tools

@@ -8,7 +8,13 @@
 
 #include <paxtor/reports.hpp>
 
+#include "actors/common/report_text.hpp"
+
 namespace paxtor::tools {
+
+using actors::is_overdue;
+using actors::show_age;
+using actors::show_state_usage;
 
 /// What `paxtor lock` says of itself: "backup.sh (pid 5694 on db1)". Not what stands behind the
 /// command's name: that may be secret, and every node can read a note.
@@ -25,14 +31,8 @@ namespace paxtor::tools {
 /// "03:12:11", with the date if that was not today; by this machine's time zone.
 [[nodiscard]] std::string show_time(wall_time when);
 
-/// How long ago that was, "4 min 12 s"; "-" if it is not known. Clocks differ: never negative.
-[[nodiscard]] std::string show_age(const std::optional<wall_time>& when);
-
 /// ", since 03:12:11 (4 min 12 s)"; "" if it is not known.
 [[nodiscard]] std::string show_since(const std::optional<wall_time>& when);
-
-/// True if the alarm is later than a start or a fail-over can explain, by this machine's clock.
-[[nodiscard]] bool is_overdue(const std::optional<wall_time>& alarm);
 
 /// "03:12:11 (in 4 min 12 s)", or "(overdue by ...)". REQUIRES: the state has an alarm.
 [[nodiscard]] std::string show_alarm(const stored_state& state);
@@ -40,8 +40,5 @@ namespace paxtor::tools {
 [[nodiscard]] std::optional<wall_time> first_alarm(const stored_state& state);
 /// Says that it is near its limit, or has a stuck message. Empty: neither.
 [[nodiscard]] std::string warning_of(const stored_state& state);
-
-/// "12 keys, 3.2 KiB of 256 MiB (0 %)".
-[[nodiscard]] std::string show_state_usage(const cluster_counts& counts);
 
 } // namespace paxtor::tools

@@ -37,14 +37,6 @@ void print_json(const nlohmann::json& value) {
   flush_output();
 }
 
-link_warnings link_warnings_of(const client& node) {
-  const nlohmann::json hub = node.api().counters()["net"];
-  if (!hub.is_object())
-    return {};
-  const std::vector<std::string> none;
-  return {hub.value("warnings", none), hub.value("outdated_lists", none)};
-}
-
 std::string show(const std::string& text) {
   return text.empty() ? "-" : text;
 }

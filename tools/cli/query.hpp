@@ -65,16 +65,6 @@ template <class Answer, class Ask>
 /// --json: one line.
 void print_json(const nlohmann::json& value);
 
-/// What a command has learned from the hellos of the voters.
-struct link_warnings {
-  /// For people: --voters lists that are out of date, and other clusters of the same name.
-  std::vector<std::string> lines;
-  /// The other nodes whose list is out of date.
-  std::vector<std::string> outdated;
-};
-
-[[nodiscard]] link_warnings link_warnings_of(const client& node);
-
 /// For people: "-" for what there is none of.
 [[nodiscard]] std::string show(const std::string& text);
 [[nodiscard]] std::string show(const std::optional<std::chrono::milliseconds>& time);

@@ -11,41 +11,6 @@
 
 namespace paxtor::tools {
 
-std::string show_duration(std::chrono::microseconds time) {
-  const auto us = static_cast<double>(time.count());
-  char text[32];
-  if (time.count() == 0) // What people are told of the past is in milliseconds.
-    return "< 1 ms";
-  if (us < 1e3)
-    std::snprintf(text, sizeof text, "%.0f us", us);
-  else if (us < 1e4)
-    std::snprintf(text, sizeof text, "%.2f ms", us / 1e3);
-  else if (us < 1e6)
-    std::snprintf(text, sizeof text, "%.0f ms", us / 1e3);
-  else if (us < 12e7)
-    std::snprintf(text, sizeof text, "%.1f s", us / 1e6);
-  else {
-    // The two largest units that say something.
-    const auto seconds = static_cast<long>(us / 1e6);
-    if (seconds < 3600)
-      std::snprintf(text, sizeof text, "%ld min %ld s", seconds / 60, seconds % 60);
-    else if (seconds < 86400)
-      std::snprintf(text, sizeof text, "%ld h %ld min", seconds / 3600, seconds / 60 % 60);
-    else
-      std::snprintf(text, sizeof text, "%ld d %ld h", seconds / 86400, seconds / 3600 % 24);
-  }
-  return text;
-}
-
-std::string show_size(std::uint64_t bytes) {
-  constexpr std::pair<const char*, int> units[] = {{" GiB", 30}, {" MiB", 20}, {" KiB", 10}};
-  for (const auto& [unit, shift] : units)
-    if (const auto tenths = (bytes * 10) >> shift; tenths >= 10)
-      return std::to_string(tenths / 10)
-             + (tenths % 10 != 0 ? "." + std::to_string(tenths % 10) : "") + unit;
-  return std::to_string(bytes) + (bytes == 1 ? " byte" : " bytes");
-}
-
 std::size_t columns(std::string_view text) {
   std::size_t count = 0;
   for (std::size_t i = 0; i < text.size(); ++i) {

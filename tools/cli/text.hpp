@@ -12,22 +12,19 @@
 #include <string_view>
 #include <vector>
 
+#include "actors/common/report_text.hpp"
 #include "libpaxtor/base/text.hpp"
 
 namespace paxtor::tools {
 
+using actors::show_duration;
+using actors::show_size;
 using paxtor::join_text;
 using paxtor::nearest;
 using paxtor::parse_duration;
 using paxtor::printable;
 using paxtor::split;
 using paxtor::trimmed;
-
-/// "350 ms", "3.2 s", "4 min 12 s", "2 d 3 h": for people.
-[[nodiscard]] std::string show_duration(std::chrono::microseconds time);
-
-/// "812 bytes", "3.2 KiB", "256 MiB": for people.
-[[nodiscard]] std::string show_size(std::uint64_t bytes);
 
 /// Columns that UTF-8 `text` takes in a terminal, escape sequences left out.
 [[nodiscard]] std::size_t columns(std::string_view text);

@@ -3,7 +3,7 @@
 
 import {get} from './api.js';
 import {el, fill, find, keyLink, moment, now, occupy, table} from './dom.js';
-import {lastCounts} from './nodes.js';
+import {lastCounts, onCounts} from './nodes.js';
 import {byteSize, count, firstAlarm, isOverdue, jsonText, plural, searchAddress} from './words.js';
 
 const shown = 6;
@@ -108,6 +108,11 @@ function row(state) {
 
 function show() {
   const counts = lastCounts();
+  occupy('states', counts.states > 0);
+  if (counts.states === 0) {
+    fill(find('#states-body'), el('p', {class: 'empty'}, 'No state is saved.'));
+    return;
+  }
   const hint = progress(counts.states);
   fill(
     find('#states-body'),
@@ -139,7 +144,7 @@ export async function refreshStates() {
     scannedIndex = counts.last_index;
     nextScanAt = Date.now() + restPerKey * next.read;
   }
-  occupy('states', counts.states > 0);
-  if (counts.states > 0) show();
-  else fill(find('#states-body'), el('p', {class: 'empty'}, 'No state is saved.'));
+  show();
 }
+
+onCounts(() => scan && show());
