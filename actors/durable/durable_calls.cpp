@@ -1,7 +1,6 @@
 // The calls with JSON that a durable_core takes. It converts the argument to the handler's message,
 // and the reply back.
 
-#include <algorithm>
 #include <random>
 #include <stdexcept>
 #include <string>
@@ -10,6 +9,7 @@
 
 #include <paxtor/error.hpp>
 
+#include "actors/durable/argument_check.hpp"
 #include "actors/durable/durable_core.hpp"
 #include "actors/durable/json_caller.hpp"
 #include "libpaxtor/base/cbor.hpp"
@@ -45,22 +45,6 @@ std::string text_of_conversion_error() {
   return text;
 }
 
-/// Throws if `sent` has a member that its type has dropped. A misspelt field would otherwise run
-/// the call with the default of the right one.
-void require_known_fields(const nlohmann::json& sent, const nlohmann::json& taken) {
-  if (sent.is_array() && taken.is_array())
-    for (std::size_t i = 0; i < std::min(sent.size(), taken.size()); ++i)
-      require_known_fields(sent[i], taken[i]);
-  if (!sent.is_object() || !taken.is_object())
-    return;
-  for (auto field = sent.begin(); field != sent.end(); ++field) {
-    if (const auto kept = taken.find(field.key()); kept != taken.end())
-      require_known_fields(*field, *kept);
-    else if (!field->is_null())
-      throw std::runtime_error{"there is no field '" + shortened(field.key()) + "'"};
-  }
-}
-
 result<caf::message> message_from_json(const durable_call& offer, const std::string& text,
                                        const once& key) {
   const auto argument = actors::parse_argument(text);
@@ -79,7 +63,14 @@ result<caf::message> message_from_json(const durable_call& offer, const std::str
                                + " values"};
     auto taken = nlohmann::json::array();
     auto message = offer.make_message(&values, key, taken);
-    require_known_fields(values, taken);
+    const auto convert = [&](const nlohmann::json& other) {
+      auto again = nlohmann::json::array();
+      (void)offer.make_message(&other, key, again);
+      return again;
+    };
+    if (const auto change =
+          find_changed_value(values, taken, convert, actors::unknown_fields::refuse))
+      throw std::runtime_error{change->text};
     return message;
   } catch (...) {
     const auto why = text_of_conversion_error();

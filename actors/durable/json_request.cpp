@@ -32,7 +32,7 @@ result<nlohmann::json> parse_argument(std::string_view text) {
                    + std::to_string(max_json_bytes) + ": send less"};
   if (text.find_first_not_of(" \t\r\n") == std::string_view::npos)
     return nlohmann::json();
-  auto value = parse_exact_json(text, max_argument_depth);
+  auto value = parse_exact_json(text, max_argument_depth, double_texts::any_precision);
   if (!value)
     return problem{"the argument: " + shortened(value.why())};
   return value;

@@ -4,6 +4,8 @@
 #include <charconv>
 #include <cmath>
 #include <cstdint>
+#include <limits>
+#include <utility>
 #include <vector>
 
 #include <nlohmann/json.hpp>
@@ -91,6 +93,28 @@ bool double_of(const decimal& meant, double rounded, nlohmann::json& out) {
          || decimal_of(out.dump()) == meant;
 }
 
+/// True if printf, with as many digits as `meant` has, writes `value` as that number.
+bool rounds_to(double value, const decimal& meant) {
+  // No double has more than 767 digits.
+  char text[800];
+  if (!std::isfinite(value) || meant.digits.size() > 767)
+    return false;
+  if (meant.digits.empty())
+    return value == 0;
+  const auto [end, err] =
+    std::to_chars(text, text + sizeof text, value, std::chars_format::scientific,
+                  static_cast<int>(meant.digits.size()) - 1);
+  return err == std::errc{} && decimal_of({text, static_cast<std::size_t>(end - text)}) == meant;
+}
+
+/// Some libraries choose another last digit than printf, and still mean this double. That must not
+/// turn a fraction into a whole number, which an integer would take.
+bool is_longer_text_of(double rounded, const decimal& meant) {
+  return rounds_to(rounded, meant)
+         || (std::cmp_less_equal(meant.digits.size(), std::numeric_limits<double>::max_digits10)
+             && std::isnormal(rounded) && std::trunc(rounded) != rounded);
+}
+
 /// `-?(0|[1-9][0-9]*)([.][0-9]+)?`: how people write a number that is one. Not 12e4, which may be
 /// the hash of a commit, and not 007.
 bool is_plain_decimal(std::string_view text) {
@@ -117,9 +141,10 @@ problem zero_byte(std::size_t at) {
 
 class reader : public nlohmann::json_sax<nlohmann::json> {
 public:
-  reader(std::size_t max_depth, std::string_view keeps_doubles, nlohmann::json& out,
-         std::string& why, std::size_t& error_byte)
+  reader(std::size_t max_depth, double_texts doubles, std::string_view keeps_doubles,
+         nlohmann::json& out, std::string& why, std::size_t& error_byte)
       : max_depth_(max_depth),
+        doubles_(doubles),
         keeps_doubles_(keeps_doubles),
         root_(out),
         why_(why),
@@ -132,11 +157,16 @@ public:
   bool number_float(number_float_t value, const string_t& text) override {
     nlohmann::json exact;
     const auto meant = decimal_of(text);
-    if (!(in_kept_member_ && double_of(meant, value, exact)) && !whole_number(meant, exact)
-        && !double_of(meant, value, exact))
+    if ((in_kept_member_ && double_of(meant, value, exact)) || whole_number(meant, exact)
+        || double_of(meant, value, exact))
+      return put(std::move(exact));
+    if (doubles_ == double_texts::shortest)
       return refuse("the number " + shown(text) + " cannot be represented exactly; quote it: \""
                     + shown(text) + "\"");
-    return put(std::move(exact));
+    if (is_longer_text_of(value, meant))
+      return put(value);
+    return refuse((name_.empty() ? "" : "field '" + shown(name_) + "': ") + "the number "
+                  + shown(text) + " cannot be represented exactly; round it, or send it as a text");
   }
   bool string(string_t& value) override { return put(std::move(value)); }
   bool binary(binary_t&) override { return refuse("binary values are not JSON"); }
@@ -199,33 +229,33 @@ private:
       return refuse("the JSON is nested deeper than " + std::to_string(max_depth_)
                     + " levels; make it flatter");
     open_.push_back(place(std::move(value)));
+    outer_names_.push_back(name_);
     return true;
   }
 
   bool close() {
     open_.pop_back();
+    name_ = std::move(outer_names_.back());
+    outer_names_.pop_back();
     return true;
   }
 
   std::size_t max_depth_;
+  double_texts doubles_;
   std::string_view keeps_doubles_;
   bool in_kept_member_ = false;
   nlohmann::json& root_;
   std::string& why_;
   std::size_t& error_byte_;
   std::vector<nlohmann::json*> open_;
+  /// Of the nearest member around the next value, and the same for each of `open_`.
   std::string name_;
+  std::vector<std::string> outer_names_;
 };
 
-} // namespace
-
-result<nlohmann::json> parse_exact_json(std::string_view text, std::size_t max_depth) {
-  std::size_t error_byte = 0;
-  return parse_exact_record(text, max_depth, {}, error_byte);
-}
-
-result<nlohmann::json> parse_exact_record(std::string_view text, std::size_t max_depth,
-                                          std::string_view keeps_doubles, std::size_t& error_byte) {
+result<nlohmann::json> parse_with_reader(std::string_view text, std::size_t max_depth,
+                                         double_texts doubles, std::string_view keeps_doubles,
+                                         std::size_t& error_byte) {
   error_byte = 0;
   if (const auto zero = text.find('\0'); zero != std::string_view::npos) {
     error_byte = zero + 1;
@@ -233,13 +263,27 @@ result<nlohmann::json> parse_exact_record(std::string_view text, std::size_t max
   }
   nlohmann::json value;
   std::string why;
-  reader into{max_depth, keeps_doubles, value, why, error_byte};
+  reader into{max_depth, doubles, keeps_doubles, value, why, error_byte};
   if (!nlohmann::json::sax_parse(text, &into))
     return problem{std::move(why)};
   return value;
 }
 
-result<nlohmann::json> parse_typed_json(std::string_view text, std::size_t max_depth) {
+} // namespace
+
+result<nlohmann::json> parse_exact_json(std::string_view text, std::size_t max_depth,
+                                        double_texts doubles) {
+  std::size_t error_byte = 0;
+  return parse_with_reader(text, max_depth, doubles, {}, error_byte);
+}
+
+result<nlohmann::json> parse_exact_record(std::string_view text, std::size_t max_depth,
+                                          std::string_view keeps_doubles, std::size_t& error_byte) {
+  return parse_with_reader(text, max_depth, double_texts::shortest, keeps_doubles, error_byte);
+}
+
+result<nlohmann::json> parse_typed_json(std::string_view text, std::size_t max_depth,
+                                        double_texts doubles) {
   // What begins as JSON does is meant as JSON: a typo in it must not name another lock. Blanks
   // around it mean nothing, as in JSON.
   constexpr std::string_view blanks = " \t\r\n";
@@ -247,10 +291,20 @@ result<nlohmann::json> parse_typed_json(std::string_view text, std::size_t max_d
   const auto inner = text.substr(first, text.find_last_not_of(blanks) + 1 - first);
   if (inner.find_first_of("{[\"") == 0 || inner == "true" || inner == "false" || inner == "null"
       || is_plain_decimal(inner))
-    return parse_exact_json(text, max_depth);
+    return parse_exact_json(text, max_depth, doubles);
   if (const auto zero = text.find('\0'); zero != std::string_view::npos)
     return zero_byte(zero);
   return nlohmann::json(std::string{text});
+}
+
+bool is_written_as(double value, const nlohmann::json& number) {
+  if (!number.is_number_float())
+    return rounds_to(value, decimal_of(number.dump()));
+  char text[32];
+  const auto [end, err] =
+    std::to_chars(text, text + sizeof text, number.get<double>(), std::chars_format::scientific);
+  return err == std::errc{}
+         && rounds_to(value, decimal_of({text, static_cast<std::size_t>(end - text)}));
 }
 
 nlohmann::json exact_number(double value) {

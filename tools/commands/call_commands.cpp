@@ -35,7 +35,8 @@ actors::json_request request_of_call(const call_args& args, std::chrono::millise
   actors::json_request request{
     args.type, args.key, args.call, "", args.idempotency_key.value_or(""), patience};
   if (args.argument) {
-    const auto value = parse_typed_json(*args.argument, actors::max_argument_depth);
+    const auto value =
+      parse_typed_json(*args.argument, actors::max_argument_depth, double_texts::any_precision);
     if (!value || !is_utf8(*args.argument))
       throw failure{"the argument: " + (value ? "it is not UTF-8" : value.why()), exit_usage};
     request.argument = json_text(*value);

@@ -5,6 +5,7 @@
 #include <stdexcept>
 #include <string>
 #include <thread>
+#include <utility>
 #include <vector>
 
 #include <paxtor/durable.hpp>
@@ -24,12 +25,13 @@ struct payment {
 struct bill {
   payment tip;
   std::vector<payment> items;
+  std::pair<int, int> split;
 };
 
 } // namespace http_calls_test
 
 PAXTOR_MESSAGE(http_calls_test::payment, cents, note)
-PAXTOR_MESSAGE(http_calls_test::bill, tip, items)
+PAXTOR_MESSAGE(http_calls_test::bill, tip, items, split)
 
 namespace http_calls_test {
 
@@ -158,6 +160,8 @@ TEST_CASE_FIXTURE(purses, "http calls: bad input is not done, and says what is w
   refused("pay", R"({"cents": "5"})", "field 'cents': type must be number");
   refused("pay", R"({"cents": 1.5})", "cannot hold 1.5");
   refused("pay", R"({"cents": 4294967297})", "cannot hold");
+  refused("pay", R"({"cents": 19.989999999999998})", "field 'cents': its type cannot hold 19.99");
+  refused("settle", R"({"split": [1, 2, 3]})", "field 'split': its type keeps only 2 of the 3");
   refused("pay", R"({"cent": 5})", "there is no field 'cent'");
   refused("pay", "", R"(looks like {"cents":0,"note":""})");
   refused("pay", "{", "the argument");
