@@ -16,6 +16,7 @@
 #include "libpaxtor/base/json.hpp"
 #include "libpaxtor/base/text.hpp"
 #include "libpaxtor/paxos/visit.hpp"
+#include "libpaxtor/session/durable/quoted_keys.hpp"
 #include "net/caf/content_hash.hpp"
 #include "net/caf/error_marks.hpp"
 #include "net/caf/user_content.hpp"
@@ -83,7 +84,9 @@ caf::message json_of_reply(caf::actor_system& sys, const durable_call& offer,
                            const caf::message& reply) {
   if (reply.match_elements<caf::error>() && reply.get_as<caf::error>(0)) {
     const auto& error = reply.get_as<caf::error>(0);
-    return json_reply(json_reply_kind::error, describe(error), code_of(error));
+    const bool is_lost = net::mark_of(error) == net::error_mark::lost_reply;
+    return is_lost ? json_reply(json_reply_kind::wrong_reply, describe(error))
+                   : json_reply(json_reply_kind::error, describe(error), code_of(error));
   }
   std::string why;
   try {
@@ -98,6 +101,27 @@ caf::message json_of_reply(caf::actor_system& sys, const durable_call& offer,
     why = "has no JSON: " + text_of_conversion_error();
   }
   return json_reply(json_reply_kind::wrong_reply, "the call was handled, but its reply " + why);
+}
+
+/// `reply` is from the receipt.
+caf::message json_of_repeat(caf::actor_system& sys, const durable_call& offer,
+                            const caf::message& reply) {
+  const bool is_lost = reply.match_elements<caf::error>()
+                       && net::mark_of(reply.get_as<caf::error>(0)) == net::error_mark::lost_reply;
+  if (!is_lost)
+    return json_of_reply(sys, offer, reply);
+  return json_reply(json_reply_kind::wrong_reply,
+                    "an earlier call with this idempotency key was done, but its reply could not "
+                    "be kept: read the singleton's state",
+                    errc::outcome_unknown);
+}
+
+/// The order of fields, blanks and the spelling of a number do not count.
+/// REQUIRES: `argument` has been converted.
+std::uint64_t lasting_hash_of_call(const std::string& name, const durable_call& offer,
+                                   const std::string& argument) {
+  const auto value = actors::parse_argument(offer.value_count == 0 ? "" : argument);
+  return net::lasting_digest(name + ' ' + (value ? json_text(*value) : argument));
 }
 
 /// For the handler of a call that has none, because it may pass its key on.
@@ -143,7 +167,9 @@ void durable_core::on_json_call(net::handler_call& call) {
     return;
   auto& sys = self_->system();
   const auto& name = call.message.get_as<std::string>(1);
-  const once key{call.message.get_as<std::string>(3)};
+  const auto& sent_key = call.message.get_as<std::string>(3);
+  const once key{session::unquoted_key(sent_key).value_or(sent_key)};
+  const auto& argument = call.message.get_as<std::string>(2);
   // The promise takes the sender, which could not read a reply that a handler sent by itself.
   held_reply answer{.promise = self_->make_response_promise(), .since = handler_began_};
 
@@ -151,14 +177,14 @@ void durable_core::on_json_call(net::handler_call& call) {
   const auto title = "the call " + subject + " of the type " + mistakes_.type;
   const auto known = setup_.options->calls.find(name);
   const auto* offer = known != setup_.options->calls.end() ? &known->second : nullptr;
-  const auto message =
-    message_of_json_call(offer, title, call.message.get_as<std::string>(2), key.key);
+  const auto message = message_of_json_call(offer, title, argument, key.key);
   session::incoming_call incoming{session::turn_cause::json_call};
-  if (message && !key.key.empty())
-    incoming.key = {
-      key.key,
-      0,
-      {net::build_hash(sys), net::content_hash(*message, message->match_element<once>(0) ? 1 : 0)}};
+  if (message && !sent_key.empty())
+    incoming.key = {sent_key,
+                    0,
+                    {net::build_hash(sys),
+                     net::content_hash(*message, message->match_element<once>(0) ? 1 : 0),
+                     session::json_call_form, lasting_hash_of_call(name, *offer, argument)}};
 
   caf::message returned;
   // A call that cannot be converted takes a turn too: the next host may know it if this one closes.
@@ -188,7 +214,7 @@ void durable_core::on_json_call(net::handler_call& call) {
         return message ? json_of_reply(sys, *offer, returned) : caf::make_message(message.error());
       },
       [&](const call_result::repeated& repeat) {
-        return json_of_reply(sys, *offer, unpacked(repeat.reply));
+        return json_of_repeat(sys, *offer, unpacked(repeat.reply));
       },
       [&](session::call_refusal refusal) {
         if (refusal != session::call_refusal::reused_key)

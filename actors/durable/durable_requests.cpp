@@ -60,9 +60,11 @@ void durable_core::on_plain_message(net::handler_call& call) {
   if (!call.message.empty() && call.message.match_element<once>(0)) {
     const auto& key = call.message.get_as<once>(0);
     incoming.key = {key.key, key.expires_ms};
-    if (!turns_.instance().is_drawn(key.key))
-      incoming.key->request = {net::build_hash(self_->system()),
-                               net::content_hash(call.message, 1)};
+    if (!turns_.instance().is_drawn(key.key)) {
+      const auto lasting = net::lasting_hash_of(self_->system(), call.message, 1);
+      incoming.key->request = {net::build_hash(self_->system()), net::content_hash(call.message, 1),
+                               lasting.form, lasting.content};
+    }
   }
   const auto handler = [&] { return run_handler(call, incoming.key.has_value()); };
   const auto [outcome, held] = turns_.on_call(incoming, std::cref(handler));

@@ -12,6 +12,7 @@
 #include <paxtor/error.hpp>
 
 #include "actors/durable/type_tags.hpp"
+#include "net/caf/error_marks.hpp"
 
 namespace paxtor::actors {
 
@@ -33,6 +34,9 @@ json_result result_of_call_error(const caf::error& error) {
   if (error == caf::sec::unexpected_message)
     return {404, call_outcome::not_done,
             "the singleton's host has a release without this call: deploy the hosts first"};
+  // The reply has passed the gate, and a repeat would only lose it again.
+  if (net::mark_of(error) == net::error_mark::lost_reply)
+    return {500, call_outcome::done, describe(error)};
   switch (code) {
     case errc::invalid:
       return not_done(400);
@@ -60,11 +64,9 @@ json_result result_of_call_reply(std::uint32_t kind, std::uint32_t number,
     case json_reply_kind::value:
       return {200, call_outcome::done, text};
     case json_reply_kind::error:
-      if (code == errc::outcome_unknown)
-        break;
       return {422, call_outcome::done, text, name_of_call_error(code)};
     case json_reply_kind::wrong_reply:
-      return {500, call_outcome::done, text};
+      return {code == errc::none ? 500 : 410, call_outcome::done, text};
     case json_reply_kind::not_handled:
       return {code == errc::full      ? 507
               : code == errc::invalid ? 400

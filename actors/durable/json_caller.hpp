@@ -29,7 +29,8 @@ enum class json_reply_kind : std::uint8_t {
   value = 0,
   /// The handler has returned an error.
   error = 1,
-  /// The handler has run, and its reply is not of the declared type.
+  /// The handler has run, and there is no reply of the declared type. With a code, this is a repeat
+  /// whose reply was not kept. A node of 0.3.0 ignores the code, and so also says `done`.
   wrong_reply = 2,
   /// There is no such handler, or it has failed and was undone. A code names a limit.
   not_handled = 3,

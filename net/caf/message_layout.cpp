@@ -19,6 +19,8 @@ namespace {
 constexpr std::string_view layout_mark = "\xffpx-form";
 constexpr std::size_t layout_bytes = 4;
 
+} // namespace
+
 bool is_user_type(const caf::message& message, std::size_t index) {
 #if CAF_VERSION_MAJOR < 1
   return message.type(index).first == 0 && !message.match_element<once>(index);
@@ -26,8 +28,6 @@ bool is_user_type(const caf::message& message, std::size_t index) {
   return message.type_at(index) >= caf::first_custom_type_id && !message.match_element<once>(index);
 #endif
 }
-
-} // namespace
 
 bool has_user_type(const caf::message& message) {
   for (std::size_t i = 0; i < message.size(); ++i) {

@@ -6,6 +6,7 @@
 /// all its values in their order, and with CAF 1.x also the names of fields and types. A node of
 /// 0.2.0 ignores it. Saved replies and arguments have it too, so the hash must never change.
 
+#include <cstddef>
 #include <cstdint>
 #include <optional>
 #include <string>
@@ -46,7 +47,9 @@ private:
   std::uint32_t value_ = 2166136261U;
 };
 
-/// False if the message has only CAF's own types and `once`, which no release changes.
+/// False for CAF's own types and `once`, which no release changes.
+[[nodiscard]] bool is_user_type(const caf::message& message, std::size_t index);
+/// Also looks into the messages and errors within `message`.
 [[nodiscard]] bool has_user_type(const caf::message& message);
 
 void append_layout(std::string& trailer, std::uint32_t layout);

@@ -58,8 +58,6 @@ std::string too_long(std::size_t bytes) {
          + ": send it in parts, or send a reference to the data";
 }
 
-namespace {
-
 std::string name_of([[maybe_unused]] caf::actor_system& sys, const caf::message& what,
                     std::size_t at) {
 #if CAF_VERSION_MAJOR < 1
@@ -68,8 +66,6 @@ std::string name_of([[maybe_unused]] caf::actor_system& sys, const caf::message&
   return std::string{caf::query_type_name(what.type_at(at))};
 #endif
 }
-
-} // namespace
 
 std::string names_of(caf::actor_system& sys, const caf::message& what) {
   std::string result;

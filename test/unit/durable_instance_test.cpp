@@ -170,14 +170,27 @@ TEST_CASE_FIXTURE(fixture, "C6: a receipt is saved with its change") {
   CHECK(instance.admit_repeat(first, "order-17"));
 }
 
-TEST_CASE_FIXTURE(fixture, "C6: only the same build can tell that a key is on another request") {
+TEST_CASE_FIXTURE(fixture, "C6: every build can tell another request of the same form") {
+  instance.record(now, "k", 0, blob{"ok"}, {1, 7, 2, 70});
+  commit(send("a"));
+  instance = next_life();
+  CHECK(instance.check_key(now, "k", 0, {3, 7, 2, 71}) == key_status::reused);
+  CHECK(instance.check_key(now, "k", 0, {3, 8, 2, 70}) == key_status::repeated);
+  CHECK(instance.check_key(now, "k", 0, {3, 8, 6, 71}) == key_status::repeated);
+  CHECK(instance.check_key(now, "k", 0, {1, 8, 6, 71}) == key_status::reused);
+  // Two texts of one message, and one text whose defaults are drawn anew.
+  CHECK(instance.check_key(now, "k", 0, {1, 7, 2, 71}) == key_status::repeated);
+  CHECK(instance.check_key(now, "k", 0, {1, 8, 2, 70}) == key_status::repeated);
+}
+
+TEST_CASE_FIXTURE(fixture, "C6: only the same build can tell another request by a hash of 0.3.0") {
   instance.record(now, "k", 0, blob{"ok"}, {1, 7});
   run("without a hash");
   commit(send("a"));
   instance = next_life();
   CHECK(instance.check_key(now, "k", 0, {1, 8}) == key_status::reused);
   CHECK(instance.check_key(now, "k", 0, {1, 7}) == key_status::repeated);
-  CHECK(instance.check_key(now, "k", 0, {3, 8}) == key_status::repeated);
+  CHECK(instance.check_key(now, "k", 0, {3, 8, 2, 70}) == key_status::repeated);
   CHECK(instance.check_key(now, "k") == key_status::repeated);
   CHECK(instance.check_key(now, "without a hash", 0, {1, 8}) == key_status::repeated);
 }

@@ -16,6 +16,7 @@
 #include <doctest/doctest.h>
 #include <nlohmann/json.hpp>
 
+#include "libpaxtor/session/durable/quoted_keys.hpp"
 #include "libpaxtor/session/durable/row_names.hpp"
 
 namespace turn_runner_test {
@@ -393,9 +394,40 @@ TEST_CASE_FIXTURE(turn_world, "C16: a reused key is refused, unless an older typ
   }
 }
 
+TEST_CASE_FIXTURE(turn_world, "C6: the key of a call is the same with and without quotes") {
+  const auto json_call = [](const std::string& key, std::uint64_t content = 1) {
+    return session::incoming_call{turn_cause::json_call,
+                                  {{key, 0, {1, content, session::json_call_form, content}}}};
+  };
+  (void)request("a", json_call(R"("a\\\"")"));
+  (void)request("b", json_call("b"));
+  (void)request("c", keyed(R"("0.3.0")", 1, turn_cause::json_call));
+  save_all();
+  // A host of 0.3.0 looks for the key as it was sent.
+  CHECK(stored.parts.contains(R"(once:"a\\\"")"));
+  start();
+  for (const auto* key : {R"(a\")", R"("a\\\"")", "b", R"("b")", "0.3.0", R"("0.3.0")"}) {
+    CHECK(is<call_result::repeated>(request("wrong", json_call(key))));
+    CHECK(is_refused(request("wrong", json_call(key, 2)), call_refusal::reused_key));
+  }
+  CHECK(is<call_result::repeated>(request("wrong", keyed(R"(a\")"))));
+  CHECK(is_refused(request("wrong", json_call(R"("")")), call_refusal::invalid_key));
+  // These are all different: malformed strings, and the keys of programs.
+  for (const auto* key : {R"("b\")", R"("b"")", R"(")"})
+    (void)request("d", json_call(key));
+  for (const auto* key : {"42", R"("42")"})
+    (void)request("e", keyed(key));
+  CHECK(value == "abcdddee");
+  save_all();
+  now += 2 * hour;
+  CHECK(is<call_result::handled>(request("f", json_call(R"("b")"))));
+}
+
 TEST_CASE_FIXTURE(turn_world, "C16: only request_once may use a key in its form") {
   const auto key = session::drawn_keys{1}.open(&name);
-  CHECK(is_refused(request("a", keyed(key, 1, turn_cause::json_call)), call_refusal::invalid_key));
+  for (const auto& sent : {key, session::other_spelling_of_key(key)})
+    CHECK(
+      is_refused(request("a", keyed(sent, 1, turn_cause::json_call)), call_refusal::invalid_key));
   CHECK(is<call_result::handled>(request("a", keyed(key))));
 }
 

@@ -87,6 +87,11 @@ public:
                                      std::uint64_t expires_ms = 0, request_hash request = {});
   /// True for a key of `request_once`, which is never on two requests, and so needs no hash.
   [[nodiscard]] bool is_drawn(std::string_view key) const { return is_drawn_for(name_, key); }
+  /// Null: the key has none.
+  [[nodiscard]] const receipt* receipt_of(std::string_view key) const {
+    const auto* known = receipts_.find(key);
+    return known != nullptr ? &known->content : nullptr;
+  }
   /// The handler of a fresh key has run.
   void record(std::uint64_t now_ms, const std::string& key, std::uint64_t expires_ms,
               std::optional<blob> reply, request_hash request = {});

@@ -16,6 +16,14 @@ std::string receipt_part(std::string_view key) {
 
 } // namespace
 
+bool request_hash::contradicts(const request_hash& other) const {
+  const bool has_same_form = form != 0 && form == other.form && !canary("ONLY_ONE_BUILD_COMPARES");
+  if (has_same_form && lasting == other.lasting)
+    return false;
+  // One build also knows two texts for one message, of which one leaves a default out.
+  return build != 0 && build == other.build ? content != other.content : has_same_form;
+}
+
 receipts::receipts(const registry::cell& stored) {
   for (const auto& [name, bytes] : stored.parts) {
     if (!name.starts_with(registry::receipt_prefix))

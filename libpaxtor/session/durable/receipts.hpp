@@ -26,17 +26,25 @@ inline constexpr std::size_t max_kept_reply_bytes = std::size_t{16} << 10U;
 /// An instance keeps so many keys of closed calls in memory. Beyond that, their receipts stay.
 inline constexpr std::size_t max_closed_keys = 100'000;
 
-/// Tells a repeat from another request that has the same key.
+/// The `request_hash::form` of a JSON call, whose `lasting` covers its name and its argument.
+inline constexpr std::uint32_t json_call_form = 1;
+
+/// Tells a repeat from another request that has the same key. If two hashes cannot be compared, the
+/// request counts as a repeat, because a refusal would say that it has not been carried out.
 struct request_hash {
-  /// Hashes of two builds say nothing about each other. 0: there is no hash.
+  /// Of the handler's message. Those of two builds say nothing about each other. 0: there is none.
   std::uint32_t build = 0;
   std::uint64_t content = 0;
+  /// Every build computes the same for one request, if it finds the same form. 0: there is none, as
+  /// in the receipts of 0.3.0.
+  std::uint32_t form = 0;
+  std::uint64_t lasting = 0;
 
-  [[nodiscard]] bool contradicts(const request_hash& other) const {
-    return build != 0 && build == other.build && content != other.content;
-  }
+  [[nodiscard]] bool contradicts(const request_hash& other) const;
   bool operator==(const request_hash&) const = default;
-  void fields(auto& archive) { archive(build, content); }
+  void fields(auto& archive) {
+    archive(build, content, unless_default{form}, unless_default{lasting});
+  }
 };
 
 /// What a receipt's part of the cell holds.

@@ -5,6 +5,7 @@
 #include <utility>
 
 #include "libpaxtor/base/canary.hpp"
+#include "libpaxtor/session/durable/quoted_keys.hpp"
 
 namespace paxtor::session {
 
@@ -106,6 +107,20 @@ std::optional<call_refusal> turn_runner::refusal_of(turn_cause cause) const {
   return std::nullopt;
 }
 
+// A receipt has the key as it was sent, so a host of 0.3.0 finds it for an unchanged repeat.
+std::string turn_runner::known_spelling(const incoming_call& call) const {
+  const auto& sent = call.key->text;
+  if (instance_.receipt_of(sent) != nullptr || canary("QUOTES_MAKE_ANOTHER_KEY"))
+    return sent;
+  auto other = other_spelling_of_key(sent);
+  const auto* known = instance_.receipt_of(other);
+  // Between two programs, a key is any bytes.
+  const bool is_same_key =
+    known != nullptr
+    && (call.cause == turn_cause::json_call || known->request.form == json_call_form);
+  return is_same_key ? other : sent;
+}
+
 std::optional<call_result> turn_runner::recognise(const incoming_call& call, std::uint64_t now_ms) {
   using status = durable_instance::key_status;
   const auto& key = *call.key;
@@ -114,10 +129,17 @@ std::optional<call_result> turn_runner::recognise(const incoming_call& call, std
     return call_result{why,
                        call.cause != turn_cause::one_way_message ? hold_reply() : std::nullopt};
   };
-  // A client could free the receipts of a node's requests with a key in the form of theirs.
-  if (is_json && instance_.is_drawn(key.text) && !canary("CLIENTS_USE_DRAWN_KEYS"))
-    return refuse(call_refusal::invalid_key);
-  const auto found = instance_.check_key(now_ms, key.text, key.expires_ms, key.request);
+  if (is_json) {
+    const auto plain = unquoted_key(key.text).value_or(key.text);
+    // A client could free the receipts of a node's requests with a key in the form of theirs.
+    if (plain.empty() || (instance_.is_drawn(plain) && !canary("CLIENTS_USE_DRAWN_KEYS")))
+      return refuse(call_refusal::invalid_key);
+  }
+  auto found = instance_.check_key(now_ms, key.text, key.expires_ms, key.request);
+  // That has forgotten the expired receipts, also those of the other spelling.
+  const auto text = known_spelling(call);
+  if (text != key.text)
+    found = instance_.check_key(now_ms, text, key.expires_ms, key.request);
   const auto& settings = instance_.settings();
   switch (found) {
     case status::fresh:
@@ -136,8 +158,8 @@ std::optional<call_result> turn_runner::recognise(const incoming_call& call, std
     case status::repeated:
       break;
   }
-  call_result repeat{call_result::repeated{instance_.reply_of(key.text), found == status::reused}};
-  if (const reply_id id{++last_reply_}; !instance_.admit_repeat(id, key.text))
+  call_result repeat{call_result::repeated{instance_.reply_of(text), found == status::reused}};
+  if (const reply_id id{++last_reply_}; !instance_.admit_repeat(id, text))
     repeat.held = id;
   return repeat;
 }

@@ -206,7 +206,7 @@ TEST_CASE_FIXTURE(purses, "http calls: a program's mistake says whether the call
   CHECK(post("purse/ann/pay", R"({"cents": 1})", "k").json()["reply"] == 6);
   check_error(post("purse/ann/wrong-message", "1"), 500, "not_done", "no handler takes");
   check_error(post("purse/ann/wrong-reply"), 500, "done", "give json_call that type");
-  check_error(post("purse/ann/promise"), 500, "unknown", "must not delegate");
+  check_error(post("purse/ann/promise"), 500, "done", "must not delegate");
   for (auto* host : {&cluster.node("n1"), &cluster.node("n2")})
     host->stop();
   check_error(post("purse/bob/get"), 503, "not_done", "no_host");

@@ -1,0 +1,147 @@
+// Calls and idempotency keys across a deploy. n1 runs the old release of a wallet, and n2 the new.
+
+#include <cstdint>
+#include <string>
+
+#include <paxtor/durable.hpp>
+#include <paxtor/testing.hpp>
+
+#include "net/caf/content_hash.hpp"
+#include "test/actors/http/web.hpp"
+
+namespace wallet_before {
+struct top_up {
+  int cents = 0;
+};
+struct tip {
+  int cents = 0;
+};
+} // namespace wallet_before
+PAXTOR_MESSAGE(wallet_before::top_up, cents)
+PAXTOR_MESSAGE(wallet_before::tip, cents)
+
+namespace wallet_after {
+struct top_up {
+  int cents = 0;
+  std::string note{};
+};
+struct tip {
+  int cents = 0;
+};
+} // namespace wallet_after
+PAXTOR_MESSAGE(wallet_after::top_up, cents, note)
+PAXTOR_MESSAGE(wallet_after::tip, cents)
+
+namespace call_deploy_test {
+
+using namespace test;
+using paxtor::json_call;
+using paxtor::once;
+
+namespace {
+
+template <class TopUp, class Tip>
+caf::behavior wallet(paxtor::durable<int>* self) {
+  return {
+    [self](const TopUp& paid) { return self->edit() += paid.cents; },
+    [self](const Tip& paid) { return self->edit() += paid.cents; },
+    [self](inc_atom, int cents) { return self->edit() += cents; },
+    [self](where_atom) { return self->state(); },
+    [](const once& key, where_atom, int length) {
+      return key.key + std::string(static_cast<std::size_t>(length), '.');
+    },
+  };
+}
+
+template <class TopUp, class Tip>
+void add_wallet(caf::actor_system_config& config, const std::string& release) {
+  paxtor::testing::use_release(config, release);
+  paxtor::add_durable_type(config, "wallet", wallet<TopUp, Tip>,
+                           {.calls = {{"top-up", json_call<int(TopUp)>},
+                                      {"tip", json_call<int(Tip)>},
+                                      {"get", json_call<int(where_atom)>},
+                                      {"key", json_call<std::string(once, where_atom, int)>}},
+                            .transactional = true});
+}
+
+void configure_wallets(caf::actor_system_config& config, paxtor::node_options& options) {
+  if (options.name == "n1") {
+    add_wallet<wallet_before::top_up, wallet_before::tip>(config, "wallet_before");
+  } else if (options.name == "n2") {
+    add_wallet<wallet_after::top_up, wallet_after::tip>(config, "wallet_after");
+  } else {
+    options.http = "127.0.0.1:0";
+    options.http_calls = true;
+  }
+}
+
+/// Only the old release runs, until `deploy`.
+struct wallets {
+  wallets() { after.stop(); }
+
+  void deploy() {
+    after.restart();
+    before.stop();
+  }
+  [[nodiscard]] answer post(const std::string& path, const std::string& body,
+                            const std::string& key) const {
+    return send_raw(port, "POST /api/v1/call/wallet/" + path
+                            + " HTTP/1.1\r\nHost: localhost\r\nContent-Type: application/json\r\n"
+                              "Idempotency-Key: "
+                            + key + "\r\nContent-Length: " + std::to_string(body.size())
+                            + "\r\n\r\n" + body);
+  }
+  /// -1: it is refused as `invalid`.
+  [[nodiscard]] static int ask(paxtor::testing::test_node& node, const auto&... message) {
+    const auto reply = node.request<int>(node.cluster().name("wallet:ann", "wallet"), message...);
+    REQUIRE((reply || paxtor::code_of(reply.error()) == paxtor::errc::invalid));
+    return reply ? *reply : -1;
+  }
+
+  paxtor::testing::test_cluster cluster{{.configure = configure_wallets}};
+  paxtor::testing::test_node& before = cluster.node("n1");
+  paxtor::testing::test_node& after = cluster.node("n2");
+  std::uint16_t port = http_port(cluster.node("v1").cluster());
+};
+
+} // namespace
+
+TEST_CASE_FIXTURE(wallets, "call deploy: another release tells a repeat from a different call") {
+  CHECK(post("wallet:ann/top-up", R"({"cents": 5})", R"("k")").json()["reply"] == 5);
+  deploy();
+  CHECK(post("wallet:ann/top-up", R"({"cents": 700})", "k").status == 409);
+  CHECK(post("wallet:ann/tip", R"({"cents": 5})", "k").status == 409);
+  for (const auto* key : {"k", R"("k")"})
+    CHECK(post("wallet:ann/top-up", R"({ "cents":5.0 })", key).json()["reply"] == 5);
+  CHECK(post("wallet:ann/top-up", R"({"cents": 1})", R"("")").status == 400);
+  CHECK(post("wallet:ann/key", "0", R"("plain")").json()["reply"] == "plain");
+  CHECK(post("wallet:ann/get", "", "read").json()["reply"] == 5);
+}
+
+TEST_CASE_FIXTURE(wallets, "call deploy: it does so for a message whose types are unchanged") {
+  CHECK(ask(before, once{"number"}, inc_atom::value, 5) == 5);
+  CHECK(ask(before, once{"same"}, wallet_before::tip{5}) == 10);
+  CHECK(ask(before, once{"grown"}, wallet_before::top_up{5}) == 15);
+  deploy();
+  CHECK(ask(after, once{"number"}, inc_atom::value, 700) == -1);
+  CHECK(ask(after, once{"number"}, inc_atom::value, 5) == 5);
+  CHECK(ask(after, once{"same"}, wallet_after::tip{700}) == -1);
+  CHECK(ask(after, once{"same"}, wallet_after::tip{5}) == 10);
+  // The old host may have dropped the note of the first.
+  CHECK(ask(after, once{"grown"}, wallet_after::top_up{5, "gift"}) == 15);
+  CHECK(ask(after, where_atom::value) == 15);
+}
+
+TEST_CASE_FIXTURE(wallets, "call deploy: a repeat whose reply was not kept is done") {
+  CHECK(post("wallet:ann/key", "17000", "k").status == 200);
+  const auto repeat = post("wallet:ann/key", "17000", "k");
+  CHECK(repeat.status == 410);
+  CHECK(repeat.json()["outcome"] == "done");
+  CHECK(repeat.json()["code"].is_null());
+}
+
+TEST_CASE("call deploy: the digest in receipts never changes") {
+  CHECK(paxtor::net::lasting_digest("abc") == 0xba7816bf8f01cfeaU);
+}
+
+} // namespace call_deploy_test
