@@ -27,9 +27,13 @@ namespace {
 
 using actors::json_reply_kind;
 
+caf::message json_reply(json_reply_kind kind, std::string text, std::uint32_t number) {
+  return caf::make_message(actors::json_call_atom::value, static_cast<std::uint32_t>(kind), number,
+                           std::move(text));
+}
+
 caf::message json_reply(json_reply_kind kind, std::string text, errc code = errc::none) {
-  return caf::make_message(actors::json_call_atom::value, static_cast<std::uint32_t>(kind),
-                           static_cast<std::uint32_t>(code), std::move(text));
+  return json_reply(kind, std::move(text), static_cast<std::uint32_t>(code));
 }
 
 bool call_succeeded(const caf::message& reply) {
@@ -47,18 +51,19 @@ std::string text_of_conversion_error() {
 }
 
 result<caf::message> message_from_json(const durable_call& offer, const std::string& text,
-                                       const once& key) {
+                                       const once& key, actors::unknown_fields unknown) {
   const auto argument = actors::parse_argument(text);
   if (!argument)
     return problem{argument.why()};
   try {
     auto values = nlohmann::json::array();
+    const bool is_ignored = argument->is_object() && unknown == actors::unknown_fields::ignore;
+    if (offer.value_count == 0 && !argument->empty() && !is_ignored)
+      return problem{"it takes no argument"};
     if (offer.value_count == 1)
       values.push_back(*argument);
-    else if (!argument->empty())
+    else if (offer.value_count > 1)
       values = *argument;
-    if (offer.value_count == 0 && !argument->empty())
-      return problem{"it takes no argument"};
     if (!values.is_array() || values.size() != offer.value_count)
       throw std::runtime_error{"it takes an array of " + std::to_string(offer.value_count)
                                + " values"};
@@ -69,8 +74,7 @@ result<caf::message> message_from_json(const durable_call& offer, const std::str
       (void)offer.make_message(&other, key, again);
       return again;
     };
-    if (const auto change =
-          find_changed_value(values, taken, convert, actors::unknown_fields::refuse))
+    if (const auto change = find_changed_value(values, taken, convert, unknown))
       throw std::runtime_error{change->text};
     return message;
   } catch (...) {
@@ -84,6 +88,8 @@ caf::message json_of_reply(caf::actor_system& sys, const durable_call& offer,
                            const caf::message& reply) {
   if (reply.match_elements<caf::error>() && reply.get_as<caf::error>(0)) {
     const auto& error = reply.get_as<caf::error>(0);
+    if (!app_code_of(error).empty())
+      return json_reply(json_reply_kind::error, describe(error), actors::app_error_number);
     const bool is_lost = net::mark_of(error) == net::error_mark::lost_reply;
     return is_lost ? json_reply(json_reply_kind::wrong_reply, describe(error))
                    : json_reply(json_reply_kind::error, describe(error), code_of(error));
@@ -132,14 +138,18 @@ std::string unique_call_key() {
 }
 
 /// The handler's message. ERRORS: the host lacks the call, or the argument does not fit.
-caf::expected<caf::message> message_of_json_call(const durable_call* offer,
+caf::expected<caf::message> message_of_json_call(const durable_options& options,
+                                                 const durable_call* offer,
                                                  const std::string& title,
                                                  const std::string& argument,
                                                  const std::string& key) {
   if (offer == nullptr)
     return make_error(errc::type_mismatch,
                       "the singleton's host lacks " + title + ": deploy the hosts first");
-  auto converted = message_from_json(*offer, argument, once{key.empty() ? unique_call_key() : key});
+  auto converted =
+    message_from_json(*offer, argument, once{key.empty() ? unique_call_key() : key},
+                      options.ignore_unknown_fields ? actors::unknown_fields::ignore
+                                                    : actors::unknown_fields::refuse);
   if (!converted)
     return make_error(errc::invalid, title + ": " + converted.why());
   return converted.take();
@@ -177,7 +187,7 @@ void durable_core::on_json_call(net::handler_call& call) {
   const auto title = "the call " + subject + " of the type " + mistakes_.type;
   const auto known = setup_.options->calls.find(name);
   const auto* offer = known != setup_.options->calls.end() ? &known->second : nullptr;
-  const auto message = message_of_json_call(offer, title, argument, key.key);
+  const auto message = message_of_json_call(*setup_.options, offer, title, argument, key.key);
   session::incoming_call incoming{session::turn_cause::json_call};
   if (message && !sent_key.empty())
     incoming.key = {sent_key,

@@ -64,7 +64,9 @@ json_result result_of_call_reply(std::uint32_t kind, std::uint32_t number,
     case json_reply_kind::value:
       return {200, call_outcome::done, text};
     case json_reply_kind::error:
-      return {422, call_outcome::done, text, name_of_call_error(code)};
+      return {422, call_outcome::done, text,
+              number == app_error_number ? text.substr(0, text.find(':'))
+                                         : name_of_call_error(code)};
     case json_reply_kind::wrong_reply:
       return {code == errc::none ? 500 : 410, call_outcome::done, text};
     case json_reply_kind::not_handled:

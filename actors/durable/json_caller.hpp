@@ -38,6 +38,10 @@ enum class json_reply_kind : std::uint8_t {
   reused_key = 4,
 };
 
+/// In the place of the errc: the text begins with the code of `make_app_error`, which ends at the
+/// first colon. A node of 0.3.0 reads only the lowest byte, which is errc::none.
+inline constexpr std::uint32_t app_error_number = 0x100;
+
 /// Blocks its callers. Thread-safe.
 class json_caller {
 public:

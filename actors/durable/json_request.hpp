@@ -50,7 +50,7 @@ struct json_result {
   call_outcome outcome = call_outcome::done;
   /// With status 200 the reply as JSON text, else the error for people.
   std::string text;
-  /// The name of Paxtor's error code. Empty: there is none.
+  /// The name of Paxtor's error code, or the handler's own code. Empty: there is none.
   std::string code{};
 };
 

@@ -34,6 +34,18 @@ constexpr auto category = caf::type_id_v<errc>;
 }();
 #endif
 
+/// An error of `make_app_error` is one of CAF's with three texts: this mark, the code, and the text.
+/// So it needs no registration, and nodes of every release pass it on and can store it.
+constexpr std::string_view app_error_mark = "paxtor.app_error";
+constexpr std::size_t max_app_code_bytes = 64;
+
+bool is_app_code(std::string_view code) {
+  constexpr std::string_view letters =
+    "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789_-";
+  return !code.empty() && code.size() <= max_app_code_bytes
+         && code.find_first_not_of(letters) == std::string_view::npos;
+}
+
 std::string render(std::uint8_t code, const caf::message& context) {
   const auto& known = errc_text_of(static_cast<errc>(code));
   std::string line{known.name};
@@ -94,6 +106,25 @@ caf::error make_error(errc code, std::string text) {
 #endif
 }
 
+caf::error make_app_error(std::string code, std::string text) {
+  if (!is_app_code(code))
+    return make_error(errc::invalid,
+                      "'" + code + "' cannot be an error's code: give make_app_error 1 to "
+                        + std::to_string(max_app_code_bytes) + " letters, digits, '_' and '-'");
+  return caf::make_error(caf::sec::invalid_argument, std::string{app_error_mark}, std::move(code),
+                         std::move(text));
+}
+
+std::string app_code_of(const caf::error& err) {
+  if (err != caf::sec::invalid_argument)
+    return {};
+  const auto& context = err.context();
+  return context.match_elements<std::string, std::string, std::string>()
+             && context.get_as<std::string>(0) == app_error_mark
+           ? context.get_as<std::string>(1)
+           : std::string{};
+}
+
 caf::error net::exit_note(std::string note) {
   auto context = caf::make_message(std::move(note));
 #if CAF_VERSION_MAJOR < 1
@@ -122,6 +153,10 @@ std::string describe(const caf::error& err) {
     return "no error";
   if (err.category() == category)
     return render(err.code(), err.context());
+  if (const auto code = app_code_of(err); !code.empty()) {
+    const auto& text = err.context().get_as<std::string>(2);
+    return text.empty() ? code : code + ": " + text;
+  }
   if (err == caf::exit_reason::user_shutdown && err.context().match_elements<std::string>())
     return err.context().get_as<std::string>(0);
   if (err == caf::sec::request_receiver_down)

@@ -89,6 +89,9 @@ struct durable_options {
   /// Without it, a type behaves as in 0.3.0: most exceptions end the instance, and a message with a
   /// reused key gets the first one's reply.
   bool transactional = false;
+  /// A call's argument may have fields that its types lack, so that this release serves the clients
+  /// of a later one. A misspelt field then goes unnoticed, and the right one has its default.
+  bool ignore_unknown_fields = false;
 };
 
 /// Says which handler of `on_answer` gets an answer. That handler can read `id` by `answer_id`.

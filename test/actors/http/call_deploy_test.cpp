@@ -44,7 +44,11 @@ template <class TopUp, class Tip>
 caf::behavior wallet(paxtor::durable<int>* self) {
   return {
     [self](const TopUp& paid) { return self->edit() += paid.cents; },
-    [self](const Tip& paid) { return self->edit() += paid.cents; },
+    [self](const Tip& paid) -> caf::result<int> {
+      if (paid.cents < 0)
+        return paxtor::make_app_error("negative_tip", "give more: at least 0");
+      return self->edit() += paid.cents;
+    },
     [self](inc_atom, int cents) { return self->edit() += cents; },
     [self](where_atom) { return self->state(); },
     [](const once& key, where_atom, int length) {
@@ -61,7 +65,8 @@ void add_wallet(caf::actor_system_config& config, const std::string& release) {
                                       {"tip", json_call<int(Tip)>},
                                       {"get", json_call<int(where_atom)>},
                                       {"key", json_call<std::string(once, where_atom, int)>}},
-                            .transactional = true});
+                            .transactional = true,
+                            .ignore_unknown_fields = true});
 }
 
 void configure_wallets(caf::actor_system_config& config, paxtor::node_options& options) {
@@ -138,6 +143,39 @@ TEST_CASE_FIXTURE(wallets, "call deploy: a repeat whose reply was not kept is do
   CHECK(repeat.status == 410);
   CHECK(repeat.json()["outcome"] == "done");
   CHECK(repeat.json()["code"].is_null());
+}
+
+TEST_CASE_FIXTURE(wallets, "call deploy: an old host can serve a newer client") {
+  const auto* body = R"({"cents": 5, "note": "gift"})";
+  CHECK(post("wallet:ann/top-up", body, "k").json()["reply"] == 5);
+  CHECK(post("wallet:ann/get", R"({"currency": "EUR"})", "read").json()["reply"] == 5);
+  CHECK(post("wallet:ann/get", "1", "number").status == 400);
+  CHECK(post("wallet:ann/top-up", R"({"cents": 0.5, "note": ""})", "half").status == 400);
+  deploy();
+  CHECK(post("wallet:ann/top-up", body, "k").json()["reply"] == 5);
+}
+
+TEST_CASE_FIXTURE(wallets, "call deploy: a handler's own code reaches clients and programs") {
+  const auto expected = nlohmann::json::parse(R"({"outcome": "done", "status": 422,
+    "code": "negative_tip", "error": "negative_tip: give more: at least 0"})");
+  CHECK(post("wallet:ann/tip", R"({"cents": -1})", "k").json() == expected);
+  after.restart();
+  const auto reply =
+    after.request<int>(after.cluster().name("wallet:ann", "wallet"), wallet_after::tip{-1});
+  REQUIRE_FALSE(reply);
+  CHECK(paxtor::app_code_of(reply.error()) == "negative_tip");
+  CHECK(paxtor::code_of(reply.error()) == paxtor::errc::none);
+  before.stop();
+  CHECK(post("wallet:ann/tip", R"({"cents": -1})", "k").json() == expected);
+}
+
+TEST_CASE("an error of the program has a short code, and no other error has one") {
+  CHECK(paxtor::describe(paxtor::make_app_error("sold-out")) == "sold-out");
+  for (const auto& code : {std::string{}, std::string{"a: b"}, std::string(65, 'a')})
+    CHECK(paxtor::code_of(paxtor::make_app_error(code)) == paxtor::errc::invalid);
+  for (const auto& other : {caf::error{}, paxtor::make_error(paxtor::errc::busy, "a"),
+                            caf::make_error(caf::sec::invalid_argument)})
+    CHECK(paxtor::app_code_of(other).empty());
 }
 
 TEST_CASE("call deploy: the digest in receipts never changes") {
