@@ -187,7 +187,16 @@ void durable_core::on_json_call(net::handler_call& call) {
   const auto title = "the call " + subject + " of the type " + mistakes_.type;
   const auto known = setup_.options->calls.find(name);
   const auto* offer = known != setup_.options->calls.end() ? &known->second : nullptr;
-  const auto message = message_of_json_call(*setup_.options, offer, title, argument, key.key);
+  // The calling node checks this too, unless it is of 0.3.0, or has not heard of the prefix yet.
+  const auto& prefix = setup_.options->call_key_prefix;
+  const bool is_foreign = !actors::has_key_prefix(instance_->key(), prefix);
+  // Nothing is saved, so the key is free again when this instance has gone.
+  if (is_foreign && !turns_.instance().progress().version.valid())
+    context_.retire();
+  const auto message =
+    is_foreign ? caf::expected<caf::message>{make_error(
+      errc::type_mismatch, actors::describe_foreign_key(mistakes_.type, instance_->key(), prefix))}
+               : message_of_json_call(*setup_.options, offer, title, argument, key.key);
   session::incoming_call incoming{session::turn_cause::json_call};
   if (message && !sent_key.empty())
     incoming.key = {sent_key,

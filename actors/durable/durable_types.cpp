@@ -10,6 +10,7 @@
 #include <paxtor/error.hpp>
 
 #include "actors/durable/json_request.hpp"
+#include "libpaxtor/base/json.hpp"
 #include "libpaxtor/registry/cell.hpp"
 
 namespace paxtor::actors {
@@ -19,7 +20,8 @@ namespace {
 /// Each type is a list in this group of the config, with the members of `durable_type` in their
 /// order.
 constexpr const char* durable_group = "paxtor-durable-types";
-/// Each type is a list in this group too, with the name and the example of each call.
+/// Each type is a list in this group too, with the name and the example of each call, and last
+/// the prefix of their keys.
 constexpr const char* durable_calls_group = "paxtor-durable-calls";
 constexpr const char* verify_key = "paxtor-verify-saves";
 
@@ -43,6 +45,7 @@ void note_durable_type(caf::actor_system_config& cfg, const std::string& name,
     texts.emplace_back(call);
     texts.emplace_back(example);
   }
+  texts.emplace_back(type.call_key_prefix);
   cfg.content[std::string{durable_calls_group}].as_dictionary().insert_or_assign(
     name, caf::config_value{std::move(texts)});
 }
@@ -68,6 +71,7 @@ std::map<std::string, durable_type> durable_types(const caf::actor_system& sys) 
     const auto& texts = caf::get<caf::config_value::list>(value);
     for (std::size_t at = 0; at + 1 < texts.size(); at += 2)
       types[name].calls[caf::get<std::string>(texts[at])] = caf::get<std::string>(texts[at + 1]);
+    types[name].call_key_prefix = caf::get<std::string>(texts.back());
   }
   return types;
 }
@@ -97,6 +101,9 @@ caf::error check_durable_types(const caf::actor_system& sys) {
       return refuse("choose `job_threads` from 1 to 1024");
     if (type.idle_ms.value_or(1) < 1)
       return refuse("`idle` must be at least 1 ms, or std::nullopt to keep its instances running");
+    if (type.call_key_prefix.size() > max_call_key_prefix_bytes || !is_utf8(type.call_key_prefix))
+      return refuse("choose a `call_key_prefix` of at most "
+                    + std::to_string(max_call_key_prefix_bytes) + " bytes of UTF-8");
     for (const auto& [call, example] : type.calls)
       if (!is_call_name(call))
         return refuse("'" + call + "' cannot name a call: use 1 to "

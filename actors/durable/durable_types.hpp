@@ -24,6 +24,7 @@ struct durable_type {
   std::optional<std::int64_t> idle_ms{};
   /// An example of each call's argument, by its name.
   std::map<std::string, std::string> calls{};
+  std::string call_key_prefix{};
 };
 
 void note_durable_type(caf::actor_system_config& cfg, const std::string& name,

@@ -94,11 +94,21 @@ caf::expected<std::vector<offered_call>> json_caller::list(std::chrono::millisec
   return calls;
 }
 
-bool json_caller::was_offered(const json_request& request) {
+std::optional<json_result> json_caller::refusal_of(const json_request& request, const key& name) {
   const std::lock_guard guard{mutex_};
-  return std::ranges::any_of(offered_, [&](const offered_call& offer) {
-    return offer.type == request.type && offer.call == request.call;
+  const auto offer = std::ranges::find_if(offered_, [&](const offered_call& known) {
+    return known.type == request.type && known.call == request.call;
   });
+  if (offer == offered_.end())
+    return json_result{404, call_outcome::not_done, describe_missing_call(request, offered_)};
+  const auto fits = [&name](const std::string& prefix) {
+    return has_key_prefix(name.text(), prefix);
+  };
+  if (std::ranges::any_of(offer->key_prefixes, fits))
+    return std::nullopt;
+  return result_of_call_error(
+    make_error(errc::type_mismatch,
+               describe_foreign_key(request.type, name.text(), *offer->key_prefixes.begin())));
 }
 
 json_result json_caller::call(const json_request& request) {
@@ -109,15 +119,20 @@ json_result json_caller::call(const json_request& request) {
   if (const auto argument = parse_argument(request.argument); !argument)
     return result_of_call_error(make_error(errc::invalid, argument.why()));
   // Otherwise a caller could start any singleton, and end it with a message that it does not know.
-  if (!was_offered(request)) {
+  if (refusal_of(request, name)) {
     const auto calls = list(request.timeout);
     if (!calls)
       return {503, call_outcome::not_done, describe(calls.error()),
               name_of_call_error(code_of(calls.error()))};
-    if (!was_offered(request))
-      return {404, call_outcome::not_done, describe_missing_call(request, *calls)};
+    if (auto refusal = refusal_of(request, name))
+      return std::move(*refusal);
   }
-  return send(request, api_.name(name, request.type, {}, {.provisional = true}), deadline);
+  auto result = send(request, api_.name(name, request.type, {}, {.provisional = true}), deadline);
+  // The list may be from before a deploy.
+  if (const auto left = deadline - std::chrono::steady_clock::now();
+      result.status == 404 && left.count() > 0)
+    (void)list(std::chrono::ceil<std::chrono::milliseconds>(left));
+  return result;
 }
 
 json_result json_caller::send(const json_request& request, const caf::actor& singleton,

@@ -7,6 +7,7 @@
 #include <chrono>
 #include <cstdint>
 #include <mutex>
+#include <optional>
 #include <vector>
 
 #include <caf/actor_system.hpp>
@@ -50,11 +51,12 @@ public:
   /// Asks the leader for the calls that the hosts offer now. ERRORS: as cluster::members.
   [[nodiscard]] caf::expected<std::vector<offered_call>> list(std::chrono::milliseconds timeout);
 
-  /// Starts the singleton if needed, but only if a host has offered this call.
+  /// Starts the singleton if needed, but only if a host has offered this call for this key.
   [[nodiscard]] json_result call(const json_request& request);
 
 private:
-  [[nodiscard]] bool was_offered(const json_request& request);
+  /// By the latest list. None: a host takes the call.
+  [[nodiscard]] std::optional<json_result> refusal_of(const json_request& request, const key& name);
   [[nodiscard]] json_result send(const json_request& request, const caf::actor& singleton,
                                  std::chrono::steady_clock::time_point deadline);
 

@@ -15,6 +15,7 @@ namespace paxtor::actors {
 namespace {
 
 constexpr std::string_view call_tag_mark = "@paxtor.call:";
+constexpr std::string_view key_prefix_mark = "@paxtor.keys:";
 /// Every list of the members carries the tags.
 constexpr std::size_t max_example_bytes = 400;
 
@@ -22,6 +23,13 @@ const char* name_of_outcome(call_outcome outcome) {
   if (outcome == call_outcome::done)
     return "done";
   return outcome == call_outcome::not_done ? "not_done" : "unknown";
+}
+
+std::string key_prefix_among(const std::vector<std::string>& tags, std::string_view type) {
+  const auto begin = key_prefix_tag(type, "");
+  const auto tag =
+    std::ranges::find_if(tags, [&](const auto& text) { return text.starts_with(begin); });
+  return tag != tags.end() ? tag->substr(begin.size()) : "";
 }
 
 } // namespace
@@ -65,8 +73,25 @@ std::string call_tag(std::string_view type, std::string_view call, std::string_v
   return tag;
 }
 
+std::string key_prefix_tag(std::string_view type, std::string_view prefix) {
+  return std::string{type}.append(key_prefix_mark).append(prefix);
+}
+
 bool is_call_tag(std::string_view type) {
-  return type.find(call_tag_mark) != std::string_view::npos;
+  return type.find(call_tag_mark) != std::string_view::npos
+         || type.find(key_prefix_mark) != std::string_view::npos;
+}
+
+bool has_key_prefix(std::string_view key, const std::string& prefix) {
+  auto begin = json_text(prefix);
+  begin.pop_back(); // The closing quote.
+  return prefix.empty() || key.substr(key.starts_with('[') ? 1 : 0).starts_with(begin);
+}
+
+std::string describe_foreign_key(const std::string& type, std::string_view key,
+                                 const std::string& prefix) {
+  return "the type '" + shortened(type) + "' takes no calls for the key " + shortened(key)
+         + ": use a key that begins with " + json_text(prefix) + ", or another type";
 }
 
 std::vector<offered_call> calls_offered_by(const member_list& nodes) {
@@ -80,7 +105,9 @@ std::vector<offered_call> calls_offered_by(const member_list& nodes) {
       const auto space = rest.find(' ');
       const offered_call offer{tag.substr(0, mark), rest.substr(0, space),
                                space == std::string::npos ? "" : rest.substr(space + 1)};
-      by_name.try_emplace({offer.type, offer.call}, offer).first->second.hosts.push_back(node.node);
+      auto& known = by_name.try_emplace({offer.type, offer.call}, offer).first->second;
+      known.hosts.push_back(node.node);
+      known.key_prefixes.insert(key_prefix_among(node.types, offer.type));
     }
   }
   std::vector<offered_call> calls;

@@ -7,6 +7,7 @@
 #include <chrono>
 #include <cstddef>
 #include <cstdint>
+#include <set>
 #include <string>
 #include <string_view>
 #include <vector>
@@ -23,6 +24,7 @@ inline constexpr std::size_t max_json_bytes = std::size_t{256} << 10;
 /// Levels of arrays and objects.
 inline constexpr std::size_t max_argument_depth = 32;
 inline constexpr std::size_t max_call_name_bytes = 64;
+inline constexpr std::size_t max_call_key_prefix_bytes = 64;
 inline constexpr std::chrono::seconds usual_call_timeout{10};
 
 struct json_request {
@@ -63,7 +65,16 @@ struct json_result {
 /// `example` is an argument as JSON text. The tag leaves out a long one.
 [[nodiscard]] std::string call_tag(std::string_view type, std::string_view call,
                                    std::string_view example);
+/// A host lists this too if the type has a durable_options::call_key_prefix.
+[[nodiscard]] std::string key_prefix_tag(std::string_view type, std::string_view prefix);
+/// True for both kinds.
 [[nodiscard]] bool is_call_tag(std::string_view type);
+
+/// `key` is canonical JSON text. Every key has the empty prefix.
+[[nodiscard]] bool has_key_prefix(std::string_view key, const std::string& prefix);
+/// The error text for a call to a key that lacks it.
+[[nodiscard]] std::string describe_foreign_key(const std::string& type, std::string_view key,
+                                               const std::string& prefix);
 
 struct offered_call {
   std::string type;
@@ -71,6 +82,8 @@ struct offered_call {
   /// JSON text. Empty: the call has no argument, or a long one.
   std::string example;
   std::vector<std::string> hosts{};
+  /// The hosts may differ during a deploy. One that takes every key has the empty prefix.
+  std::set<std::string> key_prefixes{};
 };
 
 /// Sorted by type and call.

@@ -92,6 +92,10 @@ struct durable_options {
   /// A call's argument may have fields that its types lack, so that this release serves the clients
   /// of a later one. A misspelt field then goes unnoticed, and the right one has its default.
   bool ignore_unknown_fields = false;
+  /// All types share one set of keys, so a call could take a key that is meant for another type.
+  /// With this, calls reach only the keys that are texts with this beginning, or arrays whose first
+  /// element is one. Programs may still use any key. At most 64 bytes.
+  std::string call_key_prefix{};
 };
 
 /// Says which handler of `on_answer` gets an answer. That handler can read `id` by `answer_id`.

@@ -1,5 +1,6 @@
 // Calls and idempotency keys across a deploy. n1 runs the old release of a wallet, and n2 the new.
 
+#include <atomic>
 #include <cstdint>
 #include <string>
 
@@ -40,8 +41,11 @@ using paxtor::once;
 
 namespace {
 
+std::atomic<int> wallets_started = 0;
+
 template <class TopUp, class Tip>
 caf::behavior wallet(paxtor::durable<int>* self) {
+  ++wallets_started;
   return {
     [self](const TopUp& paid) { return self->edit() += paid.cents; },
     [self](const Tip& paid) -> caf::result<int> {
@@ -60,13 +64,15 @@ caf::behavior wallet(paxtor::durable<int>* self) {
 template <class TopUp, class Tip>
 void add_wallet(caf::actor_system_config& config, const std::string& release) {
   paxtor::testing::use_release(config, release);
+  paxtor::add_actor_type(config, "counter", counter);
   paxtor::add_durable_type(config, "wallet", wallet<TopUp, Tip>,
                            {.calls = {{"top-up", json_call<int(TopUp)>},
                                       {"tip", json_call<int(Tip)>},
                                       {"get", json_call<int(where_atom)>},
                                       {"key", json_call<std::string(once, where_atom, int)>}},
                             .transactional = true,
-                            .ignore_unknown_fields = true});
+                            .ignore_unknown_fields = true,
+                            .call_key_prefix = release == "wallet_after" ? "wallet" : ""});
 }
 
 void configure_wallets(caf::actor_system_config& config, paxtor::node_options& options) {
@@ -167,6 +173,38 @@ TEST_CASE_FIXTURE(wallets, "call deploy: a handler's own code reaches clients an
   CHECK(paxtor::code_of(reply.error()) == paxtor::errc::none);
   before.stop();
   CHECK(post("wallet:ann/tip", R"({"cents": -1})", "k").json() == expected);
+}
+
+TEST_CASE_FIXTURE(wallets, "call deploy: a call takes no key that lacks its type's prefix") {
+  CHECK(post("parcel:1/top-up", R"({"cents": 5})", "k").status == 200);
+  deploy();
+  const auto is_refused = [this](const std::string& key) {
+    const auto got = post(key + "/top-up", R"({"cents": 5})", "next");
+    return got.status == 404 && got.json()["code"] == "type_mismatch"
+           && got.json()["outcome"] == "not_done"
+           && got.body.find("begins with") != std::string::npos;
+  };
+  // The node still has the old release's list, so the host refuses this one, and frees its key.
+  CHECK(is_refused("parcel:2"));
+  const auto other_type = after.cluster().name("parcel:2", "counter");
+  CHECK(eventually([&] { return after.request<int>(other_type, inc_atom::value, 1) == 1; }));
+  wallets_started = 0;
+  for (const auto* key : {"parcel:1", "parcel:3", "7", "wall", "%5B7,%22wallet%22%5D"})
+    CHECK(is_refused(key));
+  CHECK(wallets_started == 0);
+  for (const auto* key : {"wallet:ann", "%5B%22wallet%22,7%5D"})
+    CHECK(post(std::string{key} + "/top-up", R"({"cents": 5})", "k").status == 200);
+  CHECK(after.request<int>(after.cluster().name("parcel:1", "wallet"), where_atom::value) == 5);
+  CHECK(get(port, "/api/v1/members").body.find("paxtor.keys") == std::string::npos);
+}
+
+TEST_CASE("call deploy: a node does not join with a prefix that is too long") {
+  const auto configure = [](caf::actor_system_config& config, paxtor::node_options&) {
+    paxtor::add_durable_type(config, "wallet", wallet<wallet_after::top_up, wallet_after::tip>,
+                             {.call_key_prefix = std::string(65, 'w')});
+  };
+  const paxtor::testing::cluster_options options{.nodes = 0, .configure = configure};
+  CHECK_THROWS_WITH(paxtor::testing::test_cluster{options}, doctest::Contains("call_key_prefix"));
 }
 
 TEST_CASE("an error of the program has a short code, and no other error has one") {
