@@ -1,5 +1,6 @@
 // PAXTOR_MESSAGE between two releases. examples/deploy_test.cpp has the tests of the guide.
 
+#include <chrono>
 #include <cstdint>
 #include <limits>
 #include <map>
@@ -52,11 +53,16 @@ struct peek {
   int depth = 1;
 };
 struct novelty {};
+struct booking {
+  paxtor::wall_time from{};
+  std::optional<paxtor::wall_time> until{};
+};
 } // namespace named_after
 PAXTOR_MESSAGE(named_after::line, paid, pieces)
 PAXTOR_MESSAGE(named_after::basket, weight, note, level, total, sizes, lines)
 PAXTOR_MESSAGE(named_after::peek, depth)
 PAXTOR_MESSAGE(named_after::novelty)
+PAXTOR_MESSAGE(named_after::booking, from, until)
 
 namespace named_message_test {
 
@@ -135,6 +141,17 @@ TEST_CASE_FIXTURE(two_releases, "named message: the stored bytes never change") 
         == "03a383000400010fa26470616964f566706965636573"
            "050000000140000000000000009464cd753000ac368f1da5ff70782d666f726d");
 #endif
+}
+
+TEST_CASE("named message: a time is its milliseconds since 1970") {
+  const paxtor::wall_time start{std::chrono::milliseconds{1'800'000'000'123}};
+  const nlohmann::json written = named_after::booking{start, paxtor::wall_time::max()};
+  CHECK(written.dump() == R"({"from":1800000000123,"until":9223372036854775807})");
+  const auto read = written.get<named_after::booking>();
+  CHECK((read.from == start && read.until == paxtor::wall_time::max()));
+  const nlohmann::json fraction{{"from", 1.5}};
+  CHECK_THROWS_WITH((void)fraction.get<named_after::booking>(),
+                    "field 'from': its type cannot hold 1.5");
 }
 
 } // namespace named_message_test

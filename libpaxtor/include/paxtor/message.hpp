@@ -16,7 +16,8 @@
 ///
 /// Write it outside of all namespaces, with the qualified name, and before the first use. That name
 /// identifies the type on other nodes. The struct must have a default constructor, and may have up
-/// to 63 fields. Each is a type that nlohmann::json converts, or a std::optional of one.
+/// to 63 fields. Each is a type that nlohmann::json converts, a paxtor::wall_time, or a
+/// std::optional of one. A time is its milliseconds since 1970.
 // NOLINTBEGIN(bugprone-macro-parentheses): `type` names a type, and `field` a member.
 #define PAXTOR_MESSAGE(type, ...)                                                                  \
   template <>                                                                                      \

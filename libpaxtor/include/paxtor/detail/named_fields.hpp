@@ -4,6 +4,7 @@
 /// What PAXTOR_MESSAGE needs. To CAF, such a struct is one string: a CBOR map of its fields. Every
 /// file that sees the struct compiles these templates, so they leave the work to the library.
 
+#include <chrono>
 #include <cstddef>
 #include <cstdint>
 #include <optional>
@@ -68,6 +69,12 @@ inline constexpr bool is_optional_field = false;
 template <class T>
 inline constexpr bool is_optional_field<std::optional<T>> = true;
 
+/// A paxtor::wall_time is its milliseconds since 1970. That is no `adl_serializer`, because a program
+/// may have its own, which then still decides.
+template <class T>
+inline constexpr bool is_time_field =
+  std::is_same_v<T, std::chrono::sys_time<std::chrono::milliseconds>>;
+
 template <class T>
 void write_as_json(nlohmann::json& json, const void* field) {
   const auto& value = *static_cast<const T*>(field);
@@ -76,6 +83,8 @@ void write_as_json(nlohmann::json& json, const void* field) {
       write_as_json<typename T::value_type>(json, &*value);
   } else if constexpr (json_convertible<T>) {
     json = value;
+  } else if constexpr (is_time_field<T>) {
+    json = value.time_since_epoch().count();
   } else {
     static_assert(
       json_convertible<T>,
@@ -123,6 +132,10 @@ void read_from_json(const nlohmann::json& json, void* field) {
   } else if constexpr (json_convertible<T>) {
     value = json.get<T>();
     require_exact<T>(json);
+  } else if constexpr (is_time_field<T>) {
+    typename T::rep since_1970 = 0;
+    read_from_json<typename T::rep>(json, &since_1970);
+    value = T{typename T::duration{since_1970}};
   }
 }
 
