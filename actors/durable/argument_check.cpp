@@ -20,8 +20,9 @@ namespace paxtor::actors {
 
 namespace {
 
-/// Each test of a field's spelling converts the whole argument again.
-constexpr std::size_t max_respelled_fields = 64;
+/// Each test of a spelling converts the whole argument again. After the first so many, a field is
+/// tested only once, and after twice as many none is.
+constexpr std::size_t spelling_tests = 32;
 
 bool keeps_number(const nlohmann::json& sent, const nlohmann::json& taken) {
   const auto wanted = sent.get<double>();
@@ -115,8 +116,9 @@ private:
   /// A `from_json` may read "2 EUR" and "2.00 EUR" alike. But if nonsense in the place of `sent`
   /// gives the same result, then the type has not understood `sent` either.
   bool is_other_spelling(nlohmann::json& sent, const std::string& field) {
-    if (respelled_.contains(field) || respelled_.size() >= max_respelled_fields)
+    if (tests_ >= (respelled_.contains(field) ? spelling_tests : 2 * spelling_tests))
       return true;
+    ++tests_;
     auto original = std::exchange(sent, "\x01?");
     const bool is_understood = !gives_the_same();
     sent = std::move(original);
@@ -127,7 +129,8 @@ private:
 
   [[nodiscard]] bool gives_the_same() const {
     try {
-      return (*convert_)(sent_) == *taken_;
+      // As values, two NaNs would differ.
+      return json_text((*convert_)(sent_)) == json_text(*taken_);
     } catch (...) {
       return false;
     }
@@ -138,6 +141,7 @@ private:
   const json_round_trip* convert_;
   unknown_fields unknown_;
   std::set<std::string> respelled_;
+  std::size_t tests_ = 0;
 };
 
 } // namespace

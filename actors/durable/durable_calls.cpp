@@ -14,9 +14,9 @@
 #include "actors/durable/json_caller.hpp"
 #include "libpaxtor/base/cbor.hpp"
 #include "libpaxtor/base/json.hpp"
+#include "libpaxtor/base/quoted_keys.hpp"
 #include "libpaxtor/base/text.hpp"
 #include "libpaxtor/paxos/visit.hpp"
-#include "libpaxtor/session/durable/quoted_keys.hpp"
 #include "net/caf/content_hash.hpp"
 #include "net/caf/error_marks.hpp"
 #include "net/caf/user_content.hpp"
@@ -178,7 +178,7 @@ void durable_core::on_json_call(net::handler_call& call) {
   auto& sys = self_->system();
   const auto& name = call.message.get_as<std::string>(1);
   const auto& sent_key = call.message.get_as<std::string>(3);
-  const once key{session::unquoted_key(sent_key).value_or(sent_key)};
+  const once key{unquoted_key(sent_key).value_or(sent_key)};
   const auto& argument = call.message.get_as<std::string>(2);
   // The promise takes the sender, which could not read a reply that a handler sent by itself.
   held_reply answer{.promise = self_->make_response_promise(), .since = handler_began_};

@@ -125,8 +125,7 @@ std::uint64_t lasting_digest(std::string_view bytes) {
   return digest;
 }
 
-lasting_hash lasting_hash_of(caf::actor_system& sys, const caf::message& message,
-                             std::size_t first) {
+lasting_hash lasting_hash_of(caf::actor_system& sys, const content& message, std::size_t first) {
   auto form = std::to_string(caf_version / 100);
   std::string text;
   for (auto index = first; index < message.size(); ++index) {

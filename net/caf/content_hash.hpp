@@ -27,7 +27,7 @@ struct lasting_hash {
 
 /// As `content_hash`, but all builds agree on the content of a message that they find to have the
 /// same form. A user's struct has a hash only if it is empty or a PAXTOR_MESSAGE.
-[[nodiscard]] lasting_hash lasting_hash_of(caf::actor_system& sys, const caf::message& message,
+[[nodiscard]] lasting_hash lasting_hash_of(caf::actor_system& sys, const content& message,
                                            std::size_t first);
 
 /// Names the build of this program and its libraries. Another build may serialize the same message

@@ -34,7 +34,7 @@ constexpr auto category = caf::type_id_v<errc>;
 }();
 #endif
 
-/// An error of `make_app_error` is one of CAF's with three texts: this mark, the code, and the text.
+/// An error of `make_app_error` is one of CAF's with three texts: this mark, a code, and a text.
 /// So it needs no registration, and nodes of every release pass it on and can store it.
 constexpr std::string_view app_error_mark = "paxtor.app_error";
 constexpr std::size_t max_app_code_bytes = 64;

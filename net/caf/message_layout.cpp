@@ -21,7 +21,7 @@ constexpr std::size_t layout_bytes = 4;
 
 } // namespace
 
-bool is_user_type(const caf::message& message, std::size_t index) {
+bool is_user_type(const content& message, std::size_t index) {
 #if CAF_VERSION_MAJOR < 1
   return message.type(index).first == 0 && !message.match_element<once>(index);
 #else

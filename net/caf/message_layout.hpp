@@ -17,6 +17,8 @@
 #include <caf/config.hpp>
 #include <caf/message.hpp>
 
+#include "net/caf/types.hpp"
+
 namespace paxtor::net {
 
 class layout_hash {
@@ -48,7 +50,7 @@ private:
 };
 
 /// False for CAF's own types and `once`, which no release changes.
-[[nodiscard]] bool is_user_type(const caf::message& message, std::size_t index);
+[[nodiscard]] bool is_user_type(const content& message, std::size_t index);
 /// Also looks into the messages and errors within `message`.
 [[nodiscard]] bool has_user_type(const caf::message& message);
 

@@ -58,8 +58,7 @@ std::string too_long(std::size_t bytes) {
          + ": send it in parts, or send a reference to the data";
 }
 
-std::string name_of([[maybe_unused]] caf::actor_system& sys, const caf::message& what,
-                    std::size_t at) {
+std::string name_of([[maybe_unused]] caf::actor_system& sys, const content& what, std::size_t at) {
 #if CAF_VERSION_MAJOR < 1
   return sys.types().portable_name(what.type(at));
 #else

@@ -51,7 +51,7 @@ struct lost_message {
 /// As the log names them.
 [[nodiscard]] std::string names_of(caf::actor_system& sys, const caf::message& what);
 /// The same for one element.
-[[nodiscard]] std::string name_of(caf::actor_system& sys, const caf::message& what, std::size_t at);
+[[nodiscard]] std::string name_of(caf::actor_system& sys, const content& what, std::size_t at);
 
 /// For operators, who know a message by its atom or its struct: "refund, i32".
 [[nodiscard]] std::string readable_types(caf::actor_system& sys, const caf::message& what);

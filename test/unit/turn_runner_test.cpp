@@ -16,7 +16,7 @@
 #include <doctest/doctest.h>
 #include <nlohmann/json.hpp>
 
-#include "libpaxtor/session/durable/quoted_keys.hpp"
+#include "libpaxtor/base/quoted_keys.hpp"
 #include "libpaxtor/session/durable/row_names.hpp"
 
 namespace turn_runner_test {
@@ -425,7 +425,7 @@ TEST_CASE_FIXTURE(turn_world, "C6: the key of a call is the same with and withou
 
 TEST_CASE_FIXTURE(turn_world, "C16: only request_once may use a key in its form") {
   const auto key = session::drawn_keys{1}.open(&name);
-  for (const auto& sent : {key, session::other_spelling_of_key(key)})
+  for (const auto& sent : {key, other_spelling_of_key(key)})
     CHECK(
       is_refused(request("a", keyed(sent, 1, turn_cause::json_call)), call_refusal::invalid_key));
   CHECK(is<call_result::handled>(request("a", keyed(key))));

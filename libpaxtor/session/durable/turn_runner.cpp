@@ -5,7 +5,7 @@
 #include <utility>
 
 #include "libpaxtor/base/canary.hpp"
-#include "libpaxtor/session/durable/quoted_keys.hpp"
+#include "libpaxtor/base/quoted_keys.hpp"
 
 namespace paxtor::session {
 

@@ -60,11 +60,12 @@ struct sample {
   std::set<std::int8_t> sorted;
   std::unordered_set<std::string> names;
   std::map<int, fee> fees;
+  std::set<colour> colours;
   std::vector<serial> ids;
   std::vector<angle> angles;
 };
 NLOHMANN_DEFINE_TYPE_NON_INTRUSIVE_WITH_DEFAULT(sample, whole, count, real, extra, paint, pair,
-                                                list, sorted, names, fees, ids, angles)
+                                                list, sorted, names, fees, colours, ids, angles)
 
 namespace {
 
@@ -101,7 +102,7 @@ TEST_CASE("an argument that its types keep is taken") {
          R"({"extra": {"rate": 0.10000000149011612}, "sorted": [3, -1, 2]})",
          R"({"names": ["a", "c", "b"], "fees": [[2, {"rate": 0.1}], [1, {"cents": 5}]]})",
          R"({"ids": ["007", "+8"], "angles": [0.1, 7.7, 13.3, 33.3, 52.52, 101.9, 359.9]})",
-         R"({"angles": [1, 3, 7, 15, 30, 60, 120, 359]})",
+         R"({"angles": [1, 3, 7, 15, 30, 60, 120, 359], "colours": ["blue", "red"]})",
        }) {
     CAPTURE(text);
     CHECK(refusal_of(text) == "");
@@ -126,6 +127,7 @@ TEST_CASE("an argument that its types change is refused, with the field's name")
     {R"({"whole": 9223372036854775808})", "'whole': its type cannot hold 9223372036854775808"},
     {R"({"real": 9007199254740993})", "'real': its type cannot hold 9007199254740993"},
     {R"({"ids": ["007"], "paint": "Blue"})", R"('paint': its type cannot hold "Blue")"},
+    {R"({"colours": ["blue", "green"]})", R"('colours': its type cannot hold "green")"},
     {R"({"paint": 1})", "'paint': its type cannot hold 1"},
     {R"({"pair": [1, 2, 2]})", "'pair': its type keeps only 2 of the 3 elements"},
     {R"({"list": [1, 261, 7]})", "'list': its type cannot hold 261"},
@@ -136,6 +138,17 @@ TEST_CASE("an argument that its types change is refused, with the field's name")
   };
   for (const auto& [text, why] : refusals)
     CHECK_MESSAGE(refusal_of(text).ends_with("field " + why), refusal_of(text));
+}
+
+TEST_CASE("a long list of other spellings costs few conversions, and hides no later change") {
+  const json sent{{"ids", std::vector<std::string>(1000, "007")}, {"paint", "green"}};
+  int conversions = 0;
+  const auto convert = [&conversions](const json& value) {
+    ++conversions;
+    return json(value.get<sample>());
+  };
+  CHECK(find_changed_value(sent, convert(sent), convert, unknown_fields::refuse).has_value());
+  CHECK(conversions < 100);
 }
 
 TEST_CASE("unknown fields can be ignored, and changed values cannot") {

@@ -69,8 +69,8 @@ inline constexpr bool is_optional_field = false;
 template <class T>
 inline constexpr bool is_optional_field<std::optional<T>> = true;
 
-/// A paxtor::wall_time is its milliseconds since 1970. That is no `adl_serializer`, because a program
-/// may have its own, which then still decides.
+/// A paxtor::wall_time is its milliseconds since 1970. That is no `adl_serializer`, because a
+/// program may have its own, which then still decides.
 template <class T>
 inline constexpr bool is_time_field =
   std::is_same_v<T, std::chrono::sys_time<std::chrono::milliseconds>>;

@@ -8,7 +8,7 @@
 #include <string>
 #include <string_view>
 
-namespace paxtor::session {
+namespace paxtor {
 
 /// None: `text` is not such a string, so it is the key itself.
 [[nodiscard]] std::optional<std::string> unquoted_key(std::string_view text);
@@ -16,4 +16,4 @@ namespace paxtor::session {
 /// The key with quotes if `text` has none, and without them if it has.
 [[nodiscard]] std::string other_spelling_of_key(std::string_view text);
 
-} // namespace paxtor::session
+} // namespace paxtor

@@ -1,8 +1,8 @@
-#include "libpaxtor/session/durable/quoted_keys.hpp"
+#include "libpaxtor/base/quoted_keys.hpp"
 
 #include <utility>
 
-namespace paxtor::session {
+namespace paxtor {
 
 std::optional<std::string> unquoted_key(std::string_view text) {
   if (text.size() < 2 || !text.starts_with('"') || !text.ends_with('"'))
@@ -30,4 +30,4 @@ std::string other_spelling_of_key(std::string_view text) {
   return quoted + '"';
 }
 
-} // namespace paxtor::session
+} // namespace paxtor
