@@ -1,14 +1,11 @@
 #pragma once
 
 /// \file
-/// A host lists tags among its types: its schemas, calls and interfaces, and whether it reads
-/// extended cells. The leader must report the calls there, because nodes of 0.3.0 look for them.
-/// So the node that asks removes the tags before a user sees the list.
+/// A host lists the calls that it offers as tags among its types. The leader must report them there,
+/// because nodes of 0.3.0 look for them. So the node that asks removes them before a user sees the
+/// list. Entries such as `account@2` stay: the manual explains them, and scripts may read them.
 
 #include <chrono>
-#include <cstdint>
-#include <map>
-#include <string>
 
 #include <caf/actor_system.hpp>
 #include <caf/expected.hpp>
@@ -17,13 +14,6 @@
 
 namespace paxtor::actors {
 
-/// The highest schema that a host reads, by durable type.
-using type_schemas = std::map<std::string, std::uint64_t>;
-
-/// REQUIRES: the node still has its tags.
-[[nodiscard]] type_schemas schemas_read_by(const node_report& host);
-
-/// Leaves only actor types in the `types` of each node.
 [[nodiscard]] member_list without_type_tags(member_list nodes);
 
 /// As cluster::members, but it keeps the tags, and blocks. It is defined beside that function's

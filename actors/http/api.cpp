@@ -14,6 +14,7 @@
 
 #include "actors/common/typed_time.hpp"
 #include "actors/http/call_route.hpp"
+#include "actors/http/change_stream.hpp"
 #include "actors/http/event_stream.hpp"
 #include "actors/http/key_lists.hpp"
 #include "actors/http/state_view.hpp"
@@ -42,6 +43,8 @@ int status_of(errc code) {
   switch (code) {
     case errc::invalid:
       return 400;
+    case errc::forbidden:
+      return 403;
     case errc::timed_out:
       return 504;
     case errc::not_joined:
@@ -98,7 +101,8 @@ std::string read_page(const request& from, list_options& out) {
   out.deadline = question_patience;
   out.type = parameter(from, "type");
   out.tag = parameter(from, "tag");
-  for (const auto& [name, flag] : {std::pair{"waited", &out.waited}, {"warnings", &out.warnings}}) {
+  for (const auto& [name, flag] :
+       {std::pair{"waited", &out.waited}, {"warnings", &out.warnings}, {"values", &out.values}}) {
     const auto text = parameter(from, name);
     *flag = text == "1";
     if (!text.empty() && text != "0" && text != "1")
@@ -186,8 +190,9 @@ const api::route api::routes[] = {
   {"types", "", "", &api::types},
   {"entries", "BUCKET", "bucket prefix after limit", &api::entries},
   {"buckets", "", "prefix after limit", &api::buckets},
-  {"states", "", "kind prefix after limit type tag warnings", &api::states},
+  {"states", "", "kind prefix after limit type tag warnings values", &api::states},
   {"state", "KEY", "key kind", &api::state},
+  {"changes", "", "type prefix key after", &api::changes},
   {"search", "", "prefix after limit", &api::search},
   {"largest", "", "kind prefix after limit type", &api::largest},
   {"why", "KEY", "key", &api::why},
@@ -306,6 +311,22 @@ reply api::state(const std::string& key, const request& what) {
       return found ? shown(view_of_state(*found))
                    : refusal(404, "no " + to_string(kind) + " with this key has a saved state");
     });
+}
+
+// The server bounds these requests, because each may stay as a stream.
+reply api::changes(const std::string&, const request& what) {
+  follow_options which{parameter(what, "type"), parameter(what, "prefix")};
+  if (what.query.contains("key"))
+    which.key = key::from_user(parameter(what, "key"));
+  which.after = what.last_event_id.empty() ? parameter(what, "after") : what.last_event_id;
+  change_stream feed{sys_, door_, which};
+  const auto& page = feed.first_page();
+  // An EventSource comes back only after a 503.
+  if (page.error != errc::none)
+    return refusal(page.ended ? status_of(page.error) : 503, page.problem);
+  if (!what.wants_events)
+    return shown(page);
+  return {200, "text/event-stream", {}, std::move(feed)};
 }
 
 // Each list is a range of keys, so the cost does not depend on how many keys there are.

@@ -77,6 +77,7 @@ private:
   [[nodiscard]] reply buckets(const std::string& rest, const request& what);
   [[nodiscard]] reply states(const std::string& rest, const request& what);
   [[nodiscard]] reply state(const std::string& key, const request& what);
+  [[nodiscard]] reply changes(const std::string& rest, const request& what);
   [[nodiscard]] reply search(const std::string& rest, const request& what);
   [[nodiscard]] reply largest(const std::string& rest, const request& what);
   [[nodiscard]] reply why(const std::string& key, const request& what);

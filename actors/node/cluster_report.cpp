@@ -58,8 +58,7 @@ split_by_rights(const member_list& list, const voter_set& all) {
   std::vector<std::string> without;
   for (const auto& member : list.members)
     if (member.open && std::ranges::count(all.voters, member.node, &voter_status::node) > 0)
-      (member.labels.contains(require_operator_label) ? with : without)
-        .push_back(member.node);
+      (member.labels.contains(require_operator_label) ? with : without).push_back(member.node);
   return {with, without};
 }
 
@@ -114,12 +113,8 @@ caf::expected<members_report> ask_members(caf::actor_system& sys, const cluster&
   members_report report;
   if (auto failure = receive_into(report.voters, asker.voters(self, wait)))
     return failure;
-  auto tagged = members_with_type_tags(sys, asker, options.patience);
-  if (!tagged)
-    return tagged.error();
-  for (const auto& member : tagged->members)
-    report.schemas[member.session] = schemas_read_by(member);
-  report.nodes = without_type_tags(std::move(*tagged));
+  if (auto failure = receive_into(report.nodes, asker.members(self, wait)))
+    return failure;
   if (options.is_command)
     std::erase_if(report.nodes.members, [name = asker.node_name()](const node_report& member) {
       return member.node == name;
@@ -170,8 +165,6 @@ caf::expected<status_report> ask_status(caf::actor_system& sys, const cluster& a
 
 void to_json(nlohmann::json& out, const members_report& report) {
   out = report.nodes;
-  for (auto& member : out["members"])
-    member["schemas"] = report.schemas.at(member.at("session").get<std::uint64_t>());
   const nlohmann::json voters = report.voters;
   for (const auto* field : {"voters", "standbys", "needs_token_floor_above"})
     out[field] = voters.at(field);

@@ -7,7 +7,6 @@
 #include <chrono>
 #include <cstddef>
 #include <cstdint>
-#include <map>
 #include <string>
 #include <vector>
 
@@ -16,8 +15,6 @@
 #include <nlohmann/json_fwd.hpp>
 
 #include <paxtor/cluster.hpp>
-
-#include "actors/durable/type_tags.hpp"
 
 namespace paxtor::actors {
 
@@ -35,8 +32,6 @@ struct report_options {
 
 struct members_report {
   member_list nodes;
-  /// For each of `nodes`, by its session.
-  std::map<std::uint64_t, type_schemas> schemas;
   voter_set voters;
   /// From the hellos of other nodes: outdated --voters lists, and other clusters of the same name.
   std::vector<std::string> warnings;

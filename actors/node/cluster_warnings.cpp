@@ -71,7 +71,7 @@ std::vector<std::string>
 stuck_warnings(const std::map<std::string, key_warnings::stuck_senders>& by_cause) {
   constexpr std::size_t max_causes = 10;
   std::vector<std::pair<std::string, key_warnings::stuck_senders>> causes{by_cause.begin(),
-                                                                         by_cause.end()};
+                                                                          by_cause.end()};
   std::ranges::stable_sort(causes, {}, [](const auto& cause) { return cause.second.count; });
   std::vector<std::string> lines;
   for (std::size_t i = 0; i < causes.size(); ++i) {

@@ -125,7 +125,7 @@ TEST_CASE_FIXTURE(purses, "http calls: a node without the types lists the calls,
   CHECK(calls[1]["example"].is_null());
   CHECK(calls[2] == json::parse(R"({"type": "purse", "call": "pay", "hosts": ["n1", "n2"],
                                     "example": {"cents": 0, "note": ""}})"));
-  CHECK(get(port, "/api/v1/members").body.find("purse@") == std::string::npos);
+  CHECK(get(port, "/api/v1/members").body.find("@paxtor") == std::string::npos);
 
   CHECK(post("purse/ann/pay", R"({"cents": 5})").body == "{\"outcome\":\"done\",\"reply\":5}\n");
   CHECK(post("purse/ann/add", R"([2, "\u001b"])").json()["reply"].is_null());

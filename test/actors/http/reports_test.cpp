@@ -8,12 +8,8 @@
 #include <paxtor/durable.hpp>
 #include <paxtor/testing.hpp>
 
-#include "actors/durable/json_request.hpp"
-#include "actors/durable/type_tags.hpp"
 #include "actors/node/cluster_report.hpp"
 #include "libpaxtor/base/cbor.hpp"
-#include "libpaxtor/registry/cell.hpp"
-#include "libpaxtor/registry/interface_codes.hpp"
 #include "test/actors/http/web.hpp"
 
 namespace http_reports_test {
@@ -38,26 +34,8 @@ void add_meter(caf::actor_system_config& config, paxtor::node_options& options) 
 
 } // namespace
 
-TEST_CASE("reports: each kind of tag is removed, and a type that only looks like one stays") {
-  using namespace paxtor::registry;
-  paxtor::member_list nodes;
-  nodes.members.emplace_back().types = {extended_cells_tag,
-                                        "42",
-                                        "cart",
-                                        "cart@",
-                                        schema_tag("cart", 12),
-                                        "cart@eu",
-                                        paxtor::actors::call_tag("cart", "add", R"("a@1")"),
-                                        interface_tag("cart", "abcd"),
-                                        "shop@2",
-                                        schema_tag("shop@2", 0)};
-  CHECK(paxtor::actors::without_type_tags(nodes).members[0].types
-        == names{"42", "cart", "cart@", "cart@eu", "shop@2"});
-  CHECK(paxtor::actors::schemas_read_by(nodes.members[0])
-        == paxtor::actors::type_schemas{{"cart", 12}, {"shop@2", 0}});
-}
-
-TEST_CASE("reports: users see only a node's actor types, and its calls are still offered") {
+TEST_CASE(
+  "reports: users see only a node's actor types and schemas, and its calls are still offered") {
   paxtor::testing::test_cluster cluster{{.configure = add_meter}};
   auto& voter = cluster.node("v1");
   const auto port = http_port(voter.cluster());
@@ -65,11 +43,10 @@ TEST_CASE("reports: users see only a node's actor types, and its calls are still
   const auto members = wait<paxtor::member_list>(voter.cluster().members(self)).value.members;
   const auto host = std::ranges::find(members, "n1", &paxtor::node_report::node);
   REQUIRE(host != members.end());
-  CHECK(host->types == names{"meter"});
+  CHECK(host->types == names{"meter", "meter@1"});
   const auto listed = get(port, "/api/v1/members").json().at("members");
   const auto& served = listed.at(static_cast<std::size_t>(host - members.begin()));
-  CHECK(served.at("types") == names{"meter"});
-  CHECK(served.at("schemas") == json{{"meter", 1}});
+  CHECK(served.at("types") == names{"meter", "meter@1"});
   CHECK(get(port, "/api/v1/calls").json().at("calls").at(0).at("hosts") == names{"n1", "n2"});
 }
 
