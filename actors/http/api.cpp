@@ -319,7 +319,7 @@ reply api::changes(const std::string&, const request& what) {
   if (what.query.contains("key"))
     which.key = key::from_user(parameter(what, "key"));
   which.after = what.last_event_id.empty() ? parameter(what, "after") : what.last_event_id;
-  change_stream feed{sys_, door_, which};
+  change_stream feed{sys_, door_, which, what.wants_events};
   const auto& page = feed.first_page();
   // An EventSource comes back only after a 503.
   if (page.error != errc::none)

@@ -7,6 +7,8 @@
 #include <caf/after.hpp>
 #include <nlohmann/json.hpp>
 
+#include <paxtor/error.hpp>
+
 #include "libpaxtor/base/json.hpp"
 #include "libpaxtor/base/text.hpp"
 
@@ -26,10 +28,15 @@ std::string event_of_page(const change_list& page) {
 
 // The actor is hidden: an actor system that ends does not wait for it.
 change_stream::change_stream(caf::actor_system& sys, const cluster& node,
-                             const follow_options& options)
+                             const follow_options& options, bool streams)
     : reader_(std::make_shared<caf::scoped_actor>(sys, true)) {
   node.follow(*reader_, options);
-  (*reader_)->receive([this](change_list& page) { first_ = std::move(page); });
+  (*reader_)->receive([this, streams](change_list& page) -> caf::result<void> {
+    first_ = std::move(page);
+    if (streams)
+      return caf::unit;
+    return make_error(errc::invalid, "one page was enough");
+  });
 }
 
 std::optional<change_list> change_stream::wait_for_page() {

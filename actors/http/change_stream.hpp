@@ -19,8 +19,10 @@ namespace paxtor::http {
 /// has taken the last one. Copies share the feed.
 class change_stream {
 public:
-  /// Waits for the first page, or for the error in its place.
-  change_stream(caf::actor_system& sys, const cluster& node, const follow_options& options);
+  /// Waits for the first page, or for the error in its place. Without `streams`, the feed ends
+  /// there, so the leader makes no second page.
+  change_stream(caf::actor_system& sys, const cluster& node, const follow_options& options,
+                bool streams);
 
   /// REQUIRES: nothing has been written yet.
   [[nodiscard]] const change_list& first_page() const { return first_; }

@@ -124,6 +124,9 @@ struct writer : recorded_log {
       return erase(name);
     if (pick < 14)
       return log(reap{random.between(1, 3)});
+    // A stop moves a cell's stamp, and keeps its version.
+    if (pick >= 92)
+      return log(control{real.from(real.caller), key(name), control_action::stop, {}});
     if (pick < 18) {
       save cmd{real.from(real.caller), state_kind::lock, key(name), {}, {}, true};
       cmd.parts["value"] = blob{std::string(random.below(2), 'l')};
@@ -349,6 +352,47 @@ TEST_CASE("D9: a page is bounded, whatever has changed and however little of it 
   CHECK(one.read(w.applied(), w.log, 1).empty());
   CHECK(one.current);
   CHECK(reader{}.read(w.applied(), w.log, 1000).size() < 6);
+}
+
+TEST_CASE("D9: the follower of a large map gets its value although a stop has moved its stamp") {
+  one_voter w;
+  w.log.put("hall", "seats", 1, 9000);
+  w.log.save_state("hall");
+  reader one{{.key = key("hall").text()}};
+  (void)w.news_for(one);
+  for (const char* name : {"hall", "a", "b", "c"})
+    w.log.save_state(name);
+  w.log.log(control{w.log.real.from(w.log.real.caller), key("hall"), control_action::stop, {}});
+  w.merge();
+  CHECK(one.catch_up(w.applied(), w.log, 1) == R"(singleton "hall"; )");
+}
+
+TEST_CASE("D9: the follower of a large map looks at no other row while it keeps up") {
+  one_voter w;
+  w.log.put("hall", "seats", 1, 9000);
+  w.log.save_state("hall");
+  reader one{{.key = key("hall").text()}};
+  (void)w.news_for(one);
+  for (int i = 0; i < 200; ++i) {
+    w.log.save_state("k" + std::to_string(i));
+    if (i == 100)
+      w.merge();
+  }
+  w.log.put("hall", "seats", 2, 10);
+  w.log.save_state("hall");
+  CHECK(one.read(w.applied(), w.log, 2000).size() == 2);
+  CHECK(one.current);
+  // No page is made on a thread that must not wait.
+  CHECK(effort(query{query_changes{one.filter}}) >= effort_of_reading);
+}
+
+TEST_CASE("D9: a page of an import cannot give a state another type") {
+  writer log;
+  log.save_state("a", "job");
+  save page{log.real.from(log.real.caller), state_kind::singleton, key("a"), {}, {}, true};
+  page.type = "task";
+  page.schema = 1;
+  CHECK(log.real.ask(page).code == status::type_mismatch);
 }
 
 TEST_CASE("D9: a prefix also finds the arrays that begin with it") {

@@ -63,6 +63,14 @@ kept_cell decode_stored(const term& key, const cell_row& row, bool with_parts) {
   return std::move(*kept);
 }
 
+/// False: the visitor has had enough.
+bool visit_in_order(std::vector<changed_row>& rows, const row_position& from,
+                    const std::function<bool(const changed_row&)>& visit) {
+  std::ranges::sort(rows, {}, &changed_row::position);
+  return std::ranges::all_of(
+    rows, [&](const changed_row& row) { return row.position < from || visit(row); });
+}
+
 } // namespace
 
 // -- parts ----------------------------------------------------------------------------------------
@@ -281,11 +289,26 @@ void cell_cache::scan_unmerged_changes(const row_position& from,
     }
     for (; part != parts.end() && stamp_of_part(*part) == stamp; ++part)
       rows.push_back({{stamp, (*part)->key}, nullptr, *part});
-    std::ranges::sort(rows, {}, &changed_row::position);
-    for (const auto& row : rows)
-      if (row.position >= from && !visit(row))
-        return;
+    if (!visit_in_order(rows, from, visit))
+      return;
   }
+}
+
+void cell_cache::scan_changes_of(const term& name, const row_position& from,
+                                 const std::function<bool(const changed_row&)>& visit) const {
+  const auto pos = map_of(state_kind::singleton).find(name);
+  const auto* held = pos != map_of(state_kind::singleton).end() ? &pos->second : nullptr;
+  if (held == nullptr || !held->unmerged || !held->kept
+      || (held->stored_stamp.value >= from.number && !canary("KEY_FEED_SKIPS_STORE")))
+    return scan_changes(from, visit);
+  const auto& kept = *held->kept;
+  std::vector<changed_row> rows{
+    {{held->stamp.value, row_key(state_kind::singleton, name.text())}, &kept}};
+  for (const auto& prefix : {owner_row_key(kept.spill), part_row_key(kept.spill, {})})
+    for (const auto* part : spilled_.unmerged_with(prefix))
+      if (part->stamp.value >= from.number)
+        rows.push_back({{part->stamp.value, part->key}, nullptr, part});
+  visit_in_order(rows, from, visit);
 }
 
 bool cell_cache::knows_erasures_from(std::uint64_t entry) const {
@@ -367,6 +390,7 @@ std::optional<term> cell_cache::owner_of(index spill) {
 void cell_cache::set_owner(index spill, const term* key, index stamp) {
   // The first spill of a cell must not wait for the disk.
   const bool is_new = key != nullptr && spill == stamp;
+  reads_ += !is_new && stored_upto_.valid() && !spilled_.is_unmerged(owner_row_key(spill)) ? 1 : 0;
   const auto before = spilled_.find(is_new ? nullptr : store_in_use(), owner_row_key(spill));
   if (before.erased() == (key != nullptr))
     replace_part(before, stamp, key != nullptr ? blob{key->text()} : blob{});
@@ -397,6 +421,8 @@ void cell_cache::edit(state_kind kind, const term& key, index stamp,
     for_each_timer(key, *held.kept, &timer_queue::remove);
   }
   change(held.kept);
+  if (!held.unmerged)
+    held.stored_stamp = held.stamp;
   held.stamp = stamp;
   held.has_parts = true;
   if (held.kept) {
@@ -433,6 +459,8 @@ void cell_cache::on_merged(index upto, bool any_rows) {
     auto& [key, held] = *(next++)->second;
     if (held.stamp <= upto || canary("UNMERGED_CELLS_LEAVE"))
       account(key, held, false);
+    else
+      held.stored_stamp = upto;
   }
 }
 
@@ -539,6 +567,7 @@ bool cell_cache::load_section(const cell_section& section) {
     const auto kind = kind_of_row(row.key);
     auto& [key, held] = *insert(kind, key_of_row(row.key));
     held.stamp = row.stamp;
+    held.stored_stamp = stored_upto_;
     held.kept = cell_of_row(row, true);
     if (held.kept) {
       held.kept->awake = kind == state_kind::singleton && is_awake_(key);

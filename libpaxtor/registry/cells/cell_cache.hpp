@@ -74,6 +74,10 @@ public:
   /// The visitor returns whether to go on, and may call the functions that only read.
   void scan_changes(const row_position& from,
                     const std::function<bool(const changed_row&)>& visit) const;
+  /// The same, but it leaves out the rows of other cells if this singleton's changes since `from`
+  /// are all in memory. REQUIRES: it has a spill.
+  void scan_changes_of(const term& name, const row_position& from,
+                       const std::function<bool(const changed_row&)>& visit) const;
   /// Whether each row that this entry or a later one has erased is still known.
   [[nodiscard]] bool knows_erasures_from(std::uint64_t entry) const;
   /// The first cell in this order; null if there is none. It lives until the next change.
@@ -141,6 +145,8 @@ private:
     /// None: it was erased, or the store was asked for it in vain.
     std::optional<kept_cell> kept;
     index stamp;
+    /// While it is unmerged: the store has no row of it with a higher stamp that is not hidden.
+    index stored_stamp;
     bool has_parts = true;
     bool unmerged = false;
     /// What it adds to `unmerged_bytes_` or `cached_bytes_`.

@@ -60,7 +60,7 @@ private:
 
   // Each function that returns a bool returns whether it has come to its end.
 
-  /// Looks at no other row unless a spill has changed, so an idle follower of a key costs no scan.
+  /// A thousand followers of single keys must not cost a thousand scans of all changes.
   [[nodiscard]] bool read_one_key() {
     const auto key = term::from_canonical(filter_.key);
     const auto* kept = source_.cells.find(state_kind::singleton, key, true);
@@ -70,8 +70,9 @@ private:
         add_erasure(key);
       return true;
     }
-    if (!from.next_key && from.has_key && kept->content.version.value < from.next_change.number)
+    if (!from.next_key && from.has_key && kept->content.version <= from.since)
       return true;
+    only_spill_ = kept->spill;
     if (kept->spill.valid())
       return read_rows();
     add_whole_row(key, *kept);
@@ -159,7 +160,7 @@ private:
   [[nodiscard]] bool read_changes() {
     bool done = true;
     const auto from = page_.next.next_change;
-    source_.cells.scan_changes(from, [&](const changed_row& row) {
+    const auto visit = [&](const changed_row& row) {
       if (room_ == 0) {
         page_.next.next_change = row.position;
         return done = false;
@@ -172,7 +173,11 @@ private:
       else if (kind_of_row(row.position.key) == state_kind::singleton)
         read_cell_change(index{row.position.number}, key_of_row(row.position.key), row.kept);
       return true;
-    });
+    };
+    if (only_spill_.valid())
+      source_.cells.scan_changes_of(term::from_canonical(filter_.key), from, visit);
+    else
+      source_.cells.scan_changes(from, visit);
     return done;
   }
 
@@ -196,6 +201,8 @@ private:
     if (!names_owner && !is_followed_row(name_of_part(row)))
       return;
     const auto spill = spill_of_row(row.key);
+    if (only_spill_.valid() && spill != only_spill_)
+      return;
     const auto& [key, kept] = owner_of(spill);
     if (kept == nullptr)
       return;
@@ -306,6 +313,8 @@ private:
   feed_page page_;
   /// Of the last `continue_change`.
   index stamp_;
+  /// With `feed_filter::key`: the spill of that singleton.
+  index only_spill_;
   std::map<index, spill_owner> owners_;
   std::map<std::string, cell_parts> marks_;
 };

@@ -166,6 +166,10 @@ refusal cells::write(index at, std::uint64_t now_ms, const registry::save& cmd,
                                      : "the key has no state"};
 
   auto after = outline_after(before, cmd, source);
+  // D9: a follower of the new type would never get the rows that stay.
+  if (level_ >= feed_level && cmd.by_operator && !cmd.replace && exists
+      && after.type != before.type)
+    return {status::type_mismatch, "this page has another type than the state that it continues"};
   const bool for_feed = level_ >= feed_level && !canary("CELL_ROW_HIDES_CHANGES");
   const bool had_spill = after.spill.valid();
   auto spills = plan_parts(at, before, cmd, after, cache_, for_feed && had_spill);

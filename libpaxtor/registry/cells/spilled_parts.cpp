@@ -113,6 +113,14 @@ void spilled_parts::for_each_unmerged(const std::function<void(const cell_row&)>
     visit(held.row);
 }
 
+std::vector<const cell_row*> spilled_parts::unmerged_with(const std::string& prefix) const {
+  std::vector<const cell_row*> rows;
+  for (auto next = unmerged_.lower_bound(prefix);
+       next != unmerged_.end() && next->first.starts_with(prefix); ++next)
+    rows.push_back(&next->second.row);
+  return rows;
+}
+
 void spilled_parts::replace(const cell_row& before, index stamp, const blob& bytes, bool merges,
                             cell_totals& totals) {
   if (!before.erased()) {

@@ -11,6 +11,7 @@
 #include <map>
 #include <string>
 #include <string_view>
+#include <vector>
 
 #include "libpaxtor/registry/cell_store.hpp"
 #include "libpaxtor/registry/cells/cell_section.hpp"
@@ -52,6 +53,8 @@ public:
   void scan(const cell_store* store, const cell_limits& limits, std::string_view prefix,
             std::string from, bool with_parts, const visitor& visit) const;
   void for_each_unmerged(const std::function<void(const cell_row&)>& visit) const;
+  /// The unmerged rows whose keys begin so, erased ones too.
+  [[nodiscard]] std::vector<const cell_row*> unmerged_with(const std::string& prefix) const;
   /// The unmerged rows, in the order of their stamps.
   [[nodiscard]] const std::list<const cell_row*>& by_stamp() const { return by_stamp_; }
 

@@ -18,7 +18,7 @@ bool may_read(const cell_cache& cache, const Command& cmd) {
   else if constexpr (requires { cmd.from, cmd.name; })
     return !std::is_same_v<Command, forget>
            && (cache.needs_read(state_kind::singleton, cmd.name)
-               || (std::is_same_v<Command, control>
+               || ((std::is_same_v<Command, control> || std::is_same_v<Command, singleton_exited>)
                    && cache.has_spill(state_kind::singleton, cmd.name)));
   // These place any singletons, or count alarms.
   else if constexpr (requires { cmd.from; })
@@ -41,12 +41,6 @@ std::uint64_t machine::effort(const query& what) const {
   if (state != nullptr
       && (cache.needs_read(state->kind, state->key) || cache.has_spill(state->kind, state->key)))
     return effort_of_reading;
-  if (const auto* feed = std::get_if<query_changes>(&what)) {
-    const auto key = term::from_canonical(feed->filter.key);
-    if (feed->filter.key.empty() || cache.needs_read(state_kind::singleton, key)
-        || cache.has_spill(state_kind::singleton, key))
-      return effort_of_reading;
-  }
   return registry::effort(what);
 }
 
@@ -64,6 +58,8 @@ std::uint64_t effort(const query& what) {
           type,
           query_why> || std::is_same_v<type, query_history> || std::is_same_v<type, query_counts>)
         return max_listed;
+      else if constexpr (std::is_same_v<type, query_changes>)
+        return effort_of_reading;
       // What does not fit is looked at, too.
       else if constexpr (requires { x.prefix; })
         return max_listed;
