@@ -189,6 +189,7 @@ void detail::register_durable_type(caf::actor_system_config& cfg, const std::str
     type.idle_ms = options.idle->count();
   for (const auto& [call, offer] : options.calls)
     type.calls[call] = example_argument(offer);
+  type.call_key_prefix = options.call_key_prefix;
   actors::note_durable_type(cfg, name, type);
   net::add_factory(cfg, name,
                    [jobs, shared = std::make_shared<const durable_options>(std::move(options)),

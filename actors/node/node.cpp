@@ -380,6 +380,9 @@ caf::error node::start(net::parking_unit* unit, const std::function<void()>& sta
     for (const auto& [type, settings] : durable_types(*sys_))
       for (const auto& [call, example] : settings.calls)
         setup.info.types.push_back(call_tag(type, call, example));
+  for (const auto& [type, settings] : durable_types(*sys_))
+    if (hosts_singletons_ && !settings.call_key_prefix.empty())
+      setup.info.types.push_back(key_prefix_tag(type, settings.call_key_prefix));
   if (hosts_singletons_ && !durable_types(*sys_).empty()
       && setup.info.types.size() < registry::max_types_per_node)
     setup.info.types.emplace_back(registry::extended_cells_tag);
