@@ -203,8 +203,8 @@ bool calm::all_probed() {
   }
   bool result = true;
   for (const auto& [one, id] : ids) {
-    // Probe, observer, audit and trials have the patience each, and say what they have not got.
-    const auto said = answer(*one, id, 4 * options_.patience + std::chrono::seconds{20});
+    // Probe, observer, audit, trials and readers have the patience each, and say what they lack.
+    const auto said = answer(*one, id, 5 * options_.patience + std::chrono::seconds{20});
     if (!said.is_object()) {
       stuck_.push_back(one->life() + " does not answer what it is asked");
       result = false;

@@ -69,6 +69,7 @@ int check(const arguments& args) {
   report result;
   const auto all = read_folder(args.folder);
   result.found = judge(all);
+  judge_feed(args.folder, all, result);
   result.available = measure(all, 2 * args.storm.ttl);
   result.machines = "from records";
   print(result, args.json);

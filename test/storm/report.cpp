@@ -97,6 +97,9 @@ std::string text_of(const report& all) {
   for (const auto& [word, count] : found.outcomes)
     outcomes += (outcomes.empty() ? "" : ", ") + number(count) + " " + word;
   line("payments       " + outcomes);
+  line("feed           " + number(all.feed.readers) + " readers were current at "
+       + number(all.feed.moments) + " moments, " + number(all.feed.in_unrest)
+       + " of them in an unrest");
   line("availability   seconds with a grant: " + share(windows.granted, windows.windows)
        + "; with a majority that had settled: " + share(windows.should_granted, windows.should));
   line("longest wait   " + fixed(ms(windows.longest_wait) / 1000, 1)
@@ -145,6 +148,10 @@ nlohmann::json json_of(const report& all) {
     {"entries", found.entries},
     {"bank",
      {{"transfers", found.transfers}, {"audits", found.audits}, {"outcomes", found.outcomes}}},
+    {"feed",
+     {{"readers", all.feed.readers},
+      {"moments", all.feed.moments},
+      {"in_unrest", all.feed.in_unrest}}},
     {"calls", all.calls},
     {"failed_requests", all.failed_requests},
     {"relayed_bytes", all.relayed_bytes},

@@ -9,6 +9,7 @@
 
 #include <nlohmann/json.hpp>
 
+#include "test/storm/moments.hpp"
 #include "test/storm/windows.hpp"
 #include "test/support/processes/judge.hpp"
 
@@ -34,6 +35,8 @@ struct report {
   /// Why disks cannot be rolled back whole here; empty: they can.
   std::string no_disk;
   verdict found;
+  /// Its findings are also in `found`.
+  moments_verdict feed;
   availability available;
   std::uint64_t failed_requests = 0;
   std::uint64_t calls = 0;

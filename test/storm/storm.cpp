@@ -4,6 +4,7 @@
 #include <csignal>
 #include <filesystem>
 #include <iostream>
+#include <iterator>
 
 #include <poll.h>
 
@@ -112,7 +113,9 @@ private:
     calm now{crew_, options_};
     const bool rested = now.come_to_rest();
     take(now);
-    report_.found = judged(crew_.read(tools::boot_now()), now);
+    const auto all = crew_.read(tools::boot_now());
+    report_.found = judged(all, now);
+    judge_feed(options_.work, all, report_);
     say("  calm: " + std::to_string(report_.found.ownerships)
         + " ownerships until now, at rest after " + tools::show_duration(now.took()));
     report_.longest_calm =
@@ -147,6 +150,7 @@ private:
     crew_.end();
     const auto all = crew_.read({});
     auto found = judged(all, last);
+    judge_feed(options_.work, all, report_);
     // What was wrong in an earlier calm stays wrong.
     found.wrong.insert(found.wrong.end(), report_.found.wrong.begin(), report_.found.wrong.end());
     std::sort(found.wrong.begin(), found.wrong.end());
@@ -160,6 +164,9 @@ private:
       for (const auto& [word, count] : report_.found.outcomes)
         if (count == 0)
           report_.stuck.push_back("no payment of the bank had the outcome " + word);
+    if (options_.length >= length_for_all_outcomes && report_.status() == clean
+        && crew_.crashes().empty() && report_.feed.in_unrest == 0)
+      report_.stuck.emplace_back("no reader of the feed was current in an unrest");
     report_.available = measure(all, 2 * options_.ttl);
     report_.crashes = crew_.crashes();
     crew_.count(report_);
@@ -199,6 +206,15 @@ history read_folder(const std::string& folder, std::optional<boot_time> now) {
       reader.read_worker(entry.path().stem().string(), lines_of(entry.path().string()));
   reader.read_events(lines_of(folder + "/events"));
   return reader.finish(now);
+}
+
+void judge_feed(const std::string& folder, const history& all, report& out) {
+  std::vector<std::string> lines;
+  for (const auto& entry : fs::directory_iterator{folder})
+    if (entry.path().extension() == ".feed")
+      std::ranges::move(lines_of(entry.path().string()), std::back_inserter(lines));
+  out.feed = judge_moments(lines, all.unrest);
+  out.found.wrong.insert(out.found.wrong.end(), out.feed.wrong.begin(), out.feed.wrong.end());
 }
 
 } // namespace paxtor::storm

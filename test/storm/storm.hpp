@@ -43,4 +43,7 @@ struct storm_options {
 /// Judges what a storm left in `folder`.
 [[nodiscard]] history read_folder(const std::string& folder, std::optional<boot_time> now = {});
 
+/// Judges the records of the feed's readers in `folder`, and adds the result to `out`.
+void judge_feed(const std::string& folder, const history& all, report& out);
+
 } // namespace paxtor::storm

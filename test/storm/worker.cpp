@@ -2,6 +2,7 @@
 
 #include <cerrno>
 #include <cstring>
+#include <filesystem>
 #include <iostream>
 #include <memory>
 #include <optional>
@@ -15,6 +16,7 @@
 #include "test/storm/contest.hpp"
 #include "test/storm/deadly.hpp"
 #include "test/storm/probe.hpp"
+#include "test/storm/readers.hpp"
 #include "test/storm/singleton.hpp"
 #include "test/storm/teller.hpp"
 #include "test/storm/trials.hpp"
@@ -61,7 +63,9 @@ public:
         args_(args),
         strict_(strict),
         write_(std::move(write)),
-        contest_(node, args.author, write_) {}
+        contest_(node, args.author, write_),
+        readers_(node, args.author, beside_records("shared-copy"),
+                 writer_to(beside_records(args.author + ".feed"))) {}
 
   void run() {
     std::string line;
@@ -76,6 +80,10 @@ public:
   }
 
 private:
+  [[nodiscard]] std::string beside_records(const std::string& name) const {
+    return std::filesystem::path{args_.records}.replace_filename(name);
+  }
+
   json take(const json& order) {
     const auto op = order.value("op", "");
     if (op == "go") {
@@ -112,6 +120,8 @@ private:
     if (result["failed"].empty())
       run_trials(node_, args_.records + ".gate",
                  std::chrono::milliseconds{order["patience_ms"].get<int>()}, result);
+    if (result["failed"].empty())
+      readers_.probe(std::chrono::milliseconds{order["patience_ms"].get<int>()}, result);
     return result;
   }
 
@@ -157,6 +167,7 @@ private:
   const bool strict_;
   const line_writer write_;
   contest contest_;
+  feed_readers readers_;
   bool working_ = false;
   std::unique_ptr<tools::steady_load> load_;
   std::unique_ptr<callers> callers_;
