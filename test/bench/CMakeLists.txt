@@ -18,7 +18,7 @@ paxtor_precompiled(paxtor_processes CAF)
 paxtor_unity(paxtor_processes)
 paxtor_quickly_compiled(paxtor_processes)
 
-paxtor_program(paxtor-bench SOURCES ${bench} ${nodes} LINK paxtor_processes)
+paxtor_program(paxtor-bench SOURCES ${bench} ${nodes} LINK paxtor_processes SQLite::SQLite3)
 paxtor_quickly_compiled(paxtor-bench)
 target_compile_definitions(paxtor-bench PRIVATE PAXTOR_VERSION="${PROJECT_VERSION}")
 # Beside paxtor, which looks for it there; and nodes look for their guardian.

@@ -404,7 +404,8 @@ Example:
   paxtor bench leader --store sqlite
   paxtor bench distance
   paxtor bench recovery --locks 100000
-  paxtor bench scale --part names)");
+  paxtor bench scale --part names
+  paxtor bench follow --part latency,lag)");
   app.callback([args, &line, &app] {
     if (!line.chosen)
       line.chosen = [args] { return run_bench(*args); };
@@ -447,6 +448,7 @@ Example:
   add_bench_shell(app, line);
   add_bench_recovery(app, line);
   add_bench_scale(app, line);
+  add_bench_follow(app, line);
 }
 
 } // namespace paxtor::tools

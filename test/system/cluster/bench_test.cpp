@@ -79,6 +79,30 @@ TEST_CASE("bench: each part of scale comes to its end, and says what one item co
                                  "passivate", "sleepers", "state", "waiters"});
 }
 
+TEST_CASE("bench: each part of follow gives its figures, and leaves no file") {
+  const marked mark;
+  const scratch files;
+  const auto result = mark.run({"bench", "follow", "--seconds", "0.3", "--rounds", "1", "--keys",
+                                "200", "--followers", "10", "--dir", files.file(""), "--json"},
+                               {}, 5 * in_time);
+  REQUIRE_MESSAGE(result.status == 0, result.err);
+  auto json = result.json();
+  CHECK(json["latency"]["count"] > 0);
+  CHECK(json["lag"]["first_half"]["p50_us"] > 0);
+  CHECK(json["lag"]["second_half"]["p50_us"] > 0);
+  for (const char* part : {"rate", "stalled"}) {
+    CHECK(json[part]["ratio"] > 0);
+    CHECK(json[part]["with"]["voter_us_per_save"] > 0);
+    CHECK(json[part]["with"]["voter_bytes"] > 0);
+  }
+  CHECK(json["rate"]["without"]["reader_cores"] == 0);
+  CHECK(json["rate"]["with"]["reader_cores"] > 0);
+  REQUIRE(json["copy"].size() == 2);
+  CHECK(json["copy"][0]["keys"] == 20);
+  CHECK(json["copy"][1]["keys"] == 200);
+  CHECK(empty(files));
+}
+
 TEST_CASE("bench: shell times whole commands in turn, and stops at one that fails") {
   const marked mark;
   const auto result =
