@@ -14,7 +14,6 @@
 #include "actors/durable/json_caller.hpp"
 #include "libpaxtor/base/cbor.hpp"
 #include "libpaxtor/base/json.hpp"
-#include "libpaxtor/base/quoted_keys.hpp"
 #include "libpaxtor/base/text.hpp"
 #include "libpaxtor/paxos/visit.hpp"
 #include "net/caf/content_hash.hpp"
@@ -178,7 +177,8 @@ void durable_core::on_json_call(net::handler_call& call) {
   auto& sys = self_->system();
   const auto& name = call.message.get_as<std::string>(1);
   const auto& sent_key = call.message.get_as<std::string>(3);
-  const once key{unquoted_key(sent_key).value_or(sent_key)};
+  // As it was sent: a handler may pass it on, and one of 0.3.0 has done so in that spelling.
+  const once key{sent_key};
   const auto& argument = call.message.get_as<std::string>(2);
   // The promise takes the sender, which could not read a reply that a handler sent by itself.
   held_reply answer{.promise = self_->make_response_promise(), .since = handler_began_};

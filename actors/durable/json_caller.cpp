@@ -64,6 +64,9 @@ json_result result_of_call_reply(std::uint32_t kind, std::uint32_t number,
     case json_reply_kind::value:
       return {200, call_outcome::done, text};
     case json_reply_kind::error:
+      // A host of 0.3.0 says so of a reply that it has lost. That is no refusal by the handler.
+      if (number != app_error_number && net::is_lost_reply_text(text))
+        return {500, call_outcome::done, text};
       return {422, call_outcome::done, text,
               number == app_error_number ? text.substr(0, text.find(':'))
                                          : name_of_call_error(code)};

@@ -358,6 +358,7 @@ TEST_CASE("D9: the follower of a large map gets its value although a stop has mo
   one_voter w;
   w.log.put("hall", "seats", 1, 9000);
   w.log.save_state("hall");
+  w.merge();
   reader one{{.key = key("hall").text()}};
   (void)w.news_for(one);
   for (const char* name : {"hall", "a", "b", "c"})
@@ -371,6 +372,7 @@ TEST_CASE("D9: the follower of a large map looks at no other row while it keeps 
   one_voter w;
   w.log.put("hall", "seats", 1, 9000);
   w.log.save_state("hall");
+  w.merge();
   reader one{{.key = key("hall").text()}};
   (void)w.news_for(one);
   for (int i = 0; i < 200; ++i) {

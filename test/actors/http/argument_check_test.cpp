@@ -49,6 +49,14 @@ struct fee {
 };
 NLOHMANN_DEFINE_TYPE_NON_INTRUSIVE_WITH_DEFAULT(fee, cents, rate)
 
+struct line {
+  std::string sku;
+  int qty = 1;
+  colour paint = colour::red;
+  bool operator<(const line& other) const { return sku < other.sku; }
+};
+NLOHMANN_DEFINE_TYPE_NON_INTRUSIVE_WITH_DEFAULT(line, sku, qty, paint)
+
 struct sample {
   std::int64_t whole = 0;
   std::uint64_t count = 0;
@@ -63,9 +71,11 @@ struct sample {
   std::set<colour> colours;
   std::vector<serial> ids;
   std::vector<angle> angles;
+  std::set<line> lines;
 };
 NLOHMANN_DEFINE_TYPE_NON_INTRUSIVE_WITH_DEFAULT(sample, whole, count, real, extra, paint, pair,
-                                                list, sorted, names, fees, colours, ids, angles)
+                                                list, sorted, names, fees, colours, ids, angles,
+                                                lines)
 
 namespace {
 
@@ -95,15 +105,17 @@ TEST_CASE("an argument's double may have any precision, and a key's only the sho
 }
 
 TEST_CASE("an argument that its types keep is taken") {
-  for (const auto* text : {
-         R"({"whole": -9223372036854775808, "count": 18446744073709551615, "paint": "blue"})",
-         R"({"real": 1.2345678901234568e+18, "extra": {"cents": 2.0, "rate": 0.1}})",
-         R"({"real": 1e300, "extra": {"rate": 0.100000001}, "absent": null})",
-         R"({"extra": {"rate": 0.10000000149011612}, "sorted": [3, -1, 2]})",
-         R"({"names": ["a", "c", "b"], "fees": [[2, {"rate": 0.1}], [1, {"cents": 5}]]})",
-         R"({"ids": ["007", "+8"], "angles": [0.1, 7.7, 13.3, 33.3, 52.52, 101.9, 359.9]})",
-         R"({"angles": [1, 3, 7, 15, 30, 60, 120, 359], "colours": ["blue", "red"]})",
-       }) {
+  for (
+    const auto* text : {
+      R"({"whole": -9223372036854775808, "count": 18446744073709551615, "paint": "blue"})",
+      R"({"real": 1.2345678901234568e+18, "extra": {"cents": 2.0, "rate": 0.1}})",
+      R"({"real": 1e300, "extra": {"rate": 0.100000001}, "absent": null})",
+      R"({"extra": {"rate": 0.10000000149011612}, "sorted": [3, -1, 2]})",
+      R"({"names": ["a", "c", "b"], "fees": [[2, {"rate": 0.1}], [1, {"cents": 5}]]})",
+      R"({"extra": {"rate": 0.3333333333333333}, "lines": [{"qty": 2, "sku": "b"}, {"sku": "a"}]})",
+      R"({"ids": ["007", "+8"], "angles": [0.1, 7.7, 13.3, 33.3, 52.52, 101.9, 359.9]})",
+      R"({"angles": [1, 3, 7, 15, 30, 60, 120, 359], "colours": ["blue", "red"]})",
+    }) {
     CAPTURE(text);
     CHECK(refusal_of(text) == "");
   }
@@ -118,8 +130,7 @@ TEST_CASE("an argument that its types change is refused, with the field's name")
     {R"({"extra": {"rate": 1e39}})", "'extra': field 'rate': its type cannot hold 1e+39"},
     {R"({"extra": {"rate": 1e-60}})", "'extra': field 'rate': its type cannot hold 1e-60"},
     {R"({"extra": {"rate": 16777217}})", "'extra': field 'rate': its type cannot hold 16777217"},
-    {R"({"extra": {"rate": 1234567.89}})",
-     "'extra': field 'rate': its type cannot hold 1234567.89"},
+    {R"({"whole": -9223372036854775810})", "'whole': its type cannot hold -9.223372036854776e+18"},
     {R"({"extra": {"cent": 1}})", "'extra': there is no field 'cent'"},
     {R"({"list": [{"a": 1}, 1e-999]})",
      "'list': the number 1e-999 cannot be represented exactly; round it, or send it as a text"},
@@ -149,6 +160,15 @@ TEST_CASE("a long list of other spellings costs few conversions, and hides no la
   };
   CHECK(find_changed_value(sent, convert(sent), convert, unknown_fields::refuse).has_value());
   CHECK(conversions < 100);
+}
+
+TEST_CASE("a long set in another order hides no change") {
+  json sent;
+  for (int i = 999; i > 800; --i)
+    sent["lines"].push_back({{"sku", std::to_string(i)}, {"paint", i % 2 == 0 ? "red" : "blue"}});
+  CHECK(refusal_of(sent.dump()) == "");
+  sent["lines"].back()["paint"] = "green";
+  CHECK(refusal_of(sent.dump()) == R"(field 'lines': field 'paint': its type cannot hold "green")");
 }
 
 TEST_CASE("unknown fields can be ignored, and changed values cannot") {
