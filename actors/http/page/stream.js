@@ -54,14 +54,17 @@ function inTime(promise, limit) {
 
 /// Follows the events of `path` while the page is seen. `on.events(list)`: some that came together;
 /// `on.state(state, detail)`: "open", "broken" (then it tries again), "resting" after a flood.
-export function follow(path, on) {
-  let last = '';
+/// `after`: the id of the last event seen. `lock`: of all windows, only one at a time has a stream
+/// with this name, because they share six connections. Returns a function that ends the stream.
+export function follow(path, on, {after = '', lock = null} = {}) {
+  const ended = new AbortController();
+  let last = after;
   let errors = 0;
   let timer = 0;
   let current = null;
 
   const read = async stop => {
-    const headers = last ? {'Last-Event-ID': last} : {};
+    const headers = {Accept: 'text/event-stream', ...(last && {'Last-Event-ID': last})};
     const answer = await fetch(path, {headers, signal: stop.signal, cache: 'no-store'});
     if (!answer.ok) throw new Error(`status ${answer.status}`);
     errors = 0;
@@ -72,6 +75,7 @@ export function follow(path, on) {
     let seen = 0;
     for (;;) {
       const {value, done} = await inTime(reader.read(), deadAfter);
+      stop.signal.throwIfAborted();
       if (done) return 'ended';
       const events = parser.push(value);
       last = parser.lastId || last;
@@ -88,14 +92,20 @@ export function follow(path, on) {
     }
   };
 
+  // Browsers have locks only on loopback and with HTTPS.
+  const readInTurn = stop =>
+    lock && navigator.locks
+      ? navigator.locks.request(lock, {signal: stop.signal}, () => read(stop))
+      : read(stop);
+
   const run = async () => {
     clearTimeout(timer);
-    if (current || document.hidden) return;
+    if (current || document.hidden || ended.signal.aborted) return;
     const stop = new AbortController();
     current = stop;
     let wait = 0;
     try {
-      const how = await read(stop);
+      const how = await readInTurn(stop);
       wait = how === 'flood' ? restAfterFlood : pause(1000, ++errors);
       on.state(how === 'flood' ? 'resting' : 'broken', 'the node ended the connection');
     } catch (error) {
@@ -109,14 +119,17 @@ export function follow(path, on) {
     timer = setTimeout(run, wait);
   };
 
-  document.addEventListener('visibilitychange', () => {
-    if (!document.hidden) {
-      run();
-    } else if (current) {
-      const stop = current;
-      current = null;
-      stop.abort();
-    }
+  const close = () => {
+    current?.abort();
+    current = null;
+  };
+
+  document.addEventListener('visibilitychange', () => (document.hidden ? close() : run()), {
+    signal: ended.signal,
   });
   run();
+  return () => {
+    ended.abort();
+    close();
+  };
 }
