@@ -30,8 +30,8 @@ constexpr std::size_t partner_comparisons = 1'000'000;
 bool keeps_number(const nlohmann::json& sent, const nlohmann::json& taken) {
   const auto wanted = sent.get<double>();
   const auto kept = taken.get<double>();
-  // The library takes -1 for equal to the highest unsigned number. The parser has made an integer of
-  // every whole number that fits one.
+  // The library takes -1 for equal to the highest unsigned number. The parser has made an integer
+  // of every whole number that fits one.
   if (!taken.is_number_float())
     return !sent.is_number_float() && sent == taken && (wanted < 0) == (kept < 0);
   // A type that converts units there and back may miss the last bits. A large integer must not.

@@ -245,7 +245,7 @@ function savedState(state) {
       state.stuck && fact('Stuck', el('bdi', {class: 'bad-text'}, visible(state.stuck))),
       state.receipts > 0 && fact('Remembers', plural(state.receipts, 'idempotency key')),
     ),
-    valueView(path, state.kind),
+    valueView(path, state.kind, state.version),
   );
 }
 

@@ -125,7 +125,7 @@ TEST_CASE_FIXTURE(wallets, "call deploy: another release tells a repeat from a d
   for (const auto* key : {"k", R"("k")"})
     CHECK(post("wallet:ann/top-up", R"({ "cents":5.0 })", key).json()["reply"] == 5);
   CHECK(post("wallet:ann/top-up", R"({"cents": 1})", R"("")").status == 400);
-  CHECK(post("wallet:ann/key", "0", R"("plain")").json()["reply"] == "plain");
+  CHECK(post("wallet:ann/key", "0", R"("plain")").json()["reply"] == R"("plain")");
   CHECK(post("wallet:ann/get", "", "read").json()["reply"] == 5);
 }
 
