@@ -168,8 +168,8 @@ verdict cell_model::saved(index at, const registry::save& command, const ownersh
     all_[key] = after;
   const auto value = after.content.parts.find("value");
   changes_.push_back({at, key, value != after.content.parts.end() ? value->second : blob{},
-                      after.content.alarm_ms, command.by_operator, command.grant, 0,
-                      command.parts});
+                      after.content.alarm_ms, command.by_operator, command.grant, 0, command.parts,
+                      after.content, after.type});
   return {};
 }
 
@@ -232,7 +232,11 @@ void cell_model::expire_if_due(index at, const cell_key& key) {
     all_.erase(key);
   else
     all_[key] = cell;
-  changes_.push_back({.at = at, .key = key, .expired_ms = reaped_ms_});
+  changes_.push_back({.at = at,
+                      .key = key,
+                      .expired_ms = reaped_ms_,
+                      .content = find(key).content,
+                      .type = cell.type});
 }
 
 void cell_model::erase_if_ordered(index at, const cell_key& key) {

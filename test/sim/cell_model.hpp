@@ -37,6 +37,9 @@ struct cell_change {
   std::uint64_t expired_ms = 0;
   /// The parts that a save has named.
   registry::cell_parts written{};
+  /// The whole cell afterwards. It has no version if it is erased.
+  registry::cell content{};
+  std::string type{};
 };
 
 /// Judges the registry's cells entry by entry. It is naive, and shares no code with the registry.

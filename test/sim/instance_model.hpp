@@ -120,6 +120,8 @@ private:
   [[nodiscard]] bool uses_rows();
   [[nodiscard]] deed_id record(row_checker::deed done);
   void check_map();
+  /// As an erase of the state does. It keeps the row of the last deed.
+  void clear_all_maps();
   void change_rows(turn_id before);
   void spoil_rows();
   void open_inbox();

@@ -3,8 +3,11 @@
 #include <chrono>
 #include <memory>
 #include <string>
+#include <string_view>
 #include <utility>
 #include <vector>
+
+#include <nlohmann/json.hpp>
 
 #include "libpaxtor/session/durable/row_names.hpp"
 #include "test/sim/instance_model.hpp"
@@ -20,12 +23,20 @@ namespace {
 using deed_kind = row_checker::deed::kind;
 
 const std::string simulated_map = session::prefix_of_map("m");
+/// Runs with `feed` also have the map "m2". The rows of both maps begin so.
+constexpr std::string_view simulated_maps = "map:m";
 
 /// The body of a poison message has this padding. Its handler always fails.
 constexpr std::size_t poison_padding = 7;
 
 deed_id deed_of_request(const session::outgoing_message& message) {
   return std::stoull(message.answer_id);
+}
+
+/// The feed shows only rows whose names have real keys.
+std::string name_of_simulated_row(const knobs& how, std::uint64_t number) {
+  return how.feed ? *session::name_of_row(number < 6 ? "m" : "m2", number)
+                  : simulated_map + std::to_string(number);
 }
 
 } // namespace
@@ -58,10 +69,20 @@ void instance_model::spoil_rows() {
 void instance_model::check_map() {
   row_checker::map_content found;
   for (const auto& [name, row] : turns_.rows().table().all())
-    if (name.starts_with(simulated_map))
+    if (name.starts_with(simulated_maps))
       found.emplace(name, row.content.view());
   wrong_if(found != all_.rows.map_after(memory_.state), "state is kept",
            "begins with another map than that of turn " + std::to_string(memory_.state));
+}
+
+void instance_model::clear_all_maps() {
+  auto& rows = turns_.rows();
+  const auto* last = rows.table().find(deed_row);
+  const auto deed = last != nullptr ? last->content : blob{};
+  rows.clear(registry::map_prefix);
+  if (!deed.empty())
+    (void)rows.put(deed_row, deed);
+  (void)rows.set_tag("");
 }
 
 void instance_model::change_rows(turn_id before) {
@@ -70,16 +91,22 @@ void instance_model::change_rows(turn_id before) {
   const bool changes = !memory_.erased && uses_rows();
   if (changes)
     turns_.use_rows();
-  if (memory_.erased || (changes && random_.chance(10))) {
-    rows.clear(simulated_map);
+  if (memory_.erased && all_.how.feed) {
+    clear_all_maps();
     expected.clear();
+  } else if (memory_.erased || (changes && random_.chance(10))) {
+    rows.clear(simulated_map);
+    std::erase_if(expected, [](const auto& row) { return row.first.starts_with(simulated_map); });
   }
+  if (changes && all_.how.feed && random_.chance(10))
+    (void)rows.set_tag("turn " + std::to_string(memory_.state));
   for (auto left = changes ? random_.between(1, 4) : 0; left > 0; --left) {
-    const auto name = simulated_map + std::to_string(random_.below(8));
+    const auto name = name_of_simulated_row(all_.how, random_.below(8));
     const auto pick = random_.below(100);
     if (pick < 40) {
       // Two large ones do not fit into the cell's own row.
-      const auto content = value_of_turn(memory_.state, random_.chance(30) ? 4000 : 0);
+      const auto content =
+        value_of_turn(memory_.state, random_.chance(all_.how.feed ? 60 : 30) ? 4000 : 0);
       (void)rows.put(name, content);
       expected[name] = content.view();
     } else if (pick < 50) {

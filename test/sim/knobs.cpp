@@ -243,6 +243,14 @@ void knobs::add_state() {
   add_new_builds();
 }
 
+void knobs::add_feed() {
+  feed = true;
+  new_build_percent = 100;
+  rows_percent = std::max(rows_percent, 60U);
+  erase_weight += 10;
+  state_fault_every /= 2;
+}
+
 void knobs::add_new_builds() {
   if (new_build_percent != 0)
     return;
@@ -290,6 +298,8 @@ std::string knobs::problem() const {
     return "store_fault_every_us is above 0";
   if (state && state_fault_every <= duration{0})
     return "state_fault_every_us is above 0";
+  if (feed && !state)
+    return "feed needs state";
   if (keys == 0 || names == 0 || snapshot_entries == 0 || slots_kept == 0 || effect_bytes == 0
       || reaped_at_once == 0)
     return "keys, names, snapshot_entries, slots_kept, effect_bytes and reaped_at_once are above 0";

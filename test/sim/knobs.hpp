@@ -156,6 +156,8 @@ struct knobs {
   unsigned batch_rows = 1;
   unsigned erased_rows = 0;
   duration cell_io_max{};
+  /// D9: readers follow the feed of changes. It follows from the seed's number: see knobs_of.
+  bool feed = false;
 
   // Options that change across restarts (S8, B1, B2).
   /// Of the lives of processes draw their options anew: a ttl from `ttl` to `longest_ttl()`, and
@@ -192,6 +194,9 @@ struct knobs {
 
   /// Makes this a run with saved state. That needs feature level 1, and callers of singletons.
   void add_state();
+  /// Makes this a run with readers of the feed, and with much for them to read.
+  /// REQUIRES: `add_state` was called.
+  void add_feed();
   /// Makes sure that some builds have a feature level above 0.
   void add_new_builds();
 
@@ -301,6 +306,7 @@ void knobs::each(Self& self, F&& f) {
   f("batch_rows", self.batch_rows);
   f("erased_rows", self.erased_rows);
   f("cell_io_max_us", self.cell_io_max);
+  f("feed", self.feed);
   f("new_options_percent", self.new_options_percent);
   f("level_1", self.level_1);
   f("level_2_percent", self.level_2_percent);

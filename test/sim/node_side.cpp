@@ -154,7 +154,10 @@ void node_side::completed(const session::completion& outcome) {
 void node_side::on_notice(session::node_notice news) {
   std::visit(cases{
                [this](const session::completion& x) { completed(x); },
-               [this](const session::save_result& x) { actors_->states().on_result(x); },
+               [this](const session::save_result& x) {
+                 all_.feed.acknowledged(home_.cluster(), x.version);
+                 actors_->states().on_result(x);
+               },
                [this](const session::load_result& x) { actors_->states().on_result(x); },
                // Proofs go straight to the voters here: see `guardian`.
                [](const session::nothing_to_release&) {},
@@ -178,7 +181,7 @@ void node_side::on_notice(session::node_notice news) {
                  lost_session_ = lost_session_ || (x.session.valid() && !leaving());
                },
                [this](const session::observed& x) { actors_->observed(x.report); },
-               [](const session::followed&) {},
+               [this](const session::followed& x) { all_.followed(x); },
                [](const session::settings_ignored&) {},
                [this](const session::session_left&) {
                  all_.note(0, home_.name() + " has left");

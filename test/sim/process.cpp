@@ -60,6 +60,8 @@ void process::on_durable(const paxos::write& what) {
   for (const auto& change : cluster->log.take_cell_changes()) {
     all_.judge.hear(all_.states.saved(cluster->id, change));
     all_.judge.hear(all_.rows.saved(cluster->id, change));
+    if (all_.how.feed)
+      all_.feed.saved(cluster->id, change);
   }
 }
 

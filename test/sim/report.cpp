@@ -97,6 +97,10 @@ std::string summary(const stats& all, std::size_t findings, double seconds) {
          + " messages and jobs given up, " + n(all.clock_jumps) + " jumps of wall clocks, "
          + n(all.cell_writes) + " writes of cell stores, " + n(all.cell_copies)
          + " copies of them, " + n(all.repairs) + " repairs\n";
+  out += "feed: " + n(all.feed_pages) + " pages, " + n(all.feed_moments) + " of them current, "
+         + n(all.feed_resets) + " resets, " + n(all.feed_erases) + " erases, " + n(all.feed_clears)
+         + " clears, " + n(all.feed_spills) + " changes of spilled singletons, "
+         + n(all.feed_refusals) + " refusals below level 3\n";
   out += "checked: " + n(all.grants) + " grants (" + n(all.overlaps_exempted)
          + " overlaps of a frozen owner), " + n(all.requests) + " requests, " + n(all.slots_chosen)
          + " slots, " + n(all.images_compared) + " registry images, " + n(all.durability_checked)

@@ -38,8 +38,13 @@ std::string knobs_of(const run_options& options, knobs& out) {
   bool with_state = options.seed > 1000 && options.seed % 5 == 4;
   for (const auto& [name, value] : options.differs.set)
     with_state = name == "state" ? value == "1" : with_state;
-  if (with_state)
+  bool with_feed = with_state && options.seed > 100'000 && options.seed % 4 >= 2;
+  for (const auto& [name, value] : options.differs.set)
+    with_feed = name == "feed" ? value == "1" : with_feed;
+  if (with_state || with_feed)
     out.add_state();
+  if (with_feed)
+    out.add_feed();
   out.sharing = options.seed > 100'000 && options.seed % 3 == 0;
   for (const auto& [name, value] : options.differs.set)
     out.sharing = name == "sharing" ? value == "1" : out.sharing;

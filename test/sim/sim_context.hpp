@@ -13,11 +13,13 @@
 #include "libpaxtor/base/ids.hpp"
 #include "libpaxtor/paxos/config.hpp"
 #include "libpaxtor/session/durable/delivery.hpp"
+#include "libpaxtor/session/node/feed_followers.hpp"
 #include "libpaxtor/session/wire/lease_options.hpp"
 #include "test/sim/checkers.hpp"
 #include "test/sim/cluster_records.hpp"
 #include "test/sim/event_queue.hpp"
 #include "test/sim/exclusion_checker.hpp"
+#include "test/sim/feed_checker.hpp"
 #include "test/sim/journal.hpp"
 #include "test/sim/knobs.hpp"
 #include "test/sim/mail.hpp"
@@ -115,6 +117,7 @@ struct sim_context {
   outcome_checker outcomes;
   state_checker states;
   row_checker rows;
+  feed_checker feed;
   std::map<state_checker::place, std::vector<instance_inbox>> inboxes;
   cluster_records clusters;
   network net;
@@ -139,6 +142,9 @@ struct sim_context {
 
   /// Called when a pledge or a formation has become durable in the store of this process.
   std::function<void(process&, const paxos::write_formation&)> formation_stored;
+
+  /// Called when a node answers a reader of the feed.
+  std::function<void(const session::followed&)> followed;
 
   /// All faults have ended: actors come to an end and no new ones start.
   bool calm = false;

@@ -59,6 +59,15 @@ struct stats {
   std::uint64_t alarms = 0;
   std::uint64_t row_effects = 0;
   std::uint64_t requests_given_up = 0;
+  std::uint64_t feed_pages = 0;
+  /// Pages that were current.
+  std::uint64_t feed_moments = 0;
+  std::uint64_t feed_resets = 0;
+  std::uint64_t feed_erases = 0;
+  std::uint64_t feed_clears = 0;
+  /// Changes of singletons whose rows are spilled.
+  std::uint64_t feed_spills = 0;
+  std::uint64_t feed_refusals = 0;
 
   /// Calls `f(name, number)` for each.
   template <class Self, class F>
@@ -115,6 +124,13 @@ struct stats {
     f("alarms", self.alarms);
     f("row_effects", self.row_effects);
     f("requests_given_up", self.requests_given_up);
+    f("feed_pages", self.feed_pages);
+    f("feed_moments", self.feed_moments);
+    f("feed_resets", self.feed_resets);
+    f("feed_erases", self.feed_erases);
+    f("feed_clears", self.feed_clears);
+    f("feed_spills", self.feed_spills);
+    f("feed_refusals", self.feed_refusals);
   }
 };
 

@@ -51,7 +51,8 @@ world::world(const run_options& options, const knobs& how)
       // Not from random_, so that runs that start formed draw as if there were no joining.
       site_(all_, processes_, generator_of(~options.seed)),
       store_faults_(all_, processes_, site_, generator_of(~options.seed).fork()),
-      state_faults_(all_, processes_, generator_of(~options.seed).fork().fork()) {
+      state_faults_(all_, processes_, generator_of(~options.seed).fork().fork()),
+      readers_(all_, generator_of(~options.seed).fork().fork().fork()) {
   all_.story.keep(options.keep_lines);
   all_.story.follow(options.follow);
   build();
@@ -141,6 +142,8 @@ void world::unrest(std::uint64_t steps) {
   operator_.start();
   if (all_.how.state)
     state_faults_.start();
+  if (all_.how.feed)
+    readers_.start();
   while (!all_.judge.closed() && all_.events.executed() < steps && !all_.events.empty())
     all_.events.run_next();
 }
@@ -236,6 +239,8 @@ std::string world::missing_progress() {
     return sessions;
   if (auto alarm = state_faults_.missing(state, first->wall_ms()); !alarm.empty())
     return alarm;
+  if (auto reader = readers_.missing(); !reader.empty())
+    return reader;
   auto held = held_keys(state);
   if (!held.empty())
     return "keys are held by owners that are no more: " + held;

@@ -5,6 +5,7 @@
 #include <vector>
 
 #include "test/sim/faults.hpp"
+#include "test/sim/feed_readers.hpp"
 #include "test/sim/finding.hpp"
 #include "test/sim/guardian.hpp"
 #include "test/sim/hearsay.hpp"
@@ -88,6 +89,7 @@ private:
   site_operator site_;
   store_faults store_faults_;
   state_faults state_faults_;
+  feed_readers readers_;
 };
 
 } // namespace paxtor::sim

@@ -120,6 +120,26 @@ TEST_CASE("world: runs with saved state do what they are for") {
   CHECK(all.cell_copies > 2);
 }
 
+TEST_CASE("world: readers of the feed meet every kind of change") {
+  install_check_handler();
+  run_options options;
+  options.steps = 10'000;
+  options.differs.set = {{"feed", "1"}};
+  stats all;
+  for (options.seed = 1; options.seed <= 30; ++options.seed) {
+    const auto result = run(options);
+    INFO("seed ", options.seed, ": ", explain(result, "paxtor-sim"));
+    CHECK(!result.found);
+    add(all, result.counts);
+  }
+  CHECK(all.feed_moments > 500);
+  CHECK(all.feed_pages > all.feed_moments + 200);
+  CHECK(all.feed_resets > 50);
+  CHECK(all.feed_erases > 10);
+  CHECK(all.feed_clears > 3);
+  CHECK(all.feed_spills > 50);
+}
+
 TEST_CASE("world: runs that join lose their stores in each way, and recover") {
   install_check_handler();
   run_options options;
