@@ -8,7 +8,7 @@ set(for_commands "/(.*_commands?|job_state|owners|query|runnable|state_[a-z]*|su
 list(FILTER commands INCLUDE REGEX "${for_commands}")
 list(REMOVE_ITEM shared ${commands})
 add_library(paxtor_tools STATIC ${shared})
-target_link_libraries(paxtor_tools PUBLIC paxtor_actors CLI11::CLI11 PRIVATE paxtor_options)
+target_link_libraries(paxtor_tools PUBLIC paxtor_actors CLI11::CLI11 PRIVATE paxtor_options SQLite::SQLite3)
 paxtor_precompiled(paxtor_tools CAF)
 paxtor_unity(paxtor_tools)
 

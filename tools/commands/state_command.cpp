@@ -50,6 +50,7 @@ struct state_args : query_args {
   bool warnings = false;
   bool overdue = false;
   bool no_host = false;
+  bool values = false;
   std::size_t largest = 0;
   // erase
   std::optional<std::uint64_t> if_version;
@@ -75,7 +76,8 @@ list_options filter_of(const state_args& args) {
   return {.prefix = args.prefix.value_or(""),
           .type = args.type.value_or(""),
           .tag = args.tag.value_or(""),
-          .warnings = args.warnings};
+          .warnings = args.warnings,
+          .values = args.values};
 }
 
 state_source open_source(const state_args& args, std::chrono::milliseconds patience) {
@@ -130,15 +132,24 @@ int run_state_get(const state_args& args, std::chrono::milliseconds patience) {
   return exit_ok;
 }
 
-void print_states(const std::vector<stored_state>& states, bool as_json) {
-  table out{{"KIND", "KEY", "TYPE", ">SIZE", "SAVED", "ALARM", "PROBLEM", "TAG"}};
+void print_states(const std::vector<stored_state>& states, const state_args& args) {
+  std::vector<std::string> headings{"KIND",  "KEY",   "TYPE",    ">SIZE",
+                                    "SAVED", "ALARM", "PROBLEM", "TAG"};
+  if (args.values)
+    headings.emplace_back("VALUE");
+  table out{std::move(headings)};
   for (const auto& state : states) {
-    if (as_json)
+    if (args.given.json) {
       std::cout << json_line(state) << '\n';
-    else
-      out.add({to_string(state.kind), state.key, show(state.type), show_size(state.bytes),
-               state.at ? show_time(*state.at) : "-", first_alarm(state) ? show_alarm(state) : "-",
-               show(state.problem.empty() ? warning_of(state) : state.problem), show(state.tag)});
+      continue;
+    }
+    std::vector<std::string> cells(
+      {to_string(state.kind), state.key, show(state.type), show_size(state.bytes),
+       state.at ? show_time(*state.at) : "-", first_alarm(state) ? show_alarm(state) : "-",
+       show(state.problem.empty() ? warning_of(state) : state.problem), show(state.tag)});
+    if (args.values)
+      cells.push_back(state.value);
+    out.add(std::move(cells));
   }
   if (!out.empty())
     out.print(std::cout);
@@ -153,20 +164,23 @@ int run_state_list(const state_args& args, std::chrono::milliseconds patience) {
   const auto take = [&](const std::vector<stored_state>& page) {
     for (const auto& state : page)
       if ((!args.overdue || (!state.stopped && is_overdue(first_alarm(state))))
-          && (!args.no_host || !state.problem.empty()))
+          && (!args.no_host || !state.problem.empty())) {
         rows.push_back(state);
+        if (!args.given.json)
+          rows.back().value = shortened(state.value);
+      }
     found = found || !rows.empty();
     if (args.largest > 0) {
       std::ranges::stable_sort(rows, std::greater{}, &stored_state::bytes);
       rows.resize(std::min(rows.size(), args.largest));
-    } else if (rows.size() >= registry::max_listed) {
-      print_states(std::exchange(rows, {}), args.given.json);
+    } else if (args.given.json || rows.size() >= registry::max_listed) {
+      print_states(std::exchange(rows, {}), args);
     }
     return std::cout.good();
   };
   for (const auto kind : chosen_kinds(args))
     source.for_each_page(kind, filter_of(args), false, take);
-  print_states(rows, args.given.json);
+  print_states(rows, args);
   if (!found && !args.given.json)
     mention(args.overdue || args.no_host || args.warnings ? "no singleton has this problem"
                                                           : "no saved state found");
@@ -446,6 +460,8 @@ void add_state_readers(CLI::App& group, command_line& line) {
                   "only keys near their size limit, or with a stuck message");
     sub->add_flag("--overdue", args->overdue, "only singletons whose alarm is overdue");
     sub->add_flag("--no-host", args->no_host, "only singletons that no node can run");
+    sub->add_flag("--values", args->values,
+                  "also print each value; only --json has long ones whole");
     sub->add_option("--largest", args->largest, "only the N largest states")
       ->type_name("N")
       ->check(CLI::Range(1, 10'000));
@@ -540,11 +556,11 @@ Example:
 } // namespace
 
 void add_state_command(CLI::App& app, command_line& line) {
-  auto* group =
-    app.add_subcommand("state", "Show, erase, export or import the state of singletons and locks");
+  auto* group = app.add_subcommand("state", "Show, follow, erase, export or import saved state");
   group->require_subcommand(1);
   group->footer("Example:\n  paxtor state list");
   add_state_readers(*group, line);
+  add_follow_commands(*group, line);
   add_state_writers(*group, line);
 }
 

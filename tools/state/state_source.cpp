@@ -5,6 +5,7 @@
 
 #include <paxtor/admin.hpp>
 
+#include "actors/common/answers.hpp"
 #include "actors/config/data_dir.hpp"
 #include "libpaxtor/session/voter/new_cluster.hpp"
 #include "libpaxtor/storage/sqlite_cell_store.hpp"
@@ -155,15 +156,18 @@ void state_source::for_each_page(
     return with_parts ? admin{node_->api()}.export_states(self, kind, which)
                       : node_->api().list_states(self, kind, which);
   };
+  const bool only_value = which.values && !with_parts;
   do {
-    auto page = node_
-                  ? ask_cluster<state_list>(*node_, patience_, ask)
-                  : stored_.ask(registry::query_states{kind,
-                                                       with_parts,
-                                                       which.prefix,
-                                                       which.after,
-                                                       which.limit,
-                                                       {which.type, which.tag, which.warnings}});
+    auto page = node_ ? ask_cluster<state_list>(*node_, patience_, ask)
+                      : stored_.ask(registry::query_states{kind,
+                                                           with_parts || only_value,
+                                                           which.prefix,
+                                                           which.after,
+                                                           which.limit,
+                                                           {which.type, which.tag, which.warnings},
+                                                           only_value});
+    if (!node_ && only_value)
+      page = actors::with_plain_values(std::move(page));
     if (!node_) // The hosts in a backup say nothing about those of today.
       for (auto& state : page.states)
         state.problem.clear();

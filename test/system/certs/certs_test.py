@@ -433,6 +433,7 @@ class Readers(Case):
         for command in ("status", "members", "locks", "names", "why x", "history x", "buckets", "state list", "calls"):
             self.ok(f"{command} --config certs/watcher/paxtor.json")
         for command in ("get prices apple", "entries prices", "put prices pear 1", "state get x", "state export",
+                        "state list --values", "state follow", "state mirror mirror.db",
                         "whereis x --type counter", "snapshot save backup", "drain b", "members remove b"):
             self.fails(f"{command} --config certs/watcher/paxtor.json", 1, self.refusal)
         self.fails("lock --config certs/watcher/paxtor.json --guardian off x -- touch ran", 1, self.refusal)
