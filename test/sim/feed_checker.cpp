@@ -57,6 +57,13 @@ followed_cell followed_cell_of(const cell_change& change) {
   return cell;
 }
 
+bool has_followed_data(const cell_change& change) {
+  return std::ranges::any_of(change.content.parts, [](const auto& part) {
+    return part.first == "value" || part.first.starts_with("map:")
+           || part.first.starts_with("out:");
+  });
+}
+
 /// The names of the model's singletons are strings.
 bool is_followed(const registry::feed_filter& filter, const std::string& key,
                  const followed_cell& cell) {
@@ -119,8 +126,8 @@ void feed_replica::apply(const state_change& change) {
 void feed_checker::saved(cluster_id cluster, const cell_change& change) {
   if (change.key.first == state_kind::singleton)
     pasts_[cluster][change.key.second.text()][change.at] =
-      change.content.version.valid() ? std::make_unique<followed_cell>(followed_cell_of(change))
-                                     : nullptr;
+      has_followed_data(change) ? std::make_unique<followed_cell>(followed_cell_of(change))
+                                : nullptr;
 }
 
 void feed_checker::acknowledged(cluster_id cluster, index version) {

@@ -93,7 +93,8 @@ public:
       return head + "is not current: " + problem_;
     std::size_t fitting = 0;
     for (const auto& state : states) {
-      if (!plan_.fits(state))
+      // The feed leaves out a singleton that has only idempotency keys.
+      if (!plan_.fits(state) || (state.value == "null" && !copy_.singletons.contains(state.key)))
         continue;
       ++fitting;
       const auto copied = copy_.singletons.find(state.key);

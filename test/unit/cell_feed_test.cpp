@@ -23,6 +23,7 @@ namespace cell_feed_test {
 using namespace paxtor;
 using namespace paxtor::registry;
 using namespace paxtor::registry::test;
+namespace node_side = paxtor::session;
 
 namespace {
 
@@ -53,39 +54,39 @@ struct writer : recorded_log {
   }
 
   /// One save erases one hidden row, so a mark stays for many saves.
-  session::row_table& rows_of(const std::string& name) {
+  node_side::row_table& rows_of(const std::string& name) {
     return tables.try_emplace(name, cell_parts{}, 1).first->second;
   }
   seen_state& truth_of(const std::string& name) { return truth[key(name).text()]; }
 
   void put(const std::string& name, const std::string& map, int row, std::size_t bytes) {
     const nlohmann::json value = std::string(bytes, 'x') + std::to_string(real.at.value);
-    rows_of(name).put(*session::name_of_row(map, row), blob{*encode_cbor(value)}, 1);
+    rows_of(name).put(*node_side::name_of_row(map, row), blob{*encode_cbor(value)}, 1);
     truth_of(name).rows[{map, std::to_string(row)}] = value.dump();
   }
 
   void erase_row(const std::string& name, const std::string& map, int row) {
-    rows_of(name).erase(*session::name_of_row(map, row));
+    rows_of(name).erase(*node_side::name_of_row(map, row));
     truth_of(name).rows.erase({map, std::to_string(row)});
   }
 
   void clear(const std::string& name, const std::string& map) {
-    rows_of(name).clear(map.empty() ? std::string{map_prefix} : session::prefix_of_map(map));
+    rows_of(name).clear(map.empty() ? std::string{map_prefix} : node_side::prefix_of_map(map));
     truth_of(name).clear(map);
   }
 
   /// Sends a message, answers it, or forgets it.
   void set_message(const std::string& name, std::uint64_t number, std::optional<bool> answered) {
-    const auto row = session::name_of_message(number);
+    const auto row = node_side::name_of_message(number);
     if (answered)
       rows_of(name).put(row,
-                        session::content_of_message({.receiver = "job", .answered = *answered}));
+                        node_side::content_of_message({.receiver = "job", .answered = *answered}));
     else
       rows_of(name).erase(row);
     if (answered == false)
-      truth_of(name).messages.insert(session::sixteen_hex_digits(number));
+      truth_of(name).messages.insert(node_side::sixteen_hex_digits(number));
     else
-      truth_of(name).messages.erase(session::sixteen_hex_digits(number));
+      truth_of(name).messages.erase(node_side::sixteen_hex_digits(number));
   }
 
   void save_state(const std::string& name, const std::string& type = "job", bool replace = false,
@@ -97,6 +98,8 @@ struct writer : recorded_log {
     cmd.parts["value"] = blob{*encode_cbor(nlohmann::json(real.at.value))};
     cmd.parts["once:a"] = blob{std::string(receipt_bytes, 'r')};
     cmd.replace = replace;
+    if (auto hidden = hidden_types.extract(name))
+      state.type = hidden.mapped();
     cmd.type = state.type = state.type.empty() ? type : state.type;
     cmd.schema = 1;
     cmd.extension.emplace();
@@ -105,8 +108,25 @@ struct writer : recorded_log {
     REQUIRE(real.last.answers.at(0).what.code == status::ok);
   }
 
+  /// As an instance's `erase`, but with its messages: the cell stays for its receipts.
+  void keep_only_receipts(const std::string& name) {
+    const auto state = real.query(query_state{state_kind::singleton, key(name)});
+    if (!state)
+      return;
+    save cmd{real.from(real.caller), state_kind::singleton, key(name), {}, {}, true};
+    for (const auto& [part, bytes] : state->parts)
+      cmd.parts[part] = blob{};
+    cmd.parts["once:a"] = blob{std::string(state->bytes % 2 == 0 ? 140'000 : 1, 'r')};
+    cmd.schema = 1;
+    cmd.extension.emplace();
+    log(cmd);
+    forget(name);
+    hidden_types[name] = state->type;
+  }
+
   void forget(const std::string& name) {
     tables.erase(name);
+    hidden_types.erase(name);
     truth.erase(key(name).text());
   }
 
@@ -121,7 +141,7 @@ struct writer : recorded_log {
     const auto name = "k" + std::to_string(random.below(3)) + std::to_string(random.below(2));
     const auto pick = random.below(100);
     if (pick < 8)
-      return erase(name);
+      return pick < 4 ? erase(name) : keep_only_receipts(name);
     if (pick < 14)
       return log(reap{random.between(1, 3)});
     // A stop moves a cell's stamp, and keeps its version.
@@ -156,8 +176,10 @@ struct writer : recorded_log {
   }
 
   cluster_world real;
-  std::map<std::string, session::row_table> tables;
+  std::map<std::string, node_side::row_table> tables;
   seen_states truth;
+  /// Of the cells that have only receipts.
+  std::map<std::string, std::string> hidden_types;
 };
 
 constexpr std::array kind_names{"reset",     "singleton", "erase",   "row",
@@ -198,7 +220,7 @@ struct reader {
   std::vector<state_change> read(const machine& voter, const writer& log,
                                  std::uint64_t page_bytes = 0) {
     const auto page = voter.ask(query_changes{filter, position, 1, page_bytes});
-    auto changes = session::changes_of(page);
+    auto changes = node_side::changes_of(page);
     for (const auto& change : changes)
       apply(change);
     position = page.next;
@@ -338,6 +360,24 @@ TEST_CASE("D9: a changed row of a large map costs that row, before and after a m
   CHECK(w.news_for(all).empty());
 }
 
+TEST_CASE("D9: rows come in the order of their saves, and none that a clear hides has its value") {
+  one_voter w;
+  for (int row = 0; row < 5; ++row)
+    w.log.put("hall", "seats", row, 9000);
+  w.log.save_state("hall");
+  reader all;
+  (void)w.news_for(all);
+  for (const int row : {3, 2}) {
+    w.log.put("hall", "seats", row, 10);
+    w.log.save_state("hall");
+  }
+  w.log.clear("hall", "seats");
+  w.log.save_state("hall");
+  CHECK(w.news_for(all)
+        == R"(erase_row "hall"3; erase_row "hall"2; singleton "hall"; clear "hall"; )"
+           R"(erase_row "hall"0; )");
+}
+
 TEST_CASE("D9: a page is bounded, whatever has changed and however little of it fits") {
   one_voter w;
   reader none{{.prefix = "other"}};
@@ -402,7 +442,8 @@ TEST_CASE("D9: a prefix also finds the arrays that begin with it") {
   w.begin_epoch(1);
   const auto caller = w.join("caller");
   w.apply(set_level{feed_level, w.reg.epoch()});
-  for (const char* name : {R"("car")", R"("cart/1")", R"("d")", R"(["cart",2])", R"(["d",2])"}) {
+  for (const char* name :
+       {R"("car")", R"("cart/1")", R"("cart/2")", R"("d")", R"(["cart",2])", R"(["d",2])"}) {
     save cmd{w.from(caller), state_kind::singleton, term::from_canonical(name), {}, {}, true};
     cmd.parts["value"] = blob{"\xff"};
     cmd.type = "job";
@@ -412,10 +453,10 @@ TEST_CASE("D9: a prefix also finds the arrays that begin with it") {
   std::string got;
   for (feed_page page; !page.current;) {
     page = w.reg.ask(query_changes{{.prefix = "cart"}, page.next, 1, 1});
-    for (const auto& change : session::changes_of(page))
+    for (const auto& change : node_side::changes_of(page))
       got += change.key + change.value;
   }
-  CHECK(got == R"("cart/1"{"$bytes":"ff"}["cart",2]{"$bytes":"ff"})");
+  CHECK(got == R"("cart/1"{"$bytes":"ff"}"cart/2"{"$bytes":"ff"}["cart",2]{"$bytes":"ff"})");
 }
 
 TEST_CASE("D9: a map of level 2 is followed row by row from its next save on") {
@@ -518,10 +559,10 @@ TEST_CASE("D9: a voter remembers a bounded number of erasures, and knows since w
 TEST_CASE("D9: the feed has values as JSON, and neither receipts nor alarms") {
   writer log;
   log.put("a", "seats", 7, 0);
-  log.rows_of("a").put(*session::name_of_row("", "alarm"), blob{"due"});
+  log.rows_of("a").put(*node_side::name_of_row("", "alarm"), blob{"due"});
   log.rows_of("a").put(
-    session::name_of_message(1),
-    session::content_of_message(
+    node_side::name_of_message(1),
+    node_side::content_of_message(
       {.receiver = R"(["b",1])", .spec = blob{"spec"}, .queued_ms = 5, .types = "(i32)"}));
   log.truth_of("a").messages.insert("0000000000000001");
   const auto version = std::to_string(log.real.at.value);
@@ -544,7 +585,7 @@ TEST_CASE("a list with values has each value, and no other part") {
   const auto page = log.real.reg.ask(query_states{.with_parts = true, .only_value = true});
   REQUIRE(page.states.size() == 1);
   CHECK(page.states.front().parts.size() == 1);
-  CHECK(session::plain_value_text(page.states.front().parts.at("value"))
+  CHECK(node_side::plain_value_text(page.states.front().parts.at("value"))
         == log.truth_of("a").value);
 }
 

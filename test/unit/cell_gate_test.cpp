@@ -179,4 +179,16 @@ TEST_CASE("D3: what is held back goes with the epoch, and its node hears so") {
   CHECK(proposed(leader.finish(leader.send({gated_leader::resolve(1)}))) == numbers{1});
 }
 
+TEST_CASE("D9: the rows of a page of the feed are read ahead, by key or by stamp") {
+  const auto range_for = [](const registry::feed_position& from) {
+    gated_leader leader;
+    leader.keeper.step(leader.now, node, read{5, registry::query_changes{{}, from}});
+    return leader.keeper.take_output().prefetch.value_or(prefetch_order{}).ranges.at(0);
+  };
+  const auto copy = range_for({index{4}, "7", {}, {5}});
+  CHECK((copy.from == "s7" && copy.first_stamp == 0));
+  const auto changes = range_for({index{4}, std::nullopt, {}, {5, "s8"}});
+  CHECK((changes.from == "s8" && changes.first_stamp == 5));
+}
+
 } // namespace paxtor::session::cell_gate_test

@@ -138,6 +138,20 @@ TEST_CASE("D9: a follower hears that the cluster is silent, and loses no page th
   CHECK(w.changes_within(50ms) == 1);
 }
 
+TEST_CASE("D9: after an error, a follower hears at once that it is current again") {
+  following_world w;
+  w.request.filter.key = key("a").text();
+  w.begin();
+  w.leading = false;
+  w.announce();
+  w.run(50ms);
+  w.at(0).cancel_all(w.now, "no reason");
+  CHECK(w.page_within(50ms).value_or(followed{}).code == errc::timed_out);
+  w.leading = true;
+  w.ask();
+  CHECK(w.changes_within(2s) == 0);
+}
+
 TEST_CASE("D9: a follower is refused below feature level 3, and one that stops leaves nothing") {
   following_world w{2};
   const auto refusal = w.next_within(5s).value_or(followed{});

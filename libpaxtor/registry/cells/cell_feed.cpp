@@ -56,6 +56,23 @@ private:
     return kept != nullptr && fits_key(key) && (filter_.type.empty() || kept->type == filter_.type);
   }
 
+  /// A singleton that was erased, or never edited, keeps a cell for its receipts or its alarm.
+  /// Users would count it as one that exists.
+  [[nodiscard]] bool has_data(const kept_cell& kept) const {
+    bool found = kept.value_bytes != 0 || canary("FEED_SHOWS_EMPTY_CELLS");
+    const auto& parts = kept.content.parts;
+    for (const auto prefix : {map_prefix, outbox_prefix}) {
+      const auto first = parts.lower_bound(prefix);
+      found = found || (first != parts.end() && first->first.starts_with(prefix));
+      if (!found)
+        source_.cells.scan_parts(kept.spill, prefix, {}, false, [&found](const cell_row&) {
+          found = true;
+          return false;
+        });
+    }
+    return found;
+  }
+
   void spend(std::size_t bytes) { room_ -= std::min(room_, bytes); }
 
   // Each function that returns a bool returns whether it has come to its end.
@@ -65,7 +82,7 @@ private:
     const auto key = term::from_canonical(filter_.key);
     const auto* kept = source_.cells.find(state_kind::singleton, key, true);
     const auto& from = page_.next;
-    if (!fits(key, kept)) {
+    if (kept == nullptr || !fits(key, kept) || !has_data(*kept)) {
       if (from.has_key)
         add_erasure(key);
       return true;
@@ -134,7 +151,7 @@ private:
     if (room_ == 0)
       return stop_at(from);
     spend(4 * feed_look_bytes);
-    if (kept == nullptr || !fits(key, kept))
+    if (kept == nullptr || !fits(key, kept) || !has_data(*kept))
       return true;
     if (from.empty())
       add_whole_row(key, *kept);
@@ -188,6 +205,8 @@ private:
       if (filter_.type.empty()
           || source_.erasures.may_have(key.text(), filter_.type, page_.next.since))
         add_erasure(key);
+    } else if (!has_data(*kept)) {
+      add_erasure(key);
     } else if (kept->spill.valid()) {
       continue_change(stamp, key, *kept);
       add_value(*kept);
@@ -217,7 +236,8 @@ private:
     }
   }
 
-  /// It has no cell if the spill was discarded, or if its singleton does not fit the filter.
+  /// It has no cell if the spill was discarded, or if its singleton does not fit the filter. One
+  /// without data counts: it may have new data before the reader has come to its erasure.
   [[nodiscard]] const spill_owner& owner_of(index spill) {
     const auto [known, is_new] = owners_.try_emplace(spill);
     auto& owner = known->second;

@@ -162,6 +162,14 @@ TEST_CASE("a long list of other spellings costs few conversions, and hides no la
   CHECK(conversions < 100);
 }
 
+TEST_CASE("elements in other spellings are compared in their order") {
+  const auto sent = json::parse(R"([["09", 1], ["01", 2]])");
+  const auto convert = [](const json& value) {
+    return json(value.get<std::vector<std::pair<serial, int>>>());
+  };
+  CHECK_FALSE(find_changed_value(sent, convert(sent), convert, unknown_fields::refuse));
+}
+
 TEST_CASE("a long set in another order hides no change") {
   json sent;
   for (int i = 999; i > 800; --i)

@@ -120,6 +120,8 @@ TEST_CASE("request body: chunks that a proxy could read in another way are refus
   for (const auto* bytes : {"{", "\r\n", " 1\r\n", "+1\r\n", "-1\r\n", "0x1\r\n", "1 1\r\n",
                             "1_0\r\n", "1;\v\r\n", "1;a=\"\r\n", "1;a=\"\\\"\r\n"})
     check_refusal(chunked(bytes), 400, "hexadecimal");
+  // A backslash escapes only within quotes, so this quote is still open.
+  check_refusal(chunked("1;a=\\\"\r\n"), 400, "hexadecimal");
   for (const auto* bytes : {"1\n", "1\r1", "1;a\nb\r\n", "0\r\n\n", "0\r\nA: b\n"})
     check_refusal(chunked(bytes), 400, "CR or LF alone");
   for (const auto* bytes : {"1\r\n12", "1\r\n1\n", "1\r\n1\r0", "2\r\n1\r\n"})

@@ -142,8 +142,14 @@ struct followed_cluster {
   /// These two have one entry for each singleton, row and waiting message.
   [[nodiscard]] std::multiset<json> exported() const {
     std::multiset<json> all;
-    for (auto& line : json_lines(must({"export"}))) {
-      if (line["kind"] == "singleton")
+    auto lines = json_lines(must({"export"}));
+    std::set<json> with_rows;
+    for (auto& line : lines)
+      if (line["kind"] == "row" || line["kind"] == "alarm" || line["kind"] == "message")
+        with_rows.insert(line["key"]);
+    for (auto& line : lines) {
+      if (line["kind"] == "singleton"
+          && (!line["value"].is_null() || with_rows.contains(line["key"])))
         all.insert(json::array({line["key"], line["type"], line["tag"], line["schema"],
                                 line["version"], line["value"]}));
       if (line["kind"] == "row")
