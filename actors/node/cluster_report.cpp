@@ -40,6 +40,11 @@ net::hub_counters hub_counters_of(caf::scoped_actor& self, const cluster& asker)
   return counters;
 }
 
+member_list without_node(member_list nodes, const std::string& name) {
+  std::erase_if(nodes.members, [&name](const node_report& member) { return member.node == name; });
+  return nodes;
+}
+
 /// The version of Paxtor on each node, by the node's name.
 std::map<std::string, std::string> versions_of(const member_list& nodes) {
   std::map<std::string, std::string> result;
@@ -116,9 +121,7 @@ caf::expected<members_report> ask_members(caf::actor_system& sys, const cluster&
   if (auto failure = receive_into(report.nodes, asker.members(self, wait)))
     return failure;
   if (options.is_command)
-    std::erase_if(report.nodes.members, [name = asker.node_name()](const node_report& member) {
-      return member.node == name;
-    });
+    report.nodes = without_node(std::move(report.nodes), asker.node_name());
   auto links = hub_counters_of(self, asker);
   report.warnings = std::move(links.warnings);
   report.outdated_voter_lists = std::move(links.outdated_lists);
@@ -133,7 +136,8 @@ caf::expected<status_report> ask_status(caf::actor_system& sys, const cluster& a
   const ask_options wait{.deadline = options.patience};
   if (auto failure = receive_into(report.counts, asker.counts(self, wait)))
     return failure;
-  const auto members = ask_members(sys, asker, options);
+  // With the command itself: in a cluster of one, only its clock shows that the leader's is wrong.
+  const auto members = ask_members(sys, asker, {options.patience});
   if (!members)
     return members.error();
   report.cluster = cluster_name;
@@ -144,7 +148,8 @@ caf::expected<status_report> ask_status(caf::actor_system& sys, const cluster& a
   const auto leader = std::ranges::find_if(voters, &voter_status::leads);
   report.leader = leader != voters.end() ? leader->node : report.asker.leader;
   report.nodes = report.counts.sessions - (options.is_command ? 1 : 0);
-  report.versions = versions_of(members->nodes);
+  report.versions = versions_of(options.is_command ? without_node(members->nodes, asker.node_name())
+                                                   : members->nodes);
   report.catching_up = copies_of(report.voters);
   report.outdated_voter_lists = members->outdated_voter_lists;
 

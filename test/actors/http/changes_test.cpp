@@ -141,7 +141,7 @@ TEST_CASE("follow: a feed ends with an error that says why") {
   CHECK(end_of({.prefix = "a", .after = cursor}).find("another type") != std::string::npos);
   CHECK(end_of({.after = "42"}).find("cursor is damaged") != std::string::npos);
   CHECK(end_of({.prefix = "\xff"}).find("UTF-8") != std::string::npos);
-  CHECK(end_of({.key = std::string(5000, 'k')}).find("4 KiB") != std::string::npos);
+  CHECK(end_of({.key = std::string(5000, 'k')}).find("4096") != std::string::npos);
   a.api.leave();
   const auto last = all.next();
   CHECK(last.ended);
@@ -190,7 +190,7 @@ TEST_CASE("http: the feed comes as pages, and as a stream that resumes") {
   CHECK(get(a.port, "/api/v1/changes?type=x&after=" + stream.id).status == 400);
   CHECK(get(a.port, "/api/v1/changes?tag=x").status == 400);
   // An empty key must not mean all keys, for a proxy may allow only one.
-  CHECK(get(a.port, "/api/v1/changes?key=").json().at("changes").size() == 1);
+  CHECK(get(a.port, "/api/v1/changes?key=").status == 400);
 }
 
 TEST_CASE("http: streams of the feed have places of their own, which end with their clients") {
