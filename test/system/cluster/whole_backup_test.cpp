@@ -137,7 +137,8 @@ void rewrite_backup(const std::string& from, const std::string& to,
 }
 
 constexpr const char* row_of_a_key = R"(key = CAST('l"k123"' AS BLOB))";
-constexpr const char* row_of_a_map = "key >= CAST('p' AS BLOB)";
+/// Behind the owner rows, which no export needs.
+constexpr const char* row_of_a_map = "key >= x'700000000000000001'";
 
 bool has_cell_store(const std::string& directory) {
   std::error_code missing;
