@@ -360,7 +360,7 @@ TEST_CASE("D9: a changed row of a large map costs that row, before and after a m
   CHECK(w.news_for(all).empty());
 }
 
-TEST_CASE("D9: rows come in the order of their saves, and none that a clear hides has its value") {
+TEST_CASE("D9: a clear comes before the rows, and none that it hides has its value") {
   one_voter w;
   for (int row = 0; row < 5; ++row)
     w.log.put("hall", "seats", row, 9000);
@@ -374,8 +374,30 @@ TEST_CASE("D9: rows come in the order of their saves, and none that a clear hide
   w.log.clear("hall", "seats");
   w.log.save_state("hall");
   CHECK(w.news_for(all)
-        == R"(erase_row "hall"3; erase_row "hall"2; singleton "hall"; clear "hall"; )"
-           R"(erase_row "hall"0; )");
+        == R"(singleton "hall"; clear "hall"; erase_row "hall"0; erase_row "hall"2; )"
+           R"(erase_row "hall"3; )");
+}
+
+TEST_CASE("D9: one page takes a reader past a thousand saves of busy singletons, merged or not") {
+  one_voter w;
+  const auto save_each = [&w](int row) {
+    for (int i = 0; i < 100; ++i) {
+      const auto name = "k" + std::to_string(i);
+      w.log.put(name, "transfers", row, row == 0 ? 9000 : 20);
+      w.log.save_state(name, "job", false, 100'000);
+    }
+  };
+  save_each(0);
+  w.merge();
+  reader all;
+  (void)w.news_for(all);
+  for (int row = 1; row <= 10; ++row) {
+    if (row == 8)
+      w.merge();
+    save_each(row);
+  }
+  CHECK(all.read(w.applied(), w.log).size() == 1100);
+  CHECK(all.current);
 }
 
 TEST_CASE("D9: a page is bounded, whatever has changed and however little of it fits") {

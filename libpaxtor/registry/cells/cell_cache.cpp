@@ -228,10 +228,9 @@ void cell_cache::scan(state_kind kind, const std::string& from, bool with_parts,
 
 void cell_cache::scan_changes(const row_position& from,
                               const std::function<bool(const changed_row&)>& visit) const {
-  constexpr std::size_t stored_row_overhead = 256;
   const auto visit_stored = [&](const cell_row& row) {
     changed_row changed{{row.stamp.value, row.key}};
-    changed.read_bytes = stored_row_overhead + row.size();
+    changed.stored = true;
     if (is_part_row(row.key)) {
       changed.outdated = spilled_.is_unmerged(row.key);
       changed.part = changed.outdated ? nullptr : &row;
@@ -243,11 +242,11 @@ void cell_cache::scan_changes(const row_position& from,
     changed.outdated = held != in_memory.end() && held->second.unmerged;
     if (changed.outdated || row.erased())
       return visit(changed);
-    const auto kept = decode_stored(key, row, true);
+    const auto kept = decode_stored(key, row, false);
     changed.kept = &kept;
     return visit(changed);
   };
-  scan_limit limit{1, storage_.limits.batch_bytes};
+  scan_limit limit{1, storage_.limits.batch_bytes, false};
   auto cursor = from;
   for (bool more = stored_upto_.valid() && from.number <= stored_upto_.value; more;) {
     limit.rows = std::min(limit.rows * 16, storage_.limits.batch_rows);
@@ -380,11 +379,15 @@ void cell_cache::replace_part(const cell_row& before, index stamp, const blob& b
     forgotten_upto_ = stamp;
 }
 
-std::optional<term> cell_cache::owner_of(index spill) {
-  const auto row = spilled_.find(store_in_use(), owner_row_key(spill), true);
-  if (row.erased())
+blob cell_cache::read_part(const std::string& key) const {
+  return spilled_.find(store_in_use(), key, true).parts;
+}
+
+std::optional<term> cell_cache::owner_of(index spill) const {
+  const auto key = read_part(owner_row_key(spill));
+  if (key.empty())
     return std::nullopt;
-  return term::from_canonical(std::string{row.parts.view()});
+  return term::from_canonical(std::string{key.view()});
 }
 
 void cell_cache::set_owner(index spill, const term* key, index stamp) {

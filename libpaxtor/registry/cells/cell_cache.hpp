@@ -34,12 +34,13 @@ enum class cell_order : std::uint8_t {
 /// A row as it is now, at the place of its last change.
 struct changed_row {
   row_position position;
-  /// Of a cell's row, with its parts. Null if it was erased.
+  /// Of a cell's row. Null if it was erased.
   const kept_cell* kept = nullptr;
   /// Set if it is a part row.
   const cell_row* part = nullptr;
-  /// About how many bytes the store has read for it. 0: it was in memory.
-  std::size_t read_bytes = 0;
+  /// It is from the store, and so lacks its parts. Most rows of a busy singleton are of no use to
+  /// the visitor, and a cell's row may have a MiB.
+  bool stored = false;
   /// The row has changed again since the last merge, and comes at a later place. It has no content
   /// here, and is only visited so that the visitor can bound its work.
   bool outdated = false;
@@ -101,8 +102,10 @@ public:
   void scan_parts(index spill, std::string_view prefix, std::string_view from, bool with_parts,
                   const spilled_parts::visitor& visit) const;
   void replace_part(const cell_row& before, index stamp, const blob& bytes);
+  /// The bytes of the part row with this key. Empty if it is erased.
+  [[nodiscard]] blob read_part(const std::string& key) const;
   /// D9: the key in the spill's owner row. None if it has no such row.
-  [[nodiscard]] std::optional<term> owner_of(index spill);
+  [[nodiscard]] std::optional<term> owner_of(index spill) const;
   /// Writes that row unless it exists. A null `key` erases it.
   void set_owner(index spill, const term* key, index stamp);
 

@@ -13,9 +13,18 @@ namespace paxtor::registry {
 
 namespace {
 
-/// What a row counts towards the size of a page if it is only looked at. So a page takes a bounded
-/// time, however few rows fit the filter.
-constexpr std::size_t feed_look_bytes = 32;
+/// Work counts towards the size of a page too: to look at a row in memory, to scan one in the
+/// store, and to find one there. So a page takes a bounded time, however few rows fit the filter. A
+/// reader gets one page in each round trip, so with larger numbers it falls behind a busy cluster.
+constexpr std::size_t feed_look_bytes = 8;
+constexpr std::size_t feed_scan_bytes = 48;
+constexpr std::size_t feed_find_bytes = 96;
+
+/// Named alarms are the rows of the map without a name.
+bool is_shown_row(std::string_view name) {
+  return is_followed_row(name)
+         && !(name.starts_with(map_prefix) && name.substr(map_prefix.size()).starts_with('\0'));
+}
 
 /// Makes one page.
 class feed_reader {
@@ -45,6 +54,7 @@ private:
   void start_over() {
     page_.reset = true;
     page_.changes.clear();
+    places_.clear();
     page_.next = {source_.last, std::string{}, {}, after_last()};
   }
 
@@ -150,13 +160,11 @@ private:
     };
     if (room_ == 0)
       return stop_at(from);
-    spend(4 * feed_look_bytes);
+    spend(feed_scan_bytes);
     if (kept == nullptr || !fits(key, kept) || !has_data(*kept))
       return true;
     if (from.empty())
       add_whole_row(key, *kept);
-    else
-      add_change(key, *kept);
     bool done = true;
     bool moved_on = from.empty();
     for (const auto prefix : {map_prefix, outbox_prefix}) {
@@ -164,7 +172,8 @@ private:
         source_.cells.scan_parts(kept->spill, prefix, from, true, [&](const cell_row& row) {
           done = room_ > 0 || !moved_on || stop_at(name_of_part(row));
           if (done)
-            add_row(*kept, name_of_part(row), row.parts);
+            add_row(key, *kept, name_of_part(row), row.parts);
+          spend(feed_scan_bytes);
           moved_on = true;
           return done;
         });
@@ -182,13 +191,13 @@ private:
         page_.next.next_change = row.position;
         return done = false;
       }
-      spend(feed_look_bytes + row.read_bytes / 2);
+      spend(row.stored ? feed_scan_bytes : feed_look_bytes);
       if (row.outdated)
         return true;
       if (row.part != nullptr)
-        read_part_change(*row.part);
+        read_part_change(*row.part, row.stored);
       else if (kind_of_row(row.position.key) == state_kind::singleton)
-        read_cell_change(index{row.position.number}, key_of_row(row.position.key), row.kept);
+        read_cell_change(key_of_row(row.position.key), row.kept);
       return true;
     };
     if (only_spill_.valid())
@@ -198,26 +207,27 @@ private:
     return done;
   }
 
-  void read_cell_change(index stamp, const term& key, const kept_cell* kept) {
+  void read_cell_change(const term& key, const kept_cell* head) {
     if (!fits_key(key))
       return;
-    if (kept == nullptr || !fits(key, kept)) {
+    if (!fits(key, head)) {
       if (filter_.type.empty()
           || source_.erasures.may_have(key.text(), filter_.type, page_.next.since))
         add_erasure(key);
-    } else if (!has_data(*kept)) {
-      add_erasure(key);
-    } else if (kept->spill.valid()) {
-      continue_change(stamp, key, *kept);
-      add_value(*kept);
-    } else {
-      add_whole_row(key, *kept);
+      return;
     }
+    const auto* kept = find_whole(key);
+    if (kept == nullptr || !has_data(*kept))
+      add_erasure(key);
+    else if (kept->spill.valid())
+      add_value(key, *kept);
+    else
+      add_whole_row(key, *kept);
   }
 
-  void read_part_change(const cell_row& row) {
+  void read_part_change(const cell_row& row, bool lacks_bytes) {
     const bool names_owner = is_owner_row(row.key);
-    if (!names_owner && !is_followed_row(name_of_part(row)))
+    if (!names_owner && !is_shown_row(name_of_part(row)))
       return;
     const auto spill = spill_of_row(row.key);
     if (only_spill_.valid() && spill != only_spill_)
@@ -226,14 +236,24 @@ private:
     if (kept == nullptr)
       return;
     if (!names_owner) {
-      continue_change(row.stamp, key, *kept);
-      add_row(*kept, name_of_part(row), row.parts);
+      const bool must_read = lacks_bytes && !row.erased();
+      spend(must_read ? feed_find_bytes : 0);
+      add_row(key, *kept, name_of_part(row),
+              must_read ? source_.cells.read_part(row.key) : row.parts);
     } else if (row.stamp == spill && !canary("FEED_KEEPS_OLD_ROWS")) {
       // All rows of a new spill come after this one. One of level 2 got its owner row later.
-      continue_change(row.stamp, key, *kept);
-      page_.changes.back().replaces_rows = true;
-      add_value(*kept);
+      change_of(key, *kept).replaces_rows = true;
+      add_value(key, *kept);
     }
+  }
+
+  /// The singleton's cell with its parts.
+  [[nodiscard]] const kept_cell* find_whole(const term& key) {
+    const bool reads = source_.cells.needs_read(state_kind::singleton, key);
+    const auto* kept = source_.cells.find(state_kind::singleton, key, true);
+    if (reads && kept != nullptr)
+      spend(feed_find_bytes + (kept->part_bytes - kept->spilled_bytes) / 64);
+    return kept;
   }
 
   /// It has no cell if the spill was discarded, or if its singleton does not fit the filter. One
@@ -243,86 +263,83 @@ private:
     auto& owner = known->second;
     if (!is_new)
       return owner;
-    spend(8 * feed_look_bytes);
+    spend(2 * feed_find_bytes);
     const auto key = source_.cells.owner_of(spill);
-    if (!key || !fits_key(*key))
-      return owner;
-    if (fits(*key, source_.cells.find(state_kind::singleton, *key, false))) {
-      owner = {*key, source_.cells.find(state_kind::singleton, *key, true)};
-      spend((owner.kept->part_bytes - owner.kept->spilled_bytes) / 16);
-    }
+    if (key && fits_key(*key) && fits(*key, source_.cells.find(state_kind::singleton, *key, false)))
+      owner = {*key, find_whole(*key)};
     return owner;
-  }
-
-  /// The rows of one change have one stamp, so the order of their names is that of the feed.
-  void continue_change(index stamp, const term& key, const kept_cell& kept) {
-    if (page_.changes.empty() || page_.changes.back().key != key.text() || stamp != stamp_)
-      add_change(key, kept);
-    stamp_ = stamp;
   }
 
   // -- the page -----------------------------------------------------------------------------------
 
+  /// A page has one change for each key. The order of its rows does not matter, because each row
+  /// is as it is now, and marks sort before the rows that they do not hide.
+  cell_change& place_of(const term& key) {
+    const auto [known, is_new] = places_.try_emplace(key.text(), page_.changes.size());
+    if (is_new) {
+      page_.changes.push_back({.key = key.text()});
+      spend(cell_overhead + key.text().size());
+    }
+    return page_.changes.at(known->second);
+  }
+
+  /// A cell's row comes after all its part rows, so nothing is added to an erasure.
   void add_erasure(const term& key) {
-    spend(cell_overhead + key.text().size());
-    page_.changes.push_back({.key = key.text(), .erased = true});
+    place_of(key) = {.key = key.text(), .erased = true};
     page_.next.has_key = false;
   }
 
-  void add_change(const term& key, const kept_cell& kept) {
-    const auto& extension = kept.content.extension;
-    page_.changes.push_back({.key = key.text(),
-                             .type = kept.type,
-                             .tag = extension ? extension->tag : "",
-                             .schema = kept.content.schema,
-                             .version = kept.content.version});
-    spend(cell_overhead + key.text().size() + kept.type.size());
+  cell_change& change_of(const term& key, const kept_cell& kept) {
+    auto& change = place_of(key);
+    if (change.version.valid())
+      return change;
+    change.type = kept.type;
+    change.tag = kept.content.extension ? kept.content.extension->tag : "";
+    change.schema = kept.content.schema;
+    change.version = kept.content.version;
+    spend(change.type.size() + change.tag.size());
     page_.next.has_key = !filter_.key.empty();
+    return change;
   }
 
-  // These two add to the last change.
-
-  void add_value(const kept_cell& kept) {
-    auto& change = page_.changes.back();
+  void add_value(const term& key, const kept_cell& kept) {
+    auto& change = change_of(key, kept);
     change.has_value = true;
     if (const auto part = kept.content.parts.find(value_part); part != kept.content.parts.end())
       change.value = part->second;
     spend(change.value.size());
   }
 
-  void add_row(const kept_cell& kept, std::string_view name, const blob& bytes) {
-    auto& change = page_.changes.back();
+  void add_row(const term& key, const kept_cell& kept, std::string_view name, const blob& bytes) {
+    auto& change = change_of(key, kept);
     if (change.rows.empty())
-      change.marks = marks_of(change.key, kept);
+      change.marks = marks_of(kept);
     change.rows.emplace(name, bytes);
-    spend(part_size(name, bytes.size()));
+    spend(wire_size(name, bytes.size()));
   }
 
   /// The value, and the rows that are not spilled. They replace all that the reader has.
   void add_whole_row(const term& key, const kept_cell& kept) {
-    add_change(key, kept);
-    page_.changes.back().replaces_rows = true;
-    add_value(kept);
+    change_of(key, kept).replaces_rows = true;
+    add_value(key, kept);
     for (const auto& [name, bytes] : kept.content.parts)
-      if (is_followed_row(name) && !name.starts_with(clear_mark_prefix))
-        add_row(kept, name, bytes);
+      if (is_shown_row(name) && !name.starts_with(clear_mark_prefix))
+        add_row(key, kept, name, bytes);
   }
 
-  [[nodiscard]] const cell_parts& marks_of(const std::string& key, const kept_cell& kept) {
-    const auto [known, is_new] = marks_.try_emplace(key);
-    auto& marks = known->second;
-    if (is_new) {
-      const auto& parts = kept.content.parts;
-      for (auto next = parts.lower_bound(clear_mark_prefix);
-           next != parts.end() && next->first.starts_with(clear_mark_prefix); ++next)
-        marks.insert(*next);
-      source_.cells.scan_parts(kept.spill, clear_mark_prefix, {}, true, [&](const cell_row& row) {
-        marks.emplace(name_of_part(row), row.parts);
-        return true;
-      });
-    }
+  [[nodiscard]] cell_parts marks_of(const kept_cell& kept) {
+    cell_parts marks;
+    const auto& parts = kept.content.parts;
+    for (auto next = parts.lower_bound(clear_mark_prefix);
+         next != parts.end() && next->first.starts_with(clear_mark_prefix); ++next)
+      marks.insert(*next);
+    source_.cells.scan_parts(kept.spill, clear_mark_prefix, {}, true, [&](const cell_row& row) {
+      marks.emplace(name_of_part(row), row.parts);
+      return true;
+    });
+    spend(kept.spill.valid() ? feed_find_bytes : 0);
     for (const auto& [name, bytes] : marks)
-      spend(part_size(name, bytes.size()));
+      spend(wire_size(name, bytes.size()));
     return marks;
   }
 
@@ -331,12 +348,11 @@ private:
   std::string head_;
   std::size_t room_;
   feed_page page_;
-  /// Of the last `continue_change`.
-  index stamp_;
+  /// Where the page has the change of each key.
+  std::map<std::string, std::size_t> places_;
   /// With `feed_filter::key`: the spill of that singleton.
   index only_spill_;
   std::map<index, spill_owner> owners_;
-  std::map<std::string, cell_parts> marks_;
 };
 
 } // namespace

@@ -39,7 +39,7 @@ prefetch_order::range rows_for(const registry::query_changes& feed) {
   if (!filter.key.empty())
     return {registry::row_key(state_kind::singleton, filter.key), 1, true};
   if (from.since.valid() && !from.next_key)
-    return {from.next_change.key, most, true, {}, from.next_change.number};
+    return {from.next_change.key, most, false, {}, from.next_change.number};
   const auto first = std::max(from.next_key.value_or(""), registry::key_head(filter.prefix));
   return {registry::row_key(state_kind::singleton, first), most, true, {.type = filter.type}};
 }
