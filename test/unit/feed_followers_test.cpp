@@ -9,6 +9,7 @@ struct following_world : node_world {
   explicit following_world(std::uint64_t level = registry::feed_level) : node_world(2) {
     join_all();
     apply(registry::set_level{level, machine.epoch()});
+    run(2s); // Their next renewals tell the nodes the level.
   }
 
   void save(const std::string& name) {
