@@ -116,8 +116,10 @@ void load_trial::check_bytes(const process& writer) {
     if (node.get() != &writer)
       needed += all_.net.bulk_bytes(node->number(), leader_->number()) / load_value_bytes;
     const auto got = all_.net.bulk_bytes_to(node->number()) / load_value_bytes;
-    // A snapshot may bring a value again.
-    if (got > needed + load_values / 2)
+    // A snapshot may bring a value again. If the log is shorter than the load, a voter on a narrow
+    // link may need several, and the slots behind each, while its accepts are still on their way.
+    const auto again = all_.how.slots_kept < load_values ? load_values - 1 : load_values / 2;
+    if (got > needed + again)
       fail(node->name() + " was sent " + std::to_string(got) + " large values, and needed "
            + std::to_string(needed));
   }
