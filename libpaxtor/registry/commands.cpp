@@ -252,12 +252,22 @@ struct validator {
   }
 
   bool operator()(const forget& x) const {
-    return check_origin(x.from, why) && check_term(x.name, why);
+    const auto is_valid = [this](const term& name) { return check_term(name, why); };
+    return check_origin(x.from, why) && is_valid(x.name) && check_bundle(x.more.size())
+           && std::ranges::all_of(x.more, is_valid);
   }
 
   bool operator()(const started& x) const {
-    return check_origin(x.from, why) && check_term(x.name, why) && check_token(x.grant, why)
-           && check_actor(x.actor, why);
+    const auto is_valid = [this](const auto& one) {
+      return check_term(one.name, why) && check_token(one.grant, why)
+             && check_actor(one.actor, why);
+    };
+    return check_origin(x.from, why) && is_valid(x) && check_bundle(x.more.size())
+           && std::ranges::all_of(x.more, is_valid);
+  }
+
+  [[nodiscard]] bool check_bundle(std::size_t more) const {
+    return more < max_bundled_reports || refuse(why, "a report about too many singletons");
   }
 
   bool operator()(const start_failed& x) const {
@@ -407,6 +417,12 @@ std::string erase_entry::summary() const {
 
 bool validate(const command& what, std::string& why) {
   return std::visit(validator{why}, what);
+}
+
+std::vector<started::instance> started::all() const {
+  std::vector<instance> instances{{name, grant, actor}};
+  instances.insert(instances.end(), more.begin(), more.end());
+  return instances;
 }
 
 std::uint64_t level_needed(const command& cmd) {

@@ -259,19 +259,37 @@ struct resolve {
   void fields(auto& archive) { archive(from, name, spec); }
 };
 
+/// R16: the most singletons that one `forget` or `started` may concern.
+inline constexpr std::size_t max_bundled_reports = 64;
+
 /// The session does not use the name any more: no more news of it.
 struct forget {
   origin from;
   term name;
-  void fields(auto& archive) { archive(from, name); }
+  std::vector<term> more{};
+  [[nodiscard]] std::uint64_t level() const { return more.empty() ? 0 : bundled_reports_level; }
+  void fields(auto& archive) { archive(from, name, unless_default{more}); }
 };
 
+/// If it has `more`, it is refused or applied as a whole.
 struct started {
+  struct instance {
+    term name;
+    token grant;
+    local_actor_id actor;
+    bool operator==(const instance&) const = default;
+    void fields(auto& archive) { archive(name, grant, actor); }
+  };
+
   origin from;
   term name;
   token grant;
   local_actor_id actor;
-  void fields(auto& archive) { archive(from, name, grant, actor); }
+  std::vector<instance> more{};
+  /// The first one, and `more`.
+  [[nodiscard]] std::vector<instance> all() const;
+  [[nodiscard]] std::uint64_t level() const { return more.empty() ? 0 : bundled_reports_level; }
+  void fields(auto& archive) { archive(from, name, grant, actor, unless_default{more}); }
 };
 
 struct start_failed {

@@ -15,7 +15,7 @@ namespace paxtor::registry {
 ///   singletons (singletons/failure_policy.hpp), and saved state (cell.hpp).
 /// - Level 2 adds image 10, a ttl of its own for each session (S8), and crash reports (R9).
 /// - Level 3 adds image 11, the command `record_order`, the rules that keep durable messages
-///   moving (C18), and the feed of changes (D9).
+///   moving (C18), the feed of changes (D9), and reports about several singletons (R16).
 inline constexpr std::uint64_t newest_level = 3;
 /// S8: from this level on, the log knows the ttl of each session.
 inline constexpr std::uint64_t own_ttl_level = 2;
@@ -58,6 +58,8 @@ inline constexpr std::uint64_t message_orders_level = 3;
 /// D9: from this level on, a spill names its singleton and has all of its maps and messages, so
 /// that the state can be followed.
 inline constexpr std::uint64_t feed_level = 3;
+/// R16: from this level on, one `started` or `forget` may concern several singletons.
+inline constexpr std::uint64_t bundled_reports_level = 3;
 
 /// The number of each phase is stored in images.
 enum class cluster_phase : std::uint8_t {

@@ -9,7 +9,9 @@
 #include <deque>
 #include <map>
 #include <memory>
+#include <set>
 #include <string>
+#include <utility>
 
 #include "libpaxtor/base/ids.hpp"
 #include "libpaxtor/registry/commands.hpp"
@@ -82,7 +84,7 @@ public:
     if (!fresh) {
       if (pos->second >= at)
         return;
-      by_seq_.erase(pos->second);
+      by_seq_.erase({pos->second, key});
       pos->second = at;
     }
     by_seq_.emplace(at, key);
@@ -112,19 +114,19 @@ public:
     by_seq_.clear();
   }
 
-  [[nodiscard]] const std::map<seq, Key>& by_seq() const { return by_seq_; }
+  [[nodiscard]] const std::set<std::pair<seq, Key>>& by_seq() const { return by_seq_; }
 
   /// For the audit: both indexes hold the same pairs.
   [[nodiscard]] bool indexes_agree() const {
     return by_key_.size() == by_seq_.size() && std::ranges::all_of(by_key_, [this](const auto& x) {
-             const auto found = by_seq_.find(x.second);
-             return found != by_seq_.end() && found->second == x.first;
+             return by_seq_.contains({x.second, x.first});
            });
   }
 
 private:
   std::map<Key, seq> by_key_;
-  std::map<seq, Key> by_seq_;
+  /// One command may end several keys (R16).
+  std::set<std::pair<seq, Key>> by_seq_;
 };
 
 } // namespace paxtor::registry

@@ -219,9 +219,17 @@ std::string describe(const registry::command& what) {
                + to_string(x.actor);
       },
       [](const resolve& x) { return "resolve " + describe(x.from) + " " + x.name.text(); },
-      [](const forget& x) { return "forget " + describe(x.from) + " " + x.name.text(); },
+      [](const forget& x) {
+        auto text = "forget " + describe(x.from) + " " + x.name.text();
+        for (const auto& name : x.more)
+          text += " " + name.text();
+        return text;
+      },
       [](const started& x) {
-        return "started " + describe(x.from) + " " + x.name.text() + " token " + to_string(x.grant);
+        auto text = "started " + describe(x.from);
+        for (const auto& one : x.all())
+          text += " " + one.name.text() + " token " + to_string(one.grant);
+        return text;
       },
       [](const start_failed& x) {
         return "start_failed " + describe(x.from) + " " + x.name.text() + " token "

@@ -146,7 +146,8 @@ verdict registry_checker::carried_out(index at, const registry::command& what,
       return names_.located(reply.where.at(0));
   } else if (const auto* s = std::get_if<registry::started>(&what)) {
     if (ok)
-      names_.runs(from.session, s->name, s->grant, s->actor);
+      for (const auto& one : s->all())
+        names_.runs(from.session, one.name, one.grant, one.actor);
   } else if (const auto* f = std::get_if<registry::start_failed>(&what)) {
     if (ok) {
       names_.ended(from.session, f->name, f->grant);

@@ -94,9 +94,11 @@ verdict supervision_checker::ordered(const registry::outcome& out, bool begins) 
 
 void supervision_checker::on_command(const registry::command& command, bool stop_keeps_quarantine) {
   if (const auto* start = std::get_if<registry::started>(&command)) {
-    if (auto* known = find(start->from, start->name, start->grant)) {
-      known->failed_on.clear();
-      known->leaves = {};
+    for (const auto& one : start->all()) {
+      if (auto* known = find(start->from, one.name, one.grant)) {
+        known->failed_on.clear();
+        known->leaves = {};
+      }
     }
   } else if (const auto* exit = std::get_if<registry::singleton_exited>(&command)) {
     if (auto* known = find(exit->from, exit->name, exit->grant)) {

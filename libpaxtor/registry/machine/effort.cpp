@@ -15,6 +15,11 @@ template <class Command>
 bool may_read(const cell_cache& cache, const Command& cmd) {
   if constexpr (std::is_same_v<Command, save>)
     return cache.needs_read(cmd.kind, cmd.key) || cache.has_spill(cmd.kind, cmd.key);
+  else if constexpr (std::is_same_v<Command, started>)
+    return cache.needs_read(state_kind::singleton, cmd.name)
+           || std::ranges::any_of(cmd.more, [&cache](const started::instance& one) {
+                return cache.needs_read(state_kind::singleton, one.name);
+              });
   else if constexpr (requires { cmd.from, cmd.name; })
     return !std::is_same_v<Command, forget>
            && (cache.needs_read(state_kind::singleton, cmd.name)

@@ -130,6 +130,7 @@ private:
   /// C10: whether a program's definition takes the place of the one in force.
   [[nodiscard]] bool gives_way(name_it entry, const singleton_spec& wanted) const;
   /// Answers a resolve from the state.
+  void on_started(name_it entry, local_actor_id actor, const command_context& context);
   void locate(const session& from, const resolve& cmd, answer& reply) const;
   /// The singleton, if `from` hosts it under this token. A report about an older run is nobody's.
   [[nodiscard]] std::optional<name_it> hosted_by(const session& from, const term& name,

@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <string>
 #include <utility>
+#include <vector>
 
 #include "libpaxtor/base/canary.hpp"
 #include "libpaxtor/registry/interface_codes.hpp"
@@ -187,9 +188,13 @@ std::uint64_t singleton_table::effort(const resolve&, std::uint64_t) const {
 }
 
 void singleton_table::apply(const forget& cmd, const command_context& context) {
-  names_.unwatch(context.from, cmd.name, cmd.from.number);
-  if (context.from.applied.first_gap() < cmd.from.number)
-    context.from.forgotten.add(cmd.name, cmd.from.number);
+  const auto unwatch = [&](const term& name) {
+    names_.unwatch(context.from, name, cmd.from.number);
+    if (context.from.applied.first_gap() < cmd.from.number)
+      context.from.forgotten.add(name, cmd.from.number);
+  };
+  unwatch(cmd.name);
+  std::ranges::for_each(cmd.more, unwatch);
 }
 
 // -- from its host --------------------------------------------------------------------------------
@@ -203,27 +208,37 @@ std::optional<name_it> singleton_table::hosted_by(const session& from, const ter
 }
 
 void singleton_table::apply(const started& cmd, const command_context& context) {
-  const auto entry = hosted_by(context.from, cmd.name, cmd.grant);
-  if (!entry || (*entry)->second.actor().valid()) {
-    // After a sync the host says it again.
-    if (!entry || (*entry)->second.actor() != cmd.actor)
+  std::vector<std::pair<name_it, local_actor_id>> starts;
+  for (const auto& one : cmd.all()) {
+    const auto entry = hosted_by(context.from, one.name, one.grant);
+    if (!entry || ((*entry)->second.actor().valid() && (*entry)->second.actor() != one.actor)) {
       context.reply.code = status::not_owner;
-    return;
+      return;
+    }
+    starts.emplace_back(*entry, one.actor);
   }
-  const auto& record = (*entry)->second;
-  handle(context.at, *entry, trigger::started{}, context.effects);
-  if (!record.order()) // Otherwise its spec may have been replaced since the start order.
-    cells_.on_started(cmd.name, record.spec);
-  names_.run(context.at, *entry, cmd.actor, context.effects);
-  events_.add(event_kind::singleton_started, cmd.name, record);
-  mover_.move_if_drained(context.at, *entry, context.effects);
-  // If it moves or stops at once, its watchers wait for the next instance.
-  if (names_.can_be_told(record))
-    names_.tell_located(*entry, context.effects);
+  for (const auto& [entry, actor] : starts)
+    // After a sync the host says it again.
+    if (!entry->second.actor().valid())
+      on_started(entry, actor, context);
 }
 
-std::uint64_t singleton_table::effort(const started&, std::uint64_t) const {
-  return effort_of_placing();
+void singleton_table::on_started(name_it entry, local_actor_id actor,
+                                 const command_context& context) {
+  const auto& [name, record] = *entry;
+  handle(context.at, entry, trigger::started{}, context.effects);
+  if (!record.order()) // Otherwise its spec may have been replaced since the start order.
+    cells_.on_started(name, record.spec);
+  names_.run(context.at, entry, actor, context.effects);
+  events_.add(event_kind::singleton_started, name, record);
+  mover_.move_if_drained(context.at, entry, context.effects);
+  // If it moves or stops at once, its watchers wait for the next instance.
+  if (names_.can_be_told(record))
+    names_.tell_located(entry, context.effects);
+}
+
+std::uint64_t singleton_table::effort(const started& cmd, std::uint64_t) const {
+  return (1 + cmd.more.size()) * effort_of_placing();
 }
 
 void singleton_table::apply(const start_failed& cmd, const command_context& context) {

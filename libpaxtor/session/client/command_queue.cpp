@@ -16,6 +16,9 @@ namespace {
 /// Two ttls, in intervals between renewals.
 constexpr int overtaken_wait_renewals = 12;
 
+/// Among so many of the latest commands, a start looks for one to join.
+constexpr std::size_t starts_looked_for = 128;
+
 } // namespace
 
 seq command_queue::done_below() const {
@@ -28,6 +31,19 @@ void command_queue::push(registry::command what, request_id request) {
     wanted_.insert(wanted_.end(), request);
   else
     ++reports_;
+}
+
+void command_queue::push_start(registry::started::instance start) {
+  // Of this instance's own commands it overtakes only saves, which count before and after it.
+  const auto recent = static_cast<std::ptrdiff_t>(std::min(backlog_.size(), starts_looked_for));
+  for (auto earlier = backlog_.rbegin(); earlier != backlog_.rbegin() + recent; ++earlier) {
+    auto* report = std::get_if<registry::started>(&earlier->what);
+    if (report != nullptr && report->more.size() + 1 < registry::max_bundled_reports) {
+      report->more.push_back(std::move(start));
+      return;
+    }
+  }
+  push(registry::started{{}, std::move(start.name), start.grant, start.actor});
 }
 
 std::vector<command_queue::outgoing>

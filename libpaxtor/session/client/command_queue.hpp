@@ -54,6 +54,8 @@ public:
   }
 
   void push(registry::command what, request_id request = {});
+  /// R16: adds the instance to a recent `started` that has no number yet, or else pushes one.
+  void push_start(registry::started::instance start);
 
   struct outgoing {
     std::string bytes;

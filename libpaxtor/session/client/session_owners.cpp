@@ -70,8 +70,7 @@ void session_owners::stop(fence& order, bool strict_too) {
     if (state.held.empty()) {
       // Told of nothing, it holds nothing: that is proof enough, though the actor lives on.
       // R14: a grant that crosses the end of the session must not start a delay either.
-      if (state.asked_strict
-          || (strict_too && uses_delays() && !canary("LEAVE_DELAYS_WAITERS")))
+      if (state.asked_strict || (strict_too && uses_delays() && !canary("LEAVE_DELAYS_WAITERS")))
         io_.commands.push(
           registry::owner_exited{{}, session_.id, actor, "it was never told of a grant"});
       continue;
@@ -118,6 +117,13 @@ void hosted_singletons::hand_over(const registry::hand_over& what) {
 void hosted_singletons::answered(const registry::started& was, const registry::answer& what) {
   if (what.code == registry::status::ok)
     return;
+  // R16: one of them is rejected, and the others must not end with it.
+  if (!was.more.empty() && !canary("BUNDLE_FAILS_WHOLE")) {
+    for (const auto& one : was.all())
+      if (all_.contains({one.name, one.grant}) && session_.at == session_phase::open)
+        io_.commands.push(registry::started{{}, one.name, one.grant, one.actor});
+    return;
+  }
   // The registry has given it to somebody else, or ended it.
   if (const auto i = all_.find({was.name, was.grant});
       i != all_.end() && i->second.now == phase::running)
@@ -131,10 +137,13 @@ void hosted_singletons::started(const term& name, token grant, local_actor_id ac
     i->second.now = phase::running;
     i->second.actor = actor;
   }
-  if (ours && session_.at == session_phase::open)
-    io_.commands.push(registry::started{{}, name, grant, actor});
-  else // F1: it was still starting when the others were stopped.
+  if (!ours || session_.at != session_phase::open)
+    // F1: it was still starting when the others were stopped.
     io_.tell(fence{{}, {actor}, "its session ended while it was starting"});
+  else if (session_.level >= registry::bundled_reports_level)
+    io_.commands.push_start({name, grant, actor});
+  else
+    io_.commands.push(registry::started{{}, name, grant, actor});
 }
 
 void hosted_singletons::backing_off(registry::backing_off report) {

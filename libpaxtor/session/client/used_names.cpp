@@ -1,6 +1,7 @@
 #include "libpaxtor/session/client/used_names.hpp"
 
 #include <algorithm>
+#include <iterator>
 
 #include "libpaxtor/base/canary.hpp"
 #include "libpaxtor/registry/interface_codes.hpp"
@@ -74,6 +75,8 @@ bool used_names::refresh(const term& name, use& one) {
 void used_names::session_lost() {
   ++losses_;
   // The next session resolves every name anew.
+  to_forget_.clear();
+  forget_at_.reset();
   ended_hosts_.clear();
   to_remind_.clear();
   open_reminders_.clear();
@@ -114,6 +117,9 @@ void used_names::resolve(const resolve_request& what) {
 }
 
 void used_names::ask(const term& name, use& one) {
+  // It would come after this resolve, and end the news.
+  if (!canary("LATE_FORGET_ENDS_NEWS"))
+    to_forget_.erase(name);
   one.asked = true;
   one.syncs_when_asked = syncs_;
   io_.commands.push(registry::resolve{{}, name, one.spec});
@@ -155,9 +161,23 @@ bool used_names::forget(const term& name) {
   const bool known_there = one->watched || one->asked;
   look_no_more(name, *one);
   all_.erase(name);
-  if (known_there && session_.at != session_phase::leaving && session_.at != session_phase::left)
-    io_.commands.push(registry::forget{{}, name});
+  if (!known_there)
+    return true;
+  to_forget_.insert(name);
+  if (session_.level < registry::bundled_reports_level || !session_.up()
+      || to_forget_.size() == registry::max_bundled_reports)
+    send_forgets();
+  else if (!forget_at_)
+    forget_at_ = io_.now + forget_delay;
   return true;
+}
+
+void used_names::send_forgets() {
+  forget_at_.reset();
+  const auto names = std::exchange(to_forget_, {});
+  if (!names.empty() && session_.at != session_phase::leaving && session_.at != session_phase::left)
+    io_.commands.push(
+      registry::forget{{}, *names.begin(), {std::next(names.begin()), names.end()}});
 }
 
 void used_names::suspect(const term& name, token over) {
@@ -388,6 +408,8 @@ void used_names::look_no_more(const term& name, use& one) {
 void used_names::tick() {
   if (!session_.up())
     return; // The next session_up tells them all to ask anew.
+  if (forget_at_ && *forget_at_ <= io_.now)
+    send_forgets();
   if (sweep_from_)
     sweep(term{*sweep_from_});
   send_reminders();
@@ -415,7 +437,9 @@ std::optional<time_point> used_names::next_look() const {
     return std::nullopt;
   if (sweep_from_ || can_remind())
     return io_.now;
-  return looks_.empty() ? std::nullopt : std::optional{looks_.begin()->first};
+  if (looks_.empty())
+    return forget_at_;
+  return std::min(looks_.begin()->first, forget_at_.value_or(time_point::max()));
 }
 
 } // namespace paxtor::session

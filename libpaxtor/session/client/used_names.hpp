@@ -1,5 +1,6 @@
 #pragma once
 
+#include <chrono>
 #include <cstddef>
 #include <cstdint>
 #include <deque>
@@ -32,6 +33,9 @@ public:
   /// S5: so many repeated resolves are unanswered at most. The node's other commands queue behind
   /// them.
   static constexpr std::size_t max_open_reminders = 128;
+
+  /// R16: the cluster hears of unused names together, at most this long after the first of them.
+  static constexpr duration forget_delay = std::chrono::milliseconds{100};
 
   /// `idle_types`: those that this node has and does not host. REQUIRES: `io`, `session` and
   /// `requests` outlive this.
@@ -109,6 +113,7 @@ private:
   void sweep(const term& from);
 
   void ask(const term& name, use& one);
+  void send_forgets();
   /// There is a request for it, or a suspicion.
   [[nodiscard]] bool is_wanted(const term& name, const use& one) const;
   /// Answers all requests that `where` answers.
@@ -134,6 +139,10 @@ private:
   std::vector<std::string> idle_types_;
   std::map<term, use> all_;
   std::set<std::pair<time_point, term>> looks_; ///< when to look at a name again, soonest first
+
+  /// Forgotten here, and not yet by the cluster.
+  std::set<term> to_forget_;
+  std::optional<time_point> forget_at_;
 
   std::uint64_t losses_ = 0; ///< sessions that were lost
   std::uint64_t syncs_ = 0;
