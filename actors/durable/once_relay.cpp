@@ -13,6 +13,7 @@
 #include <paxtor/once.hpp>
 
 #include "net/caf/atoms.hpp"
+#include "net/caf/calls.hpp"
 #include "net/caf/error_marks.hpp"
 #include "net/caf/open_request.hpp"
 #include "net/caf/version.hpp"
@@ -33,6 +34,11 @@ time_point once_relay_now() {
 constexpr unsigned call_number_bits = session::drawn_keys::number_bits;
 /// Marks the message id of a `post`. It lies above the number of a try.
 constexpr std::uint64_t post_id_mark = std::uint64_t{1} << (call_number_bits + 8);
+static_assert(post_id_mark < net::call_id_mark);
+
+caf::message_id id_of_try(std::uint64_t id) {
+  return caf::make_message_id(id | net::call_id_mark);
+}
 
 std::uint64_t random_caller() {
   std::random_device random;
@@ -81,7 +87,7 @@ void once_relay::post(const caf::strong_actor_ptr& target, caf::message request,
   const auto id = ++last_post_ | post_id_mark;
   posts_.emplace(id, std::move(done));
   guard.unlock();
-  target->enqueue(net::make_element(ctrl(), caf::make_message_id(id), std::move(request)), nullptr);
+  target->enqueue(net::make_element(ctrl(), id_of_try(id), std::move(request)), nullptr);
 }
 
 bool once_relay::on_post_reply(std::uint64_t id, caf::message& reply) {
@@ -118,10 +124,8 @@ void once_relay::on_request(caf::mailbox_element& element, net::executor* contex
     const bool closed = closed_;
     guard.unlock();
     net::refuse(element,
-                closed
-                  ? make_error(errc::not_joined, "this node has left the cluster")
-                  : make_error(errc::invalid, "the sender of a request_once is not its caller: "
-                                              "put the caller's handle into the message"),
+                closed ? make_error(errc::not_joined, "this node has left the cluster")
+                       : net::sender_is_not_caller(),
                 context);
     return;
   }
@@ -147,12 +151,12 @@ void once_relay::send_try(std::uint64_t number, net::executor* context) {
   }
   const auto id = number | std::uint64_t{open->second.try_number} << call_number_bits;
   guard.unlock();
-  target->enqueue(net::make_element(ctrl(), caf::make_message_id(id), std::move(request)), context);
+  target->enqueue(net::make_element(ctrl(), id_of_try(id), std::move(request)), context);
 }
 
 void once_relay::on_reply(caf::mailbox_element& element, net::executor* context) {
   auto reply = net::take_content(element);
-  const auto id = element.mid.request_id().integer_value();
+  const auto id = element.mid.request_id().integer_value() & ~net::call_id_mark;
   if (on_post_reply(id, reply))
     return;
   const auto error =
@@ -187,6 +191,9 @@ void once_relay::on_reply(caf::mailbox_element& element, net::executor* context)
   const auto done = std::move(calls_.extract(found).mapped());
   guard.unlock();
   send_hint(done.target, std::move(hint), context);
+  // A reply in a batch has no sender. What the caller sends to its handle reaches the singleton too.
+  if (!element.sender && !error)
+    element.sender = done.target;
   if (std::holds_alternative<session::once_caller::report_unknown>(step))
     give_up(done, "its last try failed (" + describe(error) + ")", context);
   else if (done.caller)

@@ -16,6 +16,7 @@
 #include <paxtor/singleton_context.hpp>
 
 #include "actors/common/boot_clock.hpp"
+#include "libpaxtor/base/codec.hpp"
 #include "libpaxtor/registry/reports.hpp"
 #include "net/caf/broker.hpp"
 #include "net/caf/open_request.hpp"
@@ -116,7 +117,16 @@ caf::behavior host_actor::make_behavior() {
       flush();
     },
     [this](ask_atom, std::uint64_t question, const std::string& name, std::uint64_t grant) {
-      on_handle_request(question, term::from_canonical(name), token{grant});
+      on_handle_request({question, term::from_canonical(name), token{grant}, {}});
+      flush();
+    },
+    [this](net::first_call_atom, const std::string& bytes, net::offered_call& call) {
+      if (handle_question question; decode(bytes, question))
+        on_handle_request(std::move(question), std::move(call));
+      flush();
+    },
+    [this](made_atom) {
+      adopt_made();
       flush();
     },
     [](caf::get_atom) {},
@@ -156,6 +166,7 @@ bool host_actor::takes_from_afar(const caf::mailbox_element& what) const {
   return what.mid.is_response()
            ? content.match_elements<let_go_atom>() || content.match_elements<caf::error>()
            : content.match_elements<ask_atom, std::uint64_t, std::string, std::uint64_t>()
+               || content.match_elements<net::first_call_atom, std::string, net::offered_call>()
                || content.match_elements<caf::get_atom>() || content.match_elements<activity_atom>()
                || content.match_elements<failures_atom, std::string, std::uint64_t>();
 }
@@ -183,9 +194,9 @@ void host_actor::on_exit() {
     log_.info("stopping singletons because the node is stopping", {{"count", instances_.size()}});
   instances_.clear();
   host_ = session::host{};
-  for (const auto& one : starters_)
-    caf::anon_send(one.who, quit_atom::value);
-  starters_.clear();
+  first_calls_.clear();
+  for (const auto& starter : starts_->close())
+    caf::anon_send(starter, quit_atom::value);
   io_watch_.reset();
   agent_ = nullptr;
 }
@@ -195,6 +206,8 @@ void host_actor::on_exit() {
 void host_actor::on_down(const caf::down_msg& down) {
   if (const auto peer = peer_ids_.extract(down.source.get())) {
     peers_.erase(peer.mapped());
+    first_calls_.erase(first_calls_.lower_bound({peer.mapped(), 0}),
+                       first_calls_.upper_bound({peer.mapped(), ~std::uint64_t{0}}));
     host_.on_peer_gone(boot_now(), peer.mapped());
   }
   const local_actor_id id{down.source.id()};
@@ -214,7 +227,10 @@ void host_actor::on_down(const caf::down_msg& down) {
                                                        : "asked to end: " + to_string(asked));
 }
 
-void host_actor::on_handle_request(std::uint64_t question, const term& name, token grant) {
+void host_actor::on_handle_request(handle_question question,
+                                   std::optional<net::offered_call> call) {
+  const auto& name = question.name;
+  const auto grant = question.grant;
   const auto& agent = current_sender();
   // A node whose link is lost asks again over the next one, and only then can be monitored.
   if (!agent || net::has_ended(agent.get()))
@@ -228,7 +244,10 @@ void host_actor::on_handle_request(std::uint64_t question, const term& name, tok
   if (const auto id = host_.instance_of(name, grant);
       id.valid() && net::has_ended(instances_.at(id).actor.get()))
     host_.on_terminating(id);
-  host_.on_handle_request(boot_now(), peer->second, question, name, grant);
+  if (call)
+    first_calls_.insert_or_assign({peer->second, question.number},
+                                  first_call{std::move(*call), std::move(question.interface)});
+  host_.on_handle_request(boot_now(), peer->second, question.number, name, grant);
 }
 
 void host_actor::on_stop(const stop_singletons& order) {
@@ -255,7 +274,7 @@ caf::result<std::string> host_actor::failures_of(const term& name, token grant) 
 }
 
 host_counters host_actor::status() const {
-  return {.singletons = host_.size(), .starts_waiting = orders_.size()};
+  return {.singletons = host_.size(), .starts_waiting = starts_->count().waiting};
 }
 
 // -- outputs --------------------------------------------------------------------------------------
@@ -327,10 +346,16 @@ void host_actor::carry_out(const session::host_output::give_handle& output) {
   auto& running = instances_.at(output.instance);
   if (!running.front)
     running.front = net::front_of(running.actor, running.traffic);
+  // I35: otherwise the handle judges the call when it is connected.
+  const auto is_offered = [&](const auto& message) { return running.interface.contains(message); };
+  if (const auto first = first_calls_.extract({output.peer, output.question});
+      first && std::ranges::all_of(first.mapped().interface, is_offered))
+    first.mapped().call.pass_to(running.front, context());
   send(agent, given_atom::value, output.question, running.front, running.interface);
 }
 
 void host_actor::carry_out(const session::host_output::deny_handle& output) {
+  first_calls_.erase({output.peer, output.question});
   if (const auto agent = agent_of(output.peer))
     send(agent, not_given_atom::value, output.question);
 }

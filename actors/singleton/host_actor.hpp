@@ -7,7 +7,6 @@
 #include <chrono>
 #include <cstddef>
 #include <cstdint>
-#include <deque>
 #include <map>
 #include <memory>
 #include <optional>
@@ -28,9 +27,11 @@
 #include "actors/durable/durable_types.hpp"
 #include "actors/durable/save_messages.hpp"
 #include "actors/singleton/activity_window.hpp"
+#include "actors/singleton/start_queue.hpp"
 #include "libpaxtor/registry/effects.hpp"
 #include "libpaxtor/session/singleton/host.hpp"
 #include "net/caf/arguments.hpp"
+#include "net/caf/calls.hpp"
 #include "net/caf/instance_traffic.hpp"
 #include "net/caf/io_watch.hpp"
 #include "net/caf/own_actor.hpp"
@@ -47,6 +48,17 @@ namespace paxtor::actors {
 using ask_atom = detail::atom<"pxAsk">;
 using given_atom = detail::atom<"pxGiven">;
 using not_given_atom = detail::atom<"pxNotGiven">;
+
+/// R15: the same question in (net::first_call_atom, this struct encoded, a net::offered_call). The
+/// call goes to the instance whose handle is given, if that has all of `interface`.
+struct handle_question {
+  std::uint64_t number = 0;
+  term name;
+  token grant;
+  /// That of the caller's handle.
+  std::vector<std::string> interface;
+  void fields(auto& archive) { archive(number, name, grant, interface); }
+};
 
 /// Host -> the agent of a node that got the handle of a singleton: (let_go_atom, name, token).
 /// Answered by let_go_atom once no handle of that node sends there any more.
@@ -65,19 +77,8 @@ using count_atom = detail::atom<"pxCount">;
 /// To the host: (initialized_atom, actor id). The instance's actor function has returned or thrown.
 using initialized_atom = detail::atom<"pxInited">;
 
-/// Starter -> host: what became of an order.
-struct made_singleton {
-  term name;
-  token grant;
-  /// Null: `problem` says why.
-  caf::strong_actor_ptr actor;
-  std::set<std::string> interface;
-  net::packed_times times;
-  std::shared_ptr<detail::instance_state> state;
-  caf::error problem;
-  /// The actor runs only when this is gone: so the host monitors it before it can end.
-  std::shared_ptr<void> parked{};
-};
+/// Starter -> host: the start_queue has singletons that are made.
+using made_atom = detail::atom<"pxMade">;
 
 [[nodiscard]] type_meters make_type_meters(const caf::actor_system& sys);
 
@@ -85,9 +86,9 @@ struct made_singleton {
 /// singletons: this actor only spawns, monitors, kills and sends.
 ///
 /// Mailbox: start_singleton, hand_over, stop_singletons, level_atom and load_result of the session
-/// agent, and of any node ask_atom, failures_atom, activity_atom, and (get_atom), whose answer says
-/// only that all that was sent before has come; retire_instance_atom of an instance;
-/// time_moved_atom; initialized_atom; status_atom.
+/// agent, and of any node ask_atom, first_call_atom, failures_atom, activity_atom, and (get_atom),
+/// whose answer says only that all that was sent before has come; retire_instance_atom of an
+/// instance; time_moved_atom; made_atom; initialized_atom; status_atom.
 ///
 /// It never waits for code of the user: constructors run on starters. One starter is enough while
 /// it gets on; when it does not, another takes the orders that wait behind it.
@@ -126,8 +127,13 @@ private:
     activity_window::marks marks{};
   };
 
+  struct first_call {
+    net::offered_call call;
+    std::vector<std::string> interface;
+  };
+
   void on_down(const caf::down_msg& down);
-  void on_handle_request(std::uint64_t question, const term& name, token grant);
+  void on_handle_request(handle_question question, std::optional<net::offered_call> call = {});
   void on_stop(const stop_singletons& order);
   /// Tells the agent when CAF's I/O thread stalls or recovers, and sets the next check.
   void check_io();
@@ -166,20 +172,12 @@ private:
   [[nodiscard]] std::string encoded_activity() const;
 
   // -- host_starts.cpp ---------------------------------------------------------------------------
-  struct worker {
-    caf::actor who;
-    std::optional<registry::start_singleton> order{};
-    clock::time_point since{};
-    /// The log has said that it takes long.
-    bool told = false;
-  };
-
   void employ(registry::start_singleton order);
-  /// One more starter. False: no thread is left.
-  bool hire();
+  /// One more starter, if a thread is left.
+  void hire();
   void give_up_starts(const std::string& why);
-  void made(const caf::actor& by, const made_singleton& what);
-  void adopt(const made_singleton& what, const registry::singleton_spec& spec);
+  void adopt_made();
+  void adopt(const made_singleton& what);
   /// Looks whether starters get on, as long as one works.
   void look_at_starters();
 
@@ -198,21 +196,18 @@ private:
   std::map<session::peer_id, caf::actor_addr> peers_;
   std::map<const caf::actor_control_block*, session::peer_id> peer_ids_;
   std::uint64_t last_peer_ = 0;
+  /// By their question, until that is answered. One that is erased goes back to its handle.
+  std::map<std::pair<session::peer_id, std::uint64_t>, first_call> first_calls_;
   /// The times for which an overdue_atom is on its way.
   std::set<time_point> timers_;
   /// From the first start on.
   std::optional<activity_window> activity_;
 
-  /// Orders that no starter has yet.
-  std::deque<registry::start_singleton> orders_;
-  std::vector<worker> starters_;
+  std::shared_ptr<start_queue> starts_ = std::make_shared<start_queue>();
   net::log_limiter no_thread_;
   clock::time_point no_thread_until_{};
-  std::uint64_t made_ = 0;
   std::uint64_t made_before_ = 0;
   bool looking_ = false;
 };
 
 } // namespace paxtor::actors
-
-PAXTOR_MESSAGE_TYPE(paxtor::actors::made_singleton)

@@ -7,6 +7,9 @@
 #include <caf/send.hpp>
 
 #include "actors/singleton/host_actor.hpp"
+#include "libpaxtor/base/codec.hpp"
+#include "net/caf/broker.hpp"
+#include "net/caf/calls.hpp"
 #include "net/links/hello.hpp"
 #include "net/links/hub.hpp"
 #include "net/telemetry/log.hpp"
@@ -22,26 +25,40 @@ host_links::host_links(caf::event_based_actor* self, caf::actor hub,
       names_(std::move(names)),
       tell_(std::move(tell)) {}
 
-bool host_links::ask_host(std::uint64_t question, const registry::location& where) {
-  const auto node = peers_->find(where.node);
-  if (!node || !node->host)
+bool host_links::ask_host(std::uint64_t question, const registry::location& where,
+                          const std::shared_ptr<session::name_proxy>& proxy) {
+  const auto asked = peers_->host_of(where.node);
+  if (!asked.host)
     return false;
-  asked_.emplace(question, node->host);
-  self_->send(caf::actor_cast<caf::actor>(node->host), ask_atom::value, question, where.name.text(),
+  asked_.emplace(question, asked);
+  if (asked.takes_calls && asked.host->node() != self_->node()) {
+    const auto lender = std::static_pointer_cast<proxy_state>(proxy);
+    if (auto call = lender->lend_first_call()) {
+      const auto& wanted = lender->interface();
+      const handle_question text{question, where.name, where.grant, {wanted.begin(), wanted.end()}};
+      net::send_order(net::broker_of(self_->system()),
+                      {net::call_order::first_call{
+                        asked.host, self_->ctrl(), encode(text), std::move(*call),
+                        [lender](bool is_returned) { lender->settle_loan(is_returned); }}});
+      return true;
+    }
+  }
+  self_->send(caf::actor_cast<caf::actor>(asked.host), ask_atom::value, question, where.name.text(),
               where.grant.value);
   return true;
 }
 
-caf::strong_actor_ptr host_links::take_answer(std::uint64_t question) {
+net::linked_host host_links::take_answer(std::uint64_t question) {
   const auto asked = asked_.find(question);
-  if (asked == asked_.end() || asked->second != self_->current_sender())
-    return nullptr;
+  if (asked == asked_.end() || asked->second.host != self_->current_sender())
+    return {};
   return std::move(asked_.extract(asked).mapped());
 }
 
 void host_links::given(std::uint64_t question, const caf::strong_actor_ptr& actor,
                        const std::set<std::string>& interface) {
-  const auto host = take_answer(question);
+  const auto asked = take_answer(question);
+  const auto& host = asked.host;
   if (!host)
     return;
   tell_([&](time_point now, session::name_resolver& names) {
@@ -50,13 +67,14 @@ void host_links::given(std::uint64_t question, const caf::strong_actor_ptr& acto
       names.not_given(now, question, false);
     else
       names.given(now, question, interface, [&](session::name_proxy& proxy) {
-        static_cast<proxy_state&>(proxy).connect(actor, names_->requests_to(host), &interface);
+        static_cast<proxy_state&>(proxy).connect(
+          actor, names_->requests_to(host, asked.takes_calls), &interface);
       });
   });
 }
 
 void host_links::not_given(std::uint64_t question) {
-  if (take_answer(question))
+  if (take_answer(question).host)
     tell_([&](time_point now, auto& names) { names.not_given(now, question, true); });
 }
 

@@ -28,7 +28,8 @@ public:
   host_links(caf::event_based_actor* self, caf::actor hub, std::shared_ptr<net::peer_table> peers,
              std::shared_ptr<name_table> names, std::function<void(const answer&)> tell);
 
-  [[nodiscard]] bool ask_host(std::uint64_t question, const registry::location& where) override;
+  [[nodiscard]] bool ask_host(std::uint64_t question, const registry::location& where,
+                              const std::shared_ptr<session::name_proxy>& proxy) override;
   void forget_question(std::uint64_t question) override { asked_.erase(question); }
   void link_to(node_id node, const std::string& endpoint) override;
   void look_for(node_id node, const std::string& endpoint) override;
@@ -42,7 +43,7 @@ public:
 
 private:
   /// The host that answers this question now. Null: it was not asked, or not this one.
-  [[nodiscard]] caf::strong_actor_ptr take_answer(std::uint64_t question);
+  [[nodiscard]] net::linked_host take_answer(std::uint64_t question);
 
   caf::event_based_actor* self_;
   caf::actor hub_;
@@ -50,7 +51,7 @@ private:
   std::shared_ptr<name_table> names_;
   std::function<void(const answer&)> tell_;
   /// Who was asked what, and has not answered. The resolver forgets them if the link is lost.
-  std::map<std::uint64_t, caf::strong_actor_ptr> asked_;
+  std::map<std::uint64_t, net::linked_host> asked_;
 };
 
 } // namespace paxtor::actors

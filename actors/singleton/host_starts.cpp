@@ -4,6 +4,7 @@
 #include <exception>
 #include <system_error>
 #include <utility>
+#include <variant>
 
 #include <caf/actor_cast.hpp>
 #include <caf/actor_system.hpp>
@@ -30,8 +31,11 @@ constexpr std::size_t max_starters = 128;
 /// A start that takes longer is named in the log and in the status.
 constexpr std::chrono::seconds slow_start{1};
 
-/// To a starter: it is not needed any more, though its host goes on.
-using dismiss_atom = detail::atom<"pxDismiss">;
+/// The host adopts so many instances in one turn, and then looks at its mailbox.
+constexpr std::size_t adopted_at_once = 32;
+
+/// To a starter: the start_queue has orders.
+using work_atom = detail::atom<"pxStarts">;
 
 /// The numbers come from another node, so they are cut to what a clock can count.
 session::singleton_times times_of(const net::packed_times& packed) {
@@ -42,70 +46,80 @@ session::singleton_times times_of(const net::packed_times& packed) {
   return {time(packed.min_ms), time(packed.max_ms), time(packed.idle_ms)};
 }
 
-/// Detached. Mailbox: start_singleton, one at a time, answered by made_singleton; dismiss_atom; and
-/// quit_atom when the host has ended: then what was made last, and perhaps never reached the host,
-/// is killed.
+/// Detached. Mailbox: work_atom, and quit_atom when the host has ended.
 class starter : public net::own_actor {
 public:
   starter(caf::actor_config& cfg, net::parking_unit* unit, caf::actor_addr host,
-          std::shared_ptr<const detail::lease_view> lease, durable_start durable);
+          std::shared_ptr<start_queue> starts, std::shared_ptr<const detail::lease_view> lease,
+          durable_start durable);
 
   caf::behavior make_behavior() override;
   const char* name() const override { return "paxtor.starter"; }
 
 private:
+  void work();
+  [[nodiscard]] made_singleton carry_out(registry::start_singleton& order);
   [[nodiscard]] caf::error make(const registry::singleton_spec& spec, made_singleton& out);
 
   net::parking_unit* unit_;
   const caf::actor_addr host_;
+  const std::shared_ptr<start_queue> starts_;
   const std::shared_ptr<const detail::lease_view> lease_;
   const durable_start durable_;
-  caf::actor_addr last_;
 };
 
 starter::starter(caf::actor_config& cfg, net::parking_unit* unit, caf::actor_addr host,
+                 std::shared_ptr<start_queue> starts,
                  std::shared_ptr<const detail::lease_view> lease, durable_start durable)
     : net::own_actor(cfg),
       unit_(unit),
       host_(std::move(host)),
+      starts_(std::move(starts)),
       lease_(std::move(lease)),
       durable_(std::move(durable)) {}
 
 caf::behavior starter::make_behavior() {
   set_error_handler([](caf::error&) {});
   return {
-    [this](const registry::start_singleton& order) {
-      made_singleton out{order.name, order.grant, nullptr, {}, {}, {}, {}};
-      out.state = std::make_shared<detail::instance_state>(order.name.text(), order.grant.value,
-                                                           lease_, host_);
-      auto start = std::make_unique<durable_start>(durable_);
-      start->type = order.spec.type;
-      start->state = order.state;
-      out.state->set_durable_start(std::move(start));
-      instance_in_making making{system(), out.state};
-      unit_->park();
-      out.problem = make(order.spec, out);
-      out.state->set_durable_start(nullptr);
-      if (out.actor) {
-        making.made(out.actor);
-        report_mistakes(out.actor,
-                        {net::logger{durable_.node}, order.name.text(), order.spec.type});
-      }
-      const auto tell_host = [host = host_, id = out.actor ? out.actor->id() : 0] {
-        if (const auto alive = caf::actor_cast<caf::actor>(host))
-          caf::anon_send(alive, initialized_atom::value, id);
-      };
-      out.parked = unit_->stop_parking(out.actor ? out.actor->get() : nullptr, tell_host);
-      last_ = caf::actor_cast<caf::actor_addr>(out.actor);
-      return out;
-    },
-    [this](dismiss_atom) { end(); },
-    [this](quit_atom) {
-      if (const auto made = caf::actor_cast<caf::strong_actor_ptr>(last_))
-        caf::anon_send_exit(made, caf::exit_reason::kill);
-      end();
-    },
+    [this](work_atom) { work(); },
+    [this](quit_atom) { end(); },
   };
+}
+
+void starter::work() {
+  auto next = starts_->next_step(id());
+  while (auto* order = std::get_if<registry::start_singleton>(&next)) {
+    if (starts_->finish(id(), carry_out(*order)))
+      if (const auto host = caf::actor_cast<caf::actor>(host_))
+        caf::anon_send(host, made_atom::value);
+    next = starts_->next_step(id());
+  }
+  if (std::holds_alternative<start_queue::leave>(next))
+    end();
+}
+
+made_singleton starter::carry_out(registry::start_singleton& order) {
+  made_singleton out{order.name, order.grant, order.spec.type, order.spec.activate};
+  out.state =
+    std::make_shared<detail::instance_state>(order.name.text(), order.grant.value, lease_, host_);
+  auto start = std::make_unique<durable_start>(durable_);
+  start->type = order.spec.type;
+  start->state = std::move(order.state);
+  out.state->set_durable_start(std::move(start));
+  instance_in_making making{system(), out.state};
+  unit_->park();
+  out.problem = make(order.spec, out);
+  out.state->set_durable_start(nullptr);
+  if (out.actor) {
+    making.made(out.actor);
+    report_mistakes(out.actor, {net::logger{durable_.node}, order.name.text(), order.spec.type});
+  }
+  const auto tell_host = [host = host_, id = out.actor ? out.actor->id() : 0] {
+    if (const auto alive = caf::actor_cast<caf::actor>(host))
+      caf::anon_send(alive, initialized_atom::value, id);
+  };
+  out.parked = unit_->stop_parking(out.actor ? out.actor->get() : nullptr, tell_host);
+  return out;
 }
 
 caf::error starter::make(const registry::singleton_spec& spec, made_singleton& out) {
@@ -140,71 +154,52 @@ caf::error starter::make(const registry::singleton_spec& spec, made_singleton& o
 } // namespace
 
 void host_actor::employ(registry::start_singleton order) {
-  auto idle =
-    std::find_if(starters_.begin(), starters_.end(), [](const worker& one) { return !one.order; });
-  if (starters_.empty() && hire())
-    idle = starters_.begin();
+  if (const auto resting = starts_->push(std::move(order)))
+    caf::anon_send(resting, work_atom::value);
+  else if (starts_->count().starters == 0)
+    hire();
   if (!std::exchange(looking_, true))
     delayed_send(this, look_every, look_atom::value);
-  if (idle == starters_.end()) {
-    orders_.push_back(std::move(order));
-    return;
-  }
-  idle->order = std::move(order);
-  idle->since = clock::now();
-  idle->told = false;
-  request(idle->who, caf::infinite, *idle->order)
-    .then([this, who = idle->who](const made_singleton& what) { made(who, what); });
 }
 
-bool host_actor::hire() {
+void host_actor::hire() {
   // Each try in vain costs memory: CAF never frees an actor that gets no thread.
   if (clock::now() < no_thread_until_)
-    return false;
+    return;
   try {
-    starters_.push_back(
-      worker{net::spawn_own_thread<starter>(system(), unit_, address(), lease_, durable_start_)});
-    return true;
+    const auto hired =
+      net::spawn_own_thread<starter>(system(), unit_, address(), starts_, lease_, durable_start_);
+    starts_->add_starter(hired);
+    caf::anon_send(hired, work_atom::value);
   } catch (const std::system_error& problem) {
     no_thread_.log(net::level::warn,
                    "singletons are waiting for a thread to run their constructors",
                    {{"why", problem.what()}});
     no_thread_until_ = clock::now() + std::chrono::seconds{1};
-    return false;
   }
 }
 
 void host_actor::give_up_starts(const std::string& why) {
-  for (const auto& order : std::exchange(orders_, {}))
+  for (const auto& order : starts_->take_orders())
     host_.on_spawn_failed(boot_now(), order.name, order.grant, why);
 }
 
-void host_actor::made(const caf::actor& by, const made_singleton& what) {
-  ++made_;
-  const auto one = std::find_if(starters_.begin(), starters_.end(),
-                                [&by](const worker& x) { return x.who == by; });
-  const auto spec = one->order->spec;
-  if (one->told)
-    log_.info("the singleton's constructor has returned",
-              {{"name", what.name.text()}, {"type", spec.type}});
-  one->order.reset();
-  adopt(what, spec);
-  if (!orders_.empty()) {
-    auto next = std::move(orders_.front());
-    orders_.pop_front();
-    employ(std::move(next));
-  } else if (starters_.size() > 1) {
-    caf::anon_send(one->who, dismiss_atom::value);
-    starters_.erase(one);
-  }
-  flush();
+void host_actor::adopt_made() {
+  const auto made = starts_->take_made(adopted_at_once);
+  for (const auto& what : made)
+    adopt(what);
+  if (made.size() == adopted_at_once)
+    send(this, made_atom::value);
 }
 
-void host_actor::adopt(const made_singleton& what, const registry::singleton_spec& spec) {
+void host_actor::adopt(const made_singleton& what) {
+  if (what.was_slow)
+    log_.info("the singleton's constructor has returned",
+              {{"name", what.name.text()}, {"type", what.type}});
   if (what.problem) {
     const auto why = describe(what.problem);
     log_.warn("singleton could not be started",
-              {{"name", what.name.text()}, {"type", spec.type}, {"why", why}});
+              {{"name", what.name.text()}, {"type", what.type}, {"why", why}});
     host_.on_spawn_failed(boot_now(), what.name, what.grant, why);
     return;
   }
@@ -212,12 +207,12 @@ void host_actor::adopt(const made_singleton& what, const registry::singleton_spe
   auto& added =
     instances_.emplace(id, instance{what.actor, what.interface, what.state}).first->second;
   auto packed = what.times;
-  if (const auto type = durable_types_.find(spec.type); type != durable_types_.end()) {
+  if (const auto type = durable_types_.find(what.type); type != durable_types_.end()) {
     added.durable = true;
-    if (packed.idle_ms == 0 && spec.activate != registry::activation::always)
+    if (packed.idle_ms == 0 && what.activate != registry::activation::always)
       packed.idle_ms = static_cast<std::uint64_t>(type->second.idle_ms.value_or(0));
   }
-  count_start(added, spec.type);
+  count_start(added, what.type);
   net::monitor_exit(address(), what.actor);
   host_.on_spawned(boot_now(), what.name, what.grant, id, times_of(packed), true);
   if (what.state->adopt(id.value))
@@ -225,32 +220,24 @@ void host_actor::adopt(const made_singleton& what, const registry::singleton_spe
 }
 
 void host_actor::look_at_starters() {
-  const auto now = clock::now();
-  const auto stuck = std::exchange(made_before_, made_) == made_;
-  if (stuck && !orders_.empty() && starters_.size() < max_starters && hire()) {
-    auto next = std::move(orders_.front());
-    orders_.pop_front();
-    employ(std::move(next));
-  }
+  const auto before = starts_->count();
+  const auto stuck = std::exchange(made_before_, before.made) == before.made;
+  if (stuck && before.waiting > 0 && before.starters < max_starters)
+    hire();
   // R8: no constructor will return and free a thread.
-  if (starters_.empty())
+  if (starts_->count().starters == 0)
     give_up_starts("its node cannot start a thread: raise its process limit (ulimit -u, pids.max, "
                    "TasksMax=) or memory limit (ulimit -v)");
-  auto working = !orders_.empty();
   slow_starts slow;
-  for (auto& one : starters_) {
-    working = working || one.order;
-    if (!one.order || now - one.since < slow_start)
-      continue;
-    slow.names.push_back(one.order->name.text());
-    if (std::exchange(one.told, true))
-      continue;
-    log_.warn("a singleton's constructor is slow; if the node loses its lease meanwhile, the "
-              "process exits: move slow work into message handlers",
-              {{"name", one.order->name.text()}, {"type", one.order->spec.type}});
+  for (const auto& start : starts_->mark_slow(clock::now() - slow_start)) {
+    slow.names.push_back(start.name.text());
+    if (!start.is_slow)
+      log_.warn("a singleton's constructor is slow; if the node loses its lease meanwhile, the "
+                "process exits: move slow work into message handlers",
+                {{"name", start.name.text()}, {"type", start.type}});
   }
   send(agent_, std::move(slow));
-  if (working && !std::exchange(looking_, true))
+  if (before.waiting + before.working > 0 && !std::exchange(looking_, true))
     delayed_send(this, look_every, look_atom::value);
 }
 

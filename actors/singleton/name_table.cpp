@@ -115,7 +115,7 @@ bool name_table::retire(const std::shared_ptr<proxy_state>& proxy) {
   return true;
 }
 
-caf::strong_actor_ptr name_table::requests_to(const caf::strong_actor_ptr& host) {
+caf::strong_actor_ptr name_table::requests_to(const caf::strong_actor_ptr& host, bool takes_calls) {
   if (!host || host->node() == sys_.node())
     return nullptr;
   caf::strong_actor_ptr made;
@@ -126,7 +126,7 @@ caf::strong_actor_ptr name_table::requests_to(const caf::strong_actor_ptr& host)
       return known;
     caf::actor_config cfg;
     known = made = caf::make_actor<net::remote_requests, caf::strong_actor_ptr>(
-      sys_.next_actor_id(), sys_.node(), &sys_, cfg, host);
+      sys_.next_actor_id(), sys_.node(), &sys_, cfg, host, takes_calls);
   }
   // Called at once if the link has ended already.
   host->get()->attach_functor([weak = weak_from_this(), raw = host.get()] {

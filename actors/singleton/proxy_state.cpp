@@ -26,6 +26,10 @@ namespace {
 /// Each part of a backlog shortens it by so many messages.
 constexpr std::size_t messages_per_part = 1024;
 
+/// A larger first call waits here for the handle. It could wait as long on the host, for example
+/// during a back-off, and no `handle_buffer` would bound that.
+constexpr std::size_t max_lent_bytes = std::size_t{64} << 10;
+
 /// False: it is no request, so nobody can be told.
 bool answer_with(const caf::error& why, caf::mailbox_element& what, net::executor* context) {
   if (!what.sender || !what.mid.is_request())
@@ -57,8 +61,7 @@ void proxy_state::discard(messages dropped) {
 }
 
 auto proxy_state::take_first() -> waiting_message {
-  auto first = std::move(waiting_.front());
-  waiting_.pop_front();
+  auto first = waiting_.take_first();
   waiting_bytes_ -= first.bytes;
   return first;
 }
@@ -123,7 +126,7 @@ void proxy_state::wait_or_refuse(caf::mailbox_element_ptr what, net::executor* c
                        std::to_string(waiting_.size()) + " messages wait for " + name_.text()
                          + " and fill its handle: reduce the send rate, or raise handle_buffer");
     } else {
-      waiting_.push_back({std::move(what), bytes});
+      waiting_.push({std::move(what), bytes});
       waiting_bytes_ += bytes;
       table_->count_waited();
       if (!std::exchange(asked_, true))
@@ -168,13 +171,14 @@ bool proxy_state::pass_part() {
   caf::strong_actor_ptr target;
   {
     std::lock_guard guard{mutex_};
-    if (!backlog_)
+    if (!backlog_ || !waiting_.may_pass())
       return false;
     // I32: what waits goes first; who sends now stands at the mutex, and then waits too or finds
     // the way direct. A part includes all that came since the last one, so no sender outruns it.
     const auto left = std::min(*backlog_, waiting_.size());
     const auto rest = left - std::min(left, messages_per_part);
-    while (waiting_.size() > rest && pass_waiting(held_.get(), waiting_.front().element))
+    while (waiting_.size() > rest && waiting_.first() != nullptr
+           && pass_waiting(held_.get(), waiting_.first()->element))
       if (auto first = take_first(); first.element)
         dropped.push_back(std::move(first));
     if (rest > 0 && waiting_.size() == rest) {
@@ -201,6 +205,40 @@ bool proxy_state::pass_part() {
   return true;
 }
 
+std::optional<net::outgoing_call> proxy_state::lend_first_call() {
+  std::lock_guard guard{mutex_};
+  const auto* first = waiting_.first();
+  if (first == nullptr || first->bytes > max_lent_bytes || !net::is_call(*first->element))
+    return std::nullopt;
+  auto call = net::call_of(*first->element);
+  waiting_.lend_first();
+  return call;
+}
+
+void proxy_state::settle_loan(bool is_returned) {
+  std::optional<waiting_message> gone; // Destroyed when the mutex is free.
+  std::unique_lock guard{mutex_};
+  if (is_returned) {
+    waiting_.on_returned();
+  } else {
+    gone = waiting_.on_taken();
+    waiting_bytes_ -= gone->bytes;
+  }
+  if (const auto why = closed_) {
+    guard.unlock();
+    refuse(why);
+  } else if (backlog_) {
+    table_->tell({proxy_news::kind::more, shared_from_this()});
+  } else if (waiting_.empty()) {
+    // The resolver may take it that nothing waits any more, and then it must be asked anew.
+    asked_ = false;
+    if (!in_use())
+      table_->tell({proxy_news::kind::idle, shared_from_this()});
+  } else if (!std::exchange(asked_, true)) {
+    table_->tell({proxy_news::kind::wanted, shared_from_this()});
+  }
+}
+
 bool proxy_state::connected() const {
   std::lock_guard guard{mutex_};
   return target_.load() != nullptr || backlog_;
@@ -208,7 +246,7 @@ bool proxy_state::connected() const {
 
 bool proxy_state::exit_comes_first() const {
   std::lock_guard guard{mutex_};
-  return !waiting_.empty() && starts_nothing(*waiting_.front().element);
+  return waiting_.first() != nullptr && starts_nothing(*waiting_.first()->element);
 }
 
 void proxy_state::drop_first_exits() {
@@ -260,8 +298,9 @@ void proxy_state::refuse(const caf::error& why) {
   messages refused;
   {
     std::lock_guard guard{mutex_};
-    refused.swap(waiting_);
-    waiting_bytes_ = 0;
+    refused = waiting_.take_all();
+    for (const auto& message : refused)
+      waiting_bytes_ -= message.bytes;
     asked_ = false;
   }
   bounce_all(std::move(refused), why);
@@ -271,12 +310,11 @@ void proxy_state::refuse_requests_of(const net::actor_set& callers, const caf::e
   messages refused;
   {
     std::lock_guard guard{mutex_};
-    for (auto& message : std::exchange(waiting_, {})) {
-      const auto& element = *message.element;
-      const bool theirs = element.mid.is_request() && callers.contains(element.sender.get());
-      waiting_bytes_ -= theirs ? message.bytes : 0;
-      (theirs ? refused : waiting_).push_back(std::move(message));
-    }
+    refused = waiting_.take_if([&callers](const waiting_message& message) {
+      return message.element->mid.is_request() && callers.contains(message.element->sender.get());
+    });
+    for (const auto& message : refused)
+      waiting_bytes_ -= message.bytes;
   }
   bounce_all(std::move(refused), why);
 }

@@ -7,7 +7,7 @@
 #include <atomic>
 #include <cstddef>
 #include <cstdint>
-#include <deque>
+#include <list>
 #include <memory>
 #include <mutex>
 #include <optional>
@@ -25,6 +25,8 @@
 #include "libpaxtor/base/term.hpp"
 #include "libpaxtor/registry/commands.hpp"
 #include "libpaxtor/session/singleton/name_resolver.hpp"
+#include "libpaxtor/session/singleton/waiting_messages.hpp"
+#include "net/caf/calls.hpp"
 #include "net/caf/open_request.hpp"
 #include "net/caf/types.hpp"
 #include "net/caf/version.hpp"
@@ -75,6 +77,11 @@ public:
   /// renew; proxy_news::kind::more asks for the next part.
   void pass_more();
 
+  /// R15: lends the first message that waits, if it is a small call. `settle_loan` must follow.
+  [[nodiscard]] std::optional<net::outgoing_call> lend_first_call();
+  /// Any thread.
+  void settle_loan(bool is_returned);
+
   /// Everything waits from now on. Returns when nobody is inside the old target any more (I33).
   void disconnect() override;
 
@@ -117,7 +124,7 @@ private:
     caf::mailbox_element_ptr element;
     std::size_t bytes;
   };
-  using messages = std::deque<waiting_message>;
+  using messages = std::list<waiting_message>;
 
   /// F6: they may hold the last reference to a user's object or actor.
   void discard(messages dropped);
@@ -171,7 +178,7 @@ private:
   /// may send to this name.
   mutable std::recursive_mutex mutex_;
   caf::strong_actor_ptr held_;
-  messages waiting_;
+  session::waiting_messages<waiting_message> waiting_;
   std::uint64_t waiting_bytes_ = 0;
   /// While `connect` passes on what has waited: how many were left after the last part.
   std::optional<std::size_t> backlog_;

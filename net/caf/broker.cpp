@@ -7,6 +7,7 @@
 #include <mutex>
 #include <stdexcept>
 #include <string>
+#include <string_view>
 #include <utility>
 
 #include <caf/actor_cast.hpp>
@@ -31,6 +32,7 @@
 #include <paxtor/message_type.hpp>
 
 #include "libpaxtor/base/canary.hpp"
+#include "net/caf/call_links.hpp"
 #include "net/caf/message_bytes.hpp"
 #include "net/caf/own_actor.hpp"
 #include "net/caf/remote_requests.hpp"
@@ -68,11 +70,11 @@ bool reads(caf::binary_deserializer& source, Ts&... xs) {
 }
 
 /// CAF's broker, but that it says what it cannot send or read.
-class broker final : public caf::io::basp_broker {
+class broker final : public call_links::broker_side {
 public:
   using handle = caf::strong_actor_ptr;
 
-  explicit broker(caf::actor_config& cfg) : caf::io::basp_broker(cfg) {}
+  explicit broker(caf::actor_config& cfg) : broker_side(cfg) {}
 
   caf::behavior make_behavior() override {
     theirs_ = caf::io::basp_broker::make_behavior();
@@ -92,7 +94,11 @@ public:
                                 caf::message_id id,
                                 const caf::message& what) { send(from, {}, to, id, what); };
 #endif
-    const caf::message_handler ours{[this](const caf::io::new_data_msg& data) { receive(data); },
+    const caf::message_handler ours{[this](call_order::any& order) {
+                                      note_progress();
+                                      calls_.carry_out(order);
+                                    },
+                                    [this](const caf::io::new_data_msg& data) { receive(data); },
                                     [this](const caf::io::connection_closed_msg&) {
                                       leave_to_caf();
                                       forget_nodes();
@@ -105,7 +111,15 @@ public:
   resume_result resume(executor* by, std::size_t) override {
     constexpr std::size_t at_once = 64;
     note_progress();
-    return caf::io::basp_broker::resume(by, at_once);
+    const auto result = caf::io::basp_broker::resume(by, at_once);
+    calls_.flush();
+    return result;
+  }
+
+  void purge_state(const caf::node_id& node) override {
+    // First the proxies end, so that the next try of a call waits in its handle.
+    caf::io::basp_broker::purge_state(node);
+    calls_.on_link_ended(node);
   }
 
   /// Any thread.
@@ -124,7 +138,12 @@ private:
     progress_.fetch_add(1, std::memory_order_relaxed);
   }
 
-  [[nodiscard]] std::string name_of_node(const caf::node_id& node) {
+  void flush_at_once(caf::io::connection_handle connection) override {
+    if (auto scribe = by_id(connection))
+      write_at_once(*scribe);
+  }
+
+  [[nodiscard]] std::string name_of_node(const caf::node_id& node) override {
     const std::lock_guard guard{names_mutex_};
     const auto known = names_.find(node);
     return known != names_.end() ? known->second : to_string(node);
@@ -138,14 +157,15 @@ private:
   void send(const handle& from, const stages& behind, const handle& to, caf::message_id id,
             const caf::message& what) {
     note_progress();
+    if (!canary("MESSAGES_OVERTAKE_CALLS"))
+      calls_.flush();
     lost_message one{"sent", unknown_type(system(), what), {}, from, to, id};
 #if CAF_VERSION_MAJOR < 1
     // A request that a handle passes on has a stage.
     one.is_reply_to_stage = behind.empty() && from && from->node() != this_node();
 #endif
     if (!one.types.empty()) {
-      one.why = "CAF does not know this type: declare it with PAXTOR_MESSAGE, or register it "
-                "with add_message_type on all nodes";
+      one.why = unknown_type_text;
       return one.refuse(refused_, context());
     }
     // A direct route refers to the id that it was looked up by, which must outlive it.
@@ -308,8 +328,19 @@ private:
     }
     context.cstate = basp::await_header;
     configure_read(data.handle, caf::io::receive_policy::exactly(basp::header_size));
-    deliver(header, hop, origin, source);
+    if (header.dest_actor == batch_receiver && !routed)
+      receive_calls(hop, {reinterpret_cast<const char*>(data.buf.data()), data.buf.size()});
+    else
+      deliver(header, hop, origin, source);
     return true;
+  }
+
+  void receive_calls(caf::node_id hop, std::string_view batch) {
+    // The way to third nodes whose handles are in the messages.
+    set_last_hop(&hop);
+    const caf::detail::scope_guard forget{[this]() noexcept { set_last_hop(nullptr); }};
+    if (hop)
+      calls_.receive(hop, batch);
   }
 
   /// As CAF's own reader (basp::remote_message_handler), but for two things: that of 0.17 drops
@@ -439,6 +470,7 @@ private:
   }
 
   caf::behavior theirs_;
+  call_links calls_{*this};
   caf::actor_id spawn_server_ = 0;
   std::mutex names_mutex_;
   std::map<caf::node_id, std::string> names_;

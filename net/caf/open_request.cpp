@@ -2,6 +2,7 @@
 
 #include <atomic>
 #include <cstddef>
+#include <typeinfo>
 #include <utility>
 
 #include <caf/actor_cast.hpp>
@@ -351,6 +352,11 @@ caf::strong_actor_ptr front_of(const caf::strong_actor_ptr& singleton,
       static_cast<singleton_front*>(front->get())->cleanup(caf::error{why}, nullptr);
   });
   return made;
+}
+
+bool is_front(const caf::strong_actor_ptr& actor) {
+  const auto& found = *actor->get();
+  return typeid(found) == typeid(singleton_front);
 }
 
 front_target behind_front(const caf::strong_actor_ptr& given) {

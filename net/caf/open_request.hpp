@@ -46,6 +46,8 @@ private:
 [[nodiscard]] caf::strong_actor_ptr front_of(const caf::strong_actor_ptr& singleton,
                                              std::shared_ptr<instance_traffic> counted = nullptr);
 
+[[nodiscard]] bool is_front(const caf::strong_actor_ptr& actor);
+
 struct front_target {
   caf::strong_actor_ptr actor;
   std::shared_ptr<instance_traffic> counted;

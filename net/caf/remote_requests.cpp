@@ -16,6 +16,7 @@
 #include "libpaxtor/base/canary.hpp"
 #include "net/caf/atoms.hpp"
 #include "net/caf/broker.hpp"
+#include "net/caf/calls.hpp"
 #include "net/caf/open_request.hpp"
 #include "net/caf/version.hpp"
 
@@ -42,6 +43,10 @@ bool was_answered_elsewhere([[maybe_unused]] const caf::strong_actor_ptr& caller
 #endif
 }
 
+bool is_hint(const caf::mailbox_element& what) {
+  return what.content().match_elements<forget_key_atom, std::string>();
+}
+
 constexpr const char* link_closed = "the link to the singleton's node closed";
 
 caf::error outcome_unknown(const std::string& cause) {
@@ -51,21 +56,25 @@ caf::error outcome_unknown(const std::string& cause) {
 
 } // namespace
 
-remote_requests::remote_requests(caf::actor_config& cfg, caf::strong_actor_ptr host)
+remote_requests::remote_requests(caf::actor_config& cfg, caf::strong_actor_ptr host,
+                                 bool takes_calls)
     : passive_actor(cfg),
       host_(std::move(host)),
+      takes_calls_(takes_calls),
       broker_(broker_of(*host_->home_system)),
       open_(open_of_link()) {}
 
 bool remote_requests::pass_on(caf::mailbox_element_ptr& what, caf::actor_control_block* to,
                               executor* context) {
+  if (takes_calls_ && (is_call(*what) || is_hint(*what)))
+    return pass_in_batch(what, to, context);
   requests stale;
   caf::actor broker;
   {
     std::lock_guard guard{mutex_};
     if (ended_)
       return false;
-    if (what->content().match_elements<forget_key_atom, std::string>()) {
+    if (is_hint(*what)) {
       // Its loss does not count.
     } else if (!what->mid.is_request() || !what->sender) {
       ++sent_;
@@ -82,6 +91,23 @@ bool remote_requests::pass_on(caf::mailbox_element_ptr& what, caf::actor_control
   else
     to->get()->enqueue(std::move(what), context);
   give_up(std::move(stale), link_closed);
+  return true;
+}
+
+bool remote_requests::pass_in_batch(caf::mailbox_element_ptr& what, caf::actor_control_block* to,
+                                    executor* context) {
+  std::unique_lock guard{mutex_};
+  if (ended_)
+    return false;
+  const auto broker = broker_;
+  guard.unlock();
+  const auto passed = std::move(what);
+  if (is_call(*passed))
+    send_order(broker, {call_order::call{host_, to->id(), call_of(*passed)}}, context);
+  else
+    send_order(broker,
+               {call_order::hint{host_, to->id(), passed->content().get_as<std::string>(1)}},
+               context);
   return true;
 }
 
@@ -221,15 +247,19 @@ void remote_requests::ask_host() {
 std::uint64_t remote_requests::end() {
   requests left;
   std::uint64_t lost = 0;
+  caf::actor broker;
   {
     std::lock_guard guard{mutex_};
     if (std::exchange(ended_, true))
       return 0;
-    broker_ = nullptr;
+    broker.swap(broker_);
     lost = sent_ - arrived_;
     std::lock_guard all{open_->mutex};
     left = open_->all.link_ended(this);
   }
+  // If this node leaves, no call will take them along.
+  if (takes_calls_)
+    send_order(broker, {call_order::release_hints{}});
   give_up(std::move(left), link_closed);
   cleanup(caf::exit_reason::remote_link_unreachable, nullptr);
   return lost;

@@ -31,8 +31,9 @@ namespace paxtor::net {
 /// that was sent, and its answer says that it has them.
 class remote_requests : public passive_actor {
 public:
-  /// `host`: the other node's host actor, whose proxy CAF ends with the link.
-  remote_requests(caf::actor_config& cfg, caf::strong_actor_ptr host);
+  /// `host`: the other node's host actor, whose proxy CAF ends with the link. `takes_calls`: that
+  /// node reads batches of calls. Then `call_links` remembers those, and not this actor.
+  remote_requests(caf::actor_config& cfg, caf::strong_actor_ptr host, bool takes_calls = false);
 
   /// Passes `what` on to `to`, an actor of that node. False: the link is down, and `what` is as it
   /// was.
@@ -94,10 +95,13 @@ private:
   /// Answers them: nobody knows what became of them.
   void give_up(requests which, const char* cause);
   static void answer_unknown(request one, const char* cause, executor* context);
+  [[nodiscard]] bool pass_in_batch(caf::mailbox_element_ptr& what, caf::actor_control_block* to,
+                                   executor* context);
   void host_answered(const caf::mailbox_element& answer);
   void ask_host();
 
   const caf::strong_actor_ptr host_;
+  const bool takes_calls_;
   mutable std::mutex mutex_;
   /// CAF's, until the link ends.
   caf::actor broker_;

@@ -22,11 +22,11 @@ namespace paxtor::net {
 
 /// A user's message that is not delivered.
 struct lost_message {
-  std::string how; ///< begins with "sent" or "read": what cannot be done
-  std::string types;
-  std::string why;
-  caf::strong_actor_ptr from;
-  caf::strong_actor_ptr to;
+  std::string how{}; ///< begins with "sent" or "read": what cannot be done
+  std::string types{};
+  std::string why{};
+  caf::strong_actor_ptr from{};
+  caf::strong_actor_ptr to{};
   caf::message_id id;
   /// CAF 0.17: a reply that goes by a stage still has the id and the sender of its request.
   bool is_reply_to_stage = false;
@@ -44,6 +44,10 @@ struct lost_message {
 
 /// Of a message of so many bytes, more than `max_user_message`.
 [[nodiscard]] std::string too_long(std::size_t bytes);
+
+inline constexpr const char* unknown_type_text =
+  "CAF does not know this type: declare it with PAXTOR_MESSAGE, or register it with "
+  "add_message_type on all nodes";
 
 /// The first type that CAF was not told of; empty: it knows all, and in 1.x it always does.
 [[nodiscard]] std::string unknown_type(caf::actor_system& sys, const caf::message& what);

@@ -7,7 +7,7 @@
 #include <caf/io/middleman.hpp>
 #include <caf/io/network/default_multiplexer.hpp>
 #include <caf/io/network/native_socket.hpp>
-#include <caf/io/network/stream_impl.hpp>
+#include <caf/io/network/stream.hpp>
 #include <caf/make_counted.hpp>
 
 #include "net/caf/read_ahead_policy.hpp"
@@ -84,13 +84,43 @@ private:
 };
 
 template <class Policy>
-class wire_scribe final : public caf::io::scribe {
+class wire_stream final : public nw::stream {
+public:
+  template <class... Args>
+  wire_stream(nw::default_multiplexer& loop, int fd, Args... args)
+      : nw::stream(loop, fd), policy_(std::move(args)...) {}
+
+  void handle_event(nw::operation what) override { handle_event_impl(what, policy_); }
+
+  /// What remains in the buffer needs a `flush`, which also meets an error again.
+  void try_to_write() {
+    constexpr std::size_t longest = std::size_t{256} << 10;
+    auto& unsent = wr_buf();
+    std::size_t moved = 0;
+    if (!state_.writing && !unsent.empty() && unsent.size() <= longest
+        && policy_.write_some(moved, fd(), unsent.data(), unsent.size()) == nw::rw_state::success)
+      unsent.erase(unsent.begin(), unsent.begin() + static_cast<std::ptrdiff_t>(moved));
+  }
+
+private:
+  Policy policy_;
+};
+
+class eager_scribe : public caf::io::scribe {
+public:
+  using caf::io::scribe::scribe;
+
+  virtual void try_to_write() = 0;
+};
+
+template <class Policy>
+class wire_scribe final : public eager_scribe {
 public:
   /// `args` are those of the policy.
   template <class... Args>
   wire_scribe(nw::default_multiplexer& loop, int fd, std::shared_ptr<wire_table> table,
               node_id peer, Args... args)
-      : scribe(nw::conn_hdl_from_socket(fd)),
+      : eager_scribe(nw::conn_hdl_from_socket(fd)),
         stream_(loop, fd, std::move(args)...),
         ticket_(std::move(table), fd, peer) {}
 
@@ -106,6 +136,7 @@ public:
   byte_buffer& wr_buf() override { return ticket_.bounded(stream_.wr_buf()); }
   byte_buffer& rd_buf() override { return stream_.rd_buf(); }
   void flush() override { stream_.flush(this); }
+  void try_to_write() override { stream_.try_to_write(); }
   void add_to_loop() override { stream_.activate(this); }
   void remove_from_loop() override { stream_.passivate(); }
 
@@ -129,7 +160,7 @@ public:
 private:
   bool launched_ = false;
   // Declared in this order: the ticket goes before the stream closes the socket.
-  nw::stream_impl<Policy> stream_;
+  wire_stream<Policy> stream_;
   ticket ticket_;
 };
 
@@ -207,6 +238,13 @@ wire make_wire(caf::actor_system& sys, std::shared_ptr<wire_table> table, channe
   auto made = caf::make_counted<wire_scribe<read_ahead_policy>>(loop, fd, std::move(table), peer);
   auto id = made->id();
   return {std::move(made), id};
+}
+
+void write_at_once(caf::io::scribe& scribe) {
+  if (auto* ours = dynamic_cast<eager_scribe*>(&scribe))
+    ours->try_to_write();
+  if (!scribe.wr_buf().empty())
+    scribe.flush();
 }
 
 void cut_all_at_last(caf::actor_system& sys, std::shared_ptr<wire_table> table) {

@@ -70,6 +70,10 @@ struct wire {
 [[nodiscard]] wire make_wire(caf::actor_system& sys, std::shared_ptr<wire_table> table,
                              channel from, node_id peer);
 
+/// Like the scribe's `flush`, but a short buffer is written at once if nothing waits before it. CAF
+/// would first ask its event loop whether the socket has room, with three more system calls.
+void write_at_once(caf::io::scribe& scribe);
+
 /// Cuts all of them, behind what CAF's broker was told to send before.
 void cut_all_at_last(caf::actor_system& sys, std::shared_ptr<wire_table> table);
 

@@ -193,6 +193,12 @@ std::optional<peer> peer_table::find(node_id node) const {
   return who != nullptr ? std::optional<peer>{*who} : std::nullopt;
 }
 
+linked_host peer_table::host_of(node_id node) const {
+  std::lock_guard guard{mutex_};
+  const auto* found = lookup(node);
+  return found != nullptr ? linked_host{found->host, found->hello.takes_calls()} : linked_host{};
+}
+
 std::optional<peer> peer_table::find(voter_id voter) const {
   std::lock_guard guard{mutex_};
   auto who = lookup(voter);

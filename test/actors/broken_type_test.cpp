@@ -133,6 +133,9 @@ TEST_CASE("a type that cannot be written or read: the message is refused, all li
   }();
   auto& far = home == "a" ? x : a;
   auto handle = far.api.name("mouth", "eater");
+  auto& caller = cluster.add("caller", false);
+  caf::scoped_actor asker{*caller.sys};
+  REQUIRE(wait<int>(asker->request(caller.api.name("mouth", "eater"), patience, bomb{})).ok());
   const auto links = [&] {
     return a.api.counters()["net"]["links"].size() + x.api.counters()["net"]["links"].size();
   };
@@ -145,6 +148,17 @@ TEST_CASE("a type that cannot be written or read: the message is refused, all li
       // As an argument, then as the answer.
       check_refused(wait<int>(self->request(handle, patience, bomb{kind})), "bomb");
       check_refused(wait<bomb>(self->request(handle, patience, static_cast<int>(kind))), "bomb");
+      // R15: the same as calls. Those to a new name travel with the question for its handle.
+      const auto name = "call " + std::to_string(i * 10 + kind);
+      const auto check_calls = [&](const caf::actor& whom) {
+        check_refused(wait<int>(caller.api.request_retrying(asker, whom, patience, bomb{kind})),
+                      "bomb");
+        check_refused(
+          wait<bomb>(caller.api.request_retrying(asker, whom, patience, static_cast<int>(kind))),
+          "bomb");
+      };
+      check_calls(caller.api.name(name, "eater"));
+      check_calls(caller.api.name("mouth", "eater"));
       self->send(handle, bomb{kind});
       CHECK(wait<int>(self->request(handle, patience, bomb{})).value == 1);
       CHECK(wait<bomb>(self->request(handle, patience, 0)).ok());
@@ -168,6 +182,11 @@ TEST_CASE("a type that CAF was not told of: whoever waits for an answer hears wh
   caf::scoped_actor self{*far.sys};
   check_refused(wait<int>(self->request(from_afar, patience, stranger{1})), "stranger");
   check_refused(wait<stranger>(self->request(from_afar, patience, std::string{"?"})), "stranger");
+  check_refused(wait<int>(far.api.request_retrying(self, from_afar, patience, stranger{1})),
+                "stranger");
+  check_refused(
+    wait<stranger>(far.api.request_retrying(self, from_afar, patience, std::string{"?"})),
+    "stranger");
 }
 
 } // namespace broken_type_test

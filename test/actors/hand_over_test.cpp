@@ -10,6 +10,7 @@
 #include <vector>
 
 #include <paxtor/message_type.hpp>
+#include <paxtor/singleton_context.hpp>
 
 #include "test/actors/nodes.hpp"
 
@@ -96,6 +97,18 @@ caf::behavior ledger(caf::stateful_actor<ledger_state>* self) {
   };
 }
 
+/// Each of its instances retires at its first message.
+caf::behavior restless_ledger(caf::stateful_actor<ledger_state>* self) {
+  return {
+    [](note_atom, int sender, int number) { seen.note(sender, number); },
+    [self](ask_atom, int sender, int number) {
+      seen.note(sender, number);
+      paxtor::singleton_context::of(self).retire();
+      return number;
+    },
+  };
+}
+
 /// Asks whom it is told to: for handles that travel.
 caf::behavior carrier(caf::event_based_actor* self) {
   return {[self](const caf::actor& whom, int sender, int number) {
@@ -106,6 +119,7 @@ caf::behavior carrier(caf::event_based_actor* self) {
 [[maybe_unused]] const bool types_known = [] {
   more_types().push_back([](caf::actor_system_config& cfg) {
     paxtor::add_actor_type(cfg, "ledger", ledger);
+    paxtor::add_actor_type(cfg, "restless", restless_ledger);
     paxtor::add_actor_type(cfg, "carrier", carrier);
   });
   return true;
@@ -122,8 +136,8 @@ struct progress {
 
 constexpr int most_open = 40;
 
-/// Sends numbered messages, two plain ones and a request in turn, with at most `most_open` requests
-/// without an answer, until it is told that it is enough.
+/// Sends numbered messages: a call (R15), a one-way message and a plain request in turn. At most
+/// `most_open` are without an answer. It goes on until it is told that it is enough.
 struct sender_state {
   int number = 0;
   int open = 0;
@@ -142,19 +156,20 @@ caf::behavior sender(caf::stateful_actor<sender_state>* self, int me, const caf:
         return;
       }
       if (x.open < most_open) {
+        const auto on_answer = [=](int) {
+          --state_of(self).open;
+          ++how->answered;
+        };
+        const auto on_error = [=](const caf::error&) {
+          --state_of(self).open;
+          ++how->failed;
+        };
+        x.open += 2;
+        paxtor::cluster::of(self->system())
+          .request_retrying(self, to, patience, ask_atom::value, me, ++x.number)
+          .then(on_answer, on_error);
         self->send(to, note_atom::value, me, ++x.number);
-        self->send(to, note_atom::value, me, ++x.number);
-        ++x.open;
-        self->request(to, patience, ask_atom::value, me, ++x.number)
-          .then(
-            [=](int) {
-              --state_of(self).open;
-              ++how->answered;
-            },
-            [=](const caf::error&) {
-              --state_of(self).open;
-              ++how->failed;
-            });
+        self->request(to, patience, ask_atom::value, me, ++x.number).then(on_answer, on_error);
         how->sent = x.number;
       }
       self->delayed_send(self, 1ms, go_atom::value);
@@ -235,6 +250,30 @@ TEST_CASE("hand-over under load: each message is handled once, in order, by one 
   CHECK(seen.lives() == moves + 1);
   for (std::size_t i = 0; i < cluster.size(); ++i)
     CHECK(cluster[i].api.status().dropped_messages == 0);
+  for (const auto& one : senders)
+    caf::anon_send_exit(one, caf::exit_reason::kill);
+}
+
+TEST_CASE("R15: first calls keep their order while one instance after the other retires") {
+  seen.clear();
+  nodes cluster{1};
+  std::vector<std::shared_ptr<progress>> all;
+  std::vector<caf::actor> senders;
+  for (const std::string name : {"x", "y", "z"}) {
+    auto& on = cluster.add(name, false, false);
+    all.push_back(std::make_shared<progress>());
+    senders.push_back(on.sys->spawn(sender, static_cast<int>(all.size()),
+                                    on.api.name("restless", "restless"), all.back()));
+  }
+  CHECK(eventually([] { return seen.lives() > 100; }));
+  for (const auto& one : all)
+    one->enough = true;
+  for (std::size_t k = 0; k < all.size(); ++k) {
+    CHECK(eventually([&] { return all[k]->idle.load(); }));
+    CHECK(all[k]->failed == 0);
+    CHECK(seen.last(static_cast<int>(k) + 1) == all[k]->sent);
+  }
+  CHECK(seen.problem() == "");
   for (const auto& one : senders)
     caf::anon_send_exit(one, caf::exit_reason::kill);
 }

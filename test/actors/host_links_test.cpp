@@ -34,7 +34,7 @@ TEST_CASE("I35: a question is answered once, and only by the host that was asked
     registry::location where;
     where.node = home;
     for (const std::uint64_t question : {7, 8})
-      CHECK(links->ask_host(question, where));
+      CHECK(links->ask_host(question, where, nullptr));
     links->forget_question(8);
     return {[&, links](actors::not_given_atom, std::uint64_t question) {
       said = question;

@@ -45,6 +45,8 @@ struct letter {
   state_call call{};
   /// Of `answer` and `no_answer`: the error that the caller gets, if any.
   errc code = errc::none;
+  /// R15, of `fetch`: the number of the message that it takes along, with `call`. 0: none.
+  std::uint64_t first_call = 0;
 };
 
 /// The links between nodes that users' messages take: in order, and lost only with the link, whose

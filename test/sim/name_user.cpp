@@ -2,13 +2,13 @@
 
 #include <algorithm>
 #include <chrono>
-#include <deque>
 #include <optional>
 #include <variant>
 #include <vector>
 
 #include "libpaxtor/base/canary.hpp"
 #include "libpaxtor/session/singleton/host_output.hpp"
+#include "libpaxtor/session/singleton/waiting_messages.hpp"
 #include "test/sim/describe.hpp"
 #include "test/sim/process.hpp"
 
@@ -42,9 +42,9 @@ public:
     const auto message = owner_.all_.letters.sent(handle_);
     call.asked = owner_.all_.states.now();
     owner_.calls_.emplace(message, open_call{std::move(call), weak_from_this(), once});
-    if (to_)
+    if (to_ && waiting_.may_pass())
       return pass_on(message);
-    waiting_.push_back(message);
+    waiting_.push(message);
     if (!std::exchange(asked_, true))
       later([](auto& names, time_point now, const auto& self) { names.wanted(now, self); });
   }
@@ -63,8 +63,36 @@ public:
     note("reaches token " + to_string(to.grant) + " at p" + std::to_string(to.host));
     to_ = to;
     asked_ = false;
-    for (auto message : std::exchange(waiting_, {}))
-      pass_on(message);
+    pass_waiting();
+  }
+
+  /// Returns the message, or 0. Two of three count as calls, and the others as plain requests.
+  std::uint64_t lend_first_call() {
+    const auto* first = waiting_.first();
+    if (first == nullptr || exit_waits_ || *first % 3 == 0)
+      return 0;
+    const auto message = *first;
+    waiting_.lend_first();
+    return message;
+  }
+
+  void settle_loan(bool is_returned) {
+    note(is_returned ? "gets its first call back" : "has sent its first call");
+    if (is_returned)
+      waiting_.on_returned();
+    else
+      (void)waiting_.on_taken();
+    if (to_) {
+      asked_ = false;
+      pass_waiting();
+    }
+    if (waiting() == 0) {
+      asked_ = false;
+      if (!in_use())
+        later([](auto& names, time_point now, const auto& self) { names.idle(now, self); });
+    } else if (!std::exchange(asked_, true)) {
+      later([](auto& names, time_point now, const auto& self) { names.wanted(now, self); });
+    }
   }
 
   /// The link to this host is gone; or only this instance, if one is named.
@@ -85,7 +113,7 @@ public:
   /// Also of a program that has ended while its process stays for the last checks.
   void process_ended() {
     over_ = true;
-    for (auto message : std::exchange(waiting_, {})) {
+    for (auto message : waiting_.take_all()) {
       owner_.all_.letters.lost(message);
       owner_.all_.letters.sender_ended(message);
     }
@@ -116,7 +144,7 @@ public:
         && (why.ends_with(session::ended_idle) || why.ends_with(session::ended_retired)))
       owner_.all_.judge.hear(wrong("messages to a name",
                                    "a passivation of " + name_.text() + " loses messages: " + why));
-    for (auto message : std::exchange(waiting_, {})) {
+    for (auto message : waiting_.take_all()) {
       owner_.all_.judge.hear(
         owner_.all_.letters.refused(message, std::string{describe(code)} + ": " + why));
       owner_.call_ended(message, code);
@@ -132,6 +160,11 @@ private:
   void note(const std::string& what) const {
     owner_.all_.note(handle_, owner_.home_.name() + " handle " + std::to_string(handle_) + " of "
                                 + name_.text() + " " + what);
+  }
+
+  void pass_waiting() {
+    while (waiting_.first() != nullptr)
+      pass_on(waiting_.take_first());
   }
 
   void pass_on(std::uint64_t message) {
@@ -157,7 +190,7 @@ private:
   const std::set<std::string> interface_;
   const std::uint64_t handle_;
   std::optional<target> to_;
-  std::deque<std::uint64_t> waiting_;
+  session::waiting_messages<std::uint64_t> waiting_;
   bool exit_waits_ = false;
   bool asked_ = false;
   bool over_ = false;
@@ -266,13 +299,31 @@ bool name_user::linked(node_id node) const {
   return peer == self || (!all_.net.is_cut(self, peer) && !all_.net.is_cut(peer, self));
 }
 
-bool name_user::ask_host(std::uint64_t question, const registry::location& where) {
+bool name_user::ask_host(std::uint64_t question, const registry::location& where,
+                         const session::name_resolver::proxy_ptr& asker) {
   if (!linked(where.node))
     return false;
   const auto host = all_.where.nodes.at(where.node);
   asked_[host].insert(where.node);
-  all_.post.send(home_.number(), host, {letter::kind::fetch, where.name, where.grant, question});
+  letter fetch{letter::kind::fetch, where.name, where.grant, question};
+  const auto lender = std::static_pointer_cast<proxy>(asker);
+  fetch.first_call = host != home_.number() ? lender->lend_first_call() : 0;
+  if (fetch.first_call != 0) {
+    fetch.call = calls_.at(fetch.first_call).call;
+    (void)open_.add(fetch.first_call, {fetch.first_call, host});
+    loans_.emplace(question, loan{lender, fetch.first_call, host});
+  }
+  all_.post.send(home_.number(), host, std::move(fetch));
   return true;
+}
+
+void name_user::settle_loan(std::uint64_t question, bool is_returned) {
+  const auto settled = loans_.extract(question);
+  if (!settled)
+    return;
+  if (is_returned)
+    (void)open_.answered(settled.mapped().message);
+  settled.mapped().lender->settle_loan(is_returned);
 }
 
 void name_user::look_for(node_id node, const std::string&) {
@@ -303,9 +354,11 @@ void name_user::receive(process_number from, const letter& what) {
       return all_.post.send(home_.number(), from,
                             {letter::kind::let_gone, what.name, what.grant, 0}, what.link);
     case letter::kind::not_given:
+      settle_loan(what.message, true);
       return resolve(
         [&](auto& names, time_point now) { names.not_given(now, what.message, true); });
     case letter::kind::given:
+      settle_loan(what.message, false);
       return resolve([&](auto& names, time_point now) {
         const proxy::target to{from, what.grant, what.link, what.instance};
         names.given(now, what.message, {},
@@ -329,6 +382,12 @@ void name_user::receive(process_number from, const letter& what) {
 void name_user::link_ended(process_number peer) {
   for (const auto& [which, one] : proxies_)
     one->target_ended(peer);
+  for (const auto& [question, lent] : std::map{loans_}) {
+    if (lent.host == peer) {
+      all_.letters.lost(lent.message);
+      settle_loan(question, false);
+    }
+  }
   if (!canary("OPEN_REQUESTS_STAY"))
     for (const auto& one : open_.link_ended(peer)) {
       all_.judge.hear(all_.letters.outcome_unknown(one.message));
@@ -347,6 +406,8 @@ void name_user::process_ended() {
   for (const auto& [which, one] : proxies_)
     one->process_ended();
   proxies_.clear();
+  for (const auto& [question, lent] : std::exchange(loans_, {}))
+    all_.letters.lost(lent.message);
   for (const auto& one : open_.take_if([](const request&) { return true; }))
     all_.letters.sender_ended(one.message);
 }

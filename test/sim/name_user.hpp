@@ -50,6 +50,12 @@ private:
     /// Only with an idempotency key. Such a call holds its handle until its last try has ended.
     std::optional<session::once_caller> once;
   };
+  /// R15: a first call, until its host has taken or returned it.
+  struct loan {
+    std::shared_ptr<proxy> lender;
+    std::uint64_t message = 0;
+    process_number host = 0;
+  };
   using key = std::pair<term, std::string>;
 
   /// Calls the resolver, and lets the agent's outputs go.
@@ -62,7 +68,10 @@ private:
   void call_ended(std::uint64_t message, errc code);
 
   // -- for the resolver ---------------------------------------------------------------------------
-  [[nodiscard]] bool ask_host(std::uint64_t question, const registry::location& where) override;
+  [[nodiscard]] bool ask_host(std::uint64_t question, const registry::location& where,
+                              const session::name_resolver::proxy_ptr& asker) override;
+  /// Does nothing if the question has no first call.
+  void settle_loan(std::uint64_t question, bool is_returned);
   void forget_question(std::uint64_t) override {}
   void link_to(node_id, const std::string&) override {}
   void look_for(node_id node, const std::string& endpoint) override;
@@ -77,6 +86,8 @@ private:
   session::open_requests<std::uint64_t, request> open_;
   std::map<key, std::shared_ptr<proxy>> proxies_;
   std::map<std::uint64_t, open_call> calls_;
+  /// By their question.
+  std::map<std::uint64_t, loan> loans_;
   /// For each name, the latest hint. The next call carries it, and earlier ones are lost.
   std::map<term, std::string> to_forget_;
   /// Nodes whose hosts were asked, by where they are.

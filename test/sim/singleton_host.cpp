@@ -89,6 +89,8 @@ void singleton_host::fenced(const std::vector<local_actor_id>& singletons) {
 
 void singleton_host::receive(process_number from, const letter& what) {
   const auto peer = peer_of(from, what.link);
+  if (what.first_call != 0)
+    first_calls_.emplace(std::pair{peer, what.message}, what);
   if (what.what == letter::kind::message)
     take_message(from, what);
   else if (what.what == letter::kind::fetch)
@@ -156,12 +158,9 @@ void singleton_host::carry_out(const session::host_output::any& output) {
       },
       [&](const out::ask_to_exit& x) { exit(x.instance); },
       [&](const out::kill& x) { kill(x.instance); },
-      [&](const out::give_handle& x) {
-        auto& running = instances_.at(x.instance);
-        running.known_to.insert(x.peer);
-        send(x.peer, {letter::kind::given, running.name, running.grant, x.question, x.instance});
-      },
+      [&](const out::give_handle& x) { give_handle(x); },
       [&](const out::deny_handle& x) {
+        first_calls_.erase({x.peer, x.question});
         send(x.peer, {letter::kind::not_given, {}, {}, x.question});
       },
       [&](const out::ask_to_let_go& x) {
@@ -197,6 +196,20 @@ void singleton_host::carry_out(const session::host_output::any& output) {
       [&](const out::peer_timed_out& x) { note(x, "is not let go of in time"); },
     },
     output);
+}
+
+void singleton_host::give_handle(const session::host_output::give_handle& output) {
+  auto& running = instances_.at(output.instance);
+  running.known_to.insert(output.peer);
+  send(output.peer,
+       {letter::kind::given, running.name, running.grant, output.question, output.instance});
+  if (const auto offered = first_calls_.extract({output.peer, output.question})) {
+    const auto& question = offered.mapped();
+    take_message(
+      static_cast<process_number>(static_cast<std::uint64_t>(output.peer) & 0xffff'ffffU),
+      {letter::kind::message, question.name, question.grant, question.first_call, output.instance,
+       question.link, question.call});
+  }
 }
 
 void singleton_host::tell_agent(std::function<void(session::agent&, time_point)> report) {

@@ -67,6 +67,7 @@ private:
   void tell_agent(std::function<void(session::agent&, time_point)> report) override;
   void loaded(const session::load_result& outcome) override;
   void send(session::peer_id peer, letter what);
+  void give_handle(const session::host_output::give_handle& output);
 
   void spawn(const registry::start_singleton& order);
   /// R9: the process may die before or after its report has reached the log.
@@ -95,6 +96,8 @@ private:
   /// The singletons that have started and not ended.
   std::map<singleton_key, session::singleton_times> times_;
   std::map<local_actor_id, instance> instances_;
+  /// R15: the questions with a first call that are not answered yet.
+  std::map<std::pair<session::peer_id, std::uint64_t>, letter> first_calls_;
   /// The agent's mailbox.
   std::deque<std::function<void(session::agent&, time_point)>> reports_;
   moment wake_at_ = moment::max();

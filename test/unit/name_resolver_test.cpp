@@ -151,7 +151,8 @@ private:
     }
   }
 
-  [[nodiscard]] bool ask_host(std::uint64_t question, const registry::location& where) override {
+  [[nodiscard]] bool ask_host(std::uint64_t question, const registry::location& where,
+                              const session::name_resolver::proxy_ptr&) override {
     asked_for = where;
     if (linked)
       questions.push_back(question);

@@ -56,7 +56,10 @@ private:
     heard.push_back(std::move(news));
   }
 
-  [[nodiscard]] bool ask_host(std::uint64_t, const registry::location&) override { return false; }
+  [[nodiscard]] bool ask_host(std::uint64_t, const registry::location&,
+                              const session::name_resolver::proxy_ptr&) override {
+    return false;
+  }
   void forget_question(std::uint64_t) override {}
   void link_to(node_id, const std::string&) override {}
   void look_for(node_id, const std::string&) override {}

@@ -231,7 +231,7 @@ void name_resolver::fetch(time_point now, use& one, const registry::location& wh
     ++one.lives;
   settle_at(now, one, where);
   one.question = ++last_question_;
-  if (links_.ask_host(one.question, where)) {
+  if (links_.ask_host(one.question, where, one.proxy)) {
     questions_[one.question] = one.proxy;
     return;
   }

@@ -65,8 +65,10 @@ public:
   virtual ~name_links() = default;
 
   /// Asks the host of `where` for the singleton's handle: name_resolver::given or not_given tells
-  /// the answer, under this number. False: there is no link to it.
-  [[nodiscard]] virtual bool ask_host(std::uint64_t question, const registry::location& where) = 0;
+  /// the answer, under this number. False: there is no link to it. R15: the question may take along
+  /// the first message that waits in `proxy`.
+  [[nodiscard]] virtual bool ask_host(std::uint64_t question, const registry::location& where,
+                                      const std::shared_ptr<name_proxy>& proxy) = 0;
   /// Nobody wants the answer any more.
   virtual void forget_question(std::uint64_t question) = 0;
   /// A link to this node is wanted, for a minute from now on.

@@ -59,6 +59,8 @@ struct hello_frame {
   }
   /// A voter whose log is new: the voter of its name is still the one with the lost log.
   [[nodiscard]] bool awaits_vote() const;
+  /// R15: the sender reads batches of calls, as all builds since 0.4.0 do.
+  [[nodiscard]] bool takes_calls() const { return newest_level >= 3; }
   void fields(auto& archive) {
     archive(cluster_name, cluster, node, node_name, voter, endpoint, ttl_us, initial_voters,
             versions, voters, openings, caf_version, stored, listed, outdated, warnings,

@@ -1,0 +1,75 @@
+#pragma once
+
+#include <cstddef>
+#include <list>
+#include <optional>
+#include <utility>
+
+#include "libpaxtor/base/canary.hpp"
+#include "libpaxtor/base/check.hpp"
+
+namespace paxtor::session {
+
+/// The messages that wait in a handle until it is connected, in their order (I32).
+///
+/// R15: the first of them may be *lent* to the question for the singleton's handle, which spares it
+/// a round trip. The host may return it, for example because the singleton has begun to move. So
+/// nothing is passed on until the loan is settled, even if the next place is known sooner:
+/// otherwise the later messages would overtake it.
+template <class Message>
+class waiting_messages {
+public:
+  /// A lent message counts: if it is returned, it needs an instance.
+  [[nodiscard]] std::size_t size() const { return waiting_.size() + (lent_ ? 1 : 0); }
+  [[nodiscard]] bool empty() const { return size() == 0; }
+
+  void push(Message message) { waiting_.push_back(std::move(message)); }
+
+  /// False while a loan is open.
+  [[nodiscard]] bool may_pass() const { return !lent_ || canary("MESSAGES_OVERTAKE_LOAN"); }
+  /// The next to be passed on or lent. Null: there is none, or a loan is open.
+  [[nodiscard]] const Message* first() const {
+    return may_pass() && !waiting_.empty() ? &waiting_.front() : nullptr;
+  }
+  [[nodiscard]] Message* first() {
+    return may_pass() && !waiting_.empty() ? &waiting_.front() : nullptr;
+  }
+  /// REQUIRES: `first` is not null.
+  [[nodiscard]] Message take_first() {
+    auto message = std::move(waiting_.front());
+    waiting_.pop_front();
+    return message;
+  }
+  /// A lent message stays, because it may be running.
+  [[nodiscard]] std::list<Message> take_if(const auto& is_wanted) {
+    std::list<Message> taken;
+    for (auto next = waiting_.begin(); next != waiting_.end();)
+      if (const auto here = next++; is_wanted(*here))
+        taken.splice(taken.end(), waiting_, here);
+    return taken;
+  }
+  [[nodiscard]] std::list<Message> take_all() { return std::exchange(waiting_, {}); }
+
+  /// REQUIRES: `first` is not null. One of the next two calls follows, once.
+  void lend_first() {
+    PAXTOR_CHECK("I32", !lent_);
+    lent_ = take_first();
+  }
+  /// The lent message has reached an instance, or may have. It gets an answer like any other.
+  [[nodiscard]] Message on_taken() {
+    PAXTOR_CHECK("I32", lent_.has_value());
+    return *std::exchange(lent_, std::nullopt);
+  }
+  /// No instance has seen it, and none will.
+  void on_returned() {
+    waiting_.insert(canary("RETURNED_CALL_GOES_LAST") ? waiting_.end() : waiting_.begin(),
+                    on_taken());
+  }
+
+private:
+  /// An empty deque would take 600 bytes of each handle.
+  std::list<Message> waiting_;
+  std::optional<Message> lent_;
+};
+
+} // namespace paxtor::session
