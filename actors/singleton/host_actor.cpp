@@ -125,10 +125,7 @@ caf::behavior host_actor::make_behavior() {
         on_handle_request(std::move(question), std::move(call));
       flush();
     },
-    [this](made_atom) {
-      adopt_made();
-      flush();
-    },
+    [this](made_atom) { adopt_made(); },
     [](caf::get_atom) {},
     [this](failures_atom, const std::string& name, std::uint64_t grant) {
       return failures_of(term::from_canonical(name), token{grant});

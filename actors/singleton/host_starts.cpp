@@ -188,6 +188,8 @@ void host_actor::adopt_made() {
   const auto made = starts_->take_made(adopted_at_once);
   for (const auto& what : made)
     adopt(what);
+  // F1: one that was stopped meanwhile must be killed before the end of `made` lets it run.
+  flush();
   if (made.size() == adopted_at_once)
     send(this, made_atom::value);
 }

@@ -106,8 +106,12 @@ bool proxy_state::pass_waiting(caf::actor_control_block* to, caf::mailbox_elemen
 }
 
 void proxy_state::wait_or_refuse(caf::mailbox_element_ptr what, net::executor* context) {
-  if (what->content().match_elements<net::forget_key_atom, std::string>())
+  if (what->content().match_elements<net::forget_key_atom, std::string>()) {
+    std::lock_guard guard{mutex_};
+    if (auto* to = target_.load(); to == nullptr || !pass_to(to, what, context))
+      hint_.swap(what);
     return;
+  }
   // Not under the mutex: this runs the user's `inspect`.
   const auto bytes = waiting_message_bytes + net::content_bytes(*what);
   caf::error why;
@@ -173,6 +177,8 @@ bool proxy_state::pass_part() {
     std::lock_guard guard{mutex_};
     if (!backlog_ || !waiting_.may_pass())
       return false;
+    if (auto hint = std::move(hint_))
+      (void)pass_to(held_.get(), hint, nullptr);
     // I32: what waits goes first; who sends now stands at the mutex, and then waits too or finds
     // the way direct. A part includes all that came since the last one, so no sender outruns it.
     const auto left = std::min(*backlog_, waiting_.size());
@@ -208,7 +214,8 @@ bool proxy_state::pass_part() {
 std::optional<net::outgoing_call> proxy_state::lend_first_call() {
   std::lock_guard guard{mutex_};
   const auto* first = waiting_.first();
-  if (first == nullptr || first->bytes > max_lent_bytes || !net::is_call(*first->element))
+  if (first == nullptr || first->bytes > max_lent_bytes || !net::is_call(*first->element)
+      || net::has_ended(first->element->sender.get()))
     return std::nullopt;
   auto call = net::call_of(*first->element);
   waiting_.lend_first();

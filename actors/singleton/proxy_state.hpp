@@ -180,6 +180,9 @@ private:
   caf::strong_actor_ptr held_;
   session::waiting_messages<waiting_message> waiting_;
   std::uint64_t waiting_bytes_ = 0;
+  /// C6: the latest hint that found no target, as when a first call is answered before its handle
+  /// has come. It starts no singleton.
+  caf::mailbox_element_ptr hint_;
   /// While `connect` passes on what has waited: how many were left after the last part.
   std::optional<std::size_t> backlog_;
   bool asked_ = false;

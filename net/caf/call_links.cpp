@@ -1,6 +1,5 @@
 #include "net/caf/call_links.hpp"
 
-#include <map>
 #include <stdexcept>
 #include <utility>
 #include <variant>
@@ -111,16 +110,28 @@ void call_links::on_link_ended(const caf::node_id& node) {
   auto& ended = found.mapped();
   std::erase(to_flush_, &ended);
   as_remote_caller(ended.caller).cleanup(caf::exit_reason::remote_link_unreachable, nullptr);
-  if (canary("CALLS_STAY_OPEN"))
-    return;
-  // In their order, which their retries then keep as far as they can.
-  const std::map open(ended.open.begin(), ended.open.end());
-  for (const auto& [number, call] : open) {
+  if (!canary("CALLS_STAY_OPEN"))
+    give_up(ended.open.take_if([](const open_call&) { return true; }),
+            "the link to the singleton's node closed");
+}
+
+std::uint64_t call_links::open(link& to, open_call call) {
+  const auto is_stale = [now = call.since](const open_call& old) {
+    return old.front && has_ended(old.front.get()) && now - old.since > session::answers_after_end;
+  };
+  give_up(to.open.take_stale(is_stale), "the singleton ended");
+  (void)to.open.add(++last_number_, std::move(call));
+  return last_number_;
+}
+
+void call_links::give_up(const std::vector<open_call>& calls, const char* cause) const {
+  for (const auto& call : calls) {
     if (call.settle)
       call.settle(false);
     answer(call.sender, call.id,
-           make_error(errc::outcome_unknown, "the link to the singleton's node closed before the "
-                                             "answer came: check before you resend the request"));
+           make_error(errc::outcome_unknown,
+                      std::string{cause}
+                        + " before the answer came: check before you resend the request"));
   }
 }
 
@@ -144,8 +155,8 @@ void call_links::send(call_order::call& order) {
   const auto bytes = write(content, {.from = sender, .id = id});
   if (!bytes)
     return;
-  to->open.emplace(++last_number_, open_call{std::move(sender), id});
-  add(*to, {item_kind::call, last_number_, order.front, *bytes});
+  const auto number = open(*to, {std::move(sender), id, order.front});
+  add(*to, {item_kind::call, number, order.front->id(), *bytes});
 }
 
 void call_links::send(call_order::first_call& order) {
@@ -154,8 +165,8 @@ void call_links::send(call_order::first_call& order) {
   if (to == nullptr)
     return order.settle(true);
   if (const auto bytes = write(content, {.from = sender, .id = id})) {
-    to->open.emplace(++last_number_, open_call{std::move(sender), id, std::move(order.settle)});
-    add(*to, {item_kind::first_call, last_number_, 0, *bytes});
+    const auto number = open(*to, {std::move(sender), id, nullptr, std::move(order.settle)});
+    add(*to, {item_kind::first_call, number, 0, *bytes});
   } else {
     order.settle(false);
   }
@@ -168,7 +179,7 @@ void call_links::send(call_order::hint& order) {
   auto* to = link_of(order.host);
   if (to == nullptr)
     return;
-  add(*to, {item_kind::hint, 0, order.front, order.text});
+  add(*to, {item_kind::hint, 0, order.front->id(), order.text});
   if (!std::exchange(is_timer_set_, true))
     hint_timer_.send_after(*broker_, session::call_batcher::hint_delay,
                            caf::make_message(call_order::any{call_order::release_hints{}}));
@@ -319,8 +330,7 @@ void call_links::on_first_call(link& from, const caf::node_id& node,
                                const session::call_item& item) {
   auto content = read(node, item.content, {.from = from.caller, .id = id_of_call(item.number)});
   if (content)
-    from.offered = {caf::actor_cast<caf::actor>(broker_->ctrl()), from.caller, item.number,
-                    std::move(*content)};
+    from.offered = {broker_->address(), from.caller, item.number, std::move(*content)};
 }
 
 void call_links::on_question(link& from, const caf::node_id& node, const session::call_item& item) {
@@ -339,17 +349,18 @@ void call_links::on_question(link& from, const caf::node_id& node, const session
 
 void call_links::on_answer(link& from, const caf::node_id& node, const session::call_item& item) {
   // CAF 0.17 may answer a request twice.
-  const auto known = from.open.find(item.number);
-  if (known == from.open.end())
+  auto* known = from.open.find(item.number);
+  if (known == nullptr)
     return;
-  const auto settle = std::exchange(known->second.settle, nullptr);
+  const auto settle = std::exchange(known->settle, nullptr);
   if (settle)
     settle(item.what == item_kind::returned);
   if (item.what == item_kind::returned && settle)
-    from.open.erase(known);
+    (void)from.open.answered(item.number);
   if (item.what != item_kind::reply)
     return;
-  const auto call = std::move(from.open.extract(known).mapped());
+  const auto call = std::move(*known);
+  (void)from.open.answered(item.number);
   const auto id = call.id.response_id();
   if (auto content = read(node, item.content, {.to = call.sender, .id = id})) {
     const from_afar mark{call.sender};

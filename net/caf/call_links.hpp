@@ -3,6 +3,7 @@
 /// \file
 /// The part of the broker that sends and receives batches of calls (R15).
 
+#include <chrono>
 #include <cstdint>
 #include <functional>
 #include <optional>
@@ -15,6 +16,7 @@
 #include <caf/node_id.hpp>
 
 #include "libpaxtor/session/singleton/call_batch.hpp"
+#include "libpaxtor/session/singleton/open_requests.hpp"
 #include "net/caf/calls.hpp"
 #include "net/caf/user_content.hpp"
 #include "net/caf/weak_timer.hpp"
@@ -59,8 +61,11 @@ private:
   struct open_call {
     caf::strong_actor_ptr sender;
     caf::message_id id;
+    /// Null for a first call.
+    caf::strong_actor_ptr front{};
     /// Only of a first call, until the host has taken or returned it.
     std::function<void(bool)> settle{};
+    std::chrono::steady_clock::time_point since = std::chrono::steady_clock::now();
   };
 
   struct link {
@@ -68,7 +73,7 @@ private:
     /// The sender of all calls that come by this link.
     caf::strong_actor_ptr caller;
     session::call_batcher outgoing{};
-    std::unordered_map<std::uint64_t, open_call> open{};
+    session::open_requests<std::uint64_t, open_call> open{};
     /// It belongs to the next question.
     offered_call offered{};
   };
@@ -77,6 +82,10 @@ private:
   [[nodiscard]] link* link_to(const caf::node_id& node);
   /// Also null if the link by which this proxy came has ended.
   [[nodiscard]] link* link_of(const caf::strong_actor_ptr& host);
+
+  /// Returns its number.
+  [[nodiscard]] std::uint64_t open(link& to, open_call call);
+  void give_up(const std::vector<open_call>& calls, const char* cause) const;
 
   void send(call_order::release_hints order);
   void send(call_order::call& order);

@@ -42,7 +42,7 @@ void send_order(const caf::actor& broker, call_order::any order, executor* conte
 }
 
 struct offered_call::loan {
-  loan(caf::actor by, caf::strong_actor_ptr from, std::uint64_t id, caf::message message)
+  loan(caf::actor_addr by, caf::strong_actor_ptr from, std::uint64_t id, caf::message message)
       : broker(std::move(by)), caller(std::move(from)), number(id), content(std::move(message)) {}
   loan(const loan&) = delete;
   loan(loan&&) = delete;
@@ -55,18 +55,20 @@ struct offered_call::loan {
   }
 
   void tell(session::call_item::kind what, executor* context) const {
-    send_order(broker, {call_order::answer{caller, what, number}}, context);
+    if (const auto running = caf::actor_cast<caf::actor>(broker))
+      send_order(running, {call_order::answer{caller, what, number}}, context);
   }
 
-  caf::actor broker;
+  /// Weak, because the broker may hold this.
+  caf::actor_addr broker;
   /// Null once the call is passed on.
   caf::strong_actor_ptr caller;
   std::uint64_t number;
   caf::message content;
 };
 
-offered_call::offered_call(caf::actor broker, caf::strong_actor_ptr caller, std::uint64_t number,
-                           caf::message content)
+offered_call::offered_call(caf::actor_addr broker, caf::strong_actor_ptr caller,
+                           std::uint64_t number, caf::message content)
     : loan_(
       std::make_shared<loan>(std::move(broker), std::move(caller), number, std::move(content))) {}
 

@@ -11,6 +11,7 @@
 #include <variant>
 
 #include <caf/actor.hpp>
+#include <caf/actor_addr.hpp>
 #include <caf/actor_control_block.hpp>
 #include <caf/error.hpp>
 #include <caf/mailbox_element.hpp>
@@ -43,18 +44,18 @@ struct outgoing_call {
 [[nodiscard]] outgoing_call call_of(const caf::mailbox_element& element);
 
 /// What the broker is asked to send. `host` is the proxy of the other node's host actor, which
-/// stands for the link. `front` is the id of what that host has given out for the instance.
+/// stands for the link. `front` is what that host has given out for the instance.
 namespace call_order {
 
 struct call {
   caf::strong_actor_ptr host;
-  caf::actor_id front = 0;
+  caf::strong_actor_ptr front;
   outgoing_call what;
 };
 
 struct hint {
   caf::strong_actor_ptr host;
-  caf::actor_id front = 0;
+  caf::strong_actor_ptr front;
   std::string text;
 };
 
@@ -94,7 +95,7 @@ class offered_call {
 public:
   /// Has no call, because that could not be read.
   offered_call() = default;
-  offered_call(caf::actor broker, caf::strong_actor_ptr caller, std::uint64_t number,
+  offered_call(caf::actor_addr broker, caf::strong_actor_ptr caller, std::uint64_t number,
                caf::message content);
 
   /// Only the first use on any copy counts.

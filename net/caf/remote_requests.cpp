@@ -27,9 +27,6 @@ namespace {
 /// How long after a message the host is asked whether it has it.
 constexpr std::chrono::milliseconds ask_after{100};
 
-/// How long whom a singleton delegated to may answer after its end, if very many requests are open.
-constexpr std::chrono::minutes answers_after_end{1};
-
 /// A caller on another node uses a handle by way of this one. In CAF 1.x its answer may take a
 /// shorter way, and is not seen here.
 bool was_answered_elsewhere([[maybe_unused]] const caf::strong_actor_ptr& caller,
@@ -103,10 +100,9 @@ bool remote_requests::pass_in_batch(caf::mailbox_element_ptr& what, caf::actor_c
   guard.unlock();
   const auto passed = std::move(what);
   if (is_call(*passed))
-    send_order(broker, {call_order::call{host_, to->id(), call_of(*passed)}}, context);
+    send_order(broker, {call_order::call{host_, to, call_of(*passed)}}, context);
   else
-    send_order(broker,
-               {call_order::hint{host_, to->id(), passed->content().get_as<std::string>(1)}},
+    send_order(broker, {call_order::hint{host_, to, passed->content().get_as<std::string>(1)}},
                context);
   return true;
 }
@@ -193,7 +189,7 @@ void remote_requests::answer_unknown(request one, const char* cause, executor* c
 auto remote_requests::take_stale(open_requests& from) -> requests {
   return from.all.take_stale([](const request& one) {
     return has_ended(one.caller.get())
-           || (has_ended(one.asked.get()) && clock::now() - one.since > answers_after_end)
+           || (has_ended(one.asked.get()) && clock::now() - one.since > session::answers_after_end)
            || was_answered_elsewhere(one.caller, one.since);
   });
 }

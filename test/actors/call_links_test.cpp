@@ -116,9 +116,9 @@ struct two_nodes {
 
   template <class... Ts>
   void call(std::uint64_t number, Ts... values) const {
-    net::send_order(
-      broker, {net::call_order::call{
-                host_proxy, front->id(), {relay, id_of(number), caf::make_message(values...)}}});
+    net::send_order(broker,
+                    {net::call_order::call{
+                      host_proxy, front, {relay, id_of(number), caf::make_message(values...)}}});
   }
 
   /// The result counts how often the call was taken, and returned.
@@ -243,13 +243,14 @@ TEST_CASE("R15: the calls that are open when a link ends get outcome_unknown, on
 
 TEST_CASE("R15: a call reaches only what a host has given out") {
   const two_nodes x;
-  for (const auto id : {x.host->id(), x.front->id() + 1000}) {
-    net::send_order(x.broker, {net::call_order::hint{x.host_proxy, id, "key"}});
+  // Only their ids count, and the last one is not registered.
+  for (const auto& other : {x.host, x.instance}) {
+    net::send_order(x.broker, {net::call_order::hint{x.host_proxy, other, "key"}});
     net::send_order(x.broker, {net::call_order::call{
-                                x.host_proxy, id, {x.relay, x.id_of(1), caf::make_message(0)}}});
+                                x.host_proxy, other, {x.relay, x.id_of(1), caf::make_message(0)}}});
     CHECK(code_of(value_of<caf::error>(x.answer(1))) == errc::not_delivered);
   }
-  CHECK(in(x.host).size() == 0);
+  CHECK(in(x.host).size() + in(x.instance).size() == 0);
 }
 
 TEST_CASE("R15: a hint arrives before the next call, or else by itself") {
@@ -259,10 +260,10 @@ TEST_CASE("R15: a hint arrives before the next call, or else by itself") {
            && element->content().get_as<std::string>(1) == key;
   };
   for (const std::string key : {"first", "second"}) {
-    net::send_order(x.broker, {net::call_order::hint{x.host_proxy, x.front->id(), key}});
+    net::send_order(x.broker, {net::call_order::hint{x.host_proxy, x.front, key}});
     CHECK(is_hint(in(x.instance).next(), key));
   }
-  net::send_order(x.broker, {net::call_order::hint{x.host_proxy, x.front->id(), "third"}});
+  net::send_order(x.broker, {net::call_order::hint{x.host_proxy, x.front, "third"}});
   x.call(1, 5);
   CHECK(is_hint(in(x.instance).next(), "third"));
   CHECK(value_of<int>(in(x.instance).next()) == 5);

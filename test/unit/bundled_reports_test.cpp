@@ -161,4 +161,16 @@ TEST_CASE("R16: a name that is used again before the cluster has forgotten it is
   CHECK(x.followed() == 1);
 }
 
+TEST_CASE("R16: a forget that a refused resolve has taken back is sent later") {
+  busy_world x{1};
+  x.settle();
+  REQUIRE(x.at(0).forget(x.now, x.name(0)));
+  const auto refused = x.at(0).resolve(x.now, x.name(0), {"clock", {}, {}});
+  x.settle();
+  REQUIRE(x.ended<failed>(0, refused));
+  REQUIRE(x.at(0).forget(x.now, x.name(0)));
+  x.run(used_names::forget_delay);
+  CHECK(x.followed() == 0);
+}
+
 } // namespace paxtor::session::agent_test::bundled_reports_test

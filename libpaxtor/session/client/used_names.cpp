@@ -118,8 +118,8 @@ void used_names::resolve(const resolve_request& what) {
 
 void used_names::ask(const term& name, use& one) {
   // It would come after this resolve, and end the news.
-  if (!canary("LATE_FORGET_ENDS_NEWS"))
-    to_forget_.erase(name);
+  if (!canary("LATE_FORGET_ENDS_NEWS") && to_forget_.erase(name) != 0)
+    one.may_be_watched = true;
   one.asked = true;
   one.syncs_when_asked = syncs_;
   io_.commands.push(registry::resolve{{}, name, one.spec});
@@ -158,7 +158,7 @@ bool used_names::forget(const term& name) {
   auto* one = find(name);
   if (one == nullptr)
     return true;
-  const bool known_there = one->watched || one->asked;
+  const bool known_there = one->watched || one->asked || one->may_be_watched;
   look_no_more(name, *one);
   all_.erase(name);
   if (!known_there)

@@ -82,6 +82,8 @@ private:
     token gone{};
     /// This session resolved it, so it gets news.
     bool watched = false;
+    /// Its resolve has taken back a forget, so the watch of an earlier use may go on.
+    bool may_be_watched = false;
     /// A resolve of it is on its way, or was answered `starting`: there will be news.
     bool asked = false;
     /// News will tell when it is not at `where` any more (R4). Not so after an answer that a sync

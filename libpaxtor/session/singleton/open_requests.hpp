@@ -1,6 +1,7 @@
 #pragma once
 
 #include <algorithm>
+#include <chrono>
 #include <cstddef>
 #include <map>
 #include <optional>
@@ -9,17 +10,26 @@
 
 namespace paxtor::session {
 
+/// How long whom a singleton delegated to may answer after its end, if very many requests are open.
+inline constexpr std::chrono::minutes answers_after_end{1};
+
 /// R8: the requests that a node's handles have passed on over links, and whose callers have heard
 /// nothing yet. Each is taken out once, and whoever takes it answers its caller. So a caller gets
 /// one answer, though the singleton's may come after its link has ended.
 ///
-/// `Key`: who asked, and its number for that. `Request` has a field `link`.
+/// `Key`: who asked, and its number for that. `link_ended` needs a field `link` in `Request`.
 template <class Key, class Request>
 class open_requests {
 public:
   /// False, and nothing changes: it is open already.
   [[nodiscard]] bool add(const Key& key, Request what) {
     return all_.try_emplace(key, std::move(what)).second;
+  }
+
+  /// Null: it is not open.
+  [[nodiscard]] Request* find(const Key& key) {
+    const auto found = all_.find(key);
+    return found != all_.end() ? &found->second : nullptr;
   }
 
   /// An answer has come. None: its caller has had one, and this one is to be dropped.
