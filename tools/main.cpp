@@ -13,20 +13,20 @@ constexpr const char* footer =
   paxtor lock backup -- ./backup.sh
 
 Exit status: 0 success; 1 failure (see stderr); 64 usage error; 69 cannot join;
-75 timed out; 76 lock lost; 77 busy; the command's status with `paxtor lock`;
-128+n killed by signal n.)";
+75 timed out; 76 lock lost; 77 busy; the command's status with `paxtor lock` and
+`paxtor run`; 128+n killed by signal n.)";
 
 void add_commands(CLI::App& app, command_line& line) {
   add_node_command(app, line);
+  add_run_command(app, line);
   add_health_command(app, line);
   for (auto add :
-       {add_lock_command,      add_status_command,    add_members_command, add_whereis_command,
-        add_entry_commands,    add_why_command,       add_list_commands,   add_top_command,
-        add_observe_command,   add_call_commands,     add_watch_command,   add_history_command,
-        add_release_command,   add_drain_command,     add_singleton_command,
-        add_rebalance_command, add_state_command,     add_messages_command,
-        add_snapshot_command,  add_store_command,     add_certs_command,   add_bench_commands,
-        add_guard_command}) {
+       {add_lock_command,    add_status_command,   add_members_command,   add_whereis_command,
+        add_entry_commands,  add_why_command,      add_list_commands,     add_top_command,
+        add_observe_command, add_call_commands,    add_watch_command,     add_history_command,
+        add_release_command, add_drain_command,    add_singleton_command, add_rebalance_command,
+        add_state_command,   add_messages_command, add_snapshot_command,  add_store_command,
+        add_certs_command,   add_bench_commands,   add_guard_command}) {
     add(app, line);
     // All commands and their options take 3 ms to add, and one that was typed needs no others.
     if (has_command(app, line.first_word))

@@ -120,7 +120,7 @@ std::string find_guardian(const std::string& wanted, std::string& why) {
 bool guardian_possible(std::string& why) {
   if (::getpid() == 1) {
     why = "this process is PID 1 of its PID namespace, so the kernel would kill a guardian "
-          "together with it: run it under an init that outlives it";
+          "together with it: start it with 'paxtor run -- PROGRAM'";
     return false;
   }
   const auto fd = guardian::open_pidfd(::getpid());

@@ -1,11 +1,17 @@
 /// What a killed process costs: until its lock has the next owner, until its singleton answers
 /// again. With guardians, which certify its end, or without, when the ttl decides.
 
+#include <csignal>
+#include <fstream>
 #include <future>
 #include <stdexcept>
 #include <thread>
 
+#include <unistd.h>
+
+#include "actors/guardian/guardian_program.hpp"
 #include "test/bench/kills.hpp"
+#include "test/support/processes/launcher.hpp"
 #include "test/support/processes/stamp.hpp"
 
 namespace paxtor::tools {
@@ -39,7 +45,9 @@ struct tally {
 };
 
 /// `holder` takes the lock and signs that it lives; then it is killed, while this process waits.
-takeover kill_holder(client& here, test_member& holder, const json& what, int run) {
+/// `inner`: the process to kill, if it is not the holder's child process but runs below that.
+takeover kill_holder(client& here, test_member& holder, const json& what, int run,
+                     pid_t inner = 0) {
   const life_sign life;
   if (!holder.ask({{"op", "hold"}, {"key", what}}).contains("token"))
     throw std::runtime_error("the holder did not get its lock");
@@ -51,12 +59,32 @@ takeover kill_holder(client& here, test_member& holder, const json& what, int ru
   // Kills at different moments between two renewals (ttl/6).
   std::this_thread::sleep_for(milliseconds{200 + run * 37 % 500});
   const auto killed = clock::now();
-  holder.child().kill_now();
+  if (inner > 0)
+    ::kill(inner, SIGKILL);
+  else
+    holder.child().kill_now();
   if (answer.wait_for(patience) != std::future_status::ready)
     throw std::runtime_error("the lock of a killed holder was not granted again");
   const auto when = answer.get();
   caf::anon_send_exit(waiting, caf::exit_reason::user_shutdown);
   return {when.steady - killed, life.last() > when.boot};
+}
+
+/// The words that run a program as a container does: under `paxtor run`, which is process 1.
+std::vector<std::string> container_wrapper() {
+  std::vector<std::string> words{"unshare", "--pid", "--kill-child", "--mount-proc"};
+  if (::geteuid() != 0)
+    words.emplace_back("--map-root-user");
+  words.insert(words.end(), {actors::find_program("paxtor"), "run", "--"});
+  return words;
+}
+
+pid_t only_child_of(pid_t parent) {
+  const auto id = std::to_string(parent);
+  pid_t child = 0;
+  if (!(std::ifstream{"/proc/" + id + "/task/" + id + "/children"} >> child))
+    throw std::runtime_error("cannot find the child of process " + id);
+  return child;
 }
 
 struct counted {
@@ -133,6 +161,37 @@ json bench_owner_killed(const failover_options& how, const progress_line& say) {
   return repeat(how.runs, "owner", say, [&](int run) {
     return kill_holder(*here, nodes.add_client("owner-" + std::to_string(run)),
                        {"bench", "owner", run}, run);
+  });
+}
+
+std::string why_no_container() {
+  if (actors::find_program("paxtor").empty())
+    return "the program paxtor is neither next to paxtor-bench nor on PATH";
+  auto words = container_wrapper();
+  words.emplace_back("true");
+  process_options options;
+  options.pipe_stderr = true;
+  if (process{words, options}.wait(patience) != 0)
+    return "unshare cannot make a PID namespace here: it needs root, or user namespaces";
+  return {};
+}
+
+json bench_container_owner_killed(const failover_options& how, const progress_line& say) {
+  const test_cluster nodes{{"a", "b", "c"}, flags_of(how), -1, how.store_under};
+  const auto here = join_test_cluster(nodes, how.ttl);
+  process_options options;
+  options.pipe_stdin = true;
+  return repeat(how.runs, "owner in a container", say, [&](int run) {
+    const node_launch node{.program = own_program(),
+                           .command = "demo-node",
+                           .name = "owner-" + std::to_string(run),
+                           .voters = nodes.voters(),
+                           .flags = flags_of(how),
+                           .wrapper = container_wrapper()};
+    test_member holder{node.name, {}, launch(node, options)};
+    holder.require_ready(patience);
+    const auto init = only_child_of(holder.child().pid());
+    return kill_holder(*here, holder, {"bench", "container", run}, run, only_child_of(init));
   });
 }
 

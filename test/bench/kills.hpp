@@ -36,6 +36,13 @@ join_test_cluster(const test_cluster& nodes, const std::string& ttl,
 /// The name of the voter that leads, as that one says itself. Throws std::runtime_error.
 [[nodiscard]] std::string leader_of(test_cluster& nodes);
 
+/// Empty, or why this machine cannot run `bench_container_owner_killed`.
+[[nodiscard]] std::string why_no_container();
+
+/// As `bench_owner_killed`, with the owner under `paxtor run` in a PID namespace of its own.
+[[nodiscard]] nlohmann::json bench_container_owner_killed(const failover_options& how,
+                                                          const progress_line& say);
+
 /// One lock after the other on one key that nobody else wants, until it is told to stop: what
 /// others notice of what happens to the cluster.
 struct lock_chain {

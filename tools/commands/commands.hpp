@@ -15,6 +15,7 @@ namespace paxtor::tools {
 using type_adder = void (*)(caf::actor_system_config& config, const std::string& node);
 
 void add_node_command(CLI::App& app, command_line& line, type_adder add_types = nullptr);
+void add_run_command(CLI::App& app, command_line& line);
 void add_lock_command(CLI::App& app, command_line& line);
 void add_status_command(CLI::App& app, command_line& line);
 void add_health_command(CLI::App& app, command_line& line);

@@ -18,6 +18,8 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
+#include "net/transport/channel.hpp"
+
 namespace paxtor::tools {
 
 namespace {
@@ -65,8 +67,14 @@ helper_kind helper_kind_of(int proc, const process_facts& process) {
     return helper_kind::none;
   std::array<char, PATH_MAX> path{};
   const auto link = std::to_string(process.pid) + "/exe";
-  if (readlinkat(proc, link.c_str(), path.data(), path.size() - 1) <= 0)
-    return helper_kind::none;
+  if (readlinkat(proc, link.c_str(), path.data(), path.size() - 1) <= 0) {
+    // A container's root may not read this link of another user's process, but may kill it. The
+    // first argument serves too: a script has its interpreter there.
+    const auto arguments = std::to_string(process.pid) + "/cmdline";
+    const net::channel file{openat(proc, arguments.c_str(), O_RDONLY | O_CLOEXEC)};
+    if (read(file.fd(), path.data(), path.size() - 1) <= 0)
+      return helper_kind::none;
+  }
   const std::string_view program = path.data();
   return program.substr(program.rfind('/') + 1).starts_with("paxtor") ? kind : helper_kind::none;
 }
@@ -222,6 +230,8 @@ descendants::sweep descendants::send(int number, pid_t group, const std::vector<
       const auto now = look(pid);
       const bool is_child = now && now->parent == parent.pid;
       const bool is_proved = i == 0 ? is_child : is_child && pidfd >= 0 && not_reaped(parent.pidfd);
+      if (is_proved && now->helper == helper_kind::guardian)
+        result.guardians.push_back(*now);
       if (!is_proved || now->helper == helper_kind::guardian) {
         if (pidfd >= 0)
           close(pidfd);

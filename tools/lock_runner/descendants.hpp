@@ -46,9 +46,10 @@ public:
   [[nodiscard]] std::string problem() const;
 
   struct sweep {
-    std::vector<pid_t> children;        ///< those directly below, also ended ones
-    std::vector<process_facts> refused; ///< live ones that this user may not signal
-    std::vector<pid_t> guards;          ///< of nested `paxtor lock` commands
+    std::vector<pid_t> children;          ///< those directly below, also ended ones
+    std::vector<process_facts> refused;   ///< live ones that this user may not signal
+    std::vector<pid_t> guards;            ///< of nested `paxtor lock` commands
+    std::vector<process_facts> guardians; ///< they got no signal
   };
 
   /// Nothing: there is no such process, or no /proc.

@@ -7,7 +7,7 @@ _paxtor() {
   local at=paxtor here=${COMP_WORDS[COMP_CWORD]} before=${COMP_WORDS[COMP_CWORD - 1]} word path kind
   COMPREPLY=()
   for word in "${COMP_WORDS[@]:1:COMP_CWORD-1}"; do
-    if [[ $word == -- ]]; then # what follows is the command that `paxtor lock` runs
+    if [[ $word == -- ]]; then # what follows is the command of `paxtor lock` or `paxtor run`
       [[ $before != -- ]] || mapfile -t COMPREPLY < <(compgen -c -- "$here")
       return
     fi

@@ -8,7 +8,7 @@ function __paxtor_complete
     set -l rows (string split \n -- $__paxtor_words)
     set -l at paxtor
     for word in $typed[2..]
-        if test "$word" = -- # what follows is the command that `paxtor lock` runs
+        if test "$word" = -- # what follows is the command of `paxtor lock` or `paxtor run`
             complete -C (commandline -cp | string replace -r '.*? -- ' '')
             return
         end

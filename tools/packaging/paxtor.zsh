@@ -9,7 +9,7 @@ local -i i
 
 for ((i = 2; i < CURRENT; ++i)); do
   word=$words[i]
-  if [[ $word == -- ]]; then # what follows is the command that `paxtor lock` runs
+  if [[ $word == -- ]]; then # what follows is the command of `paxtor lock` or `paxtor run`
     words=("${(@)words[i+1,-1]}")
     ((CURRENT -= i))
     _normal

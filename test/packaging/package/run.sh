@@ -85,6 +85,8 @@ completes() {
   [[ " ${COMPREPLY[*]} " == *" $1 "* ]] || fail "bash completes '${*:2}' with: ${COMPREPLY[*]}"
 }
 completes members paxtor mem
+completes run paxtor ru
+completes sleep paxtor run -- slee
 completes replace paxtor members rep
 completes --data-dir paxtor node --standby --da
 completes off paxtor node --guardian o
@@ -96,7 +98,7 @@ fi
 if command -v zsh >/dev/null; then zsh -n "$root/usr/share/zsh/vendor-completions/_paxtor"; fi
 
 # Every command has its page, with its own options.
-for command in lock members-add store-inspect guardian; do
+for command in lock run members-add store-inspect guardian; do
   [[ -f $root/usr/share/man/man1/paxtor-$command.1.gz ]] || fail "no man page of $command"
 done
 zcat "$root"/usr/share/man/man1/paxtor-node.1.gz | grep -F '\-\-data\-dir DIR' >/dev/null ||

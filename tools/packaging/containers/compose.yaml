@@ -1,4 +1,5 @@
 # Three voters with TLS, each in a container of its own, with its log and its certificate in a volume.
+# The image runs each command under `paxtor run`, so they need no `init: true`.
 x-voter: &voter
   image: localhost/paxtor
   restart: always
@@ -9,8 +10,6 @@ x-voter: &voter
     PAXTOR_CONFIG: /var/lib/paxtor/tls/paxtor.json
     PAXTOR_DATA_DIR: /var/lib/paxtor/node
     PAXTOR_HEALTH: 127.0.0.1:4881
-    # It would end with the container, and could tell nothing.
-    PAXTOR_GUARDIAN: "off"
 
 services:
   # Makes the authority once, and renews the certificates at each `up`.

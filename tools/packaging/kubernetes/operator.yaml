@@ -15,7 +15,7 @@ spec:
   containers:
     - name: operator
       image: registry.example/paxtor:0.4.0
-      command: [sleep, infinity]
+      command: [paxtor, run, "--", sleep, infinity]
       envFrom:
         - configMapRef: {name: paxtor}
       env:

@@ -24,7 +24,8 @@ spec:
       containers:
         - name: tickets
           image: registry.example/tickets:0.4.0
-          command: [tickets]
+          # `paxtor run` keeps the container up until the guardian has reported a crash.
+          command: [paxtor, run, "--", tickets]
           # The program sets `listen` in its code, so only a flag overrides it.
           args: [--count=2000000000, "--paxtor.listen=$(POD_IP):4800"]
           envFrom:

@@ -9,8 +9,6 @@ data: # for every node of the cluster
     paxtor-2=paxtor-2.paxtor.paxtor.svc.cluster.local.:4800
   PAXTOR_TLS_CA: /run/paxtor/ca.pem
   PAXTOR_TLS_CRL: /run/paxtor/crl.pem
-  # A guardian would end with its container, and could report nothing.
-  PAXTOR_GUARDIAN: "off"
 ---
 apiVersion: v1
 kind: Service
@@ -68,7 +66,8 @@ spec:
       containers:
         - name: paxtor
           image: registry.example/paxtor:0.4.0
-          command: [paxtor, node]
+          # `paxtor run` keeps the container up until the guardian has reported a crash.
+          command: [paxtor, run, "--", paxtor, node]
           # A voter that gave up would wait out the kubelet's back-off while the others need it.
           args: [--join-timeout=24h]
           envFrom:
