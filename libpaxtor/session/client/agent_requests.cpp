@@ -23,20 +23,28 @@ bool well_formed(const ask_request& x, std::string& why) {
   return proof == nullptr || registry::validate(*proof, why);
 }
 
-bool is_valid_in_a_session(registry::command command, std::string& why) {
+bool is_valid_in_a_session(registry::command& command, std::string& why) {
   auto* from = registry::origin_of(command);
   PAXTOR_CHECK("I20", from != nullptr);
   // Any valid one, as it has none of its own yet.
-  *from = {session_id{1}, seq{1}, seq{1}};
-  return registry::validate(command, why);
+  const auto own = std::exchange(*from, {session_id{1}, seq{1}, seq{1}});
+  const bool is_valid = registry::validate(command, why);
+  *from = own;
+  return is_valid;
 }
 
 bool well_formed(const resolve_request& x, std::string& why) {
-  return is_valid_in_a_session(registry::resolve{{}, x.name, x.spec}, why);
+  registry::command command = registry::resolve{{}, x.name, x.spec};
+  return is_valid_in_a_session(command, why);
 }
 
-template <class Request>
-bool well_formed(const Request& x, std::string& why) {
+bool well_formed(const acquire_request& x, std::string& why) {
+  registry::command command = x.command;
+  return is_valid_in_a_session(command, why);
+}
+
+/// Checks the command in place: a save would be copied with all its parts.
+bool well_formed(command_request& x, std::string& why) {
   return is_valid_in_a_session(x.command, why);
 }
 
@@ -90,7 +98,7 @@ request_id agent_requests::admit(request what, local_actor_id asker) {
   if (io_.commands.full() || table_.size() >= request_table::max_requests)
     return refuse(errc::overloaded, "too many requests are pending on this node: try again later");
   std::string why;
-  if (!std::visit([&](const auto& x) { return well_formed(x, why); }, what))
+  if (!std::visit([&](auto& x) { return well_formed(x, why); }, what))
     return refuse(errc::invalid, why);
   if (const auto deadline = deadline_of(what); deadline && *deadline <= io_.now)
     return refuse(errc::timed_out, "the deadline had passed before the request was made");
