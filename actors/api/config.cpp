@@ -15,8 +15,9 @@
 #include "actors/config/option_table.hpp"
 #include "actors/config/typed_input.hpp"
 #include "libpaxtor/base/text.hpp"
-#include "net/caf/modules.hpp"
+#include "net/caf/idle_workers.hpp"
 #include "net/caf/mailbox.hpp"
+#include "net/caf/modules.hpp"
 #include "net/caf/options.hpp"
 #include "net/caf/running_actor.hpp"
 #include "net/telemetry/log.hpp"
@@ -97,6 +98,7 @@ void load(caf::actor_system_config& cfg) {
 #endif
   net::let_urgent_messages_overtake(cfg);
   net::prepare_threads_for_crashes(cfg);
+  net::let_idle_workers_sleep(cfg);
   net::load_middleman(cfg);
   net::load_module<actors::module>(cfg);
 }

@@ -61,7 +61,7 @@ protected:
   caf::actor_system& sys_;
 };
 
-/// Who runs users' actors: "sharing" or "stealing". docs/guide/integration.md has the cost.
+/// Who runs users' actors: "sharing" or "stealing".
 void set_scheduler(caf::actor_system_config& cfg, const std::string& policy);
 
 /// How many threads the scheduler has.
