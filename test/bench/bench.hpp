@@ -61,17 +61,34 @@ private:
 [[nodiscard]] nlohmann::json bench_name(client& node, const std::string& type, int block,
                                         std::chrono::milliseconds time);
 
+/// How long a saved request may take.
+inline constexpr std::chrono::seconds save_patience{20};
+
 enum class request_kind : std::uint8_t { plain, once };
 
 /// Requests that change the state of durable counters: each caller asks again when it has its
-/// answer. "skipped" says why no counter could start, and "error" why the row is wrong.
+/// answer. "skipped" says why no counter could start, and "error" why the row is wrong. The row
+/// has the costs of a `cost_meter` of `processes`.
 [[nodiscard]] nlohmann::json bench_saves(client& node, const std::string& type, int singletons,
                                          int callers, std::chrono::milliseconds time,
-                                         request_kind kind = request_kind::plain);
+                                         request_kind kind = request_kind::plain,
+                                         const std::vector<pid_t>& processes = {});
 
-/// Requests that change one number in a state of 1 MB of small structs.
+/// The same for one number in a state of 1 MB of small structs, which has nlohmann's macros.
 [[nodiscard]] nlohmann::json bench_structs(client& node, const std::string& type,
-                                           std::chrono::milliseconds time);
+                                           std::chrono::milliseconds time,
+                                           const std::vector<pid_t>& processes);
+
+/// The same for accounts (account.hpp), with `request_once`: each request sends a cent to another
+/// account; or it is the first to its account; or its account is large.
+[[nodiscard]] nlohmann::json bench_transfers(client& node, int callers,
+                                             std::chrono::milliseconds time,
+                                             const std::vector<pid_t>& processes);
+[[nodiscard]] nlohmann::json bench_first_requests(client& node, int callers,
+                                                  std::chrono::milliseconds time,
+                                                  const std::vector<pid_t>& processes);
+[[nodiscard]] nlohmann::json bench_large_account(client& node, std::chrono::milliseconds time,
+                                                 const std::vector<pid_t>& processes);
 
 /// Requests that change one row of a singleton of 10 MiB against those that save a small struct.
 [[nodiscard]] nlohmann::json bench_rows(client& node, const std::string& type,

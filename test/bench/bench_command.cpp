@@ -1,5 +1,6 @@
 /// `paxtor bench`: how fast it is here, and what ran where.
 
+#include <algorithm>
 #include <iostream>
 #include <memory>
 
@@ -9,6 +10,7 @@
 
 #include "test/bench/bench.hpp"
 #include "test/bench/commands.hpp"
+#include "test/bench/hosts.hpp"
 #include "test/bench/place.hpp"
 #include "test/support/processes/test_cluster.hpp"
 #include "tools/cli/exit_status.hpp"
@@ -24,13 +26,22 @@ struct bench_args {
   settings given;
   bench_store store;
   double seconds = 2;
-  std::string part = "all";
+  std::vector<std::string> parts{"all"};
   std::vector<int> in_flight{1, 16, 64, 256};
   int rest_ms = 0;
   keys_options keys;
   int runs = 50;
   std::string kill = "all";
   std::string guardian = "both";
+
+  [[nodiscard]] bool wants(const std::string& part) const {
+    return std::ranges::any_of(parts, [&](const auto& one) { return one == "all" || one == part; });
+  }
+
+  /// `part` is one of those that `saves` includes.
+  [[nodiscard]] bool wants_saves(const std::string& part) const {
+    return wants("saves") || wants(part);
+  }
 };
 
 std::string fixed(double value, int digits) {
@@ -81,49 +92,72 @@ const char* where_of(const std::string& prefix) {
   return prefix.empty() ? "on another node" : "in this process";
 }
 
-/// Returns false if the row is wrong.
-bool add_saves_row(client& node, std::chrono::milliseconds time, const std::string& prefix,
-                   int singletons, int callers, request_kind kind, json& rows) {
-  auto row = bench_saves(node, prefix + "durable-counter", singletons, callers, time, kind);
-  row.update({{"where", where_of(prefix)},
-              {"singletons", singletons},
-              {"callers", callers},
-              {"once", kind == request_kind::once}});
-  rows.push_back(std::move(row));
-  return !rows.back().contains("error");
+/// This one, the voters and the hosts. None if the cluster is not our own.
+std::vector<pid_t> processes_of(const place& here,
+                                const std::vector<std::unique_ptr<process>>& hosts) {
+  if (!here.own)
+    return {};
+  std::vector<pid_t> result{getpid()};
+  for (const auto& voter : here.own->members())
+    result.push_back(voter->child().pid());
+  for (const auto& host : hosts)
+    result.push_back(host->pid());
+  return result;
 }
 
-/// `part` is "once", "struct", or anything else for all rows. Returns false if one is wrong.
-bool run_saves(client& node, std::chrono::milliseconds time, const std::string& part,
+/// Returns false if a row is wrong.
+bool run_saves(const place& here, const bench_args& args, std::chrono::milliseconds time,
                json& result) {
+  auto& node = *here.node;
+  std::vector<std::unique_ptr<process>> hosts;
+  if (here.own)
+    hosts = start_bench_hosts(here.own->voters());
+  const auto processes = processes_of(here, hosts);
   bool good = true;
-  const bool all = part != "once" && part != "struct";
+  const auto labelled = [&](json row, const std::string& prefix, int callers) {
+    good = good && !row.contains("error");
+    row.update({{"where", where_of(prefix)}, {"callers", callers}});
+    return row;
+  };
   const auto add_row = [&](const std::string& prefix, int singletons, int callers,
                            request_kind kind) {
-    good = add_saves_row(node, time, prefix, singletons, callers, kind, result["saves"]) && good;
+    auto row =
+      bench_saves(node, prefix + "durable-counter", singletons, callers, time, kind, processes);
+    row.update({{"singletons", singletons}, {"once", kind == request_kind::once}});
+    result["saves"].push_back(labelled(std::move(row), prefix, callers));
   };
-  if (all) {
+  if (args.wants("saves")) {
     for (const std::string prefix : {"local-", ""})
       for (const auto& [singletons, callers] : {std::pair{1, 1}, {256, 256}, {1, 256}})
         add_row(prefix, singletons, callers, request_kind::plain);
     for (const int callers : {1, 256})
       add_row("local-", callers, callers, request_kind::once);
   }
-  if (part != "struct")
+  if (args.wants_saves("once"))
     for (const int callers : {1, 256})
       add_row("", callers, callers, request_kind::once);
-  if (all) {
+  if (args.wants_saves("transfers"))
+    for (const int callers : {1, 256})
+      result["transfers"].push_back(
+        labelled(bench_transfers(node, callers, time, processes), "", callers));
+  if (args.wants_saves("first"))
+    for (const int callers : {1, 256})
+      result["first_requests"].push_back(
+        labelled(bench_first_requests(node, callers, time, processes), "", callers));
+  if (args.wants("saves"))
     for (const std::string prefix : {"local-", ""})
       result["reads"][where_of(prefix)] =
         bench_reads(node, prefix + "durable-counter", prefix + "counter", time);
-    // These come last, because the voters go on writing their megabytes afterwards.
+  // These come last, because the voters go on writing their megabytes afterwards.
+  if (args.wants_saves("struct")) {
+    result["message_structs"] = labelled(bench_large_account(node, time, processes), "", 1);
+    result["structs"] =
+      labelled(bench_structs(node, "local-durable-counter", time, processes), "local-", 1);
+  }
+  if (args.wants("saves"))
     for (const std::string prefix : {"local-", ""})
       result["rows"][where_of(prefix)] = bench_rows(node, prefix + "durable-counter", time);
-  }
-  if (part == "once")
-    return good;
-  result["structs"] = bench_structs(node, "local-durable-counter", time);
-  return good && !result["structs"].contains("error");
+  return good;
 }
 
 void print_compared(const json& rows, std::vector<std::string> headings, const char* first,
@@ -139,37 +173,42 @@ void print_compared(const json& rows, std::vector<std::string> headings, const c
   compared.print(std::cout);
 }
 
-void print_save_rates(const json& rows) {
-  heading("durable singletons: requests that change the state");
-  table saves{{"ACTOR LIVES", "CALL", ">SINGLETONS", ">CALLERS", ">REQUESTS/S", ">P50", ">P99"}};
-  for (const auto& row : rows) {
-    if (const auto problem = row.value("skipped", row.value("error", "")); !problem.empty())
-      saves.add({row["where"].get<std::string>(), problem});
-    else
-      saves.add({row["where"].get<std::string>(), row["once"] == true ? "request_once" : "request",
-                 row["singletons"].dump(), row["callers"].dump(), fixed(row["per_s"], 0),
-                 show_us(row, "p50_us"), show_us(row, "p99_us")});
+void add_save_rate(table& out, const std::string& what, const json& row) {
+  const auto where = row["where"].get<std::string>();
+  if (const auto problem = row.value("skipped", row.value("error", "")); !problem.empty()) {
+    out.add({where, what + ": " + problem});
+    return;
   }
-  saves.print(std::cout);
+  out.add({where, what, std::to_string(row.value("singletons", 1)), row["callers"].dump(),
+           fixed(row["per_s"], 0), show_us(row, "p50_us"), show_us(row, "p99_us"),
+           row.contains("entries_per_request") ? fixed(row["entries_per_request"], 2) : "",
+           row.contains("cpu_us_per_request") ? show_us(row, "cpu_us_per_request") : ""});
 }
 
 void print_saves(const json& result) {
-  if (result.contains("saves"))
-    print_save_rates(result["saves"]);
-  if (result.contains("reads")) {
-    heading("a read: durable singleton compared with a plain one");
-    print_compared(result["reads"], {"ACTOR LIVES", ">PLAIN", ">DURABLE", ">RATIO"}, "plain_us",
-                   "durable_us");
-    heading("a save: one row of 10 MiB compared with a small struct");
-    print_compared(result["rows"], {"ACTOR LIVES", ">STRUCT", ">ROW", ">RATIO"}, "struct_us",
-                   "row_us");
+  heading("durable singletons: requests that change the state");
+  table rates{{"ACTOR LIVES", "CALL", ">SINGLETONS", ">CALLERS", ">REQUESTS/S", ">P50", ">P99",
+               ">ENTRIES", ">CPU"}};
+  for (const auto& row : result.value("saves", json::array()))
+    add_save_rate(rates, row["once"] == true ? "request_once" : "request", row);
+  for (const auto& row : result.value("transfers", json::array()))
+    add_save_rate(rates, "transfer", row);
+  for (const auto& row : result.value("first_requests", json::array()))
+    add_save_rate(rates, "first request", row);
+  if (result.contains("structs")) {
+    add_save_rate(rates, "15,000 structs", result["message_structs"]);
+    add_save_rate(rates, "1 MB by to_json", result["structs"]);
   }
-  if (!result.contains("structs"))
+  rates.print(std::cout);
+  std::cout << "For each request: ENTRIES of the log, and CPU time of all processes\n";
+  if (!result.contains("reads"))
     return;
-  heading("a save of 1 MB of small structs, in this process");
-  const auto& structs = result["structs"];
-  const auto problem = structs.value("skipped", structs.value("error", ""));
-  std::cout << (problem.empty() ? "p50 " + show_us(structs, "p50_us") : problem) << '\n';
+  heading("a read: durable singleton compared with a plain one");
+  print_compared(result["reads"], {"ACTOR LIVES", ">PLAIN", ">DURABLE", ">RATIO"}, "plain_us",
+                 "durable_us");
+  heading("a save: one row of 10 MiB compared with a small struct");
+  print_compared(result["rows"], {"ACTOR LIVES", ">STRUCT", ">ROW", ">RATIO"}, "struct_us",
+                 "row_us");
 }
 
 /// Guardians on and off side by side, as far as they were measured.
@@ -206,17 +245,20 @@ int run_bench(const bench_args& args) {
     return status;
   const auto time = std::chrono::milliseconds{static_cast<std::int64_t>(args.seconds * 1000)};
   const bool text = !args.given.json;
+  const bool saves = args.wants_saves("once") || args.wants("transfers") || args.wants("first")
+                     || args.wants("struct");
+  if (saves && here.own)
+    here.where += "; 2 host processes for the saves";
   json result{{"where", here.where},
               {"machine", this_machine()},
               {"store", here.store},
               {"seconds_per_row", args.seconds},
               {"rest_ms", args.rest_ms}};
-  const auto wanted = [&](const char* part) { return args.part == "all" || args.part == part; };
   bool good = true;
   if (text)
     std::cout << here.where << "\nstore: " << here.store << "; " << this_machine() << "; "
               << fixed(args.seconds, 1) << " s per row after warm-up" << std::endl;
-  if (wanted("cycles")) {
+  if (args.wants("cycles")) {
     for (int n : args.in_flight) {
       result["cycles"].push_back(
         bench_cycles(*here.node, n, time, std::chrono::milliseconds{args.rest_ms}));
@@ -225,20 +267,20 @@ int run_bench(const bench_args& args) {
     if (text)
       print_cycles(result["cycles"]);
   }
-  if (wanted("handoffs")) {
+  if (args.wants("handoffs")) {
     result["handoffs"] = bench_handoffs(*here.node, 32, time);
     good = good && result["handoffs"]["fifo"] == true && result["handoffs"]["errors"] == 0;
     if (text)
       print_handoffs(result["handoffs"]);
   }
-  if (wanted("names")) {
+  if (args.wants("names")) {
     result["names"]["on another node"] = bench_name(*here.node, "echo", 500, time);
     result["names"]["in this process"] = bench_name(*here.node, "local-echo", 2'000, time);
     if (text)
       print_names(result["names"]);
   }
-  if (wanted("saves") || wanted("once") || wanted("struct")) {
-    good = run_saves(*here.node, time, args.part, result) && good;
+  if (saves) {
+    good = run_saves(here, args, time, result) && good;
     if (text)
       print_saves(result);
   }
@@ -374,9 +416,12 @@ void add_measurements(CLI::App& app, command_line& line) {
     ->check(CLI::Range(0.1, 600.0))
     ->capture_default_str();
   app
-    .add_option("--part", args->part,
-                "cycles, handoffs, names, saves or all; once and struct are parts of saves")
-    ->check(CLI::IsMember({"cycles", "handoffs", "names", "saves", "once", "struct", "all"}))
+    .add_option(
+      "--part", args->parts,
+      "cycles, handoffs, names, saves or all; once, transfers, first and struct are parts of saves")
+    ->delimiter(',')
+    ->check(CLI::IsMember(
+      {"cycles", "handoffs", "names", "saves", "once", "transfers", "first", "struct", "all"}))
     ->capture_default_str();
   app
     .add_option("--in-flight", args->in_flight,
@@ -393,11 +438,12 @@ void add_measurements(CLI::App& app, command_line& line) {
     ->capture_default_str();
   args->store.add_to(app);
   args->given.add_to(app, stay::command);
-  app.footer(R"(Without --voters it starts three voters of its own, and stops them.
+  app.footer(R"(Without --voters it starts three voters of its own, and two hosts for the saves.
 
 Example:
   paxtor bench --seconds 5
   paxtor bench --store sqlite --part cycles
+  paxtor bench --store sqlite --part once,transfers,first,struct
   paxtor bench shell --store sqlite
   paxtor bench keys --count 1000000
   paxtor bench failover --runs 50

@@ -9,6 +9,7 @@ namespace paxtor::tools {
 
 /// What the program does without a command, and the commands that measure something else.
 void add_measurements(CLI::App& app, command_line& line);
+void add_bench_host(CLI::App& app, command_line& line);
 void add_bench_distance(CLI::App& app, command_line& line);
 void add_bench_leader(CLI::App& app, command_line& line);
 void add_bench_shell(CLI::App& app, command_line& line);

@@ -2,7 +2,6 @@
 
 #include <algorithm>
 #include <atomic>
-#include <ctime>
 #include <iostream>
 #include <limits>
 #include <memory>
@@ -19,6 +18,7 @@
 #include "test/bench/closed_loop.hpp"
 #include "test/bench/kills.hpp"
 #include "test/bench/mirror_process.hpp"
+#include "test/bench/timed_load.hpp"
 #include "test/support/processes/bank.hpp"
 
 namespace paxtor::tools {
@@ -131,18 +131,6 @@ closed_loop::step bank_transfers(client& node) {
           },
           [done](const caf::error& why) { done(why); });
     };
-}
-
-double processor_seconds(const std::vector<pid_t>& pids) {
-  double sum = 0;
-  for (const auto pid : pids) {
-    clockid_t of_process{};
-    timespec used{};
-    if (clock_getcpuclockid(pid, &of_process) != 0 || clock_gettime(of_process, &used) != 0)
-      throw std::runtime_error{"a measured process has ended"};
-    sum += static_cast<double>(used.tv_sec) + static_cast<double>(used.tv_nsec) / 1e9;
-  }
-  return sum;
 }
 
 /// The rounds of one side of a comparison.

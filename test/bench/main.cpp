@@ -4,7 +4,7 @@
 
 #include "test/bench/commands.hpp"
 #include "test/bench/demo/demo.hpp"
-#include "test/support/processes/actor_types.hpp"
+#include "test/bench/hosts.hpp"
 #include "test/support/processes/demo_node_command.hpp"
 #include "tools/commands/commands.hpp"
 
@@ -17,7 +17,8 @@ int main(int argc, char** argv) {
        add_measurements(app, line);
        add_demo_command(app, line);
        add_demo_node_command(app, line);
-       add_node_command(app, line, add_types);
+       add_bench_host(app, line);
+       add_node_command(app, line, add_bench_types);
      }},
     argc, argv);
 }

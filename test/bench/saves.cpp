@@ -1,94 +1,33 @@
 /// What a durable singleton costs: requests that change its state, and requests that read it.
 
 #include <algorithm>
-#include <atomic>
 #include <future>
-#include <memory>
-#include <mutex>
-#include <optional>
-#include <thread>
 #include <vector>
 
 #include "test/bench/bench.hpp"
+#include "test/bench/timed_load.hpp"
 #include "test/support/processes/durable_counter.hpp"
 
 namespace paxtor::tools {
 
 namespace {
 
-constexpr std::chrono::seconds save_patience{20};
-
-/// What the callers of one row share.
-struct callers {
-  /// If set, they ask with `request_once`.
-  std::optional<cluster> once;
-  std::atomic<bool> measuring{false};
-  std::atomic<bool> stopping{false};
-  std::atomic<int> alive{0};
-
-  std::mutex mutex;
-  samples times;
-  std::int64_t answered = 0;
-  std::string error;
-};
-
-/// Asks again as soon as it has an answer.
-template <class Atom>
-void keep_asking(caf::event_based_actor* self, const caf::actor& counter,
-                 const std::shared_ptr<callers>& shared) {
-  if (shared->stopping) {
-    --shared->alive;
-    return;
-  }
-  const auto asked = clock::now();
-  const auto on_count = [=](std::int64_t, const std::string&) {
-    {
-      const std::lock_guard guard{shared->mutex};
-      ++shared->answered;
-      if (shared->measuring)
-        shared->times.add(micros(clock::now() - asked));
-    }
-    keep_asking<Atom>(self, counter, shared);
-  };
-  const auto on_error = [=](const caf::error& error) {
-    const std::lock_guard guard{shared->mutex};
-    shared->error = describe(error);
-    --shared->alive;
-  };
-  if (shared->once)
-    shared->once->request_once(self, counter, save_patience, Atom::value).then(on_count, on_error);
-  else
-    self->request(counter, caf::infinite, Atom::value).then(on_count, on_error);
-}
-
-/// `count` callers share the counters evenly. The first fifth of the time warms up.
+/// `count` callers share the counters evenly.
 template <class Atom>
 nlohmann::json run_callers(client& node, const std::vector<caf::actor>& counters, int count,
                            milliseconds time, request_kind kind = request_kind::plain) {
-  const auto shared = std::make_shared<callers>();
-  if (kind == request_kind::once)
-    shared->once = node.api();
-  shared->alive = count;
-  for (std::size_t i = 0; i < static_cast<std::size_t>(count); ++i)
-    node.system().spawn(keep_asking<Atom>, counters[i % counters.size()], shared);
-  std::this_thread::sleep_for(time / 5);
-  const auto start = clock::now();
-  shared->measuring = true;
-  std::this_thread::sleep_for(time);
-  shared->measuring = false;
-  const auto seconds = std::chrono::duration<double>(clock::now() - start).count();
-  shared->stopping = true;
-  const auto deadline = clock::now() + save_patience;
-  while (shared->alive > 0 && clock::now() < deadline)
-    std::this_thread::sleep_for(milliseconds{1});
-
-  const std::lock_guard guard{shared->mutex};
-  auto row = shared->times.summary();
-  row["per_s"] = static_cast<double>(shared->times.count()) / seconds;
-  row["answered"] = shared->answered;
-  if (!shared->error.empty() || shared->alive > 0)
-    row["error"] = shared->error.empty() ? "a request was not answered" : shared->error;
-  return row;
+  const auto ask = [api = node.api(), counters, kind](caf::event_based_actor* self,
+                                                      std::uint64_t caller, std::uint64_t,
+                                                      const closed_loop::on_answer& done) {
+    const auto& counter = counters[caller % counters.size()];
+    const auto on_count = [done](std::int64_t, const std::string&) { done({}); };
+    const auto on_error = [done](const caf::error& why) { done(why); };
+    if (kind == request_kind::once)
+      api.request_once(self, counter, save_patience, Atom::value).then(on_count, on_error);
+    else
+      self->request(counter, caf::infinite, Atom::value).then(on_count, on_error);
+  };
+  return run_timed_load(node, count, time, ask);
 }
 
 /// Starts the counter if need be.
@@ -146,7 +85,8 @@ nlohmann::json compare_in_turn(client& node, const compared_side& first,
 } // namespace
 
 nlohmann::json bench_saves(client& node, const std::string& type, int singletons, int callers,
-                           milliseconds time, request_kind kind) {
+                           milliseconds time, request_kind kind,
+                           const std::vector<pid_t>& processes) {
   std::vector<caf::actor> counters;
   for (int i = 0; i < singletons; ++i) {
     counters.push_back(
@@ -154,7 +94,9 @@ nlohmann::json bench_saves(client& node, const std::string& type, int singletons
     if (const auto started = count_of(node, counters.back()); !started)
       return {{"skipped", describe(started.error())}};
   }
+  const cost_meter cost{node, processes};
   auto row = run_callers<inc_atom>(node, counters, callers, time, kind);
+  cost.add_to(row);
   std::int64_t counted = 0;
   for (const auto& counter : counters) {
     const auto count = count_of(node, counter);
@@ -178,11 +120,14 @@ nlohmann::json bench_reads(client& node, const std::string& durable_type,
                                              time);
 }
 
-nlohmann::json bench_structs(client& node, const std::string& type, milliseconds time) {
+nlohmann::json bench_structs(client& node, const std::string& type, milliseconds time,
+                             const std::vector<pid_t>& processes) {
   const auto large = counter_named(node, type, 1, 2);
   if (const auto added = order_counter<add_structs_atom>(node, large); !added)
     return {{"skipped", describe(added.error())}};
+  const cost_meter cost{node, processes};
   auto row = run_callers<inc_atom>(node, {large}, 1, time);
+  cost.add_to(row);
   std::ignore = order_counter<passivate_atom>(node, large);
   return row;
 }

@@ -49,15 +49,6 @@ caf::error prepare_threads(stay kind) {
   return actors::check_command_limits(command_workers);
 }
 
-struct tool_config : caf::actor_system_config {
-  explicit tool_config(const node_options& options) {
-    paxtor::load(*this, options);
-    // CAF's default looks for work every 50 us when it has had some lately, and every 10 ms else: a
-    // grant would wait for that, and each process would pay for the looking.
-    net::set_scheduler(*this, "sharing");
-  }
-};
-
 /// Options as the program's flags: paxtor.name is --name.
 std::string as_flags(std::string_view text) {
   const std::string_view option = "paxtor.";
@@ -87,10 +78,15 @@ void check_may_start_enough(stay kind) {
     throw failure{problem};
 }
 
+void rest_when_idle(caf::actor_system_config& config) {
+  net::set_scheduler(config, "sharing");
+}
+
 std::unique_ptr<client> client::join(const node_options& options, caf::error& problem,
                                      const std::function<void(caf::actor_system_config&)>& more) {
   std::unique_ptr<client> result{new client{options}};
-  result->config_ = std::make_unique<tool_config>(options);
+  result->config_ = std::make_unique<caf::actor_system_config>();
+  paxtor::load(*result->config_, options);
   if (more)
     more(*result->config_);
   result->system_ = std::make_unique<caf::actor_system>(*result->config_);
@@ -104,7 +100,10 @@ std::unique_ptr<client> client::join(const node_options& options, caf::error& pr
 }
 
 std::unique_ptr<client> client::join_briefly(const node_options& options, caf::error& problem) {
-  return join(options, problem, [](auto& config) { net::set_workers(config, command_workers); });
+  return join(options, problem, [](auto& config) {
+    net::set_workers(config, command_workers);
+    rest_when_idle(config);
+  });
 }
 
 client::~client() {

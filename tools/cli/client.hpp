@@ -26,11 +26,15 @@ namespace paxtor::tools {
 /// before anything is started: an actor system that cannot ends the process.
 void check_may_start_enough(stay kind = stay::command);
 
+/// For a process that runs no user's actors. With work stealing, each idle worker wakes every
+/// 10 ms: four of them take 1 % of a core.
+void rest_when_idle(caf::actor_system_config& config);
+
 /// An actor system that has joined. Leaves in good order at its end.
 class client {
 public:
   /// Null if it cannot join; `problem` says why.
-  /// `more` may add the actor types that the node hosts.
+  /// Its config has only what `paxtor::load` sets. `more` may add to it, such as actor types.
   [[nodiscard]] static std::unique_ptr<client>
   join(const node_options& options, caf::error& problem,
        const std::function<void(caf::actor_system_config&)>& more = {});

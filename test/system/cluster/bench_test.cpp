@@ -37,6 +37,30 @@ TEST_CASE("bench: voters with data directories, which are gone afterwards") {
   CHECK(empty(files));
 }
 
+TEST_CASE("bench: the bank's rows say what a request costs") {
+  const marked mark;
+  const auto result =
+    mark.run({"bench", "--part", "once,transfers,first,struct", "--seconds", "0.2", "--json"}, {},
+             5 * in_time);
+  REQUIRE_MESSAGE(result.status == 0, result.err);
+  const auto json = result.json();
+  const auto check_row = [](const nlohmann::json& row, double saves) {
+    INFO(row.dump());
+    CHECK(row.value("answered", 0) > 0);
+    CHECK(row.value("cpu_us_per_request", 0.0) > 0);
+    CHECK(row.value("entries_per_request", 0.0) >= saves);
+  };
+  for (const char* rows : {"saves", "transfers", "first_requests"}) {
+    REQUIRE(json[rows].size() == 2);
+    check_row(json[rows][0], 1);
+    // Requests of many callers may share an entry.
+    check_row(json[rows][1], 1.0 / 256);
+  }
+  check_row(json["message_structs"], 1);
+  check_row(json["structs"], 1);
+  CHECK(!json.contains("reads"));
+}
+
 TEST_CASE("bench: voters come back and a standby catches up while many locks are held") {
   const marked mark;
   const scratch files;

@@ -51,7 +51,7 @@ TEST_CASE("demo: Ctrl-C leaves nothing behind") {
 
 TEST_CASE("bench: reports JSON, and serves a queue in order") {
   const marked mark;
-  const auto result = mark.run({"bench", "--seconds", "0.3", "--json"}, {}, in_time);
+  const auto result = mark.run({"bench", "--seconds", "0.3", "--json"}, {}, 5 * in_time);
   CHECK(result.status == 0);
   const auto json = result.json();
   REQUIRE(json.is_object());

@@ -1,0 +1,29 @@
+#pragma once
+
+/// \file
+/// The account of the benchmark's bank: a durable singleton as the manual teaches it.
+
+#include <caf/actor_system_config.hpp>
+
+#include <paxtor/message_type.hpp>
+
+namespace paxtor::tools {
+
+inline constexpr const char* bench_account_type = "bench-account";
+
+/// How many small structs a large account has.
+inline constexpr int large_account_lines = 15'000;
+
+/// All are answered with a std::int64_t. (once, credit_atom) adds a cent. (once, remit_atom, key)
+/// sends one to that account with `send_durably`. (once, enlarge_atom) makes the account large.
+using credit_atom = paxtor::detail::atom<"credit">;
+using remit_atom = paxtor::detail::atom<"remit">;
+using enlarge_atom = paxtor::detail::atom<"enlarge">;
+/// (income_atom) answers how many cents it has got in either way. (dissolve_atom) answers the same,
+/// erases the state and retires.
+using income_atom = paxtor::detail::atom<"income">;
+using dissolve_atom = paxtor::detail::atom<"dissolve">;
+
+void add_bench_account(caf::actor_system_config& config);
+
+} // namespace paxtor::tools

@@ -1,0 +1,60 @@
+#include "test/bench/hosts.hpp"
+
+#include <chrono>
+#include <iostream>
+#include <limits>
+
+#include <CLI/CLI.hpp>
+
+#include "test/bench/account.hpp"
+#include "test/bench/commands.hpp"
+#include "test/support/processes/actor_types.hpp"
+#include "test/support/processes/launcher.hpp"
+#include "tools/cli/client.hpp"
+#include "tools/cli/exit_status.hpp"
+
+namespace paxtor::tools {
+
+namespace {
+
+int run_bench_host(const settings& given) {
+  const auto options = given.resolve(stay::node, {.listen = "127.0.0.1:0", .log_level = "error"});
+  if (!options)
+    return complain(options.why(), exit_usage);
+  caf::error problem;
+  const auto node =
+    client::join(*options, problem, [&](auto& config) { add_bench_types(config, options->name); });
+  if (!node)
+    return complain("cannot join: " + why_not_joined(problem), exit_unavailable);
+  std::cout << R"({"ready":true})" << std::endl;
+  std::cin.ignore(std::numeric_limits<std::streamsize>::max());
+  return exit_ok;
+}
+
+} // namespace
+
+void add_bench_types(caf::actor_system_config& config, const std::string& node) {
+  add_types(config, node);
+  add_bench_account(config);
+}
+
+std::vector<std::unique_ptr<process>> start_bench_hosts(const std::string& voters) {
+  process_options options;
+  options.pipe_stdin = true;
+  std::vector<std::unique_ptr<process>> hosts;
+  for (const char* name : {"x", "y"}) {
+    hosts.push_back(launch({own_program(), "host", name, voters}, options));
+    await_ready(*hosts.back(), name, std::chrono::seconds{15});
+  }
+  return hosts;
+}
+
+void add_bench_host(CLI::App& app, command_line& line) {
+  auto given = std::make_shared<settings>();
+  auto* sub = app.add_subcommand("host", "Host the benchmark's singletons until stdin ends");
+  sub->group("");
+  given->add_to(*sub, stay::node);
+  sub->callback([given, &line] { line.chosen = [given] { return run_bench_host(*given); }; });
+}
+
+} // namespace paxtor::tools

@@ -1,0 +1,23 @@
+#pragma once
+
+/// \file
+/// The processes in which the benchmark's singletons live. They are no voters, and set nothing that
+/// `paxtor::load` does not, so they are as fast as a user's program.
+
+#include <memory>
+#include <string>
+#include <vector>
+
+#include <caf/actor_system_config.hpp>
+
+#include "test/support/processes/process.hpp"
+
+namespace paxtor::tools {
+
+/// The types of `add_types`, and the account.
+void add_bench_types(caf::actor_system_config& config, const std::string& node);
+
+/// Starts two hosts, and waits until they have joined. Throws std::runtime_error.
+[[nodiscard]] std::vector<std::unique_ptr<process>> start_bench_hosts(const std::string& voters);
+
+} // namespace paxtor::tools

@@ -1,0 +1,47 @@
+#pragma once
+
+/// \file
+/// A closed loop that runs for a time: how long its requests take, and what each costs.
+
+#include <cstdint>
+#include <functional>
+#include <optional>
+#include <vector>
+
+#include <nlohmann/json.hpp>
+#include <sys/types.h>
+
+#include "test/bench/closed_loop.hpp"
+#include "test/support/processes/process.hpp"
+
+namespace paxtor::tools {
+
+/// What these processes have used together. Throws std::runtime_error if one has ended.
+[[nodiscard]] double processor_seconds(const std::vector<pid_t>& pids);
+
+/// The log entries and the processor time from its construction on.
+class cost_meter {
+public:
+  /// `processes`: all of the cluster's, or none if they are not known.
+  cost_meter(client& node, std::vector<pid_t> processes);
+
+  /// Adds "entries_per_request" and "cpu_us_per_request" to a row of `run_timed_load`, as far as
+  /// they are known.
+  void add_to(nlohmann::json& row) const;
+
+private:
+  [[nodiscard]] std::optional<std::uint64_t> last_index() const;
+
+  client& node_;
+  std::vector<pid_t> processes_;
+  std::optional<std::uint64_t> first_index_;
+  double first_seconds_;
+};
+
+/// Returns `samples::summary` of the requests, their rate "per_s", and "error" if one has failed. A
+/// fifth of `time` warms up before that, and counts only for "answered". `ask` is called as by
+/// `closed_loop`, but needs no timeout.
+[[nodiscard]] nlohmann::json run_timed_load(client& node, int callers, milliseconds time,
+                                            const closed_loop::step& ask);
+
+} // namespace paxtor::tools
