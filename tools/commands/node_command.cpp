@@ -156,6 +156,8 @@ int run_node(const settings& given, type_adder add_types, bool tied_to_parent) {
     node = client::join(options, problem, [&](auto& config) {
       if (add_types != nullptr)
         add_types(config, options.name);
+      else
+        rest_when_idle(config);
     });
     if (!node)
       return complain("node " + options.name + " cannot join: " + why_not_joined(problem),
