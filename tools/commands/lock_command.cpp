@@ -19,6 +19,7 @@
 
 #include "libpaxtor/registry/commands.hpp"
 #include "net/caf/exit_note.hpp"
+#include "net/telemetry/log.hpp"
 #include "net/transport/tls.hpp"
 #include "tools/cli/client.hpp"
 #include "tools/cli/exit_status.hpp"
@@ -236,6 +237,13 @@ void keep_for_delay(std::chrono::nanoseconds delay, const grant& held, signals& 
   }
 }
 
+/// To stop the threads of a node one after the other takes a twentieth of a short `paxtor lock`.
+/// REQUIRES: the node has left, and the guard has ended.
+[[noreturn]] void exit_without_teardown(int status) {
+  net::flush_log(std::chrono::milliseconds{500});
+  std::_Exit(status);
+}
+
 int run_lock(const lock_args& args, const command_line& line) {
   if (line.tail.empty())
     return complain("lock: no command given; usage: paxtor lock KEY -- COMMAND ARGS", exit_usage);
@@ -287,7 +295,8 @@ int run_lock(const lock_args& args, const command_line& line) {
   check_may_start_enough();
   signals incoming{true};
   // Before any thread is there: see guard.hpp.
-  guard child;
+  std::optional<guard> guarding{std::in_place};
+  auto& child = *guarding;
   std::string why = child.problem();
   if (!why.empty())
     return complain("lock: " + why, exit_unavailable);
@@ -353,6 +362,11 @@ int run_lock(const lock_args& args, const command_line& line) {
       see_it_freed(*node, wanted.front(), *held);
     else if (!summary.empty() || reports_end)
       await_summary(*node, wanted.front(), *held);
+    if (end.line.empty() && end.signal == 0) {
+      cluster{node->api()}.leave();
+      guarding.reset();
+      exit_without_teardown(end.status);
+    }
     node.reset();
   }
   // Only now: stderr may make this process wait, and nobody else should.
