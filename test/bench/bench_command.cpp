@@ -11,6 +11,7 @@
 #include "test/bench/bench.hpp"
 #include "test/bench/commands.hpp"
 #include "test/bench/hosts.hpp"
+#include "test/bench/kills.hpp"
 #include "test/bench/place.hpp"
 #include "test/support/processes/test_cluster.hpp"
 #include "tools/cli/exit_status.hpp"
@@ -218,6 +219,7 @@ void print_failovers(const json& result) {
   table out{{"KILLED PROCESS", "UNTIL", "GUARDIAN", ">P50", ">P99", ">MAX", ">OVERLAPS"}};
   const std::pair<const char*, std::pair<const char*, const char*>> rows[] = {
     {"owner", {"owner of a lock", "the next owner has it"}},
+    {"container-owner", {"owner in a container", "the next owner has it"}},
     {"host", {"host of a singleton", "the next one answers"}},
     {"durable-host", {"host of a durable singleton", "the next one answers with the state"}},
     {"leader-owner", {"leader that owns a lock", "the next owner has it"}},
@@ -299,17 +301,24 @@ int run_failover(const bench_args& args) {
   if (const auto ttl = parse_duration(how.ttl); !ttl)
     return complain("--ttl: " + ttl.why(), exit_usage);
   using measure = json (*)(const failover_options&, const progress_line&);
-  const std::pair<const char*, measure> kinds[] = {{"owner", bench_owner_killed},
-                                                   {"host", bench_host_killed},
-                                                   {"durable-host", bench_durable_host_killed},
-                                                   {"leader-owner", bench_owning_leader_killed},
-                                                   {"leader", bench_leader_killed}};
+  const std::pair<const char*, measure> kinds[] = {
+    {"owner", bench_owner_killed},
+    {"container-owner", bench_container_owner_killed},
+    {"host", bench_host_killed},
+    {"durable-host", bench_durable_host_killed},
+    {"leader-owner", bench_owning_leader_killed},
+    {"leader", bench_leader_killed}};
   json result{{"where", "3 voter processes, client processes that are killed, and this one, all on "
                         "this machine"},
               {"store", args.store.describe()},
               {"machine", this_machine()},
               {"ttl", how.ttl},
               {"runs", how.runs}};
+  const auto no_container = why_no_container();
+  if (!no_container.empty() && args.kill == "container-owner")
+    return complain(no_container, exit_unavailable);
+  if (!no_container.empty() && args.kill == "all")
+    complain("container-owner is left out: " + no_container, 0);
   int overlaps = 0;
   for (const bool guardian : {true, false}) {
     how.guardian = guardian;
@@ -325,6 +334,8 @@ int run_failover(const bench_args& args) {
     };
     for (const auto& [kind, measured] : kinds) {
       if (args.kill != "all" && args.kill != kind)
+        continue;
+      if (measured == bench_container_owner_killed && !no_container.empty())
         continue;
       result[name][kind] = measured(how, say);
       overlaps += result[name][kind].value("overlaps", 0);
@@ -466,8 +477,10 @@ Example:
     ->check(CLI::Range(1, 10'000))
     ->capture_default_str();
   failover
-    ->add_option("--kill", args->kill, "owner, host, durable-host, leader-owner, leader or all")
-    ->check(CLI::IsMember({"owner", "host", "durable-host", "leader-owner", "leader", "all"}))
+    ->add_option("--kill", args->kill,
+                 "owner, container-owner, host, durable-host, leader-owner, leader or all")
+    ->check(CLI::IsMember(
+      {"owner", "container-owner", "host", "durable-host", "leader-owner", "leader", "all"}))
     ->capture_default_str();
   failover
     ->add_option("--guardian", args->guardian,
@@ -483,7 +496,8 @@ Example:
   failover->add_flag("--json", args->given.json, "print JSON");
   failover->footer(
     R"(Each process writes a timestamp every 100 us until it is killed. An overlap is a timestamp
-from after the next owner took over. Without guardians a run takes about a ttl.
+from after the next owner took over. Without guardians a run takes about a ttl. The
+container-owner runs under 'paxtor run' in a PID namespace.
 
 Example:
   paxtor bench failover --runs 50 --kill owner)");

@@ -138,7 +138,7 @@ int run(const program& what, int argc, char** argv) {
     return exit_usage;
   }
   if (line.has_tail && picked(app).get_name() != "lock")
-    return complain("only 'paxtor lock' takes a command after --", exit_usage);
+    return complain("only 'paxtor lock' and 'paxtor run' take a command after --", exit_usage);
   if (const auto why = fault_of_paths(picked(app)); !why.empty())
     return complain(why, exit_usage);
   try {

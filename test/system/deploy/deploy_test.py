@@ -8,6 +8,7 @@ import json
 import os
 import re
 import shutil
+import signal
 import subprocess
 import sys
 import tempfile
@@ -158,6 +159,18 @@ class KubernetesTest(NetworkTest):
         self.assertRegex(other.container.output(), r"^(ticket .*\n)+$")
         self.assertNotIn("without a complete drain", host.container.output())
 
+    def test_the_guardian_reports_a_crash_of_the_sample(self) -> None:
+        self.start_voters()
+        pod = self.start(("Deployment", "tickets"), "tickets-x")
+        self.wait("it prints tickets", lambda: "ticket " in pod.container.output())
+        pid = pod.container.process.pid
+        for _ in ("init", "program"):
+            pid = int(Path(f"/proc/{pid}/task/{pid}/children").read_text())
+        os.kill(pid, signal.SIGKILL)
+        self.assertEqual(pod.container.process.wait(PATIENCE), 137)
+        ends = {end["node"]: end["reason"] for end in self.ask("members")["ended"]}
+        self.assertEqual(ends[pod.name], "process_died")
+
     def test_only_the_operators_pod_makes_operators_calls(self) -> None:
         self.start_voters()
         voter = self.voters["paxtor-0"]
@@ -170,6 +183,8 @@ class KubernetesTest(NetworkTest):
 class ComposeTest(NetworkTest):
     def test_the_services_make_certificates_and_form_a_healthy_cluster(self) -> None:
         services = yaml.safe_load((ROOT / "tools/packaging/containers/compose.yaml").read_text())["services"]
+        image = (ROOT / "tools/packaging/containers/Containerfile").read_text()
+        entrypoint = json.loads(re.search(r"^ENTRYPOINT (.*)", image, re.MULTILINE)[1])
 
         def in_service(name: str, text: str) -> str:
             """Replaces the mount paths of the service's volumes with folders."""
@@ -188,7 +203,7 @@ class ComposeTest(NetworkTest):
         machines = {name: Machine(self.network) for name in "abc"}
         self.network.names.records.update({name: machine.address for name, machine in machines.items()})
         for name, machine in machines.items():
-            self.watch(Container(machine, ["paxtor", *services[name]["command"]], environment(name)))
+            self.watch(Container(machine, [*entrypoint, *services[name]["command"]], environment(name)))
         for name, machine in machines.items():
             probe = machine.command(services[name]["healthcheck"]["test"][1:])
             self.wait(f"{name} is healthy", lambda probe=probe: not subprocess.run(probe, capture_output=True,
