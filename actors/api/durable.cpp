@@ -45,8 +45,8 @@ durable_actor::durable_actor(caf::actor_config& cfg, detail::durable_setup setup
 
 durable_actor::~durable_actor() = default;
 
-void durable_actor::load_value() {
-  core_->load_value();
+void durable_actor::load_value(void* state, const detail::direct_codec* codec) {
+  core_->load_value(state, codec);
 }
 
 caf::behavior durable_actor::make_behavior() {

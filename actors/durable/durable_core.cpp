@@ -243,26 +243,37 @@ void durable_core::set_timer() {
 // -- the value ------------------------------------------------------------------------------------
 
 actors::value_format durable_core::format_of(const std::string* map,
-                                             session::unknown_data::round_trip convert) const {
-  return {*setup_.options, turns_.instance().settings().schema, verifies_saves_, std::move(convert),
-          map};
+                                             session::unknown_data::round_trip convert,
+                                             const direct_codec* codec) const {
+  return {*setup_.options,
+          turns_.instance().settings().schema,
+          verifies_saves_,
+          std::move(convert),
+          map,
+          codec};
 }
 
 actors::value_format durable_core::format_of_struct() const {
-  return format_of(nullptr,
-                   [this](const nlohmann::json& value) { return self_->round_trip(value); });
+  return format_of(
+    nullptr, [this](const nlohmann::json& value) { return self_->round_trip(value); },
+    struct_codec_);
 }
 
 void durable_core::decode_value(const blob& encoded, std::uint64_t schema) {
   if (encoded.empty())
     return;
   const auto format = format_of_struct();
+  if (struct_codec_ != nullptr
+      && format.decode_directly(encoded, schema, struct_codec_->take, struct_))
+    return;
   const auto value = format.decode(encoded, schema);
   self_->state_from_json(value);
   unknown_ = format.find_unknown(value, self_->state_to_json(), schema);
 }
 
-void durable_core::load_value() {
+void durable_core::load_value(void* state, const direct_codec* codec) {
+  struct_ = state;
+  struct_codec_ = codec;
   const auto& saved = turns_.instance();
   try {
     decode_value(saved.value(), saved.schema());
@@ -289,13 +300,17 @@ bool durable_core::restore_value(const blob& encoded, std::uint64_t schema) {
 }
 
 result<blob> durable_core::encode_value() {
+  const auto format = format_of_struct();
+  // The next instance begins with the default anyway.
+  const bool omits_default = turns_.instance().value().empty();
+  if (auto bytes = unknown_.empty() ? format.encode_directly(struct_, omits_default) : std::nullopt)
+    return std::move(*bytes);
   try {
     auto value = self_->state_to_json();
-    // The next instance begins with the default anyway.
-    if (turns_.instance().value().empty() && value == self_->default_json())
+    if (omits_default && value == self_->default_json())
       return blob{};
     unknown_.add_to(value);
-    return format_of_struct().encode(std::move(value));
+    return format.encode(std::move(value));
   } catch (...) {
     return problem{"to_json threw: " + text_of_exception()};
   }

@@ -54,7 +54,7 @@ public:
                const actors::durable_start& start);
 
   /// ERRORS: throws actors::unreadable_state.
-  void load_value();
+  void load_value(void* state, const direct_codec* codec);
   [[nodiscard]] caf::behavior make_behavior();
   void on_exit();
 
@@ -80,7 +80,8 @@ public:
   /// The same, for a change by the user's code.
   [[nodiscard]] session::collections& edit_rows();
   [[nodiscard]] actors::value_format format_of(const std::string* map,
-                                               session::unknown_data::round_trip convert) const;
+                                               session::unknown_data::round_trip convert,
+                                               const direct_codec* codec) const;
   /// Runs the handler that takes `values`. If there is none, it drops the key that they begin
   /// with, or else puts `key` in front of them, and looks again. Returns what the handler has
   /// returned, as in net::handler_call. ERRORS: no handler takes them. It throws what that throws.
@@ -192,6 +193,9 @@ private:
   session::turn_runner turns_;
   courier courier_;
   session::unknown_data unknown_;
+  /// The user's struct, which `self_` owns. The codec is null if that needs a JSON tree.
+  void* struct_ = nullptr;
+  const direct_codec* struct_codec_ = nullptr;
 
   // The user's code.
   caf::behavior handlers_;

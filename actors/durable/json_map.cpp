@@ -25,13 +25,16 @@ std::string end_of_prefix(std::string prefix) {
   return prefix;
 }
 
-/// Calls `use` with the row's value, and what this build does not know of it.
+actors::value_format format_of_rows(const durable_core& core, const std::string& map,
+                                    const row_type& type) {
+  return core.format_of(&map, type.round_trip, type.direct);
+}
+
+/// Calls `read`, and says which row it was if that throws.
 void read_map_row(const actors::value_format& format, const std::string& name,
-                  const session::stored_row& row, const auto& use) {
+                  const session::stored_row& row, const auto& read) {
   try {
-    auto value = format.decode(row.content, row.schema);
-    auto unknown = format.find_unknown(value, format.round_trip(value), row.schema);
-    use(value, unknown);
+    read();
   } catch (...) {
     require({"the row " + json_text(session::key_in_name(name).value_or(nullptr)) + " of the map '"
              + *format.map + "' (schema " + std::to_string(row.schema)
@@ -40,36 +43,63 @@ void read_map_row(const actors::value_format& format, const std::string& name,
   }
 }
 
+/// Reads `stored` into `row`, which is as in `row_type`.
+void decode_map_row(const actors::value_format& format, const row_type& type,
+                    const session::stored_row& stored, void* row) {
+  if (format.decode_directly(stored.content, stored.schema, type.take, row))
+    return;
+  const auto value = format.decode(stored.content, stored.schema);
+  (void)format.find_unknown(value, format.round_trip(value), stored.schema);
+  type.from_json(value, row);
+}
+
+/// What this build does not know of the row.
+session::unknown_data unknown_in_map_row(const actors::value_format& format,
+                                         const session::stored_row& row) {
+  if (format.direct != nullptr
+      && format.decode_directly(row.content, row.schema, format.direct->take_and_drop, nullptr))
+    return {};
+  const auto value = format.decode(row.content, row.schema);
+  return format.find_unknown(value, format.round_trip(value), row.schema);
+}
+
 } // namespace
 
-json_map::json_map(durable_core& core, std::string name, round_trip convert)
-    : core_(&core), name_(std::move(name)), convert_(convert) {
+json_map::json_map(durable_core& core, std::string name, const row_type& type)
+    : core_(&core), name_(std::move(name)), type_(type) {
   require({session::check_short_name(name_)});
   core_->turns().use_rows();
 }
 
-auto json_map::get(const json& key) const -> std::optional<json> {
+void json_map::get(const json& key, void* row) const {
   const auto name = checked_name(session::name_of_row(name_, key));
-  std::optional<json> found;
-  if (const auto* row = core_->rows().table().find(name))
-    read_map_row(core_->format_of(&name_, convert_), name, *row,
-                 [&found](json& value, const auto&) { found.emplace(std::move(value)); });
-  return found;
+  const auto format = format_of_rows(*core_, name_, type_);
+  if (const auto* stored = core_->rows().table().find(name))
+    read_map_row(format, name, *stored, [&] { decode_map_row(format, type_, *stored, row); });
 }
 
 bool json_map::contains(const json& key) const {
   return core_->rows().table().find(checked_name(session::name_of_row(name_, key))) != nullptr;
 }
 
-void json_map::put(const json& key, json value) const {
+void json_map::put(const json& key, const void* value) const {
+  const auto format = format_of_rows(*core_, name_, type_);
+  auto bytes = format.encode_directly(value, false);
+  // What `to_json` throws comes before all other errors.
+  auto tree = bytes ? json{} : type_.to_json(value);
   const auto name = checked_name(session::name_of_row(name_, key));
-  const auto format = core_->format_of(&name_, convert_);
+  session::unknown_data unknown;
   if (const auto* row = core_->rows().table().find(name))
-    read_map_row(format, name, *row,
-                 [&value](const json&, session::unknown_data& unknown) { unknown.add_to(value); });
-  const auto bytes = format.encode(std::move(value));
-  if (!bytes)
-    require({"a row of the map '" + name_ + "' cannot be saved: " + bytes.why()});
+    read_map_row(format, name, *row, [&] { unknown = unknown_in_map_row(format, *row); });
+  if (!bytes || !unknown.empty()) {
+    if (bytes)
+      tree = type_.to_json(value);
+    unknown.add_to(tree);
+    auto encoded = format.encode(std::move(tree));
+    if (!encoded)
+      require({"a row of the map '" + name_ + "' cannot be saved: " + encoded.why()});
+    bytes = encoded.take();
+  }
   require(core_->edit_rows().put(name, *bytes, format.write_schema));
   core_->turns().on_row_written();
 }
@@ -82,8 +112,8 @@ bool json_map::erase(const json& key) const {
   return exists;
 }
 
-void json_map::scan(const scan_options<json>& range,
-                    const std::function<void(const json&, const json&)>& visit) const {
+void json_map::scan(const scan_options<json>& range, void* row,
+                    const std::function<void(const json&)>& visit) const {
   auto low = range.prefix.is_null() ? session::prefix_of_map(name_)
                                     : checked_name(session::prefix_of_keys(name_, range.prefix));
   auto high = end_of_prefix(low);
@@ -91,14 +121,15 @@ void json_map::scan(const scan_options<json>& range,
     low = std::max(low, checked_name(session::name_of_row(name_, *range.from)));
   if (range.to)
     high = std::min(high, checked_name(session::name_of_row(name_, *range.to)));
-  const auto format = core_->format_of(&name_, convert_);
+  const auto format = format_of_rows(*core_, name_, type_);
   const auto& all = core_->rows().table().all();
   auto first = all.lower_bound(low);
   auto end = all.lower_bound(std::max(low, high));
   for (auto left = range.limit; left > 0 && first != end; --left) {
-    const auto row = range.reverse ? --end : first++;
-    read_map_row(format, row->first, row->second, [&](const json& value, const auto&) {
-      visit(session::key_in_name(row->first).value_or(nullptr), value);
+    const auto stored = range.reverse ? --end : first++;
+    read_map_row(format, stored->first, stored->second, [&] {
+      decode_map_row(format, type_, stored->second, row);
+      visit(session::key_in_name(stored->first).value_or(nullptr));
     });
   }
 }

@@ -16,6 +16,34 @@ void value_format::upgrade(nlohmann::json& value, std::uint64_t from) const {
     options.upgrade_row(*map, value, from);
 }
 
+bool value_format::decode_directly(const blob& bytes, std::uint64_t saved_schema,
+                                   detail::cbor_taker take, void* value) const {
+  const bool has_upgrade = map == nullptr ? bool{options.upgrade} : bool{options.upgrade_row};
+  if (direct == nullptr || saved_schema > options.schema
+      || (saved_schema < options.schema && has_upgrade))
+    return false;
+  return detail::cbor_reader::read(bytes.view(), take, value, detail::cbor_reader::losses::refused);
+}
+
+std::optional<blob> value_format::encode_directly(const void* value, bool omits_default) const {
+  if (direct == nullptr || write_schema < options.schema)
+    return std::nullopt;
+  auto written = detail::cbor_writer::write(direct->put, value);
+  if (!written)
+    return std::nullopt;
+  if (omits_default) {
+    const auto initial = detail::cbor_writer::write(direct->put_default, nullptr);
+    if (!initial || !initial->compares_as_bytes || !written->compares_as_bytes)
+      return std::nullopt;
+    if (initial->bytes == written->bytes)
+      return blob{};
+  }
+  blob bytes{std::move(written->bytes)};
+  if (verifies && !decode_directly(bytes, options.schema, direct->take_and_drop, nullptr))
+    return std::nullopt;
+  return bytes;
+}
+
 nlohmann::json value_format::decode(const blob& bytes, std::uint64_t saved_schema) const {
   if (saved_schema > options.schema)
     throw std::runtime_error{"it is newer"};

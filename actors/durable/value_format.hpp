@@ -6,10 +6,12 @@
 
 #include <cstdint>
 #include <functional>
+#include <optional>
 #include <string>
 
 #include <nlohmann/json.hpp>
 
+#include <paxtor/detail/field_cbor.hpp>
 #include <paxtor/durable.hpp>
 
 #include "libpaxtor/base/blob.hpp"
@@ -27,6 +29,15 @@ struct value_format {
   session::unknown_data::round_trip round_trip{};
   /// The name of the map. Null: the value is the struct.
   const std::string* map = nullptr;
+  /// Null: the value's type needs a JSON tree.
+  const detail::direct_codec* direct = nullptr;
+
+  /// These two need no JSON tree. If they give up, the three below have the result or the error.
+  /// True also means that the bytes have no unknown data. `take` gets `value`.
+  [[nodiscard]] bool decode_directly(const blob& bytes, std::uint64_t saved_schema,
+                                     detail::cbor_taker take, void* value) const;
+  /// With `omits_default`, a value that is equal to its type's default has no bytes.
+  [[nodiscard]] std::optional<blob> encode_directly(const void* value, bool omits_default) const;
 
   /// Returns the value in the schema of the options. These two throw if they cannot.
   [[nodiscard]] nlohmann::json decode(const blob& bytes, std::uint64_t saved_schema) const;

@@ -10,38 +10,13 @@
 
 #include <nlohmann/json.hpp>
 
+#include "libpaxtor/base/cbor_head.hpp"
 #include "libpaxtor/base/digest.hpp"
 #include "libpaxtor/base/json.hpp"
 
 namespace paxtor {
 
 namespace {
-
-enum class cbor_type : std::uint8_t { positive, negative, bytes, text, array, map, tag, simple };
-
-struct cbor_head {
-  cbor_type type = cbor_type::positive;
-  std::uint64_t number = 0;
-};
-
-void put_cbor_head(cbor_head head, std::string& out) {
-  const auto type = static_cast<unsigned>(head.type) << 5U;
-  if (head.number < 24) {
-    out += static_cast<char>(type | head.number);
-    return;
-  }
-  unsigned width = 0;
-  while (width < 3 && head.number >> (8U << width) != 0)
-    ++width;
-  out += static_cast<char>(type | (24 + width));
-  for (unsigned byte = 1U << width; byte-- > 0;)
-    out += static_cast<char>(head.number >> (8 * byte));
-}
-
-void put_cbor_text(const std::string& text, std::string& out) {
-  put_cbor_head({cbor_type::text, text.size()}, out);
-  out += text;
-}
 
 void put_cbor_scalar(const nlohmann::json& value, std::string& out) {
   if (value.is_string())
@@ -83,52 +58,6 @@ result<std::string> cbor_bytes_of(Json& value) {
   return bytes;
 }
 
-/// Takes the head of the next item off `rest`. Refuses indefinite lengths.
-std::optional<cbor_head> take_cbor_head(std::string_view& rest) {
-  if (rest.empty())
-    return std::nullopt;
-  const auto first = static_cast<unsigned char>(rest.front());
-  const unsigned info = first & 31U;
-  const std::size_t extra = info < 24 ? 0 : std::size_t{1} << (info - 24);
-  if (info > 27 || rest.size() <= extra)
-    return std::nullopt;
-  cbor_head head{static_cast<cbor_type>(first >> 5U), extra == 0 ? info : 0};
-  for (const char byte : rest.substr(1, extra))
-    head.number = head.number << 8U | static_cast<unsigned char>(byte);
-  rest.remove_prefix(1 + extra);
-  return head;
-}
-
-/// The library's reader recurses without a limit, and trusts the lengths that it reads.
-bool is_bounded_cbor(std::string_view rest) {
-  std::vector<std::uint64_t> items_left{1};
-  while (!items_left.empty()) {
-    if (items_left.back() == 0) {
-      items_left.pop_back();
-      continue;
-    }
-    --items_left.back();
-    auto head = take_cbor_head(rest);
-    if (head && head->type == cbor_type::tag) { // the subtype of bytes
-      head = take_cbor_head(rest);
-      if (head && head->type != cbor_type::bytes)
-        return false;
-    }
-    if (!head)
-      return false;
-    if (head->type == cbor_type::bytes || head->type == cbor_type::text) {
-      if (head->number > rest.size())
-        return false;
-      rest.remove_prefix(head->number);
-    } else if (head->type == cbor_type::array || head->type == cbor_type::map) {
-      if (head->number > rest.size() || items_left.size() > max_state_depth)
-        return false;
-      items_left.push_back(head->number * (head->type == cbor_type::map ? 2 : 1));
-    }
-  }
-  return rest.empty();
-}
-
 /// The value that an object such as {"$float":"nan"} stands for.
 std::optional<nlohmann::json> unescaped_value(const std::string& form, const std::string& text) {
   using limits = std::numeric_limits<double>;
@@ -155,8 +84,42 @@ result<std::string> encode_cbor(nlohmann::json&& value) {
   return cbor_bytes_of(owned);
 }
 
+bool append_cbor(nlohmann::json value, std::size_t levels, std::string& out) {
+  return put_cbor(value, levels, out);
+}
+
+bool skip_cbor(std::string_view& rest, std::size_t levels) {
+  std::vector<std::uint64_t> items_left{1};
+  while (!items_left.empty()) {
+    if (items_left.back() == 0) {
+      items_left.pop_back();
+      continue;
+    }
+    --items_left.back();
+    auto head = take_cbor_head(rest);
+    if (head && head->type == cbor_type::tag) { // the subtype of bytes
+      head = take_cbor_head(rest);
+      if (head && head->type != cbor_type::bytes)
+        return false;
+    }
+    if (!head)
+      return false;
+    if (head->type == cbor_type::bytes || head->type == cbor_type::text) {
+      if (head->number > rest.size())
+        return false;
+      rest.remove_prefix(head->number);
+    } else if (head->type == cbor_type::array || head->type == cbor_type::map) {
+      if (head->number > rest.size() || items_left.size() > levels)
+        return false;
+      items_left.push_back(head->number * (head->type == cbor_type::map ? 2 : 1));
+    }
+  }
+  return true;
+}
+
 result<nlohmann::json> decode_cbor(std::string_view bytes) {
-  if (is_bounded_cbor(bytes)) {
+  // The library's reader recurses without a limit, and trusts the lengths that it reads.
+  if (auto rest = bytes; skip_cbor(rest, max_state_depth) && rest.empty()) {
     auto value =
       nlohmann::json::from_cbor(bytes, true, false, nlohmann::json::cbor_tag_handler_t::store);
     if (!value.is_discarded())

@@ -22,6 +22,11 @@ inline constexpr std::size_t max_state_depth = 100;
 /// The same, and faster than to encode the value and then to free it.
 [[nodiscard]] result<std::string> encode_cbor(nlohmann::json&& value);
 
+/// Appends a part of a larger value. False: it has more than `levels` levels, or is discarded.
+[[nodiscard]] bool append_cbor(nlohmann::json value, std::size_t levels, std::string& out);
+/// Takes one item off `rest`. False: it is cut off, or has more than `levels` levels.
+[[nodiscard]] bool skip_cbor(std::string_view& rest, std::size_t levels);
+
 /// Safe for any bytes. ERRORS: they are not what `encode_cbor` writes.
 [[nodiscard]] result<nlohmann::json> decode_cbor(std::string_view bytes);
 

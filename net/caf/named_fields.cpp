@@ -2,6 +2,7 @@
 
 #include <exception>
 #include <stdexcept>
+#include <utility>
 
 #include <paxtor/error.hpp>
 
@@ -39,21 +40,27 @@ void require_same(const nlohmann::json& sent, const void* value, json_writer wri
                              + to_plain_json(sent).dump(-1, ' ', true).substr(0, 100)};
 }
 
-caf::error pack_fields(const void* value, json_writer write, std::string& bytes) {
+caf::error pack_fields(const void* value, cbor_putter put, json_writer write, std::string& bytes) {
+  if (auto direct = cbor_writer::write(put, value)) {
+    bytes = std::move(direct->bytes);
+    return {};
+  }
   try {
     nlohmann::json object;
     write(object, value);
-    const auto encoded = encode_cbor(object);
+    auto encoded = encode_cbor(std::move(object));
     if (!encoded)
       return make_error(errc::invalid, encoded.why());
-    bytes = *encoded;
+    bytes = encoded.take();
     return {};
   } catch (const std::exception& error) {
     return make_error(errc::invalid, std::string{"to_json threw: "} + error.what());
   }
 }
 
-caf::error unpack_fields(const std::string& bytes, void* value, json_reader read) {
+caf::error unpack_fields(const std::string& bytes, void* value, cbor_taker take, json_reader read) {
+  if (cbor_reader::read(bytes, take, value, cbor_reader::losses::allowed))
+    return {};
   const auto object = decode_cbor(bytes);
   if (!object)
     return make_error(errc::invalid, "only the reader declares the type with PAXTOR_MESSAGE: give "
@@ -69,7 +76,7 @@ caf::error unpack_fields(const std::string& bytes, void* value, json_reader read
 
 std::string show_fields(std::string_view name, const void* value, json_writer write) {
   std::string bytes;
-  (void)pack_fields(value, write, bytes);
+  (void)pack_fields(value, nullptr, write, bytes);
   const auto object = decode_cbor(bytes);
   return std::string{name} + (object ? to_plain_json(*object).dump() : "{?}");
 }

@@ -25,6 +25,7 @@
 #include <nlohmann/json.hpp>
 
 #include <paxtor/config.hpp>
+#include <paxtor/detail/field_cbor.hpp>
 #include <paxtor/detail/json_abi.hpp>
 #include <paxtor/detail/request_checks.hpp>
 #include <paxtor/durable_job.hpp>
@@ -285,8 +286,8 @@ public:
 protected:
   durable_actor(caf::actor_config& cfg, detail::durable_setup setup);
 
-  /// Reads the saved value. ERRORS: throws if it cannot, which fails the start.
-  void load_value();
+  /// Reads the saved value into `state`. ERRORS: throws if it cannot, which fails the start.
+  void load_value(void* state, const detail::direct_codec* codec);
   void note_edit();
 
 private:
@@ -346,7 +347,7 @@ class durable final : public durable_actor {
 public:
   durable(caf::actor_config& cfg, detail::durable_setup setup)
       : durable_actor(cfg, std::move(setup)) {
-    load_value();
+    load_value(std::addressof(state_), has_json() ? detail::direct_codec_of<T>() : nullptr);
   }
 
   explicit durable(caf::actor_config& cfg) : durable_actor(cfg, {}) {

@@ -7,6 +7,7 @@
 #include <cstddef>
 #include <functional>
 #include <limits>
+#include <memory>
 #include <optional>
 #include <stdexcept>
 #include <string>
@@ -16,6 +17,7 @@
 
 #include <nlohmann/json.hpp>
 
+#include <paxtor/detail/field_cbor.hpp>
 #include <paxtor/detail/json_abi.hpp>
 #include <paxtor/errc.hpp>
 #include <paxtor/message.hpp>
@@ -64,28 +66,60 @@ template <class First, class Second>
 inline constexpr bool is_key_tuple<std::pair<First, Second>> =
   is_key_tuple<std::tuple<First, Second>>;
 
+/// Converts the values of a map. A `row` points to a std::optional of a value.
+struct row_type {
+  nlohmann::json (*to_json)(const void* value);
+  void (*from_json)(const nlohmann::json& json, void* row);
+  /// Converts to a value, and back.
+  nlohmann::json (*round_trip)(const nlohmann::json& json);
+  /// Null if the values need a JSON tree. Otherwise `take` reads a row.
+  const direct_codec* direct;
+  cbor_taker take;
+};
+
+template <class Value>
+struct row_conversions {
+  static std::optional<Value>& as_row(void* row) {
+    return *static_cast<std::optional<Value>*>(row);
+  }
+  static nlohmann::json to_json(const void* value) {
+    return nlohmann::json(*static_cast<const Value*>(value));
+  }
+  static void from_json(const nlohmann::json& json, void* row) {
+    as_row(row).emplace(json.get<Value>());
+  }
+  static nlohmann::json round_trip(const nlohmann::json& json) {
+    return nlohmann::json(json.get<Value>());
+  }
+  static void take([[maybe_unused]] cbor_reader& in, [[maybe_unused]] void* row) {
+    if constexpr (is_direct<Value>())
+      take_from_cbor<Value>(in, &as_row(row).emplace());
+  }
+  static row_type all() { return {to_json, from_json, round_trip, direct_codec_of<Value>(), take}; }
+};
+
 /// A `durable_map` without its types.
 class json_map {
 public:
   using json = nlohmann::json;
-  /// Converts to the type of the values, and back.
-  using round_trip = json (*)(const json&);
 
-  PAXTOR_JSON_ABI json_map(durable_core& core, std::string name, round_trip convert);
+  PAXTOR_JSON_ABI json_map(durable_core& core, std::string name, const row_type& type);
 
-  [[nodiscard]] std::optional<json> get(const json& key) const;
+  /// Leaves `row` as it is if there is none.
+  void get(const json& key, void* row) const;
   [[nodiscard]] bool contains(const json& key) const;
-  void put(const json& key, json value) const;
+  void put(const json& key, const void* value) const;
   [[nodiscard]] bool erase(const json& key) const;
-  void scan(const scan_options<json>& range,
-            const std::function<void(const json& key, const json& value)>& visit) const;
+  /// Reads each row into `row`, and then calls `visit`.
+  void scan(const scan_options<json>& range, void* row,
+            const std::function<void(const json& key)>& visit) const;
   [[nodiscard]] std::size_t size() const;
   void clear() const;
 
 private:
   durable_core* core_;
   std::string name_;
-  round_trip convert_;
+  row_type type_;
 };
 
 } // namespace detail
@@ -106,17 +140,19 @@ class durable_map {
 public:
   /// Use `self->map<Key, Value>(name)`.
   durable_map(detail::durable_core& core, std::string name)
-      : rows_(core, std::move(name), [](const json& value) { return json(value.get<Value>()); }) {}
+      : rows_(core, std::move(name), detail::row_conversions<Value>::all()) {}
 
   [[nodiscard]] std::optional<Value> get(const Key& key) const {
-    if (const auto found = rows_.get(json(key)))
-      return found->template get<Value>();
-    return std::nullopt;
+    std::optional<Value> row;
+    rows_.get(json(key), &row);
+    return row;
   }
 
   [[nodiscard]] bool contains(const Key& key) const { return rows_.contains(json(key)); }
 
-  void put(const Key& key, const Value& value) const { rows_.put(json(key), json(value)); }
+  void put(const Key& key, const Value& value) const {
+    rows_.put(json(key), std::addressof(value));
+  }
 
   /// Calls `change` with the row's value, or with a default one if there is no row. Then it puts
   /// that value, and returns it.
@@ -142,8 +178,10 @@ public:
     if (detail::is_key_tuple<Key> && !range.prefix.is_null() && !range.prefix.is_array())
       plain.prefix = json::array({range.prefix});
     std::vector<std::pair<Key, Value>> found;
-    rows_.scan(plain, [&found](const json& key, const json& value) {
-      found.emplace_back(key.get<Key>(), value.get<Value>());
+    std::optional<Value> row;
+    rows_.scan(plain, &row, [&found, &row](const json& key) {
+      if (row)
+        found.emplace_back(key.get<Key>(), std::move(*row));
     });
     return found;
   }

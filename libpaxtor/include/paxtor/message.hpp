@@ -3,6 +3,9 @@
 /// \file
 /// Messages that can change from one release of your program to the next.
 
+#include <cstddef>
+#include <string_view>
+
 #include <paxtor/detail/named_fields.hpp>
 
 /// Lets a struct travel between nodes by the names of its fields, with CAF 0.17 and 1.x:
@@ -23,6 +26,8 @@
   template <>                                                                                      \
   struct paxtor::detail::named_fields<::type> {                                                    \
     static constexpr std::string_view name = #type;                                                \
+    static constexpr std::size_t count =                                                           \
+      0 __VA_OPT__(NLOHMANN_JSON_PASTE(PAXTOR_COUNT_FIELD, __VA_ARGS__));                          \
     static void each([[maybe_unused]] auto& value, [[maybe_unused]] auto visit) {                  \
       __VA_OPT__(NLOHMANN_JSON_PASTE(PAXTOR_VISIT_FIELD, __VA_ARGS__))                             \
     }                                                                                              \
@@ -33,5 +38,6 @@
   inline const bool paxtor::detail::is_registered<::type> =                                        \
     paxtor::detail::register_named<::type>();
 
+#define PAXTOR_COUNT_FIELD(field) +1
 #define PAXTOR_VISIT_FIELD(field) visit(#field, value.field);
 // NOLINTEND(bugprone-macro-parentheses)

@@ -30,6 +30,7 @@ public:
 
   /// Puts the fields back. It forgets those whose object is gone, or now has a field of that name.
   void add_to(nlohmann::json& value);
+  [[nodiscard]] bool empty() const { return fields_.empty(); }
 
 private:
   struct field {

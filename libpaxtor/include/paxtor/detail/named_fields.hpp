@@ -4,23 +4,19 @@
 /// What PAXTOR_MESSAGE needs. To CAF, such a struct is one string: a CBOR map of its fields. Every
 /// file that sees the struct compiles these templates, so they leave the work to the library.
 
-#include <chrono>
-#include <cstddef>
 #include <cstdint>
-#include <optional>
 #include <string>
 #include <string_view>
-#include <tuple>
 #include <type_traits>
 #include <typeinfo>
-#include <utility>
 
 #include <caf/deep_to_string.hpp>
 #include <caf/deserializer.hpp>
 #include <caf/error.hpp>
 #include <caf/serializer.hpp>
-#include <nlohmann/json.hpp>
 
+#include <paxtor/detail/field_cbor.hpp>
+#include <paxtor/detail/field_json.hpp>
 #include <paxtor/detail/json_abi.hpp>
 #include <paxtor/message_type.hpp>
 
@@ -30,150 +26,24 @@
 
 namespace paxtor::detail {
 
-template <class T>
-struct named_fields {};
-
-template <class T>
-concept named_message = requires {
-  named_fields<T>::name;
-};
-
-template <class T>
-concept json_convertible =
-  std::is_convertible_v<const T&, nlohmann::json> && requires(const nlohmann::json& json) {
-  json.template get<T>();
-};
-
-/// Both throw if they cannot convert the value.
-using json_writer = void (*)(nlohmann::json& json, const void* value);
-using json_reader = void (*)(const nlohmann::json& json, void* value);
-
-PAXTOR_JSON_ABI void begin_fields(nlohmann::json& object);
-PAXTOR_JSON_ABI void write_field(nlohmann::json& object, const char* name, const void* field,
-                                 json_writer write);
-/// Leaves `field` as it is if `object` lacks it. Adds the name to what `read` throws.
-PAXTOR_JSON_ABI void read_field(const nlohmann::json& object, const char* name, void* field,
-                                json_reader read);
-/// Throws unless `value`, which was read from `sent`, is written as `sent` again.
-PAXTOR_JSON_ABI void require_same(const nlohmann::json& sent, const void* value, json_writer write);
-
 /// ERRORS: invalid, with the field and the reason.
-PAXTOR_JSON_ABI caf::error pack_fields(const void* value, json_writer write, std::string& bytes);
-PAXTOR_JSON_ABI caf::error unpack_fields(const std::string& bytes, void* value, json_reader read);
+PAXTOR_JSON_ABI caf::error pack_fields(const void* value, cbor_putter put, json_writer write,
+                                       std::string& bytes);
+PAXTOR_JSON_ABI caf::error unpack_fields(const std::string& bytes, void* value, cbor_taker take,
+                                         json_reader read);
 /// For logs.
 PAXTOR_JSON_ABI std::string show_fields(std::string_view name, const void* value,
                                         json_writer write);
 
 template <class T>
-inline constexpr bool is_optional_field = false;
-template <class T>
-inline constexpr bool is_optional_field<std::optional<T>> = true;
-
-/// A paxtor::wall_time is its milliseconds since 1970. That is no `adl_serializer`, because a
-/// program may have its own, which then still decides.
-template <class T>
-inline constexpr bool is_time_field =
-  std::is_same_v<T, std::chrono::sys_time<std::chrono::milliseconds>>;
-
-template <class T>
-void write_as_json(nlohmann::json& json, const void* field) {
-  const auto& value = *static_cast<const T*>(field);
-  if constexpr (is_optional_field<T>) {
-    if (value)
-      write_as_json<typename T::value_type>(json, &*value);
-  } else if constexpr (json_convertible<T>) {
-    json = value;
-  } else if constexpr (is_time_field<T>) {
-    json = value.time_since_epoch().count();
-  } else {
-    static_assert(
-      json_convertible<T>,
-      "a field of this message cannot travel: declare its type with PAXTOR_MESSAGE first, "
-      "or give it to_json and from_json. Send an actor handle beside the struct");
-  }
-}
-
-/// nlohmann::json cuts off an integer that does not fit, and reads an unknown name of an enum as
-/// the first one. This throws for both, also inside of containers.
-template <class T>
-void require_exact(const nlohmann::json& json) {
-  if constexpr (std::is_integral_v<T> || std::is_enum_v<T>) {
-    const auto value = json.get<T>();
-    require_same(json, &value, write_as_json<T>);
-  } else if constexpr (
-    named_message<T> || std::is_same_v<T, nlohmann::json> || std::is_same_v<T, std::string>) {
-    return;
-  } else if constexpr (requires { typename T::value_type; }) {
-    if constexpr (json_convertible<typename T::value_type>) {
-      for (std::size_t i = 0; json.is_array() && i < json.size(); ++i)
-        require_exact<typename T::value_type>(json[i]);
-    }
-    if constexpr (requires { requires json_convertible<typename T::mapped_type>; }) {
-      if (json.is_object())
-        for (const auto& item : json)
-          require_exact<typename T::mapped_type>(item);
-    }
-  } else if constexpr (requires { std::tuple_size<T>::value; }) {
-    [&]<std::size_t... Index>(std::index_sequence<Index...>) {
-      if (json.is_array())
-        (require_exact<std::remove_const_t<std::tuple_element_t<Index, T>>>(json.at(Index)), ...);
-    }
-    (std::make_index_sequence<std::tuple_size_v<T>>{});
-  }
+caf::error pack_named(const T& value, std::string& bytes) {
+  return pack_fields(&value, put_as_cbor<T>, named_json<T>::write, bytes);
 }
 
 template <class T>
-void read_from_json(const nlohmann::json& json, void* field) {
-  auto& value = *static_cast<T*>(field);
-  if constexpr (is_optional_field<T>) {
-    value.reset();
-    if (!json.is_null())
-      read_from_json<typename T::value_type>(json, &value.emplace());
-  } else if constexpr (json_convertible<T>) {
-    value = json.get<T>();
-    require_exact<T>(json);
-  } else if constexpr (is_time_field<T>) {
-    typename T::rep since_1970 = 0;
-    read_from_json<typename T::rep>(json, &since_1970);
-    value = T{typename T::duration{since_1970}};
-  }
+caf::error unpack_named(const std::string& bytes, T& value) {
+  return unpack_fields(bytes, &value, take_from_cbor<T>, named_json<T>::read);
 }
-
-struct field_writer {
-  nlohmann::json* object;
-  template <class T>
-  void operator()(const char* name, const T& field) const {
-    write_field(*object, name, &field, write_as_json<T>);
-  }
-};
-
-struct field_reader {
-  const nlohmann::json* object;
-  template <class T>
-  void operator()(const char* name, T& field) const {
-    read_field(*object, name, &field, read_from_json<T>);
-  }
-};
-
-template <class T>
-struct named_json {
-  static void to_json(nlohmann::json& json, const T& value) {
-    begin_fields(json);
-    named_fields<T>::each(value, field_writer{&json});
-  }
-
-  static void from_json(const nlohmann::json& json, T& value) {
-    value = T();
-    named_fields<T>::each(value, field_reader{&json});
-  }
-
-  static void write(nlohmann::json& json, const void* value) {
-    to_json(json, *static_cast<const T*>(value));
-  }
-  static void read(const nlohmann::json& json, void* value) {
-    from_json(json, *static_cast<T*>(value));
-  }
-};
 
 struct named_type {
   std::string_view name;
@@ -249,12 +119,12 @@ struct caf::inspector_access<T> : caf::inspector_access_base<T> {
     if constexpr (Inspector::is_loading) {
       if (!archive.value(bytes))
         return false;
-      problem = paxtor::detail::unpack_fields(bytes, &value, json::read);
+      problem = paxtor::detail::unpack_named(bytes, value);
     } else {
       if (archive.has_human_readable_format())
         bytes = paxtor::detail::show_fields(type_name<T>::value, &value, json::write);
       else if (!paxtor::detail::skips_named_fields(archive))
-        problem = paxtor::detail::pack_fields(&value, json::write, bytes);
+        problem = paxtor::detail::pack_named(value, bytes);
       if (!problem)
         return archive.value(std::string_view{bytes});
     }
@@ -272,7 +142,7 @@ namespace caf {
 template <paxtor::detail::named_message T>
 error inspect(serializer& sink, T& value) {
   std::string bytes;
-  auto problem = paxtor::detail::pack_fields(&value, paxtor::detail::named_json<T>::write, bytes);
+  auto problem = paxtor::detail::pack_named(value, bytes);
   return problem ? problem : sink.apply(bytes);
 }
 
@@ -280,9 +150,7 @@ template <paxtor::detail::named_message T>
 error inspect(deserializer& source, T& value) {
   std::string bytes;
   auto problem = source.apply(bytes);
-  return problem
-           ? problem
-           : paxtor::detail::unpack_fields(bytes, &value, paxtor::detail::named_json<T>::read);
+  return problem ? problem : paxtor::detail::unpack_named(bytes, value);
 }
 
 namespace detail {
