@@ -9,6 +9,7 @@
 #include "libpaxtor/base/exact_json.hpp"
 #include "libpaxtor/base/json.hpp"
 #include "libpaxtor/base/text.hpp"
+#include "libpaxtor/registry/key_prefix.hpp"
 
 namespace paxtor::actors {
 
@@ -83,9 +84,7 @@ bool is_call_tag(std::string_view type) {
 }
 
 bool has_key_prefix(std::string_view key, const std::string& prefix) {
-  auto begin = json_text(prefix);
-  begin.pop_back(); // The closing quote.
-  return prefix.empty() || key.substr(key.starts_with('[') ? 1 : 0).starts_with(begin);
+  return registry::begins_with(key, registry::key_head(prefix));
 }
 
 std::string describe_foreign_key(const std::string& type, std::string_view key,
