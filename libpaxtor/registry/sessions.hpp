@@ -78,6 +78,8 @@ struct session {
     std::uint64_t moving = 0;
     bool operator==(const tally&) const = default;
   } of_hosted;
+  /// Some of `hosted`, among them all that `remembers_failures`: the end of the host judges these.
+  std::set<name_it, by_name> with_failures;
   /// An operator wants it empty of singletons: it gets no new ones. Open sessions only.
   bool drained = false;
   drain_sweep sweep;

@@ -131,6 +131,11 @@ struct failure_record {
   std::uint64_t deaths_expire_ms = 0;
 };
 
+/// R9: from level 2 on, the end of a host changes nothing in a record without these.
+[[nodiscard]] inline bool remembers_failures(const failure_record& failures) {
+  return failures.crash_reported || failures.deaths > 0 || failures.retries > 0;
+}
+
 /// The latest `backing_off` from its latest host. Only reports for people read it.
 struct host_report {
   seq number;

@@ -85,6 +85,9 @@ void names::set_spec(name_it entry, singleton_spec spec) {
 void names::set_failures(name_it entry, failure_record failures) {
   timers_.note_failures(failures);
   edit(entry).failures = std::move(failures);
+  if (remembers_failures(entry->second.failures))
+    if (auto* host = sessions_.find(entry->second.host()); host && host->hosted.contains(entry))
+      host->with_failures.insert(entry);
 }
 
 void names::set_woken(name_it entry, bool woken) {
@@ -148,6 +151,7 @@ void names::vacate(name_it entry) {
     next->incoming.erase(entry);
   if (auto* host = sessions_.find(entry->second.host())) {
     host->hosted.erase(entry);
+    host->with_failures.erase(entry);
     if (host->hosted.empty())
       to_reap_.erase(host->id);
   }
@@ -242,6 +246,8 @@ void names::link(name_it entry) {
   const auto& record = entry->second;
   if (auto* host = sessions_.find(record.host())) {
     host->hosted.insert(entry);
+    if (remembers_failures(record.failures))
+      host->with_failures.insert(entry);
     host->of_hosted.started += record.actor().valid() ? 1 : 0;
     host->of_hosted.moving += record.asked_at().valid() ? 1 : 0;
     if (!host->open)
@@ -320,10 +326,17 @@ const char* names::audit() const {
     references -= who.hosted.size() + who.watching.size();
     moves -= who.incoming.size() + who.outgoing.size();
     session::tally counted;
+    auto strays = who.with_failures.size();
     for (auto entry : who.hosted) {
+      if (who.with_failures.contains(entry))
+        --strays;
+      else if (remembers_failures(entry->second.failures))
+        return "I13";
       counted.started += entry->second.actor().valid() ? 1 : 0;
       counted.moving += entry->second.asked_at().valid() ? 1 : 0;
     }
+    if (strays != 0)
+      return "I13";
     if (counted != who.of_hosted)
       return "I55";
   }

@@ -58,11 +58,6 @@ bool has_started_enough(const session& host, std::uint64_t starts, std::uint64_t
          && !canary("REAP_FLOODS_HOST");
 }
 
-/// R9: from level 2 on, the end of a host changes nothing in a record without these.
-bool remembers_failures(const failure_record& failures) {
-  return failures.crash_reported || failures.deaths > 0 || failures.retries > 0;
-}
-
 } // namespace
 
 // -- from an event to a transition ----------------------------------------------------------------
@@ -121,9 +116,9 @@ void singleton_table::note_culprit(const session& host, std::uint64_t culprit_ha
 void singleton_table::judge_end(const session& host, end_reason reason, const std::string& detail) {
   const trigger::host_ended event{classify_end(level_, reason, detail), names_.timers().ttl_ms()};
   std::vector<name_it> suspects;
-  // Every caller waits for this entry, so it must not ask the policy about thousands in vain.
+  // Every caller waits for this entry, so it must not look at thousands in vain.
   const bool judges_all = level_ < crash_report_level || canary("ANY_DEATH_BLAMES");
-  for (const auto entry : host.hosted)
+  for (const auto entry : judges_all ? host.hosted : host.with_failures)
     if ((judges_all || remembers_failures(entry->second.failures))
         && std::holds_alternative<next_step::suspect>(decide(entry, event)))
       suspects.push_back(entry);
