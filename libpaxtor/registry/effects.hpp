@@ -244,7 +244,11 @@ struct lock_wanted {
   std::uint64_t ends = 0;
 };
 /// A `reap` was applied.
-struct reaped {};
+struct reaped {
+  /// It has freed locks, waits or entries, and has sent nothing but grants.
+  bool only_freed = false;
+  std::uint64_t grants = 0;
+};
 /// V2: two keys that the build 19d7842 kept apart are equal now. What was stored as `old` has moved
 /// to `spare`, because `key` is taken.
 struct key_collision {

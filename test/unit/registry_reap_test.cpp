@@ -47,6 +47,20 @@ struct small_steps : world {
 
 } // namespace
 
+TEST_CASE("S5: a reap tells the leader whether it has freed something, and what it has granted") {
+  small_steps w;
+  w.each(w.a, 9, status::granted);
+  REQUIRE(w.lock(w.b, 1, {name(8)}).code == status::queued);
+  w.ask(close_session{w.a, end_reason::left, ""});
+  const auto next = [&w] {
+    const auto done = std::get<reaped>(w.apply(reap{3}).events.back());
+    return std::pair{done.only_freed, static_cast<int>(done.grants)};
+  };
+  CHECK(next() == std::pair{true, 0});
+  CHECK(next() == std::pair{true, 1});
+  CHECK(next() == std::pair{false, 0});
+}
+
 TEST_CASE("S5: a large node ends with one entry, and its heirs come with those that follow") {
   small_steps w;
   w.each(w.a, 10, status::granted);

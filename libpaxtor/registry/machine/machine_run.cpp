@@ -184,6 +184,7 @@ void machine::impl::run(index at, const reap& what, outcome& out) {
   std::vector<grant_note> notes;
   effect_list effects;
   const auto owner = held.reap(at, next, notes);
+  const bool frees = owner.session.valid() || entries.has_to_reap(next);
   auto taken = !owner.actor.valid() && !notes.empty();
   if (auto* whose = who.find(next); whose != nullptr && has_rest(*whose))
     taken = reap_hosted(at, *whose, effects) > 0 || taken;
@@ -199,7 +200,7 @@ void machine::impl::run(index at, const reap& what, outcome& out) {
   states.expire_receipts(at, what.cluster_ms, what.most);
   states.remove_discarded_parts(what.most);
   singletons.run_due(at, what.unix_ms, what.most, effects);
-  out.events.emplace_back(reaped{});
+  out.events.emplace_back(reaped{frees && effects.all.size() == notes.size(), notes.size()});
   send(at, effects, out);
 }
 
