@@ -350,6 +350,39 @@ std::size_t reaps(const service_output& out, std::uint64_t most = registry::reap
 
 } // namespace
 
+TEST_CASE("S5: reaps follow each other without a tick while they grant little") {
+  leading_lessor x;
+  x.lead();
+  const auto after = [&x](registry::reaped done, std::uint64_t wake_ms = 0) {
+    applied_note note{slot{++x.slots}, {done}, 0, true};
+    note.next_wake_ms = wake_ms;
+    x.keeper.applied(x.now, note);
+    return x.keeper.take_output();
+  };
+  for (int i = 0; i < 1000; ++i)
+    REQUIRE(reaps(after({true, 0})) == 1);
+  // The grants of one tick add up.
+  CHECK(reaps(after({true, 249})) == 1);
+  CHECK(reaps(after({true, 1})) == 0);
+  CHECK(reaps(x.tick_after(25ms)) == 1);
+  CHECK(reaps(after({true, 249})) == 1);
+  // It has sent start orders, or had nothing to free.
+  CHECK(reaps(after({false, 0})) == 0);
+  CHECK(reaps(x.tick_after(25ms)) == 1);
+  // A tick finds a reap in flight. The next one takes its time along, for an alarm that is due.
+  x.keeper.tick(x.now, 5000);
+  CHECK(reaps(x.keeper.take_output()) == 0);
+  for (const std::uint64_t unix_ms : {5000U, 0U}) {
+    const auto out = after({true, 0}, 4000);
+    registry::command next;
+    REQUIRE(out.proposals.size() == 1);
+    REQUIRE(decode(out.proposals.front().command, next));
+    CHECK(std::get<registry::reap>(next).unix_ms == unix_ms);
+  }
+  x.lead(false);
+  CHECK(reaps(after({true, 0})) == 0); // S2
+}
+
 TEST_CASE("S5: an end that is not done is gone on with, one entry at a time, by whoever leads") {
   leading_lessor x;
   const auto applied = [&](bool to_reap, std::vector<registry::session_event> events = {},

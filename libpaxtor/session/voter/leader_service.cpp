@@ -48,7 +48,7 @@ void leader_service::on_event(time_point now, const registry::session_event& eve
                [&](const registry::epoch_began& epoch) { io_.epoch = epoch.at; },
                [&](const registry::end_certified& proof) { intake_.on_end_certified(proof); },
                [&](const registry::lock_wanted& wanted) { proposals_.on_lock_wanted(wanted); },
-               [&](const registry::reaped&) { timers_.on_reap_done(); },
+               [&](const registry::reaped& done) { timers_.on_reaped(done); },
                [](const registry::key_collision&) {},
              },
              event);
@@ -83,7 +83,7 @@ void leader_service::refused(const service_output::proposal& proposal) {
   if (proposal.node.valid())
     intake_.on_refused(proposal);
   else if (std::holds_alternative<registry::reap>(command))
-    timers_.on_reap_done(); // The next tick proposes it again.
+    timers_.on_reap_refused(); // The next tick proposes it again.
   else if (std::holds_alternative<registry::record_call>(command))
     intake_.on_record_refused();
   else if (const auto* expire = std::get_if<registry::expire_session>(&command))

@@ -21,19 +21,36 @@ void leader_timers::on_applied(const applied_note& note) {
   to_reap_ = note.standing.phase != registry::cluster_phase::legacy
              && ((note.to_reap && !canary("REST_IS_NOT_REAPED"))
                  || note.reaped_at_once != io_.options.reaped_at_once);
+  if (std::exchange(reap_at_once_, false) && io_.barrier_passed())
+    reap();
+}
+
+void leader_timers::on_reaped(const registry::reaped& done) {
+  reaping_ = false;
+  grants_since_tick_ += done.grants;
+  // Grants go at the pace of ticks, or the answers to their nodes' renewals would wait behind them.
+  // Freeing what nobody waits for burdens no node, and a wanted key may lie behind all of it.
+  const bool few_grants =
+    2 * grants_since_tick_ < io_.options.reaped_at_once || canary("REAPS_FLOOD_HEIRS");
+  reap_at_once_ = done.only_freed && few_grants && !canary("EACH_REAP_WAITS_FOR_TICK");
 }
 
 void leader_timers::tick(time_point now, std::uint64_t unix_ms) {
-  reap(unix_ms, io_.options.shared_clock ? unix_ms : lessor_.cluster_ms(now));
+  grants_since_tick_ = 0;
+  unix_ms_ = unix_ms;
+  cluster_ms_ = io_.options.shared_clock ? unix_ms : lessor_.cluster_ms(now);
+  reap();
   advance_clock(now);
 }
 
-void leader_timers::reap(std::uint64_t unix_ms, std::uint64_t cluster_ms) {
-  // One a tick: other commands stand between, and the next owners' nodes keep up. With more, the
-  // answers to their renewals would wait behind their grants.
+void leader_timers::reap() {
+  if (reaping_)
+    return; // One at a time, so that other commands stand between.
+  const auto unix_ms = std::exchange(unix_ms_, 0);
+  const auto cluster_ms = std::exchange(cluster_ms_, 0);
   const bool wakes = next_wake_ms_ != 0 && next_wake_ms_ <= unix_ms;
   const bool expires = next_receipt_expiry_ms_ != 0 && next_receipt_expiry_ms_ <= cluster_ms;
-  if (!(to_reap_ || wakes || expires) || reaping_)
+  if (!(to_reap_ || wakes || expires))
     return;
   reaping_ = true;
   proposals_.propose(

@@ -20,14 +20,16 @@ public:
 
   void begin_epoch();
   void on_applied(const applied_note& note);
-  /// The `reap` that was in flight is applied, or the proposer did not take it.
-  void on_reap_done() { reaping_ = false; }
+  /// The `reap` that was in flight is applied. Call it before `on_applied`.
+  void on_reaped(const registry::reaped& done);
+  /// The proposer did not take it.
+  void on_reap_refused() { reaping_ = false; }
 
   /// `unix_ms`: the time of day; 0 if it is not known. REQUIRES: the barrier is passed.
   void tick(time_point now, std::uint64_t unix_ms);
 
 private:
-  void reap(std::uint64_t unix_ms, std::uint64_t cluster_ms);
+  void reap();
   void advance_clock(time_point now);
 
   const service_io& io_;
@@ -36,6 +38,12 @@ private:
   bool to_reap_ = false;
   /// A `reap` of this epoch is in flight.
   bool reaping_ = false;
+  /// The next `reap` need not wait for a tick.
+  bool reap_at_once_ = false;
+  std::uint64_t grants_since_tick_ = 0;
+  /// The times of the last tick, until a `reap` has used them: a chain must not hold up alarms.
+  std::uint64_t unix_ms_ = 0;
+  std::uint64_t cluster_ms_ = 0;
   std::uint64_t next_wake_ms_ = 0;
   std::uint64_t next_receipt_expiry_ms_ = 0;
   bool needs_clock_ = false;
