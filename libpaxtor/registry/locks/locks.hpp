@@ -264,13 +264,15 @@ private:
   void save_delays(image_writer& out) const;
   [[nodiscard]] bool load_delays(image_reader& in);
 
-  [[nodiscard]] const char* audit_owner(owner_map::const_iterator me) const;
+  [[nodiscard]] const char* audit_owner(owner_map::const_iterator me, lock_tally& sum) const;
   [[nodiscard]] const char* audit_queues() const;
   [[nodiscard]] const char* audit_cycles() const;
   [[nodiscard]] const char* audit_remains() const;
   /// Returns the record of a key, which may be new; `locks_.end()` if the text is no key.
   lock_it load_key(std::string_view text);
   [[nodiscard]] bool load_unserved(image_reader& in);
+  /// Reads ahead. Returns the lock for each line of the owners' part; `end()` for a bad key.
+  [[nodiscard]] std::vector<lock_it> add_held_keys(image_reader in);
   [[nodiscard]] bool load_owners(image_reader& in);
   [[nodiscard]] bool load_queues(image_reader& in);
   [[nodiscard]] bool load_requests(image_reader& in);

@@ -23,12 +23,9 @@ const char* locks::audit() const {
   std::uint64_t waiting = 0;
   std::map<session_id, lock_tally> tallies;
   for (auto me = owners_.begin(); me != owners_.end(); ++me) {
-    if (const char* broken = audit_owner(me))
-      return broken;
     auto& sum = tallies[me->first.session];
-    auto none = const_cast<lock_map&>(locks_).end();
-    for (auto key = me->second.held; key != none; key = key->second.next)
-      ++sum.held;
+    if (const char* broken = audit_owner(me, sum))
+      return broken;
     if (me->second.extra)
       sum.waits += me->second.extra->waits.size();
   }
@@ -39,11 +36,6 @@ const char* locks::audit() const {
     held += sum.held;
     waiting += sum.waits;
   }
-  std::size_t bytes = 0;
-  for (const auto& [key, x] : locks_)
-    bytes += is_seat_name(key) ? 0 : key.size();
-  if (bytes != key_bytes_)
-    return "I13";
   if (tallies.size() != tallies_.size() || held != held_ || waiting != waiting_)
     return "I13";
   if (std::any_of(notes_.begin(), notes_.end(),
@@ -76,8 +68,8 @@ const char* locks::audit_remains() const {
   return nullptr;
 }
 
-/// What hangs on one owner: its list, its requests, their places.
-const char* locks::audit_owner(owner_map::const_iterator me) const {
+/// What hangs on one owner: its list, its requests, their places. Adds its locks to `sum`.
+const char* locks::audit_owner(owner_map::const_iterator me, lock_tally& sum) const {
   auto none = const_cast<lock_map&>(locks_).end();
   auto mine = const_cast<owner_map&>(owners_).find(me->first);
   const auto& x = me->second;
@@ -93,6 +85,7 @@ const char* locks::audit_owner(owner_map::const_iterator me) const {
     later = key->second.grant;
     contended += key->second.queue || is_seat_name(key->first) ? 1 : 0;
   }
+  sum.held += steps;
   if (contended != x.contended)
     return "I13";
   if (!x.extra)
@@ -142,10 +135,12 @@ const char* locks::audit_queues() const {
     }
   }
   std::uint64_t held = 0;
+  std::size_t bytes = 0;
   std::map<owner_id, std::uint32_t> followed;
   const auto nobody = const_cast<owner_map&>(owners_).end();
   for (const auto& [key, x] : locks_) {
     held += x.who != nobody ? 1 : 0;
+    bytes += is_seat_name(key) ? 0 : key.size();
     if (key.empty() || (x.who == nobody && !x.queue && !seats_.in_use(x)))
       return "I13";
     if (!x.queue)
@@ -172,6 +167,8 @@ const char* locks::audit_queues() const {
     if (x.followed != (sum == followed.end() ? 0 : sum->second))
       return "I13";
   }
+  if (bytes != key_bytes_)
+    return "I13";
   if (held != held_)
     return "I11";
   return users.empty() ? nullptr : "I14";
@@ -179,6 +176,8 @@ const char* locks::audit_queues() const {
 
 /// I15. An edge to the place before and to the holder is enough: the rest follows along the queue.
 const char* locks::audit_cycles() const {
+  if (waiting_ == 0) // This saves a walk through all locks.
+    return nullptr;
   std::map<owner_id, std::set<owner_id>> waits_for;
   for (const auto& [key, x] : locks_) {
     if (!x.queue)

@@ -5,6 +5,7 @@
 #include <utility>
 
 #include "libpaxtor/registry/image.hpp"
+#include "libpaxtor/registry/locks/key_order.hpp"
 #include "libpaxtor/registry/locks/locks.hpp"
 #include "libpaxtor/registry/migrated_keys.hpp"
 
@@ -44,6 +45,35 @@ bool load_keys(image_reader& in, lock_map& among, std::vector<lock_it>& keys) {
     keys.push_back(key);
   }
   return in.ok();
+}
+
+/// One lock of an owner.
+struct held_line {
+  std::string_view key;
+  std::uint64_t grant;
+  std::uint64_t strict;
+  std::uint32_t holders;
+  std::uint32_t slot;
+  seq of;
+  std::uint64_t at;
+};
+
+std::vector<held_line> load_held_lines(image_reader& in) {
+  std::vector<held_line> lines;
+  auto count = in.count();
+  for (std::size_t k = 0; in.ok() && k < count; ++k) {
+    held_line x{};
+    x.key = in.text(max_term_bytes);
+    x.grant = in.number_upto(max_token);
+    const auto terms = in.number_upto(in.has(level_2_image) ? 2 * max_holders - 1 : 1);
+    x.strict = terms & 1;
+    x.holders = static_cast<std::uint32_t>(terms >> 1) + 1;
+    x.slot = static_cast<std::uint32_t>(x.holders > 1 ? in.number_upto(x.holders - 1) : 0);
+    x.of = in.id<seq>();
+    x.at = in.number_since(level_0_image);
+    lines.push_back(x);
+  }
+  return lines;
 }
 
 } // namespace
@@ -134,7 +164,8 @@ bool locks::load_unserved(image_reader& in) {
 lock_it locks::load_key(std::string_view text) {
   if (is_seat_name(text))
     return locks_.end();
-  const auto key = locks_.lower_bound(text);
+  const bool is_last = locks_.empty() || locks_.rbegin()->first < text;
+  const auto key = is_last ? locks_.end() : locks_.lower_bound(text);
   return key != locks_.end() && key->first == text ? key : add(key, std::string{text});
 }
 
@@ -170,7 +201,24 @@ bool locks::load_remains(image_reader& in) {
   return in.ok() && most_ > 0;
 }
 
+/// An image lists the keys by owner. Adding them in their own order needs no search, and lays them
+/// out in memory so that the audit's walks are quick.
+std::vector<lock_it> locks::add_held_keys(image_reader in) {
+  std::vector<std::string_view> texts;
+  for (auto owners = in.count(); in.ok() && owners > 0; --owners) {
+    load_owner(in);
+    for (const auto& line : load_held_lines(in))
+      texts.push_back(line.key);
+  }
+  std::vector<lock_it> keys(texts.size(), locks_.end());
+  for (const auto position : key_order(texts))
+    keys[position] = load_key(texts[position]);
+  return keys;
+}
+
 bool locks::load_owners(image_reader& in) {
+  const auto keys = add_held_keys(in);
+  std::size_t lines_read = 0;
   auto owners = in.count();
   owner_id before;
   for (std::size_t i = 0; in.ok() && i < owners; ++i) {
@@ -180,31 +228,11 @@ bool locks::load_owners(image_reader& in) {
     before = id;
     auto me = ensure_owner(id);
     // The list is written latest first, and linked from its end.
-    struct line {
-      std::string_view key;
-      std::uint64_t grant;
-      std::uint64_t strict;
-      std::uint32_t holders;
-      std::uint32_t slot;
-      seq of;
-      std::uint64_t at;
-    };
-    std::vector<line> lines;
-    auto count = in.count();
-    for (std::size_t k = 0; in.ok() && k < count; ++k) {
-      line x{};
-      x.key = in.text(max_term_bytes);
-      x.grant = in.number_upto(max_token);
-      const auto terms = in.number_upto(in.has(level_2_image) ? 2 * max_holders - 1 : 1);
-      x.strict = terms & 1;
-      x.holders = static_cast<std::uint32_t>(terms >> 1) + 1;
-      x.slot = static_cast<std::uint32_t>(x.holders > 1 ? in.number_upto(x.holders - 1) : 0);
-      x.of = in.id<seq>();
-      x.at = in.number_since(level_0_image);
-      lines.push_back(x);
-    }
+    const auto lines = load_held_lines(in);
+    lines_read += lines.size();
+    auto position = lines_read;
     for (auto x = lines.rbegin(); in.ok() && x != lines.rend(); ++x) {
-      auto key = load_key(x->key);
+      auto key = keys.at(--position);
       if (key == locks_.end() || key->second.who != owners_.end() || holding(key, me))
         return false; // I11: one owner per key
       if (x->holders > 1) {
@@ -249,6 +277,9 @@ bool locks::load_queues(image_reader& in) {
 }
 
 bool locks::load_requests(image_reader& in) {
+  const auto extras = in.count();
+  if (extras == 0)
+    return in.ok();
   std::map<std::pair<const lock*, owner_id>, place_it> places;
   for (auto& [key, x] : locks_) {
     if (!x.queue)
@@ -256,7 +287,6 @@ bool locks::load_requests(image_reader& in) {
     for (auto p = x.queue->begin(); p != x.queue->end(); ++p)
       places.emplace(std::pair{&x, p->who->first}, p);
   }
-  auto extras = in.count();
   for (std::size_t i = 0; in.ok() && i < extras; ++i) {
     auto me = owners_.find(load_owner(in));
     if (me == owners_.end() || me->second.extra)
