@@ -75,7 +75,8 @@ struct limits {
   /// for each command if they came one by one, and clients wait for all of it.
   std::size_t slots_recovering = 1024;
   /// So many slots in a row, at least, that the promises show as decided are not proposed again.
-  /// The followers ask for them later, so a few are cheaper proposed.
+  /// The followers ask for them later, so a few are cheaper proposed: unless they have
+  /// batch_bytes, which each voter would write to its disk again.
   std::size_t slots_known_decided = 256;
   /// Entries that wait for a slot; a proposal beyond is refused (`propose` returns false).
   std::size_t entries_waiting = 65536;

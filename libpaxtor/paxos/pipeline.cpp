@@ -21,25 +21,27 @@ pipeline::pipeline(ballot at, const limits& bounds, slot decided_upto,
       recovered_(std::move(recovered)),
       queue_(bounds) {
   recovered_.erase(recovered_.begin(), recovered_.upper_bound(decided_upto));
-  keep_long_runs(bounds.slots_known_decided);
+  keep_long_runs(bounds);
   epoch_slot_ = recovered_.empty() ? first_ : recovered_.rbegin()->first.next();
   // S2: the barrier of this epoch, before anything that a client proposes.
   [[maybe_unused]] const bool taken = queue_.add(entry{entry_kind::epoch, encode(at), unix_ms});
 }
 
-void pipeline::keep_long_runs(std::size_t least) {
+void pipeline::keep_long_runs(const limits& bounds) {
   for (auto i = recovered_.begin(); i != recovered_.end();) {
     const auto first = i;
     std::size_t length = 0;
+    std::size_t bytes = 0;
     auto expected = i->first;
     while (i != recovered_.end() && i->second.decided && i->first == expected) {
       expected = expected.next();
       ++length;
+      bytes += i->second.value.size();
       ++i;
     }
     if (length == 0)
       ++i;
-    else if (length < least)
+    else if (length < bounds.slots_known_decided && bytes < bounds.batch_bytes)
       std::for_each(first, i, [](auto& known) { known.second.decided = false; });
   }
 }

@@ -85,8 +85,8 @@ private:
     std::optional<time_point> lost_at{};
   };
 
-  /// Short runs of decided slots are proposed like the rest.
-  void keep_long_runs(std::size_t least);
+  /// Runs of decided slots that are short and small are proposed like the rest.
+  void keep_long_runs(const limits& bounds);
   /// The next slot is decided already, and in a run that is not proposed.
   [[nodiscard]] bool next_is_decided() const;
   /// The next slot may be proposed in, or passed over.

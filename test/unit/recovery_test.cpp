@@ -78,6 +78,17 @@ TEST_CASE("only the voters of the slot count for what is decided (L6)") {
   CHECK(known({{a, beyond}, {b, beyond}, {d, {}}}) == slots{1, 2});
 }
 
+TEST_CASE("a few decided slots are passed over if they are large") {
+  const auto proposed = [](std::size_t bytes_each) {
+    std::map<slot, recovered_value> recovered;
+    for (std::uint64_t i = 1; i <= 4; ++i)
+      recovered[slot{i}] = {at(1, b), value(std::string(bytes_each, 'x')), {}, true, 0};
+    return pipeline{at(2, a), limits{}, slot{}, recovered}.cut(start).size();
+  };
+  CHECK(proposed(limits{}.batch_bytes / 5) == 5);
+  CHECK(proposed(limits{}.batch_bytes / 4) == 1); // the epoch's own entry
+}
+
 TEST_CASE("long runs of decided slots are passed over, short ones proposed (L6)") {
   limits bounds;
   bounds.slots_in_flight = 2;
