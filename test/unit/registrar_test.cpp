@@ -143,6 +143,35 @@ TEST_CASE("D9: the leader tells a current follower of one change of its key, or 
   CHECK(told_after_save("2") == std::vector<std::uint64_t>{8});
 }
 
+TEST_CASE("S10: a refused node hears the last renewal that the name's holder sent this leader") {
+  bench x;
+  x.self.lead(true);
+  const auto holder_of_name = [&x] {
+    (void)x.self.take_output();
+    x.open(node_id{99});
+    const auto sent = all<answers>(x.self.take_output());
+    REQUIRE(sent.size() == 1);
+    REQUIRE(sent.front().items.at(0).code == registry::status::name_taken);
+    name_holder holder;
+    REQUIRE(decode(sent.front().items.at(0).value, holder));
+    return holder;
+  };
+  const auto session = x.open();
+  const auto other = x.open(node_id{11}, "other");
+  CHECK(holder_of_name().renewal == 0);
+  x.self.sync({session, index{x.at}, 7});
+  x.self.sync({other, index{x.at}, 30});
+  CHECK(holder_of_name().renewal == 7);
+  x.self.lead(true);
+  CHECK(holder_of_name().renewal == 0);
+  const auto image = x.self.machine().image();
+  x.self = registrar{};
+  x.self.install({slot{x.at}, index{x.at}, {}, image});
+  x.self.lead(true);
+  x.self.sync({session, index{x.at}, 8});
+  CHECK(holder_of_name().renewal == 8);
+}
+
 TEST_CASE("answers of one turn go out together, and only from the leader") {
   bench x;
   auto session = x.open();

@@ -92,7 +92,7 @@ void lessor::on_renew(time_point now, node_id from, const renew& what) {
       return;
     }
     // R4: what it may have missed does not depend on its lease.
-    io_.out.watermarks.push_back({what.session, what.watermark});
+    io_.out.watermarks.push_back({what.session, what.watermark, what.n});
     // S2: none while an expire is in flight; it will hear session_over.
     if (session.expiring && !canary("RENEWED_WHILE_EXPIRING"))
       return;

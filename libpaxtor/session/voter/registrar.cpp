@@ -73,6 +73,7 @@ void registrar::lead(bool leading) {
   // their unanswered commands again when they learn of the new leader (R1).
   leading_ = leading;
   lags_.clear();
+  names_.forget_renewals();
   observed_ = {};
   followed_ = {};
 }
@@ -93,6 +94,9 @@ void registrar::install(const paxos::write_snapshot& snapshot) {
   // The lessor learns of sessions by events alone, so a jump in the log is told as events.
   auto& events = out_.notes.front().events;
   auto after = machine_.open_sessions();
+  names_ = {};
+  for (const auto& opened : after)
+    names_.on_event(opened);
   auto holds = [](const auto& list, session_id id) {
     return std::any_of(list.begin(), list.end(), [id](const auto& x) { return x.session == id; });
   };
@@ -118,8 +122,12 @@ void registrar::apply(const std::vector<paxos::decided_entry>& entries) {
   machine_.track_holders(!observed_.empty());
   machine_.track_cells(!followed_.empty());
   for (auto& entry : entries) {
+    const auto answered = result.answers.size();
     if (!apply_entry(machine_, entry, result))
       cannot_read(entry);
+    if (leading_ && result.answers.size() > answered
+        && result.answers.back().what.code == registry::status::name_taken)
+      add_name_holder(entry, result.answers.back().what);
     if (state_comparison::notes(entry.at)
         && machine_.standing().level >= registry::stored_cells_level)
       comparison_.note(checksums_at(entry.at));
@@ -164,6 +172,16 @@ void registrar::cannot_read(const paxos::decided_entry& entry) {
     unreadable_ = entry.at;
 }
 
+void registrar::add_name_holder(const paxos::decided_entry& entry,
+                                registry::answer& refusal) const {
+  registry::command command;
+  if (!decode(entry.what.data, command))
+    return;
+  if (const auto* open = std::get_if<registry::open_session>(&command))
+    if (const auto holder = names_.find(open->name))
+      refusal.value = encode(*holder);
+}
+
 void registrar::gather(std::vector<registry::told_event>&& told) {
   for (auto& x : told) {
     if (x.previous_index == 0) // V2: a migration starts the events anew.
@@ -178,9 +196,11 @@ void registrar::gather(std::vector<registry::told_event>&& told) {
 }
 
 void registrar::gather(registry::outcome&& result) {
-  for (const auto& x : result.events)
+  for (const auto& x : result.events) {
+    names_.on_event(x);
     if (const auto* closed = std::get_if<registry::session_closed>(&x))
       lags_.erase(closed->session);
+  }
   auto& events = out_.notes.front().events;
   events.insert(events.end(), std::make_move_iterator(result.events.begin()),
                 std::make_move_iterator(result.events.end()));
@@ -273,6 +293,7 @@ void registrar::answer(const ready_read& what) {
 void registrar::sync(const watermark_note& note) {
   if (!leading_ || !machine_.is_open(note.session))
     return;
+  names_.on_renewal(note.session, note.renewal);
   auto [i, fresh] = lags_.try_emplace(note.session, lag{note.watermark, 0});
   const bool moves = !fresh && note.watermark > i->second.watermark;
   if (moves)

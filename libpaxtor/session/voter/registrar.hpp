@@ -10,6 +10,7 @@
 #include "libpaxtor/paxos/config.hpp"
 #include "libpaxtor/paxos/output.hpp"
 #include "libpaxtor/registry/machine/machine.hpp"
+#include "libpaxtor/session/voter/name_holders.hpp"
 #include "libpaxtor/session/voter/observed_keys.hpp"
 #include "libpaxtor/session/voter/state_comparison.hpp"
 #include "libpaxtor/session/voter/voter_news.hpp"
@@ -95,6 +96,8 @@ public:
 
 private:
   void cannot_read(const paxos::decided_entry& entry);
+  /// S10: adds the name's holder to the refusal of this entry's open_session.
+  void add_name_holder(const paxos::decided_entry& entry, registry::answer& refusal) const;
   void gather(registry::outcome&& result);
   void gather(std::vector<registry::told_event>&& told);
   void send_sync(session_id session, index watermark);
@@ -116,6 +119,7 @@ private:
   state_comparison comparison_;
   bool leading_ = false;
   std::map<session_id, lag> lags_;
+  name_holders names_;
   observed_keys observed_;
   observed_keys followed_;
   slot applied_;

@@ -29,6 +29,8 @@ struct ready_read {
 struct watermark_note {
   session_id session;
   index watermark;
+  /// The renewal's number (S10).
+  std::uint64_t renewal = 0;
 };
 
 /// What the registrar applied: local, registrar -> leader_service, in log order.
