@@ -164,6 +164,7 @@ caf::expected<status_report> ask_status(caf::actor_system& sys, const cluster& a
           + ": while such a voter leads, anybody can make operators' calls"});
   warn(members->warnings);
   warn(count_warnings(report.counts));
+  warn(restart_warnings(report.counts, members->nodes));
   warn(ask_key_warnings(self, asker, report.counts, options));
   return report;
 }

@@ -89,7 +89,42 @@ stuck_warnings(const std::map<std::string, key_warnings::stuck_senders>& by_caus
   return lines;
 }
 
+/// The part of a restart of all voters that grows with what they hold in memory. Each cost is
+/// twice the processor time measured for reading and restoring a snapshot with short keys: voters
+/// may share cores, or load a second snapshot from a voter that was ahead.
+std::chrono::milliseconds time_to_load(const cluster_counts& counts) {
+  constexpr std::uint64_t us_per_lock = 3;
+  constexpr std::uint64_t us_per_waiter = 12;
+  constexpr std::uint64_t us_per_singleton = 7;
+  constexpr std::uint64_t us_per_entry = 3;
+  const auto us = counts.locks * us_per_lock + counts.waiters * us_per_waiter
+                  + counts.names * us_per_singleton + counts.entries * us_per_entry;
+  return std::chrono::milliseconds{us / 1000};
+}
+
 } // namespace
+
+std::vector<std::string> restart_warnings(const cluster_counts& counts, const member_list& nodes) {
+  // A lease bears an outage of 70 % of its ttl. The rest of that is for the election and the log.
+  constexpr int ttls_per_load = 3;
+  const auto load = time_to_load(counts);
+  auto shortest = ttls_per_load * load;
+  const std::string* node = nullptr;
+  for (const auto& member : nodes.members)
+    if (member.locks + member.singletons > 0 && member.ttl.value_or(shortest) < shortest) {
+      shortest = member.ttl.value_or(shortest);
+      node = &member.node;
+    }
+  if (node == nullptr)
+    return {};
+  const auto enough = std::chrono::ceil<std::chrono::seconds>(ttls_per_load * load);
+  return {
+    "if all voters restart at once, they need about " + show_duration(load)
+    + " to load the locks, singletons and entries, so node " + *node + " with its ttl of "
+    + duration_text(shortest) + " may lose its lease: "
+    + (enough <= session::max_ttl ? "raise the ttl to " + duration_text(enough) + ", or " : "")
+    + "spread the keys over several clusters"};
+}
 
 std::vector<std::string> node_warnings(const member_list& nodes, const voter_set& voters,
                                        std::uint64_t level) {

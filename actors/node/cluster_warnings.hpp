@@ -20,6 +20,11 @@ namespace paxtor::actors {
 /// About singletons that do not run, the quota, and an overdue alarm.
 [[nodiscard]] std::vector<std::string> count_warnings(const cluster_counts& counts);
 
+/// One line if a restart of all voters would come near the shortest ttl of a node that has locks or
+/// singletons.
+[[nodiscard]] std::vector<std::string> restart_warnings(const cluster_counts& counts,
+                                                        const member_list& nodes);
+
 /// Names the first few keys that are near their limit, and the causes of stuck messages.
 class key_warnings {
 public:
