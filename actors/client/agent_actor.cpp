@@ -425,13 +425,12 @@ void agent_actor::take(const session::session_down& what) {
     return;
   }
   if (what.code == errc::name_taken) {
-    // Below level 2 the log does not know the other node's ttl, which then equals this node's.
-    const auto ttl = std::chrono::ceil<std::chrono::milliseconds>(setup_.leases.ttl);
-    const auto why =
-      what.reason + (what.reason.ends_with(')') ? "" : registry::describe_expiry(ttl));
+    const auto free_within = std::chrono::ceil<std::chrono::milliseconds>(what.name.wait);
     // It is asked for again and again.
-    if (setup_.progress->name_taken(why))
-      log_.warn("another node has this node's name", {{"where", why}});
+    if (setup_.progress->name_taken(what.reason, free_within))
+      log_.warn("another node has this node's name", {{"where", what.reason}});
+    if (what.name.holder_lives)
+      setup_.progress->refused(make_error(errc::name_taken, what.reason));
     return;
   }
   log_.error("the cluster rejects this node", {{"why", what.reason}});

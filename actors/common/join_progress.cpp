@@ -121,9 +121,15 @@ bool join_progress::refused(caf::error why) {
   return !joined_;
 }
 
-bool join_progress::name_taken(std::string detail) {
+bool join_progress::name_taken(std::string detail, std::chrono::milliseconds free_within) {
   std::lock_guard guard{mutex_};
+  name_free_within_ = free_within;
   return std::exchange(taken_, std::move(detail)) != taken_;
+}
+
+std::chrono::milliseconds join_progress::name_free_within() const {
+  std::lock_guard guard{mutex_};
+  return name_free_within_;
 }
 
 void join_progress::left(bool told) {

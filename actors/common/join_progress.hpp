@@ -44,7 +44,7 @@ public:
   /// For good: no use to wait on. False if it has joined already.
   bool refused(caf::error why);
   /// For now: waiting may help, as a dead predecessor's session runs out. False if that is known.
-  bool name_taken(std::string detail);
+  bool name_taken(std::string detail, std::chrono::milliseconds free_within);
   /// The agent asks for no session any more. `told`: the cluster has heard of every end. The first
   /// word counts.
   void left(bool told);
@@ -67,6 +67,8 @@ public:
   [[nodiscard]] std::string why_replaced() const;
   /// As last set by `io_stalled`.
   [[nodiscard]] std::string why_io_stalled() const;
+  /// S10: how much longer the session of this node's previous process may keep its name.
+  [[nodiscard]] std::chrono::milliseconds name_free_within() const;
   /// All of the given voters are linked, and nothing but time keeps them from founding a cluster.
   [[nodiscard]] bool about_to_found(const std::vector<std::string>& given,
                                     const std::string& self) const;
@@ -89,6 +91,7 @@ private:
   std::vector<std::string> ttl_voters_;
   std::optional<caf::error> refused_;
   std::string taken_;
+  std::chrono::milliseconds name_free_within_{0};
   std::string hindrance_;
   std::string replaced_;
   std::string io_stalled_;

@@ -131,6 +131,13 @@ caf::expected<std::shared_ptr<node>> node::join(caf::actor_system& sys, const pl
   if (const auto extra = founding_wait(what);
       how == outcome::timed_out && result->progress_->about_to_found(voters, what.options.name))
     how = wait(extra);
+  // S10: nor does the wait for the session of this node's previous process.
+  if (const auto extra = result->progress_->name_free_within();
+      how == outcome::timed_out && extra.count() > 0) {
+    result->log_.info("waiting beyond the join timeout until the old session of this name expires",
+                      {{"at_most_ms", extra.count()}});
+    how = wait(extra);
+  }
   if (how == outcome::joined) {
     if (result->data_)
       result->data_->joined();

@@ -261,12 +261,12 @@ TEST_CASE("a second node of the same name is refused, and taken once the first h
   auto& x = cluster.add("x");
   node twin;
   auto o = cluster.client_options("x");
-  o.join_timeout = 700ms;
+  o.join_timeout = 24h; // S10: it need not wait for that.
   const auto got = paxtor::join(*twin.sys, o);
   REQUIRE(!got);
   CHECK(paxtor::code_of(got.error()) == errc::name_taken);
   has(paxtor::describe(got.error()), "x");
-  has(paxtor::describe(got.error()), "if it has died");
+  has(paxtor::describe(got.error()), "and it is running: choose another name");
   x.api.leave();
   o.join_timeout = 15s;
   auto later = paxtor::join(*twin.sys, o);

@@ -101,11 +101,12 @@ TEST_CASE("join progress: voters that refuse this node are not called lost") {
 TEST_CASE("join progress: that the name is taken is news once, and the reason") {
   join_progress now;
   now.no_link("a", "refused");
-  CHECK(now.name_taken("x is there"));
-  CHECK_FALSE(now.name_taken("x is there"));
-  CHECK(now.name_taken("x is there, at h:1"));
+  CHECK(now.name_taken("x is there", {}));
+  CHECK_FALSE(now.name_taken("x is there", {}));
+  CHECK(now.name_taken("x is there, at h:1", std::chrono::seconds{7}));
   const auto why = now.explain(abc, "x", std::chrono::milliseconds{1500});
   CHECK(describe(why) == "name_taken: x is there, at h:1");
+  CHECK(now.name_free_within() == std::chrono::seconds{7});
 }
 
 TEST_CASE("join progress: a known cause takes the place of a guess") {

@@ -486,6 +486,17 @@ TEST_CASE("a name in use elsewhere is told, and taken over when that node is gon
   CHECK(x.until([&] { return x.at(other).session().valid(); }, 1s));
 }
 
+TEST_CASE("S10: a node with a long ttl asks for its name as often as one with the default") {
+  world x{1, {.ttl = 60s}};
+  x.join_all();
+  const auto other = x.add("n0");
+  x.run(4 * name_wait::ask_every + 100ms);
+  const auto refusals = x.notices<session_down>(other);
+  REQUIRE(refusals.size() == 5);
+  CHECK(refusals.front().reason.ends_with("(within about 60s, if it has died)"));
+  CHECK(refusals.front().name.wait > 3 * 60s);
+}
+
 TEST_CASE("a node whose name was in use asks again as soon as its proof of an end is accepted") {
   world x{1};
   x.join_all();

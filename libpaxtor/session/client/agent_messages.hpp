@@ -18,6 +18,7 @@
 #include "libpaxtor/registry/deadlock.hpp"
 #include "libpaxtor/registry/reports.hpp"
 #include "libpaxtor/session/client/command_queue.hpp"
+#include "libpaxtor/session/join/name_wait.hpp"
 #include "libpaxtor/session/wire/messages.hpp"
 
 namespace paxtor::session {
@@ -100,6 +101,8 @@ struct session_down {
   session_id session;
   std::string reason;
   errc code = errc::ownership_lost;
+  /// S10: with name_taken, whether waiting helps.
+  name_wait::verdict name{};
 };
 /// The agent has left: it asks for no session any more.
 struct session_left {

@@ -130,8 +130,11 @@ void session_cycle::opened(const registry::answer& what) {
     return;
   }
   if (what.code != registry::status::ok || !what.opened.valid()) {
-    io_.tell(session_down{{}, what.detail, registry::errc_of(what.code)});
     drive_at_ = io_.now + options_.renew_every();
+    if (what.code == registry::status::name_taken)
+      on_name_taken(what);
+    else
+      io_.tell(session_down{{}, what.detail, registry::errc_of(what.code)});
     // F5: what is untold waits for a session as long as this node may wait.
     if (session_.leave_by && all_told())
       finish_leaving();
@@ -142,11 +145,24 @@ void session_cycle::opened(const registry::answer& what) {
   session_.lease.begin();
   session_.over = false;
   tries_ = 0;
+  name_wait_ = {};
   session_.at = session_.leave_by ? session_phase::leaving : session_phase::open;
   // It is of use only once a renewal is answered: opening grants no lease.
   drive();
   if (session_.at == session_phase::leaving)
     progress();
+}
+
+void session_cycle::on_name_taken(const registry::answer& refusal) {
+  const auto verdict = name_wait_.on_refused(io_.now, refusal, options_.ttl);
+  auto reason = refusal.detail;
+  if (verdict.holder_lives) // The registry's advice to wait is of no use then.
+    reason = reason.substr(0, reason.rfind(';'))
+             + ", and it is running: choose another name, or stop that node";
+  else if (!reason.ends_with(')')) // Below level 2 the log knows no ttls, and all are equal.
+    reason += registry::describe_expiry(std::chrono::ceil<std::chrono::milliseconds>(options_.ttl));
+  io_.tell(session_down{{}, std::move(reason), errc::name_taken, verdict});
+  drive_at_ = std::min(drive_at_, io_.now + name_wait::ask_every);
 }
 
 void session_cycle::renewed(std::uint64_t number) {

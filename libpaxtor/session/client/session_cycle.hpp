@@ -13,6 +13,7 @@
 #include "libpaxtor/session/client/session_owners.hpp"
 #include "libpaxtor/session/client/session_state.hpp"
 #include "libpaxtor/session/client/used_names.hpp"
+#include "libpaxtor/session/join/name_wait.hpp"
 #include "libpaxtor/session/wire/lease_options.hpp"
 
 namespace paxtor::session {
@@ -75,6 +76,7 @@ public:
 
 private:
   void send_renewal();
+  void on_name_taken(const registry::answer& refusal);
   void lose(const std::string& reason, bool over);
   /// Orders the end of everything this session owns. Strict owners are spared unless `strict_too`.
   void stop_all(const std::string& reason, bool strict_too);
@@ -94,6 +96,7 @@ private:
   lease_options options_;
   time_point drive_at_;
   unsigned tries_ = 0;
+  name_wait name_wait_;
   /// Ends of owners that are not told, as the end of the session in good order tells them.
   std::vector<registry::command> left_to_closing_;
 };

@@ -258,6 +258,15 @@ TEST_CASE("mistakes: a certificate file that is missing") {
   CHECK(half.status == 64);
 }
 
+TEST_CASE("S10: a node waits for the session of its crashed process, beyond its join timeout") {
+  three_nodes nodes{"8s"};
+  const words args{"--name", "guest", "--guardian", "off", "--join-timeout", "4s", "--json"};
+  const auto first = nodes.start("node", args);
+  REQUIRE(first->read_json(in_time));
+  first->kill_now();
+  CHECK(nodes.start("node", args)->read_json(in_time));
+}
+
 TEST_CASE("mistakes: names, clusters and types that do not fit") {
   three_hosts nodes;
   const auto first = nodes.start("node", {"--name", "guest", "--json"});
@@ -266,8 +275,7 @@ TEST_CASE("mistakes: names, clusters and types that do not fit") {
   CHECK(second.status == 69);
   CHECK(contains(second.err, "guest"));
   CHECK(contains(second.err, "name"));
-  // And how long that can last.
-  CHECK(contains(second.err, ", if it has died)"));
+  CHECK(contains(second.err, "and it is running: choose another name"));
   check_last_line(second);
   const auto other = nodes.run("status", {"--cluster", "other", "--join-timeout", "3s"});
   CHECK(other.status == 69);
