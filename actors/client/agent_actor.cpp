@@ -429,8 +429,6 @@ void agent_actor::take(const session::session_down& what) {
     // It is asked for again and again.
     if (setup_.progress->name_taken(what.reason, free_within))
       log_.warn("another node has this node's name", {{"where", what.reason}});
-    if (what.name.holder_lives)
-      setup_.progress->refused(make_error(errc::name_taken, what.reason));
     return;
   }
   log_.error("the cluster rejects this node", {{"why", what.reason}});

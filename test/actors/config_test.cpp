@@ -261,15 +261,20 @@ TEST_CASE("a second node of the same name is refused, and taken once the first h
   auto& x = cluster.add("x");
   node twin;
   auto o = cluster.client_options("x");
-  o.join_timeout = 24h; // S10: it need not wait for that.
+  o.join_timeout = 700ms;
   const auto got = paxtor::join(*twin.sys, o);
   REQUIRE(!got);
   CHECK(paxtor::code_of(got.error()) == errc::name_taken);
   has(paxtor::describe(got.error()), "x");
   has(paxtor::describe(got.error()), "and it is running: choose another name");
-  x.api.leave();
-  o.join_timeout = 15s;
+  // S10: as in a rolling restart, it waits for the first one within its timeout.
+  o.join_timeout = patience;
+  std::jthread first{[&x] {
+    std::this_thread::sleep_for(5s); // Long enough to be known as running, if the machine is quick.
+    x.api.leave();
+  }};
   auto later = paxtor::join(*twin.sys, o);
+  first.join();
   INFO((later ? std::string{} : paxtor::describe(later.error())));
   CHECK(later);
 }

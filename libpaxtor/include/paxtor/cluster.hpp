@@ -382,7 +382,8 @@ private:
 };
 
 /// Joins the cluster with the options in `cfg`: starts this node's actors, connects, waits until
-/// the cluster has formed and this node's session is open (or join_timeout passes).
+/// the cluster has formed and this node's session is open (or join_timeout passes; it waits
+/// longer for the session of a crashed process with this name).
 /// ERRORS: invalid (which option), cannot_open (address in use, certificate missing),
 /// wrong_cluster, name_taken, timed_out (says which voters did not answer, or that owners of this
 /// actor system's stay before have not ended).

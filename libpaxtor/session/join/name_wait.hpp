@@ -34,7 +34,7 @@ public:
   static constexpr int max_name_wait_ttls = 3;
 
   struct verdict {
-    /// The holder still renews, so waiting does not help.
+    /// The holder still renews, so its session will not expire.
     bool holder_lives = false;
     /// Otherwise, the name should be free within this time.
     duration wait{0};
