@@ -166,23 +166,34 @@ std::optional<problem> courier::send_try(const session::outbox::attempt& next) {
 
 std::optional<problem> courier::send(const std::string& lane,
                                      const session::outbox::message_try& next) {
-  const auto name = term::parse(next.receiver);
-  registry::singleton_spec spec;
-  if (!name || !registry::decode(next.spec.view(), spec))
+  auto* const to = receiver_of(next);
+  if (to == nullptr)
     return problem{"its receiver's key or definition is malformed"};
-  spec.for_message = true;
-  auto receiver =
-    post_(*name, spec, caf::make_message(delivery_atom::value, paxtor::encode(next.content)),
+  to->handle =
+    post_(to->name, to->spec, caf::make_message(delivery_atom::value, paxtor::encode(next.content)),
           [instance = self_->address(), lane](const caf::message& values) {
             tell_end_of_try(instance, actors::try_ended{lane, reply_of_delivery(values),
                                                         may_have_reached_handler(values)});
           });
-  if (!receiver)
+  if (!to->handle)
     return problem{"this node has left the cluster"};
+  return std::nullopt;
+}
+
+auto courier::receiver_of(const session::outbox::message_try& next) -> known_receiver* {
+  const auto known = receivers_.find(next.receiver);
+  if (known != receivers_.end() && known->second.encoded_spec == next.spec)
+    return &known->second;
+  const auto name = term::parse(next.receiver);
+  registry::singleton_spec spec;
+  if (!name || !registry::decode(next.spec.view(), spec))
+    return nullptr;
+  spec.for_message = true;
   if (receivers_.size() >= max_receivers_kept)
     receivers_.clear();
-  receivers_[lane] = std::move(receiver);
-  return std::nullopt;
+  auto& kept = receivers_[next.receiver];
+  kept = {*name, next.spec, std::move(spec), std::move(kept.handle)};
+  return &kept;
 }
 
 std::optional<problem> courier::start_job(const std::string& lane,
@@ -245,7 +256,7 @@ session::turn_result courier::run_answer(const session::outgoing_message& messag
                               : unpack_saved_message(self_->system(), answer);
     });
   caf::message values;
-  if (!net::unpack_arguments(self_->system(), answer, values)
+  if (!answer.empty() && !net::unpack_arguments(self_->system(), answer, values)
       && values.match_elements<caf::error>())
     core_->warn(
       "the receiver of a durable message has refused it: use request_durably to handle that",

@@ -67,6 +67,16 @@ public:
   void on_exit();
 
 private:
+  struct known_receiver {
+    term name;
+    blob encoded_spec;
+    registry::singleton_spec spec;
+    /// A name without a handle would be resolved for each try.
+    caf::strong_actor_ptr handle;
+  };
+
+  /// Null: its key or its spec is malformed.
+  [[nodiscard]] known_receiver* receiver_of(const session::outbox::message_try& next);
   /// Both return why the try cannot begin.
   [[nodiscard]] std::optional<problem> send(const std::string& lane,
                                             const session::outbox::message_try& next);
@@ -91,8 +101,8 @@ private:
   std::map<std::string, caf::message> job_results_;
   /// The ids of the jobs that wait in the pool, or run.
   std::set<std::string> submitted_jobs_;
-  /// The handles of the latest receivers. A name without a handle would be resolved for each try.
-  std::map<std::string, caf::strong_actor_ptr> receivers_;
+  /// The latest receivers, by their keys.
+  std::map<std::string, known_receiver> receivers_;
 };
 
 } // namespace paxtor::detail

@@ -381,6 +381,23 @@ TEST_CASE_FIXTURE(world,
   CHECK(text("b") == "xyz");
 }
 
+TEST_CASE_FIXTURE(world, "rows: one-way messages count once, and go without further traffic") {
+  run([](actor self) { self->edit() = ">"; }, "b");
+  for (const std::string expected : {">x", ">xx", ">xxx"}) {
+    run([](actor self) { self->send_durably(other(self), std::string{"x"}); });
+    await_text("b", expected);
+  }
+  SUBCASE("by the sender's timers") {}
+  SUBCASE("after a crash") {
+    crash();
+    cluster->advance_time(1min);
+  }
+  cluster->wait_until("no row is left", [&] {
+    return std::ranges::none_of(list(), &paxtor::stored_state::extended);
+  });
+  CHECK(text("b") == ">xxx");
+}
+
 /// Notes the id of each answer "told" and "slow", and the code of its error.
 void note_outcomes(actor self) {
   for (const char* name : {"told", "slow"})

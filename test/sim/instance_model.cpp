@@ -44,7 +44,9 @@ session::durable_settings durable_settings_of(const knobs& how, const process& h
                        .stuck_after_ms = whole_ms(how.ttl),
                        .withdrawal_ms = random.between(
                          1, whole_ms(random.chance(50) ? how.ttl : how.delay_max * 4) + 1),
-                       .saves_error_after_ms = whole_ms(how.hold)};
+                       .saves_error_after_ms = whole_ms(how.hold),
+                       .tidies_after_ms = random.between(
+                         0, whole_ms(random.chance(50) ? how.ttl / 2 : how.delay_max * 4))};
   return settings;
 }
 

@@ -291,6 +291,11 @@ session::turn_result instance_model::run_outcome(row_checker::deed outcome) {
 
 session::turn_result instance_model::run_answer(const session::outgoing_message& message,
                                                 const blob& answer) {
+  // A deed would need a save, which the mark of a one-way message must do without (C19).
+  if (message.answer_handler.empty()) {
+    all_.rows.hears_answer(deed_of_request(message));
+    return std::nullopt;
+  }
   return run_outcome({deed_kind::answered, deed_of_request(message),
                       answer.empty() ? 0 : turn_of_value(answer.view())});
 }

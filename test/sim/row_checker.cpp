@@ -124,9 +124,13 @@ verdict row_checker::judge_outbox(const state_checker::place& where,
   for (const auto& [name, id] : cell.open_rows)
     if (without_row.erase(id) == 0)
       return fault(id, " is in the outbox, but awaits no outcome");
-  return without_row.empty()
-           ? verdict{}
-           : fault(*without_row.begin(), " has left the outbox without an outcome");
+  for (const auto id : without_row) {
+    if (!heard_answers_.contains(id))
+      return fault(id, " has left the outbox without an outcome");
+    if (const auto* text = judge_outcome(where, {deed::kind::answered, id}))
+      return fault(id, (std::string{" gets an answer that "} + text).c_str());
+  }
+  return {};
 }
 
 } // namespace paxtor::sim

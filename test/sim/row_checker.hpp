@@ -28,6 +28,7 @@ using deed_id = std::uint64_t;
 /// - C17: a request (a message or a job) has one outcome, which is saved when its row is settled.
 ///   One that "has not run" never takes effect, before or after. A message may be overtaken only if
 ///   it is given up, and may run after that only if its outcome is unknown or it was erased.
+/// - C19: a one-way message may leave the outbox with any save after its answer.
 class row_checker {
 public:
   using map_content = std::map<std::string, std::string>;
@@ -58,6 +59,8 @@ public:
   [[nodiscard]] verdict saved(cluster_id cluster, const cell_change& change);
   /// A thread takes the job. That counts at once, because no crash undoes it.
   [[nodiscard]] verdict job_begins(cluster_id cluster, deed_id job);
+  /// The sender of a one-way message has its answer. No deed says so, and a crash may undo it.
+  void hears_answer(deed_id message) { heard_answers_.insert(message); }
 
   /// The map after this turn. It is empty until the turn's owner changes it.
   [[nodiscard]] map_content& map_after(turn_id state) { return maps_[state]; }
@@ -99,6 +102,8 @@ private:
   std::map<turn_id, map_content> maps_;
   std::set<std::pair<cluster_id, deed_id>> saved_;
   std::map<std::pair<cluster_id, deed_id>, fate> fates_;
+  /// Of all clusters, because a restored one has the saves of another.
+  std::set<deed_id> heard_answers_;
   std::map<state_checker::place, cell_history> cells_;
   std::uint64_t effects_ = 0;
   std::uint64_t given_up_ = 0;

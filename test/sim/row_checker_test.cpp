@@ -70,6 +70,11 @@ TEST_CASE_FIXTURE(history, "row checker: a request has exactly one outcome") {
   SUBCASE("none") {
     CHECK_FALSE(saves("1", {}, {{session::name_of_message(first), {}}}));
   }
+  SUBCASE("the answer of a one-way message, which is no deed") {
+    checker.hears_answer(first);
+    CHECK(saves("1", {}, {{session::name_of_message(first), {}}}));
+    CHECK_FALSE(ends(first, kind::unknown));
+  }
   SUBCASE("one, but it still waits") {
     CHECK_FALSE(saves("1", {{kind::unknown, first}}));
   }

@@ -33,6 +33,8 @@ std::string row_name(std::uint64_t number, const char* map = "m") {
 
 struct rows_world : cluster_world {
   rows_world() : cluster_world(0, false, 2) {
+    // C19 has its own tests.
+    settings.messages.tidies_after_ms = 0;
     add_host("new", {"job", registry::schema_tag("job", 1), registry::extended_cells_tag});
     ask(registry::set_quota{from(caller), std::uint64_t{1} << 30U});
     run("a");

@@ -1,5 +1,5 @@
-// Two turn runners against a real registry: messages that are given up (C17), and limits that must
-// not keep a backlog from draining (C18).
+// Two turn runners against a real registry: messages that are given up (C17), limits that must not
+// keep a backlog from draining (C18), and the steps that only tidy up (C19).
 
 #include <algorithm>
 #include <functional>
@@ -96,6 +96,7 @@ struct party : session::turn_driver {
         ++refusals;
         return restart();
       }
+      ++saves;
       turns->on_saved(paxtor::index{answer.grant.value});
     }
   }
@@ -106,6 +107,10 @@ struct party : session::turn_driver {
     message.queued_ms = world->now_ms;
     message.deadline_ms = timeout_ms != 0 ? world->now_ms + timeout_ms : 0;
     REQUIRE(turns->rows().send(std::move(message)).why.empty());
+  }
+  void send_one_way(const std::string& body, const std::string& spec = "spec") {
+    REQUIRE(
+      turns->rows().send({"\"b\"", blob{spec}, blob{body}, {}, {}, world->now_ms}).why.empty());
   }
   void run_job(const std::string& body, std::uint64_t timeout_ms = 0) {
     send(body, timeout_ms, "");
@@ -136,6 +141,7 @@ struct party : session::turn_driver {
   session::delivery_reply receive(const outbox::attempt& sent) {
     const auto& content = std::get<outbox::message_try>(sent.what).content;
     auto reply = std::get<session::delivery_reply>(turns->on_delivery(content).outcome);
+    ++deliveries;
     const auto before = refusals;
     save();
     return refusals == before ? reply : session::delivery_reply{.problem = "full"};
@@ -173,7 +179,8 @@ struct party : session::turn_driver {
   }
   turn_result run_answer(const session::outgoing_message& message,
                          const blob& /*answer*/) override {
-    return note(message.answer_id + ":done");
+    const bool is_one_way = message.answer_handler.empty() && !message.answered;
+    return is_one_way ? turn_result{} : note(message.answer_id + ":done");
   }
   turn_result run_no_answer(const session::outgoing_message& message, bool may_have_run) override {
     return note(message.answer_id + (may_have_run ? ":unknown" : ":not_run"));
@@ -217,6 +224,8 @@ struct party : session::turn_driver {
   bool jobs_wait = false;
   int refusals = 0;
   int replies = 0;
+  int saves = 0;
+  int deliveries = 0;
 };
 
 /// "a" sends to "b".
@@ -247,6 +256,33 @@ struct pair_world : host_world {
 
   party a{*this, "a"};
   party b{*this, "b"};
+};
+
+/// Both have run for a while, and have a value.
+struct warm_world : pair_world {
+  warm_world() {
+    for (auto* one : {&b, &a}) {
+      CHECK_FALSE(one->note(one->name));
+      one->save();
+      one->saves = 0;
+    }
+    now_ms += session::tidy_delay_ms;
+  }
+
+  /// Lets time pass as an actor does, which settles only when its runner asks for that.
+  void idle_for(std::uint64_t ms) {
+    const auto end_ms = now_ms + ms;
+    for (int left = 100; left > 0; --left) {
+      const auto wake_ms = a.turns->next_wake_ms();
+      if (wake_ms == 0 || wake_ms > end_ms)
+        break;
+      now_ms = std::max(now_ms, wake_ms);
+      exchange();
+    }
+    now_ms = end_ms;
+  }
+  /// The saves of both, and the deliveries.
+  [[nodiscard]] std::pair<int, int> cost() const { return {a.saves + b.saves, b.deliveries}; }
 };
 
 } // namespace
@@ -739,6 +775,187 @@ TEST_CASE_FIXTURE(pair_world, "C18: a sender stays while its try is under way") 
   CHECK(a.turns->is_busy());
   fail_try(false);
   CHECK_FALSE(a.turns->is_busy());
+}
+
+// -- C19 ------------------------------------------------------------------------------------------
+
+TEST_CASE_FIXTURE(warm_world, "C19: a message costs two saves and one delivery, and a timer ends") {
+  for (int i = 1; i <= 20; ++i) {
+    a.send_one_way("m");
+    exchange();
+    idle_for(i < 20 ? 400 : session::tidy_delay_ms - 1);
+    CHECK(cost() == std::pair{2 * i, i});
+    CHECK(a.saved_messages().size() + b.turns->rows().table().all().size() <= 3);
+    CHECK_FALSE(a.turns->is_busy());
+  }
+  idle_for(1);
+  CHECK(cost() == std::pair{42, 21});
+  CHECK_FALSE(stored("b").extended);
+  idle_for(session::tidy_delay_ms - 1);
+  CHECK(stored("a").wake_at);
+  idle_for(1);
+  CHECK(cost() == std::pair{43, 21});
+  CHECK(is_tidy());
+  CHECK(a.turns->next_wake_ms() == 0);
+}
+
+TEST_CASE_FIXTURE(warm_world, "C19: an answer with a handler is saved at once") {
+  for (int i = 1; i <= 3; ++i) {
+    // This handler changes nothing, but may have other effects.
+    a.send("quiet");
+    a.save();
+    const auto sent = a.next_try();
+    (void)a.turns->rows().on_reply(now_ms, sent.lane, b.receive(sent),
+                                   [](const auto&, const auto&) { return std::nullopt; });
+    a.save();
+    CHECK(a.saved_messages().rbegin()->second.answered);
+    CHECK(cost() == std::pair{3 * i, i});
+  }
+}
+
+TEST_CASE_FIXTURE(warm_world, "C19: a message counts once if a crash loses its mark") {
+  a.send_one_way("1");
+  a.save();
+  const auto first = a.next_try();
+  a.send_one_way("2");
+  a.save();
+  // The second leaves without a save in between, so the first must not be forgotten.
+  finish(first);
+  exchange();
+  CHECK(cost() == std::pair{4, 2});
+  SUBCASE("of the sender") {}
+  SUBCASE("of both") {
+    b.restart();
+  }
+  a.restart();
+  exchange();
+  CHECK(b.value == "b 1 2 ");
+  // The cluster has started it only for this.
+  CHECK(is_tidy());
+}
+
+TEST_CASE_FIXTURE(warm_world, "C19: an instance that closes tidies up first") {
+  a.send_one_way("1");
+  SUBCASE("its mark is not saved") {
+    exchange();
+  }
+  SUBCASE("its last row is not erased") {
+    exchange();
+    idle_for(session::tidy_delay_ms);
+  }
+  SUBCASE("its answer is still to come") {}
+  a.turns->close(time_point{}, std::chrono::seconds{10}, true);
+  a.turns->settle();
+  CHECK_FALSE(a.turns->may_exit(time_point{}));
+  exchange();
+  CHECK(a.turns->may_exit(time_point{}));
+  CHECK(is_tidy());
+}
+
+TEST_CASE_FIXTURE(warm_world, "C19: a receiver that may sleep soon or lacks room forgets at once") {
+  bool hurries = true;
+  SUBCASE("it has just started") {
+    b.restart();
+  }
+  SUBCASE("it was started for a call") {
+    b.restart();
+    (void)b.turns->on_call({}, [] { return session::call_reply{}; });
+    hurries = false;
+  }
+  SUBCASE("it is nearly full") {
+    for (int row = 0; row < 60; ++row) {
+      REQUIRE(b.put(std::to_string(row), 1'000'000).why.empty());
+      b.save();
+    }
+  }
+  a.send_one_way("1");
+  exchange();
+  CHECK(a.saved_messages().empty() == hurries);
+}
+
+TEST_CASE_FIXTURE(warm_world, "C19: large messages and backlogs free their room at once") {
+  std::size_t most_left = 0;
+  SUBCASE("a large one") {
+    a.send_one_way(std::string(session::max_resting_bytes + 1, 'm'));
+  }
+  SUBCASE("a backlog") {
+    most_left = session::outbox_limits{}.delivery_messages;
+    for (int i = 0; i < 1000; ++i)
+      a.send_one_way("m");
+  }
+  exchange();
+  CHECK(b.turns->rows().table().all().size() <= most_left);
+  CHECK(std::ranges::count_if(a.saved_messages(),
+                              [](const auto& row) { return row.second.is_waiting(); })
+        <= std::ssize(b.turns->rows().table().all()));
+}
+
+TEST_CASE_FIXTURE(warm_world, "C19: a message that has failed goes at once") {
+  a.send_one_way("1");
+  fail_try(false);
+  idle_for(10);
+  CHECK(is_tidy());
+}
+
+TEST_CASE_FIXTURE(warm_world, "C19: an operator's order ends the rest") {
+  a.send_one_way("1");
+  exchange();
+  CHECK(a.order(message_order::kind::drop, "") == 1);
+  exchange();
+  CHECK(a.value == "a ");
+  CHECK_FALSE(stored("b").extended);
+}
+
+TEST_CASE_FIXTURE(warm_world, "C19: a resting message holds up none to another type") {
+  a.send_one_way("1", registry::encode(registry::singleton_spec{"old", {}, {}}));
+  exchange();
+  const auto spec = registry::encode(registry::singleton_spec{"new", {}, {}});
+  a.send_one_way("2", spec);
+  a.save();
+  const auto sent = std::get<outbox::message_try>(a.next_try().what);
+  CHECK(sent.spec.view() == spec);
+  CHECK(sent.content.messages.size() == 1);
+  CHECK(sent.content.answered.empty());
+}
+
+TEST_CASE_FIXTURE(warm_world, "C19: the first failure to tidy up is shown to nobody") {
+  a.send_one_way("1");
+  exchange();
+  now_ms += session::tidy_delay_ms;
+  fail_try(false);
+  CHECK(a.saved_messages().begin()->second.error.empty());
+  now_ms += 1000;
+  fail_try(false);
+  CHECK(a.saved_messages().begin()->second.error == "no host");
+  idle_for(100);
+  CHECK(is_tidy());
+}
+
+TEST_CASE_FIXTURE(warm_world, "C19: a clock that is set back does not prolong the rest") {
+  a.send_one_way("1");
+  exchange();
+  now_ms -= 3'600'000;
+  pass(0);
+  idle_for(session::tidy_delay_ms);
+  CHECK_FALSE(stored("b").extended);
+}
+
+TEST_CASE_FIXTURE(warm_world, "C19: a clock that jumps ahead leaves no warning") {
+  a.send_one_way("1");
+  exchange();
+  now_ms += 3'600'000;
+  exchange();
+  CHECK(is_tidy());
+}
+
+TEST_CASE_FIXTURE(warm_world, "C19: a save gets no room beyond the quota for carrying a mark") {
+  CHECK(a.put("ballast", 50'000).why.empty());
+  a.send_one_way("1");
+  exchange();
+  set_quota(used());
+  CHECK(a.put("more", 1000).why.empty());
+  a.save();
+  CHECK(a.refusals == 1);
 }
 
 } // namespace stuck_messages_test

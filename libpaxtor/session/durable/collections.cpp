@@ -36,9 +36,12 @@ collections::collections(const registry::cell& stored, const durable_settings& s
   alarms_.set({}, alarm_ms_);
 }
 
-void collections::follow(const std::string& name, std::uint64_t save) {
-  alarms_.set(name, due_ms_of(name));
-  outbox_.on_changed(rows_, name, save);
+bool collections::follow(const std::string& name, std::uint64_t save) {
+  if (name.starts_with(outbox_prefix))
+    return outbox_.on_changed(rows_, name, save);
+  if (name.starts_with(registry::map_prefix))
+    alarms_.set(name, due_ms_of(name));
+  return true;
 }
 
 // -- during a turn --------------------------------------------------------------------------------
@@ -252,13 +255,14 @@ bool collections::on_reply(std::uint64_t now_ms, const std::string& lane,
   const auto run_with_room = [&](const outgoing_message& message, const blob& answer) {
     auto failure = with_room_of_message(message.body.size() + share_of_message_row,
                                         [&] { return run(message, answer); });
-    credit_ += failure ? 0 : share_of_message_row;
+    // Without a handler nothing grows, and the save that carries the mark must gain nothing by it.
+    if (!message.answer_handler.empty() || canary("MARK_GIVES_CREDIT")) {
+      credit_ += failure ? 0 : share_of_message_row;
+      unrequested_save_ = progress_.next;
+    }
     return failure;
   };
-  const bool is_complete = outbox_.on_reply(rows_, now_ms, lane, reply, run_with_room);
-  if (!reply.answers.empty())
-    unrequested_save_ = progress_.next;
-  return is_complete;
+  return outbox_.on_reply(rows_, now_ms, lane, reply, run_with_room);
 }
 
 delivery_reply collections::receive(std::uint64_t now_ms, const delivery& arrived,
@@ -303,11 +307,11 @@ bool collections::on_started(std::uint64_t now_ms, bool has_alarm_handler) {
 
 bool collections::end_turn() {
   is_ringing_ = false;
-  const auto changed = rows_.end_turn();
-  for (const auto& name : changed)
-    follow(name, progress_.next);
+  bool needs_save = false;
+  for (const auto& name : rows_.end_turn())
+    needs_save = follow(name, progress_.next) || needs_save;
   if (!std::exchange(alarm_before_turn_ms_, std::nullopt))
-    return !changed.empty();
+    return needs_save;
   alarms_.set({}, alarm_ms_);
   return true;
 }
@@ -337,8 +341,9 @@ void collections::tick(std::uint64_t now_ms, std::uint64_t ahead_ms) {
 std::uint64_t collections::next_wake_ms() const {
   const auto work_ms = registry::wake_time(
     alarms_.next_run_ms(), registry::wake_time(outbox_.next_try_ms(), outbox_.next_give_up_ms()));
+  const auto tidy_ms = canary("TIDYING_HAS_NO_TIMER") ? 0 : outbox_.tidy_save_ms();
   return registry::wake_time(work_ms != 0 ? std::max(work_ms, pause_.until_ms()) : 0,
-                             outbox_.next_tick_ms());
+                             registry::wake_time(outbox_.next_tick_ms(), tidy_ms));
 }
 
 registry::cell_extension collections::extension() const {

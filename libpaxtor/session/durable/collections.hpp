@@ -98,7 +98,7 @@ public:
   /// Ends the changes of the actor's function, as `end_turn`. If that function has postponed an
   /// alarm that is due, the alarm rings first: otherwise each start would postpone it again.
   [[nodiscard]] bool on_started(std::uint64_t now_ms, bool has_alarm_handler);
-  /// True: the turn has changed something.
+  /// True: the turn has changed something that needs a save.
   [[nodiscard]] bool end_turn();
   void undo_turn();
   [[nodiscard]] registry::cell_parts take_changes() { return rows_.take_changes(); }
@@ -108,6 +108,9 @@ public:
   /// What the value and the receipts count.
   void set_other_bytes(std::size_t bytes) { other_bytes_ = bytes; }
   [[nodiscard]] bool needs_proof() const { return outbox_.needs_proof(); }
+  /// As of the last `tick`: changes that only tidy up still wait for another save (C19).
+  [[nodiscard]] bool awaits_other_save() const { return outbox_.tidy_save_ms() != 0; }
+  void stop_resting() { outbox_.stop_resting(); }
   void tick(std::uint64_t now_ms, std::uint64_t ahead_ms = 0);
   /// When the instance has work. 0: never.
   [[nodiscard]] std::uint64_t next_wake_ms() const;
@@ -124,7 +127,8 @@ private:
   void write_alarm(const std::string& name, std::uint64_t due_ms);
   /// A named alarm that the actor's function has cancelled does not ring, even if it is set again.
   void forget_if_cancelled(const std::string& name);
-  void follow(const std::string& name, std::uint64_t save);
+  /// As outbox::on_changed, for any row.
+  bool follow(const std::string& name, std::uint64_t save);
   /// Runs a handler that may take `bytes` of room, because its message frees them afterwards.
   template <class Handler>
   auto with_room_of_message(std::size_t bytes, const Handler& handler);

@@ -60,8 +60,13 @@ struct delivery_reply {
   std::string problem{};
   /// Not 0: the delivery may be an old copy. The sender must save, and then send it again.
   std::uint64_t challenge = 0;
+  /// C19: the receiver may soon sleep or lack room, so it wants to forget these answers at once.
+  /// A host of 0.3.0 neither sets nor reads it.
+  bool is_in_a_hurry = false;
 
-  void fields(auto& archive) { archive(answers, problem, challenge); }
+  void fields(auto& archive) {
+    archive(answers, problem, challenge, unless_default{is_in_a_hurry});
+  }
 };
 
 } // namespace paxtor::session

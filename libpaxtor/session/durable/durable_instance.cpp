@@ -190,7 +190,8 @@ std::uint64_t durable_instance::next_wake_ms() const {
 void durable_instance::tick(std::uint64_t now_ms) {
   end_turn();
   rows_.tick(now_ms, ahead_ms_);
-  if (!closing_ && (rows_.table().has_changes() || extension() != saved_extension_))
+  const bool can_wait = rows_.awaits_other_save() && !rows_.table().has_hidden() && !is_save_full();
+  if (!closing_ && !can_wait && (rows_.table().has_changes() || extension() != saved_extension_))
     gate_.on_change();
   if (tidy_ms_ == 0 || now_ms - ahead_ms_ < tidy_ms_)
     return;
@@ -313,6 +314,12 @@ void durable_instance::close() {
   // Otherwise the receipts that are forgotten would stay in the cell until they expire.
   if (receipts_.has_changes())
     gate_.on_change();
+  // Otherwise the cluster would start the singleton again, only to tidy up.
+  if (canary("CLOSING_LEAVES_MESSAGES_RESTING"))
+    return;
+  if (rows_.awaits_other_save())
+    gate_.on_change();
+  rows_.stop_resting();
 }
 
 } // namespace paxtor::session

@@ -119,7 +119,7 @@ public:
 
   // -- saves (C3) ---------------------------------------------------------------------------------
   [[nodiscard]] bool wants_save() const { return gate_.wants_save(); }
-  /// No change is unsaved, so no reply waits.
+  /// No change needs a save, so no reply waits.
   [[nodiscard]] bool is_saved() const { return gate_.settled(); }
   [[nodiscard]] save_progress progress() const {
     return {gate_.next_save(), gate_.last_saved(), version_};
@@ -147,7 +147,7 @@ public:
   [[nodiscard]] static errc code_for_callers(errc code);
 
   // -- the end ------------------------------------------------------------------------------------
-  /// From now on it wants no wake-up and no save for the upkeep of its rows.
+  /// It tidies up its messages now, and wants no other wake-up or save for the upkeep of its rows.
   void close();
   [[nodiscard]] bool closing() const { return closing_; }
 

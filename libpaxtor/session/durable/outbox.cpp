@@ -17,11 +17,11 @@ std::pair<std::string, blob> outbox::make_row(outgoing_message message) {
   return {name_of_message(last_number_), content_of_message(message)};
 }
 
-void outbox::on_changed(const row_table& rows, const std::string& name, std::uint64_t save) {
+bool outbox::on_changed(const row_table& rows, const std::string& name, std::uint64_t save) {
   auto message = read_message(rows, name);
   auto found = entries_.find(name);
   if (found == entries_.end() && !message)
-    return;
+    return true;
   if (found == entries_.end()) {
     std::uint64_t number = 0;
     std::from_chars(name.data() + outbox_prefix.size(), name.data() + name.size(), number, 16);
@@ -32,6 +32,7 @@ void outbox::on_changed(const row_table& rows, const std::string& name, std::uin
     unlink(name, found->second);
   }
   auto& known = found->second;
+  const bool needs_save = !std::exchange(known.change_can_wait, false);
   const auto lane_name = lane_of(message ? *message : known.message, name);
   if (message) {
     known.message = std::move(*message);
@@ -45,24 +46,26 @@ void outbox::on_changed(const row_table& rows, const std::string& name, std::uin
     entries_.erase(found);
   }
   schedule(lane_name);
+  return needs_save;
 }
 
 void outbox::link(const std::string& name, entry& known) {
   const auto& message = known.message;
   auto& into = lanes_.try_emplace(lane_of(message, name), lane{message.is_job()}).first->second;
-  (message.is_waiting() ? into.waiting : into.settling).insert(name);
+  into.names_like(known).insert(name);
   plan_give_up(name, known);
 }
 
 void outbox::unlink(const std::string& name, entry& known) {
-  auto& from = lanes_.at(lane_of(known.message, name));
-  (known.message.is_waiting() ? from.waiting : from.settling).erase(name);
+  lanes_.at(lane_of(known.message, name)).names_like(known).erase(name);
   if (known.due_ms != 0)
     (known.message.is_waiting() ? deadlines_ : withdrawn_).erase({known.due_ms, name});
   known.due_ms = 0;
 }
 
 void outbox::on_progress(const save_progress& progress) {
+  if (progress.next != progress_.next)
+    tidy_save_ms_ = 0;
   if (std::exchange(progress_, progress).committed != progress.committed)
     for (const auto& lane_name : std::exchange(lanes_awaiting_save_, {}))
       schedule(lane_name);
@@ -72,13 +75,22 @@ void outbox::schedule(const std::string& lane_name) {
   const auto found = lanes_.find(lane_name);
   if (found == lanes_.end() || !found->second.sent.empty())
     return;
-  auto& ready = queue_of(found->second).ready;
-  if (found->second.empty()) {
-    ready.erase({found->second.retry_ms(), lane_name});
+  auto& known = found->second;
+  auto& ready = queue_of(known).ready;
+  const auto ready_ms = known.empty() ? 0 : known.retry_ms();
+  if (known.ready_ms != 0 && known.ready_ms != ready_ms)
+    ready.erase({known.ready_ms, lane_name});
+  if (ready_ms == 0)
     lanes_.erase(found);
-  } else {
-    ready.emplace(found->second.retry_ms(), lane_name);
-  }
+  else if (std::exchange(known.ready_ms, ready_ms) != ready_ms)
+    ready.emplace(ready_ms, lane_name);
+}
+
+void outbox::reorder_lanes() {
+  // None of these is empty, so none is erased.
+  for (const auto& [lane_name, known] : lanes_)
+    if (known.ready_ms != 0)
+      schedule(lane_name);
 }
 
 // -- tries ----------------------------------------------------------------------------------------
@@ -122,10 +134,8 @@ delivery outbox::fill_delivery(lane& known) {
          !message.is_waiting()});
     return true;
   };
-  for (const auto* names : {&known.settling, &known.waiting})
-    for (const auto& name : *names)
-      if (!add(name))
-        return next;
+  (void)(std::ranges::all_of(known.settling, add) && std::ranges::all_of(known.waiting, add));
+  add_resting(known, next);
   return next;
 }
 
@@ -153,6 +163,7 @@ auto outbox::take_try(std::uint64_t now_ms, bool with_jobs) -> std::optional<att
     while (is_due(next_try_ms(*queue)) && (with_jobs || queue != &jobs_)) {
       const auto lane_name = queue->ready.extract(queue->ready.begin()).value().second;
       auto& known = lanes_.at(lane_name);
+      known.ready_ms = 0;
       if (known.is_job && known.waiting.empty() && !known.job_has_run
           && !canary("WITHDRAWN_JOB_BEGINS"))
         continue;
@@ -175,7 +186,7 @@ bool outbox::on_reply(row_table& rows, std::uint64_t now_ms, const std::string& 
   std::string unanswered;
   for (const auto& [name, was_answered] : known.sent) {
     if (was_answered) {
-      rows.erase(name);
+      erase_forgotten(rows, now_ms, known, name);
       continue;
     }
     if (answer == reply.answers.end()) {
@@ -187,16 +198,17 @@ bool outbox::on_reply(row_table& rows, std::uint64_t now_ms, const std::string& 
     // Its sender has had the outcome, and must get no second one.
     if (found == entries_.end() || (found->second.message.answered && !canary("TWO_OUTCOMES")))
       continue;
+    // A copy: the handler of the answer before may have cancelled it, and `run` ends that turn.
     const auto message = found->second.message;
     if (const auto why = run(message, bytes)) {
       close_try(now_ms, lane_name, why->text, std::string{name});
       return false;
     }
     known.pause.on_success(now_ms);
-    if (message.is_job())
+    if (known.is_job)
       rows.erase(name);
     else
-      rows.put(name, content_of_message(as_answered(message, now_ms)));
+      mark_answered(rows, now_ms, known, name, bytes, reply.is_in_a_hurry);
   }
   if (reply.challenge != 0) {
     known.challenge = reply.challenge;
@@ -261,8 +273,9 @@ void outbox::retry_now(std::uint64_t now_ms, const std::string& name) {
   plan_give_up(name, found->second);
   const auto lane_name = lane_of(found->second.message, name);
   auto& known = lanes_.at(lane_name);
-  queue_of(known).ready.erase({known.retry_ms(), lane_name});
   known.pause.on_success(now_ms);
+  known.tidy_ms = 0;
+  tidy_save_ms_ = std::min(tidy_save_ms_, now_ms);
   closed_at_ms_ = std::max(closed_at_ms_, now_ms);
   schedule(lane_name);
 }
@@ -271,13 +284,12 @@ void outbox::follow_clock(std::uint64_t now_ms) {
   if (now_ms >= closed_at_ms_ || canary("LANE_PAUSE_KEEPS_OLD_CLOCK"))
     return;
   closed_at_ms_ = now_ms;
+  tidy_save_ms_ = std::min(tidy_save_ms_, now_ms + limits_.tidies_after_ms);
   for (auto& [lane_name, known] : lanes_) {
-    auto& ready = queue_of(known).ready;
-    const bool was_ready = ready.erase({known.retry_ms(), lane_name}) != 0;
     known.pause.follow_clock(now_ms);
-    if (was_ready)
-      ready.emplace(known.retry_ms(), lane_name);
+    known.tidy_ms = std::min(known.tidy_ms, now_ms + limits_.tidies_after_ms);
   }
+  reorder_lanes();
   for (const auto& [due_ms, name] : std::set{withdrawn_}) {
     auto& known = entries_.at(name);
     known.pause.follow_clock(now_ms);
@@ -294,8 +306,9 @@ void outbox::note_error(std::uint64_t now_ms, const std::string& name, const bac
   if (found == entries_.end())
     return;
   const auto& message = found->second.message;
+  const auto first_try_ms = message.queued_ms + (found->second.rests ? limits_.tidies_after_ms : 0);
   // Each costs a save, and most errors pass within moments.
-  if (message.error.empty() ? now_ms >= message.queued_ms + limits_.saves_error_after_ms
+  if (message.error.empty() ? now_ms >= first_try_ms + limits_.saves_error_after_ms
                             : pause.length_ms() >= limits_.saves_error_after_ms)
     unsaved_errors_[name] = registry::brief(why);
 }
@@ -338,6 +351,8 @@ std::string outbox::describe_oldest(std::uint64_t now_ms) const {
 
 void outbox::tick(std::uint64_t now_ms, std::uint64_t ahead_ms) {
   follow_clock(now_ms);
+  if (tidy_save_ms_ <= now_ms)
+    tidy_save_ms_ = 0;
   const bool is_stuck =
     !entries_.empty()
     && now_ms >= entries_.begin()->second.message.queued_ms + limits_.stuck_after_ms;

@@ -23,6 +23,11 @@
 
 namespace paxtor::session {
 
+/// C19: so long a step that only tidies up waits for a save or a delivery that can carry it.
+inline constexpr std::uint64_t tidy_delay_ms = 2000;
+/// A message that is larger, together with its answer, frees its room at once.
+inline constexpr std::size_t max_resting_bytes = std::size_t{4} << 10U;
+
 struct outbox_limits {
   /// Of one delivery, which has one message at least.
   std::size_t delivery_messages = 256;
@@ -40,6 +45,7 @@ struct outbox_limits {
   std::uint64_t withdrawal_ms = 5000;
   /// A message's error is saved once it is this old, and changes at most this often.
   std::uint64_t saves_error_after_ms = 1000;
+  std::uint64_t tidies_after_ms = tidy_delay_ms;
 };
 
 /// How far an instance's saves have come. The numbers are those of reply_gate.
@@ -59,6 +65,10 @@ struct save_progress {
 /// **Giving up (C17).** A deadline, a cancel or an operator *withdraws* a message. If no try can
 /// have reached its receiver, it has not run. Otherwise it goes ahead of its lane, and the receiver
 /// either has its answer or promises never to run it. Without that word, the outcome is unknown.
+///
+/// **Tidying up (C19).** A message whose first try was answered *rests*: its lane's next delivery
+/// tells the receiver to forget it, and any next save has the changes of its row. Timers do what is
+/// left.
 class outbox {
 public:
   /// These are as in `outgoing_message`.
@@ -101,8 +111,8 @@ public:
   /// Returns the name and content of the row for a new message.
   [[nodiscard]] std::pair<std::string, blob> make_row(outgoing_message message);
   /// Call it for each row at the start, with a `save` of 0, and for each that a turn has changed.
-  /// `save` has the row.
-  void on_changed(const row_table& rows, const std::string& name, std::uint64_t save);
+  /// `save` has the row. Returns false if the change is no reason to take that save.
+  bool on_changed(const row_table& rows, const std::string& name, std::uint64_t save);
   void on_progress(const save_progress& progress);
 
   /// When `take_try` has work. 0: not before the next save or reply.
@@ -140,6 +150,12 @@ public:
   void give_up_next(row_table& rows, std::uint64_t now_ms, const give_up_calls& calls);
   [[nodiscard]] bool has_withdrawn() const { return !withdrawn_.empty(); }
 
+  // -- outbox_tidying.cpp -------------------------------------------------------------------------
+  /// Changes that only tidy up wait for another save until a `tick` at this time. 0: none waits.
+  [[nodiscard]] std::uint64_t tidy_save_ms() const { return tidy_save_ms_; }
+  /// No message rests from now on.
+  void stop_resting();
+
   /// Brings the next three up to date. The host's clock is `ahead_ms` ahead of the cluster's.
   void tick(std::uint64_t now_ms, std::uint64_t ahead_ms);
   [[nodiscard]] std::uint64_t next_tick_ms() const { return next_tick_ms_; }
@@ -161,6 +177,10 @@ private:
     back_off pause{};
     /// Its place in `deadlines_` or `withdrawn_`. 0: it has none.
     std::uint64_t due_ms = 0;
+    /// It is among its lane's `resting` once it is answered.
+    bool rests = false;
+    /// Its change in the present turn only tidies up.
+    bool change_can_wait = false;
   };
 
   /// A row in a try. It may change or go while the try is under way.
@@ -172,9 +192,14 @@ private:
 
   struct lane {
     bool is_job = false;
-    /// The names of its rows: those that are answered or withdrawn, and the others.
+    /// The names of its rows. The first have those that are answered or withdrawn, and do not rest.
     std::set<std::string> settling{};
     std::set<std::string> waiting{};
+    std::set<std::string> resting{};
+    /// Those that rest get a try of their own at this time.
+    std::uint64_t tidy_ms = 0;
+    /// Its place in its queue. 0: it has none.
+    std::uint64_t ready_ms = 0;
     /// Those of the try that is under way. Empty: there is none.
     std::vector<sent_row> sent{};
     back_off pause{};
@@ -187,20 +212,24 @@ private:
     /// back, to run after those behind it.
     std::uint64_t erasing_save = 0;
 
-    [[nodiscard]] bool empty() const { return settling.empty() && waiting.empty(); }
+    [[nodiscard]] bool only_rests() const { return settling.empty() && waiting.empty(); }
+    [[nodiscard]] bool empty() const { return only_rests() && resting.empty(); }
+    [[nodiscard]] std::set<std::string>& names_like(const entry& row) {
+      return row.message.is_waiting() ? waiting : row.rests ? resting : settling;
+    }
     /// REQUIRES: not empty.
     [[nodiscard]] const std::string& first() const {
-      return *(settling.empty() ? waiting : settling).begin();
+      return *(only_rests() ? resting : settling.empty() ? waiting : settling).begin();
     }
     /// Never 0, which stands for no time.
     [[nodiscard]] std::uint64_t retry_ms() const {
-      return std::max<std::uint64_t>(pause.until_ms(), 1);
+      return std::max<std::uint64_t>({pause.until_ms(), only_rests() ? tidy_ms : 0, 1});
     }
   };
 
   /// Slow jobs must not hold up messages, so each kind of lane has one of these.
   struct lane_queue {
-    /// The lanes that may have something to send, by `retry_ms`.
+    /// The lanes that may have something to send, by `ready_ms`.
     std::set<std::pair<std::uint64_t, std::string>> ready;
     std::size_t open = 0;
   };
@@ -225,11 +254,24 @@ private:
                                            const std::string& name) {
     return message.is_job() ? ' ' + name : message.receiver;
   }
-  /// Puts it into its queue, or erases it if it is empty, unless a try is under way.
+  /// Gives it its place in its queue, or erases it if it is empty, unless a try is under way.
   void schedule(const std::string& lane_name);
+  /// Schedules those that have a place in their queue.
+  void reorder_lanes();
   /// As back_off::follow_clock, for all lanes.
   void follow_clock(std::uint64_t now_ms);
   [[nodiscard]] std::string describe_oldest(std::uint64_t now_ms) const;
+
+  // outbox_tidying.cpp
+  /// Adds the lane's resting messages to a delivery that has all else.
+  void add_resting(lane& known, delivery& next);
+  /// The handler of this answer has succeeded.
+  void mark_answered(row_table& rows, std::uint64_t now_ms, lane& known, const std::string& name,
+                     const blob& answer, bool is_in_a_hurry);
+  /// Its receiver has forgotten it.
+  void erase_forgotten(row_table& rows, std::uint64_t now_ms, const lane& known,
+                       const std::string& name);
+  void let_change_wait(std::uint64_t now_ms, entry& row);
 
   std::uint64_t nonce_;
   outbox_limits limits_;
@@ -248,6 +290,8 @@ private:
   std::map<std::string, std::string> unsaved_errors_;
   /// No pause has begun later.
   std::uint64_t closed_at_ms_ = 0;
+  std::uint64_t tidy_save_ms_ = 0;
+  bool lets_messages_rest_ = true;
   std::uint64_t next_tick_ms_ = 0;
   std::uint64_t wake_ms_ = 0;
   std::string stuck_;

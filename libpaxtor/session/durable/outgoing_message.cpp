@@ -6,9 +6,9 @@
 namespace paxtor::session {
 
 std::string sixteen_hex_digits(std::uint64_t number) {
-  std::string digits;
-  for (unsigned shift = 64; shift > 0; shift -= 4)
-    digits += "0123456789abcdef"[(number >> (shift - 4)) & 15U];
+  std::string digits(16, '0');
+  for (auto next = digits.rbegin(); number != 0; number >>= 4U)
+    *next++ = "0123456789abcdef"[number & 15U];
   return digits;
 }
 

@@ -11,7 +11,7 @@ namespace paxtor::session {
 namespace {
 
 /// As `prefix_of_map`. Empty if the row belongs to no map.
-std::string map_of_row(const std::string& name) {
+std::string_view map_of_row(std::string_view name) {
   return name.starts_with(registry::map_prefix) ? name.substr(0, name.find('\0') + 1) : "";
 }
 
@@ -66,7 +66,8 @@ auto row_table::take_slot(const std::string& name) -> slot {
   if (auto live = live_.extract(name)) {
     bytes_ -= live.mapped().bytes;
     taken.live = std::move(live.mapped());
-    if (const auto counted = counts_.find(map_of_row(name)); --counted->second == 0)
+    if (const auto counted = counts_.find(map_of_row(name));
+        counted != counts_.end() && --counted->second == 0)
       counts_.erase(counted);
   } else if (const auto hidden = hidden_.extract(name)) {
     bytes_ -= taken.hidden_bytes = hidden.mapped();
@@ -82,7 +83,8 @@ auto row_table::take_slot(const std::string& name) -> slot {
 void row_table::put_slot(const std::string& name, slot next) {
   if (next.live) {
     bytes_ += next.live->bytes;
-    ++counts_[map_of_row(name)];
+    if (const auto map = map_of_row(name); !map.empty())
+      ++counts_[std::string{map}];
     live_.emplace_hint(live_.end(), name, std::move(*next.live));
   } else if (next.hidden_bytes != 0) {
     bytes_ += next.hidden_bytes;

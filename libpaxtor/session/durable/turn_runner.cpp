@@ -18,6 +18,9 @@ constexpr int max_give_ups_in_a_row = 256;
 /// So long an instance that closes goes on sending.
 constexpr std::chrono::milliseconds last_sends{200};
 
+/// With less room, a receiver wants to forget its answers at once.
+constexpr std::size_t room_for_answers = registry::max_singleton_bytes / 8;
+
 constexpr const char* too_many_saves = "too many of its saves are waiting";
 
 /// True for the turns that are undone after any failure, also if the type is not transactional.
@@ -269,12 +272,15 @@ void turn_runner::release(const std::vector<reply_id>& replies) {
 // -- the ways in ----------------------------------------------------------------------------------
 
 void turn_runner::on_started(bool has_alarm_handler) {
-  instance_.on_started(read_clocks(), has_alarm_handler);
+  const auto now_ms = read_clocks();
+  may_be_guest_until_ms_ = now_ms + instance_.settings().messages.tidies_after_ms;
+  instance_.on_started(now_ms, has_alarm_handler);
 }
 
 call_result turn_runner::on_call(const incoming_call& call, const call_handler& handler) {
   if (const auto refusal = refusal_of(call.cause))
     return {*refusal};
+  may_be_guest_until_ms_ = 0;
   const auto now_ms = call.key ? read_clocks() : 0;
   if (call.key)
     if (auto known = recognise(call, now_ms))
@@ -304,9 +310,11 @@ call_result turn_runner::on_call(const incoming_call& call, const call_handler& 
 delivery_result turn_runner::on_delivery(const delivery& arrived) {
   if (const auto refusal = refusal_of(turn_cause::durable_message))
     return {*refusal};
-  auto reply = rows().receive(read_clocks(), arrived, [this](const delivery::message& message) {
-    return run_message(message);
-  });
+  const auto now_ms = read_clocks();
+  auto reply = rows().receive(
+    now_ms, arrived, [this](const delivery::message& message) { return run_message(message); });
+  reply.is_in_a_hurry = (now_ms < may_be_guest_until_ms_ || rows().room() < room_for_answers)
+                        && !canary("RECEIVER_NEVER_HURRIES");
   hold_actions();
   if (has_failed())
     return {call_refusal::closing};

@@ -160,6 +160,8 @@ private:
   /// The value, if it was encoded after its last edit.
   std::optional<blob> encoded_;
   std::uint64_t level_ = 0;
+  /// Until then it may have been started only for a message, and be passivated at once (C18).
+  std::uint64_t may_be_guest_until_ms_ = 0;
   bool uses_rows_ = instance_.is_extended();
   /// Actions whose turn has not reached the gate yet, and those that wait in it.
   std::vector<reply_id> new_actions_;
