@@ -124,6 +124,7 @@ bool join_progress::refused(caf::error why) {
 bool join_progress::name_taken(std::string detail, std::chrono::milliseconds free_within) {
   std::lock_guard guard{mutex_};
   name_free_within_ = free_within;
+  changed_.notify_all();
   return std::exchange(taken_, std::move(detail)) != taken_;
 }
 
@@ -161,6 +162,16 @@ auto join_progress::wait(std::chrono::milliseconds timeout) -> outcome {
   if (joined_)
     return outcome::joined;
   return refused_ || left_ ? outcome::refused : outcome::timed_out;
+}
+
+auto join_progress::wait_for_name() -> outcome {
+  {
+    std::unique_lock guard{mutex_};
+    changed_.wait_for(guard, name_free_within_, [this] {
+      return joined_ || refused_ || left_ || name_free_within_.count() == 0;
+    });
+  }
+  return wait({});
 }
 
 bool join_progress::wait_left(std::chrono::milliseconds timeout) {

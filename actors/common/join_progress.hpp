@@ -52,6 +52,8 @@ public:
   void ended();
 
   [[nodiscard]] outcome wait(std::chrono::milliseconds timeout);
+  /// S10: waits for `name_free_within`, unless the name's holder turns out to be running.
+  [[nodiscard]] outcome wait_for_name();
   [[nodiscard]] bool wait_left(std::chrono::milliseconds timeout);
   [[nodiscard]] bool wait_ended(std::chrono::milliseconds timeout);
   /// It has left, and the cluster has heard of every end.

@@ -191,7 +191,7 @@ void once_relay::on_reply(caf::mailbox_element& element, net::executor* context)
   const auto done = std::move(calls_.extract(found).mapped());
   guard.unlock();
   send_hint(done.target, std::move(hint), context);
-  // A reply in a batch has no sender. What the caller sends to its handle reaches the singleton too.
+  // A reply in a batch has no sender. The caller's handle reaches the singleton too.
   if (!element.sender && !error)
     element.sender = done.target;
   if (std::holds_alternative<session::once_caller::report_unknown>(step))

@@ -19,7 +19,6 @@
 #include "actors/singleton/specs.hpp"
 #include "libpaxtor/base/canary.hpp"
 #include "libpaxtor/base/digest.hpp"
-#include "libpaxtor/session/join/name_wait.hpp"
 #include "libpaxtor/storage/damaged_store.hpp"
 #include "libpaxtor/storage/memory_store.hpp"
 #include "libpaxtor/storage/sqlite_store.hpp"
@@ -137,11 +136,7 @@ caf::expected<std::shared_ptr<node>> node::join(caf::actor_system& sys, const pl
       how == outcome::timed_out && extra.count() > 0) {
     result->log_.info("waiting beyond the join timeout until the old session of this name expires",
                       {{"at_most_ms", extra.count()}});
-    // Each refusal may show that the holder lives.
-    const auto step = std::chrono::ceil<std::chrono::milliseconds>(session::name_wait::ask_every);
-    for (auto rest = extra; how == outcome::timed_out && rest.count() > 0;
-         rest = std::min(rest - step, result->progress_->name_free_within()))
-      how = wait(std::min(rest, step));
+    how = result->progress_->wait_for_name();
   }
   if (how == outcome::joined) {
     if (result->data_)

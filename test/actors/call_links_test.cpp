@@ -1,4 +1,4 @@
-// R15: calls between two nodes that are linked. The test plays the relay, the host and the instance.
+// R15: calls between two linked nodes. The test plays the relay, the host and the instance.
 
 #include <atomic>
 #include <cstdint>

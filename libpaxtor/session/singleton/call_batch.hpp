@@ -9,10 +9,10 @@
 #include <chrono>
 #include <cstddef>
 #include <cstdint>
+#include <map>
 #include <optional>
 #include <string>
 #include <string_view>
-#include <unordered_map>
 #include <utility>
 #include <vector>
 
@@ -73,7 +73,7 @@ private:
 
   std::vector<std::string> batches_;
   /// By their instance.
-  std::unordered_map<std::uint64_t, std::vector<std::string>> hints_;
+  std::map<std::uint64_t, std::vector<std::string>> hints_;
 };
 
 } // namespace paxtor::session

@@ -1,14 +1,21 @@
 #pragma once
 
 #include <cstddef>
+#include <iterator>
 #include <list>
 #include <optional>
 #include <utility>
 
-#include "libpaxtor/base/canary.hpp"
 #include "libpaxtor/base/check.hpp"
 
 namespace paxtor::session {
+
+/// The rules of `waiting_messages`, for any type of message.
+struct loan_rules {
+  [[nodiscard]] static bool may_pass(bool has_loan);
+  /// Where a returned message stands among so many that wait.
+  [[nodiscard]] static std::size_t place_of_returned(std::size_t waiting);
+};
 
 /// The messages that wait in a handle until it is connected, in their order (I32).
 ///
@@ -26,7 +33,7 @@ public:
   void push(Message message) { waiting_.push_back(std::move(message)); }
 
   /// False while a loan is open.
-  [[nodiscard]] bool may_pass() const { return !lent_ || canary("MESSAGES_OVERTAKE_LOAN"); }
+  [[nodiscard]] bool may_pass() const { return loan_rules::may_pass(lent_.has_value()); }
   /// The next to be passed on or lent. Null: there is none, or a loan is open.
   [[nodiscard]] const Message* first() const {
     return may_pass() && !waiting_.empty() ? &waiting_.front() : nullptr;
@@ -62,8 +69,8 @@ public:
   }
   /// No instance has seen it, and none will.
   void on_returned() {
-    waiting_.insert(canary("RETURNED_CALL_GOES_LAST") ? waiting_.end() : waiting_.begin(),
-                    on_taken());
+    const auto place = static_cast<std::ptrdiff_t>(loan_rules::place_of_returned(waiting_.size()));
+    waiting_.insert(std::next(waiting_.begin(), place), on_taken());
   }
 
 private:

@@ -23,7 +23,7 @@ BEGIN {
          "session/wire/lease_options session/join/join_messages session/voter/voter_news " \
          "session/voter/cell_jobs registry/cell_store " \
          "registry/cell registry/commands registry/effects registry/interface_codes registry/level registry/reports " \
-         "registry/stuck_text "
+         "registry/key_prefix registry/stuck_text "
   drives["acceptor_actor"] = " paxos/acceptor "
   drives["proposer_actor"] = " session/voter/leader_side "
   drives["learner_actor"] = " session/voter/applier "
@@ -37,7 +37,8 @@ BEGIN {
   drives["answers"] = " session/client/agent session/durable/feed_changes "
   drives["call"] = " session/client/agent session/node/feed_followers "
   drives["feed_relay"] = " session/durable/feed_changes "
-  drives["host_links"] = drives["proxy_state"] = " session/singleton/name_resolver "
+  drives["host_links"] = " session/singleton/name_resolver "
+  drives["proxy_state"] = " session/singleton/name_resolver session/singleton/waiting_messages "
   drives["host_actor"] = " session/singleton/host "
   drives["durable_core"] = " session/durable/turn_runner session/durable/unknown_data "
   drives["once_relay"] = " session/durable/once_caller session/durable/drawn_keys "

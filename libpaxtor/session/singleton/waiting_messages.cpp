@@ -1,0 +1,15 @@
+#include "libpaxtor/session/singleton/waiting_messages.hpp"
+
+#include "libpaxtor/base/canary.hpp"
+
+namespace paxtor::session {
+
+bool loan_rules::may_pass(bool has_loan) {
+  return !has_loan || canary("MESSAGES_OVERTAKE_LOAN");
+}
+
+std::size_t loan_rules::place_of_returned(std::size_t waiting) {
+  return canary("RETURNED_CALL_GOES_LAST") ? waiting : 0;
+}
+
+} // namespace paxtor::session
