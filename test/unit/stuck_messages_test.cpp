@@ -900,7 +900,8 @@ TEST_CASE_FIXTURE(warm_world, "C19: a message that has failed goes at once") {
 TEST_CASE_FIXTURE(warm_world, "C19: an operator's order ends the rest") {
   a.send_one_way("1");
   exchange();
-  CHECK(a.order(message_order::kind::drop, "") == 1);
+  // It has run, so the operator must not hear that it was dropped.
+  CHECK(a.order(message_order::kind::drop, "") == 0);
   exchange();
   CHECK(a.value == "a ");
   CHECK_FALSE(stored("b").extended);
@@ -943,7 +944,8 @@ TEST_CASE_FIXTURE(warm_world, "C19: a clock that is set back does not prolong th
 TEST_CASE_FIXTURE(warm_world, "C19: a clock that jumps ahead leaves no warning") {
   a.send_one_way("1");
   exchange();
-  now_ms += 3'600'000;
+  pass(3'600'000);
+  CHECK(query(registry::query_counts{}).stuck_outboxes == 0);
   exchange();
   CHECK(is_tidy());
 }

@@ -243,6 +243,9 @@ bool collections::obey(std::uint64_t now_ms, const message_order& order, const s
   if (!message || (message->id != order.ids.at(name) && !canary("ORDER_HITS_ANY_MESSAGE")))
     return false;
   outbox_.retry_now(now_ms, name);
+  // C19: the operator has seen it as waiting only because its mark was not saved yet.
+  if (order.action == message_order::kind::drop && message->answered && message->error.empty())
+    return false;
   if (const auto changed = after_order(order, std::move(*message)))
     rewrite([&] { rows_.put(name, content_of_message(*changed)); });
   else

@@ -353,9 +353,15 @@ void outbox::tick(std::uint64_t now_ms, std::uint64_t ahead_ms) {
   follow_clock(now_ms);
   if (tidy_save_ms_ <= now_ms)
     tidy_save_ms_ = 0;
-  const bool is_stuck =
-    !entries_.empty()
-    && now_ms >= entries_.begin()->second.message.queued_ms + limits_.stuck_after_ms;
+  // C19: after a jump of the clock, a message can be old before its receiver is asked to forget it.
+  const auto only_rests = [this](const std::string& name, const entry& row) {
+    const auto& known = lanes_.at(lane_of(row.message, name));
+    return row.rests && known.sent.empty() && known.last_error.empty();
+  };
+  const auto oldest = entries_.begin();
+  const bool is_stuck = !entries_.empty()
+                        && now_ms >= oldest->second.message.queued_ms + limits_.stuck_after_ms
+                        && !only_rests(oldest->first, oldest->second);
   if (!is_stuck)
     stuck_.clear();
   if (entries_.empty() || canary("MESSAGES_WAKE_NOBODY")) {
