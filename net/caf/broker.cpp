@@ -157,8 +157,8 @@ private:
   void send(const handle& from, const stages& behind, const handle& to, caf::message_id id,
             const caf::message& what) {
     note_progress();
-    if (!canary("MESSAGES_OVERTAKE_CALLS"))
-      calls_.flush();
+    if (to && !canary("MESSAGES_OVERTAKE_CALLS"))
+      calls_.flush_before_message_to(to->node());
     lost_message one{"sent", unknown_type(system(), what), {}, from, to, id};
 #if CAF_VERSION_MAJOR < 1
     // A request that a handle passes on has a stage.

@@ -187,12 +187,15 @@ void call_links::send(call_order::hint& order) {
 
 void call_links::send(call_order::release_hints /*order*/) {
   is_timer_set_ = false;
-  for (auto& [node, to] : links_) {
-    const bool is_listed = to.outgoing.has_batches();
-    to.outgoing.release_hints();
-    if (!is_listed && to.outgoing.has_batches())
-      to_flush_.push_back(&to);
-  }
+  for (auto& [node, to] : links_)
+    release_hints(to);
+}
+
+void call_links::release_hints(link& to) {
+  const bool is_listed = to.outgoing.has_batches();
+  to.outgoing.release_hints();
+  if (!is_listed && to.outgoing.has_batches())
+    to_flush_.push_back(&to);
 }
 
 void call_links::send(call_order::answer& order) {
@@ -246,6 +249,13 @@ std::optional<std::string_view> call_links::write(const caf::message& content, l
   about.types = names_of(sys, content);
   about.refuse(refused_, broker_->context());
   return std::nullopt;
+}
+
+void call_links::flush_before_message_to(const caf::node_id& node) {
+  // It may end an instance, whose last save should erase the receipts.
+  if (const auto to = is_timer_set_ ? links_.find(node) : links_.end(); to != links_.end())
+    release_hints(to->second);
+  flush();
 }
 
 void call_links::flush() {

@@ -48,9 +48,10 @@ public:
   explicit call_links(broker_side& broker) : broker_(&broker) {}
 
   void carry_out(call_order::any& order);
-  /// Sends what has been gathered. Call it before any other message is written, and when the
-  /// mailbox has no more orders.
+  /// Sends what has been gathered. Call it when the mailbox has no more orders.
   void flush();
+  /// The same, and the hints for that node too. Call it before any other message is written.
+  void flush_before_message_to(const caf::node_id& node);
 
   /// REQUIRES: `from` is linked directly. ERRORS: throws if the batch is malformed.
   void receive(const caf::node_id& from, std::string_view batch);
@@ -93,6 +94,7 @@ private:
   void send(call_order::first_call& order);
   void send(call_order::answer& order);
   void add(link& to, const session::call_item& item);
+  void release_hints(link& to);
   /// The result is valid until the next call. nullopt: whoever waits for `about` has got an error.
   [[nodiscard]] std::optional<std::string_view> write(const caf::message& content,
                                                       lost_message about);
