@@ -15,6 +15,10 @@ using namespace std::chrono_literals;
 
 namespace {
 
+process_number process_of(session::peer_id peer) {
+  return static_cast<process_number>(static_cast<std::uint64_t>(peer) & 0xffff'ffffU);
+}
+
 session::peer_id peer_of(process_number node, std::uint64_t link) {
   return session::peer_id{link << 32 | node};
 }
@@ -91,6 +95,8 @@ void singleton_host::receive(process_number from, const letter& what) {
   const auto peer = peer_of(from, what.link);
   if (what.first_call != 0)
     first_calls_.emplace(std::pair{peer, what.message}, what);
+  if (over_)
+    return_first_calls();
   if (what.what == letter::kind::message)
     take_message(from, what);
   else if (what.what == letter::kind::fetch)
@@ -110,6 +116,12 @@ void singleton_host::use(const std::function<void(time_point)>& input) {
       all_.judge.hear(checker_.judge(node_.now(), output));
       carry_out(output);
     }
+  // Only now, because a message may end an instance that later outputs name.
+  while (!taken_calls_.empty()) {
+    const auto [from, call] = std::move(taken_calls_.front());
+    taken_calls_.pop_front();
+    take_message(from, call);
+  }
   arm();
 }
 
@@ -205,11 +217,16 @@ void singleton_host::give_handle(const session::host_output::give_handle& output
        {letter::kind::given, running.name, running.grant, output.question, output.instance});
   if (const auto offered = first_calls_.extract({output.peer, output.question})) {
     const auto& question = offered.mapped();
-    take_message(
-      static_cast<process_number>(static_cast<std::uint64_t>(output.peer) & 0xffff'ffffU),
-      {letter::kind::message, question.name, question.grant, question.first_call, output.instance,
-       question.link, question.call});
+    taken_calls_.emplace_back(process_of(output.peer),
+                              letter{letter::kind::message, question.name, question.grant,
+                                     question.first_call, output.instance, question.link,
+                                     question.call});
   }
+}
+
+void singleton_host::return_first_calls() {
+  for (const auto& [asked, question] : std::exchange(first_calls_, {}))
+    send(asked.first, {letter::kind::not_given, {}, {}, asked.second});
 }
 
 void singleton_host::tell_agent(std::function<void(session::agent&, time_point)> report) {
@@ -222,9 +239,8 @@ void singleton_host::tell_agent(std::function<void(session::agent&, time_point)>
 }
 
 void singleton_host::send(session::peer_id peer, letter what) {
-  const auto number = static_cast<std::uint64_t>(peer);
-  all_.post.send(home_.number(), static_cast<process_number>(number & 0xffff'ffffU),
-                 std::move(what), number >> 32);
+  all_.post.send(home_.number(), process_of(peer), std::move(what),
+                 static_cast<std::uint64_t>(peer) >> 32);
 }
 
 // -- instances ------------------------------------------------------------------------------------
@@ -378,6 +394,9 @@ void singleton_host::process_ended() {
     all_.judge.hear(all_.exclusion.ended(all_.events.now(), "name " + running.name.text(), me(id)));
   states_.process_ended();
   over_ = true;
+  // A process that stays for the last checks keeps its links.
+  if (all_.calm)
+    return_first_calls();
 }
 
 std::string singleton_host::unsettled() const {

@@ -67,6 +67,7 @@ private:
   void tell_agent(std::function<void(session::agent&, time_point)> report) override;
   void loaded(const session::load_result& outcome) override;
   void send(session::peer_id peer, letter what);
+  void return_first_calls();
   void give_handle(const session::host_output::give_handle& output);
 
   void spawn(const registry::start_singleton& order);
@@ -98,6 +99,8 @@ private:
   std::map<local_actor_id, instance> instances_;
   /// R15: the questions with a first call that are not answered yet.
   std::map<std::pair<session::peer_id, std::uint64_t>, letter> first_calls_;
+  /// Those that are on their way to an instance, with their senders.
+  std::deque<std::pair<process_number, letter>> taken_calls_;
   /// The agent's mailbox.
   std::deque<std::function<void(session::agent&, time_point)>> reports_;
   moment wake_at_ = moment::max();
