@@ -133,7 +133,7 @@ TEST_CASE("a type that cannot be written or read: the message is refused, all li
   }();
   auto& far = home == "a" ? x : a;
   auto handle = far.api.name("mouth", "eater");
-  auto& caller = cluster.add("caller", false);
+  auto& caller = cluster.add("caller", true, false);
   caf::scoped_actor asker{*caller.sys};
   REQUIRE(wait<int>(asker->request(caller.api.name("mouth", "eater"), patience, bomb{})).ok());
   const auto links = [&] {

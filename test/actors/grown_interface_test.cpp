@@ -1,5 +1,6 @@
 // I35: a message that an old host lacks fails alone, and the singleton lives on.
 
+#include <chrono>
 #include <memory>
 #include <string>
 
@@ -55,6 +56,15 @@ TEST_CASE("I35: only the messages that a host lacks fail, and new singletons avo
     const auto untyped = caller->cluster().name(caller->name(), "counter");
     CHECK((caller->request<int>(untyped, caf::put_atom_v) == caf::sec::unexpected_message));
     CHECK((caller->request<int>(untyped, caf::get_atom_v) == 3));
+
+    // R15: a first call travels before its node knows the host's interface.
+    const auto unused = caller->cluster().name<new_api>("new " + caller->name(), "counter");
+    caf::scoped_actor self{caller->system()};
+    caller->cluster()
+      .request_retrying(self, unused, std::chrono::seconds{40}, caf::put_atom_v)
+      .receive(
+        [](int) { FAIL("the host lacks it"); },
+        [](const caf::error& why) { CHECK(paxtor::code_of(why) == paxtor::errc::type_mismatch); });
   }
   const auto& fresh = cluster.add_node("n2");
   for (int key = 0; key < 20; ++key)

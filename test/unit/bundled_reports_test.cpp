@@ -93,8 +93,8 @@ struct busy_world : world {
   explicit busy_world(std::size_t names, std::uint64_t level = registry::bundled_reports_level)
       : world(1, {}, {"counter"}) {
     spec.type = "counter";
-    apply(registry::set_level{level, machine.epoch()});
     join_all();
+    apply(registry::set_level{level, machine.epoch()});
     REQUIRE(until([&] { return at(0).level() == level; }));
     for (std::size_t i = 0; i < names; ++i)
       (void)at(0).resolve(now, name(i), spec);
