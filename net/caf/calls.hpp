@@ -88,7 +88,7 @@ struct any {
 
 void send_order(const caf::actor& broker, call_order::any order, executor* context = nullptr);
 
-using first_call_atom = detail::atom<"pxFirstCal">;
+using first_call_atom = detail::atom<"pxOffered">;
 
 /// A first call on the host's node. Unless it is passed on, it is returned when its last copy ends.
 class offered_call {
