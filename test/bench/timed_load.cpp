@@ -68,10 +68,15 @@ double processor_seconds(const std::vector<pid_t>& pids) {
 }
 
 cost_meter::cost_meter(client& node, std::vector<pid_t> processes)
-    : node_(node),
-      processes_(std::move(processes)),
-      first_index_(last_index()),
-      first_seconds_(processor_seconds(processes_)) {}
+    : node_(node), processes_(std::move(processes)), first_index_(last_index()) {
+  // The singletons of the row before may still be ending. A cluster in use never rests.
+  for (int looks = 0; looks < 20; ++looks) {
+    std::this_thread::sleep_for(milliseconds{50});
+    if (const auto before = std::exchange(first_index_, last_index()); before == first_index_)
+      break;
+  }
+  first_seconds_ = processor_seconds(processes_);
+}
 
 void cost_meter::add_to(nlohmann::json& row) const {
   const auto requests = row.value("answered", 0.0);

@@ -35,7 +35,7 @@ private:
   client& node_;
   std::vector<pid_t> processes_;
   std::optional<std::uint64_t> first_index_;
-  double first_seconds_;
+  double first_seconds_ = 0;
 };
 
 /// Returns `samples::summary` of the requests, their rate "per_s", and "error" if one has failed. A
