@@ -2,7 +2,7 @@
 
 # Of what needs CAF, only the files that ask for a canary: the linker takes the first definition.
 foreach(file IN ITEMS actors/node/node actors/node/self_drain actors/client/watchdog net/caf/remote_requests
-                      net/caf/modules net/caf/broker)
+                      net/caf/modules net/caf/broker net/caf/call_links)
   target_sources(paxtor_canary_floors PRIVATE "${PROJECT_SOURCE_DIR}/${file}.cpp")
 endforeach()
 target_link_libraries(paxtor_canary_floors PRIVATE paxtor_actors)
