@@ -947,6 +947,7 @@ TEST_CASE_FIXTURE(warm_world, "C19: a clock that jumps ahead leaves no warning")
   pass(3'600'000);
   CHECK(query(registry::query_counts{}).stuck_outboxes == 0);
   exchange();
+  idle_for(session::tidy_delay_ms);
   CHECK(is_tidy());
 }
 
