@@ -10,6 +10,7 @@
 #include <utility>
 #include <vector>
 
+#include "libpaxtor/session/durable/outbox.hpp"
 #include "test/bench/account.hpp"
 #include "test/bench/bench.hpp"
 #include "test/bench/closed_loop.hpp"
@@ -114,6 +115,8 @@ nlohmann::json bench_transfers(client& node, int callers, milliseconds time,
     row["per_s"] = static_cast<double>(answered) * 1e6 / micros(clock::now() - start);
     row["singletons"] = count;
     cost.add_to(row);
+    // The last steps of these messages would start the erased accounts again, during the next row.
+    std::this_thread::sleep_for(milliseconds{session::tidy_delay_ms + 500});
   });
 }
 
