@@ -136,7 +136,7 @@ struct two_nodes {
   /// Checks that it answers the call with this number.
   [[nodiscard]] caf::mailbox_element_ptr answer(std::uint64_t number) const {
     auto element = in(relay).next();
-    CHECK(element->mid == id_of(number).response_id());
+    REQUIRE(element->mid == id_of(number).response_id());
     return element;
   }
 

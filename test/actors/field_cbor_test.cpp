@@ -476,6 +476,16 @@ TEST_CASE("field cbor: other schemas, and a value that is not read back, are lef
   CHECK((reads(1) && reads(2) && !reads(3)));
   options.upgrade = [](json&, std::uint64_t) {};
   CHECK((!reads(1) && reads(2)));
+  const std::string map = "rows";
+  const auto reads_old_row = [&] {
+    auto of_rows = format_of<part>(options);
+    of_rows.map = &map;
+    return of_rows.decode_directly(bytes, 1, detail::take_from_cbor<part>, &value);
+  };
+  CHECK(reads_old_row());
+  options.upgrade = nullptr;
+  options.upgrade_row = [](const auto&, json&, auto) {};
+  CHECK((!reads_old_row() && reads(1)));
   options.write_schema = 1;
   CHECK(!format_of<part>(options).encode_directly(&value, false).has_value());
 

@@ -799,6 +799,20 @@ TEST_CASE_FIXTURE(warm_world, "C19: a message costs two saves and one delivery, 
   CHECK(a.turns->next_wake_ms() == 0);
 }
 
+TEST_CASE_FIXTURE(warm_world, "C19: later marks do not put off the save of the first") {
+  a.send_one_way("1");
+  a.save();
+  a.send_one_way("2");
+  a.save();
+  finish(a.next_try());
+  now_ms += session::tidy_delay_ms - 1;
+  finish(a.next_try());
+  const auto is_saved = [this] { return a.saved_messages().begin()->second.answered; };
+  CHECK_FALSE(is_saved());
+  idle_for(1);
+  CHECK(is_saved());
+}
+
 TEST_CASE_FIXTURE(warm_world, "C19: an answer with a handler is saved at once") {
   for (int i = 1; i <= 3; ++i) {
     // This handler changes nothing, but may have other effects.
