@@ -110,7 +110,7 @@ std::string show_settings(const singleton_settings& settings) {
     add(true, "label " + printable(name) + "=" + printable(value));
   add(settings.arguments_hash != 0,
       "arguments with hash " + std::to_string(settings.arguments_hash));
-  add(settings.provisional, "provisional until a program uses it");
+  add(settings.provisional, "provisional (the first program that calls it sets its own)");
   return parts.empty() ? "the defaults" : join_text(parts, ", ");
 }
 
