@@ -1,4 +1,5 @@
-// R15: a handle lends its first call to the question for its singleton. The test plays the resolver.
+// R15: a handle lends its first call to the question for its singleton. The test plays the
+// resolver.
 
 #include <cstdint>
 #include <string>
