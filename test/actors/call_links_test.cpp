@@ -110,6 +110,17 @@ struct two_nodes {
     there.system().registry().put(front->id(), front);
   }
 
+  /// The registry of CAF 1.x cannot stop while it holds an actor that never ends.
+  ~two_nodes() {
+    for (const auto* actor : {&host, &instance, &front, &relay, &asker})
+      if (*actor)
+        dynamic_cast<net::passive_actor&>(*(*actor)->get()).cleanup({}, nullptr);
+  }
+  two_nodes(const two_nodes&) = delete;
+  two_nodes& operator=(const two_nodes&) = delete;
+  two_nodes(two_nodes&&) = delete;
+  two_nodes& operator=(two_nodes&&) = delete;
+
   static caf::message_id id_of(std::uint64_t number) {
     return caf::make_message_id(number | net::call_id_mark);
   }
