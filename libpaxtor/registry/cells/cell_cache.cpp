@@ -373,6 +373,17 @@ void cell_cache::scan_parts(index spill, std::string_view prefix, std::string_vi
                   part_row_key(spill, std::max(prefix, from)), with_parts, visit);
 }
 
+bool cell_cache::has_part(const kept_cell& kept, std::string_view prefix) const {
+  const auto first = kept.content.parts.lower_bound(prefix);
+  bool found = first != kept.content.parts.end() && first->first.starts_with(prefix);
+  if (!found)
+    scan_parts(kept.spill, prefix, {}, false, [&found](const cell_row&) {
+      found = true;
+      return false;
+    });
+  return found;
+}
+
 void cell_cache::replace_part(const cell_row& before, index stamp, const blob& bytes) {
   spilled_.replace(before, stamp, bytes, may_merge_, totals_);
   if (bytes.empty() && !may_merge_)

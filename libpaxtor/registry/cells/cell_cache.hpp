@@ -102,6 +102,9 @@ public:
   void scan_parts(index spill, std::string_view prefix, std::string_view from, bool with_parts,
                   const spilled_parts::visitor& visit) const;
   void replace_part(const cell_row& before, index stamp, const blob& bytes);
+  /// Whether the name of a part begins so, in the cell's row or in its spill. REQUIRES: `kept` has
+  /// its parts.
+  [[nodiscard]] bool has_part(const kept_cell& kept, std::string_view prefix) const;
   /// The bytes of the part row with this key. Empty if it is erased.
   [[nodiscard]] blob read_part(const std::string& key) const;
   /// D9: the key in the spill's owner row. None if it has no such row.

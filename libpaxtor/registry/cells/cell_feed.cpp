@@ -69,18 +69,9 @@ private:
   /// A singleton that was erased, or never edited, keeps a cell for its receipts or its alarm.
   /// Users would count it as one that exists.
   [[nodiscard]] bool has_data(const kept_cell& kept) const {
-    bool found = kept.value_bytes != 0 || canary("FEED_SHOWS_EMPTY_CELLS");
-    const auto& parts = kept.content.parts;
-    for (const auto prefix : {map_prefix, outbox_prefix}) {
-      const auto first = parts.lower_bound(prefix);
-      found = found || (first != parts.end() && first->first.starts_with(prefix));
-      if (!found)
-        source_.cells.scan_parts(kept.spill, prefix, {}, false, [&found](const cell_row&) {
-          found = true;
-          return false;
-        });
-    }
-    return found;
+    return kept.value_bytes != 0 || canary("FEED_SHOWS_EMPTY_CELLS")
+           || source_.cells.has_part(kept, map_prefix)
+           || source_.cells.has_part(kept, outbox_prefix);
   }
 
   void spend(std::size_t bytes) { room_ -= std::min(room_, bytes); }

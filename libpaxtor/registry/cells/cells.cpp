@@ -317,14 +317,7 @@ void cells::set_stopped(const term& name, bool stopped) {
 }
 
 bool cells::has_messages(const term& name) const {
-  const auto& kept = *cache_.find(state_kind::singleton, name, true);
-  const auto first = kept.content.parts.lower_bound(outbox_prefix);
-  bool found = first != kept.content.parts.end() && first->first.starts_with(outbox_prefix);
-  cache_.scan_parts(kept.spill, outbox_prefix, {}, false, [&found](const cell_row&) {
-    found = true;
-    return false;
-  });
-  return found;
+  return cache_.has_part(*cache_.find(state_kind::singleton, name, true), outbox_prefix);
 }
 
 bool cells::wakes_for_expiry() const {
