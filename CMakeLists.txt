@@ -52,20 +52,9 @@ include(PaxtorPrograms)
 # The program of the next version links its own versions.
 set_source_files_properties(libpaxtor/session/wire/versions.cpp PROPERTIES SKIP_UNITY_BUILD_INCLUSION ON)
 
-# The test kit has object files of its own, so that the linker leaves it out of programs that do not use it.
-file(GLOB paxtor_kit_sources CONFIGURE_DEPENDS actors/testing/*.cpp)
-set_source_files_properties(${paxtor_kit_sources} PROPERTIES SKIP_UNITY_BUILD_INCLUSION ON)
-
 # Floors that share most of their headers are one library, compiled at once: see docs/internals/building.md.
-# Floors 0 to 2: no CAF.
-paxtor_library(core DIR libpaxtor/base libpaxtor/paxos libpaxtor/registry libpaxtor/session
-               LINK nlohmann_json::nlohmann_json PRIVATE_LINK OpenSSL::Crypto)
-paxtor_library(storage DIR libpaxtor/storage LINK paxtor_core PRIVATE_LINK SQLite::SQLite3)
-# Below net: the transport, and the guardian process, which uses it too. No CAF.
-paxtor_library(transport DIR net/transport net/guardian LINK paxtor_core OpenSSL::SSL Threads::Threads
-               PRIVATE_LINK libuv::uv)
-# Floors 3 and 4: CAF.
-paxtor_library(actors DIR net/telemetry net/caf net/links actors CAF
+# Floors 3 and 4: CAF. They take longest, and Ninja starts with what stands first.
+paxtor_library(actors AS node DIR net/telemetry net/caf net/links actors WITHOUT actors/testing CAF
                LINK paxtor_transport paxtor_storage
                PRIVATE_LINK spdlog::spdlog prometheus-cpp::core)
 # Where a program that was linked with an installed Paxtor finds its guardian.
@@ -73,12 +62,21 @@ target_compile_definitions(paxtor_actors PRIVATE "PAXTOR_BINDIR=\"${CMAKE_INSTAL
 # Each node tells the cluster its version.
 target_compile_definitions(paxtor_actors PRIVATE "PAXTOR_VERSION=\"${PROJECT_VERSION}\"")
 paxtor_assets(paxtor_actors "${PROJECT_SOURCE_DIR}/actors/http/page" "d3.js=${PAXTOR_D3}")
+# Floors 0 to 2: no CAF.
+paxtor_library(core DIR libpaxtor/base libpaxtor/paxos libpaxtor/registry libpaxtor/session
+               LINK nlohmann_json::nlohmann_json PRIVATE_LINK OpenSSL::Crypto)
+paxtor_library(storage DIR libpaxtor/storage LINK paxtor_core PRIVATE_LINK SQLite::SQLite3)
+# Below net: the transport, and the guardian process, which uses it too. No CAF.
+paxtor_library(transport DIR net/transport net/guardian LINK paxtor_core OpenSSL::SSL Threads::Threads
+               PRIVATE_LINK libuv::uv)
+# The test kit: a library of its own, so that a program that does not use it need not wait for it.
+paxtor_library(testing DIR actors/testing CAF LINK paxtor_actors)
 
 # What users link: the public API and everything behind it.
 add_library(paxtor_api INTERFACE)
 add_library(paxtor::paxtor ALIAS paxtor_api)
 set_target_properties(paxtor_api PROPERTIES EXPORT_NAME paxtor)
-target_link_libraries(paxtor_api INTERFACE paxtor_actors)
+target_link_libraries(paxtor_api INTERFACE paxtor_testing paxtor_actors)
 set(paxtor_legacy_scope GLOBAL)
 include(PaxtorLegacyTargets)
 include(PaxtorInstall)

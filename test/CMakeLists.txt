@@ -15,7 +15,7 @@ find_package(doctest REQUIRED)
 include(doctest)
 
 paxtor_tests(paxtor-unit-tests DIR unit LINK paxtor_ground paxtor_storage SQLite::SQLite3 ${CMAKE_DL_LIBS})
-paxtor_tests(paxtor-actor-tests DIR actors CAF LINK paxtor_actors ${CMAKE_DL_LIBS})
+paxtor_tests(paxtor-actor-tests DIR actors CAF LINK paxtor_testing ${CMAKE_DL_LIBS})
 target_sources(paxtor-actor-tests PRIVATE unit/failing_calls.cpp)
 # It defines functions of the C library.
 set_source_files_properties(unit/failing_calls.cpp PROPERTIES SKIP_UNITY_BUILD_INCLUSION ON SKIP_PRECOMPILE_HEADERS ON)
@@ -35,7 +35,7 @@ endif()
 # doctest itself is compiled where its header comes first.
 set_property(SOURCE actors/main.cpp PROPERTY SKIP_UNITY_BUILD_INCLUSION ON)
 
-paxtor_tests(paxtor-http-tests DIR actors/http CAF LINK paxtor_actors)
+paxtor_tests(paxtor-http-tests DIR actors/http CAF LINK paxtor_testing)
 target_sources(paxtor-http-tests PRIVATE actors/nodes.cpp)
 target_compile_definitions(paxtor-http-tests PRIVATE "PAXTOR_ROOT=\"${PROJECT_SOURCE_DIR}\"")
 
@@ -60,6 +60,8 @@ if(PAXTOR_BUILD_TOOLS)
   target_compile_definitions(paxtor-cluster-tests PRIVATE PAXTOR_NEXT="$<TARGET_FILE:paxtor_next_program>")
   add_dependencies(paxtor-cluster-tests paxtor_program paxtor-bench paxtor_next_program)
   target_link_libraries(paxtor-cluster-tests PRIVATE SQLite::SQLite3)
+  add_test(NAME "cluster: the program of tools/demo passes its checks" COMMAND paxtor-demo demo)
+  set_tests_properties("cluster: the program of tools/demo passes its checks" PROPERTIES LABELS cluster TIMEOUT 600)
   # Loaded before the C library by nodes of a test.
   foreach(name IN ITEMS failing_disk no_waiting slewed_clock)
     string(REPLACE "_" "-" library "paxtor-${name}")

@@ -1,26 +1,43 @@
-# The program paxtor-bench, which `paxtor demo` and `paxtor bench` run; and clusters of child processes, which tests use
-# as well. test/CMakeLists.txt builds the measurements with google-benchmark.
+# The program paxtor-bench, which `paxtor demo` and `paxtor bench` run; paxtor-demo, which ./tools/demo runs; and
+# clusters of child processes, which tests use as well. test/CMakeLists.txt builds the measurements with
+# google-benchmark.
 find_package(CLI11 REQUIRED)
 
-file(GLOB bench CONFIGURE_DEPENDS *.cpp demo/*.cpp)
+function(paxtor_process_library name)
+  cmake_parse_arguments(ARG "" "" "SOURCES;LINK" ${ARGN})
+  add_library(${name} STATIC ${ARG_SOURCES})
+  target_link_libraries(${name} PUBLIC ${ARG_LINK} PRIVATE paxtor_options)
+  paxtor_precompiled(${name} CAF)
+  paxtor_unity(${name})
+  paxtor_quickly_compiled(${name})
+endfunction()
+
+function(paxtor_process_program name)
+  paxtor_program(${name} ${ARGN})
+  paxtor_quickly_compiled(${name})
+  target_compile_definitions(${name} PRIVATE PAXTOR_VERSION="${PROJECT_VERSION}")
+  # Beside paxtor, which looks for it there; and nodes look for their guardian.
+  set_target_properties(${name} PROPERTIES RUNTIME_OUTPUT_DIRECTORY "$<TARGET_FILE_DIR:paxtor_program>")
+  add_dependencies(${name} paxtor_guardian_program)
+endfunction()
+
+file(GLOB processes CONFIGURE_DEPENDS ../support/processes/*.cpp)
+
+# ./tools/demo waits for this, so it has only what the demo shows.
+set(demo ${processes})
+list(FILTER demo INCLUDE
+     REGEX "/(demo_node_command|durable_counter|launcher|process|temporary_dir|test_cluster)\\.cpp$")
+paxtor_process_library(paxtor_demo SOURCES ${demo} demo/demo.cpp demo/screen.cpp LINK paxtor_tools)
+paxtor_process_program(paxtor-demo SOURCES demo/main.cpp LINK paxtor_demo)
+
+# What no test links is compiled with the program, whose templates it shares.
+set(nodes ${processes})
+list(FILTER nodes INCLUDE REGEX "/(actor_types|held_locks|test_orders)\\.cpp$")
+list(REMOVE_ITEM processes ${demo} ${nodes})
+paxtor_process_library(paxtor_processes SOURCES ${processes} LINK paxtor_demo paxtor_testing)
+
+file(GLOB bench CONFIGURE_DEPENDS *.cpp)
 list(FILTER bench EXCLUDE REGEX "_bench\\.cpp$")
 # `paxtor-bench node`
 list(APPEND bench ../../tools/commands/node_command.cpp ../../tools/cli/query.cpp ../../tools/cli/terminal.cpp)
-
-# ./tools/demo waits for all this. What no test links is compiled with the program, whose templates it shares.
-file(GLOB processes CONFIGURE_DEPENDS ../support/processes/*.cpp)
-set(nodes ${processes})
-list(FILTER nodes INCLUDE REGEX "/(actor_types|demo_node_command|held_locks|test_cluster)\\.cpp$")
-list(REMOVE_ITEM processes ${nodes})
-add_library(paxtor_processes STATIC ${processes})
-target_link_libraries(paxtor_processes PUBLIC paxtor_tools PRIVATE paxtor_options)
-paxtor_precompiled(paxtor_processes CAF)
-paxtor_unity(paxtor_processes)
-paxtor_quickly_compiled(paxtor_processes)
-
-paxtor_program(paxtor-bench SOURCES ${bench} ${nodes} LINK paxtor_processes SQLite::SQLite3)
-paxtor_quickly_compiled(paxtor-bench)
-target_compile_definitions(paxtor-bench PRIVATE PAXTOR_VERSION="${PROJECT_VERSION}")
-# Beside paxtor, which looks for it there; and nodes look for their guardian.
-set_target_properties(paxtor-bench PROPERTIES RUNTIME_OUTPUT_DIRECTORY "$<TARGET_FILE_DIR:paxtor_program>")
-add_dependencies(paxtor-bench paxtor_guardian_program)
+paxtor_process_program(paxtor-bench SOURCES ${bench} ${nodes} LINK paxtor_processes SQLite::SQLite3)

@@ -5,7 +5,7 @@
 #include "test/bench/commands.hpp"
 #include "test/bench/demo/demo.hpp"
 #include "test/bench/hosts.hpp"
-#include "test/support/processes/demo_node_command.hpp"
+#include "test/support/processes/test_orders.hpp"
 #include "tools/commands/commands.hpp"
 
 int main(int argc, char** argv) {
@@ -16,7 +16,7 @@ int main(int argc, char** argv) {
      [](CLI::App& app, command_line& line) {
        add_measurements(app, line);
        add_demo_command(app, line);
-       add_demo_node_command(app, line);
+       add_demo_node_for_tests(app, line);
        add_bench_host(app, line);
        add_node_command(app, line, add_bench_types);
      }},
