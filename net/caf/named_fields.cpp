@@ -15,7 +15,13 @@ void begin_fields(nlohmann::json& object) {
 }
 
 void write_field(nlohmann::json& object, const char* name, const void* field, json_writer write) {
-  write(object[name], field);
+  try {
+    write(object[name], field);
+  } catch (...) {
+    // `object` may still be in its constructor, and then nlohmann::json 3.11.2 never frees it.
+    object = nullptr;
+    throw;
+  }
 }
 
 void read_field(const nlohmann::json& object, const char* name, void* field, json_reader read) {
