@@ -77,7 +77,7 @@ result<caf::message> message_from_json(const durable_call& offer, const std::str
       throw std::runtime_error{change->text};
     return message;
   } catch (...) {
-    const auto why = text_of_conversion_error();
+    const auto why = argument->is_null() ? "no argument was given" : text_of_conversion_error();
     const auto example = example_argument(offer);
     return problem{example.empty() ? why : why + "; its argument looks like " + shortened(example)};
   }

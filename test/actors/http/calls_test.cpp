@@ -163,7 +163,7 @@ TEST_CASE_FIXTURE(purses, "http calls: bad input is not done, and says what is w
   refused("pay", R"({"cents": 19.989999999999998})", "field 'cents': its type cannot hold 19.99");
   refused("settle", R"({"split": [1, 2, 3]})", "field 'split': its type keeps only 2 of the 3");
   refused("pay", R"({"cent": 5})", "there is no field 'cent'");
-  refused("pay", "", R"(looks like {"cents":0,"note":""})");
+  refused("pay", "", R"(no argument was given; its argument looks like {"cents":0,"note":""})");
   refused("pay", "{", "the argument");
   refused("pay", std::string(33, '[') + std::string(33, ']'), "32");
   refused("add", "[1]", "an array of 2");
