@@ -128,8 +128,15 @@ int run_state_follow(const feed_args& args) {
                              .key = args.key ? std::optional{typed_key(*args.key)} : std::nullopt,
                              .after = args.after.value_or("")};
   return stay_with_feed(args, [&](client& node, signals& stop) {
+    // A mistyped filter would look like a quiet feed.
+    bool is_first_copy_empty = which.after.empty();
     const auto print = [&](const change_list& page) {
       interrupt_feed_on(write_out(stop, lines_of_feed_page(page)));
+      if (std::ranges::count(page.changes, change_kind::singleton, &state_change::kind) > 0)
+        is_first_copy_empty = false;
+      if (page.current && std::exchange(is_first_copy_empty, false))
+        mention(args.until_current ? "no saved state found"
+                                   : "no saved state found so far; waiting for changes");
     };
     const auto notice_closed_pipe = [&] { interrupt_feed_on(write_out(stop, {})); };
     read_feed_pages(node, stop, which, args.until_current, print, notice_closed_pipe);

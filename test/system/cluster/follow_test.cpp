@@ -252,6 +252,21 @@ TEST_CASE_FIXTURE(followed_cluster, "follow: filters, and a cursor outlives the 
   CHECK(piped->read_all(in_time) == "{\"kind\":\"reset\"}\n141\n");
 }
 
+TEST_CASE_FIXTURE(followed_cluster, "follow: it says so if its filter finds nothing") {
+  import(cart_line("a", 1, "order"));
+  const auto follow = [this](words args) {
+    args.insert(args.begin(), {"follow", "--until-current"});
+    auto result = nodes.mark.run(state_args(args));
+    REQUIRE_MESSAGE(result.status == 0, result.err);
+    return result;
+  };
+  CHECK(contains(follow({"--type", "ordr"}).err, "no saved state found"));
+  const auto found = follow({"--type", "order"});
+  CHECK(found.err == "");
+  const std::string cursor = json_lines(found.out).back()["cursor"];
+  CHECK(follow({"--type", "order", "--after", cursor}).err == "");
+}
+
 TEST_CASE_FIXTURE(followed_cluster, "follow: it outlasts a stalled reader and a lost majority") {
   import(many_carts());
   const auto stalled = start({"follow", "--ttl", "2s"});
