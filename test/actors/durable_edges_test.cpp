@@ -2,12 +2,17 @@
 
 #include <atomic>
 #include <cstdint>
+#include <limits>
+#include <stdexcept>
 #include <string>
 #include <thread>
 
 #include <paxtor/durable.hpp>
 #include <paxtor/testing.hpp>
 
+#include "actors/durable/courier.hpp"
+#include "libpaxtor/session/durable/delivery.hpp"
+#include "net/caf/arguments.hpp"
 #include "test/actors/nodes.hpp"
 
 namespace durable_edges_test {
@@ -16,6 +21,9 @@ using namespace test;
 using paxtor::errc;
 using paxtor::once;
 using paxtor::testing::test_cluster;
+
+/// While it is set, a `count` cannot be read.
+std::atomic<bool> is_unreadable = false;
 
 /// Reads a number or an object, and writes one of them.
 template <bool AsObject>
@@ -26,6 +34,8 @@ struct count {
     out = AsObject ? nlohmann::json{{"value", state.value}} : nlohmann::json(state.value);
   }
   friend void from_json(const nlohmann::json& in, count& state) {
+    if (is_unreadable)
+      throw std::runtime_error{"it cannot be read"};
     (in.is_object() ? in.at("value") : in).get_to(state.value);
   }
 };
@@ -96,6 +106,39 @@ TEST_CASE("durable: a request with a key gets an error where it can get no reply
   cluster.wait_until("the handler runs", [&] { return waits.load(); });
   caller.cluster().leave();
   CHECK(answer_of<int>(open).code == errc::outcome_unknown);
+}
+
+TEST_CASE("durable: a receiver that ends during a delivery does not say that nothing has run") {
+  const auto function = [](paxtor::durable<count<false>>* self) -> caf::behavior {
+    return {[self](int amount) {
+      self->edit().value += amount;
+      if (amount >= 0)
+        return self->state().value;
+      is_unreadable = true; // So this turn cannot be undone.
+      throw std::runtime_error{"the handler fails"};
+    }};
+  };
+  const auto configure = [&](caf::actor_system_config& config, paxtor::node_options& node) {
+    if (node.name == "n1")
+      paxtor::add_durable_type(config, "count", function, {.transactional = true});
+  };
+  const test_cluster cluster{{.nodes = 1, .configure = configure, .timeout = patience}};
+  auto& host = cluster.node("n1");
+  const auto receiver = host.cluster().name("it", "count");
+  REQUIRE(host.request<int>(receiver, 1) == 1);
+
+  paxtor::session::delivery content{paxtor::index{std::numeric_limits<std::uint64_t>::max()}};
+  for (const int amount : {1, -1}) {
+    paxtor::blob body;
+    REQUIRE(!paxtor::net::pack_arguments(host.system(), caf::make_message(amount), body));
+    content.messages.push_back({std::to_string(amount), body});
+  }
+  const caf::scoped_actor self{host.system()};
+  const auto reply = wait<int>(self->request(
+    receiver, patience, paxtor::detail::delivery_atom::value, paxtor::encode(content)));
+  CHECK(is_unreadable.exchange(false));
+  CHECK(reply.code == errc::outcome_unknown);
+  CHECK(paxtor::describe(reply.error).ends_with("has ended during the delivery"));
 }
 
 } // namespace durable_edges_test
