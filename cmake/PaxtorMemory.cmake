@@ -27,9 +27,9 @@ elseif(NOT paxtor_memory MATCHES "^[0-9]+$")
 endif()
 
 # What one compiler needs for the largest target. Debug information and sanitizers add to it.
-set(paxtor_compiler_memory 5120)
+set(paxtor_compiler_memory 5632)
 if(CMAKE_BUILD_TYPE STREQUAL "Release" AND NOT PAXTOR_SANITIZE)
-  set(paxtor_compiler_memory 4096)
+  set(paxtor_compiler_memory 4608)
 endif()
 # Sources in one unit; 0 for all of a target.
 set(paxtor_unit_size 0)

@@ -102,6 +102,6 @@ function(check_memory mib compilers units)
   endif()
 endfunction()
 
-check_memory(16000 3 one)
+check_memory(17000 3 one)
 check_memory(3200 2 several)
 configure_project(part "PAXTOR_BUILD_MEMORY is '8G': give a number of MiB" "${fetch}" -DPAXTOR_BUILD_MEMORY=8G)
