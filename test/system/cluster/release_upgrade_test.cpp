@@ -307,7 +307,9 @@ void check_raise(mixed_cluster& cluster, std::uint64_t level) {
   if (newest_level == level)
     return;
   const auto said = cluster.try_to_go_back("c");
-  CHECK_MESSAGE(contains(said, "version of paxtor"), said);
+  // 0.1.0 cannot name the cause if a peer's snapshot is the first thing of the new level it meets.
+  const bool has_met_snapshot = level == 0 && contains(said, "invariant I22: readable");
+  CHECK_MESSAGE((contains(said, "version of paxtor") || has_met_snapshot), said);
   cluster.check_progress();
 }
 
