@@ -14,8 +14,8 @@
 #include "actors/durable/type_tags.hpp"
 #include "actors/singleton/singleton_proxy.hpp"
 #include "actors/node/self_drain.hpp"
-#include "net/caf/types.hpp"
-#include "net/caf/version.hpp"
+#include "net/caf/runtime/types.hpp"
+#include "net/caf/runtime/version.hpp"
 
 namespace paxtor {
 

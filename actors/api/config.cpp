@@ -15,11 +15,11 @@
 #include "actors/config/option_table.hpp"
 #include "actors/config/typed_input.hpp"
 #include "libpaxtor/base/text.hpp"
-#include "net/caf/idle_workers.hpp"
-#include "net/caf/mailbox.hpp"
-#include "net/caf/modules.hpp"
-#include "net/caf/options.hpp"
-#include "net/caf/running_actor.hpp"
+#include "net/caf/remoting/modules.hpp"
+#include "net/caf/runtime/idle_workers.hpp"
+#include "net/caf/runtime/mailbox.hpp"
+#include "net/caf/runtime/options.hpp"
+#include "net/caf/runtime/running_actor.hpp"
 #include "net/telemetry/log.hpp"
 
 namespace paxtor {

@@ -13,8 +13,8 @@
 #include "actors/durable/durable_types.hpp"
 #include "actors/durable/job_pool.hpp"
 #include "actors/singleton/singleton_proxy.hpp"
-#include "net/caf/actor_types.hpp"
-#include "net/caf/user_content.hpp"
+#include "net/caf/bytes/user_content.hpp"
+#include "net/caf/runtime/actor_types.hpp"
 
 namespace paxtor {
 

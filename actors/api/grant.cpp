@@ -5,7 +5,7 @@
 #include <caf/actor_cast.hpp>
 
 #include "actors/common/lease_view.hpp"
-#include "net/caf/version.hpp"
+#include "net/caf/runtime/version.hpp"
 
 namespace paxtor {
 

@@ -16,7 +16,7 @@
 #include "actors/node/node.hpp"
 #include "actors/node/sigterm_watch.hpp"
 #include "actors/singleton/host_actor.hpp"
-#include "net/caf/modules.hpp"
+#include "net/caf/remoting/modules.hpp"
 
 namespace paxtor::actors {
 

@@ -18,8 +18,8 @@
 #include "libpaxtor/base/json.hpp"
 #include "libpaxtor/base/text.hpp"
 #include "libpaxtor/session/wire/frame.hpp"
-#include "net/caf/io_watch.hpp"
-#include "net/caf/version.hpp"
+#include "net/caf/remoting/io_watch.hpp"
+#include "net/caf/runtime/version.hpp"
 #include "net/links/hub.hpp"
 #include "net/telemetry/log.hpp"
 

@@ -30,7 +30,7 @@
 #include "actors/singleton/name_table.hpp"
 #include "libpaxtor/session/node/node_core.hpp"
 #include "libpaxtor/session/wire/frame.hpp"
-#include "net/caf/inline_actor.hpp"
+#include "net/caf/runtime/inline_actor.hpp"
 #include "net/links/peer_table.hpp"
 #include "net/telemetry/log.hpp"
 

@@ -13,7 +13,7 @@
 #include "actors/common/answers.hpp"
 #include "actors/durable/type_tags.hpp"
 #include "actors/singleton/host_actor.hpp"
-#include "net/caf/version.hpp"
+#include "net/caf/runtime/version.hpp"
 #include "net/links/hub.hpp"
 
 namespace paxtor::actors {

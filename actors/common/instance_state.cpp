@@ -12,7 +12,7 @@
 #include <caf/actor_system.hpp>
 #include <caf/send.hpp>
 
-#include "net/caf/actor_types.hpp"
+#include "net/caf/runtime/actor_types.hpp"
 
 namespace paxtor::detail {
 

@@ -5,9 +5,9 @@
 #include <string_view>
 #include <utility>
 
-#include "net/caf/actor_types.hpp"
-#include "net/caf/fallback_handlers.hpp"
-#include "net/caf/user_content.hpp"
+#include "net/caf/bytes/user_content.hpp"
+#include "net/caf/runtime/actor_types.hpp"
+#include "net/caf/runtime/fallback_handlers.hpp"
 
 namespace paxtor::actors {
 

@@ -16,9 +16,9 @@
 #include "libpaxtor/paxos/visit.hpp"
 #include "libpaxtor/registry/reports.hpp"
 #include "libpaxtor/session/durable/row_names.hpp"
-#include "net/caf/arguments.hpp"
-#include "net/caf/error_marks.hpp"
-#include "net/caf/user_content.hpp"
+#include "net/caf/bytes/arguments.hpp"
+#include "net/caf/bytes/user_content.hpp"
+#include "net/caf/runtime/error_marks.hpp"
 
 namespace paxtor::detail {
 

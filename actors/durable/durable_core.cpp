@@ -16,9 +16,9 @@
 #include <paxtor/error.hpp>
 
 #include "actors/common/boot_clock.hpp"
-#include "net/caf/atoms.hpp"
-#include "net/caf/instance_traffic.hpp"
-#include "net/caf/user_content.hpp"
+#include "net/caf/bytes/user_content.hpp"
+#include "net/caf/runtime/atoms.hpp"
+#include "net/caf/runtime/instance_traffic.hpp"
 
 namespace paxtor::detail {
 

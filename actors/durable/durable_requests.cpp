@@ -11,10 +11,10 @@
 #include "actors/durable/json_caller.hpp"
 #include "libpaxtor/base/codec.hpp"
 #include "libpaxtor/paxos/visit.hpp"
-#include "net/caf/arguments.hpp"
-#include "net/caf/content_hash.hpp"
-#include "net/caf/error_marks.hpp"
-#include "net/caf/user_content.hpp"
+#include "net/caf/bytes/arguments.hpp"
+#include "net/caf/bytes/content_hash.hpp"
+#include "net/caf/bytes/user_content.hpp"
+#include "net/caf/runtime/error_marks.hpp"
 
 namespace paxtor::detail {
 

@@ -8,8 +8,8 @@
 
 #include "actors/durable/durable_core.hpp"
 #include "libpaxtor/session/durable/row_names.hpp"
-#include "net/caf/instance_traffic.hpp"
-#include "net/caf/user_content.hpp"
+#include "net/caf/bytes/user_content.hpp"
+#include "net/caf/runtime/instance_traffic.hpp"
 
 namespace paxtor::detail {
 

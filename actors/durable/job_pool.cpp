@@ -6,7 +6,7 @@
 #include <caf/actor_system.hpp>
 #include <caf/event_based_actor.hpp>
 
-#include "net/caf/version.hpp"
+#include "net/caf/runtime/version.hpp"
 
 namespace paxtor::detail {
 

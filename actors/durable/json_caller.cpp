@@ -12,7 +12,7 @@
 #include <paxtor/error.hpp>
 
 #include "actors/durable/type_tags.hpp"
-#include "net/caf/error_marks.hpp"
+#include "net/caf/runtime/error_marks.hpp"
 
 namespace paxtor::actors {
 

@@ -12,11 +12,11 @@
 #include <paxtor/error.hpp>
 #include <paxtor/once.hpp>
 
-#include "net/caf/atoms.hpp"
-#include "net/caf/calls.hpp"
-#include "net/caf/error_marks.hpp"
-#include "net/caf/open_request.hpp"
-#include "net/caf/version.hpp"
+#include "net/caf/remoting/calls.hpp"
+#include "net/caf/runtime/atoms.hpp"
+#include "net/caf/runtime/error_marks.hpp"
+#include "net/caf/runtime/open_request.hpp"
+#include "net/caf/runtime/version.hpp"
 
 namespace paxtor::actors {
 

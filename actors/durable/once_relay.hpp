@@ -20,7 +20,7 @@
 #include "libpaxtor/base/time.hpp"
 #include "libpaxtor/session/durable/drawn_keys.hpp"
 #include "libpaxtor/session/durable/once_caller.hpp"
-#include "net/caf/passive_actor.hpp"
+#include "net/caf/runtime/passive_actor.hpp"
 
 namespace paxtor::actors {
 

@@ -6,7 +6,7 @@
 #include <functional>
 #include <thread>
 
-#include "net/caf/running_actor.hpp"
+#include "net/caf/runtime/running_actor.hpp"
 
 namespace paxtor::actors {
 

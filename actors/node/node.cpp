@@ -22,9 +22,9 @@
 #include "libpaxtor/storage/damaged_store.hpp"
 #include "libpaxtor/storage/memory_store.hpp"
 #include "libpaxtor/storage/sqlite_store.hpp"
-#include "net/caf/actor_types.hpp"
-#include "net/caf/content_hash.hpp"
-#include "net/caf/version.hpp"
+#include "net/caf/bytes/content_hash.hpp"
+#include "net/caf/runtime/actor_types.hpp"
+#include "net/caf/runtime/version.hpp"
 #include "net/links/hello.hpp"
 #include "net/links/hub.hpp"
 

@@ -14,7 +14,7 @@
 #include "actors/client/call.hpp"
 #include "libpaxtor/base/canary.hpp"
 #include "libpaxtor/base/text.hpp"
-#include "net/caf/remote_requests.hpp"
+#include "net/caf/remoting/remote_requests.hpp"
 #include "net/telemetry/log.hpp"
 
 namespace paxtor::actors {

@@ -3,7 +3,7 @@
 #include <utility>
 
 #include "actors/roles/role_actor.hpp"
-#include "net/caf/own_actor.hpp"
+#include "net/caf/runtime/own_actor.hpp"
 
 namespace paxtor::actors {
 

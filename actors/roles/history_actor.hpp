@@ -12,7 +12,7 @@
 
 #include "actors/roles/role_actor.hpp"
 #include "libpaxtor/storage/event_store.hpp"
-#include "net/caf/own_actor.hpp"
+#include "net/caf/runtime/own_actor.hpp"
 
 namespace paxtor::actors {
 

@@ -6,7 +6,7 @@
 
 #include "actors/roles/cell_repair.hpp"
 #include "actors/roles/store_access.hpp"
-#include "net/caf/version.hpp"
+#include "net/caf/runtime/version.hpp"
 #include "net/links/hub.hpp"
 #include <caf/send.hpp>
 

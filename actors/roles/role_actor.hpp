@@ -20,7 +20,7 @@
 #include "libpaxtor/paxos/output.hpp"
 #include "libpaxtor/session/wire/frame.hpp"
 #include "libpaxtor/storage/store.hpp"
-#include "net/caf/inline_actor.hpp"
+#include "net/caf/runtime/inline_actor.hpp"
 #include "net/links/peer_table.hpp"
 #include "net/telemetry/log.hpp"
 

@@ -10,7 +10,7 @@
 
 #include "actors/roles/cell_repair.hpp"
 #include "libpaxtor/session/voter/replay.hpp"
-#include "net/caf/version.hpp"
+#include "net/caf/runtime/version.hpp"
 #include "net/links/hub.hpp"
 #include "net/telemetry/log.hpp"
 

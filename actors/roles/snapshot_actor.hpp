@@ -4,7 +4,7 @@
 #include <utility>
 
 #include "actors/roles/role_messages.hpp"
-#include "net/caf/own_actor.hpp"
+#include "net/caf/runtime/own_actor.hpp"
 
 namespace paxtor::actors {
 

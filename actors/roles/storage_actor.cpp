@@ -5,8 +5,8 @@
 #include <variant>
 
 #include "actors/common/boot_clock.hpp"
-#include "net/caf/inline_actor.hpp"
-#include "net/caf/version.hpp"
+#include "net/caf/runtime/inline_actor.hpp"
+#include "net/caf/runtime/version.hpp"
 #include "net/links/hub.hpp"
 #include "net/telemetry/log.hpp"
 

@@ -10,7 +10,7 @@
 
 #include "actors/roles/role_messages.hpp"
 #include "actors/roles/store_access.hpp"
-#include "net/caf/own_actor.hpp"
+#include "net/caf/runtime/own_actor.hpp"
 #include "net/links/peer_table.hpp"
 
 namespace paxtor::actors {

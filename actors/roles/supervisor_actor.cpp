@@ -7,7 +7,7 @@
 #include <caf/send.hpp>
 
 #include "actors/roles/voter_actor.hpp"
-#include "net/caf/version.hpp"
+#include "net/caf/runtime/version.hpp"
 #include "net/links/hub.hpp"
 
 namespace paxtor::actors {

@@ -12,7 +12,7 @@
 #include "actors/roles/store_access.hpp"
 #include "libpaxtor/session/join/join_messages.hpp"
 #include "libpaxtor/session/wire/frame.hpp"
-#include "net/caf/own_actor.hpp"
+#include "net/caf/runtime/own_actor.hpp"
 #include "net/links/peer_table.hpp"
 #include "net/telemetry/log.hpp"
 

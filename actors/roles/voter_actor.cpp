@@ -16,7 +16,7 @@
 #include "actors/roles/supervisor_actor.hpp"
 #include "libpaxtor/session/join/ttl_guard.hpp"
 #include "libpaxtor/session/voter/new_cluster.hpp"
-#include "net/caf/version.hpp"
+#include "net/caf/runtime/version.hpp"
 
 namespace paxtor::actors {
 

@@ -6,7 +6,7 @@
 #include "actors/common/boot_clock.hpp"
 #include "actors/singleton/host_actor.hpp"
 #include "libpaxtor/base/codec.hpp"
-#include "net/caf/actor_types.hpp"
+#include "net/caf/runtime/actor_types.hpp"
 
 namespace paxtor::actors {
 

@@ -18,10 +18,10 @@
 #include "actors/common/boot_clock.hpp"
 #include "libpaxtor/base/codec.hpp"
 #include "libpaxtor/registry/reports.hpp"
-#include "net/caf/broker.hpp"
-#include "net/caf/open_request.hpp"
-#include "net/caf/types.hpp"
-#include "net/caf/version.hpp"
+#include "net/caf/remoting/broker.hpp"
+#include "net/caf/runtime/open_request.hpp"
+#include "net/caf/runtime/types.hpp"
+#include "net/caf/runtime/version.hpp"
 #include "net/links/hub.hpp"
 
 namespace paxtor::actors {

@@ -30,12 +30,12 @@
 #include "actors/singleton/start_queue.hpp"
 #include "libpaxtor/registry/effects.hpp"
 #include "libpaxtor/session/singleton/host.hpp"
-#include "net/caf/arguments.hpp"
-#include "net/caf/calls.hpp"
-#include "net/caf/instance_traffic.hpp"
-#include "net/caf/io_watch.hpp"
-#include "net/caf/own_actor.hpp"
-#include "net/caf/parking_unit.hpp"
+#include "net/caf/bytes/arguments.hpp"
+#include "net/caf/remoting/calls.hpp"
+#include "net/caf/remoting/io_watch.hpp"
+#include "net/caf/runtime/instance_traffic.hpp"
+#include "net/caf/runtime/own_actor.hpp"
+#include "net/caf/runtime/parking_unit.hpp"
 #include "net/telemetry/log.hpp"
 
 namespace paxtor::actors {

@@ -8,8 +8,8 @@
 
 #include "actors/singleton/host_actor.hpp"
 #include "libpaxtor/base/codec.hpp"
-#include "net/caf/broker.hpp"
-#include "net/caf/calls.hpp"
+#include "net/caf/remoting/broker.hpp"
+#include "net/caf/remoting/calls.hpp"
 #include "net/links/hello.hpp"
 #include "net/links/hub.hpp"
 #include "net/telemetry/log.hpp"

@@ -15,8 +15,8 @@
 #include "actors/common/boot_clock.hpp"
 #include "actors/common/mistakes.hpp"
 #include "actors/singleton/host_actor.hpp"
-#include "net/caf/actor_types.hpp"
-#include "net/caf/version.hpp"
+#include "net/caf/runtime/actor_types.hpp"
+#include "net/caf/runtime/version.hpp"
 
 namespace paxtor::actors {
 

@@ -12,8 +12,8 @@
 #include "actors/singleton/singleton_proxy.hpp"
 #include "libpaxtor/base/codec.hpp"
 #include "libpaxtor/registry/interface_codes.hpp"
-#include "net/caf/named_types.hpp"
-#include "net/caf/remote_requests.hpp"
+#include "net/caf/bytes/named_types.hpp"
+#include "net/caf/remoting/remote_requests.hpp"
 
 namespace paxtor::actors {
 

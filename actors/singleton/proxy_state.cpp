@@ -13,11 +13,11 @@
 
 #include "actors/common/answers.hpp"
 #include "actors/singleton/name_table.hpp"
-#include "net/caf/atoms.hpp"
-#include "net/caf/content_bytes.hpp"
-#include "net/caf/interfaces.hpp"
-#include "net/caf/remote_requests.hpp"
-#include "net/caf/types.hpp"
+#include "net/caf/bytes/content_bytes.hpp"
+#include "net/caf/bytes/interfaces.hpp"
+#include "net/caf/remoting/remote_requests.hpp"
+#include "net/caf/runtime/atoms.hpp"
+#include "net/caf/runtime/types.hpp"
 
 namespace paxtor::actors {
 

@@ -26,10 +26,10 @@
 #include "libpaxtor/registry/commands.hpp"
 #include "libpaxtor/session/singleton/name_resolver.hpp"
 #include "libpaxtor/session/singleton/waiting_messages.hpp"
-#include "net/caf/calls.hpp"
-#include "net/caf/open_request.hpp"
-#include "net/caf/types.hpp"
-#include "net/caf/version.hpp"
+#include "net/caf/remoting/calls.hpp"
+#include "net/caf/runtime/open_request.hpp"
+#include "net/caf/runtime/types.hpp"
+#include "net/caf/runtime/version.hpp"
 
 namespace paxtor::actors {
 

@@ -12,7 +12,7 @@
 #include <caf/mailbox_element.hpp>
 
 #include "actors/singleton/proxy_state.hpp"
-#include "net/caf/passive_actor.hpp"
+#include "net/caf/runtime/passive_actor.hpp"
 
 namespace paxtor::actors {
 

@@ -7,8 +7,8 @@
 
 #include "libpaxtor/base/json.hpp"
 #include "libpaxtor/registry/interface_codes.hpp"
-#include "net/caf/arguments.hpp"
-#include "net/caf/interfaces.hpp"
+#include "net/caf/bytes/arguments.hpp"
+#include "net/caf/bytes/interfaces.hpp"
 
 namespace paxtor::actors {
 

@@ -3,7 +3,7 @@
 #include <algorithm>
 #include <utility>
 
-#include "net/caf/version.hpp"
+#include "net/caf/runtime/version.hpp"
 
 namespace paxtor::actors {
 

@@ -23,7 +23,7 @@
 
 #include "actors/common/instance_state.hpp"
 #include "libpaxtor/registry/effects.hpp"
-#include "net/caf/arguments.hpp"
+#include "net/caf/bytes/arguments.hpp"
 
 namespace paxtor::actors {
 

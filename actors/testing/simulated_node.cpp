@@ -13,7 +13,7 @@
 #include "libpaxtor/base/random.hpp"
 #include "libpaxtor/base/text.hpp"
 #include "libpaxtor/storage/memory_store.hpp"
-#include "net/caf/version.hpp"
+#include "net/caf/runtime/version.hpp"
 
 namespace paxtor::actors {
 

@@ -2,7 +2,7 @@
 
 #include "actors/testing/simulated_cluster.hpp"
 #include "actors/testing/simulated_node.hpp"
-#include "net/caf/named_types.hpp"
+#include "net/caf/bytes/named_types.hpp"
 
 namespace paxtor::testing {
 

@@ -6,8 +6,8 @@
 #include <caf/actor_cast.hpp>
 #include <caf/send.hpp>
 
-#include "net/caf/broker.hpp"
-#include "net/caf/version.hpp"
+#include "net/caf/remoting/broker.hpp"
+#include "net/caf/runtime/version.hpp"
 #include "net/links/hub_actor.hpp"
 #include "net/telemetry/log.hpp"
 

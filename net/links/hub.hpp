@@ -21,8 +21,8 @@
 
 #include "libpaxtor/session/join/joining.hpp"
 #include "libpaxtor/session/wire/frame.hpp"
-#include "net/caf/atoms.hpp"
-#include "net/caf/settle.hpp"
+#include "net/caf/remoting/settle.hpp"
+#include "net/caf/runtime/atoms.hpp"
 #include "net/links/hub_counters.hpp"
 #include "net/links/peer_table.hpp"
 #include "net/transport/endpoint.hpp"

@@ -10,7 +10,7 @@
 
 #include <paxtor/message_type.hpp>
 
-#include "net/caf/version.hpp"
+#include "net/caf/runtime/version.hpp"
 #include "net/links/reader_gate.hpp"
 
 namespace paxtor::net {

@@ -20,7 +20,7 @@
 
 #include "libpaxtor/base/random.hpp"
 #include "libpaxtor/session/join/joining.hpp"
-#include "net/caf/own_actor.hpp"
+#include "net/caf/runtime/own_actor.hpp"
 #include "net/links/connector.hpp"
 #include "net/links/guardian_server.hpp"
 #include "net/links/hub.hpp"

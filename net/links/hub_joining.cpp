@@ -5,7 +5,7 @@
 #include <variant>
 
 #include "libpaxtor/paxos/visit.hpp"
-#include "net/caf/version.hpp"
+#include "net/caf/runtime/version.hpp"
 #include "net/links/hub_actor.hpp"
 
 namespace paxtor::net {

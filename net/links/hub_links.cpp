@@ -5,7 +5,7 @@
 
 #include "libpaxtor/base/codec.hpp"
 #include "libpaxtor/registry/commands.hpp"
-#include "net/caf/version.hpp"
+#include "net/caf/runtime/version.hpp"
 #include "net/links/hello.hpp"
 #include "net/links/hub_actor.hpp"
 #include "net/links/reader_gate.hpp"

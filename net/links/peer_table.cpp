@@ -5,7 +5,7 @@
 
 #include <caf/actor_control_block.hpp>
 
-#include "net/caf/types.hpp"
+#include "net/caf/runtime/types.hpp"
 #include "net/links/hello.hpp"
 #include "net/links/hub.hpp"
 

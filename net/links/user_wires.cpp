@@ -10,7 +10,7 @@
 #include <paxtor/error.hpp>
 
 #include "libpaxtor/session/voter/reader_rights.hpp"
-#include "net/caf/broker.hpp"
+#include "net/caf/remoting/broker.hpp"
 #include "net/links/hello.hpp"
 #include "net/links/hub.hpp"
 

@@ -16,7 +16,7 @@
 #include <caf/response_promise.hpp>
 
 #include "libpaxtor/base/random.hpp"
-#include "net/caf/wire.hpp"
+#include "net/caf/remoting/wire.hpp"
 #include "net/links/peer_table.hpp"
 #include "net/transport/endpoint.hpp"
 

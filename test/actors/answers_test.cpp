@@ -9,7 +9,7 @@
 
 #include "actors/common/answers.hpp"
 #include "libpaxtor/base/json.hpp"
-#include "net/caf/arguments.hpp"
+#include "net/caf/bytes/arguments.hpp"
 
 namespace answers_test {
 

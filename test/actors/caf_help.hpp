@@ -9,7 +9,7 @@
 
 #include <paxtor/message_type.hpp>
 
-#include "net/caf/types.hpp"
+#include "net/caf/runtime/types.hpp"
 
 namespace test {
 

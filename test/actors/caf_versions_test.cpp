@@ -3,7 +3,7 @@
 #include <cstdint>
 #include <string>
 
-#include "net/caf/arguments.hpp"
+#include "net/caf/bytes/arguments.hpp"
 #include "net/links/hello.hpp"
 #include "test/actors/nodes.hpp"
 

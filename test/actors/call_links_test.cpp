@@ -8,13 +8,13 @@
 #include <string>
 #include <utility>
 
-#include "net/caf/atoms.hpp"
-#include "net/caf/broker.hpp"
-#include "net/caf/calls.hpp"
-#include "net/caf/open_request.hpp"
-#include "net/caf/passive_actor.hpp"
-#include "net/caf/remote_requests.hpp"
-#include "net/caf/version.hpp"
+#include "net/caf/remoting/broker.hpp"
+#include "net/caf/remoting/calls.hpp"
+#include "net/caf/remoting/remote_requests.hpp"
+#include "net/caf/runtime/atoms.hpp"
+#include "net/caf/runtime/open_request.hpp"
+#include "net/caf/runtime/passive_actor.hpp"
+#include "net/caf/runtime/version.hpp"
 #include "test/actors/net_help.hpp"
 
 namespace call_links_test {

@@ -9,8 +9,8 @@
 #include <doctest/doctest.h>
 #include <paxtor/testing.hpp>
 
-#include "net/caf/arguments.hpp"
-#include "net/caf/message_bytes.hpp"
+#include "net/caf/bytes/arguments.hpp"
+#include "net/caf/bytes/message_bytes.hpp"
 
 namespace changed_message_test {
 

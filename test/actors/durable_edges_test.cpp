@@ -12,7 +12,7 @@
 
 #include "actors/durable/courier.hpp"
 #include "libpaxtor/session/durable/delivery.hpp"
-#include "net/caf/arguments.hpp"
+#include "net/caf/bytes/arguments.hpp"
 #include "test/actors/nodes.hpp"
 
 namespace durable_edges_test {

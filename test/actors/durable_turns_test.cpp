@@ -14,7 +14,7 @@
 #include "actors/common/instance_state.hpp"
 #include "actors/durable/json_caller.hpp"
 #include "actors/node/cluster_activity.hpp"
-#include "net/caf/error_marks.hpp"
+#include "net/caf/runtime/error_marks.hpp"
 #include "test/actors/nodes.hpp"
 
 namespace durable_turns_test {

@@ -5,8 +5,8 @@
 #include <string>
 #include <vector>
 
-#include "net/caf/atoms.hpp"
-#include "net/caf/calls.hpp"
+#include "net/caf/remoting/calls.hpp"
+#include "net/caf/runtime/atoms.hpp"
 #include "test/actors/proxy_help.hpp"
 
 namespace singleton_proxy_test::first_call_test {

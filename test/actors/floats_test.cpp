@@ -8,8 +8,8 @@
 
 #include <paxtor/durable.hpp>
 
-#include "net/caf/arguments.hpp"
-#include "net/caf/message_bytes.hpp"
+#include "net/caf/bytes/arguments.hpp"
+#include "net/caf/bytes/message_bytes.hpp"
 #include "test/actors/nodes.hpp"
 
 namespace floats_test {

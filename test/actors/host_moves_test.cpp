@@ -16,8 +16,8 @@
 
 #include "actors/durable/save_messages.hpp"
 #include "actors/singleton/host_actor.hpp"
-#include "net/caf/arguments.hpp"
-#include "net/caf/version.hpp"
+#include "net/caf/bytes/arguments.hpp"
+#include "net/caf/runtime/version.hpp"
 #include "test/actors/nodes.hpp"
 
 namespace host_moves_test {

@@ -16,8 +16,8 @@
 
 #include <paxtor/config.hpp>
 
-#include "net/caf/modules.hpp"
-#include "net/caf/types.hpp"
+#include "net/caf/remoting/modules.hpp"
+#include "net/caf/runtime/types.hpp"
 
 namespace idle_workers_test {
 

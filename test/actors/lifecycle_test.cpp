@@ -13,7 +13,7 @@
 #include <vector>
 
 #include "libpaxtor/base/codec.hpp"
-#include "net/caf/arguments.hpp"
+#include "net/caf/bytes/arguments.hpp"
 #include "test/actors/nodes.hpp"
 
 namespace lifecycle_test {

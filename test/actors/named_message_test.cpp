@@ -13,7 +13,7 @@
 #include <paxtor/testing.hpp>
 
 #include "libpaxtor/base/digest.hpp"
-#include "net/caf/arguments.hpp"
+#include "net/caf/bytes/arguments.hpp"
 
 namespace named_before {
 enum class tier { basic };

@@ -23,7 +23,7 @@
 #include "actors/roles/store_access.hpp"
 #include "libpaxtor/base/codec.hpp"
 #include "libpaxtor/storage/memory_store.hpp"
-#include "net/caf/version.hpp"
+#include "net/caf/runtime/version.hpp"
 #include "net/links/connector.hpp"
 #include "net/transport/link.hpp"
 #include "test/actors/net_help.hpp"

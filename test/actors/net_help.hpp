@@ -23,8 +23,8 @@
 #include <paxtor/error.hpp>
 
 #include "libpaxtor/session/wire/frame.hpp"
-#include "net/caf/modules.hpp"
-#include "net/caf/types.hpp"
+#include "net/caf/remoting/modules.hpp"
+#include "net/caf/runtime/types.hpp"
 #include "net/links/hello.hpp"
 #include "net/links/hub.hpp"
 #include "net/links/peer_table.hpp"

@@ -10,8 +10,8 @@
 
 #include <sys/socket.h>
 
-#include "net/caf/inline_actor.hpp"
-#include "net/caf/version.hpp"
+#include "net/caf/runtime/inline_actor.hpp"
+#include "net/caf/runtime/version.hpp"
 #include "net/transport/transport.hpp"
 #include "test/actors/net_help.hpp"
 

@@ -6,7 +6,7 @@
 
 #include <dirent.h>
 
-#include "net/caf/version.hpp"
+#include "net/caf/runtime/version.hpp"
 #include "test/actors/net_help.hpp"
 
 namespace net_links_test {

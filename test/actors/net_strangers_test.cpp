@@ -13,9 +13,9 @@
 #include <paxtor/error.hpp>
 
 #include "actors/singleton/host_actor.hpp"
-#include "net/caf/broker.hpp"
-#include "net/caf/own_actor.hpp"
-#include "net/caf/version.hpp"
+#include "net/caf/remoting/broker.hpp"
+#include "net/caf/runtime/own_actor.hpp"
+#include "net/caf/runtime/version.hpp"
 #include "test/actors/net_help.hpp"
 
 namespace net_strangers_test {

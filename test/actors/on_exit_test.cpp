@@ -1,7 +1,7 @@
 // An actor has ended only when its `on_exit` has returned, which also destroys a stateful actor's
 // state. CAF 1.x tells monitors before that.
 
-#include "net/caf/version.hpp"
+#include "net/caf/runtime/version.hpp"
 #include "test/actors/nodes.hpp"
 
 namespace on_exit_test {

@@ -12,7 +12,7 @@
 
 #include <doctest/doctest.h>
 
-#include "net/caf/read_ahead_policy.hpp"
+#include "net/caf/remoting/read_ahead_policy.hpp"
 
 namespace read_ahead_test {
 

@@ -7,7 +7,7 @@
 #include "actors/roles/role_messages.hpp"
 #include "actors/roles/voter_actor.hpp"
 #include "actors/singleton/host_actor.hpp"
-#include "net/caf/broker.hpp"
+#include "net/caf/remoting/broker.hpp"
 #include "test/actors/babbler.hpp"
 #include "test/actors/caf_help.hpp"
 #include "test/actors/net_help.hpp"

@@ -1,6 +1,6 @@
 // R9: what the crash handler learns of the actor that its thread runs.
 
-#include "net/caf/running_actor.hpp"
+#include "net/caf/runtime/running_actor.hpp"
 
 #include <chrono>
 #include <future>
@@ -10,7 +10,7 @@
 #include <caf/all.hpp>
 #include <doctest/doctest.h>
 
-#include "net/caf/types.hpp"
+#include "net/caf/runtime/types.hpp"
 
 namespace running_actor_test {
 

@@ -1,7 +1,7 @@
 #include <functional>
 #include <thread>
 
-#include "net/caf/remote_requests.hpp"
+#include "net/caf/remoting/remote_requests.hpp"
 #include "test/actors/proxy_help.hpp"
 
 PAXTOR_MESSAGE_TYPE(std::shared_ptr<void>)

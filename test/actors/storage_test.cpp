@@ -16,7 +16,7 @@
 #include "actors/roles/disk_watch.hpp"
 #include "actors/roles/storage_actor.hpp"
 #include "libpaxtor/storage/sqlite_store.hpp"
-#include "net/caf/version.hpp"
+#include "net/caf/runtime/version.hpp"
 #include "test/actors/caf_help.hpp"
 #include "test/actors/folder.hpp"
 #include "test/actors/voter_help.hpp"

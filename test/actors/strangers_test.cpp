@@ -3,7 +3,7 @@
 #include <set>
 #include <string>
 
-#include "net/caf/passive_actor.hpp"
+#include "net/caf/runtime/passive_actor.hpp"
 #include "test/actors/nodes.hpp"
 #include "test/actors/rogue.hpp"
 

@@ -9,7 +9,7 @@
 
 #include "actors/common/limits.hpp"
 #include "actors/guardian/guardian_program.hpp"
-#include "net/caf/modules.hpp"
+#include "net/caf/remoting/modules.hpp"
 #include "net/links/hello.hpp"
 #include "net/transport/pem.hpp"
 #include "tools/cli/exit_status.hpp"

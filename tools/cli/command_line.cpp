@@ -10,7 +10,7 @@
 #include "libpaxtor/registry/image.hpp"
 #include "libpaxtor/session/wire/versions.hpp"
 #include "libpaxtor/storage/sqlite_store.hpp"
-#include "net/caf/types.hpp"
+#include "net/caf/runtime/types.hpp"
 #include "tools/cli/exit_status.hpp"
 #include "tools/cli/inherited.hpp"
 #include "tools/cli/literal_words.hpp"

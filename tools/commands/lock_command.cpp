@@ -18,7 +18,7 @@
 #include <CLI/CLI.hpp>
 
 #include "libpaxtor/registry/commands.hpp"
-#include "net/caf/exit_note.hpp"
+#include "net/caf/runtime/exit_note.hpp"
 #include "net/telemetry/log.hpp"
 #include "net/transport/tls.hpp"
 #include "tools/cli/client.hpp"

@@ -1,8 +1,8 @@
 # Canaries: README.md. One program, and a CTest test for each row of the table.
 
 # Of what needs CAF, only the files that ask for a canary: the linker takes the first definition.
-foreach(file IN ITEMS actors/node/node actors/node/self_drain actors/client/watchdog net/caf/remote_requests
-                      net/caf/modules net/caf/broker net/caf/call_links)
+foreach(file IN ITEMS actors/node/node actors/node/self_drain actors/client/watchdog net/caf/remoting/remote_requests
+                      net/caf/remoting/modules net/caf/remoting/broker net/caf/remoting/call_links)
   target_sources(paxtor_canary_floors PRIVATE "${PROJECT_SOURCE_DIR}/${file}.cpp")
 endforeach()
 target_link_libraries(paxtor_canary_floors PRIVATE paxtor_actors)

@@ -1,0 +1,382 @@
+#include "net/caf/bytes/message_bytes.hpp"
+
+#include <bit>
+#include <cmath>
+#include <cstdint>
+#include <limits>
+#include <sstream>
+#include <string_view>
+#include <type_traits>
+
+#include <caf/binary_serializer.hpp>
+
+#include <paxtor/detail/named_fields.hpp>
+#include <paxtor/error.hpp>
+
+#include "net/caf/bytes/message_layout.hpp"
+
+#if CAF_VERSION_MAJOR >= 1
+#include <caf/detail/ieee_754.hpp>
+
+#include "net/caf/bytes/counting_serializer.hpp"
+#include "net/caf/bytes/named_types.hpp"
+#endif
+
+namespace paxtor::net {
+
+namespace {
+
+std::string_view unread_bytes(const caf::binary_deserializer& source) {
+  const auto rest = source.remainder();
+  return {reinterpret_cast<const char*>(rest.data()), rest.size()};
+}
+
+/// `message` was read from `bytes`, and has left `rest` of them.
+caf::error check_layout(const caf::message& message, std::string_view bytes, std::string_view rest,
+                        tail_check is_tail, const auto& has_layout) {
+  if (!has_user_type(message))
+    return {};
+  // Paxtor 0.2.0 sends no layout. Then only the length can tell.
+  const auto sent = take_layout(bytes);
+  if (sent ? has_layout(*sent) : rest.empty() || (is_tail != nullptr && is_tail(rest)))
+    return {};
+  return make_error(errc::invalid, std::string{changed_type_text});
+}
+
+} // namespace
+
+#if CAF_VERSION_MAJOR < 1
+
+namespace {
+
+using namespace std::string_view_literals;
+
+/// The start of a message of one type: type number 0, the name's length, and the name. An old
+/// node puts the name into its error. Saved replies and arguments have it, so it must never change.
+constexpr auto float_prefix =
+  "\0\0\x3f@<>+infinity, NaN or subnormal number, which needs Paxtor 0.3.0"sv;
+static_assert(float_prefix.size() == 3 + std::size_t{float_prefix[2]});
+
+/// The trailer has one bit for each float or double that is zero, set if it is negative. Then come
+/// the number of those bytes, lowest byte first, and this mark.
+constexpr auto signs_mark = "\xffpx-zero"sv;
+constexpr std::size_t signs_size_bytes = 4;
+
+template <class Float>
+using float_bits = std::conditional_t<std::is_same_v<Float, float>, std::uint32_t, std::uint64_t>;
+
+/// Empty if `bytes` do not end with a trailer.
+std::string_view zero_signs_in(std::string_view bytes) {
+  take_layout(bytes);
+  if (bytes.size() < signs_size_bytes + signs_mark.size() || !bytes.ends_with(signs_mark))
+    return {};
+  const auto end = bytes.size() - signs_mark.size() - signs_size_bytes;
+  std::size_t size = 0;
+  for (std::size_t i = 0; i < signs_size_bytes; ++i)
+    size |= std::size_t{static_cast<unsigned char>(bytes[end + i])} << (8 * i);
+  return size <= end ? bytes.substr(end - size, size) : std::string_view{};
+}
+
+/// Passes all but floating-point values on to CAF's `Binary` inspector, and notes their layout.
+/// Writer and reader share it, because both must arrive at the same hash.
+template <class Base, class Binary>
+class layout_inspector : public Base {
+public:
+  template <class... Args>
+  explicit layout_inspector(executor* context, Args&... args) : Base(context), caf_(args...) {}
+
+  [[nodiscard]] std::uint32_t layout() const { return layout_.value(); }
+
+  caf::error begin_object(std::uint16_t& number, std::string& name) override {
+    return caf_.begin_object(number, name);
+  }
+  caf::error end_object() override { return caf_.end_object(); }
+  caf::error begin_sequence(std::size_t& size) override {
+    layout_.add(layout_hash::sequence_begins);
+    return caf_.begin_sequence(size);
+  }
+  caf::error end_sequence() override {
+    layout_.add(layout_hash::sequence_ends);
+    return caf_.end_sequence();
+  }
+  caf::error apply_raw(std::size_t size, void* data) override {
+    layout_.add(static_cast<std::uint32_t>(size));
+    layout_.add(layout_hash::raw);
+    return caf_.apply_raw(size, data);
+  }
+
+protected:
+  caf::error apply_impl(std::int8_t& value) override { return pass(value); }
+  caf::error apply_impl(std::uint8_t& value) override { return pass(value); }
+  caf::error apply_impl(std::int16_t& value) override { return pass(value); }
+  caf::error apply_impl(std::uint16_t& value) override { return pass(value); }
+  caf::error apply_impl(std::int32_t& value) override { return pass(value); }
+  caf::error apply_impl(std::uint32_t& value) override { return pass(value); }
+  caf::error apply_impl(std::int64_t& value) override { return pass(value); }
+  caf::error apply_impl(std::uint64_t& value) override { return pass(value); }
+  caf::error apply_impl(std::string& value) override { return pass(value); }
+  caf::error apply_impl(std::u16string& value) override { return pass(value); }
+  caf::error apply_impl(std::u32string& value) override { return pass(value); }
+
+  caf::error pass(auto& value) {
+    layout_.add_value(value);
+    return caf_.apply(value);
+  }
+
+  [[nodiscard]] Binary& binary() { return caf_; }
+  void note(const auto& value) { layout_.add_value(value); }
+
+private:
+  Binary caf_;
+  layout_hash layout_;
+};
+
+/// CAF's serializer, except for floating-point values. For a normal number, CAF's form is IEEE 754.
+class float_writer final : public layout_inspector<caf::serializer, caf::binary_serializer> {
+public:
+  float_writer(executor* context, byte_buffer& out) : layout_inspector(context, context, out) {}
+
+  [[nodiscard]] bool needs_prefix() const { return needs_prefix_; }
+
+  [[nodiscard]] std::string trailer() const {
+    if (signs_.empty())
+      return {};
+    auto result = signs_;
+    for (std::size_t i = 0; i < signs_size_bytes; ++i)
+      result += static_cast<char>(signs_.size() >> (8 * i));
+    return result.append(signs_mark);
+  }
+
+protected:
+  using layout_inspector::apply_impl;
+
+  caf::error apply_impl(float& value) override { return write_float(value); }
+  caf::error apply_impl(double& value) override { return write_float(value); }
+
+  /// CAF writes it as text, but cannot read "inf" and "nan".
+  caf::error apply_impl(long double& value) override {
+    needs_prefix_ = needs_prefix_ || !std::isfinite(value);
+    return pass(value);
+  }
+
+private:
+  template <class Float>
+  caf::error write_float(Float value) {
+    note(value);
+    auto bits = std::bit_cast<float_bits<Float>>(value);
+    if ((bits << 1U) == 0) {
+      if (bits != 0) {
+        signs_.resize(zeros_ / 8 + 1);
+        signs_.back() = static_cast<char>(signs_.back() | (1 << (zeros_ % 8)));
+      }
+      ++zeros_;
+      bits = 0;
+    } else if (!std::isnormal(value)) {
+      needs_prefix_ = true;
+    }
+    return binary().apply(bits);
+  }
+
+  std::string signs_;
+  std::size_t zeros_ = 0;
+  bool needs_prefix_ = false;
+};
+
+/// Reads what `float_writer` or CAF's serializer has written, and advances `source`.
+class float_reader final : public layout_inspector<caf::deserializer, caf::binary_deserializer&> {
+public:
+  explicit float_reader(caf::binary_deserializer& source)
+      : layout_inspector(source.context(), source),
+        signs_(zero_signs_in(unread_bytes(source))),
+        has_prefix_(skip_float_prefix(source)) {}
+
+protected:
+  using layout_inspector::apply_impl;
+
+  caf::error apply_impl(float& value) override { return read_float(value); }
+  caf::error apply_impl(double& value) override { return read_float(value); }
+
+  caf::error apply_impl(long double& value) override {
+    using limits = std::numeric_limits<long double>;
+    note(value);
+    std::string text;
+    if (auto problem = binary().apply(text))
+      return problem;
+    const long double sign = text.starts_with('-') ? -1 : 1;
+    if (text.ends_with("inf"))
+      value = std::copysign(limits::infinity(), sign);
+    else if (text.ends_with("nan"))
+      value = std::copysign(limits::quiet_NaN(), sign);
+    else
+      std::istringstream{text} >> value;
+    return {};
+  }
+
+private:
+  template <class Float>
+  caf::error read_float(Float& value) {
+    note(value);
+    float_bits<Float> bits = 0;
+    if (auto problem = binary().apply(bits))
+      return problem;
+    if (bits == 0)
+      value = next_zero_is_negative() ? -Float{0} : Float{0};
+    else
+      value = has_prefix_ ? std::bit_cast<Float>(bits) : caf::detail::unpack754(bits);
+    return {};
+  }
+
+  bool next_zero_is_negative() {
+    const auto at = zeros_++;
+    return at / 8 < signs_.size() && (signs_[at / 8] & (1 << (at % 8))) != 0;
+  }
+
+  std::string_view signs_;
+  std::size_t zeros_ = 0;
+  bool has_prefix_;
+};
+
+} // namespace
+
+caf::error write_message(caf::actor_system& sys, const caf::message& message, byte_buffer& out,
+                         std::string& trailer) {
+  const auto start = static_cast<std::ptrdiff_t>(out.size());
+  float_writer sink{sys.dummy_execution_unit(), out};
+  // Not sink(message), which loses the error.
+  if (auto problem = message.save(sink))
+    return problem;
+  if (sink.needs_prefix())
+    out.insert(out.begin() + start, float_prefix.begin(), float_prefix.end());
+  trailer = sink.trailer();
+  if (has_user_type(message))
+    append_layout(trailer, sink.layout());
+  return {};
+}
+
+caf::error read_message(caf::binary_deserializer& source, caf::message& out, tail_check is_tail) {
+  const auto bytes = unread_bytes(source);
+  float_reader reader{source};
+  if (auto problem = out.load(reader))
+    return problem;
+  return check_layout(out, bytes, unread_bytes(source), is_tail, [&](std::uint32_t sent) {
+    if (sent == reader.layout())
+      return true;
+    // An `inspect` may read its bytes by other calls than it writes them.
+    byte_buffer unused;
+    float_writer sink{source.context(), unused};
+    return !out.save(sink) && sent == sink.layout();
+  });
+}
+
+bool skip_float_prefix(caf::binary_deserializer& source) {
+  if (!unread_bytes(source).starts_with(float_prefix))
+    return false;
+  source.skip(float_prefix.size());
+  return true;
+}
+
+bool is_safe_for_caf(caf::actor_system& sys, const caf::message& message) {
+  byte_buffer bytes;
+  float_writer sink{sys.dummy_execution_unit(), bytes};
+  try {
+    return !message.save(sink) && !sink.needs_prefix();
+  } catch (...) {
+    return false;
+  }
+}
+
+bool write_element(const content& message, std::size_t index, byte_buffer& out) {
+  // Without an actor system, CAF refuses to write an actor handle.
+  float_writer sink{nullptr, out};
+  return !message.save(index, sink);
+}
+
+#else
+
+namespace {
+
+/// Stops at the first value that CAF's binary form does not keep.
+class float_checker final : public counting_serializer, public detail::ignores_strings {
+public:
+  using counting_serializer::counting_serializer;
+  using counting_serializer::value;
+
+  [[nodiscard]] const std::string& fault() const { return fault_; }
+
+  bool value(float number) override { return check(number); }
+  bool value(double number) override { return check(number); }
+
+  bool value(long double number) override {
+    if (!std::isfinite(number))
+      fault_ = "CAF 1.x cannot send a long double that is infinite or NaN: send it as a double";
+    return fault_.empty();
+  }
+
+private:
+  template <class Float>
+  bool check(Float number) {
+    if (std::fpclassify(number) == FP_SUBNORMAL
+        && caf::detail::unpack754(caf::detail::pack754(number)) != number)
+      fault_ = "CAF 1.x cannot send a subnormal floating-point number: round it to zero";
+    return fault_.empty();
+  }
+
+  std::string fault_;
+};
+
+/// An `inspect` may fail and set no error.
+caf::error error_of(const auto& inspector) {
+  return inspector.get_error() ? inspector.get_error() : caf::make_error(caf::sec::runtime_error);
+}
+
+/// Describes the first value in `message` that CAF would change or lose. Empty: there is none.
+std::string float_fault(caf::actor_system& sys, const caf::message& message) {
+  float_checker checker{sys};
+  try {
+    (void)message.save(checker);
+  } catch (...) {
+    return {}; // The serializer that writes the message reports it.
+  }
+  return checker.fault();
+}
+
+} // namespace
+
+caf::error write_message(caf::actor_system& sys, const caf::message& message, byte_buffer& out,
+                         std::string& trailer) {
+  if (const auto fault = float_fault(sys, message); !fault.empty())
+    return make_error(errc::invalid, fault);
+  const auto start = out.size();
+  caf::binary_serializer sink{sys, out};
+  if (!message.save(sink))
+    return error_of(sink);
+  if (const auto prefix = release_prefix(sys.config()); !prefix.empty())
+    convert_type_ids(prefix, out, start, type_numbers::portable);
+  if (has_user_type(message))
+    append_layout(trailer, written_layout(sys, message));
+  return {};
+}
+
+caf::error read_message(caf::binary_deserializer& source, caf::message& out, tail_check is_tail) {
+  auto& sys = *source.context();
+  caf::binary_deserializer reader{sys, source.remainder()};
+  byte_buffer converted;
+  if (const auto prefix = release_prefix(sys.config()); !prefix.empty()) {
+    converted.assign(source.remainder().begin(), source.remainder().end());
+    convert_type_ids(prefix, converted, 0, type_numbers::local);
+    reader.reset(converted);
+  }
+  const auto bytes = unread_bytes(reader);
+  if (!out.load(reader))
+    return error_of(reader);
+  source.skip(bytes.size() - reader.remaining());
+  return check_layout(out, bytes, unread_bytes(source), is_tail, [&](std::uint32_t sent) {
+    // A value may differ from the one that was sent, as by the order of an unordered map.
+    caf::binary_deserializer again{sys, bytes.data(), bytes.size()};
+    return sent == written_layout(sys, out) || sent == read_layout(again);
+  });
+}
+
+#endif
+
+} // namespace paxtor::net

@@ -1,0 +1,44 @@
+#pragma once
+
+/// \file
+/// The types that are declared with PAXTOR_MESSAGE, and their names on other nodes. A test
+/// has two releases in two namespaces. Each node then leaves its own namespace out of the names.
+
+#include <cstddef>
+#include <set>
+#include <string>
+#include <string_view>
+
+#include <caf/config.hpp>
+#include <caf/fwd.hpp>
+
+#include "net/caf/runtime/types.hpp"
+
+namespace paxtor::net {
+
+void set_release(caf::actor_system_config& cfg, const std::string& name_space);
+
+/// The node's namespace with "::". Empty outside of tests.
+[[nodiscard]] std::string_view release_prefix(const caf::actor_system_config& cfg);
+
+#if CAF_VERSION_MAJOR < 1
+
+/// As `add_message_type` for each of them. REQUIRES: no actor runs yet.
+void add_named_types(caf::actor_system_config& cfg);
+
+#else
+
+enum class type_numbers { local, portable };
+
+/// Rewrites the type ids of the message that begins at `start`. Safe for any bytes.
+void convert_type_ids(std::string_view prefix, byte_buffer& bytes, std::size_t start,
+                      type_numbers to);
+
+#endif
+
+/// The name of a type, or a signature, as other nodes know it.
+[[nodiscard]] std::string portable_text(const caf::actor_system& sys, std::string text);
+[[nodiscard]] std::set<std::string> portable_interface(const caf::actor_system& sys,
+                                                       const std::set<std::string>& signatures);
+
+} // namespace paxtor::net

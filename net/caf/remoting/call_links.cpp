@@ -1,0 +1,403 @@
+#include "net/caf/remoting/call_links.hpp"
+
+#include <stdexcept>
+#include <utility>
+#include <variant>
+
+#include <caf/actor_cast.hpp>
+#include <caf/actor_registry.hpp>
+#include <caf/binary_deserializer.hpp>
+#include <caf/binary_serializer.hpp>
+#include <caf/exit_reason.hpp>
+#include <caf/make_actor.hpp>
+#include <caf/message_builder.hpp>
+
+#include <paxtor/error.hpp>
+
+#include "libpaxtor/base/canary.hpp"
+#include "net/caf/bytes/message_bytes.hpp"
+#include "net/caf/remoting/wire.hpp"
+#include "net/caf/runtime/atoms.hpp"
+#include "net/caf/runtime/open_request.hpp"
+#include "net/caf/runtime/own_actor.hpp"
+#include "net/caf/runtime/passive_actor.hpp"
+#include "net/caf/runtime/version.hpp"
+
+#if CAF_VERSION_MAJOR < 1
+#include <caf/downstream_msg.hpp>
+#include <caf/upstream_msg.hpp>
+#endif
+
+namespace paxtor::net {
+
+namespace {
+
+using item_kind = session::call_item::kind;
+
+/// Stands for the callers of another node, and sends their replies there.
+class remote_caller final : public passive_actor {
+public:
+  remote_caller(caf::actor_config& cfg, caf::actor_addr broker, caf::node_id home)
+      : passive_actor(cfg), broker_(std::move(broker)), home_(std::move(home)) {}
+
+  void take(caf::mailbox_element_ptr element, executor* context) override {
+    if (element->mid.is_request() && element->sender)
+      return refuse(*element, sender_is_not_caller(), context);
+    const auto broker = caf::actor_cast<caf::actor>(broker_);
+    if (!broker || !element->mid.is_response())
+      return;
+    const auto number = element->mid.request_id().integer_value();
+    send_order(broker,
+               {call_order::answer{ctrl(), item_kind::reply, number, take_content(*element)}},
+               context);
+  }
+
+  [[nodiscard]] const char* name() const override { return "paxtor.caller"; }
+  [[nodiscard]] const caf::node_id& home() const { return home_; }
+
+private:
+  caf::actor_addr broker_;
+  caf::node_id home_;
+};
+
+remote_caller& as_remote_caller(const caf::strong_actor_ptr& caller) {
+  return static_cast<remote_caller&>(*caller->get()); // NOLINT(*-static-cast-downcast)
+}
+
+/// A peer chooses the number, and a larger one would set the flags of a message id.
+caf::message_id id_of_call(std::uint64_t number) {
+  if (number == 0 || number >= call_id_mark)
+    throw std::runtime_error{"a call with an invalid number"};
+  return caf::make_message_id(number);
+}
+
+template <class Bytes>
+void append_bytes(byte_buffer& out, const Bytes& bytes) {
+  // NOLINTNEXTLINE(*-reinterpret-cast): CAF 1.x has std::byte
+  const auto* const first = reinterpret_cast<const byte_buffer::value_type*>(bytes.data());
+  out.insert(out.end(), first, std::next(first, static_cast<std::ptrdiff_t>(bytes.size())));
+}
+
+} // namespace
+
+// -- links ----------------------------------------------------------------------------------------
+
+auto call_links::link_to(const caf::node_id& node) -> link* {
+  auto known = links_.find(node);
+  if (known == links_.end()) {
+    const auto connection = broker_->instance.tbl().lookup_direct(node);
+    if (!connection)
+      return nullptr;
+    auto& sys = broker_->system();
+    caf::actor_config cfg;
+    auto caller = caf::make_actor<remote_caller, caf::strong_actor_ptr>(
+      sys.next_actor_id(), sys.node(), &sys, cfg, broker_->address(), node);
+    known = links_.emplace(node, link{*connection, std::move(caller)}).first;
+  }
+  return &known->second;
+}
+
+auto call_links::link_of(const caf::strong_actor_ptr& host) -> link* {
+  auto* found = has_ended(host.get()) ? nullptr : link_to(host->node());
+  // CAF keeps the way to a node for a while after its connection.
+  return found != nullptr && broker_->valid(found->connection) ? found : nullptr;
+}
+
+void call_links::on_link_ended(const caf::node_id& node) {
+  auto found = links_.extract(node);
+  if (!found)
+    return;
+  auto& ended = found.mapped();
+  std::erase(to_flush_, &ended);
+  as_remote_caller(ended.caller).cleanup(caf::exit_reason::remote_link_unreachable, nullptr);
+  if (!canary("CALLS_STAY_OPEN"))
+    give_up(ended.open.take_if([](const open_call&) { return true; }),
+            "the link to the singleton's node closed");
+}
+
+std::uint64_t call_links::open(link& to, open_call call) {
+  const auto is_stale = [now = call.since](const open_call& old) {
+    return old.front && has_ended(old.front.get()) && now - old.since > session::answers_after_end;
+  };
+  give_up(to.open.take_stale(is_stale), "the singleton ended");
+  (void)to.open.add(++last_number_, std::move(call));
+  return last_number_;
+}
+
+void call_links::give_up(const std::vector<open_call>& calls, const char* cause) const {
+  for (const auto& call : calls) {
+    if (call.settle)
+      call.settle(false);
+    answer(call.sender, call.id,
+           make_error(errc::outcome_unknown,
+                      std::string{cause}
+                        + " before the answer came: check before you resend the request"));
+  }
+}
+
+void call_links::answer(const caf::strong_actor_ptr& sender, caf::message_id id,
+                        caf::error why) const {
+  sender->enqueue(make_element(nullptr, id.response_id(), caf::make_message(std::move(why))),
+                  broker_->context());
+}
+
+// -- sending --------------------------------------------------------------------------------------
+
+void call_links::carry_out(call_order::any& order) {
+  std::visit([this](auto& what) { send(what); }, order.what);
+}
+
+void call_links::send(call_order::call& order) {
+  auto& [sender, id, content] = order.what;
+  auto* to = link_of(order.host);
+  if (to == nullptr)
+    return answer(sender, id, caf::make_error(caf::sec::request_receiver_down));
+  const auto bytes = write(content, {.from = sender, .id = id});
+  if (!bytes)
+    return;
+  const auto number = open(*to, {std::move(sender), id, order.front});
+  add(*to, {item_kind::call, number, order.front->id(), *bytes});
+}
+
+void call_links::send(call_order::first_call& order) {
+  auto& [sender, id, content] = order.what;
+  auto* to = link_of(order.host);
+  if (to == nullptr)
+    return order.settle(true);
+  if (const auto bytes = write(content, {.from = sender, .id = id})) {
+    const auto number = open(*to, {std::move(sender), id, nullptr, std::move(order.settle)});
+    add(*to, {item_kind::first_call, number, 0, *bytes});
+  } else {
+    order.settle(false);
+  }
+  // The host's answer finds the asker there.
+  broker_->system().registry().put(order.asker->id(), order.asker);
+  add(*to, {item_kind::question, order.asker->id(), order.host->id(), order.question});
+}
+
+void call_links::send(call_order::hint& order) {
+  auto* to = link_of(order.host);
+  if (to == nullptr)
+    return;
+  add(*to, {item_kind::hint, 0, order.front->id(), order.text});
+  if (!std::exchange(is_timer_set_, true))
+    hint_timer_.send_after(*broker_, session::call_batcher::hint_delay,
+                           caf::make_message(call_order::any{call_order::release_hints{}}));
+}
+
+void call_links::send(call_order::release_hints /*order*/) {
+  is_timer_set_ = false;
+  for (auto& [node, to] : links_)
+    release_hints(to);
+}
+
+void call_links::release_hints(link& to) {
+  const bool is_listed = to.outgoing.has_batches();
+  to.outgoing.release_hints();
+  if (!is_listed && to.outgoing.has_batches())
+    to_flush_.push_back(&to);
+}
+
+void call_links::send(call_order::answer& order) {
+  const auto to = links_.find(as_remote_caller(order.caller).home());
+  // The caller's node has answered the calls of an earlier link by itself.
+  if (to == links_.end() || to->second.caller != order.caller)
+    return;
+  if (order.what != item_kind::reply)
+    return add(to->second, {order.what, order.number});
+  const auto id = caf::make_message_id(order.number).response_id();
+  if (const auto bytes = write(order.content, {.to = order.caller, .id = id}))
+    add(to->second, {item_kind::reply, order.number, 0, *bytes});
+}
+
+void call_links::add(link& to, const session::call_item& item) {
+  const bool is_listed = to.outgoing.has_batches();
+  to.outgoing.add(item);
+  if (!is_listed && to.outgoing.has_batches())
+    to_flush_.push_back(&to);
+}
+
+std::optional<std::string_view> call_links::write(const caf::message& content, lost_message about) {
+  auto& sys = broker_->system();
+  about.how = "sent";
+  about.types = unknown_type(sys, content);
+  if (!about.types.empty()) {
+    about.why = unknown_type_text;
+    about.refuse(refused_, broker_->context());
+    return std::nullopt;
+  }
+  if (written_.capacity() > session::call_batcher::batch_bytes)
+    written_ = {};
+  written_.clear();
+#if CAF_VERSION_MAJOR < 1
+  written_.push_back(0); // As in CAF's own messages: it has no stages.
+#endif
+  try {
+    std::string trailer;
+    if (const auto problem = write_message(sys, content, written_, trailer))
+      about.why = text_of(problem);
+    append_bytes(written_, trailer);
+  } catch (...) {
+    about.why = text_of(std::current_exception());
+  }
+  if (const auto size = written_.size() + session::call_item::head_bytes;
+      about.why.empty() && size > max_user_message)
+    about.why = too_long(size);
+  if (about.why.empty())
+    // NOLINTNEXTLINE(*-reinterpret-cast): CAF 1.x has std::byte
+    return std::string_view{reinterpret_cast<const char*>(written_.data()), written_.size()};
+  about.types = names_of(sys, content);
+  about.refuse(refused_, broker_->context());
+  return std::nullopt;
+}
+
+void call_links::flush_before_message_to(const caf::node_id& node) {
+  // It may end an instance, whose last save should erase the receipts.
+  if (const auto to = is_timer_set_ ? links_.find(node) : links_.end(); to != links_.end())
+    release_hints(to->second);
+  flush();
+}
+
+void call_links::flush() {
+  namespace basp = caf::io::basp;
+  for (auto* to : to_flush_) {
+    const auto batches = to->outgoing.take_batches();
+    if (!broker_->valid(to->connection))
+      continue;
+    auto& buffer = broker_->get_buffer(to->connection);
+    for (const auto& batch : batches) {
+      basp::header header{basp::message_type::direct_message,
+                          0,
+                          static_cast<std::uint32_t>(batch.size()),
+                          0,
+                          caf::invalid_actor_id,
+                          batch_receiver};
+#if CAF_VERSION_MAJOR < 1
+      basp::instance::write(broker_->context(), buffer, header);
+#else
+      basp::instance::write(broker_->system(), broker_->context(), buffer, header);
+#endif
+      append_bytes(buffer, batch);
+    }
+    broker_->flush_at_once(to->connection);
+  }
+  to_flush_.clear();
+}
+
+// -- receiving ------------------------------------------------------------------------------------
+
+void call_links::receive(const caf::node_id& from, std::string_view batch) {
+  auto* by = link_to(from);
+  while (by != nullptr && !batch.empty()) {
+    const auto item = session::take_call_item(batch);
+    if (!item)
+      throw std::runtime_error{"a truncated batch of calls"};
+    switch (item->what) {
+      case item_kind::call:
+        on_call(*by, from, *item);
+        break;
+      case item_kind::hint:
+        on_hint(*item);
+        break;
+      case item_kind::first_call:
+        on_first_call(*by, from, *item);
+        break;
+      case item_kind::question:
+        on_question(*by, from, *item);
+        break;
+      case item_kind::reply:
+      case item_kind::taken:
+      case item_kind::returned:
+        on_answer(*by, from, *item);
+        break;
+    }
+  }
+}
+
+caf::strong_actor_ptr call_links::find_front(caf::actor_id id) const {
+  auto found = broker_->system().registry().get(id);
+  return found && is_front(found) ? found : nullptr;
+}
+
+void call_links::on_call(link& from, const caf::node_id& node, const session::call_item& item) {
+  const auto id = id_of_call(item.number);
+  const auto front = find_front(item.target);
+  if (!front)
+    return answer(from.caller, id, caf::make_error(caf::sec::request_receiver_down));
+  if (auto content = read(node, item.content, {.from = from.caller, .id = id}))
+    front->enqueue(make_element(from.caller, id, std::move(*content)), broker_->context());
+}
+
+void call_links::on_hint(const session::call_item& item) {
+  if (const auto front = find_front(item.target))
+    front->enqueue(
+      make_element(nullptr, caf::make_message_id(),
+                   caf::make_message(forget_key_atom::value, std::string{item.content})),
+      broker_->context());
+}
+
+void call_links::on_first_call(link& from, const caf::node_id& node,
+                               const session::call_item& item) {
+  auto content = read(node, item.content, {.from = from.caller, .id = id_of_call(item.number)});
+  if (content)
+    from.offered = {broker_->address(), from.caller, item.number, std::move(*content)};
+}
+
+void call_links::on_question(link& from, const caf::node_id& node, const session::call_item& item) {
+  auto offered = std::exchange(from.offered, {});
+  const auto host = broker_->system().registry().get(item.target);
+  if (!host || item.number == caf::invalid_actor_id)
+    return;
+  // With both of these, it counts as read from a wire.
+  const from_afar mark{host};
+  caf::message_builder content;
+  content.append(first_call_atom{}).append(std::string{item.content}).append(std::move(offered));
+  host->enqueue(make_element(broker_->proxies().get_or_put(node, item.number),
+                             caf::make_message_id(), content.move_to_message()),
+                broker_->context());
+}
+
+void call_links::on_answer(link& from, const caf::node_id& node, const session::call_item& item) {
+  // CAF 0.17 may answer a request twice.
+  auto* known = from.open.find(item.number);
+  if (known == nullptr)
+    return;
+  const auto settle = std::exchange(known->settle, nullptr);
+  if (settle)
+    settle(item.what == item_kind::returned);
+  if (item.what == item_kind::returned && settle)
+    (void)from.open.answered(item.number);
+  if (item.what != item_kind::reply)
+    return;
+  const auto call = std::move(*known);
+  (void)from.open.answered(item.number);
+  const auto id = call.id.response_id();
+  if (auto content = read(node, item.content, {.to = call.sender, .id = id})) {
+    const from_afar mark{call.sender};
+    call.sender->enqueue(make_element(nullptr, id, std::move(*content)), broker_->context());
+  }
+}
+
+std::optional<caf::message> call_links::read(const caf::node_id& node, std::string_view bytes,
+                                             lost_message about) {
+  stages unused;
+#if CAF_VERSION_MAJOR < 1
+  caf::binary_deserializer source{broker_->context(), bytes.data(), bytes.size()};
+#else
+  caf::binary_deserializer source{broker_->system(), bytes.data(), bytes.size()};
+#endif
+  auto content = read_content(source, unused, about);
+#if CAF_VERSION_MAJOR < 1
+  // CAF would give it the id of a stream's message, and an answer would keep that.
+  if (content.match_elements<caf::downstream_msg>() || content.match_elements<caf::upstream_msg>())
+    about.why = "it belongs to a stream";
+#endif
+  if (about.why.empty())
+    return content;
+  about.how = "read by the node " + broker_->name_of_node(broker_->system().node())
+              + " as the node " + broker_->name_of_node(node) + " wrote it";
+  about.refuse(refused_, broker_->context());
+  return std::nullopt;
+}
+
+} // namespace paxtor::net

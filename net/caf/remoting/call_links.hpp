@@ -1,0 +1,125 @@
+#pragma once
+
+/// \file
+/// The part of the broker that sends and receives batches of calls (R15).
+
+#include <chrono>
+#include <cstdint>
+#include <functional>
+#include <optional>
+#include <string>
+#include <string_view>
+#include <unordered_map>
+#include <vector>
+
+#include <caf/io/basp_broker.hpp>
+#include <caf/node_id.hpp>
+
+#include "libpaxtor/session/singleton/call_batch.hpp"
+#include "libpaxtor/session/singleton/open_requests.hpp"
+#include "net/caf/bytes/user_content.hpp"
+#include "net/caf/remoting/calls.hpp"
+#include "net/caf/runtime/weak_timer.hpp"
+#include "net/telemetry/log.hpp"
+
+namespace paxtor::net {
+
+/// A batch is a message of CAF's protocol to this actor id, which no actor has.
+inline constexpr caf::actor_id batch_receiver = ~caf::actor_id{0};
+
+/// Runs on CAF's I/O thread only.
+///
+/// For a plain request, both nodes keep proxies of each other's actors, and CAF writes and parses a
+/// message with their addresses. A call has only a number. The caller's node remembers its sender.
+/// On the host's node, one actor stands for all senders of a link.
+class call_links {
+public:
+  /// What it needs of its broker.
+  class broker_side : public caf::io::basp_broker {
+  public:
+    using basp_broker::basp_broker;
+
+    /// For errors.
+    [[nodiscard]] virtual std::string name_of_node(const caf::node_id& node) = 0;
+    /// Like `flush`, but without a turn of the event loop if the socket has room.
+    virtual void flush_at_once(caf::io::connection_handle connection) = 0;
+  };
+
+  explicit call_links(broker_side& broker) : broker_(&broker) {}
+
+  void carry_out(call_order::any& order);
+  /// Sends what has been gathered. Call it when the mailbox has no more orders.
+  void flush();
+  /// The same, and the hints for that node too. Call it before any other message is written.
+  void flush_before_message_to(const caf::node_id& node);
+
+  /// REQUIRES: `from` is linked directly. ERRORS: throws if the batch is malformed.
+  void receive(const caf::node_id& from, std::string_view batch);
+  /// R8: answers the calls that are open there.
+  void on_link_ended(const caf::node_id& node);
+
+private:
+  struct open_call {
+    caf::strong_actor_ptr sender;
+    caf::message_id id;
+    /// Null for a first call.
+    caf::strong_actor_ptr front{};
+    /// Only of a first call, until the host has taken or returned it.
+    std::function<void(bool)> settle{};
+    std::chrono::steady_clock::time_point since = std::chrono::steady_clock::now();
+  };
+
+  struct link {
+    caf::io::connection_handle connection;
+    /// The sender of all calls that come by this link.
+    caf::strong_actor_ptr caller;
+    session::call_batcher outgoing{};
+    session::open_requests<std::uint64_t, open_call> open{};
+    /// It belongs to the next question.
+    offered_call offered{};
+  };
+
+  /// Null: there is no connection.
+  [[nodiscard]] link* link_to(const caf::node_id& node);
+  /// Also null if the link by which this proxy came has ended.
+  [[nodiscard]] link* link_of(const caf::strong_actor_ptr& host);
+
+  /// Returns its number.
+  [[nodiscard]] std::uint64_t open(link& to, open_call call);
+  void give_up(const std::vector<open_call>& calls, const char* cause) const;
+
+  void send(call_order::release_hints order);
+  void send(call_order::call& order);
+  void send(call_order::hint& order);
+  void send(call_order::first_call& order);
+  void send(call_order::answer& order);
+  void add(link& to, const session::call_item& item);
+  void release_hints(link& to);
+  /// The result is valid until the next call. nullopt: whoever waits for `about` has got an error.
+  [[nodiscard]] std::optional<std::string_view> write(const caf::message& content,
+                                                      lost_message about);
+
+  void on_call(link& from, const caf::node_id& node, const session::call_item& item);
+  void on_hint(const session::call_item& item);
+  void on_first_call(link& from, const caf::node_id& node, const session::call_item& item);
+  void on_question(link& from, const caf::node_id& node, const session::call_item& item);
+  void on_answer(link& from, const caf::node_id& node, const session::call_item& item);
+  /// nullopt: as with `write`.
+  [[nodiscard]] std::optional<caf::message> read(const caf::node_id& node, std::string_view bytes,
+                                                 lost_message about);
+  /// Null unless a host of this node has given that actor out, and it runs.
+  [[nodiscard]] caf::strong_actor_ptr find_front(caf::actor_id id) const;
+  void answer(const caf::strong_actor_ptr& sender, caf::message_id id, caf::error why) const;
+
+  broker_side* broker_;
+  std::unordered_map<caf::node_id, link> links_;
+  /// Those that have batches.
+  std::vector<link*> to_flush_;
+  std::uint64_t last_number_ = 0;
+  byte_buffer written_;
+  weak_timer hint_timer_;
+  bool is_timer_set_ = false;
+  log_limiter refused_;
+};
+
+} // namespace paxtor::net

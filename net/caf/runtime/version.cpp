@@ -1,0 +1,156 @@
+#include "net/caf/runtime/version.hpp"
+
+#include <memory>
+
+#include <caf/actor_registry.hpp>
+#include <caf/attachable.hpp>
+#include <caf/default_attachable.hpp>
+
+#include "net/caf/runtime/passive_actor.hpp"
+
+#if CAF_VERSION_MAJOR < 1
+#include <caf/upstream_msg.hpp>
+#endif
+
+namespace paxtor::net {
+
+namespace {
+
+/// None of CAF's numbers for what is attached to actors.
+constexpr std::size_t token_type = 0x70617874;
+
+struct end_watcher final : caf::attachable {
+  end_watcher(const void* whose, std::function<void()> what) : key(whose), fn(std::move(what)) {}
+
+  void actor_exited(const caf::error&, executor*) override { fn(); }
+  bool matches(const token& what) override { return what.subtype == token_type && what.ptr == key; }
+
+  const void* key;
+  std::function<void()> fn;
+};
+
+#if CAF_VERSION_MAJOR >= 1
+/// CAF calls what is attached, then `on_exit`, and then destroys what is attached.
+struct after_exit final : caf::attachable {
+  explicit after_exit(caf::attachable_ptr what) : inner(std::move(what)) {}
+  ~after_exit() override { inner->actor_exited(reason, nullptr); }
+
+  void actor_exited(const caf::error& why, executor*) override { reason = why; }
+
+  caf::attachable_ptr inner;
+  caf::error reason;
+};
+#endif
+
+caf::mailbox_element_ptr kill_message(const caf::actor_addr& target,
+                                      caf::message_priority priority) {
+  return make_element(nullptr, caf::make_message_id(priority),
+                      caf::make_message(caf::exit_msg{target, caf::exit_reason::kill}));
+}
+
+#if CAF_VERSION_MAJOR < 1
+/// While an actor of CAF 0.17 awaits an answer, it skips all ordinary messages, also `kill`. But it
+/// still reads its queue of stream acknowledgements. This element goes there. When the actor looks
+/// at it, on its own thread and between two handlers, the element makes it handle a `kill`, as CAF
+/// 1.x does. The content names no stream, so CAF then drops it.
+class kill_past_await final : public caf::mailbox_element {
+public:
+  explicit kill_past_await(caf::scheduled_actor* target)
+      : caf::mailbox_element(
+        nullptr, caf::make_message_id().with_category(caf::message_id::upstream_message_category),
+        {}),
+        target_(target),
+        content_(make_element(nullptr, caf::make_message_id(),
+                              caf::make_message(caf::make<caf::upstream_msg::drop>({}, {})))) {}
+
+  caf::type_erased_tuple& content() override {
+    if (target_->current_mailbox_element() == this)
+      target_->categorize(*kill_message(target_->address(), caf::message_priority::high));
+    return content_->content();
+  }
+  const caf::type_erased_tuple& content() const override { return content_->content(); }
+  caf::message move_content_to_message() override { return content_->move_content_to_message(); }
+  caf::message copy_content_to_message() const override {
+    return content_->copy_content_to_message();
+  }
+
+private:
+  /// It owns the mailbox, and so outlives this element.
+  caf::scheduled_actor* target_;
+  caf::mailbox_element_ptr content_;
+};
+#endif
+
+/// Names the two halves of a link, which CAF protects.
+struct link_access : monitorable {
+  using monitorable::add_backlink;
+  using monitorable::attach_impl;
+};
+
+} // namespace
+
+void thread_failed([[maybe_unused]] caf::actor_system& sys, [[maybe_unused]] bool counted) {
+#if CAF_VERSION_MAJOR < 1
+  sys.dec_detached_threads();
+  if (counted)
+    sys.registry().dec_running();
+#endif
+}
+
+void kill(const caf::strong_actor_ptr& who) {
+  // Twice: an actor that has awaited an answer may look again only at messages of that priority.
+  for (const auto priority : {caf::message_priority::high, caf::message_priority::normal})
+    who->enqueue(kill_message(who->address(), priority), nullptr);
+#if CAF_VERSION_MAJOR < 1
+  auto* target = dynamic_cast<caf::scheduled_actor*>(who->get());
+  if (target != nullptr)
+    who->enqueue(caf::mailbox_element_ptr{new kill_past_await(target)}, nullptr);
+#endif
+}
+
+void destroy_elsewhere(caf::actor_system& sys, std::shared_ptr<void> what) {
+  // Copies of the function may stay here: they hold nothing any more.
+  auto last = std::make_shared<std::shared_ptr<void>>(std::move(what));
+  sys.spawn<caf::hidden>([last](caf::event_based_actor*) { *last = nullptr; });
+}
+
+guest::~guest() {
+  if (!who_ || (!has_ended(who_.get()) && who_->strong_refs > 1))
+    return;
+  auto& sys = *who_->home_system;
+  destroy_elsewhere(sys, std::make_shared<caf::strong_actor_ptr>(std::move(who_)));
+}
+
+void monitor_exit(const caf::actor_addr& watcher, const caf::strong_actor_ptr& who) {
+  auto monitor = caf::default_attachable::make_monitor(who->address(), watcher);
+#if CAF_VERSION_MAJOR >= 1
+  monitor = std::make_unique<after_exit>(std::move(monitor));
+#endif
+  who->get()->attach(std::move(monitor));
+}
+
+void watch_end(const caf::strong_actor_ptr& who, const void* key, std::function<void()> fn) {
+  who->get()->attach(std::make_unique<end_watcher>(key, std::move(fn)));
+}
+
+void forget_end(const caf::strong_actor_ptr& who, const void* key) {
+  who->get()->detach({token_type, key});
+}
+
+void link_proxy(const caf::strong_actor_ptr& proxy, const caf::strong_actor_ptr& local) {
+  auto* const there = static_cast<monitorable*>(proxy->get());
+  auto* const here = static_cast<monitorable*>(local->get());
+  auto link = caf::default_attachable::make_link(proxy->address(), local->address());
+  // An actor ends under its mutex, so neither ends in here.
+  const auto proxy_ended = monitorable::joined_exclusive_critical_section(there, here, [&] {
+    if (has_ended(proxy.get()))
+      return true;
+    if (!has_ended(local.get()) && (here->*&link_access::add_backlink)(there))
+      (there->*&link_access::attach_impl)(link);
+    return false;
+  });
+  if (proxy_ended)
+    there->link_to(local->address()); // Sends the exit message, with no mutex held.
+}
+
+} // namespace paxtor::net
