@@ -1,5 +1,5 @@
 cmake_minimum_required(VERSION 3.25)
-project(paxtor VERSION 0.4.0 LANGUAGES CXX
+project(paxtor VERSION 0.5.0 LANGUAGES CXX
         DESCRIPTION "Cluster-wide locks and singleton actors for CAF")
 
 option(PAXTOR_BUILD_TESTS "Build the tests, the simulator and the benchmarks" OFF)
