@@ -16,10 +16,12 @@
 #include "actors/config/typed_input.hpp"
 #include "libpaxtor/base/text.hpp"
 #include "net/caf/remoting/modules.hpp"
+#include "net/caf/runtime/actor_ids.hpp"
 #include "net/caf/runtime/idle_workers.hpp"
 #include "net/caf/runtime/mailbox.hpp"
 #include "net/caf/runtime/options.hpp"
 #include "net/caf/runtime/running_actor.hpp"
+#include "net/caf/runtime/type_facts.hpp"
 #include "net/telemetry/log.hpp"
 
 namespace paxtor {
@@ -33,7 +35,11 @@ namespace {
 using nlohmann::json;
 
 /// Where `load` keeps node_options::guardian_awaits. It is no option: only code has descriptors.
-constexpr char awaits_key[] = "paxtor-guardian-awaits";
+/// The key differs in each process, so that a dumped config does not replace them.
+std::string awaits_key() {
+  static const auto process = net::secret_actor_id();
+  return "paxtor-guardian-awaits-" + std::to_string(process);
+}
 
 /// The group where `load` notes the options that the program has set in code.
 constexpr char from_code_group[] = "paxtor-from-code";
@@ -99,6 +105,7 @@ void load(caf::actor_system_config& cfg) {
   net::let_urgent_messages_overtake(cfg);
   net::prepare_threads_for_crashes(cfg);
   net::let_idle_workers_sleep(cfg);
+  net::keep_type_facts(cfg);
   net::load_middleman(cfg);
   net::load_module<actors::module>(cfg);
 }
@@ -116,7 +123,7 @@ void load(caf::actor_system_config& cfg, const node_options& defaults) {
                value.is_string() ? value.get<std::string>() : value.dump());
   }
   if (!defaults.guardian_awaits.empty())
-    cfg.content[detail::awaits_key] = caf::config_value{defaults.guardian_awaits};
+    cfg.content[detail::awaits_key()] = caf::config_value{defaults.guardian_awaits};
 }
 
 caf::expected<node_options> options_of(const caf::actor_system_config& cfg) {
@@ -124,7 +131,7 @@ caf::expected<node_options> options_of(const caf::actor_system_config& cfg) {
   const caf::config_value::dictionary none;
   const auto* values = &none;
   const auto& all = caf::content(cfg);
-  if (const auto awaits = all.find(detail::awaits_key); awaits != all.end())
+  if (const auto awaits = all.find(detail::awaits_key()); awaits != all.end())
     detail::json_of(awaits->second).get_to(result.guardian_awaits);
   if (const auto group = all.find("paxtor"); group != all.end()) {
     values = caf::get_if<caf::config_value::dictionary>(&group->second);

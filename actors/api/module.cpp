@@ -1,6 +1,5 @@
 #include "actors/api/module.hpp"
 
-#include <map>
 #include <system_error>
 
 #include <paxtor/error.hpp>
@@ -12,43 +11,14 @@
 
 namespace paxtor::actors {
 
-namespace {
-
-/// The modules of all actor systems of this process.
-struct registry_of_modules {
-  std::mutex mutex;
-  std::map<const caf::actor_system*, module*> all;
-};
-
-/// Never destroyed: a program's system may be a global, made before and ended after this.
-registry_of_modules& modules() {
-  static auto& instance = *new registry_of_modules;
-  return instance;
-}
-
-} // namespace
-
-module::module(caf::actor_system& sys) :net::links_module(sys), unit_(&sys) {
+module::module(caf::actor_system& sys, std::unique_ptr<net::system_module> wrapped)
+    : net::links_module(sys, std::move(wrapped)), unit_(&sys) {
   static const auto once = set_check_handler(net::die_of_check);
   (void)once;
 }
 
-module::~module() {
-  std::lock_guard guard{modules().mutex};
-  modules().all.erase(&sys_);
-}
-
-void module::init(caf::actor_system_config& cfg) {
-  net::links_module::init(cfg);
-  std::lock_guard guard{modules().mutex};
-  modules().all[&sys_] = this;
-}
-
 void module::stop() {
-  {
-    std::lock_guard guard{modules().mutex};
-    modules().all.erase(&sys_);
-  }
+  is_stopping_ = true;
   std::shared_ptr<node> last;
   std::unique_ptr<http::door> door;
   {
@@ -60,12 +30,21 @@ void module::stop() {
   // Requests that wait for an answer get one when the node stops.
   if (last)
     last->stop();
+  door.reset();
+  last.reset();
+  net::links_module::stop();
 }
 
 module* module::of(caf::actor_system& sys) {
-  std::lock_guard guard{modules().mutex};
-  const auto known = modules().all.find(&sys);
-  return known == modules().all.end() ? nullptr : known->second;
+  auto* found = dynamic_cast<module*>(net::links_module::of(sys));
+  return found != nullptr && !found->is_stopping_ ? found : nullptr;
+}
+
+caf::strong_actor_ptr module::named(std::string_view definition) {
+  std::unique_lock guard{current_mutex_};
+  const auto names = names_.lock();
+  guard.unlock();
+  return names ? names->handle_of(definition) : nullptr;
 }
 
 std::shared_ptr<node> module::current() const {
@@ -111,6 +90,7 @@ caf::expected<std::shared_ptr<node>> module::join(const plan& what) {
     {
       std::lock_guard now{current_mutex_};
       current_ = started;
+      names_ = started->names().weak_from_this();
     }
     if (http_)
       http_->belongs_to(started);

@@ -4,6 +4,7 @@
 /// Paxtor's part of an actor system: starts nothing, and leaves the cluster in good order when the
 /// system ends.
 
+#include <atomic>
 #include <chrono>
 #include <memory>
 #include <mutex>
@@ -23,11 +24,10 @@ namespace paxtor::actors {
 /// Made by the config's module factories (paxtor::load), owned by the system.
 class module : public net::links_module {
 public:
-  explicit module(caf::actor_system& sys);
-  ~module() override;
+  module(caf::actor_system& sys, std::unique_ptr<net::system_module> wrapped);
 
-  void init(caf::actor_system_config& cfg) override;
   void stop() override;
+  [[nodiscard]] caf::strong_actor_ptr named(std::string_view definition) override;
 
   /// Null if paxtor::load was not called for this system's config.
   [[nodiscard]] static module* of(caf::actor_system& sys);
@@ -44,8 +44,11 @@ private:
                                             std::chrono::milliseconds grace);
 
   net::parking_unit unit_;
+  std::atomic<bool> is_stopping_ = false;
   mutable std::mutex current_mutex_;
   std::weak_ptr<node> current_;
+  /// Of that node. The I/O thread must never hold the last reference to a node.
+  std::weak_ptr<name_table> names_;
   /// Held for as long as somebody joins.
   std::mutex mutex_;
   std::shared_ptr<node> node_;

@@ -124,7 +124,7 @@ working_for::~working_for() {
 }
 
 std::shared_ptr<detail::instance_state> find_instance(caf::actor_control_block* actor) {
-  if (actor == nullptr || !net::may_be_made_by_name(*actor->get()))
+  if (actor == nullptr || !net::is_instance(*actor))
     return nullptr;
   auto& directory = directory_of_instances();
   const instance_directory::actor_key key{actor->home_system, actor->id()};

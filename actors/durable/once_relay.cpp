@@ -191,15 +191,11 @@ void once_relay::on_reply(caf::mailbox_element& element, net::executor* context)
   const auto done = std::move(calls_.extract(found).mapped());
   guard.unlock();
   send_hint(done.target, std::move(hint), context);
-  // A reply in a batch has no sender. The caller's handle reaches the singleton too.
-  if (!element.sender && !error)
-    element.sender = done.target;
   if (std::holds_alternative<session::once_caller::report_unknown>(step))
     give_up(done, "its last try failed (" + describe(error) + ")", context);
   else if (done.caller)
-    done.caller->enqueue(
-      net::make_element(std::move(element.sender), done.id.response_id(), std::move(reply)),
-      context);
+    done.caller->enqueue(net::make_element(done.target, done.id.response_id(), std::move(reply)),
+                         context);
 }
 
 void once_relay::retry_after(std::uint64_t number, duration pause) {

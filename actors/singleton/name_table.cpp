@@ -14,8 +14,20 @@
 #include "libpaxtor/registry/interface_codes.hpp"
 #include "net/caf/bytes/named_types.hpp"
 #include "net/caf/remoting/remote_requests.hpp"
+#include "net/caf/runtime/actor_ids.hpp"
 
 namespace paxtor::actors {
+
+namespace {
+
+struct handle_definition {
+  std::string key;
+  registry::singleton_spec spec;
+  std::vector<std::string> interface;
+  void fields(auto& archive) { archive(key, spec, interface); }
+};
+
+} // namespace
 
 name_table::proxy_key name_table::key_of(const term& name, const registry::singleton_spec& spec,
                                          const std::set<std::string>& interface) {
@@ -33,7 +45,8 @@ caf::strong_actor_ptr name_table::handle(const term& name, const registry::singl
   std::unique_lock guard{mutex_};
   auto& entry = proxies_[key_of(name, spec, interface)];
   if (!entry) {
-    entry = std::make_shared<proxy_state>(name, spec, interface, shared_from_this());
+    // Not make_shared: the weak pointers of reply_sender.cpp would keep its memory.
+    entry = std::make_unique<proxy_state>(name, spec, interface, shared_from_this());
     if (closed_)
       entry->close(closed_);
     else
@@ -46,7 +59,7 @@ caf::strong_actor_ptr name_table::handle(const term& name, const registry::singl
   if (known && !static_cast<singleton_proxy*>(known->get())->is_left())
     return known;
   caf::actor_config cfg;
-  result = caf::make_actor<singleton_proxy, caf::strong_actor_ptr>(sys_.next_actor_id(),
+  result = caf::make_actor<singleton_proxy, caf::strong_actor_ptr>(net::secret_actor_id(),
                                                                    sys_.node(), &sys_, cfg, proxy);
   proxy->users.fetch_add(1);
   proxy->handle = caf::actor_cast<caf::weak_actor_ptr>(result);
@@ -58,6 +71,29 @@ caf::strong_actor_ptr name_table::handle(const term& name, const registry::singl
     tell({proxy_news::kind::wanted, proxy});
   }
   return result;
+}
+
+caf::strong_actor_ptr name_table::handle_of(const proxy_state& proxy) {
+  std::unique_lock guard{mutex_};
+  auto known = caf::actor_cast<caf::strong_actor_ptr>(proxy.handle);
+  guard.unlock();
+  if (known && !static_cast<singleton_proxy*>(known->get())->is_left())
+    return known;
+  return handle(proxy.name(), proxy.spec(), proxy.interface());
+}
+
+caf::strong_actor_ptr name_table::handle_of(std::string_view definition) {
+  handle_definition parts;
+  if (!decode(definition, parts))
+    return nullptr;
+  const auto key = term::parse(parts.key);
+  return key ? handle(*key, parts.spec, {parts.interface.begin(), parts.interface.end()}) : nullptr;
+}
+
+std::string name_table::definition_of(const proxy_state& proxy) {
+  const auto& interface = proxy.interface();
+  return encode(
+    handle_definition{proxy.name().text(), proxy.spec(), {interface.begin(), interface.end()}});
 }
 
 const handle_interface& name_table::interface_of(detail::interface_source source) {
@@ -126,7 +162,7 @@ caf::strong_actor_ptr name_table::requests_to(const caf::strong_actor_ptr& host,
       return known;
     caf::actor_config cfg;
     known = made = caf::make_actor<net::remote_requests, caf::strong_actor_ptr>(
-      sys_.next_actor_id(), sys_.node(), &sys_, cfg, host, takes_calls);
+      net::secret_actor_id(), sys_.node(), &sys_, cfg, host, takes_calls);
   }
   // Called at once if the link has ended already.
   host->get()->attach_functor([weak = weak_from_this(), raw = host.get()] {
@@ -154,7 +190,7 @@ caf::strong_actor_ptr name_table::relay() {
   std::lock_guard guard{mutex_};
   if (!relay_ && !closed_) {
     caf::actor_config cfg;
-    relay_ = caf::make_actor<once_relay, caf::strong_actor_ptr>(sys_.next_actor_id(), sys_.node(),
+    relay_ = caf::make_actor<once_relay, caf::strong_actor_ptr>(net::secret_actor_id(), sys_.node(),
                                                                 &sys_, cfg);
   }
   return relay_;

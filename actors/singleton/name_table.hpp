@@ -63,6 +63,12 @@ public:
   [[nodiscard]] caf::strong_actor_ptr handle(const term& name, const registry::singleton_spec& spec,
                                              const std::set<std::string>& interface);
 
+  /// The same for a proxy of this table.
+  [[nodiscard]] caf::strong_actor_ptr handle_of(const proxy_state& proxy);
+  /// The same for the result of `definition_of` on any node. Null: it is damaged.
+  [[nodiscard]] caf::strong_actor_ptr handle_of(std::string_view definition);
+  [[nodiscard]] static std::string definition_of(const proxy_state& proxy);
+
   /// Computed once for each source, because callers may ask for a handle at every request. The
   /// result lives as long as this table. A null source gives an empty interface.
   [[nodiscard]] const handle_interface& interface_of(detail::interface_source source);

@@ -347,6 +347,10 @@ void proxy_state::close(const caf::error& why) {
   refuse(why);
 }
 
+caf::strong_actor_ptr proxy_state::current_handle() {
+  return table_->handle_of(*this);
+}
+
 void proxy_state::released() {
   if (users.fetch_sub(1) == 1)
     table_->tell({proxy_news::kind::idle, shared_from_this()});

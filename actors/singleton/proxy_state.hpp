@@ -28,6 +28,7 @@
 #include "libpaxtor/session/singleton/waiting_messages.hpp"
 #include "net/caf/remoting/calls.hpp"
 #include "net/caf/runtime/open_request.hpp"
+#include "net/caf/runtime/reply_sender.hpp"
 #include "net/caf/runtime/types.hpp"
 #include "net/caf/runtime/version.hpp"
 
@@ -46,6 +47,7 @@ inline constexpr std::size_t waiting_message_bytes = 256;
 /// between waiting and direct.
 /// I33 when `disconnect` has returned, the old target gets no message any more.
 class proxy_state final : public session::name_proxy,
+                          public net::reply_source,
                           public std::enable_shared_from_this<proxy_state> {
 public:
   proxy_state(term name, registry::singleton_spec spec, std::set<std::string> interface,
@@ -58,7 +60,7 @@ public:
   /// Passes `what` on to the singleton, or keeps it until there is one. The first message that
   /// waits tells the resolver.
   void deliver(caf::mailbox_element_ptr what, net::executor* context) {
-    // Direct: two atomic additions, no lock, no mailbox of our own. Whoever changes the target
+    // Direct: no lock of this proxy, and no mailbox of our own. Whoever changes the target
     // waits for `inside_` (I33), so that it cannot go while it is used here.
     inside_.fetch_add(1);
     auto* to = target_.load();
@@ -109,6 +111,8 @@ public:
   [[nodiscard]] const registry::singleton_spec& spec() const override { return spec_; }
   [[nodiscard]] const std::set<std::string>& interface() const override { return interface_; }
 
+  [[nodiscard]] caf::strong_actor_ptr current_handle() override;
+
   /// A handle is gone; the last one tells the resolver. By the thread that dropped it.
   void released();
 
@@ -135,10 +139,12 @@ private:
                              net::executor* context) {
     if (!missing_.empty() && refuse_missing(*what, context))
       return true;
+    if (!by_ && net::has_ended(to))
+      return false; // The news of it is on its way.
+    if (!net::is_call(*what))
+      expect_reply(weak_from_this(), *what, *to);
     if (by_)
       return pass_by_link(to, what, context);
-    if (net::has_ended(to))
-      return false; // The news of it is on its way.
     net::pass_on(std::move(what), to, context, traffic_.get());
     return true;
   }

@@ -111,8 +111,8 @@ hub_actor::hub_actor(caf::actor_config& cfg, std::shared_ptr<peer_table> peers, 
     } else if (what == users_preamble) {
       auto made = make_wire(home_system(), wires_, std::move(socket), wires_->expected(caller));
       // What CAF's own doorman does with a new connection.
-      caf::anon_send(broker_, caf::publish_atom_v, std::move(made.scribe), port_.load(),
-                     caf::actor_cast<caf::strong_actor_ptr>(me), std::set<std::string>{});
+      caf::anon_send(broker_, caf::publish_atom_v, std::move(made.scribe),
+                     caf::actor_cast<caf::strong_actor_ptr>(me));
     } else if (strangers_at_door_ >= max_ungreeted) {
       post_to(me, turned_away_atom::value, "too many connections have not said hello yet");
     } else {
@@ -367,8 +367,6 @@ void hub_actor::stop() {
     return;
   stopped_ = true;
   connector_->stop();
-  if (port_ != 0)
-    caf::anon_send(broker_, caf::close_atom_v, port_.load());
   // What was sent before, such as a singleton's last answers, is in the broker's mailbox or
   // buffers: the cut goes behind it.
   cut_all_at_last(home_system(), wires_);

@@ -70,4 +70,12 @@ void send_as(const caf::actor& from, const caf::actor& to, const T& what) {
     nullptr);
 }
 
+/// CAF keeps each actor whose handle has gone to another node, and the system waits for it.
+inline void end_sent_actors(caf::actor_system& sys) {
+  for (caf::actor_id id = 1; id <= sys.latest_actor_id(); ++id)
+    if (const auto actor = sys.registry().get<caf::actor>(id);
+        actor && actor->getf(caf::abstract_actor::is_registered_flag))
+      caf::anon_send_exit(actor, caf::exit_reason::kill);
+}
+
 } // namespace test

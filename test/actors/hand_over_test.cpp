@@ -278,7 +278,7 @@ TEST_CASE("R15: first calls keep their order while one instance after the other 
     caf::anon_send_exit(one, caf::exit_reason::kill);
 }
 
-TEST_CASE("a handle that was sent to another node is handed over by way of its own") {
+TEST_CASE("a handle that was sent to another node is handed over too") {
   seen.clear();
   nodes cluster{3};
   const auto theirs = cluster[0].api.name("ledger", "ledger");

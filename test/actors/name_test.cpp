@@ -70,8 +70,7 @@ TEST_CASE("a singleton finds the cluster that its node has joined") {
 TEST_CASE("an actor's handle is no argument of a singleton: no other node could use it") {
   nodes cluster{1};
   auto& a = cluster[0];
-  const auto refusing =
-    a.api.name("apple", "courier", caf::make_message(a.api.name("pear", "counter")));
+  const auto refusing = a.api.name("apple", "courier", caf::make_message(a.sys->spawn(counter)));
   CHECK(increment(a, refusing).code == errc::invalid);
   // It is nobody's handle, and says so to who watches it.
   bool ended = false;
@@ -259,7 +258,7 @@ TEST_CASE("a handle made for one message is enough") {
   CHECK(increment(a, a.api.name("apple", "counter")).value == 6);
 }
 
-TEST_CASE("a handle sent to another node works there, by way of this one") {
+TEST_CASE("a handle sent to another node works there") {
   nodes cluster{3};
   auto& a = cluster[0];
   const auto apple = a.api.name("apple", "counter");

@@ -3,6 +3,8 @@
 #include <future>
 #include <vector>
 
+#include <caf/io/network/default_multiplexer.hpp>
+
 #include "actors/common/local_messages.hpp"
 #include "actors/roles/role_messages.hpp"
 #include "actors/roles/voter_actor.hpp"
@@ -38,7 +40,7 @@ struct rogue::inside {
     auto& sys = peer.system();
     auto broker = paxtor::net::broker_of(sys);
     std::promise<void> done;
-    sys.middleman().backend().post([&] {
+    paxtor::net::links_module::of(sys)->loop().post([&] {
       what(*dynamic_cast<caf::io::basp_broker*>(caf::actor_cast<caf::abstract_actor*>(broker)));
       done.set_value();
     });

@@ -15,6 +15,7 @@
 
 #include "test/storm/contest.hpp"
 #include "test/storm/deadly.hpp"
+#include "test/storm/own_network.hpp"
 #include "test/storm/probe.hpp"
 #include "test/storm/readers.hpp"
 #include "test/storm/singleton.hpp"
@@ -58,11 +59,13 @@ line_writer writer_to(const std::string& path) {
 
 class worker {
 public:
-  worker(tools::client& node, const worker_args& args, bool strict, line_writer write)
+  worker(tools::client& node, const worker_args& args, bool strict, line_writer write,
+         const std::string& address)
       : node_(node),
         args_(args),
         strict_(strict),
         write_(std::move(write)),
+        own_network_(node.system(), address, beside_records("own-network")),
         contest_(node, args.author, write_),
         readers_(node, args.author, beside_records("shared-copy"),
                  writer_to(beside_records(args.author + ".feed"))) {}
@@ -122,6 +125,8 @@ private:
                  std::chrono::milliseconds{order["patience_ms"].get<int>()}, result);
     if (result["failed"].empty())
       readers_.probe(std::chrono::milliseconds{order["patience_ms"].get<int>()}, result);
+    if (result["failed"].empty())
+      own_network_.probe(std::chrono::milliseconds{order["patience_ms"].get<int>()}, result);
     return result;
   }
 
@@ -166,6 +171,7 @@ private:
   /// Strict owners want a data directory, which proves their end if no guardian can.
   const bool strict_;
   const line_writer write_;
+  own_network own_network_;
   contest contest_;
   feed_readers readers_;
   bool working_ = false;
@@ -200,7 +206,8 @@ int run_worker(const worker_args& args) {
     return tools::complain("cannot join: " + tools::why_not_joined(problem),
                            tools::exit_unavailable);
   say({{"ready", true}, {"pid", getpid()}});
-  worker{*node, args, !options.data_dir.empty(), write}.run();
+  const auto address = options.listen.substr(0, options.listen.rfind(':'));
+  worker{*node, args, !options.data_dir.empty(), write, address}.run();
   return tools::exit_ok;
 }
 

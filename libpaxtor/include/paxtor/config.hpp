@@ -18,9 +18,8 @@
 
 namespace paxtor {
 
-/// Adds the options, message types, error texts and CAF modules that Paxtor needs, and sets CAF
-/// options that it depends on
-/// (middleman.workers=0: docs/guide/integration.md). Call it in your config's constructor.
+/// Adds Paxtor's options, message types and error texts, and loads CAF's I/O module. Call it in
+/// your config's constructor. docs/guide/integration.md lists all that it changes.
 void load(caf::actor_system_config& cfg);
 
 /// As `load`, with other defaults than node_options{}: members that differ from it. A member
@@ -32,16 +31,6 @@ void load(caf::actor_system_config& cfg, const node_options& defaults);
 [[nodiscard]] caf::expected<node_options> options_of(const caf::actor_system_config& cfg);
 
 namespace detail {
-
-/// Where the config's types stand.
-inline constexpr const char* types_group = "paxtor-types";
-
-inline void note_type([[maybe_unused]] caf::actor_system_config& cfg,
-                      [[maybe_unused]] const std::string& name) {
-#ifdef CAF_VERSION_MAJOR
-  cfg.content[types_group].as_dictionary().insert_or_assign(name, true);
-#endif
-}
 
 /// CAF 0.17 knows the names of a handle's messages only when the actor system runs.
 using interface_source = std::set<std::string> (*)(caf::actor_system&);
@@ -67,15 +56,14 @@ std::set<std::string> interface_of_function(caf::actor_system& sys) {
 #endif
 }
 
-#ifdef CAF_VERSION_MAJOR
-/// As `cfg.add_actor_factory`. Its actors get the kind of mailbox that `load` has chosen.
+/// As `cfg.add_actor_factory`, for the type of a singleton.
 void add_actor_factory(caf::actor_system_config& cfg, const std::string& name,
                        caf::actor_factory factory);
-#endif
 
 } // namespace detail
 
 /// As `cfg.add_actor_type`. Needed with CAF 1.x, which tells nobody what types there are.
+/// `remote_spawn` cannot start such a type.
 template <class... Ts>
 void add_actor_type(caf::actor_system_config& cfg, const std::string& name, Ts&&... xs) {
 #ifdef CAF_VERSION_MAJOR
@@ -86,8 +74,8 @@ void add_actor_type(caf::actor_system_config& cfg, const std::string& name, Ts&&
     detail::add_actor_factory(cfg, name, caf::make_actor_factory(std::forward<Ts>(xs)...));
 #else
   cfg.add_actor_type(name, std::forward<Ts>(xs)...);
+  detail::add_actor_factory(cfg, name, cfg.actor_factories.extract(name).mapped());
 #endif
-  detail::note_type(cfg, name);
   detail::note_interface(cfg, name, detail::interface_of_function<std::decay_t<Ts>...>);
 }
 
@@ -100,8 +88,8 @@ void add_actor_type(caf::actor_system_config& cfg, const std::string& name) {
                             caf::make_actor_factory<Actor, const std::remove_cvref_t<Args>&...>());
 #else
   cfg.add_actor_type<Actor, const std::remove_cvref_t<Args>&...>(name);
+  detail::add_actor_factory(cfg, name, cfg.actor_factories.extract(name).mapped());
 #endif
-  detail::note_type(cfg, name);
   using handle = typename caf::infer_handle_from_class<Actor>::type;
   detail::note_interface(cfg, name, detail::interface_of_handle<handle>);
 }

@@ -1,18 +1,22 @@
 #include "net/caf/bytes/arguments.hpp"
 
+#include <algorithm>
 #include <exception>
 #include <string>
 #include <string_view>
 
+#include <caf/actor_cast.hpp>
 #include <caf/binary_deserializer.hpp>
 #include <caf/sec.hpp>
 
 #include <paxtor/error.hpp>
 
 #include "libpaxtor/base/codec.hpp"
+#include "net/caf/bytes/handle_bytes.hpp"
 #include "net/caf/bytes/message_bytes.hpp"
 #include "net/caf/bytes/user_content.hpp"
 #include "net/caf/runtime/types.hpp"
+#include "net/caf/runtime/version.hpp"
 
 namespace paxtor::net {
 
@@ -31,6 +35,20 @@ bool are_times(std::string_view bytes) {
   return decode(bytes, times);
 }
 
+bool has_unnamed_handle(const caf::message& args, std::size_t at) {
+  const auto is_unnamed = [](const auto& handle) {
+    const auto actor = caf::actor_cast<caf::strong_actor_ptr>(handle);
+    return !actor || has_ended(actor.get()) || dynamic_cast<named_handle*>(actor->get()) == nullptr;
+  };
+  if (args.match_element<caf::actor>(at))
+    return is_unnamed(args.get_as<caf::actor>(at));
+  if (args.match_element<caf::strong_actor_ptr>(at))
+    return is_unnamed(args.get_as<caf::strong_actor_ptr>(at));
+  if (args.match_element<std::vector<caf::actor>>(at))
+    return std::ranges::any_of(args.get_as<std::vector<caf::actor>>(at), is_unnamed);
+  return args.match_element<caf::actor_addr>(at) || args.match_element<caf::weak_actor_ptr>(at);
+}
+
 } // namespace
 
 caf::error pack_arguments(caf::actor_system& sys, const caf::message& args, blob& out,
@@ -41,12 +59,11 @@ caf::error pack_arguments(caf::actor_system& sys, const caf::message& args, blob
   }
   // Another node could not read them, and that one may be the first to start it.
   for (std::size_t i = 0; i < args.size(); ++i)
-    if (args.match_element<caf::actor>(i) || args.match_element<caf::strong_actor_ptr>(i)
-        || args.match_element<caf::actor_addr>(i) || args.match_element<caf::weak_actor_ptr>(i)
-        || args.match_element<std::vector<caf::actor>>(i))
+    if (has_unnamed_handle(args, i))
       return make_error(errc::invalid, "argument " + std::to_string(i + 1)
                                          + " is an actor handle, which other nodes cannot use: "
-                                           "send it to the singleton in a message");
+                                           "send it to the singleton in a message, or pass a "
+                                           "handle from name()");
   byte_buffer bytes;
   std::string trailer;
   try {
@@ -64,6 +81,9 @@ caf::error pack_arguments(caf::actor_system& sys, const caf::message& args, blob
   } catch (...) {
     return make_error(errc::invalid, "the arguments cannot be sent to another node");
   }
+  // Callers compare their arguments with those of the running singleton.
+  if (!trailer.empty())
+    blank_named_handles(sys, bytes);
   if (times != packed_times{} || !trailer.empty()) {
     const auto behind = trailer.empty() ? encode(times) : encode(arguments_tail{times, trailer});
     const auto* const first = reinterpret_cast<const byte_buffer::value_type*>(behind.data());

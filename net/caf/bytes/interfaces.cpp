@@ -2,8 +2,6 @@
 
 #include <algorithm>
 #include <cstddef>
-#include <cstdint>
-#include <mutex>
 #include <vector>
 
 #include <caf/actor_system.hpp>
@@ -12,38 +10,11 @@
 #include <paxtor/config.hpp>
 
 #include "net/caf/bytes/named_types.hpp"
+#include "net/caf/runtime/type_facts.hpp"
 
 namespace paxtor::net {
 
 namespace {
-
-/// A config can hold no function. So this group has a number in `interface_sources` for each type.
-constexpr char interfaces_group[] = "paxtor-interfaces";
-
-class interface_sources {
-public:
-  static interface_sources& instance() {
-    static interface_sources sources;
-    return sources;
-  }
-
-  [[nodiscard]] std::int64_t number_of(detail::interface_source source) {
-    const std::lock_guard guard{mutex_};
-    auto known = std::ranges::find(all_, source);
-    if (known == all_.end())
-      known = all_.insert(known, source);
-    return known - all_.begin();
-  }
-
-  [[nodiscard]] detail::interface_source at(std::int64_t number) {
-    const std::lock_guard guard{mutex_};
-    return all_.at(static_cast<std::size_t>(number));
-  }
-
-private:
-  std::mutex mutex_;
-  std::vector<detail::interface_source> all_;
-};
 
 #if CAF_VERSION_MAJOR < 1
 
@@ -77,17 +48,11 @@ std::vector<std::string> spellings_of(caf::actor_system& /*sys*/, const content&
 } // namespace
 
 std::set<std::string> interface_of_type(caf::actor_system& sys, const std::string& type) {
-  const auto& groups = caf::content(sys.config());
-  const auto group = groups.find(interfaces_group);
-  if (group == groups.end())
+  const auto sources = type_facts<detail::interface_source>(sys);
+  const auto source = sources.find(type);
+  if (source == sources.end())
     return {};
-  const auto& numbers = caf::get<caf::config_value::dictionary>(group->second);
-  const auto number = numbers.find(type);
-  if (number == numbers.end())
-    return {};
-  const auto source =
-    interface_sources::instance().at(caf::get<caf::config_value::integer>(number->second));
-  return portable_interface(sys, source(sys));
+  return portable_interface(sys, source->second(sys));
 }
 
 bool matches_signature(caf::actor_system& sys, const content& message, std::string_view signature,
@@ -118,6 +83,5 @@ bool have_same_reply(std::string_view signature, std::string_view other) {
 
 void paxtor::detail::note_interface(caf::actor_system_config& cfg, const std::string& name,
                                     interface_source source) {
-  cfg.content[std::string{net::interfaces_group}].as_dictionary().insert_or_assign(
-    name, caf::config_value{net::interface_sources::instance().number_of(source)});
+  net::add_type_fact(cfg, name, source);
 }

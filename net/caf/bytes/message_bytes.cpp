@@ -13,6 +13,7 @@
 #include <paxtor/detail/named_fields.hpp>
 #include <paxtor/error.hpp>
 
+#include "net/caf/bytes/handle_bytes.hpp"
 #include "net/caf/bytes/message_layout.hpp"
 
 #if CAF_VERSION_MAJOR >= 1
@@ -247,13 +248,15 @@ caf::error write_message(caf::actor_system& sys, const caf::message& message, by
     return problem;
   if (sink.needs_prefix())
     out.insert(out.begin() + start, float_prefix.begin(), float_prefix.end());
-  trailer = sink.trailer();
+  trailer = named_handles_trailer(sys, text_view(out).substr(static_cast<std::size_t>(start)));
+  trailer += sink.trailer();
   if (has_user_type(message))
     append_layout(trailer, sink.layout());
   return {};
 }
 
-caf::error read_message(caf::binary_deserializer& source, caf::message& out, tail_check is_tail) {
+static caf::error read_values(caf::binary_deserializer& source, caf::message& out,
+                              tail_check is_tail) {
   const auto bytes = unread_bytes(source);
   float_reader reader{source};
   if (auto problem = out.load(reader))
@@ -352,12 +355,14 @@ caf::error write_message(caf::actor_system& sys, const caf::message& message, by
     return error_of(sink);
   if (const auto prefix = release_prefix(sys.config()); !prefix.empty())
     convert_type_ids(prefix, out, start, type_numbers::portable);
+  trailer = named_handles_trailer(sys, text_view(out).substr(start));
   if (has_user_type(message))
     append_layout(trailer, written_layout(sys, message));
   return {};
 }
 
-caf::error read_message(caf::binary_deserializer& source, caf::message& out, tail_check is_tail) {
+static caf::error read_values(caf::binary_deserializer& source, caf::message& out,
+                              tail_check is_tail) {
   auto& sys = *source.context();
   caf::binary_deserializer reader{sys, source.remainder()};
   byte_buffer converted;
@@ -378,5 +383,30 @@ caf::error read_message(caf::binary_deserializer& source, caf::message& out, tai
 }
 
 #endif
+
+caf::error read_message(caf::binary_deserializer& source, caf::message& out, tail_check is_tail) {
+  const auto bytes = unread_bytes(source);
+  auto head = bytes;
+  take_layout(head);
+#if CAF_VERSION_MAJOR < 1
+  if (const auto signs = zero_signs_in(bytes); !signs.empty())
+    head = {bytes.data(), signs.data()};
+#endif
+  if (!ends_with_named_handles(head))
+    return read_values(source, out, is_tail);
+  std::string resolved{bytes};
+#if CAF_VERSION_MAJOR < 1
+  auto& sys = source.context()->system();
+  caf::binary_deserializer reader{source.context(), resolved.data(), resolved.size()};
+#else
+  auto& sys = *source.context();
+  caf::binary_deserializer reader{sys, resolved.data(), resolved.size()};
+#endif
+  if (auto problem = resolve_named_handles(sys, resolved, head.size()))
+    return problem;
+  auto problem = read_values(reader, out, is_tail);
+  source.skip(bytes.size() - reader.remaining());
+  return problem;
+}
 
 } // namespace paxtor::net

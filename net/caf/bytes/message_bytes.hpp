@@ -13,7 +13,8 @@
 ///
 /// CAF 1.x lets nobody replace its binary form. There a message is checked before it is written.
 ///
-/// With both versions, the trailer ends with the layout of a user's types (message_layout.hpp).
+/// With both versions, the trailer begins with the named handles (handle_bytes.hpp), and ends with
+/// the layout of a user's types (message_layout.hpp).
 
 #include <cstddef>
 #include <string>

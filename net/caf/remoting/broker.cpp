@@ -17,9 +17,7 @@
 #include <caf/binary_serializer.hpp>
 #include <caf/callback.hpp>
 #include <caf/detail/scope_guard.hpp>
-#include <caf/exit_reason.hpp>
 #include <caf/io/basp_broker.hpp>
-#include <caf/io/middleman.hpp>
 #include <caf/io/system_messages.hpp>
 #include <caf/send.hpp>
 
@@ -35,9 +33,12 @@
 #include "net/caf/bytes/message_bytes.hpp"
 #include "net/caf/bytes/user_content.hpp"
 #include "net/caf/remoting/call_links.hpp"
+#include "net/caf/remoting/modules.hpp"
 #include "net/caf/remoting/remote_requests.hpp"
 #include "net/caf/remoting/wire.hpp"
+#include "net/caf/runtime/actor_types.hpp"
 #include "net/caf/runtime/own_actor.hpp"
+#include "net/caf/runtime/reply_sender.hpp"
 #include "net/caf/runtime/version.hpp"
 #include "net/telemetry/log.hpp"
 
@@ -52,43 +53,16 @@ using io_ping_atom = detail::atom<"pxIoPing">;
 /// Of those that connections lead to, by way of others too.
 constexpr std::size_t max_known_nodes = 16384;
 
-#if CAF_VERSION_MAJOR < 1
-constexpr auto name_of_broker = caf::atom("BASP");
-constexpr auto name_of_spawn_server = caf::atom("SpawnServ");
-#else
-constexpr auto name_of_broker = "BASP";
-constexpr auto name_of_spawn_server = "SpawnServ";
-#endif
-
-template <class... Ts>
-bool reads(caf::binary_deserializer& source, Ts&... xs) {
-#if CAF_VERSION_MAJOR < 1
-  return !source(xs...);
-#else
-  return (source.apply(xs) && ...);
-#endif
-}
-
 /// CAF's broker, but that it says what it cannot send or read.
 class broker final : public call_links::broker_side {
 public:
-  using handle = caf::strong_actor_ptr;
-
-  explicit broker(caf::actor_config& cfg) : broker_side(cfg) {}
+  using broker_side::broker_side;
 
   caf::behavior make_behavior() override {
-    theirs_ = caf::io::basp_broker::make_behavior();
 #if CAF_VERSION_MAJOR < 1
     const auto forward = [this](caf::forward_atom, const handle& from, const stages& behind,
                                 const handle& to, caf::message_id id,
                                 const caf::message& what) { send(from, behind, to, id, what); };
-    set_down_handler([this](caf::down_msg& down) {
-      // CAF writes the reason for monitors on other nodes, and must not hang or throw at that.
-      if (down.reason && !is_safe_for_caf(system(), down.reason.context()))
-        down.reason.context() = caf::make_message(
-          "its details (" + names_of(system(), down.reason.context()) + ") cannot be sent");
-      handle_down_msg(down);
-    });
 #else
     const auto forward = [this](caf::forward_atom, const handle& from, const handle& to,
                                 caf::message_id id,
@@ -98,13 +72,13 @@ public:
                                       note_progress();
                                       calls_.carry_out(order);
                                     },
-                                    [this](const caf::io::new_data_msg& data) { receive(data); },
+                                    [this](caf::io::new_data_msg& data) { receive(data); },
                                     [this](const caf::io::connection_closed_msg&) {
                                       leave_to_caf();
                                       forget_nodes();
                                     },
                                     forward, [](io_ping_atom) {}};
-    return caf::behavior{ours.or_else(theirs_)};
+    return behavior_with(ours.or_else(wire_handlers()));
   }
 
   /// The sockets have their turn between a few messages, however many wait.
@@ -149,14 +123,13 @@ private:
     return known != names_.end() ? known->second : to_string(node);
   }
 
-  /// What this actor has just got, as it is: nothing is copied.
-  void leave_to_caf() {
-    (void)theirs_(current_mailbox_element()->content());
-  }
-
   void send(const handle& from, const stages& behind, const handle& to, caf::message_id id,
             const caf::message& what) {
     note_progress();
+    if (const auto proxy = to ? detour(to->node(), to->id()) : nullptr) {
+      proxy->enqueue(make_element(from, id, what, behind), context());
+      return;
+    }
     if (to && !canary("MESSAGES_OVERTAKE_CALLS"))
       calls_.flush_before_message_to(to->node());
     lost_message one{"sent", unknown_type(system(), what), {}, from, to, id};
@@ -169,19 +142,22 @@ private:
       return one.refuse(refused_, context());
     }
     // A direct route refers to the id that it was looked up by, which must outlive it.
-    const auto goal = to ? to->node() : caf::node_id{};
-    const auto route = instance.tbl().lookup(goal);
+    const auto hop = to ? next_hop(to) : caf::node_id{};
+    const auto route = instance.tbl().lookup(hop);
     // CAF keeps the way to a node for a while after its connection.
     if (!route || !valid(route->hdl))
       return not_delivered(one);
     const auto unsent = get_buffer(route->hdl).size();
     try {
-      one.why = write(one, behind, what, *route);
+      one.why = write(one, behind, is_own_actor(from) ? local_actors().hide_handles_in(what) : what,
+                      *route);
       const auto& buffer = get_buffer(route->hdl);
       if (one.why.empty() && buffer.size() - unsent > max_user_message)
         one.why = too_long(buffer.size() - unsent);
-      if (one.why.empty())
+      if (one.why.empty()) {
+        borrow_handles_in(text_view(buffer).substr(unsent + basp::header_size));
         return flush(route->hdl);
+      }
     } catch (...) {
       one.why = text_of(std::current_exception());
     }
@@ -197,7 +173,9 @@ private:
                     const caf::message& what, const basp::routing_table::route& route) {
     const auto& origin = one.from ? one.from->node() : this_node();
     if (one.from && origin == this_node())
-      system().registry().put(one.from->id(), one.from);
+      local_actors().add(one.from);
+    else if (!instance.tbl().lookup_direct(origin))
+      borrow(one.from);
     const auto direct = origin == this_node() && one.to->node() == route.next_hop;
     basp::header header{direct ? basp::message_type::direct_message
                                : basp::message_type::routed_message,
@@ -235,7 +213,7 @@ private:
     return problem ? text_of(problem) : std::string{};
   }
 
-  void receive(const caf::io::new_data_msg& data) {
+  void receive(caf::io::new_data_msg& data) {
     note_progress();
     const auto from = data.handle;
     std::string why = "an invalid CAF message header";
@@ -262,21 +240,12 @@ private:
     close(from);
   }
 
-  template <class Bytes>
-  [[nodiscard]] caf::binary_deserializer reader_of(const Bytes& bytes) {
-#if CAF_VERSION_MAJOR < 1
-    return {context(), bytes};
-#else
-    return {system(), bytes};
-#endif
-  }
-
   /// Whether CAF may read on behind this header. It trusts a peer: it would make room for whatever
   /// length is said, and look into a handshake that has no content.
   [[nodiscard]] bool begins_soundly(const caf::io::new_data_msg& data) {
     basp::header next{};
     auto source = reader_of(data.buf);
-    if (!reads(source, next))
+    if (!inspects(source, next))
       return true; // CAF says what it cannot read.
     return next.payload_len <= max_user_message
            && (next.payload_len > 0 || !basp::is_handshake(next));
@@ -291,7 +260,7 @@ private:
       return false;
     caf::node_id said;
     auto source = reader_of(data.buf);
-    if (!reads(source, said))
+    if (!inspects(source, said))
       return false;
     const auto& table = instance.tbl();
     const auto before = table.lookup_direct(data.handle);
@@ -301,64 +270,64 @@ private:
     return said == this_node() || (before && before != said) || (known && *known != data.handle);
   }
 
-  /// A message for an actor of this node. False: it is something else, which is CAF's.
-  bool read(const caf::io::new_data_msg& data) {
-    auto& context = *this_context;
-    const auto header = context.hdr;
+  /// A message for an actor of this node, or of the program's peers. False: it is CAF's.
+  bool read(caf::io::new_data_msg& data) {
+    const auto header = this_context->hdr;
+    if (this_context->cstate != basp::await_payload || header.payload_len != data.buf.size())
+      return false;
+    const auto hop = begin_payload(data);
+    if (take_transit(data))
+      return true;
     const auto routed = header.operation == basp::message_type::routed_message;
-    if (context.cstate != basp::await_payload || header.payload_len != data.buf.size()
-        || (!routed && header.operation != basp::message_type::direct_message))
+    if (!routed && header.operation != basp::message_type::direct_message)
       return false;
     auto& table = instance.tbl();
-    const auto hop = table.lookup_direct(data.handle);
     auto origin = hop;
     auto source = reader_of(data.buf);
     if (routed) {
       // Into ids of their own: CAF 0.17 writes into what a copy shares, here with the table.
       caf::node_id said;
       caf::node_id goal;
-      if (!reads(source, said, goal) || goal != this_node())
+      if (!inspects(source, said, goal) || goal != this_node())
         return false;
       origin = said;
-      // CAF keeps an actor for each.
-      if (spawn_servers.size() >= max_known_nodes && !table.lookup(origin))
+      if (known_nodes() >= max_known_nodes && !table.lookup(origin))
         throw std::runtime_error{"a message from more nodes than the limit allows"};
-      if (origin && origin != goal && origin != hop && table.add_indirect(hop, origin))
+      if (origin && origin != goal && origin != hop && !detour(origin, header.source_actor)
+          && table.add_indirect(hop, origin))
         learned_new_node_indirectly(origin);
     }
-    context.cstate = basp::await_header;
-    configure_read(data.handle, caf::io::receive_policy::exactly(basp::header_size));
-    if (header.dest_actor == batch_receiver && !routed)
-      receive_calls(hop, {reinterpret_cast<const char*>(data.buf.data()), data.buf.size()});
-    else
-      deliver(header, hop, origin, source);
+    await_header(data.handle);
+    local_actors().reveal_instances_in(text_view(data.buf));
+    if (header.dest_actor != batch_receiver || routed)
+      deliver(header, hop, origin, receiver_of(header), source);
+    else if (hop)
+      calls_.receive(hop, text_view(data.buf));
     return true;
   }
 
-  void receive_calls(caf::node_id hop, std::string_view batch) {
-    // The way to third nodes whose handles are in the messages.
-    set_last_hop(&hop);
-    const caf::detail::scope_guard forget{[this]() noexcept { set_last_hop(nullptr); }};
-    if (hop)
-      calls_.receive(hop, batch);
+  void deliver_transit(const transit& message, caf::binary_deserializer& source) override {
+    deliver(message.header, message.hop, message.origin, message.receiver, source);
+  }
+
+  [[nodiscard]] handle sender_of(const caf::node_id& origin, caf::actor_id id) {
+    if (id == caf::invalid_actor_id)
+      return nullptr;
+    if (origin == this_node())
+      return local_actors().find(id);
+    const auto proxy = detour(origin, id);
+    return proxy ? proxy : proxies().get_or_put(origin, id);
   }
 
   /// As CAF's own reader (basp::remote_message_handler), but for two things: that of 0.17 drops
   /// what it cannot read without a word, and both link any two actors of this node if a peer says
   /// so; one that is linked with itself stops the I/O thread for ever.
-  void deliver(const basp::header& header, caf::node_id hop, const caf::node_id& origin,
-               caf::binary_deserializer& source) {
-    // The way to third nodes whose handles are in the message.
-    set_last_hop(&hop);
-    const caf::detail::scope_guard forget{[this]() noexcept { set_last_hop(nullptr); }};
-    lost_message one{"read", "?", {}, {}, {}, id_of(header)};
-    one.to = receiver_of(header);
-    if (header.source_actor != 0 && origin != this_node())
-      one.from = proxies().get_or_put(origin, header.source_actor);
-    else if (header.source_actor != 0)
-      // A handle of this node may be used by way of another; ours speak to each other at home.
-      one.from = system().registry().get(header.source_actor);
-    if (one.from && dynamic_cast<own_actor*>(one.from->get()) != nullptr)
+  void deliver(const basp::header& header, const caf::node_id& hop, const caf::node_id& origin,
+               handle receiver, caf::binary_deserializer& source) {
+    lost_message one{"read", "?", {}, {}, std::move(receiver), id_of(header)};
+    one.from = sender_of(origin, header.source_actor);
+    // A handle of this node may be used by way of another; ours speak to each other at home.
+    if (is_own_actor(one.from))
       return;
     if (!one.to)
       return not_delivered(one);
@@ -378,13 +347,17 @@ private:
     } else if (is_spawn_server(one.to)
                && !content.match_elements<caf::sys_atom, caf::get_atom, std::string>()) {
       refused_.log(level::warn, "ignored a peer's request to spawn an actor on this node");
-    } else if (!is_link(content, one.to)) {
+      answer_with(one, make_error(errc::invalid, "remote_spawn needs a connection of your own to "
+                                                 "that node: use the middleman's connect"));
+    } else if (one.to->node() != this_node() || !is_link(content, one.to)) {
 #if CAF_VERSION_MAJOR < 1
       // CAF gives these a stream's number, which an answer would keep: so they are no requests.
       if (content.match_elements<caf::downstream_msg>()
           || content.match_elements<caf::upstream_msg>())
         one.id = caf::make_message_id();
+      else if (behind.empty())
 #endif
+        show_handle_as_sender(one.from, *one.to, one.id);
       const from_afar mark{one.to};
       one.to->enqueue(make_element(one.from, one.id, std::move(content), std::move(behind)),
                       context());
@@ -405,7 +378,7 @@ private:
   [[nodiscard]] handle receiver_of(const basp::header& header) {
     auto& actors = system().registry();
     if (!header.has(basp::header::named_receiver_flag))
-      return actors.get(header.dest_actor);
+      return local_actors().find(header.dest_actor);
 #if CAF_VERSION_MAJOR < 1
     return actors.get(static_cast<caf::atom_value>(header.dest_actor));
 #else
@@ -421,7 +394,7 @@ private:
     if (spawn_server_ == 0)
       if (const auto server = system().registry().get(name_of_spawn_server))
         spawn_server_ = server->id();
-    return who->id() == spawn_server_;
+    return who->id() == spawn_server_ && who->node() == this_node();
   }
 
   /// Proxies tell each other of links so. True: it was that, and is done.
@@ -443,33 +416,26 @@ private:
 
   /// There is no such actor any more, or no way to it. The request may be sent again.
   void not_delivered(const lost_message& one) {
+    answer_with(one, caf::make_error(caf::sec::request_receiver_down));
+  }
+
+  void answer_with(const lost_message& one, caf::error why) {
     if (!one.from || !one.id.is_request())
       return;
     remote_requests::answered(one.from.get(), one.id);
     const from_afar mark{one.from};
     one.from->enqueue(
-      make_element(nullptr, one.id.response_id(),
-                   caf::make_message(caf::make_error(caf::sec::request_receiver_down))),
-      context());
+      make_element(nullptr, one.id.response_id(), caf::make_message(std::move(why))), context());
   }
 
-  /// CAF keeps an actor for each node that it has ever heard of, and each process is a new one:
-  /// this ends those of nodes that no connection leads to.
   void forget_nodes() {
-    std::erase_if(spawn_servers, [this](const auto& one) {
-      if (instance.tbl().lookup(one.first))
-        return false;
-      caf::anon_send_exit(one.second, caf::exit_reason::kill);
-      proxies().erase(one.first);
-      return true;
-    });
+    forget_unreachable_nodes();
     const std::lock_guard guard{names_mutex_};
     std::erase_if(names_, [this](const auto& named) {
       return named.first != this_node() && !instance.tbl().lookup(named.first);
     });
   }
 
-  caf::behavior theirs_;
   call_links calls_{*this};
   caf::actor_id spawn_server_ = 0;
   std::mutex names_mutex_;
@@ -480,12 +446,22 @@ private:
 
 } // namespace
 
-void make_broker(caf::io::middleman& home) {
-  (void)home.named_broker<broker>(name_of_broker);
+caf::actor make_broker(caf::actor_system& sys, caf::actor_system_config& cfg,
+                       caf::io::network::multiplexer& loop) {
+  // A broker reads its options from the system's config, where they are the program's.
+  caf::settings options;
+  // Else CAF cuts a wire on which a long message takes 30 s. Silence is the hubs' affair.
+  caf::put(options, option_prefix + "middleman.heartbeat-interval", caf::timespan{0});
+  caf::put(options, option_prefix + "middleman.workers", canary("MIDDLEMAN_HAS_WORKERS") ? 1 : 0);
+  cfg.content.swap(options);
+  const caf::detail::scope_guard restore{[&]() noexcept { cfg.content.swap(options); }};
+  caf::actor_config config{&loop};
+  return sys.spawn_class<broker, caf::hidden>(config, &loop);
 }
 
 caf::actor broker_of(caf::actor_system& sys) {
-  return sys.has_middleman() ? sys.middleman().named_broker<broker>(name_of_broker) : caf::actor{};
+  const auto* links = links_module::of(sys);
+  return links != nullptr ? links->broker() : caf::actor{};
 }
 
 std::uint64_t progress_of(const caf::actor& io_broker) {

@@ -19,10 +19,11 @@
 
 namespace paxtor::net {
 
-/// Makes this system's broker, before the middleman starts and makes CAF's own: one that refuses
-/// such a message. Whoever waits for an answer gets an error, and a line names the types.
-/// Everything else goes on; so does the connection. The system must have its id already.
-void make_broker(caf::io::middleman& home);
+/// Makes the broker of our wires, which refuses such a message. Whoever waits for an answer gets an
+/// error, and a line names the types. Everything else goes on; so does the connection.
+/// REQUIRES: the system has its id, and no other thread reads `cfg`, which is the system's.
+[[nodiscard]] caf::actor make_broker(caf::actor_system& sys, caf::actor_system_config& cfg,
+                                     caf::io::network::multiplexer& loop);
 
 /// The broker of this system; null if it has no links.
 [[nodiscard]] caf::actor broker_of(caf::actor_system& sys);

@@ -5,7 +5,6 @@
 #include <variant>
 
 #include <caf/actor_cast.hpp>
-#include <caf/actor_registry.hpp>
 #include <caf/binary_deserializer.hpp>
 #include <caf/binary_serializer.hpp>
 #include <caf/exit_reason.hpp>
@@ -17,6 +16,7 @@
 #include "libpaxtor/base/canary.hpp"
 #include "net/caf/bytes/message_bytes.hpp"
 #include "net/caf/remoting/wire.hpp"
+#include "net/caf/runtime/actor_ids.hpp"
 #include "net/caf/runtime/atoms.hpp"
 #include "net/caf/runtime/open_request.hpp"
 #include "net/caf/runtime/own_actor.hpp"
@@ -91,7 +91,7 @@ auto call_links::link_to(const caf::node_id& node) -> link* {
     auto& sys = broker_->system();
     caf::actor_config cfg;
     auto caller = caf::make_actor<remote_caller, caf::strong_actor_ptr>(
-      sys.next_actor_id(), sys.node(), &sys, cfg, broker_->address(), node);
+      secret_actor_id(), sys.node(), &sys, cfg, broker_->address(), node);
     known = links_.emplace(node, link{*connection, std::move(caller)}).first;
   }
   return &known->second;
@@ -171,7 +171,7 @@ void call_links::send(call_order::first_call& order) {
     order.settle(false);
   }
   // The host's answer finds the asker there.
-  broker_->system().registry().put(order.asker->id(), order.asker);
+  broker_->local_actors().add(order.asker);
   add(*to, {item_kind::question, order.asker->id(), order.host->id(), order.question});
 }
 
@@ -243,9 +243,10 @@ std::optional<std::string_view> call_links::write(const caf::message& content, l
   if (const auto size = written_.size() + session::call_item::head_bytes;
       about.why.empty() && size > max_user_message)
     about.why = too_long(size);
-  if (about.why.empty())
-    // NOLINTNEXTLINE(*-reinterpret-cast): CAF 1.x has std::byte
-    return std::string_view{reinterpret_cast<const char*>(written_.data()), written_.size()};
+  if (about.why.empty()) {
+    broker_->borrow_handles_in(text_view(written_));
+    return text_view(written_);
+  }
   about.types = names_of(sys, content);
   about.refuse(refused_, broker_->context());
   return std::nullopt;
@@ -315,7 +316,7 @@ void call_links::receive(const caf::node_id& from, std::string_view batch) {
 }
 
 caf::strong_actor_ptr call_links::find_front(caf::actor_id id) const {
-  auto found = broker_->system().registry().get(id);
+  auto found = broker_->local_actors().find(id);
   return found && is_front(found) ? found : nullptr;
 }
 
@@ -345,7 +346,7 @@ void call_links::on_first_call(link& from, const caf::node_id& node,
 
 void call_links::on_question(link& from, const caf::node_id& node, const session::call_item& item) {
   auto offered = std::exchange(from.offered, {});
-  const auto host = broker_->system().registry().get(item.target);
+  const auto host = broker_->local_actors().find(item.target);
   if (!host || item.number == caf::invalid_actor_id)
     return;
   // With both of these, it counts as read from a wire.

@@ -12,13 +12,13 @@
 #include <unordered_map>
 #include <vector>
 
-#include <caf/io/basp_broker.hpp>
 #include <caf/node_id.hpp>
 
 #include "libpaxtor/session/singleton/call_batch.hpp"
 #include "libpaxtor/session/singleton/open_requests.hpp"
 #include "net/caf/bytes/user_content.hpp"
 #include "net/caf/remoting/calls.hpp"
+#include "net/caf/remoting/wire_broker.hpp"
 #include "net/caf/runtime/weak_timer.hpp"
 #include "net/telemetry/log.hpp"
 
@@ -27,7 +27,7 @@ namespace paxtor::net {
 /// A batch is a message of CAF's protocol to this actor id, which no actor has.
 inline constexpr caf::actor_id batch_receiver = ~caf::actor_id{0};
 
-/// Runs on CAF's I/O thread only.
+/// Runs on the broker's thread only.
 ///
 /// For a plain request, both nodes keep proxies of each other's actors, and CAF writes and parses a
 /// message with their addresses. A call has only a number. The caller's node remembers its sender.
@@ -35,9 +35,9 @@ inline constexpr caf::actor_id batch_receiver = ~caf::actor_id{0};
 class call_links {
 public:
   /// What it needs of its broker.
-  class broker_side : public caf::io::basp_broker {
+  class broker_side : public wire_broker {
   public:
-    using basp_broker::basp_broker;
+    using wire_broker::wire_broker;
 
     /// For errors.
     [[nodiscard]] virtual std::string name_of_node(const caf::node_id& node) = 0;

@@ -1,16 +1,22 @@
 #pragma once
 
 /// \file
-/// What an actor system needs for links: CAF's middleman, set up as we depend on it.
+/// What an actor system needs for links: our broker, beside CAF's middleman.
 
+#include <memory>
 #include <string>
+#include <string_view>
+#include <utility>
 
+#include <caf/actor.hpp>
 #include <caf/actor_system.hpp>
 #include <caf/actor_system_config.hpp>
 
-#if CAF_VERSION_MAJOR >= 1
-#include <caf/actor_system_module.hpp>
-#endif
+#include "net/caf/runtime/start_hook.hpp"
+
+namespace caf::io::network {
+class default_multiplexer;
+} // namespace caf::io::network
 
 namespace paxtor::net {
 
@@ -18,48 +24,77 @@ namespace paxtor::net {
 /// A part of an actor system: starts before its actors and stops after them.
 using system_module = caf::actor_system::module;
 #else
-using system_module = caf::actor_system_module;
+using system_module = caf::actor_system::networking_module;
 #endif
 
-/// Each system with this config gets a `Module{system}`.
-template <class Module>
-void load_module(caf::actor_system_config& cfg) {
-#if CAF_VERSION_MAJOR < 1
-  cfg.module_factories.emplace_back(
-    [](caf::actor_system& sys) -> system_module* { return new Module{sys}; });
-#else
-  struct loader {
-    static void check_abi_compatibility(caf::version::abi_token) {}
-    static void add_module_options(caf::actor_system_config&) {}
-    static system_module* make(caf::actor_system& sys) { return new Module{sys}; }
-  };
-  cfg.load<loader>();
-#endif
-}
-
-/// What links need of an actor system beside CAF's middleman, however that was loaded:
-/// CAF_MAIN(caf::io::middleman) puts another one in the place of the first. That is a random id for
-/// the system, and a broker that tells what it cannot send or read.
+/// Runs our broker on an I/O thread of its own. CAF has no free id for a module. So this one takes
+/// the middleman's, owns the middleman, and passes all calls on to it.
 ///
-/// CAF makes its ids of the process id and the host's hardware addresses: first processes of two
-/// containers have the same, and so has a container that was started again. Messages for one would
-/// go to the other.
-///
-/// CAF stops modules one after the other, those with the highest id first: this takes the id of one
-/// that CAF does not load by itself, so that actors still find middleman and scheduler running.
+/// It also gives the system a random id. CAF makes its ids of the process id and the host's
+/// hardware addresses: first processes of two containers have the same, and so has a container that
+/// was started again. Messages for one would go to the other.
 class links_module : public system_module {
 public:
-  explicit links_module(caf::actor_system& sys) : sys_(sys) {}
+  links_module(caf::actor_system& sys, std::unique_ptr<system_module> wrapped);
+  ~links_module() override;
+
+  /// Null if the system has none, or has stopped it.
+  [[nodiscard]] static links_module* of(const caf::actor_system& sys);
 
   void init(caf::actor_system_config& cfg) override;
-  void start() override {}
-  void stop() override {}
-  id_t id() const override { return network_manager; }
-  void* subtype_ptr() override { return this; }
+  void start() override;
+  void stop() override;
+  id_t id() const override { return middleman; }
+  void* subtype_ptr() override { return middleman_->subtype_ptr(); }
+
+  [[nodiscard]] const caf::actor& broker() const;
+  [[nodiscard]] caf::io::network::default_multiplexer& loop() const;
+
+  /// This node's handle for a `named_handle::definition`, or null. Any thread.
+  [[nodiscard]] virtual caf::strong_actor_ptr named(std::string_view) { return nullptr; }
+
+#if CAF_VERSION_MAJOR >= 1
+  void monitor(const caf::node_id& node, const caf::actor_addr& observer) override;
+  void demonitor(const caf::node_id& node, const caf::actor_addr& observer) override;
+  [[nodiscard]] static std::unique_ptr<system_module> make_middleman(caf::actor_system& sys);
+#endif
 
 protected:
   caf::actor_system& sys_;
+
+private:
+  struct io_thread;
+
+  std::unique_ptr<system_module> middleman_;
+  std::unique_ptr<io_thread> io_;
 };
+
+/// Each system with this config gets a `Module`, which is a links_module, whatever the program
+/// loads before or after this call.
+template <class Module>
+void load_module(caf::actor_system_config& cfg) {
+  cfg.add_thread_hook<start_hook>([is_loaded = false](caf::actor_system_config& chosen) mutable {
+    if (std::exchange(is_loaded, true))
+      return;
+#if CAF_VERSION_MAJOR < 1
+    for (auto& factory : chosen.module_factories)
+      factory = [make = factory](caf::actor_system& sys) -> system_module* {
+        std::unique_ptr<system_module> made{make(sys)};
+        return made->id() == Module::middleman ? new Module{sys, std::move(made)} : made.release();
+      };
+#else
+    // The last module with an id counts. CAF 1.x has only one kind of middleman.
+    struct loader {
+      static void check_abi_compatibility(caf::version::abi_token) {}
+      static void add_module_options(caf::actor_system_config&) {}
+      static system_module* make(caf::actor_system& sys) {
+        return new Module{sys, Module::make_middleman(sys)};
+      }
+    };
+    chosen.load<loader>();
+#endif
+  });
+}
 
 /// Who runs users' actors: "sharing" or "stealing".
 void set_scheduler(caf::actor_system_config& cfg, const std::string& policy);
@@ -67,8 +102,7 @@ void set_scheduler(caf::actor_system_config& cfg, const std::string& policy);
 /// How many threads the scheduler has.
 void set_workers(caf::actor_system_config& cfg, std::size_t count);
 
-/// Loads the middleman; `links_module`, or what is derived from it, belongs to it. F6: without
-/// workers of its own, since with CAF's default a few busy actors stop all remote delivery.
+/// Loads CAF's middleman. With CAF 0.17, one that the program loads itself takes its place.
 void load_middleman(caf::actor_system_config& cfg);
 
 } // namespace paxtor::net

@@ -138,6 +138,7 @@ void remote_requests::take(caf::mailbox_element_ptr answer, executor* context) {
   if (!found)
     return;
   auto& one = *found;
+  answer->sender = std::move(one.caller);
   answer->mid = one.id;
   answer->stages = std::move(one.behind);
   hand_back(std::move(answer), std::move(one.asked), context);
@@ -170,7 +171,7 @@ void remote_requests::answered(const caf::actor_control_block* caller, caf::mess
   const auto open = open_of_link();
   std::optional<request> found; // Destroyed when the mutex is free.
   std::lock_guard guard{open->mutex};
-  found = open->all.answered({caller, id.request_id().integer_value()});
+  found = open->all.answered(key_of(caller, id));
 }
 
 void remote_requests::take(caf::mailbox_element_ptr answer, executor*) {

@@ -8,6 +8,7 @@
 #include <cstdint>
 #include <memory>
 #include <mutex>
+#include <tuple>
 #include <utility>
 #include <vector>
 
@@ -73,12 +74,18 @@ private:
     clock::time_point since;
     const remote_requests* link;
   };
-  /// Who asked, and its number for that.
-  using key = std::pair<const caf::actor_control_block*, std::uint64_t>;
+  /// Who asked, and its number for that. Each of the two brokers may have a proxy of that actor.
+  using key = std::tuple<caf::actor_id, std::uint64_t, const caf::actor_system*, std::size_t>;
   using requests = std::vector<request>;
 
+  [[nodiscard]] static key key_of(const caf::actor_control_block* caller, caf::message_id id) {
+    if (caller == nullptr)
+      return {};
+    return {caller->id(), id.request_id().integer_value(), caller->home_system,
+            std::hash<caf::node_id>{}(caller->node())};
+  }
   [[nodiscard]] static key key_of(const caf::mailbox_element& what) {
-    return {what.sender.get(), what.mid.request_id().integer_value()};
+    return key_of(what.sender.get(), what.mid);
   }
   struct open_requests {
     std::mutex mutex;

@@ -1,15 +1,18 @@
 #include "net/caf/remoting/wire.hpp"
 
+#include <algorithm>
+#include <span>
 #include <utility>
 
 #include <sys/socket.h>
 
-#include <caf/io/middleman.hpp>
 #include <caf/io/network/default_multiplexer.hpp>
 #include <caf/io/network/native_socket.hpp>
 #include <caf/io/network/stream.hpp>
 #include <caf/make_counted.hpp>
 
+#include "net/caf/remoting/modules.hpp"
+#include "net/caf/remoting/node_alias.hpp"
 #include "net/caf/remoting/read_ahead_policy.hpp"
 #include "net/caf/runtime/types.hpp"
 
@@ -133,10 +136,28 @@ public:
   }
 
   void ack_writes(bool enable) override { stream_.ack_writes(enable); }
-  byte_buffer& wr_buf() override { return ticket_.bounded(stream_.wr_buf()); }
   byte_buffer& rd_buf() override { return stream_.rd_buf(); }
-  void flush() override { stream_.flush(this); }
-  void try_to_write() override { stream_.try_to_write(); }
+
+  byte_buffer& wr_buf() override {
+    new_bytes_begin_ = std::min(new_bytes_begin_, stream_.wr_buf().size());
+    return ticket_.bounded(stream_.wr_buf());
+  }
+
+  void flush() override {
+    translate_new_bytes();
+    stream_.flush(this);
+  }
+
+  void try_to_write() override {
+    translate_new_bytes();
+    stream_.try_to_write();
+  }
+
+  bool consume(executor* context, const void* bytes, std::size_t size) override {
+    alias_.on_received(characters_of(rd_buf()).first(size));
+    return eager_scribe::consume(context, bytes, size);
+  }
+
   void add_to_loop() override { stream_.activate(this); }
   void remove_from_loop() override { stream_.passivate(); }
 
@@ -158,6 +179,19 @@ public:
   [[nodiscard]] std::uint64_t id() const { return ticket_.id(); }
 
 private:
+  static std::span<char> characters_of(byte_buffer& bytes) {
+    return {reinterpret_cast<char*>(bytes.data()), bytes.size()};
+  }
+
+  void translate_new_bytes() {
+    const auto unsent = characters_of(stream_.wr_buf());
+    const auto begin = std::exchange(new_bytes_begin_, SIZE_MAX);
+    alias_.on_sending(unsent.subspan(std::min(begin, unsent.size())));
+  }
+
+  node_alias alias_;
+  /// The bytes before this offset of the write buffer are translated.
+  std::size_t new_bytes_begin_ = 0;
   bool launched_ = false;
   // Declared in this order: the ticket goes before the stream closes the socket.
   wire_stream<Policy> stream_;
@@ -225,8 +259,7 @@ std::size_t wire_table::size() const {
 
 wire make_wire(caf::actor_system& sys, std::shared_ptr<wire_table> table, channel from,
                node_id peer) {
-  // The only multiplexer that CAF 0.17 has in production.
-  auto& loop = static_cast<nw::default_multiplexer&>(sys.middleman().backend());
+  auto& loop = links_module::of(sys)->loop();
   auto tls = std::move(from.tls);
   auto fd = from.release();
   if (tls) {
@@ -248,7 +281,8 @@ void write_at_once(caf::io::scribe& scribe) {
 }
 
 void cut_all_at_last(caf::actor_system& sys, std::shared_ptr<wire_table> table) {
-  sys.middleman().backend().post([table = std::move(table)] { table->cut_all(); });
+  if (const auto* links = links_module::of(sys))
+    links->loop().post([table = std::move(table)] { table->cut_all(); });
 }
 
 } // namespace paxtor::net

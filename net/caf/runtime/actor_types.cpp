@@ -5,29 +5,49 @@
 
 #include <caf/actor_cast.hpp>
 #include <caf/actor_config.hpp>
+#include <caf/actor_registry.hpp>
 #include <caf/actor_system_config.hpp>
-#include <caf/settings.hpp>
 
 #include <paxtor/config.hpp>
 
 #include "net/caf/bytes/named_types.hpp"
 #include "net/caf/runtime/parking_unit.hpp"
+#include "net/caf/runtime/running_actor.hpp"
+#include "net/caf/runtime/type_facts.hpp"
+#include "net/telemetry/log.hpp"
+
+#if CAF_VERSION_MAJOR >= 1
+#include <caf/detail/actor_system_access.hpp>
+#endif
 
 namespace paxtor::net {
 
 namespace {
 
-const auto& all_of(const caf::actor_system& sys) {
 #if CAF_VERSION_MAJOR < 1
+const auto& all_of(const caf::actor_system& sys) {
   return sys.config().actor_factories;
+}
 #else
-  static const caf::config_value::dictionary none;
-  const auto& groups = caf::content(sys.config());
-  const auto found = groups.find(detail::types_group);
-  const auto* const types =
-    found == groups.end() ? nullptr : caf::get_if<caf::config_value::dictionary>(&found->second);
-  return types == nullptr ? none : *types;
+struct has_factory {};
+
+auto all_of(const caf::actor_system& sys) {
+  return type_facts<has_factory>(sys);
+}
 #endif
+
+/// A peer on one of the program's own ports must not start a second copy of a singleton.
+bool refuses_remote_spawn(caf::actor_system& sys, const std::string& type) {
+  const auto running = actor_of_this_thread().id;
+  if (const auto server = sys.registry().get(name_of_spawn_server);
+      !server || server->id() != running)
+    return false;
+  thread_local log_limiter refusals;
+  refusals.log(level::warn,
+               "refused remote_spawn of a singleton's type: register it under another name with "
+               "cfg.add_actor_type",
+               {{"type", type}});
+  return true;
 }
 
 } // namespace
@@ -54,13 +74,12 @@ void add_factory(
     return {made, made ? made->get()->message_types() : std::set<std::string>{}};
   };
 #if CAF_VERSION_MAJOR < 1
-  cfg.add_actor_factory(type, [factory](caf::actor_config& config, caf::message& args) {
+  detail::add_actor_factory(cfg, type, [factory](caf::actor_config& config, caf::message& args) {
     return factory(config.host->system(), config, args);
   });
 #else
   detail::add_actor_factory(cfg, type, std::move(factory));
 #endif
-  detail::note_type(cfg, type);
 }
 
 caf::strong_actor_ptr make_by_name(caf::actor_system& sys, const std::string& type,
@@ -86,12 +105,8 @@ caf::strong_actor_ptr make_by_name(caf::actor_system& sys, const std::string& ty
 #endif
 }
 
-bool may_be_made_by_name([[maybe_unused]] const caf::abstract_actor& actor) {
-#if CAF_VERSION_MAJOR < 1
-  return actor.getf(made_by_name_flag);
-#else
-  return true;
-#endif
+bool is_instance(const caf::actor_control_block& actor) {
+  return const_cast<caf::actor_control_block&>(actor).get()->getf(made_by_name_flag);
 }
 
 bool has_own_thread(const caf::abstract_actor& actor) {
@@ -99,3 +114,27 @@ bool has_own_thread(const caf::abstract_actor& actor) {
 }
 
 } // namespace paxtor::net
+
+void paxtor::detail::add_actor_factory(caf::actor_system_config& cfg, const std::string& name,
+                                       caf::actor_factory factory) {
+#if CAF_VERSION_MAJOR < 1
+  cfg.add_actor_factory(
+    name, [name, factory = std::move(factory)](caf::actor_config& config, caf::message& args) {
+      if (config.host != nullptr && net::refuses_remote_spawn(config.host->system(), name))
+        return caf::actor_factory_result{};
+      return factory(config, args);
+    });
+#else
+  cfg.add_actor_factory(name, [name, factory = std::move(factory)](caf::actor_system& sys,
+                                                                   caf::actor_config& config,
+                                                                   caf::message& args) {
+    if (net::refuses_remote_spawn(sys, name))
+      return caf::actor_factory_result{};
+    // CAF forgets the config's mailbox factory when it spawns an actor by the name of its type.
+    config.mbox_factory = caf::detail::actor_system_access{sys}.mailbox_factory();
+    config.flags |= net::made_by_name_flag;
+    return factory(sys, config, args);
+  });
+  net::add_type_fact(cfg, name, net::has_factory{});
+#endif
+}

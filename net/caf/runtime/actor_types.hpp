@@ -17,6 +17,12 @@
 
 namespace paxtor::net {
 
+#if CAF_VERSION_MAJOR < 1
+inline constexpr auto name_of_spawn_server = caf::atom("SpawnServ");
+#else
+inline constexpr auto name_of_spawn_server = "SpawnServ";
+#endif
+
 [[nodiscard]] std::vector<std::string> actor_types(const caf::actor_system& sys);
 [[nodiscard]] bool has_actor_type(const caf::actor_system& sys, const std::string& type);
 
@@ -31,8 +37,9 @@ void add_factory(
                                                  caf::message& args, executor* unit,
                                                  std::set<std::string>& interface);
 
-/// False if `make_by_name` has certainly not made this actor. Its constructor may ask.
-[[nodiscard]] bool may_be_made_by_name(const caf::abstract_actor& actor);
+/// Whether `make_by_name` has made this actor. Its constructor may ask. With CAF 1.x, it is also
+/// true if the program has spawned such a type by its name.
+[[nodiscard]] bool is_instance(const caf::actor_control_block& actor);
 
 /// A blocking or detached actor runs as soon as it is made.
 [[nodiscard]] bool has_own_thread(const caf::abstract_actor& actor);

@@ -3,11 +3,10 @@
 #include <chrono>
 #include <cstddef>
 
-#include <caf/actor_system.hpp>
 #include <caf/actor_system_config.hpp>
 #include <caf/settings.hpp>
-#include <caf/thread_hook.hpp>
 
+#include "net/caf/runtime/start_hook.hpp"
 #include "net/caf/runtime/types.hpp"
 
 namespace paxtor::net {
@@ -23,35 +22,21 @@ constexpr std::size_t looks_before_sleep = 100;
 /// the timer's slack. For a time before 1970, libc makes no system call.
 constexpr caf::timespan no_pause = -std::chrono::years{200};
 
-/// A system calls its hooks before it makes the scheduler, and by then the program has chosen.
-class idle_workers_hook final : public caf::thread_hook {
-public:
-  void init(caf::actor_system& sys) override {
-    const auto group = option_prefix + "work-stealing";
-    if (caf::get_if(&sys.config().content, group) != nullptr)
-      return;
-    // The system was given the config to change, and has no thread yet.
-    auto& cfg = const_cast<caf::actor_system_config&>(sys.config());
-    // The aggressive phase has no option for its pause.
-    cfg.set(group + ".aggressive-poll-attempts", std::size_t{0});
-    cfg.set(group + ".moderate-poll-attempts", looks_before_sleep);
-    cfg.set(group + ".moderate-steal-interval", std::size_t{1});
-    cfg.set(group + ".moderate-sleep-duration", no_pause);
-  }
-
-#if CAF_VERSION_MAJOR < 1
-  void thread_started() override {}
-#else
-  void thread_started(caf::thread_owner /*owner*/) override {}
-#endif
-
-  void thread_terminates() override {}
-};
+void set_idle_options(caf::actor_system_config& cfg) {
+  const auto group = option_prefix + "work-stealing";
+  if (caf::get_if(&cfg.content, group) != nullptr)
+    return;
+  // The aggressive phase has no option for its pause.
+  cfg.set(group + ".aggressive-poll-attempts", std::size_t{0});
+  cfg.set(group + ".moderate-poll-attempts", looks_before_sleep);
+  cfg.set(group + ".moderate-steal-interval", std::size_t{1});
+  cfg.set(group + ".moderate-sleep-duration", no_pause);
+}
 
 } // namespace
 
 void let_idle_workers_sleep(caf::actor_system_config& cfg) {
-  cfg.add_thread_hook<idle_workers_hook>();
+  cfg.add_thread_hook<start_hook>(set_idle_options);
 }
 
 } // namespace paxtor::net

@@ -5,16 +5,16 @@
 #if CAF_VERSION_MAJOR >= 1
 #include <atomic>
 #include <memory>
-#include <string>
 #include <utility>
 
-#include <caf/actor_config.hpp>
-#include <caf/detail/actor_system_access.hpp>
+#include <caf/blocking_actor.hpp>
 #include <caf/detail/actor_system_config_access.hpp>
 #include <caf/detail/default_mailbox.hpp>
 #include <caf/detail/mailbox_factory.hpp>
+#include <caf/scheduled_actor.hpp>
 
-#include <paxtor/config.hpp>
+#include "net/caf/runtime/actor_types.hpp"
+#include "net/caf/runtime/reply_sender.hpp"
 #endif
 
 namespace paxtor::net {
@@ -29,7 +29,12 @@ namespace {
 
 class overtaking_mailbox final : public caf::detail::default_mailbox {
 public:
+  explicit overtaking_mailbox(const caf::actor_control_block* owner) : owner_(owner) {}
+
   caf::intrusive::inbox_result push_back(caf::mailbox_element_ptr element) override {
+    // The reply of a local instance passes no other code of ours.
+    if (element->sender && element->sender.get() != owner_ && is_instance(*element->sender))
+      show_handle_as_sender(element->sender, *owner_, element->mid);
     const auto is_urgent = element->mid.is_urgent_message();
     const auto result = default_mailbox::push_back(std::move(element));
     if (is_urgent)
@@ -45,17 +50,18 @@ public:
   }
 
 private:
+  const caf::actor_control_block* owner_;
   std::atomic<bool> urgent_arrived_ = false;
 };
 
 /// The actor owns the mailbox that it gets.
 class overtaking_mailbox_factory final : public caf::detail::mailbox_factory {
 public:
-  caf::abstract_mailbox* make(caf::scheduled_actor* /*owner*/) override {
-    return new overtaking_mailbox;
+  caf::abstract_mailbox* make(caf::scheduled_actor* owner) override {
+    return new overtaking_mailbox{owner->ctrl()};
   }
-  caf::abstract_mailbox* make(caf::blocking_actor* /*owner*/) override {
-    return new overtaking_mailbox;
+  caf::abstract_mailbox* make(caf::blocking_actor* owner) override {
+    return new overtaking_mailbox{owner->ctrl()};
   }
 };
 
@@ -69,18 +75,3 @@ void let_urgent_messages_overtake(caf::actor_system_config& cfg) {
 #endif
 
 } // namespace paxtor::net
-
-#if CAF_VERSION_MAJOR >= 1
-
-// CAF forgets the config's mailbox factory when it spawns an actor by the name of its type.
-void paxtor::detail::add_actor_factory(caf::actor_system_config& cfg, const std::string& name,
-                                       caf::actor_factory factory) {
-  cfg.add_actor_factory(name, [factory = std::move(factory)](caf::actor_system& sys,
-                                                             caf::actor_config& config,
-                                                             caf::message& args) {
-    config.mbox_factory = caf::detail::actor_system_access{sys}.mailbox_factory();
-    return factory(sys, config, args);
-  });
-}
-
-#endif

@@ -14,8 +14,10 @@
 #include <paxtor/error.hpp>
 
 #include "libpaxtor/base/check.hpp"
+#include "net/caf/runtime/actor_ids.hpp"
 #include "net/caf/runtime/error_marks.hpp"
 #include "net/caf/runtime/passive_actor.hpp"
+#include "net/caf/runtime/reply_sender.hpp"
 #include "net/caf/runtime/types.hpp"
 
 namespace paxtor::net {
@@ -27,6 +29,8 @@ void hand_back(caf::mailbox_element_ptr answer, caf::strong_actor_ptr from, exec
   if (answer->stages.empty()) {
     next = std::exchange(answer->sender, std::move(from));
     answer->mid = answer->mid.response_id();
+    if (next)
+      show_handle_as_sender(answer->sender, *next, answer->mid);
   } else {
     next = std::move(answer->stages.back());
     answer->stages.pop_back();
@@ -96,7 +100,7 @@ struct request_block {
       : request_block(like.home_system, like.nid) {}
 
   request_block(caf::actor_system* sys, caf::node_id node)
-      : ctrl(sys->next_actor_id(), node, sys, unheld, unused) {
+      : ctrl(secret_actor_id(), node, sys, unheld, unused) {
     caf::actor_config cfg;
     ::new (&request) open_request(cfg);
   }
@@ -346,7 +350,8 @@ caf::strong_actor_ptr front_of(const caf::strong_actor_ptr& singleton,
   auto* sys = singleton->home_system;
   caf::actor_config cfg;
   auto made = caf::make_actor<singleton_front, caf::strong_actor_ptr>(
-    sys->next_actor_id(), singleton->node(), sys, cfg, front_target{singleton, std::move(counted)});
+    singleton->id() | front_id_mark, singleton->node(), sys, cfg,
+    front_target{singleton, std::move(counted)});
   singleton->get()->attach_functor([weak = caf::weak_actor_ptr{made.get()}](const caf::error& why) {
     if (auto front = weak.lock())
       static_cast<singleton_front*>(front->get())->cleanup(caf::error{why}, nullptr);

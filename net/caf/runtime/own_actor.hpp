@@ -104,4 +104,8 @@ public:
 #endif
 };
 
+[[nodiscard]] inline bool is_own_actor(const caf::strong_actor_ptr& actor) {
+  return actor && dynamic_cast<own_actor*>(actor->get()) != nullptr;
+}
+
 } // namespace paxtor::net

@@ -13,14 +13,14 @@
 
 namespace paxtor::net {
 
+/// Of an actor; none of CAF's.
+inline constexpr int made_by_name_flag = 0x10000;
+
 /// Keeps new actors from running until their flags are changed and their monitor is attached: a
 /// singleton must not keep its system from ending (CAF waits for every actor that is not hidden,
 /// and a singleton never ends by itself), nor end unwatched. Lives longer than what is made with
 /// it: a blocking actor keeps it.
 #if CAF_VERSION_MAJOR < 1
-/// Of an actor; none of CAF's.
-inline constexpr int made_by_name_flag = 0x10000;
-
 class parking_unit : public caf::scoped_execution_unit {
 public:
   explicit parking_unit(caf::actor_system* sys) : caf::scoped_execution_unit(sys) {}

@@ -6,6 +6,7 @@
 #include <cstdint>
 #include <set>
 #include <string>
+#include <string_view>
 #include <utility>
 #include <vector>
 
@@ -58,6 +59,10 @@ inline constexpr std::uint32_t caf_version = CAF_VERSION;
 inline constexpr std::uint32_t caf_version =
   CAF_VERSION_MAJOR * 10000 + CAF_VERSION_MINOR * 100 + CAF_VERSION_PATCH;
 #endif
+
+[[nodiscard]] inline std::string_view text_view(const byte_buffer& bytes) {
+  return {reinterpret_cast<const char*>(bytes.data()), bytes.size()};
+}
 
 /// For a mailbox.
 [[nodiscard]] inline caf::mailbox_element_ptr make_element(caf::strong_actor_ptr sender,

@@ -2,7 +2,7 @@
 
 # Of what needs CAF, only the files that ask for a canary: the linker takes the first definition.
 foreach(file IN ITEMS actors/node/node actors/node/self_drain actors/client/watchdog net/caf/remoting/remote_requests
-                      net/caf/remoting/modules net/caf/remoting/broker net/caf/remoting/call_links)
+                      net/caf/remoting/hidden_actors net/caf/remoting/broker net/caf/remoting/call_links)
   target_sources(paxtor_canary_floors PRIVATE "${PROJECT_SOURCE_DIR}/${file}.cpp")
 endforeach()
 target_link_libraries(paxtor_canary_floors PRIVATE paxtor_actors)
@@ -12,7 +12,7 @@ foreach(program IN ITEMS paxtor-unit-tests paxtor-actor-tests paxtor-scope)
   target_sources(paxtor-canaries PRIVATE "$<FILTER:$<TARGET_OBJECTS:${program}>,EXCLUDE,/main[.]cpp[.]o$>")
 endforeach()
 target_link_libraries(paxtor-canaries PRIVATE paxtor_canary_floors paxtor_sim paxtor_testing SQLite::SQLite3
-                      doctest::doctest paxtor_options)
+                      doctest::doctest paxtor_options ${other_caf_modules})
 target_link_options(paxtor-canaries PRIVATE -Wl,--allow-multiple-definition)
 paxtor_quickly_compiled(paxtor-canaries)
 

@@ -1,0 +1,18 @@
+#pragma once
+
+/// \file
+/// Ids for our passive actors. CAF's own ids count up from 1.
+
+#include <caf/fwd.hpp>
+
+namespace paxtor::net {
+
+/// The id of a front is that of its instance with this bit. So a caller's node, which gets only the
+/// front, recognizes the messages of the instance.
+inline constexpr caf::actor_id front_id_mark = caf::actor_id{1} << 61U;
+
+/// An id with 60 random bits. CAF registers each actor whose handle it writes, and then serves it
+/// by its id on the program's own ports. A peer there must not be able to guess one of ours.
+[[nodiscard]] caf::actor_id secret_actor_id();
+
+} // namespace paxtor::net

@@ -1,0 +1,142 @@
+#include "net/caf/runtime/reply_sender.hpp"
+
+#include <array>
+#include <cstddef>
+#include <unordered_map>
+#include <utility>
+
+#include <caf/actor_system.hpp>
+#include <caf/exit_reason.hpp>
+#include <caf/make_actor.hpp>
+#include <caf/system_messages.hpp>
+
+#include "net/caf/runtime/actor_ids.hpp"
+#include "net/caf/runtime/actor_types.hpp"
+#include "net/caf/runtime/passive_actor.hpp"
+
+namespace paxtor::net {
+
+namespace {
+
+constexpr std::size_t remembered_reply_pairs = 65536;
+constexpr std::size_t reply_pair_shards = 16;
+
+/// It keeps neither actor in memory.
+struct caller_and_instance {
+  caller_and_instance(const caf::actor_control_block& from, const caf::actor_control_block& to)
+      : caller(&from),
+        caller_id(from.id()),
+        instance_id(to.id() & ~front_id_mark),
+        instance_node(std::hash<caf::node_id>{}(to.node())) {}
+
+  bool operator==(const caller_and_instance&) const = default;
+
+  struct hash {
+    std::size_t operator()(const caller_and_instance& pair) const {
+      constexpr std::size_t spread = 0x9e3779b97f4a7c15;
+      return (((pair.caller_id * spread) ^ pair.instance_id ^ pair.instance_node) * spread) >> 32U;
+    }
+  };
+
+  const void* caller;
+  caf::actor_id caller_id;
+  caf::actor_id instance_id;
+  std::size_t instance_node;
+};
+
+/// One shard of the process's table. Nothing tells whether a plain message will get a reply, so
+/// the pairs that were not used for longest make room.
+class used_handles {
+public:
+  static used_handles& of(const caller_and_instance& pair) {
+    // Never destroyed, because a program's actor system may be a global.
+    static auto& shards = *new std::array<used_handles, reply_pair_shards>;
+    return shards[caller_and_instance::hash{}(pair) % shards.size()];
+  }
+
+  void put(const caller_and_instance& pair, std::weak_ptr<reply_source> source) {
+    const std::lock_guard guard{mutex_};
+    if (recent_.size() >= remembered_reply_pairs / reply_pair_shards)
+      older_ = std::exchange(recent_, {});
+    recent_.insert_or_assign(pair, std::move(source));
+  }
+
+  [[nodiscard]] std::shared_ptr<reply_source> find(const caller_and_instance& pair) {
+    const std::lock_guard guard{mutex_};
+    for (const auto* pairs : {&recent_, &older_})
+      if (const auto found = pairs->find(pair); found != pairs->end())
+        return found->second.lock();
+    return nullptr;
+  }
+
+private:
+  using generation =
+    std::unordered_map<caller_and_instance, std::weak_ptr<reply_source>, caller_and_instance::hash>;
+
+  std::mutex mutex_;
+  generation recent_;
+  generation older_;
+};
+
+#if CAF_VERSION_MAJOR < 1
+/// The reply to a plain message of this node passes no other code of ours.
+class reply_stage final : public passive_actor {
+public:
+  reply_stage(caf::actor_config& cfg, std::weak_ptr<reply_source> source)
+      : passive_actor(cfg), source_(std::move(source)) {}
+
+  /// A stage gets the reply with the caller as its sender.
+  void take(caf::mailbox_element_ptr reply, executor* context) override {
+    const auto source = source_.lock();
+    if (auto caller = std::exchange(reply->sender, source ? source->current_handle() : nullptr))
+      caller->enqueue(std::move(reply), context);
+  }
+
+  [[nodiscard]] const char* name() const override { return "paxtor.reply"; }
+
+private:
+  std::weak_ptr<reply_source> source_;
+};
+#endif
+
+} // namespace
+
+reply_source::~reply_source() { // NOLINT(modernize-use-equals-default): not with CAF 0.17
+#if CAF_VERSION_MAJOR < 1
+  // CAF's registry has it if a message was delegated to another node.
+  if (stage_)
+    static_cast<reply_stage*>(stage_->get())->cleanup(caf::exit_reason::normal, nullptr);
+#endif
+}
+
+void reply_source::expect_reply(std::weak_ptr<reply_source> self, caf::mailbox_element& message,
+                                const caf::actor_control_block& target) {
+  if (!message.sender || message.sender.get() == &target || message.mid.is_response())
+    return;
+#if CAF_VERSION_MAJOR < 1
+  if (message.mid.is_async() && is_instance(target)) {
+    // The stages of a stream's handshake are its pipeline.
+    if (!message.stages.empty() || message.content().match_elements<caf::open_stream_msg>())
+      return;
+    std::call_once(has_stage_, [&] {
+      caf::actor_config cfg;
+      stage_ = caf::make_actor<reply_stage, caf::strong_actor_ptr>(secret_actor_id(), target.node(),
+                                                                   target.home_system, cfg, self);
+    });
+    return message.stages.push_back(stage_);
+  }
+#endif
+  const caller_and_instance pair{*message.sender, target};
+  used_handles::of(pair).put(pair, std::move(self));
+}
+
+void show_handle_as_sender(caf::strong_actor_ptr& sender, const caf::actor_control_block& receiver,
+                           caf::message_id id) {
+  if (!sender || id.is_request())
+    return;
+  const caller_and_instance pair{receiver, *sender};
+  if (const auto source = used_handles::of(pair).find(pair))
+    sender = source->current_handle();
+}
+
+} // namespace paxtor::net

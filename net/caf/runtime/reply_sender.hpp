@@ -1,0 +1,49 @@
+#pragma once
+
+/// \file
+/// Makes a named handle the sender of what its singleton sends back. CAF programs tell replies
+/// apart by `current_sender() == handle`.
+///
+/// Only an actor that has used the handle sees it as the sender. The singleton's own workers see
+/// the instance, because their answers must not wait in a handle while the singleton moves.
+
+#include <memory>
+#include <mutex>
+
+#include <caf/actor_control_block.hpp>
+#include <caf/mailbox_element.hpp>
+
+#include "net/caf/runtime/types.hpp"
+
+namespace paxtor::net {
+
+/// What a named handle forwards to. It outlives the handle while the name is in use.
+class reply_source {
+public:
+  reply_source() = default;
+  reply_source(const reply_source&) = delete;
+  reply_source& operator=(const reply_source&) = delete;
+  virtual ~reply_source();
+
+  /// The handle that `name` would return now. Any thread.
+  [[nodiscard]] virtual caf::strong_actor_ptr current_handle() = 0;
+
+protected:
+  /// Call it before `message` goes to `target`, a local instance or a remote front. `self` is this
+  /// object. The process remembers about the latest 65,000 pairs of a sender and an instance.
+  void expect_reply(std::weak_ptr<reply_source> self, caf::mailbox_element& message,
+                    const caf::actor_control_block& target);
+
+private:
+#if CAF_VERSION_MAJOR < 1
+  std::once_flag has_stage_;
+  caf::strong_actor_ptr stage_;
+#endif
+};
+
+/// Replaces `sender` by the named handle through which `receiver` has last sent to it, if there is
+/// one. A request keeps its sender, because its answer is for that very instance.
+void show_handle_as_sender(caf::strong_actor_ptr& sender, const caf::actor_control_block& receiver,
+                           caf::message_id id);
+
+} // namespace paxtor::net
