@@ -201,7 +201,8 @@ caf::message_handler agent_actor::local() {
     [this](save_request& request) {
       input turn{this};
       const local_actor_id instance{request.instance.id()};
-      savers_.insert_or_assign(instance, std::move(request.instance));
+      savers_.insert_or_assign(instance,
+                               std::pair{std::move(request.instance), std::move(request.slot)});
       node_->saves().save(turn.now, instance, std::move(request.command));
     },
     [this](const session::host_output::load_state& order) {
@@ -343,9 +344,12 @@ void agent_actor::take(const session::completion& what) {
 void agent_actor::take(session::save_result& outcome) {
   tell_host_level();
   const auto saver = savers_.extract(outcome.instance);
-  auto instance = caf::actor_cast<caf::strong_actor_ptr>(saver.mapped());
+  const auto& [address, slot] = saver.mapped();
+  slot->outcome = std::move(outcome);
+  slot->is_filled = true;
+  auto instance = caf::actor_cast<caf::strong_actor_ptr>(address);
   if (instance)
-    caf::anon_send(caf::actor_cast<caf::actor>(instance), std::move(outcome));
+    caf::anon_send(caf::actor_cast<caf::actor>(instance), catch_up_atom::value);
   const net::guest last{std::move(instance)};
 }
 

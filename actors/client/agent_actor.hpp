@@ -183,7 +183,7 @@ private:
   std::optional<host_links> host_links_;
   std::optional<session::node_core> node_;
   /// The durable instances that have a save under way.
-  std::map<local_actor_id, caf::actor_addr> savers_;
+  std::map<local_actor_id, std::pair<caf::actor_addr, std::shared_ptr<save_slot>>> savers_;
   /// The feature level that the host was told last.
   std::uint64_t host_level_ = 0;
   caf::actor hub_;

@@ -19,6 +19,7 @@
 #include "net/caf/bytes/user_content.hpp"
 #include "net/caf/runtime/atoms.hpp"
 #include "net/caf/runtime/instance_traffic.hpp"
+#include "net/caf/runtime/mailbox.hpp"
 
 namespace paxtor::detail {
 
@@ -34,6 +35,10 @@ constexpr std::uint64_t longest_timer_ms = 30'000;
 
 /// An instance that closes asks this often whether it may exit.
 constexpr std::uint64_t closing_timer_ms = 250;
+
+/// Handlers may hold up a save or its replies so long. It is about the time of a save, so quick
+/// handlers still share one.
+constexpr std::chrono::steady_clock::duration catch_up_after = std::chrono::milliseconds{1};
 
 using actors::text_of_exception;
 
@@ -83,12 +88,7 @@ caf::behavior durable_core::own_handlers() {
       settles_soon_ = false;
       settle();
     },
-    [this](const session::save_result& outcome) {
-      if (outcome.code != errc::none)
-        return turns_.on_save_failed(outcome.code, outcome.detail);
-      turns_.on_saved(outcome.version);
-      settle();
-    },
+    [this](actors::catch_up_atom) { catch_up(); },
     [this](const actors::try_ended& ended) {
       (void)turns_.on_try_ended(ended.lane, ended.reply, ended.may_have_run);
       settle_soon();
@@ -126,7 +126,7 @@ caf::behavior durable_core::make_behavior() {
     [this](caf::scheduled_actor* self, auto&) -> net::default_answer {
       const auto content = net::take_content(*self->current_mailbox_element());
       if (content.template match_elements<settle_atom>()
-          || content.template match_elements<session::save_result>()) {
+          || content.template match_elements<actors::catch_up_atom>()) {
         turns_.on_save_failed(errc::outcome_unknown, "a durable actor must not call `become`");
         return caf::make_message();
       }
@@ -153,6 +153,7 @@ void durable_core::after_message() {
     std::rethrow_exception(std::exchange(fatal_, nullptr));
   if (turns_.wants_settle())
     settle_soon();
+  catch_up_if_due();
   if (!net::awaits_replies(*self_))
     return;
   keep_requests();
@@ -205,10 +206,37 @@ bool durable_core::awaits_responses() {
 }
 
 void durable_core::settle_soon() {
-  if (!std::exchange(settles_soon_, true))
-    self_->enqueue(
-      net::make_element(nullptr, caf::make_message_id(), caf::make_message(settle_atom::value)),
-      self_->context());
+  if (std::exchange(settles_soon_, true))
+    return;
+  catches_up_at_ = std::max(catches_up_at_, std::chrono::steady_clock::now() + catch_up_after);
+  self_->enqueue(
+    net::make_element(nullptr, caf::make_message_id(), caf::make_message(settle_atom::value)),
+    self_->context());
+}
+
+void durable_core::catch_up_if_due() {
+  if ((!settles_soon_ && !save_slot_->is_filled) || turns_.instance().closing())
+    return;
+  const auto now = std::chrono::steady_clock::now();
+  if (now < catches_up_at_)
+    return;
+  catches_up_at_ = now + catch_up_after;
+  // In a message of its own, because alarms and actions must not see this one's sender.
+  net::handle_next(*self_, caf::make_message(actors::catch_up_atom::value));
+}
+
+void durable_core::catch_up() {
+  const auto began = std::chrono::steady_clock::now();
+  if (save_slot_->is_filled.exchange(false)) {
+    const auto outcome = std::move(save_slot_->outcome);
+    if (outcome.code != errc::none)
+      return turns_.on_save_failed(outcome.code, outcome.detail);
+    turns_.on_saved(outcome.version);
+  }
+  settle();
+  // The mailbox keeps half of the time, even with slow alarms or a large state.
+  const auto now = std::chrono::steady_clock::now();
+  catches_up_at_ = now + std::max(now - began, catch_up_after);
 }
 
 void durable_core::settle() {
@@ -326,7 +354,7 @@ void durable_core::send_save(registry::save command) {
   for (const auto& [name, part] : command.parts)
     bytes += name.size() + part.size();
   meter_->count_save(bytes);
-  caf::anon_send(agent_, actors::save_request{self_->address(), std::move(command)});
+  caf::anon_send(agent_, actors::save_request{self_->address(), std::move(command), save_slot_});
 }
 
 void durable_core::on_save_refused(errc code, const std::string& why,

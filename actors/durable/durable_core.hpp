@@ -44,8 +44,8 @@ void require(const session::row_refusal& refusal);
 /// Converts between CAF and the session::turn_runner, which has the rules. It calls the user's
 /// handlers, encodes the state, and delivers replies.
 ///
-/// A change makes the actor send itself a message, which settles. So all messages that were in the
-/// mailbox share a save. Saves go straight to the node's agent.
+/// A change makes the actor send itself a message, which settles. So the messages that were in the
+/// mailbox share a save, unless they take long. Saves go straight to the node's agent.
 class durable_core final : private session::turn_driver {
 public:
   using named_alarm_handler = std::function<void(const std::string& id, wall_time due)>;
@@ -111,6 +111,10 @@ private:
   /// Makes sure that `settle` runs after the current handler.
   void settle_soon();
   void settle();
+  /// Keeps a save and its replies from waiting behind a long mailbox.
+  void catch_up_if_due();
+  /// Takes the outcome of the open save, if it has come, and settles.
+  void catch_up();
   void set_timer();
   /// Throws what `from_json` or `upgrade` throws.
   void decode_value(const blob& encoded, std::uint64_t schema);
@@ -214,6 +218,9 @@ private:
   net::answer_path answer_path_;
   bool warned_of_reused_key_ = false;
 
+  std::shared_ptr<actors::save_slot> save_slot_ = std::make_shared<actors::save_slot>();
+  /// Until then, saves wait for their turn in the mailbox.
+  std::chrono::steady_clock::time_point catches_up_at_{};
   bool settles_soon_ = false;
   net::weak_timer timer_;
   /// The time of day for which the latest timer is set, and its number. 0: none.

@@ -3,7 +3,9 @@
 /// \file
 /// What durable instances, their host and the agent tell each other, within one process.
 
+#include <atomic>
 #include <cstdint>
+#include <memory>
 #include <string>
 
 #include <caf/actor_addr.hpp>
@@ -19,11 +21,22 @@
 
 namespace paxtor::actors {
 
-/// Instance -> agent, which answers with a session::save_result. It has no sender, so that the
-/// agent's thread never holds the last reference to the instance (F6).
+/// The outcome of an instance's one open save (C3). The instance looks here after each handler,
+/// because a message would wait behind all requests in its mailbox.
+struct save_slot {
+  session::save_result outcome{};
+  std::atomic<bool> is_filled = false;
+};
+
+/// Agent -> instance: its save_slot is filled. The instance also sends it to itself.
+using catch_up_atom = detail::atom<"pxCatchUp">;
+
+/// Instance -> agent, which fills the slot. It has no sender, so that the agent's thread never
+/// holds the last reference to the instance (F6).
 struct save_request {
   caf::actor_addr instance;
   registry::save command;
+  std::shared_ptr<save_slot> slot;
 };
 
 /// The relay -> instance: a try of its outbox has ended.
@@ -55,7 +68,6 @@ using time_moved_atom = detail::atom<"pxTimeMove">;
 PAXTOR_MESSAGE_TYPE(paxtor::actors::save_request)
 PAXTOR_MESSAGE_TYPE(paxtor::actors::try_ended)
 PAXTOR_MESSAGE_TYPE(paxtor::actors::job_ended)
-PAXTOR_MESSAGE_TYPE(paxtor::session::save_result)
 // Host -> agent, and its answer.
 PAXTOR_MESSAGE_TYPE(paxtor::session::host_output::load_state)
 PAXTOR_MESSAGE_TYPE(paxtor::session::load_result)

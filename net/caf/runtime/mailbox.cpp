@@ -1,11 +1,15 @@
 #include "net/caf/runtime/mailbox.hpp"
 
+#include <utility>
+
 #include <caf/config.hpp>
+#include <caf/scheduled_actor.hpp>
+
+#include "net/caf/runtime/types.hpp"
 
 #if CAF_VERSION_MAJOR >= 1
 #include <atomic>
 #include <memory>
-#include <utility>
 
 #include <caf/blocking_actor.hpp>
 #include <caf/detail/actor_system_config_access.hpp>
@@ -22,6 +26,15 @@ namespace paxtor::net {
 #if CAF_VERSION_MAJOR < 1
 
 void let_urgent_messages_overtake(caf::actor_system_config& /*cfg*/) {}
+
+// An urgent message would not do: once `.await` has skipped it, it waits for the next urgent one.
+// CAF puts the cache of skipped messages in front of the others after each handler.
+void handle_next(caf::scheduled_actor& self, caf::message message) {
+  auto& queue = self.get_normal_queue();
+  caf::scheduled_actor::normal_queue::cache_type first{queue.policy()};
+  first.push_back(make_element(nullptr, caf::make_message_id(), std::move(message)));
+  queue.cache().prepend(first);
+}
 
 #else
 
@@ -46,11 +59,28 @@ public:
     // `size` sorts all new messages into the urgent and the normal queue.
     if (urgent_arrived_ && urgent_arrived_.exchange(false))
       (void)size();
-    return default_mailbox::pop_front();
+    for (;;) {
+      auto next = default_mailbox::pop_front();
+      if (!has_filter_ || filter_->lets_pass(next.get()))
+        return next;
+    }
+  }
+
+  std::size_t close(const caf::error& reason) override {
+    if (has_filter_)
+      filter_->on_closed();
+    return default_mailbox::close(reason);
+  }
+
+  void set_filter(std::unique_ptr<mailbox_filter> filter) {
+    filter_ = std::move(filter);
+    has_filter_ = true;
   }
 
 private:
   const caf::actor_control_block* owner_;
+  std::unique_ptr<mailbox_filter> filter_;
+  std::atomic<bool> has_filter_ = false;
   std::atomic<bool> urgent_arrived_ = false;
 };
 
@@ -70,6 +100,19 @@ public:
 void let_urgent_messages_overtake(caf::actor_system_config& cfg) {
   caf::detail::actor_system_config_access{cfg}.mailbox_factory(
     std::make_unique<overtaking_mailbox_factory>());
+}
+
+void handle_next(caf::scheduled_actor& self, caf::message message) {
+  self.enqueue(
+    make_element(nullptr, caf::make_message_id(caf::message_priority::high), std::move(message)),
+    self.context());
+}
+
+bool filter_mailbox(caf::scheduled_actor& actor, std::unique_ptr<mailbox_filter> filter) {
+  auto* mailbox = dynamic_cast<overtaking_mailbox*>(&actor.mailbox());
+  if (mailbox != nullptr)
+    mailbox->set_filter(std::move(filter));
+  return mailbox != nullptr;
 }
 
 #endif

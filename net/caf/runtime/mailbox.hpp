@@ -1,6 +1,10 @@
 #pragma once
 
+#include <memory>
+
 #include <caf/actor_system_config.hpp>
+#include <caf/config.hpp>
+#include <caf/fwd.hpp>
 
 namespace paxtor::net {
 
@@ -8,5 +12,24 @@ namespace paxtor::net {
 /// actors. A kill (F1) and the agent's frames (F6) depend on that. CAF 0.17 does it by itself. CAF
 /// 1.x takes new messages in batches, and sees an urgent one only when it has finished a batch.
 void let_urgent_messages_overtake(caf::actor_system_config& cfg);
+
+/// `self` gets `message` before all that waits in its mailbox. Only its handlers may call it.
+/// REQUIRES: another message of normal priority follows.
+void handle_next(caf::scheduled_actor& self, caf::message message);
+
+#if CAF_VERSION_MAJOR >= 1
+/// Sees what an actor takes from its mailbox, on that actor's thread.
+class mailbox_filter {
+public:
+  virtual ~mailbox_filter() = default;
+  /// False drops `next`. It is null if the mailbox is empty.
+  [[nodiscard]] virtual bool lets_pass(caf::mailbox_element* next) = 0;
+  virtual void on_closed() = 0;
+};
+
+/// Any thread may call it, once for an actor. False: the actor has CAF's own kind of mailbox.
+[[nodiscard]] bool filter_mailbox(caf::scheduled_actor& actor,
+                                  std::unique_ptr<mailbox_filter> filter);
+#endif
 
 } // namespace paxtor::net
