@@ -25,13 +25,8 @@ namespace {
 /// The relay to itself: (once_retry_atom, the number of a call).
 using once_retry_atom = detail::atom<"pxTryAgain">;
 
-/// CAF measures the caller's timeout by this clock.
-time_point once_relay_now() {
-  return time_point{
-    std::chrono::duration_cast<duration>(std::chrono::steady_clock::now().time_since_epoch())};
-}
-
 constexpr unsigned call_number_bits = session::drawn_keys::number_bits;
+constexpr std::uint64_t call_number_mask = (std::uint64_t{1} << call_number_bits) - 1;
 /// Marks the message id of a `post`. It lies above the number of a try.
 constexpr std::uint64_t post_id_mark = std::uint64_t{1} << (call_number_bits + 8);
 static_assert(post_id_mark < net::call_id_mark);
@@ -66,7 +61,7 @@ std::string once_relay::expect(caf::strong_actor_ptr target, const term* singlet
   if (keyless_caller != 0)
     keyless_calls_[keyless_caller] = keys_.number_of(key);
   calls_.emplace_hint(calls_.end(), keys_.number_of(key),
-                      call{std::move(target), session::once_caller{once_relay_now() + timeout},
+                      call{std::move(target), session::once_caller{net::deadline_now() + timeout},
                            keyless_caller != 0 ? key : ""});
   return key;
 }
@@ -108,6 +103,14 @@ void once_relay::take(caf::mailbox_element_ptr element, net::executor* context) 
     on_request(*element, context);
   else if (element->content().match_elements<once_retry_atom, std::uint64_t>())
     send_try(element->content().get_as<std::uint64_t>(1), context);
+}
+
+time_point once_relay::deadline_of(caf::message_id id) {
+  if ((id.integer_value() & post_id_mark) != 0)
+    return session::no_deadline;
+  const std::lock_guard guard{mutex_};
+  const auto open = calls_.find(id.integer_value() & call_number_mask);
+  return open != calls_.end() ? open->second.rules.deadline() : session::no_deadline;
 }
 
 void once_relay::on_request(caf::mailbox_element& element, net::executor* context) {
@@ -164,7 +167,7 @@ void once_relay::on_reply(caf::mailbox_element& element, net::executor* context)
   const auto code = code_of(error);
   const auto mark = net::mark_of(error);
   const bool no_room = mark == net::error_mark::no_room_for_key;
-  const auto number = id & ((std::uint64_t{1} << call_number_bits) - 1);
+  const auto number = id & call_number_mask;
   std::unique_lock guard{mutex_};
   const auto found = calls_.find(number);
   if (found == calls_.end() || found->second.request.empty()
@@ -173,8 +176,8 @@ void once_relay::on_reply(caf::mailbox_element& element, net::executor* context)
   auto& open = found->second;
   const bool caller_waits = open.caller && !net::has_ended(open.caller.get());
   const auto step = mark == net::error_mark::lost_reply ? session::once_caller::on_reply_lost()
-                    : no_room ? open.rules.on_no_room(once_relay_now(), caller_waits)
-                              : open.rules.on_reply(once_relay_now(), code, caller_waits);
+                    : no_room ? open.rules.on_no_room(net::deadline_now(), caller_waits)
+                              : open.rules.on_reply(net::deadline_now(), code, caller_waits);
   if (const auto* retry = std::get_if<session::once_caller::retry>(&step)) {
     ++open.try_number;
     auto hints = no_room && open.unsent_key.empty()

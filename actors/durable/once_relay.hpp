@@ -20,6 +20,7 @@
 #include "libpaxtor/base/time.hpp"
 #include "libpaxtor/session/durable/drawn_keys.hpp"
 #include "libpaxtor/session/durable/once_caller.hpp"
+#include "net/caf/remoting/calls.hpp"
 #include "net/caf/runtime/passive_actor.hpp"
 
 namespace paxtor::actors {
@@ -29,7 +30,7 @@ namespace paxtor::actors {
 ///
 /// A node has one for all calls, because CAF sends two more messages over a link for each new
 /// sender. Thread-safe.
-class once_relay final : public net::passive_actor {
+class once_relay final : public net::passive_actor, public net::call_source {
 public:
   explicit once_relay(caf::actor_config& cfg);
 
@@ -45,6 +46,7 @@ public:
             std::function<void(caf::message)> done);
 
   void take(caf::mailbox_element_ptr element, net::executor* context) override;
+  [[nodiscard]] time_point deadline_of(caf::message_id id) override;
 
   /// F1: answers the open requests of these actors.
   void refuse_requests_of(const net::actor_set& callers);

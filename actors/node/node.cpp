@@ -428,7 +428,7 @@ caf::error node::start(net::parking_unit* unit, const std::function<void()>& sta
   const session::host_limits limits{.move_timeout = plan_.options.move_timeout,
                                     .capacity = plan_.options.capacity};
   host_ = net::spawn_own_thread<host_actor>(*sys_, plan_.options.name, unit, limits, lease_, clock_,
-                                            names_->poster(), meters_);
+                                            names_->poster(), meters_, names_->mailbox_settings());
   names_->resolver(agent_);
   if (plan_.keeps_log())
     if (auto problem = start_voter(seal, can_be_replaced(plan_)))

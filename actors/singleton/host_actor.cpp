@@ -50,14 +50,16 @@ std::set<std::string> names_of_types(const std::map<std::string, durable_type>& 
 host_actor::host_actor(caf::actor_config& cfg, std::string node, net::parking_unit* unit,
                        session::host_limits limits, std::shared_ptr<const detail::lease_view> lease,
                        std::shared_ptr<const time_of_day> wall_clock, post_to_name post,
-                       std::shared_ptr<const type_meters> meters)
+                       std::shared_ptr<const type_meters> meters,
+                       std::shared_ptr<const net::mailbox_settings> mailboxes)
     : net::own_actor(cfg),
       log_(node),
       unit_(unit),
       durable_types_(durable_types(home_system())),
       durable_start_{std::move(node), {}, std::move(wall_clock)},
       host_(limits, names_of_types(durable_types_)),
-      lease_(std::move(lease)) {
+      lease_(std::move(lease)),
+      mailboxes_(std::move(mailboxes)) {
   durable_start_.post = std::move(post);
   durable_start_.meters =
     meters ? std::move(meters) : std::make_shared<type_meters>(make_type_meters(home_system()));
@@ -342,7 +344,10 @@ void host_actor::carry_out(const session::host_output::give_handle& output) {
     return;
   auto& running = instances_.at(output.instance);
   if (!running.front)
-    running.front = net::front_of(running.actor, running.traffic);
+    running.front = net::front_of(running.actor, running.traffic,
+                                  mailboxes_ ? std::make_shared<net::mailbox_limit>(
+                                    running.actor, running.state->key(), mailboxes_)
+                                             : nullptr);
   // I35: otherwise the handle judges the call when it is connected.
   const auto is_offered = [&](const auto& message) { return running.interface.contains(message); };
   if (const auto first = first_calls_.extract({output.peer, output.question});

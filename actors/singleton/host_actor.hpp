@@ -98,7 +98,8 @@ public:
              session::host_limits limits = {},
              std::shared_ptr<const detail::lease_view> lease = nullptr,
              std::shared_ptr<const time_of_day> wall_clock = std::make_shared<time_of_day>(),
-             post_to_name post = {}, std::shared_ptr<const type_meters> meters = nullptr);
+             post_to_name post = {}, std::shared_ptr<const type_meters> meters = nullptr,
+             std::shared_ptr<const net::mailbox_settings> mailboxes = nullptr);
 
   caf::behavior make_behavior() override;
   void on_exit() override;
@@ -188,6 +189,8 @@ private:
   durable_start durable_start_;
   session::host host_;
   std::shared_ptr<const detail::lease_view> lease_;
+  /// Null: the mailboxes of instances have no limit.
+  std::shared_ptr<const net::mailbox_settings> mailboxes_;
   caf::actor agent_;
   std::optional<net::io_watch> io_watch_;
   std::map<local_actor_id, instance> instances_;

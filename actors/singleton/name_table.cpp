@@ -225,6 +225,15 @@ void name_table::count_dropped(const term& name, std::uint64_t messages, const s
                    {{"name", name.text()}, {"messages", messages}, {"total", total}, {"why", why}});
 }
 
+std::shared_ptr<const net::mailbox_settings> name_table::mailbox_settings() {
+  const auto on_dropped = [weak = weak_from_this()](const std::string& key,
+                                                    const std::string& why) {
+    if (const auto table = weak.lock())
+      table->count_dropped(term::from_canonical(key), 1, why);
+  };
+  return std::make_shared<net::mailbox_settings>(net::mailbox_settings{buffer_bytes(), on_dropped});
+}
+
 void name_table::close(const caf::error& why) {
   resolver({});
   std::map<proxy_key, std::shared_ptr<proxy_state>> closing;

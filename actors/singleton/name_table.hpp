@@ -111,6 +111,8 @@ public:
   [[nodiscard]] std::uint64_t waited() const { return waited_.load(std::memory_order_relaxed); }
   /// Counts and logs messages whose senders hear of no error.
   void count_dropped(const term& name, std::uint64_t messages, const std::string& why);
+  /// For this node's host. The messages that its instances have no room for count as dropped here.
+  [[nodiscard]] std::shared_ptr<const net::mailbox_settings> mailbox_settings();
   [[nodiscard]] std::uint64_t dropped() const { return dropped_.load(std::memory_order_relaxed); }
   /// Messages that were on their way when a link ended.
   [[nodiscard]] std::uint64_t lost() const { return lost_.load(std::memory_order_relaxed); }

@@ -91,18 +91,27 @@ bool proxy_state::refuse_missing(caf::mailbox_element& message, net::executor* c
   return true;
 }
 
+bool proxy_state::admit(caf::mailbox_element_ptr& message, std::optional<std::size_t> bytes,
+                        net::executor* context) {
+  if (const bool wanted = limit_->wants_sizes();
+      wanted != measures_.load(std::memory_order_relaxed))
+    measures_.store(wanted, std::memory_order_relaxed);
+  return limit_->admit(message, {bytes, net::deadline_of(*message)}, context);
+}
+
 bool proxy_state::pass_by_link(caf::actor_control_block* to, caf::mailbox_element_ptr& what,
                                net::executor* context) {
   return static_cast<net::remote_requests*>(by_->get())->pass_on(what, to, context);
 }
 
-bool proxy_state::pass_waiting(caf::actor_control_block* to, caf::mailbox_element_ptr& what) {
+bool proxy_state::pass_waiting(caf::actor_control_block* to, caf::mailbox_element_ptr& what,
+                               std::size_t bytes) {
   if (what->mid.is_request() && what->sender && net::has_ended(what->sender.get())) {
     // Nobody wants the answer, and who gave up may have asked anew elsewhere.
     table_->count_dropped(name_, 1, "the sender of a waiting request has ended");
     return true;
   }
-  return pass_to(to, what, nullptr);
+  return pass_to(to, what, nullptr, bytes - waiting_message_bytes);
 }
 
 void proxy_state::wait_or_refuse(caf::mailbox_element_ptr what, net::executor* context) {
@@ -154,6 +163,8 @@ void proxy_state::connect(const caf::strong_actor_ptr& target, caf::strong_actor
     auto behind = net::behind_front(target);
     held_ = std::move(behind.actor);
     traffic_ = std::move(behind.counted);
+    limit_ = std::move(behind.limit);
+    measures_ = false;
     by_ = std::move(by);
     missing_.clear();
     if (offered != nullptr)
@@ -184,7 +195,7 @@ bool proxy_state::pass_part() {
     const auto left = std::min(*backlog_, waiting_.size());
     const auto rest = left - std::min(left, messages_per_part);
     while (waiting_.size() > rest && waiting_.first() != nullptr
-           && pass_waiting(held_.get(), waiting_.first()->element))
+           && pass_waiting(held_.get(), waiting_.first()->element, waiting_.first()->bytes))
       if (auto first = take_first(); first.element)
         dropped.push_back(std::move(first));
     if (rest > 0 && waiting_.size() == rest) {

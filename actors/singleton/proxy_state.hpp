@@ -26,6 +26,7 @@
 #include "libpaxtor/registry/commands.hpp"
 #include "libpaxtor/session/singleton/name_resolver.hpp"
 #include "libpaxtor/session/singleton/waiting_messages.hpp"
+#include "net/caf/bytes/content_bytes.hpp"
 #include "net/caf/remoting/calls.hpp"
 #include "net/caf/runtime/open_request.hpp"
 #include "net/caf/runtime/reply_sender.hpp"
@@ -36,8 +37,7 @@ namespace paxtor::actors {
 
 class name_table;
 
-/// What a waiting message takes beside its content.
-inline constexpr std::size_t waiting_message_bytes = 256;
+using net::waiting_message_bytes;
 
 /// One per name, type, arguments and interface that this node uses. `deliver` is called by any
 /// thread, the rest by the name resolver. Kept alive by handles, and by the resolver while messages
@@ -60,11 +60,15 @@ public:
   /// Passes `what` on to the singleton, or keeps it until there is one. The first message that
   /// waits tells the resolver.
   void deliver(caf::mailbox_element_ptr what, net::executor* context) {
+    // Not inside: this runs the user's `inspect`.
+    std::optional<std::size_t> bytes;
+    if (measures_.load(std::memory_order_relaxed))
+      bytes = net::content_bytes(*what);
     // Direct: no lock of this proxy, and no mailbox of our own. Whoever changes the target
     // waits for `inside_` (I33), so that it cannot go while it is used here.
     inside_.fetch_add(1);
     auto* to = target_.load();
-    const auto passed = to != nullptr && pass_to(to, what, context);
+    const auto passed = to != nullptr && pass_to(to, what, context, bytes);
     inside_.fetch_sub(1);
     if (!passed)
       wait_or_refuse(std::move(what), context);
@@ -136,7 +140,7 @@ private:
   void bounce_all(messages refused, const caf::error& why);
   /// False: it has ended, or the link to its node is down, and `what` is as it was.
   [[nodiscard]] bool pass_to(caf::actor_control_block* to, caf::mailbox_element_ptr& what,
-                             net::executor* context) {
+                             net::executor* context, std::optional<std::size_t> bytes = {}) {
     if (!missing_.empty() && refuse_missing(*what, context))
       return true;
     if (!by_ && net::has_ended(to))
@@ -145,16 +149,21 @@ private:
       expect_reply(weak_from_this(), *what, *to);
     if (by_)
       return pass_by_link(to, what, context);
-    net::pass_on(std::move(what), to, context, traffic_.get());
+    if (!limit_ || admit(what, bytes, context))
+      net::pass_on(std::move(what), to, context, traffic_.get());
     return true;
   }
+  /// False: the mailbox of this node's instance is full, and `message` is refused.
+  [[nodiscard]] bool admit(caf::mailbox_element_ptr& message, std::optional<std::size_t> bytes,
+                           net::executor* context);
   /// I35. True: the target's interface lacks this message, and its sender has been told.
   [[nodiscard]] bool refuse_missing(caf::mailbox_element& message, net::executor* context);
   [[nodiscard]] bool pass_by_link(caf::actor_control_block* to, caf::mailbox_element_ptr& what,
                                   net::executor* context);
   /// The same for what has waited. A request whose sender has ended meanwhile counts as
   /// passed, and stays in `what`.
-  [[nodiscard]] bool pass_waiting(caf::actor_control_block* to, caf::mailbox_element_ptr& what);
+  [[nodiscard]] bool pass_waiting(caf::actor_control_block* to, caf::mailbox_element_ptr& what,
+                                  std::size_t bytes);
   void wait_or_refuse(caf::mailbox_element_ptr what, net::executor* context);
   /// True if the way is direct now.
   bool pass_part();
@@ -175,6 +184,9 @@ private:
   /// How it is reached; changed only while there is no target and nobody inside.
   caf::strong_actor_ptr by_;
   std::shared_ptr<net::instance_traffic> traffic_;
+  std::shared_ptr<net::mailbox_limit> limit_;
+  /// What `limit_->wants_sizes` has said last, for senders that are not inside yet.
+  std::atomic<bool> measures_ = false;
   /// The signatures of this handle that the target does not have. Changed like `by_`.
   std::vector<std::string> missing_;
   /// Those that it has, if any are missing.

@@ -46,6 +46,8 @@ public:
   /// was not kept. Another try would only hear the same.
   [[nodiscard]] static step on_reply_lost() { return pass_reply{}; }
 
+  [[nodiscard]] time_point deadline() const { return deadline_; }
+
   /// A try may still be on its way to the singleton.
   [[nodiscard]] bool copy_may_exist() const;
 

@@ -32,6 +32,8 @@ struct call_item {
     reply = 5,    ///< `content` is the answer to the call.
     taken = 6,    ///< The first call has gone to an instance, so a reply follows.
     returned = 7, ///< No instance has seen the first call, and none will.
+    // To a host, since 0.5.0.
+    time_left = 8, ///< The call that follows has its deadline in `target` microseconds.
   };
 
   static constexpr std::size_t head_bytes = 21;

@@ -37,6 +37,7 @@
 #include "net/caf/remoting/remote_requests.hpp"
 #include "net/caf/remoting/wire.hpp"
 #include "net/caf/runtime/actor_types.hpp"
+#include "net/caf/runtime/open_request.hpp"
 #include "net/caf/runtime/own_actor.hpp"
 #include "net/caf/runtime/reply_sender.hpp"
 #include "net/caf/runtime/version.hpp"
@@ -359,8 +360,8 @@ private:
 #endif
         show_handle_as_sender(one.from, *one.to, one.id);
       const from_afar mark{one.to};
-      one.to->enqueue(make_element(one.from, one.id, std::move(content), std::move(behind)),
-                      context());
+      enqueue_arrived(one.to, make_element(one.from, one.id, std::move(content), std::move(behind)),
+                      {header.payload_len}, context());
     }
   }
 

@@ -1,5 +1,6 @@
 #include "net/caf/remoting/call_links.hpp"
 
+#include <algorithm>
 #include <stdexcept>
 #include <utility>
 #include <variant>
@@ -69,6 +70,12 @@ caf::message_id id_of_call(std::uint64_t number) {
   if (number == 0 || number >= call_id_mark)
     throw std::runtime_error{"a call with an invalid number"};
   return caf::make_message_id(number);
+}
+
+/// A peer chooses the number, which must not overflow the clock.
+time_point deadline_in(std::uint64_t microseconds) {
+  constexpr std::uint64_t most = duration{std::chrono::years{100}}.count();
+  return deadline_now() + duration{static_cast<duration::rep>(std::min(microseconds, most))};
 }
 
 template <class Bytes>
@@ -148,7 +155,7 @@ void call_links::carry_out(call_order::any& order) {
 }
 
 void call_links::send(call_order::call& order) {
-  auto& [sender, id, content] = order.what;
+  auto& [sender, id, content, deadline] = order.what;
   auto* to = link_of(order.host);
   if (to == nullptr)
     return answer(sender, id, caf::make_error(caf::sec::request_receiver_down));
@@ -156,16 +163,18 @@ void call_links::send(call_order::call& order) {
   if (!bytes)
     return;
   const auto number = open(*to, {std::move(sender), id, order.front});
+  add_time_left(*to, deadline);
   add(*to, {item_kind::call, number, order.front->id(), *bytes});
 }
 
 void call_links::send(call_order::first_call& order) {
-  auto& [sender, id, content] = order.what;
+  auto& [sender, id, content, deadline] = order.what;
   auto* to = link_of(order.host);
   if (to == nullptr)
     return order.settle(true);
   if (const auto bytes = write(content, {.from = sender, .id = id})) {
     const auto number = open(*to, {std::move(sender), id, nullptr, std::move(order.settle)});
+    add_time_left(*to, deadline);
     add(*to, {item_kind::first_call, number, 0, *bytes});
   } else {
     order.settle(false);
@@ -215,6 +224,13 @@ void call_links::add(link& to, const session::call_item& item) {
   to.outgoing.add(item);
   if (!is_listed && to.outgoing.has_batches())
     to_flush_.push_back(&to);
+}
+
+void call_links::add_time_left(link& to, time_point deadline) {
+  if (deadline == session::no_deadline)
+    return;
+  const auto left = std::max(deadline - deadline_now(), duration::zero());
+  add(to, {item_kind::time_left, 0, static_cast<std::uint64_t>(left.count())});
 }
 
 std::optional<std::string_view> call_links::write(const caf::message& content, lost_message about) {
@@ -294,6 +310,9 @@ void call_links::receive(const caf::node_id& from, std::string_view batch) {
     if (!item)
       throw std::runtime_error{"a truncated batch of calls"};
     switch (item->what) {
+      case item_kind::time_left:
+        by->deadline = deadline_in(item->target);
+        break;
       case item_kind::call:
         on_call(*by, from, *item);
         break;
@@ -321,12 +340,14 @@ caf::strong_actor_ptr call_links::find_front(caf::actor_id id) const {
 }
 
 void call_links::on_call(link& from, const caf::node_id& node, const session::call_item& item) {
+  const arrival known{item.content.size(), std::exchange(from.deadline, session::no_deadline)};
   const auto id = id_of_call(item.number);
   const auto front = find_front(item.target);
   if (!front)
     return answer(from.caller, id, caf::make_error(caf::sec::request_receiver_down));
   if (auto content = read(node, item.content, {.from = from.caller, .id = id}))
-    front->enqueue(make_element(from.caller, id, std::move(*content)), broker_->context());
+    enqueue_arrived(front, make_element(from.caller, id, std::move(*content)), known,
+                    broker_->context());
 }
 
 void call_links::on_hint(const session::call_item& item) {
@@ -339,9 +360,10 @@ void call_links::on_hint(const session::call_item& item) {
 
 void call_links::on_first_call(link& from, const caf::node_id& node,
                                const session::call_item& item) {
+  const arrival known{item.content.size(), std::exchange(from.deadline, session::no_deadline)};
   auto content = read(node, item.content, {.from = from.caller, .id = id_of_call(item.number)});
   if (content)
-    from.offered = {broker_->address(), from.caller, item.number, std::move(*content)};
+    from.offered = {broker_->address(), from.caller, item.number, std::move(*content), known};
 }
 
 void call_links::on_question(link& from, const caf::node_id& node, const session::call_item& item) {

@@ -77,6 +77,8 @@ private:
     session::open_requests<std::uint64_t, open_call> open{};
     /// It belongs to the next question.
     offered_call offered{};
+    /// It belongs to the next call.
+    time_point deadline = session::no_deadline;
   };
 
   /// Null: there is no connection.
@@ -94,6 +96,7 @@ private:
   void send(call_order::first_call& order);
   void send(call_order::answer& order);
   void add(link& to, const session::call_item& item);
+  void add_time_left(link& to, time_point deadline);
   void release_hints(link& to);
   /// The result is valid until the next call. nullopt: whoever waits for `about` has got an error.
   [[nodiscard]] std::optional<std::string_view> write(const caf::message& content,

@@ -7,6 +7,8 @@
 
 #include <paxtor/error.hpp>
 
+#include "net/caf/runtime/open_request.hpp"
+
 namespace paxtor::net {
 
 bool is_call(const caf::mailbox_element& element) {
@@ -19,6 +21,11 @@ bool is_call(const caf::mailbox_element& element) {
          && element.sender;
 }
 
+time_point deadline_of(const caf::mailbox_element& element) {
+  auto* source = is_call(element) ? dynamic_cast<call_source*>(element.sender->get()) : nullptr;
+  return source != nullptr ? source->deadline_of(element.mid) : session::no_deadline;
+}
+
 caf::error sender_is_not_caller() {
   return make_error(errc::invalid, "the sender of a request_once is not its caller: put the "
                                    "caller's handle into the message");
@@ -26,9 +33,9 @@ caf::error sender_is_not_caller() {
 
 outgoing_call call_of(const caf::mailbox_element& element) {
 #if CAF_VERSION_MAJOR < 1
-  return {element.sender, element.mid, element.copy_content_to_message()};
+  return {element.sender, element.mid, element.copy_content_to_message(), deadline_of(element)};
 #else
-  return {element.sender, element.mid, element.payload};
+  return {element.sender, element.mid, element.payload, deadline_of(element)};
 #endif
 }
 
@@ -65,20 +72,24 @@ struct offered_call::loan {
   caf::strong_actor_ptr caller;
   std::uint64_t number;
   caf::message content;
+  arrival known{};
 };
 
 offered_call::offered_call(caf::actor_addr broker, caf::strong_actor_ptr caller,
-                           std::uint64_t number, caf::message content)
+                           std::uint64_t number, caf::message content, const arrival& known)
     : loan_(
-      std::make_shared<loan>(std::move(broker), std::move(caller), number, std::move(content))) {}
+      std::make_shared<loan>(std::move(broker), std::move(caller), number, std::move(content))) {
+  loan_->known = known;
+}
 
 void offered_call::pass_to(const caf::strong_actor_ptr& front, executor* context) const {
   if (!loan_ || !loan_->caller)
     return;
   loan_->tell(session::call_item::kind::taken, context);
-  front->enqueue(make_element(std::exchange(loan_->caller, nullptr),
-                              caf::make_message_id(loan_->number), std::move(loan_->content)),
-                 context);
+  enqueue_arrived(front,
+                  make_element(std::exchange(loan_->caller, nullptr),
+                               caf::make_message_id(loan_->number), std::move(loan_->content)),
+                  loan_->known, context);
 }
 
 } // namespace paxtor::net

@@ -21,6 +21,7 @@
 #include <paxtor/message_type.hpp>
 
 #include "libpaxtor/session/singleton/call_batch.hpp"
+#include "net/caf/runtime/mailbox_limit.hpp"
 #include "net/caf/runtime/types.hpp"
 
 namespace paxtor::net {
@@ -30,6 +31,19 @@ inline constexpr std::uint64_t call_id_mark = std::uint64_t{1} << 58U;
 
 [[nodiscard]] bool is_call(const caf::mailbox_element& element);
 
+/// A sender of calls that knows their deadlines.
+class call_source {
+public:
+  /// Any thread.
+  [[nodiscard]] virtual time_point deadline_of(caf::message_id id) = 0;
+
+protected:
+  ~call_source() = default;
+};
+
+/// By `deadline_now`. Only a call of this node has one: CAF keeps other timeouts to their senders.
+[[nodiscard]] time_point deadline_of(const caf::mailbox_element& element);
+
 /// For a handler that sends a request to the sender of a call.
 [[nodiscard]] caf::error sender_is_not_caller();
 
@@ -38,6 +52,7 @@ struct outgoing_call {
   caf::strong_actor_ptr sender;
   caf::message_id id;
   caf::message content;
+  time_point deadline = session::no_deadline;
 };
 
 /// The element stays as it is. REQUIRES: is_call(element).
@@ -96,7 +111,7 @@ public:
   /// Has no call, because that could not be read.
   offered_call() = default;
   offered_call(caf::actor_addr broker, caf::strong_actor_ptr caller, std::uint64_t number,
-               caf::message content);
+               caf::message content, const arrival& known = {});
 
   /// Only the first use on any copy counts.
   void pass_to(const caf::strong_actor_ptr& front, executor* context) const;

@@ -332,7 +332,12 @@ public:
       : passive_actor(cfg), target_(std::move(target)) {}
 
   void take(caf::mailbox_element_ptr what, executor* context) override {
-    pass_on(std::move(what), target_.actor.get(), context, target_.counted.get());
+    admit(std::move(what), {}, context);
+  }
+
+  void admit(caf::mailbox_element_ptr what, const arrival& known, executor* context) const {
+    if (!target_.limit || target_.limit->admit(what, known, context))
+      pass_on(std::move(what), target_.actor.get(), context, target_.counted.get());
   }
 
   const char* name() const override { return "paxtor.front"; }
@@ -346,12 +351,13 @@ private:
 } // namespace
 
 caf::strong_actor_ptr front_of(const caf::strong_actor_ptr& singleton,
-                               std::shared_ptr<instance_traffic> counted) {
+                               std::shared_ptr<instance_traffic> counted,
+                               std::shared_ptr<mailbox_limit> limit) {
   auto* sys = singleton->home_system;
   caf::actor_config cfg;
   auto made = caf::make_actor<singleton_front, caf::strong_actor_ptr>(
     singleton->id() | front_id_mark, singleton->node(), sys, cfg,
-    front_target{singleton, std::move(counted)});
+    front_target{singleton, std::move(counted), std::move(limit)});
   singleton->get()->attach_functor([weak = caf::weak_actor_ptr{made.get()}](const caf::error& why) {
     if (auto front = weak.lock())
       static_cast<singleton_front*>(front->get())->cleanup(caf::error{why}, nullptr);
@@ -362,6 +368,14 @@ caf::strong_actor_ptr front_of(const caf::strong_actor_ptr& singleton,
 bool is_front(const caf::strong_actor_ptr& actor) {
   const auto& found = *actor->get();
   return typeid(found) == typeid(singleton_front);
+}
+
+void enqueue_arrived(const caf::strong_actor_ptr& to, caf::mailbox_element_ptr message,
+                     const arrival& known, executor* context) {
+  if (is_front(to))
+    static_cast<const singleton_front*>(to->get())->admit(std::move(message), known, context);
+  else
+    to->enqueue(std::move(message), context);
 }
 
 front_target behind_front(const caf::strong_actor_ptr& given) {

@@ -11,6 +11,7 @@
 #include <caf/mailbox_element.hpp>
 
 #include "net/caf/runtime/instance_traffic.hpp"
+#include "net/caf/runtime/mailbox_limit.hpp"
 #include "net/caf/runtime/types.hpp"
 
 namespace paxtor::net {
@@ -44,13 +45,19 @@ private:
 /// What a host gives out in place of a singleton: it passes each message on by `pass_on`. Ends with
 /// the singleton.
 [[nodiscard]] caf::strong_actor_ptr front_of(const caf::strong_actor_ptr& singleton,
-                                             std::shared_ptr<instance_traffic> counted = nullptr);
+                                             std::shared_ptr<instance_traffic> counted = nullptr,
+                                             std::shared_ptr<mailbox_limit> limit = nullptr);
 
 [[nodiscard]] bool is_front(const caf::strong_actor_ptr& actor);
+
+/// As `to->enqueue`, for a message from another node. A front gives `known` to its mailbox_limit.
+void enqueue_arrived(const caf::strong_actor_ptr& to, caf::mailbox_element_ptr message,
+                     const arrival& known, executor* context);
 
 struct front_target {
   caf::strong_actor_ptr actor;
   std::shared_ptr<instance_traffic> counted;
+  std::shared_ptr<mailbox_limit> limit{};
 };
 
 /// Lets a handle of the host's own node skip the front. Any other actor is its own target.

@@ -1,0 +1,256 @@
+// A singleton's mailbox is bounded, late calls do not run, and replies do not wait for it.
+
+#include <algorithm>
+#include <atomic>
+#include <mutex>
+#include <numeric>
+#include <string>
+#include <thread>
+#include <vector>
+
+#include <paxtor/durable.hpp>
+
+#include "net/caf/runtime/mailbox_limit.hpp"
+#include "test/actors/nodes.hpp"
+
+namespace overload_test {
+
+using namespace test;
+using paxtor::errc;
+
+namespace {
+
+constexpr std::size_t mebibyte = 1 << 20;
+/// So many local messages may count without their size.
+constexpr int unmeasured = 33;
+
+std::atomic<bool> is_held = false;
+std::atomic<bool> is_slow = false;
+std::mutex ran_mutex;
+std::vector<int> ran_numbers;
+
+std::vector<int> ran() {
+  const std::lock_guard guard{ran_mutex};
+  return ran_numbers;
+}
+
+std::vector<int> first(int count) {
+  std::vector<int> numbers(count);
+  std::iota(numbers.begin(), numbers.end(), 0);
+  return numbers;
+}
+
+void hold() {
+  is_held = true;
+  is_held.wait(true);
+}
+
+void release() {
+  is_held = false;
+  is_held.notify_all();
+}
+
+caf::behavior helper(caf::event_based_actor* self) {
+  return {[self](bool holds) {
+    if (holds)
+      hold();
+    self->quit();
+    return 0;
+  }};
+}
+
+void await_helper(caf::event_based_actor* self, bool holds) {
+  self->request(self->spawn<caf::detached>(helper), caf::infinite, holds).await([](int) {});
+}
+
+caf::behavior handlers(caf::event_based_actor* self, const std::function<void()>& edit) {
+  return {
+    [self](hang_atom, bool awaits) { awaits ? await_helper(self, true) : hold(); },
+    [](caf::get_atom) { return 0; },
+    [self, edit](int number, const std::string& text) {
+      edit();
+      if (is_slow)
+        std::this_thread::sleep_for(100ms);
+      if (is_slow && text == "await")
+        await_helper(self, false);
+      const std::lock_guard guard{ran_mutex};
+      ran_numbers.push_back(number);
+      return number;
+    },
+  };
+}
+
+caf::behavior plain_worker(caf::event_based_actor* self) {
+  return handlers(self, [] {});
+}
+
+caf::behavior durable_worker(paxtor::durable<int>* self) {
+  return handlers(self, [self] { ++self->edit(); });
+}
+
+const auto added = [] {
+  more_types().push_back([](caf::actor_system_config& cfg) {
+    paxtor::add_actor_type(cfg, "busy-plain", plain_worker);
+    paxtor::add_durable_type(cfg, "busy-durable", durable_worker);
+  });
+  return true;
+}();
+
+/// A caller, and a singleton that takes no message until `release`.
+struct held_singleton {
+  held_singleton(node& from, const std::string& type, bool awaits)
+      : api(from.api), self(*from.sys), handle(api.name(type, type)) {
+    REQUIRE(read().ok());
+    ran_numbers.clear();
+    caf::anon_send(handle, hang_atom::value, awaits);
+    REQUIRE(eventually([] { return is_held.load(); }));
+  }
+  ~held_singleton() {
+    is_slow = false;
+    release();
+  }
+
+  outcome<int> read() { return wait<int>(self->request(handle, patience, caf::get_atom_v)); }
+
+  auto request_many(int count, const std::string& text) {
+    std::vector<decltype(self->request(handle, patience, 0, text))> requests;
+    requests.reserve(count);
+    for (int number = 0; number < count; ++number)
+      requests.push_back(self->request(handle, patience, number, text));
+    return requests;
+  }
+
+  /// Returns when the host's node has all that was sent: a link keeps the order.
+  void flush_link() {
+    REQUIRE(
+      wait<int>(self->request(api.name("other", "counter"), patience, inc_atom::value, 0)).ok());
+  }
+
+  paxtor::cluster api;
+  caf::scoped_actor self;
+  caf::actor handle;
+};
+
+struct world {
+  static node& add_host(nodes& cluster) {
+    REQUIRE(added);
+    auto options = cluster.client_options("host");
+    options.handle_buffer = "1MiB";
+    return cluster.add(options);
+  }
+
+  void in_each_way(const std::function<void(held_singleton&)>& check) {
+    for (const std::string type : {"busy-plain", "busy-durable"})
+      for (const bool is_local : {true, false})
+        for (const bool awaits : {false, true}) {
+          INFO(type, " local ", is_local, " awaits ", awaits);
+          held_singleton held{is_local ? host : caller, type, awaits};
+          check(held);
+        }
+  }
+
+  nodes cluster{1};
+  node& host = add_host(cluster);
+  node& caller = cluster.add("caller", false);
+};
+
+} // namespace
+
+TEST_CASE_FIXTURE(world, "a full mailbox refuses requests at once, and runs the others in order") {
+  in_each_way([](held_singleton& held) {
+    constexpr int room = 64;
+    const std::string text(paxtor::net::buffers_for_requests * mebibyte / room, 'x');
+    auto requests = held.request_many(2 * room, text);
+    CHECK(held.read().code == errc::overloaded);
+    CHECK(wait<int>(held.api.request_once(held.self, held.handle, patience, -2, text)).code
+          == errc::overloaded);
+    caf::anon_send(held.handle, -1, text);
+    release();
+    int answered = 0;
+    for (auto& request : requests) {
+      const auto answer = answer_of<int>(request);
+      CHECK((answer.ok() || answer.code == errc::overloaded));
+      answered += answer.ok() ? 1 : 0;
+    }
+    CHECK(answered >= room);
+    CHECK(answered <= room + unmeasured);
+    REQUIRE(held.read().ok());
+    auto expected = first(answered);
+    expected.push_back(-1);
+    CHECK(ran() == expected);
+  });
+}
+
+TEST_CASE_FIXTURE(world, "small requests fill a mailbox by their number") {
+  constexpr int room =
+    paxtor::net::buffers_for_requests * mebibyte / paxtor::net::waiting_message_bytes;
+  held_singleton held{host, "busy-plain", false};
+  const caf::scoped_actor other{*host.sys};
+  for (int number = 0; number < room + unmeasured; ++number)
+    (void)other->request(held.handle, caf::infinite, caf::get_atom_v);
+  CHECK(held.read().code == errc::overloaded);
+}
+
+TEST_CASE_FIXTURE(world, "one-way messages have their own limit, and each drop is counted") {
+  constexpr int room = paxtor::net::buffers_for_one_way;
+  constexpr int sent = room + unmeasured + 10;
+  for (auto* from : {&host, &caller}) {
+    const auto before = host.api.status().dropped_messages;
+    held_singleton held{*from, from == &host ? "busy-plain" : "busy-durable", false};
+    for (int number = 0; number < sent; ++number)
+      caf::anon_send(held.handle, number, std::string(mebibyte, 'x'));
+    auto last = held.self->request(held.handle, patience, caf::get_atom_v);
+    held.flush_link();
+    const auto dropped = static_cast<int>(host.api.status().dropped_messages - before);
+    CHECK(dropped >= 10);
+    CHECK(dropped <= sent - room);
+    // An order to end is never dropped.
+    caf::anon_send(held.handle, caf::exit_msg{{}, caf::exit_reason::user_shutdown});
+    held.flush_link();
+    CHECK(host.api.status().dropped_messages == before + dropped);
+    release();
+    REQUIRE(answer_of<int>(last).ok());
+    CHECK(ran() == first(sent - dropped));
+  }
+}
+
+TEST_CASE_FIXTURE(world, "a call whose deadline has passed is not begun") {
+  in_each_way([](held_singleton& held) {
+    constexpr auto timeout = 20ms;
+    const std::string text;
+    auto before = held.api.request_retrying(held.self, held.handle, patience, 0, text);
+    CHECK_FALSE(
+      wait<int>(held.api.request_retrying(held.self, held.handle, timeout, -1, text)).ok());
+    CHECK_FALSE(wait<int>(held.api.request_once(held.self, held.handle, timeout, -2, text)).ok());
+    auto after = held.api.request_retrying(held.self, held.handle, patience, 1, text);
+    // The host counts the time from the arrival.
+    held.flush_link();
+    std::this_thread::sleep_for(timeout);
+    release();
+    CHECK(answer_of<int>(before).ok());
+    CHECK(answer_of<int>(after).ok());
+    CHECK(ran() == first(2));
+  });
+}
+
+TEST_CASE_FIXTURE(world, "a reply waits for its save, and not for the requests behind it") {
+  for (const std::string text : {"", "await"}) {
+    // They take longer than the test's patience, until the first replies have come.
+    constexpr int count = 500;
+    held_singleton held{caller, "busy-durable", false};
+    auto requests = held.request_many(count, text);
+    held.flush_link();
+    is_slow = true;
+    release();
+    for (int number = 0; number < count; ++number) {
+      REQUIRE(answer_of<int>(requests[number]).ok());
+      if (number == 5) {
+        CHECK(ran().size() < count);
+        is_slow = false;
+      }
+    }
+    CHECK(ran() == first(count));
+  }
+}
+
+} // namespace overload_test
