@@ -2,6 +2,7 @@
 
 #include <cstdint>
 #include <string>
+#include <thread>
 #include <vector>
 
 #include <paxtor/durable.hpp>
@@ -44,6 +45,13 @@ caf::behavior bench_account(durable<bench_balance>* self) {
       return self->state().income;
     },
     [=](income_atom) { return self->state().income; },
+    [=](audit_atom, const std::string&) {
+      std::this_thread::sleep_for(audit_time);
+      return ++self->edit().income;
+    },
+    [=](least_lease_atom) {
+      return std::int64_t{cluster::of(self->system()).status().lease.left_least.count()};
+    },
     [=](dissolve_atom) {
       const auto income = self->state().income;
       self->erase();

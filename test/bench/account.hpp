@@ -3,6 +3,8 @@
 /// \file
 /// The account of the benchmark's bank: a durable singleton as the manual teaches it.
 
+#include <chrono>
+
 #include <caf/actor_system_config.hpp>
 
 #include <paxtor/message_type.hpp>
@@ -23,6 +25,11 @@ using enlarge_atom = paxtor::detail::atom<"enlarge">;
 /// erases the state and retires.
 using income_atom = paxtor::detail::atom<"income">;
 using dissolve_atom = paxtor::detail::atom<"dissolve">;
+/// (audit_atom, text) adds a cent, and takes `audit_time`. (least_lease_atom) answers the least
+/// that its host's lease had left, in ms.
+using audit_atom = paxtor::detail::atom<"audit">;
+using least_lease_atom = paxtor::detail::atom<"leastLease">;
+inline constexpr std::chrono::milliseconds audit_time{2};
 
 void add_bench_account(caf::actor_system_config& config);
 

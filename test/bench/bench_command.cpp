@@ -462,6 +462,7 @@ Example:
   paxtor bench distance
   paxtor bench recovery --locks 100000
   paxtor bench scale --part names
+  paxtor bench overload
   paxtor bench follow --part latency,lag)");
   app.callback([args, &line, &app] {
     if (!line.chosen)
@@ -508,6 +509,7 @@ Example:
   add_bench_shell(app, line);
   add_bench_recovery(app, line);
   add_bench_scale(app, line);
+  add_bench_overload(app, line);
   add_bench_follow(app, line);
 }
 

@@ -38,11 +38,12 @@ void add_bench_types(caf::actor_system_config& config, const std::string& node) 
   add_bench_account(config);
 }
 
-std::vector<std::unique_ptr<process>> start_bench_hosts(const std::string& voters) {
+std::vector<std::unique_ptr<process>> start_bench_hosts(const std::string& voters,
+                                                        const std::vector<std::string>& names) {
   process_options options;
   options.pipe_stdin = true;
   std::vector<std::unique_ptr<process>> hosts;
-  for (const char* name : {"x", "y"}) {
+  for (const auto& name : names) {
     hosts.push_back(launch({own_program(), "host", name, voters}, options));
     await_ready(*hosts.back(), name, std::chrono::seconds{15});
   }

@@ -17,7 +17,8 @@ namespace paxtor::tools {
 /// The types of `add_types`, and the account.
 void add_bench_types(caf::actor_system_config& config, const std::string& node);
 
-/// Starts two hosts, and waits until they have joined. Throws std::runtime_error.
-[[nodiscard]] std::vector<std::unique_ptr<process>> start_bench_hosts(const std::string& voters);
+/// Starts the hosts, and waits until they have joined. Throws std::runtime_error.
+[[nodiscard]] std::vector<std::unique_ptr<process>>
+start_bench_hosts(const std::string& voters, const std::vector<std::string>& names = {"x", "y"});
 
 } // namespace paxtor::tools
