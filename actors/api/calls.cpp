@@ -52,7 +52,7 @@ call control_call(const key& name, registry::control_action action, std::string 
 
 // -- locks and singletons -------------------------------------------------------------------------
 
-call lock_call(const keys& wanted, const lock_options& options) {
+call lock_call(const keys& wanted, const lock_options& options, caf::actor_addr waiter) {
   if (wanted.items().empty())
     return invalid_call("no key: name at least one");
   registry::acquire command;
@@ -74,9 +74,11 @@ call lock_call(const keys& wanted, const lock_options& options) {
   command.mode = may_wait ? registry::acquire_mode::wait : registry::acquire_mode::try_once;
   command.kind = options.kind;
   command.note = options.note;
-  return make_call(registry::command{std::move(command)}, options.deadline,
-                   "the requesting actor owns the lock: send the request with request(), from an "
-                   "actor of the actor system that joined");
+  call_body body{registry::command{std::move(command)}, options.deadline,
+                 "the requesting actor owns the lock: send the request with request(), from an "
+                 "actor of the actor system that joined"};
+  body.waiter = std::move(waiter);
+  return {std::make_shared<const call_body>(std::move(body))};
 }
 
 call whereis_call(caf::actor_system& sys, const key& name, const std::string& type,

@@ -2,6 +2,7 @@
 
 #include <utility>
 
+#include <caf/actor_clock.hpp>
 #include <caf/exit_reason.hpp>
 #include <caf/scoped_actor.hpp>
 #include <nlohmann/json.hpp>
@@ -25,6 +26,13 @@ namespace {
 caf::behavior closed_door(caf::event_based_actor* self, const caf::error& why) {
   self->set_default_handler([why](auto*, auto&) -> net::default_answer { return why; });
   return {[](detail::atom<"pxClosed">) {}};
+}
+
+/// The clock of CAF's test scheduler moves only when the test says so, and leases end in real time.
+bool has_real_clock(caf::actor_system& sys) {
+  const auto before = std::chrono::steady_clock::now();
+  const auto now = sys.clock().now();
+  return before <= now && now <= std::chrono::steady_clock::now();
 }
 
 } // namespace
@@ -162,6 +170,10 @@ caf::expected<cluster> join(caf::actor_system& sys, const node_options& options)
   if (home == nullptr)
     return make_error(errc::invalid, "Paxtor is not loaded in this actor system: call "
                                      "paxtor::load(*this) in your config's constructor");
+  if (!has_real_clock(sys))
+    return make_error(errc::invalid,
+                      "a node cannot renew its lease under CAF's test scheduler: use an ordinary "
+                      "actor system with the option paxtor.alone, or <paxtor/testing.hpp>");
   const auto plan = actors::make_plan(options);
   if (!plan)
     return plan.error();

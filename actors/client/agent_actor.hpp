@@ -102,6 +102,10 @@ private:
     caf::actor_id owner = 0;
     bool wants_document = false;  ///< as in detail::call_body
     bool wants_type_tags = false; ///< the same
+    /// For a lock, if net::await_skips_kill: the actor that may await it, and whether to look for
+    /// its kill again.
+    caf::actor_addr waiter{};
+    std::shared_ptr<std::atomic<bool>> may_await{};
   };
 
   /// Somebody who asked for something that ends with them.
@@ -163,6 +167,10 @@ private:
   /// Keeps the sender's request until its next report or page. False: this node has none for it.
   [[nodiscard]] bool keep_observer();
   caf::result<caf::message> wait_for(session::request_id id, caf::actor_id owner = 0);
+  /// Ends actors that were killed while they await a lock, so that they give up their place in its
+  /// queue, and their other locks. Each call takes the next few of `waiting_`.
+  void look_for_kills();
+  void look_for_kills_later();
   void complete(const session::failed& what);
   void complete(const session::granted& what);
   void complete(const session::located& what);
@@ -191,6 +199,8 @@ private:
   caf::actor voter_;
 
   std::map<session::request_id, pending> waiting_;
+  session::request_id next_kill_look_{};
+  bool kill_look_is_due_ = false;
   std::map<caf::actor_id, owner> owners_;
   /// The observers and followers that wait for their next report or page.
   std::map<caf::actor_id, pending> observers_;

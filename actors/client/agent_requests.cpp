@@ -1,5 +1,6 @@
 #include <algorithm>
 #include <chrono>
+#include <iterator>
 #include <memory>
 #include <string>
 #include <type_traits>
@@ -19,6 +20,13 @@
 namespace paxtor::actors {
 
 namespace {
+
+/// The agent to itself: call look_for_kills.
+using kill_look_atom = detail::atom<"pxKillLook">;
+
+constexpr std::chrono::milliseconds kill_look_interval{250};
+/// Each look wakes an actor. With more waiters, a killed one ends later.
+constexpr std::size_t kill_looks_at_once = 250;
 
 std::optional<duration> patience_for(const std::optional<std::chrono::milliseconds>& after) {
   // A year is for ever; more would overflow somewhere.
@@ -56,6 +64,7 @@ caf::message_handler agent_actor::requests() {
       input turn{this};
       return on_call(turn.now, *call.body);
     },
+    [this](kill_look_atom) { look_for_kills(); },
     // Of another node's host: what was sent there must be on its way before the answer is.
     [this](let_go_atom, const std::string& name, std::uint64_t grant) {
       input turn{this};
@@ -151,7 +160,42 @@ caf::result<caf::message> agent_actor::submit(time_point now, registry::command 
   if (lock != nullptr && lock->kind == ownership::strict && setup_.strict_wanted)
     setup_.strict_wanted();
   const auto deadline = deadline_at(now, call.deadline);
-  return wait_for(node_->submit(now, std::move(command), deadline, asker), owning.value);
+  const bool may_skip_kill = net::await_skips_kill && lock != nullptr;
+  const auto id = node_->submit(now, std::move(command), deadline, asker);
+  const auto sender = caf::actor_cast<caf::actor_addr>(current_sender());
+  auto result = wait_for(id, owning.value);
+  if (may_skip_kill) {
+    auto& request = waiting_.at(id);
+    request.waiter = call.waiter ? call.waiter : sender;
+    request.may_await = std::make_shared<std::atomic<bool>>(true);
+    look_for_kills_later();
+  }
+  return result;
+}
+
+void agent_actor::look_for_kills_later() {
+  if (!std::exchange(kill_look_is_due_, true))
+    delayed_send(this, kill_look_interval, kill_look_atom::value);
+}
+
+void agent_actor::look_for_kills() {
+  kill_look_is_due_ = false;
+  // A round goes from the newest request to the oldest, so new ones cannot prolong it.
+  if (next_kill_look_ == session::request_id{} && !waiting_.empty())
+    next_kill_look_ = waiting_.rbegin()->first;
+  auto next = std::make_reverse_iterator(waiting_.upper_bound(next_kill_look_));
+  for (auto left = kill_looks_at_once; left > 0 && next != waiting_.rend(); --left, ++next) {
+    const auto& request = next->second;
+    if (!request.may_await || !request.may_await->exchange(false))
+      continue;
+    auto waiter = caf::actor_cast<caf::strong_actor_ptr>(request.waiter);
+    if (waiter)
+      net::look_for_kill(waiter, request.may_await);
+    const net::guest last{std::move(waiter)};
+  }
+  next_kill_look_ = next != waiting_.rend() ? next->first : session::request_id{};
+  if (!waiting_.empty())
+    look_for_kills_later();
 }
 
 // -- answers --------------------------------------------------------------------------------------
@@ -214,7 +258,9 @@ void agent_actor::complete(const session::granted& what) {
     known->second.granted = known->second.granted.value_or(now_);
     owner = known->second.who;
   }
-  one->promise.deliver(grant_for(what, std::move(owner), agent().session(), setup_.lease));
+  net::answer_unless_killed(
+    std::move(one->promise), ctrl(),
+    caf::make_message(grant_for(what, std::move(owner), agent().session(), setup_.lease)));
 }
 
 void agent_actor::complete(const session::located& what) {

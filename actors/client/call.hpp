@@ -51,6 +51,8 @@ struct call_body {
   bool wants_document = false;
   /// A `query_members` is answered with the tags among the types: see type_tags.hpp.
   bool wants_type_tags = false;
+  /// The caller of with_lock. Its end makes the sender give up the lock that it waits for.
+  caf::actor_addr waiter{};
 };
 
 [[nodiscard]] inline call make_call(call_body::content request,

@@ -5,8 +5,11 @@
 #include <string_view>
 #include <utility>
 
+#include <paxtor/once.hpp>
+
 #include "net/caf/bytes/user_content.hpp"
 #include "net/caf/runtime/actor_types.hpp"
+#include "net/caf/runtime/atoms.hpp"
 #include "net/caf/runtime/fallback_handlers.hpp"
 
 namespace paxtor::actors {
@@ -39,9 +42,15 @@ void report_mistakes(const caf::strong_actor_ptr& instance, mistake_reporter rep
                             "threw an exception: " + text_of_exception(thrown));
     },
     [shared](caf::scheduled_actor* self, auto&) -> net::default_answer {
-      const auto content = net::take_content(*self->current_mailbox_element());
-      return shared->report(caf::sec::unexpected_message,
-                            "has no handler for (" + net::names_of(self->system(), content) + ")");
+      const caf::message content = net::take_content(*self->current_mailbox_element());
+      // It follows a request_once, and is no mistake of the program.
+      if (content.match_elements<net::forget_key_atom, std::string>())
+        return caf::message{};
+      auto mistake = "has no handler for (" + net::names_of(self->system(), content) + ")";
+      if (!content.empty() && content.match_element<once>(0))
+        mistake += ": it is not durable, so it cannot count a request once; register it with "
+                   "add_durable_type, or use request or request_retrying without a paxtor::once";
+      return shared->report(caf::sec::unexpected_message, mistake);
     });
 }
 

@@ -154,6 +154,8 @@ constexpr defaults none{};
 constexpr option table[] = {
   {"voters", &o::voters, stay::command, "NAME=HOST:PORT,...", none,
    "the voters; a new cluster needs the same list on all nodes", voter_fault, 0, paxos::max_voters},
+  {"alone", &o::alone, stay::node, "on|off", defaults{"off"},
+   "be a cluster of one, in place of --voters; without --data-dir, the log is in memory"},
   {"cluster", &o::cluster, stay::command, "NAME", defaults{"paxtor"},
    "the cluster's name, the same on all nodes", name_fault},
   {"name", &o::name, stay::command, "NAME", none,
@@ -252,14 +254,14 @@ auto members_of(node_options& x) {
          join_timeout, data_dir, memory, history, tls_certificate, tls_key, tls_ca, tls_names,
          insecure, guardian, guardian_program, guardian_awaits, log_level, first_start, token_floor,
          drain_on_sigterm, http_hosts, handle_buffer, move_timeout, tls_crl, require_operator,
-         health, min_ttl, max_ttl, state_cache, disk_reserve, log_format, http_calls, http_values] =
-    x;
+         health, min_ttl, max_ttl, state_cache, disk_reserve, log_format, http_calls, http_values,
+         alone] = x;
   return std::tie(cluster, name, listen, advertise, http, voters, standby, labels, capacity, ttl,
                   join_timeout, data_dir, memory, history, tls_certificate, tls_key, tls_ca,
                   tls_names, insecure, guardian, guardian_program, guardian_awaits, log_level,
                   first_start, token_floor, drain_on_sigterm, http_hosts, handle_buffer,
                   move_timeout, tls_crl, require_operator, health, min_ttl, max_ttl, state_cache,
-                  disk_reserve, log_format, http_calls, http_values);
+                  disk_reserve, log_format, http_calls, http_values, alone);
 }
 static_assert(
   std::tuple_size_v<decltype(members_of(std::declval<node_options&>()))> == std::size(table) + 1,

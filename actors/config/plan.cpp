@@ -39,10 +39,30 @@ caf::error check_each(plan& out) {
   return {};
 }
 
+/// Replaces `alone` by the options that it stands for. It leaves `first_start` to check_founding:
+/// at a fixed port, an earlier cluster of one may have left owners on client nodes.
+caf::error expand_alone(plan& out) {
+  auto& options = out.options;
+  if (!options.alone)
+    return {};
+  if (!options.voters.empty())
+    return wrong("paxtor.alone and paxtor.voters (or PAXTOR_VOTERS) are both set: keep the first "
+                 "for a cluster of one, or the second to join those voters");
+  const std::string any_port = "127.0.0.1:0";
+  if (options.listen.empty() && options.advertise.empty())
+    options.listen = any_port;
+  const auto& address = options.advertise.empty() ? options.listen : options.advertise;
+  // check_addresses explains an address that nobody can dial.
+  const bool can_be_dialed = !net::is_unspecified(net::parse_endpoint(address)->host);
+  options.voters = {options.name + "=" + (can_be_dialed ? address : any_port)};
+  options.memory = options.data_dir.empty();
+  return {};
+}
+
 caf::error check_voters(plan& out) {
   if (out.options.voters.empty())
-    return wrong(
-      "paxtor.voters is empty: list the cluster's voters as NAME=HOST:PORT, the same on all nodes");
+    return wrong("paxtor.voters is empty: list the cluster's voters as NAME=HOST:PORT, the same on "
+                 "all nodes, or set paxtor.alone for a cluster of one");
   for (const auto& text : out.options.voters) {
     const auto eq = text.find('=');
     plan::voter entry{text.substr(0, eq), *net::parse_endpoint(text.substr(eq + 1))};
@@ -320,9 +340,9 @@ caf::expected<plan> make_plan(const node_options& options) {
     result.options.name = data_dir::owner_of(options.data_dir);
   if (result.options.name.empty())
     result.options.name = default_name();
-  constexpr step steps[] = {check_each,     check_voters, check_standby,  check_addresses,
-                            check_times,    check_tls,    check_guardian, check_owner,
-                            check_founding, check_rights};
+  constexpr step steps[] = {check_each,      expand_alone,   check_voters, check_standby,
+                            check_addresses, check_times,    check_tls,    check_guardian,
+                            check_owner,     check_founding, check_rights};
   for (auto check : steps)
     if (auto problem = check(result))
       return problem;

@@ -15,6 +15,7 @@
 #include "actors/common/limits.hpp"
 #include "actors/config/simulated_process.hpp"
 #include "actors/durable/json_request.hpp"
+#include "actors/node/self_drain.hpp"
 #include "actors/roles/cell_repair.hpp"
 #include "actors/singleton/specs.hpp"
 #include "libpaxtor/base/canary.hpp"
@@ -526,6 +527,12 @@ caf::strong_actor_ptr node::named(const key& k, const std::string& type, const c
 // -- the end --------------------------------------------------------------------------------------
 
 void node::leave() {
+  if (!leaving())
+    deliver_last_messages(*this);
+  leave_now();
+}
+
+void node::leave_now() {
   std::lock_guard one{leave_mutex_};
   caf::actor agent;
   {

@@ -80,6 +80,8 @@ public:
 
   /// Safe to call by several threads, and twice.
   void leave();
+  /// The same, without waiting for the last messages of this node's handles.
+  void leave_now();
 
   /// The actor system ends: as leave, and lets go of the last actor.
   void stop();

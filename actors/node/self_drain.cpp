@@ -27,6 +27,8 @@ constexpr std::chrono::milliseconds self_drain_interval{100};
 constexpr std::chrono::milliseconds self_drain_patience{500};
 /// A look at the handles is local.
 constexpr std::chrono::milliseconds flush_interval{5};
+/// How long a node that leaves without a drain waits for its last messages.
+constexpr std::chrono::seconds last_messages_patience{3};
 /// A longer grace period would overflow the clock.
 constexpr std::chrono::milliseconds longest_grace = std::chrono::hours{24 * 365};
 
@@ -87,7 +89,8 @@ caf::error drain_node(node& leaver, std::chrono::milliseconds grace) {
 
 /// Waits until the hosts have the messages that this node's handles have taken so far. It does not
 /// wait for later ones, since the program may go on sending until the node has left.
-caf::error flush_handles(node& leaver, std::chrono::steady_clock::time_point end) {
+caf::error flush_handles(node& leaver, std::chrono::steady_clock::time_point end,
+                         bool (*holds_messages)(const proxy_state&)) {
   const auto wait_while = [&leaver, end](const auto& pending) -> caf::error {
     for (; pending(); std::this_thread::sleep_for(flush_interval)) {
       if (!leaver.lease().valid())
@@ -102,7 +105,7 @@ caf::error flush_handles(node& leaver, std::chrono::steady_clock::time_point end
     return {};
   };
   for (const auto& proxy : leaver.names().proxies())
-    if (auto problem = wait_while([&proxy] { return proxy->waiting() > 0; }))
+    if (auto problem = wait_while([&] { return holds_messages(*proxy); }))
       return problem;
   // The process may end right after the drain, and with it what CAF has not written yet.
   const auto links = leaver.names().links();
@@ -119,6 +122,13 @@ caf::error flush_handles(node& leaver, std::chrono::steady_clock::time_point end
 
 } // namespace
 
+void deliver_last_messages(node& leaver) {
+  const auto end = std::chrono::steady_clock::now() + last_messages_patience;
+  if (flush_handles(leaver, end, [](const auto& proxy) { return proxy.has_plain_messages(); }))
+    net::logger{leaver.name()}.warn("leaving before singletons have taken this node's last "
+                                    "messages: to be sure of a message, send it as a request");
+}
+
 caf::error drain_and_leave(node& leaver, std::chrono::milliseconds grace) {
   const net::logger log{leaver.name()};
   grace = std::clamp(grace, std::chrono::milliseconds{0}, longest_grace);
@@ -126,10 +136,10 @@ caf::error drain_and_leave(node& leaver, std::chrono::milliseconds grace) {
   const auto end = std::chrono::steady_clock::now() + grace;
   auto problem = drain_node(leaver, grace);
   if (!problem && !canary("DRAIN_IGNORES_HANDLES"))
-    problem = flush_handles(leaver, end);
+    problem = flush_handles(leaver, end, [](const auto& proxy) { return proxy.waiting() > 0; });
   if (problem && code_of(problem) != errc::not_joined)
     log.warn("leaving without a complete drain", {{"why", describe(problem)}});
-  leaver.leave();
+  leaver.leave_now();
   return problem;
 }
 

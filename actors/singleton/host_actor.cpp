@@ -218,11 +218,15 @@ void host_actor::on_down(const caf::down_msg& down) {
   const auto asked = known->second.state->reason();
   const bool failed = is_failure(down.reason);
   count_end(known->second, !failed && (asked == stop_reason::idle || asked == stop_reason::retire));
+  // An alarm may have started a durable instance, so its end uses up no message.
+  const bool was_task =
+    !failed && !known->second.durable && !known->second.traffic->has_had_message();
+  const auto own_reason = was_task ? std::string{session::ended_task} : describe(down.reason);
   const net::guest last{std::move(known->second.actor)};
   instances_.erase(known); // The front has the actor, too.
   // The history should say who wanted this end, and not only that it was orderly.
   host_.on_exited(boot_now(), id, failed,
-                  failed || asked == stop_reason::none ? describe(down.reason)
+                  failed || asked == stop_reason::none ? own_reason
                                                        : "asked to end: " + to_string(asked));
 }
 

@@ -278,6 +278,32 @@ void proxy_state::drop_first_exits() {
   discard(std::move(exits));
 }
 
+bool proxy_state::use_up_first() {
+  messages used;
+  {
+    std::lock_guard guard{mutex_};
+    if (waiting_.first() == nullptr)
+      return false;
+    used.push_back(take_first());
+    asked_ = !waiting_.empty();
+  }
+  if (used.front().element->mid.is_request())
+    bounce_all(std::move(used),
+               make_error(errc::not_delivered,
+                          name_.text() + " has run, and finished without taking a message"));
+  else
+    discard(std::move(used));
+  return true;
+}
+
+bool proxy_state::has_plain_messages() const {
+  if (!took_plain_)
+    return false;
+  std::lock_guard guard{mutex_};
+  return waiting_.any_of([](const auto& message) { return !message.element->mid.is_request(); })
+         || (target_.load() != nullptr && !by_ && !net::waits_for_message(held_));
+}
+
 void proxy_state::target_ended(caf::actor_control_block* which) {
   // Not disconnect(): this thread may be inside the target itself. held_ keeps it valid for those
   // who are.

@@ -28,6 +28,7 @@
 #include "libpaxtor/session/singleton/waiting_messages.hpp"
 #include "net/caf/bytes/content_bytes.hpp"
 #include "net/caf/remoting/calls.hpp"
+#include "net/caf/runtime/atoms.hpp"
 #include "net/caf/runtime/open_request.hpp"
 #include "net/caf/runtime/reply_sender.hpp"
 #include "net/caf/runtime/types.hpp"
@@ -64,6 +65,9 @@ public:
     std::optional<std::size_t> bytes;
     if (measures_.load(std::memory_order_relaxed))
       bytes = net::content_bytes(*what);
+    if (!what->mid.is_request() && !took_plain_.load(std::memory_order_relaxed)
+        && !what->content().match_elements<net::forget_key_atom, std::string>())
+      took_plain_ = true;
     // Direct: no lock of this proxy, and no mailbox of our own. Whoever changes the target
     // waits for `inside_` (I33), so that it cannot go while it is used here.
     inside_.fetch_add(1);
@@ -95,6 +99,11 @@ public:
   [[nodiscard]] bool retire() override;
   [[nodiscard]] bool exit_comes_first() const override;
   void drop_first_exits() override;
+  bool use_up_first() override;
+
+  /// Whether leaving now could lose a message that is no request: one waits here, or the handle has
+  /// taken one and its singleton is busy on this node.
+  [[nodiscard]] bool has_plain_messages() const;
 
   /// Answers the waiting requests of these actors with `why`. Other messages wait on.
   void refuse_requests_of(const net::actor_set& callers, const caf::error& why);
@@ -181,6 +190,7 @@ private:
   /// Set only under mutex_, cleared by anybody. Owned by `held_`.
   std::atomic<caf::actor_control_block*> target_{nullptr};
   std::atomic<std::uint64_t> inside_{0};
+  std::atomic<bool> took_plain_{false};
   /// How it is reached; changed only while there is no target and nobody inside.
   caf::strong_actor_ptr by_;
   std::shared_ptr<net::instance_traffic> traffic_;

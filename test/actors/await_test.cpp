@@ -204,4 +204,45 @@ TEST_CASE("a node leaves in good order while an owner awaits an answer that neve
   caf::anon_send_exit(silent, caf::exit_reason::kill);
 }
 
+TEST_CASE("an actor that is killed while it awaits a lock never runs its critical section") {
+  std::atomic<bool> has_entered = false;
+  std::atomic<bool> was_killed = false;
+  nodes cluster{1};
+  const auto& api = cluster[0].api;
+  const caf::scoped_actor self{*cluster[0].sys};
+  owner holder{cluster[0], "door"};
+  REQUIRE(holder.result().ok());
+  const auto has_waiters = [&] {
+    return !wait<paxtor::lock_report>(api.why(self, "door")).value.waiting.empty();
+  };
+  const auto kill_waiter = [&](const awaiting_owner::action& ask) {
+    const auto waiter = self->spawn([ask](caf::event_based_actor* actor) { ask(actor); });
+    waiter->attach_functor(
+      [&](const caf::error& reason) { was_killed = reason == caf::exit_reason::kill; });
+    REQUIRE(eventually(has_waiters));
+    caf::anon_send_exit(waiter, caf::exit_reason::kill);
+  };
+  const auto enter = [&](const paxtor::grant&) { has_entered = true; };
+  const auto await_lock = [api, enter](caf::event_based_actor* actor) {
+    api.lock(actor, "door").await(enter);
+  };
+  SUBCASE("the lock stays held") {
+    kill_waiter(await_lock);
+  }
+  SUBCASE("the lock is granted right after the kill") {
+    kill_waiter(await_lock);
+    holder.end();
+  }
+  SUBCASE("with_lock") {
+    kill_waiter([api, enter](caf::event_based_actor* actor) {
+      api.with_lock(actor, "door", enter).await([] {});
+    });
+  }
+  CHECK(eventually([&] { return was_killed && !has_waiters(); }));
+  holder.end();
+  owner next{cluster[0], "door"};
+  CHECK(next.result().ok());
+  CHECK_FALSE(has_entered);
+}
+
 } // namespace await_test

@@ -76,6 +76,9 @@ TEST_CASE("a plain singleton names its mistakes, unless it has handlers of its o
   const auto unexpected = wait<int>(self->request(plain, patience, 1.5)).error;
   CHECK(unexpected == caf::sec::unexpected_message);
   check_says(unexpected, "careless", "has no handler for (double)");
+  const auto keyed = wait<int>(caller.api.request_once(self, plain, patience, inc_atom::value, 1));
+  CHECK(keyed.error == caf::sec::unexpected_message);
+  CHECK(paxtor::describe(keyed.error).find("it is not durable") != std::string::npos);
   const auto thrown = wait<int>(self->request(plain, patience, inc_atom::value, 1)).error;
   CHECK(thrown == caf::sec::runtime_error);
   check_says(thrown, "careless", "threw an exception: no such row");

@@ -37,6 +37,7 @@ struct proxy final : name_proxy {
   }
   bool exit_comes_first() const override { return exit; }
   void drop_first_exits() override { messages -= std::exchange(exit, false) ? 1 : 0; }
+  bool use_up_first() override { return messages > 0 && messages-- > 0; }
   bool retire() override { return retired = !held; }
 };
 
@@ -394,6 +395,23 @@ TEST_CASE("messages are refused when three instances have ended before they took
   CHECK_FALSE(refused_after(2, "error"));
   CHECK(refused_after(3, "error"));
   CHECK_FALSE(refused_after(3, ended_idle));
+}
+
+TEST_CASE("the end of a task uses up one message, unless that came after its start") {
+  fixture f;
+  const name_moved task_ended{apple, std::nullopt, std::nullopt, std::string{ended_task}};
+  f.send();
+  SUBCASE("a second message waits for the next run") {
+    f.send();
+  }
+  SUBCASE("the resolver has not asked for the second message yet") {
+    f.names->moved(f.x.now, task_ended);
+    CHECK(f.one->messages == 0);
+    f.one->messages = 1;
+  }
+  f.names->moved(f.x.now, task_ended);
+  CHECK(f.one->messages == 1);
+  CHECK(f.one->refused.empty());
 }
 
 TEST_CASE("a link is asked for once per host, and again and again while a handle needs it") {

@@ -130,7 +130,7 @@ result<node_options> settings::resolve(stay kind, node_options usual) const {
     if (const auto why = one.read(item.value, usual); !why.empty())
       return problem{item.origin + ": " + why};
   }
-  if (usual.voters.empty())
+  if (usual.voters.empty() && !usual.alone)
     return problem{"no cluster given: pass --voters a=HOST:PORT,b=HOST:PORT,c=HOST:PORT (or "
                    "PAXTOR_VOTERS, or \"voters\" in a --config file)"};
   return usual;

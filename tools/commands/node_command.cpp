@@ -144,7 +144,8 @@ int run_node(const settings& given, type_adder add_types, bool tied_to_parent) {
   // Process 1 starts no guardian, so it has no child of its own.
   reap_orphans_as_init();
   const service_notifier service;
-  service.status("joining " + join_text(options.voters, ", "));
+  const auto voters = options.alone ? "a cluster of one" : join_text(options.voters, ", ");
+  service.status("joining " + voters);
   signals stop;
   const end_signals ends;
   std::unique_ptr<client> node;
@@ -152,7 +153,7 @@ int run_node(const settings& given, type_adder add_types, bool tied_to_parent) {
     impatience quit{stop, {}, ends};
     caf::error problem;
     if (isatty(STDERR_FILENO) != 0)
-      complain("node " + options.name + " joins (" + join_text(options.voters, ", ") + ") ...", 0);
+      complain("node " + options.name + " joins (" + voters + ") ...", 0);
     node = client::join(options, problem, [&](auto& config) {
       if (add_types != nullptr)
         add_types(config, options.name);

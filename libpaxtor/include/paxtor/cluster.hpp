@@ -87,8 +87,8 @@ public:
   auto with_lock(Self&& self, const keys& what, Fn fn, const lock_options& options = {}) const {
     auto* asker = detail::self_pointer(self);
     auto& sys = asker->home_system();
-    const auto job = std::make_shared<std::optional<detail::lock_job<Fn>>>(
-      detail::lock_job<Fn>{agent(sys), detail::lock_call(what, options), std::move(fn)});
+    const auto job = std::make_shared<std::optional<detail::lock_job<Fn>>>(detail::lock_job<Fn>{
+      agent(sys), detail::lock_call(what, options, asker->address()), std::move(fn)});
     caf::actor worker;
     try {
       worker = sys.template spawn<caf::detached>(detail::lock_worker<Fn>, job);
@@ -336,9 +336,9 @@ public:
   PAXTOR_JSON_ABI
   [[nodiscard]] nlohmann::json counters() const;
 
-  /// Leaves in good order: stops what this node owns, then closes its session. Blocks until done,
-  /// at most about a second. Also done when the actor system ends. Further requests fail with
-  /// not_joined.
+  /// Leaves in good order: waits up to 3 s for plain messages that this node has sent to
+  /// singletons, stops what it owns, and closes its session within about a second. Also done when
+  /// the actor system ends. Further requests fail with not_joined.
   void leave();
 
   /// Moves this node's singletons to other nodes without losing a message (see `admin::drain`),

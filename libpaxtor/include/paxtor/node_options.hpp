@@ -133,6 +133,9 @@ struct node_options {
   bool http_calls = false;
   /// Lets the dashboard and the HTTP API show the values of saved state.
   bool http_values = false;
+  /// This node is a cluster of one, in place of `voters`. Without `listen` it picks a port on
+  /// loopback and grants at once. Without `data_dir` it keeps its log in memory.
+  bool alone = false;
 
   bool operator==(const node_options&) const = default;
 };

@@ -25,6 +25,8 @@ enum class peer_id : std::uint64_t {};
 /// The reasons with which a host reports a passivation. They reach callers' nodes in `name_gone`.
 inline constexpr std::string_view ended_idle = "it was idle";
 inline constexpr std::string_view ended_retired = "it retired";
+/// The reason of a *task*: an instance that has ended normally, and has never had a message.
+inline constexpr std::string_view ended_task = "it finished without taking a message";
 
 namespace host_output {
 

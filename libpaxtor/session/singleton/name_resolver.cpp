@@ -197,6 +197,8 @@ void name_resolver::moved(time_point now, const session::name_moved& what) {
     // The old target must not get messages any more (I33), also if it still runs.
     one.proxy->disconnect();
     abandon(one);
+    if (what.reason == ended_task && was != step::idle && one.proxy->use_up_first())
+      one.lives = 0;
     const auto waits = one.proxy->waiting() > 0;
     if (what.where && (waits || was != step::idle)) {
       if (what.where->type == one.proxy->spec().type)

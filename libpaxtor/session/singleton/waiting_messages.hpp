@@ -1,5 +1,6 @@
 #pragma once
 
+#include <algorithm>
 #include <cstddef>
 #include <iterator>
 #include <list>
@@ -29,6 +30,10 @@ public:
   /// A lent message counts: if it is returned, it needs an instance.
   [[nodiscard]] std::size_t size() const { return waiting_.size() + (lent_ ? 1 : 0); }
   [[nodiscard]] bool empty() const { return size() == 0; }
+  /// It leaves out a lent message.
+  [[nodiscard]] bool any_of(const auto& is_wanted) const {
+    return std::ranges::any_of(waiting_, is_wanted);
+  }
 
   void push(Message message) { waiting_.push_back(std::move(message)); }
 

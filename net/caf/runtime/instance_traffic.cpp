@@ -10,15 +10,14 @@
 
 namespace paxtor::net {
 
-namespace {
-
-/// A mailbox is blocked while its actor waits for a message. Any thread may read that.
 bool waits_for_message(const caf::strong_actor_ptr& instance) {
   if (auto* scheduled = dynamic_cast<caf::scheduled_actor*>(instance->get()))
     return scheduled->mailbox().blocked();
   auto* blocking = dynamic_cast<caf::blocking_actor*>(instance->get());
   return blocking == nullptr || blocking->mailbox().blocked();
 }
+
+namespace {
 
 /// Names an actor's open requests, which CAF protects.
 struct response_access : caf::scheduled_actor {

@@ -16,14 +16,20 @@ namespace paxtor::net {
 /// Whether `self` has sent a request that is not answered yet. Only `self` may call it.
 [[nodiscard]] bool awaits_replies(const caf::scheduled_actor& self);
 
+/// Whether this local actor is idle, with no message that it can handle. Any thread may ask.
+[[nodiscard]] bool waits_for_message(const caf::strong_actor_ptr& instance);
+
 /// Senders' threads write it, and the host reads it from time to time. A message costs one relaxed
 /// load. A request also costs an addition, or two with CAF 0.17.
 class instance_traffic : public std::enable_shared_from_this<instance_traffic> {
 public:
   void on_message() {
-    if (!received_.load(std::memory_order_relaxed))
+    if (!received_.load(std::memory_order_relaxed)) {
       received_.store(true, std::memory_order_relaxed);
+      ever_received_.store(true, std::memory_order_relaxed);
+    }
   }
+  [[nodiscard]] bool has_had_message() const { return ever_received_ || received_; }
 
   void on_request() { requests_.fetch_add(1, std::memory_order_relaxed); }
   [[nodiscard]] std::uint64_t requests() const { return requests_.load(std::memory_order_relaxed); }
@@ -47,6 +53,7 @@ public:
 
 private:
   std::atomic<bool> received_ = false;
+  std::atomic<bool> ever_received_ = false;
 #if CAF_VERSION_MAJOR < 1
   /// A cache line each: one thread asks, and another one answers.
   alignas(CAF_CACHE_LINE_SIZE) std::atomic<std::uint64_t> requests_ = 0;

@@ -51,21 +51,24 @@ caf::mailbox_element_ptr kill_message(const caf::actor_addr& target,
 #if CAF_VERSION_MAJOR < 1
 /// While an actor of CAF 0.17 awaits an answer, it skips all ordinary messages, also `kill`. But it
 /// still reads its queue of stream acknowledgements. This element goes there. When the actor looks
-/// at it, on its own thread and between two handlers, the element makes it handle a `kill`, as CAF
-/// 1.x does. The content names no stream, so CAF then drops it.
-class kill_past_await final : public caf::mailbox_element {
+/// at it, on its own thread and between two handlers, the element runs its action. The content
+/// names no stream, so CAF then drops it.
+class past_await final : public caf::mailbox_element {
 public:
-  explicit kill_past_await(caf::scheduled_actor* target)
+  using action = std::function<void(caf::scheduled_actor&)>;
+
+  past_await(caf::scheduled_actor* target, action run)
       : caf::mailbox_element(
         nullptr, caf::make_message_id().with_category(caf::message_id::upstream_message_category),
         {}),
         target_(target),
+        run_(std::move(run)),
         content_(make_element(nullptr, caf::make_message_id(),
                               caf::make_message(caf::make<caf::upstream_msg::drop>({}, {})))) {}
 
   caf::type_erased_tuple& content() override {
-    if (target_->current_mailbox_element() == this)
-      target_->categorize(*kill_message(target_->address(), caf::message_priority::high));
+    if (target_->current_mailbox_element() == this && run_)
+      std::exchange(run_, nullptr)(*target_);
     return content_->content();
   }
   const caf::type_erased_tuple& content() const override { return content_->content(); }
@@ -77,8 +80,49 @@ public:
 private:
   /// It owns the mailbox, and so outlives this element.
   caf::scheduled_actor* target_;
+  action run_;
   caf::mailbox_element_ptr content_;
 };
+
+/// False: it is no event-based actor.
+bool run_past_await(const caf::strong_actor_ptr& who, past_await::action run) {
+  auto* target = dynamic_cast<caf::scheduled_actor*>(who->get());
+  if (target != nullptr)
+    who->enqueue(caf::mailbox_element_ptr{new past_await(target, std::move(run))}, nullptr);
+  return target != nullptr;
+}
+
+void handle_kill(caf::scheduled_actor& self) {
+  self.categorize(*kill_message(self.address(), caf::message_priority::high));
+}
+
+/// Names the answers that an actor awaits, which CAF protects.
+struct await_access : caf::scheduled_actor {
+  using caf::scheduled_actor::awaited_responses_;
+};
+
+bool is_awaiting(const caf::scheduled_actor& self) {
+  return !(self.*&await_access::awaited_responses_).empty();
+}
+
+bool has_skipped_kill(caf::scheduled_actor& self) {
+  if (!is_awaiting(self))
+    return false;
+  bool found = false;
+  const auto look = [&found](const caf::mailbox_element& element) {
+    const auto& message = element.content();
+    found = found
+            || (!element.mid.is_response() && message.match_elements<caf::exit_msg>()
+                && message.get_as<caf::exit_msg>(0).reason == caf::exit_reason::kill);
+  };
+  const auto search = [&look](auto& queue) {
+    queue.cache().peek_all(look);
+    queue.peek_all(look);
+  };
+  search(self.get_urgent_queue());
+  search(self.get_normal_queue());
+  return found;
+}
 #endif
 
 /// Names the two halves of a link, which CAF protects.
@@ -102,10 +146,36 @@ void kill(const caf::strong_actor_ptr& who) {
   for (const auto priority : {caf::message_priority::high, caf::message_priority::normal})
     who->enqueue(kill_message(who->address(), priority), nullptr);
 #if CAF_VERSION_MAJOR < 1
-  auto* target = dynamic_cast<caf::scheduled_actor*>(who->get());
-  if (target != nullptr)
-    who->enqueue(caf::mailbox_element_ptr{new kill_past_await(target)}, nullptr);
+  run_past_await(who, handle_kill);
 #endif
+}
+
+void look_for_kill([[maybe_unused]] const caf::strong_actor_ptr& who,
+                   [[maybe_unused]] const std::shared_ptr<std::atomic<bool>>& still_awaits) {
+#if CAF_VERSION_MAJOR < 1
+  run_past_await(who, [still_awaits](caf::scheduled_actor& self) {
+    if (has_skipped_kill(self))
+      handle_kill(self);
+    else
+      *still_awaits = is_awaiting(self);
+  });
+#endif
+}
+
+void answer_unless_killed(caf::response_promise promise,
+                          [[maybe_unused]] const caf::strong_actor_ptr& from, caf::message answer) {
+#if CAF_VERSION_MAJOR < 1
+  // An answer that was merely sent behind the look could overtake it: they use two queues.
+  const auto look_first = [from, id = promise.id(), answer](caf::scheduled_actor& self) {
+    if (has_skipped_kill(self))
+      handle_kill(self);
+    else
+      self.enqueue(make_element(from, id.response_id(), answer), self.context());
+  };
+  if (promise.source() && run_past_await(promise.source(), look_first))
+    return;
+#endif
+  promise.deliver(std::move(answer));
 }
 
 void destroy_elsewhere(caf::actor_system& sys, std::shared_ptr<void> what) {

@@ -4,6 +4,7 @@
 /// What differs between versions of CAF, for those who are above this folder. Its README says what
 /// another version would need.
 
+#include <atomic>
 #include <cstdint>
 #include <functional>
 #include <memory>
@@ -19,6 +20,7 @@
 #include <caf/event_based_actor.hpp>
 #include <caf/exit_reason.hpp>
 #include <caf/message.hpp>
+#include <caf/response_promise.hpp>
 #include <caf/spawn_options.hpp>
 
 #include <paxtor/error.hpp>
@@ -55,6 +57,19 @@ template <class Actor, class... Ts>
 /// F1: ends an event-based actor before all that waits in its mailbox, also while it awaits an
 /// answer. It cannot be trapped. A blocking actor only gets the exit message.
 void kill(const caf::strong_actor_ptr& who);
+
+/// An actor of CAF 0.17 that awaits an answer skips the `kill` that a program has sent it.
+inline constexpr bool await_skips_kill = caf_version < 10000;
+
+/// Makes `who` handle such a kill, in its own turn. If it awaits an answer and has no kill, it sets
+/// `still_awaits`. Like any message, this restarts the timeout of its behavior.
+void look_for_kill(const caf::strong_actor_ptr& who,
+                   const std::shared_ptr<std::atomic<bool>>& still_awaits);
+
+/// Answers the request of a local actor in the name of `from`. If that actor has skipped a kill, it
+/// ends instead, and no handler sees the answer.
+void answer_unless_killed(caf::response_promise promise, const caf::strong_actor_ptr& from,
+                          caf::message answer);
 
 /// Whether it has ended; then it takes no message any more.
 [[nodiscard]] inline bool has_ended(caf::actor_control_block* who) {

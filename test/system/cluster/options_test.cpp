@@ -46,6 +46,7 @@ node_options unusual() {
   x.http_hosts = {"paxtor.example", "2001:db8::1"};
   x.voters = {"a=127.0.0.1:1", "b=[::1]:2"};
   x.standby = true;
+  x.alone = true;
   x.labels = {"disk=fast", "zone=1"};
   x.capacity = std::numeric_limits<std::int64_t>::max();
   x.ttl = 1500ms;
@@ -93,6 +94,7 @@ const std::map<std::string_view, std::vector<std::string>> wrong{
   {"http_calls", {"perhaps"}},
   {"http_values", {"perhaps"}},
   {"standby", {"perhaps"}},
+  {"alone", {"perhaps"}},
   {"labels", {"fast", "a=1,a=2", "a =1", "a=" + std::string(1100, 'x'), "paxtor.votes=no"}},
   {"capacity", {"-1", "many", "18446744073709551616"}},
   {"handle_buffer", {"much", "off", "1KiB", "5GiB"}},

@@ -44,7 +44,8 @@ struct call {
 };
 
 // One for each function of `cluster` and `admin`.
-[[nodiscard]] call lock_call(const keys& wanted, const lock_options& options);
+[[nodiscard]] call lock_call(const keys& wanted, const lock_options& options,
+                             caf::actor_addr waiter = {});
 [[nodiscard]] call whereis_call(caf::actor_system& sys, const key& name, const std::string& type,
                                 const caf::message& args, const name_options& options,
                                 const ask_options& wait);

@@ -1,0 +1,130 @@
+// A short program: it runs alone, starts a task, or sends a message and ends.
+
+#include <atomic>
+#include <string>
+#include <thread>
+
+#include "net/caf/remoting/modules.hpp"
+#include "test/actors/folder.hpp"
+#include "test/actors/nodes.hpp"
+
+namespace short_program_test {
+
+using namespace test;
+using paxtor::errc;
+
+namespace {
+
+std::atomic<int> notes{0};
+std::atomic<int> runs{0};
+
+caf::behavior slow_notebook() {
+  return {[](inc_atom) {
+    std::this_thread::sleep_for(5ms);
+    ++notes;
+  }};
+}
+
+void chore(caf::event_based_actor* /*self*/) {
+  ++runs;
+}
+
+const auto added = [] {
+  more_types().push_back([](caf::actor_system_config& cfg) {
+    paxtor::add_actor_type(cfg, "slow-notebook", slow_notebook);
+    paxtor::add_actor_type(cfg, "chore", chore);
+  });
+  return true;
+}();
+
+constexpr int notes_per_sender = 10;
+
+void send_and_end(node& sender) {
+  for (int i = 0; i < notes_per_sender; ++i)
+    caf::anon_send(sender.api.name("notes", "slow-notebook"), inc_atom::value);
+  sender.stop();
+}
+
+void join_alone(node& single, const std::string& data_dir = {}) {
+  const auto joined =
+    paxtor::join(*single.sys, {.data_dir = data_dir, .guardian = false, .alone = true});
+  INFO((joined ? std::string{} : paxtor::describe(joined.error())));
+  REQUIRE(joined);
+  single.api = *joined;
+}
+
+void check_refused(caf::actor_system& sys, const paxtor::node_options& options,
+                   const std::string& advice) {
+  const auto joined = paxtor::join(sys, options);
+  REQUIRE_FALSE(joined);
+  const auto text = paxtor::describe(joined.error());
+  CAPTURE(text);
+  CHECK(joined.error() == errc::invalid);
+  CHECK(text.find(advice) != std::string::npos);
+}
+
+} // namespace
+
+TEST_CASE("a program that sends and ends loses no message") {
+  REQUIRE(added);
+  notes = 0;
+  SUBCASE("to another node") {
+    nodes cluster{1};
+    send_and_end(cluster.add("starts-it", false, false));
+    send_and_end(cluster.add("finds-it-running", false, false));
+    CHECK(eventually([] { return notes == 2 * notes_per_sender; }));
+  }
+  SUBCASE("to its own node") {
+    node single;
+    join_alone(single);
+    send_and_end(single);
+    CHECK(notes == notes_per_sender);
+  }
+}
+
+TEST_CASE("a singleton that only does its work runs once for each message") {
+  nodes cluster{1};
+  for (const auto* caller : {&cluster[0], &cluster.add("caller", false, false)}) {
+    const caf::scoped_actor self{*caller->sys};
+    const auto task = caller->api.name("task", "chore");
+    for (int plain_messages = 0; plain_messages < 6; ++plain_messages) {
+      runs = 0;
+      for (int i = 0; i < plain_messages; ++i)
+        caf::anon_send(task, inc_atom::value);
+      CHECK(wait<int>(self->request(task, patience, inc_atom::value)).code == errc::not_delivered);
+      CHECK(runs == plain_messages + 1);
+    }
+    CHECK(caller->api.status().dropped_messages == 0);
+  }
+}
+
+TEST_CASE("alone: a cluster of one keeps its data in a data directory") {
+  const folder data;
+  for (const int value : {1, 2}) {
+    node single;
+    join_alone(single, data.path);
+    const caf::scoped_actor self{*single.sys};
+    CHECK(wait<paxtor::document>(single.api.put(self, "b", "first", value)).value.value == 1);
+  }
+}
+
+TEST_CASE("alone: it must be asked for, and excludes voters") {
+  const node single;
+  auto& sys = *single.sys;
+  check_refused(sys, {}, "set paxtor.alone");
+  check_refused(sys, {.voters = {"a=127.0.0.1:0"}, .alone = true}, "are both set");
+  check_refused(sys, {.listen = "0.0.0.0:0", .alone = true}, "set paxtor.advertise");
+  check_refused(sys, {.listen = "here", .alone = true}, "paxtor.listen");
+}
+
+// CAF 1.x has its test scheduler in a library of its own.
+#if CAF_VERSION_MAJOR < 1
+TEST_CASE("join refuses CAF's test scheduler") {
+  config cfg;
+  paxtor::net::set_scheduler(cfg, "testing");
+  caf::actor_system sys{cfg};
+  check_refused(sys, {.alone = true}, "<paxtor/testing.hpp>");
+}
+#endif
+
+} // namespace short_program_test
