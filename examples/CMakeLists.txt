@@ -2,7 +2,7 @@
 cmake_minimum_required(VERSION 3.25)
 project(paxtor_examples LANGUAGES CXX)
 if(PROJECT_IS_TOP_LEVEL)
-  find_package(paxtor 0.4 REQUIRED)
+  find_package(paxtor 0.5 REQUIRED)
 endif()
 
 function(paxtor_example name)
@@ -22,9 +22,8 @@ if(CAF_VERSION VERSION_LESS 1)
   list(APPEND examples typed_singleton)
 else()
   list(APPEND examples typed_singleton_caf1)
-  # These use nothing that CAF 1.x deprecates, so they show that Paxtor's headers cause no such warning.
-  set_source_files_properties(quickstart.cpp typed_singleton_caf1.cpp
-                              PROPERTIES COMPILE_OPTIONS -Werror=deprecated-declarations)
+  # It uses nothing that CAF 1.x deprecates, so it shows that Paxtor's headers cause no such warning.
+  set_source_files_properties(typed_singleton_caf1.cpp PROPERTIES COMPILE_OPTIONS -Werror=deprecated-declarations)
 endif()
 foreach(name ${examples})
   paxtor_example(${name})
@@ -39,7 +38,7 @@ endforeach()
 # These examples test a service with doctest, which Paxtor's test kit does not need.
 find_package(doctest QUIET)
 if(doctest_FOUND)
-  foreach(name IN ITEMS account_test counter deploy_test service_test ticket_shop_test transfer)
+  foreach(name IN ITEMS account_test deploy_test service_test ticket_shop_test transfer)
     paxtor_example(${name} doctest::doctest)
     if(PAXTOR_BUILD_TESTS)
       add_test(NAME "examples: ${name}" COMMAND example-${name})
@@ -50,9 +49,14 @@ else()
 endif()
 
 # They need a cluster: the tests of the manual run them.
-paxtor_example(tickets)
+paxtor_example(counter)
 paxtor_example(account)
 paxtor_example(ticket_shop)
+
+paxtor_example(tickets)
+if(PAXTOR_BUILD_TESTS)
+  add_test(NAME "examples: tickets" COMMAND example-tickets --paxtor.alone)
+endif()
 
 # These examples serve HTTP with cpp-httplib, which Paxtor does not need.
 list(APPEND CMAKE_MODULE_PATH "${CMAKE_CURRENT_SOURCE_DIR}")

@@ -1,7 +1,7 @@
 #pragma once
 
 /// \file
-/// The service of docs/start.md: bank accounts whose balances survive any crash. It compiles with
+/// The durable service `account`: bank accounts whose balances survive any crash. It compiles with
 /// CAF 1.1 and 0.17.6.
 
 #include <chrono>

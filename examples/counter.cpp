@@ -1,48 +1,86 @@
 /// \file
-/// The durable counter of README.md, and its test. It compiles with CAF 0.17.6 and 1.1.
+/// The program of docs/start.md: each process counts a visit every second, until it is stopped. It
+/// compiles with CAF 0.17.6 and 1.1.
+///
+/// Alone, as a cluster of one: counter --paxtor.alone
 
-#define DOCTEST_CONFIG_IMPLEMENT_WITH_MAIN
 #include <chrono>
+#include <iostream>
+#include <string>
+#include <thread>
 
 #include <caf/all.hpp>
-#include <doctest/doctest.h>
 #include <paxtor/durable.hpp>
-#include <paxtor/testing.hpp>
+#include <paxtor/paxtor.hpp>
 
 namespace {
 
 using namespace std::chrono_literals;
 
-caf::behavior counter(paxtor::durable<int>* self) {
-  return {
-    // The reply leaves when the new count is on the disks of a quorum.
-    [self](caf::add_atom, int amount) { return self->edit() += amount; },
-    [self](caf::get_atom) { return self->state(); },
-  };
+caf::behavior counter() {
+  return {[count = 0](caf::add_atom) mutable { return ++count; }};
 }
 
-void configure(caf::actor_system_config& config, paxtor::node_options& options) {
-  // The voter must outlive the crash of the counter's host.
-  if (options.name != "v1")
-    paxtor::add_durable_type(config, "counter", counter, {.transactional = true});
+caf::behavior durable_counter(paxtor::durable<int>* self) {
+  return {[self](caf::add_atom) { return ++self->edit(); }};
 }
 
-/// Returns the new count.
-int count_visit(const paxtor::testing::test_node& node) {
-  const auto cluster = node.cluster();
-  const caf::scoped_actor self{node.system()};
-  int count = 0;
-  cluster.request_once(self, cluster.name("visits", "counter"), 30s, caf::add_atom_v, 1)
-    .receive([&](int reply) { count = reply; },
-             [](const caf::error& error) { FAIL(paxtor::describe(error)); });
-  return count;
+struct config : caf::actor_system_config {
+  std::string kind = "plain";
+
+  config() {
+    paxtor::load(*this);
+    paxtor::add_actor_type(*this, "counter", counter);
+    paxtor::add_durable_type(*this, "durable-counter", durable_counter, {.transactional = true});
+    opt_group{custom_options_, "global"}.add(kind, "kind", "which counter: plain or durable");
+  }
+};
+
+void print_count(int count) {
+  std::cout << "visit " + std::to_string(count) + '\n' << std::flush;
+}
+
+void print_error(const caf::error& error) {
+  std::cerr << paxtor::describe(error) << '\n';
+}
+
+caf::behavior reporter(caf::event_based_actor* self, const paxtor::cluster& cluster) {
+  cluster.lock(self, "report").await([](const paxtor::grant&) {
+    std::cout << "this process writes the report\n" << std::flush;
+  });
+  // No handler runs before the lock is granted.
+  return {[](caf::get_atom) { return std::string{"the report"}; }};
+}
+
+int run(caf::actor_system& system, const config& cfg) {
+  if (cfg.kind != "plain" && cfg.kind != "durable") {
+    std::cerr << "--kind is plain or durable\n";
+    return 1;
+  }
+  const auto cluster = paxtor::join(system, cfg);
+  if (!cluster) {
+    print_error(cluster.error());
+    return 1;
+  }
+  const caf::actor visits = cluster->name("visits", "counter"); // was: system.spawn(counter)
+  const auto owner = system.spawn(reporter, *cluster);
+  const caf::scoped_actor self{system};
+  for (;; std::this_thread::sleep_for(1s)) {
+    if (cfg.kind == "plain") {
+      self->request(visits, 30s, caf::add_atom_v).receive(print_count, print_error);
+    } else {
+      const auto saved = cluster->name("saved-visits", "durable-counter");
+      cluster->request_once(self, saved, 30s, caf::add_atom_v).receive(print_count, print_error);
+    }
+  }
 }
 
 } // namespace
 
-TEST_CASE("a counter survives the crash of its host") {
-  paxtor::testing::test_cluster cluster{{.voters = 1, .nodes = 2, .configure = configure}};
-  CHECK(count_visit(cluster.node("v1")) == 1);
-  cluster.host_of("visits").crash();
-  CHECK(count_visit(cluster.node("v1")) == 2);
+int main(int argc, char** argv) {
+  // With CAF 0.17, exec_main ignores what its function returns.
+  static int result = 0;
+  const auto status = caf::exec_main(
+    [](caf::actor_system& system, const config& cfg) { result = run(system, cfg); }, argc, argv);
+  return status != 0 ? status : result;
 }

@@ -12,43 +12,41 @@
 #include <caf/all.hpp>
 #include <paxtor/paxtor.hpp>
 
+using namespace std::chrono_literals;
+
 caf::behavior counter() {
   return {[count = 0](caf::add_atom) mutable { return ++count; }};
 }
 
+void visitor(caf::event_based_actor* self, const paxtor::cluster& cluster) {
+  // The cluster has one "visits". Its first message, from any node, starts it.
+  const caf::actor visits = cluster.name("visits", "counter");
+  self->request(visits, 20s, caf::add_atom_v).then([](int count) {
+    std::cout << "visit " << count << '\n';
+  });
+  // Await a cluster-wide lock. It is released when this actor ends.
+  cluster.lock(self, "report").await([](const paxtor::grant& held) {
+    std::cout << "writing the report with fencing token " << held.token() << '\n';
+  });
+}
+
 int main() {
-  caf::actor_system_config cfg;
-  paxtor::load(cfg, {.listen = "127.0.0.1:0"}); // A node that listens can host singletons.
-  if (std::getenv("PAXTOR_VOTERS") == nullptr)  // Without a cluster, form a cluster of one.
-    paxtor::load(cfg, {.name = "a", .voters = {"a=127.0.0.1:0"}, .memory = true});
-  paxtor::add_actor_type(cfg, "counter", counter);
-  caf::actor_system sys{cfg};
+  caf::actor_system_config config;
+  // Only a node that listens can host singletons. Port 0 picks a free port.
+  paxtor::load(config, {.listen = "127.0.0.1:0", .alone = std::getenv("PAXTOR_VOTERS") == nullptr});
+  paxtor::add_actor_type(config, "counter", counter); // Any CAF actor can run under a name.
+  caf::actor_system system{config};
 
-  int status = 0;
-  const auto fail = [&](const caf::error& error) {
-    std::cerr << paxtor::describe(error) << '\n';
-    status = 1;
-  };
-  const auto cluster = paxtor::join(sys, cfg);
-  if (!cluster) {
-    fail(cluster.error());
-    return status;
+  caf::error error;
+  if (const auto cluster = paxtor::join(system, config)) {
+    // A request that fails ends the visitor with its error.
+    const caf::scoped_actor self{system};
+    self->spawn<caf::monitored>(visitor, *cluster);
+    self->receive([&](const caf::down_msg& down) { error = down.reason; });
+  } else {
+    error = cluster.error();
   }
-  caf::scoped_actor self{sys};
-
-  // The cluster has one "visits". The first message starts it on some node.
-  const auto visits = cluster->name("visits", "counter");
-  const auto print = [](int count) { std::cout << "visit " << count << '\n'; };
-#ifdef CAF_VERSION_MAJOR // CAF 1.x
-  self->mail(caf::add_atom_v).request(visits, std::chrono::seconds{20}).receive(print, fail);
-#else // CAF 0.17
-  self->request(visits, std::chrono::seconds{20}, caf::add_atom_v).receive(print, fail);
-#endif
-
-  // While this function runs, nobody else in the cluster holds the lock "report".
-  const auto write_report = [](const paxtor::grant& grant) {
-    std::cout << "writing the report with fencing token " << grant.token() << '\n';
-  };
-  cluster->with_lock(self, "report", write_report).receive([] {}, fail);
-  return status;
+  if (error)
+    std::cerr << paxtor::describe(error) << '\n';
+  return error ? 1 : 0;
 }

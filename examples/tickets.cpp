@@ -1,8 +1,8 @@
 /// \file
-/// The program of docs/start.md: a typed singleton hands out ticket numbers, and a lock lets one
-/// process at a time print. It compiles with CAF 0.17.6 and 1.1.
+/// A typed singleton hands out ticket numbers, and a lock lets one process at a time print. It
+/// compiles with CAF 0.17.6 and 1.1.
 ///
-/// Alone: tickets --paxtor.name=a --paxtor.voters=a=127.0.0.1:0 --paxtor.memory
+/// Alone: tickets --paxtor.alone
 /// In a running cluster, as often as you like:
 ///   PAXTOR_VOTERS=a=127.0.0.1:4801,b=127.0.0.1:4802,c=127.0.0.1:4803 tickets --count=100
 
