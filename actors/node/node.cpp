@@ -22,6 +22,7 @@
 #include "libpaxtor/base/digest.hpp"
 #include "libpaxtor/storage/damaged_store.hpp"
 #include "libpaxtor/storage/memory_store.hpp"
+#include "libpaxtor/storage/sqlite_settings.hpp"
 #include "libpaxtor/storage/sqlite_store.hpp"
 #include "net/caf/bytes/content_hash.hpp"
 #include "net/caf/runtime/actor_types.hpp"
@@ -240,6 +241,11 @@ caf::error node::open_data(agent_setup& setup) {
 }
 
 caf::error node::start_voter(const std::string& seal, bool may_set_aside) {
+  if (data_ || plan_.history_bytes > 0) {
+    const auto cache_bytes = data_ ? std::optional{plan_.state_cache_bytes} : std::nullopt;
+    if (const auto why = storage::unusable_sqlite_setting(cache_bytes); !why.empty())
+      return make_error(errc::cannot_open, why);
+  }
   voter_setup setup;
   setup.name = plan_.options.name;
   for (const auto& one : plan_.voters) {

@@ -78,8 +78,19 @@ public:
 
   /// Null: the file is no database or WAL, and is not checked.
   std::shared_ptr<page_sums> sums;
+  /// A database before `attach_sums`. Only the program's auto extensions run statements then.
+  bool opening = false;
+
+  [[nodiscard]] int refuse_extension() const {
+    return report(db_error{path_
+                           + ": this program's SQLite has an auto extension that reads or writes "
+                             "each database: let it skip the files in the data directory"},
+                  SQLITE_AUTH);
+  }
 
   int read(char* bytes, std::uint64_t size, std::uint64_t offset) {
+    if (opening && offset + size > db_header_bytes) // An immutable file is read without a lock.
+      return refuse_extension();
     auto outcome = read_once(bytes, size, offset);
     for (const auto pause : reread_pauses) {
       if (!outcome.error)
@@ -208,6 +219,19 @@ auto pass_to_file(sqlite3_file* handle, Args... args) {
   return (real->pMethods->*Method)(real, args...);
 }
 
+int lock_checked_file(sqlite3_file* handle, int level) {
+  if (checked(handle).opening)
+    return as_result_code([&] { return checked(handle).refuse_extension(); });
+  return pass_to_file<&sqlite3_io_methods::xLock>(handle, level);
+}
+
+int control_checked_file(sqlite3_file* handle, int operation, void* argument) {
+  // SQLite skips a pragma that the file claims to have handled.
+  if (checked(handle).opening)
+    return operation == SQLITE_FCNTL_PRAGMA ? SQLITE_OK : SQLITE_NOTFOUND;
+  return pass_to_file<&sqlite3_io_methods::xFileControl>(handle, operation, argument);
+}
+
 constexpr sqlite3_io_methods make_file_methods(bool shares_memory) {
   using io = sqlite3_io_methods;
   io methods{};
@@ -237,10 +261,10 @@ constexpr sqlite3_io_methods make_file_methods(bool shares_memory) {
     return as_result_code([&] { return checked(handle).sync(flags); });
   };
   methods.xFileSize = pass_to_file<&io::xFileSize>;
-  methods.xLock = pass_to_file<&io::xLock>;
+  methods.xLock = lock_checked_file;
   methods.xUnlock = pass_to_file<&io::xUnlock>;
   methods.xCheckReservedLock = pass_to_file<&io::xCheckReservedLock>;
-  methods.xFileControl = pass_to_file<&io::xFileControl>;
+  methods.xFileControl = control_checked_file;
   methods.xSectorSize = pass_to_file<&io::xSectorSize>;
   methods.xDeviceCharacteristics = pass_to_file<&io::xDeviceCharacteristics>;
   methods.xShmMap = pass_to_file<&io::xShmMap>;
@@ -269,6 +293,10 @@ int open_checked_file(const char* name, sqlite3_file* handle, int flags, int* fl
   const auto code = base.xOpen(&base, name, file->real(), flags, flags_out);
   if (file->real()->pMethods == nullptr)
     return code;
+  file->opening = (flags & SQLITE_OPEN_MAIN_DB) != 0;
+  // With SQLITE_CONFIG_MMAP_SIZE the real file maps itself, and a failed read would be a SIGBUS.
+  if (sqlite3_int64 mapped_bytes = 0; code == SQLITE_OK)
+    file->real()->pMethods->xFileControl(file->real(), SQLITE_FCNTL_MMAP_SIZE, &mapped_bytes);
   // SQLite closes a file that has methods, also if it could not be opened.
   *reinterpret_cast<file_handle*>(handle) = {
     {read_only ? &read_only_file_methods : &writable_file_methods}, file.release()};
@@ -295,6 +323,11 @@ sqlite3_vfs make_checked_vfs() {
   vfs.xDelete = pass_to_vfs<&sqlite3_vfs::xDelete>;
   vfs.xAccess = pass_to_vfs<&sqlite3_vfs::xAccess>;
   vfs.xFullPathname = pass_to_vfs<&sqlite3_vfs::xFullPathname>;
+  // An auto extension may load another extension.
+  vfs.xDlOpen = pass_to_vfs<&sqlite3_vfs::xDlOpen>;
+  vfs.xDlError = pass_to_vfs<&sqlite3_vfs::xDlError>;
+  vfs.xDlSym = pass_to_vfs<&sqlite3_vfs::xDlSym>;
+  vfs.xDlClose = pass_to_vfs<&sqlite3_vfs::xDlClose>;
   vfs.xRandomness = pass_to_vfs<&sqlite3_vfs::xRandomness>;
   vfs.xSleep = pass_to_vfs<&sqlite3_vfs::xSleep>;
   vfs.xCurrentTime = pass_to_vfs<&sqlite3_vfs::xCurrentTime>;
@@ -312,7 +345,10 @@ const char* checked_vfs() {
 }
 
 void attach_sums(sqlite3* db, std::shared_ptr<page_sums> sums) {
-  database_of(db).sums = std::move(sums);
+  auto& file = database_of(db);
+  file.sums = std::move(sums);
+  file.opening = false;
+  discard_vfs_error(); // An extension may have gone on without the file.
 }
 
 bool read_pages(sqlite3* db, std::uint64_t first, std::uint64_t count) {

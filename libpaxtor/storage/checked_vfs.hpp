@@ -18,8 +18,9 @@ namespace paxtor::storage {
 /// The name of the shim, for sqlite3_open_v2. The first call registers it.
 [[nodiscard]] const char* checked_vfs();
 
-/// From now on the pages of `db` and of its WAL are checked against `sums`.
-/// REQUIRES: it was opened with the shim, and has run no statement.
+/// From now on the pages of `db` and of its WAL are checked against `sums`. Until now, the shim has
+/// ignored all pragmas, and refused statements that use the file: they come from the program's auto
+/// extensions, which SQLite runs on each new connection. REQUIRES: it was opened with the shim.
 void attach_sums(sqlite3* db, std::shared_ptr<page_sums> sums);
 
 /// Reads these pages of the database file, whether the WAL hides them or not. Returns whether the

@@ -14,6 +14,7 @@
 #include "libpaxtor/base/text.hpp"
 #include "libpaxtor/storage/checked_vfs.hpp"
 #include "libpaxtor/storage/file_bytes.hpp"
+#include "libpaxtor/storage/sqlite_settings.hpp"
 
 namespace paxtor::storage {
 
@@ -154,7 +155,7 @@ std::string_view statement::bytes(int column) const {
 connection::connection(std::string file, bool writable, std::shared_ptr<page_sums> sums)
     : file_(std::move(file)) {
   const int flags =
-    SQLITE_OPEN_NOMUTEX | SQLITE_OPEN_EXRESCODE
+    SQLITE_OPEN_NOMUTEX | SQLITE_OPEN_EXRESCODE | SQLITE_OPEN_PRIVATECACHE
     | (writable ? SQLITE_OPEN_READWRITE | SQLITE_OPEN_CREATE : SQLITE_OPEN_READONLY);
   // A reader takes no lock: it could not, on a file that it may not write, and SQLite would put a
   // file of its own beside it. Exclusive, it keeps the log's index in memory.
@@ -169,6 +170,7 @@ connection::connection(std::string file, bool writable, std::shared_ptr<page_sum
     if (sqlite3_open_v2(name.c_str(), &db_, flags | (unchanging ? SQLITE_OPEN_URI : 0), system)
         != SQLITE_OK)
       fail(db_, file_);
+    undo_auto_extensions(db_);
     if (system != nullptr)
       attach_sums(db_, std::move(sums));
     if (!writable)
