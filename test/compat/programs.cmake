@@ -29,7 +29,7 @@ function(paxtor_example_hash result file suffix)
 endfunction()
 
 paxtor_compat_program(paxtor-compat-tests api_19d7842_test.cpp api_a24e44a_test.cpp api_020fd0a6_test.cpp
-                      api_783e3e0f_test.cpp $<TARGET_OBJECTS:paxtor-test-main>)
+                      api_783e3e0f_test.cpp api_5146cf55_test.cpp $<TARGET_OBJECTS:paxtor-test-main>)
 target_link_libraries(paxtor-compat-tests PRIVATE doctest::doctest)
 target_compile_definitions(paxtor-compat-tests PRIVATE DOCTEST_CONFIG_SUPER_FAST_ASSERTS)
 doctest_discover_tests(paxtor-compat-tests TEST_PREFIX "compat: "
@@ -59,6 +59,9 @@ foreach(file IN LISTS headers)
   string(REPLACE ".hpp.txt" ".hpp" name "${file}")
   configure_file("${releases}/${file}" "include/${name}" COPYONLY)
 endforeach()
+
+list(APPEND CMAKE_MODULE_PATH "${PROJECT_SOURCE_DIR}/examples")
+find_package(httplib MODULE REQUIRED) # for http_counter and seat_map
 
 # The released examples share most of their templates, so they are compiled as one file, each in its own namespace.
 set(includes)
@@ -90,6 +93,10 @@ foreach(file IN LISTS examples)
   if(name MATCHES "http_counter")
     paxtor_compat_test("example ${name}" python3 -B "${CMAKE_CURRENT_LIST_DIR}/http_counter.py"
                        $<TARGET_FILE:paxtor-released-examples> ${name})
+  elseif(name MATCHES "/seat_map$")
+    # It serves until it is killed.
+    target_link_libraries(${namespace} PRIVATE httplib::httplib)
+    paxtor_compat_test("example ${name}" ${command_${hash}} --help)
   elseif(name MATCHES "/(account|tickets|ticket_shop)$")
     paxtor_compat_test("example ${name}" ${command_${hash}} --paxtor.name=a --paxtor.voters=a=127.0.0.1:0
                        --paxtor.listen=127.0.0.1:0 --paxtor.memory)
@@ -105,16 +112,16 @@ list(REMOVE_DUPLICATES includes)
 list(JOIN includes "\n" includes)
 configure_file(examples.cpp.in examples.cpp @ONLY)
 paxtor_compat_program(paxtor-released-examples "${CMAKE_CURRENT_BINARY_DIR}/examples.cpp")
-list(APPEND CMAKE_MODULE_PATH "${PROJECT_SOURCE_DIR}/examples")
-find_package(httplib MODULE REQUIRED) # for http_counter
 target_link_libraries(paxtor-released-examples PRIVATE httplib::httplib)
 
 if(PAXTOR_BUILD_TOOLS)
-  # The ticket shop of 0.3.0 offers the scenario's calls, and takes up the orders in data/.
-  paxtor_example_hash(hash "${releases}/783e3e0f/ticket_shop.cpp.txt" .txt)
-  set(shop $<TARGET_FILE:${command_${hash}}>)
-  target_compile_definitions(paxtor-cluster-tests PRIVATE PAXTOR_RELEASED_SHOP="${shop}")
-  add_dependencies(paxtor-cluster-tests ${command_${hash}})
+  # Each release's ticket shop takes up its orders in data/. That of 0.3.0 also offers the scenario's calls.
+  foreach(release IN ITEMS 783e3e0f 5146cf55)
+    paxtor_example_hash(hash "${releases}/${release}/ticket_shop.cpp.txt" .txt)
+    set(shop_${release} $<TARGET_FILE:${command_${hash}}>)
+    target_compile_definitions(paxtor-cluster-tests PRIVATE PAXTOR_SHOP_${release}="${shop_${release}}")
+    add_dependencies(paxtor-cluster-tests ${command_${hash}})
+  endforeach()
   paxtor_compat_test("commands, flags, exit statuses, JSON fields, routes and metrics" python3 -B "${interface}"
-                     check $<TARGET_FILE:paxtor_program> $<TARGET_FILE:paxtor-bench> ${shop})
+                     check $<TARGET_FILE:paxtor_program> $<TARGET_FILE:paxtor-bench> ${shop_783e3e0f})
 endif()

@@ -10,6 +10,7 @@ import os
 import re
 import select
 import signal
+import sqlite3
 import subprocess
 import tempfile
 from collections.abc import Iterator
@@ -34,6 +35,8 @@ ROUTES_0_3 = ["/api/v1/calls", "/api/v1/states?type=order&tag=done", "/api/v1/st
               "/api/v1/state/hall", "/api/v1/state?key=job&kind=lock", "/api/v1/state/missing",
               "/api/v1/search?prefix=hall&after=&limit=5", "/api/v1/why/pool",
               "/api/v1/largest?kind=singleton&prefix=hall&type=event&after=&limit=5"]
+ROUTES_0_4 = ["/api/v1/changes?key=hall", "/api/v1/changes?type=event&prefix=hall", "/api/v1/changes?after=zz",
+              "/api/v1/states?prefix=hall&values=1"]
 # An event of the ticket shop with a row, and a named alarm that is far away.
 HALL = [{"kind": "singleton", "key": "hall", "type": "event", "schema": 1, "value": {}, "tag": "open",
          "spec": "95a56576656e74c400800000"},
@@ -344,6 +347,49 @@ class Scenario:
         pipe = '"$0" snapshot save - | "$0" snapshot inspect - --json'
         self.note("snapshot in a pipe", *fields(json.loads(self.start("sh", "-c", pipe, self.paxtor).stdout.read())))
 
+    def feed(self) -> None:
+        follow = ("state", "follow", "--key", "hall", "--until-current")
+        lines = self.run(*follow).stdout.splitlines()
+        for change in map(json.loads, lines):
+            self.note(f"state follow, {change['kind']}", *fields(change))
+        resumed = self.run(*follow, "--after", json.loads(lines[-1])["cursor"])
+        self.note("state follow --after", f"exits with {resumed.returncode}",
+                  f"begins with {resumed.stdout.partition(',')[0]}")
+        self.step("usage, state follow with a damaged cursor", *follow, "--after", "zz")
+        self.step("state list --values", "state", "list", "hall", "--values", "--json")
+        with request(self.http_port, ROUTES_0_4[0], headers={"Accept": "text/event-stream"}) as stream:
+            data = next(line for line in stream if line.startswith(b"data:"))
+            self.note("GET /api/v1/changes as a stream", *fields(json.loads(data.removeprefix(b"data:"))))
+
+        self.step("state mirror", "state", "mirror", "mirror.db", "--until-current")
+        self.step("state mirror --reset", "state", "mirror", "mirror.db", "--reset", "--until-current")
+        self.step("state mirror of another file", "state", "mirror", "h.json", "--until-current")
+        with contextlib.closing(sqlite3.connect(self.folder / "mirror.db")) as mirror:
+            for table in ("singletons", "map_rows", "messages", "mirror", "mirror_lag"):
+                columns = mirror.execute("SELECT name FROM pragma_table_info(?)", [table])
+                self.note("state mirror", *(f"has the column {table}.{name}" for name, in columns))
+
+    def messages(self) -> None:
+        """Needs the ticket shop, which cannot read the event's schema. So the order's message waits."""
+        (self.folder / "opera.jsonl").write_text(json.dumps(HALL[0] | {"key": "opera", "schema": 2}))
+        self.step("state import --force", "state", "import", "opera.jsonl", "--overwrite", "--force", "--json")
+        self.run("call", "order", "o2", "buy", '{"event":"opera"}')
+        sender = ("--from", "o2", "--json")
+        wait_until("the message has failed", lambda: json.loads(self.run("messages", *sender).stdout)["error"])
+        self.step("messages", "messages", *sender)
+        self.step("messages --summary", "messages", "--summary", *sender)
+        self.step("messages retry", "messages", "retry", *sender)
+        self.step("messages retry, none matches", "messages", "retry", "--job", "no-such-job")
+        self.step("usage, messages drop without a filter", "messages", "drop")
+        self.step("messages drop --dry-run", "messages", "drop", "--dry-run", *sender)
+        self.step("messages drop", "messages", "drop", *sender)
+        # The name of a message's type depends on CAF, and a retry may clear its error for a moment.
+        self.facts -= {fact for fact in self.facts if re.match(r"messages.*\.type = |messages drop.*\.error is", fact)}
+
+    def container_init(self) -> None:
+        self.step("run", "run", "--", "sh", "-c", "echo ran; exit 7")
+        self.step("run, no such command", "run", "--", "./no-such-command")
+
     def forced_release(self) -> None:
         owner = self.hold("strict", "--strict")
         wait_until("the strict lock is held", lambda: self.why("strict")["state"] == "held")
@@ -450,6 +496,11 @@ class Scenario:
             self.maps()
             self.calls()
             self.http(ROUTES_0_3)
+        if "paxtor state follow: takes --after" in self.facts:
+            self.feed()
+            self.http(ROUTES_0_4)
+            self.messages()
+            self.container_init()
         self.stop("lock, while it waits", waiter)
         self.stop("node", voter)
         self.note("lock, the cluster is lost", f"exits with {holder.wait(PATIENCE)}")

@@ -6,6 +6,7 @@
 #           killed: as snapshot, but the voters end by kill -9, and leave their write-ahead logs.
 # The result is RELEASE-KIND.tar.xz, beside this script. From 0.2.0 on, `snapshot` also writes the backup
 # RELEASE.snap and the export RELEASE.jsonl, and the script needs faketime and unshare. From 0.3.0 on, it needs cc.
+# From 0.4.0 on, the archive also has the folder `feed`, with a mirror and cursors.
 set -euo pipefail
 release=$1 kind=$2
 PATH=$(realpath "$3"):$PATH
@@ -28,6 +29,8 @@ if paxtor state --help | grep -q export; then
 fi
 level2=false
 if paxtor lock --help | grep -q -- --holders; then level2=true; fi
+level3=false
+if paxtor state --help | grep -q mirror; then level3=true; fi
 
 for name in a b c; do
   "$host" node --name $name --data-dir $name &
@@ -96,6 +99,7 @@ buy() {
 #   paying   an order whose job runs. It holds a seat of `concert`, whose alarm is a hundred years away.
 #   waiting  an order whose message has not reached the event `opera`
 #   matinee  an event whose alarm is due, and frees a seat
+#   dropped  from 0.4.0 on: like `waiting`, but an operator has dropped its message, and it has not heard that yet
 leave_orders() {
   # The shop's payment is a sleep of 50 ms.
   cc -shared -fPIC -o no_payment.so -x c - <<'C'
@@ -125,9 +129,28 @@ C
   buy paying concert '"job":"charge"'
   buy gone matinee '"job":"charge"'
   buy waiting opera '"to":"opera"'
+  if $level3; then buy dropped opera '"to":"opera"'; fi
   kill_last future
   kill_last past
   paxtor state erase gone
+}
+
+# first_cursor KIND [FILTER...]: prints the cursor of the feed's first page that ends with this kind of line.
+first_cursor() {
+  paxtor state follow --until-current "${@:2}" >pages
+  grep -m1 -oP '^\{"kind":"'"$1"'".*"cursor":"\K\w+' pages
+}
+
+# Leaves a mirror and three cursors, which have yet to see that `bulk` and `opera` are erased.
+leave_readers() {
+  mkdir feed
+  # It fills the first page of a copy.
+  printf '{"kind":"singleton","key":"bulk","type":"bulk","schema":1,"value":"%0600000d"}\n' 0 | paxtor state import -
+  paxtor state mirror feed/mirror.db --until-current
+  first_cursor cursor >feed/mid-copy.cursor
+  first_cursor current op --type event >feed/filtered.cursor
+  first_cursor current --key opera >feed/key.cursor
+  paxtor state erase bulk
 }
 
 paxtor lock finished -- true
@@ -173,6 +196,10 @@ if [ "$kind" != log ]; then
 fi
 paxtor put kinds 7.0 '"tail"'
 ask '{"shard":2.0}' --strict
+if $level3; then
+  leave_readers
+  paxtor messages drop --from dropped
+fi
 if $level2; then paxtor state erase opera; fi
 if $durable; then
   # shellcheck disable=SC2016
@@ -210,4 +237,5 @@ for name in "abc":
         run(f"{name}/history.db", "UPDATE events SET at = at + 3155760000000")
 os._exit(0)
 PYTHON
-XZ_OPT=-9e tar --owner=0 --group=0 --numeric-owner -cJf "$archive" ./[abc]/*.db*
+shopt -s nullglob
+XZ_OPT=-9e tar --owner=0 --group=0 --numeric-owner -cJf "$archive" ./[abc]/*.{db,sums}* ./feed/*

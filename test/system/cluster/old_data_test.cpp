@@ -4,7 +4,8 @@
 #include <algorithm>
 #include <csignal>
 #include <filesystem>
-#include <optional>
+#include <fstream>
+#include <iterator>
 #include <random>
 #include <set>
 #include <sstream>
@@ -13,6 +14,7 @@
 #include <doctest/doctest.h>
 
 #include "test/system/cluster/kept_nodes.hpp"
+#include "test/system/cluster/sql_reader.hpp"
 
 namespace old_data_test {
 
@@ -23,12 +25,24 @@ namespace {
 /// Above every index of the stored logs.
 constexpr std::uint64_t old_tokens = 1000;
 
-/// The example ticket_shop of 0.3.0, linked with this build. Builds with sanitizers have none.
-#ifdef PAXTOR_RELEASED_SHOP
-constexpr std::optional<const char*> released_shop = PAXTOR_RELEASED_SHOP;
+#ifndef PAXTOR_SHOP_783e3e0f
+constexpr const char* shop_783e3e0f = nullptr;
+constexpr const char* shop_5146cf55 = nullptr;
 #else
-constexpr std::optional<const char*> released_shop = std::nullopt;
+constexpr const char* shop_783e3e0f = PAXTOR_SHOP_783e3e0f;
+constexpr const char* shop_5146cf55 = PAXTOR_SHOP_5146cf55;
 #endif
+
+/// A release whose data has the orders of a ticket shop.
+struct shop_release {
+  const char* commit;
+  int level;
+  /// Its example ticket_shop, linked with this build. Null in builds with sanitizers.
+  const char* shop;
+};
+
+constexpr shop_release release_0_3{"783e3e0f", 2, shop_783e3e0f};
+constexpr shop_release release_0_4{"5146cf55", 3, shop_5146cf55};
 
 /// The directories of the voters a, b and c, unpacked.
 class stored_cluster {
@@ -49,6 +63,11 @@ public:
 
   [[nodiscard]] std::map<std::string, std::string> directories() const {
     return {{"a", files_.file("a")}, {"b", files_.file("b")}, {"c", files_.file("c")}};
+  }
+
+  /// A mirror or a cursor.
+  [[nodiscard]] std::string feed_file(const std::string& name) const {
+    return files_.file("feed/" + name);
   }
 
 private:
@@ -290,16 +309,19 @@ void check_stored_orders(const outcome& exported) {
 }
 
 /// Starts a host. Nobody sends these singletons a message, so only the cluster can wake them.
-void check_orders_go_on(const kept_nodes& nodes) {
+void check_orders_go_on(const kept_nodes& nodes, const shop_release& release) {
   check_stored_orders(state(nodes, "export", {}));
   const auto open_orders = [&] { return state(nodes, "list", {"--tag", "open", "--json"}).out; };
-  CHECK(std::ranges::count(open_orders(), '\n') == 2);
+  const bool has_dropped = release.level >= 3;
+  CHECK(std::ranges::count(open_orders(), '\n') == (has_dropped ? 3 : 2));
+  if (has_dropped)
+    CHECK(nodes.run("messages", {"--from", "dropped", "--json"}).json()["state"] == "withdrawn");
   // Only the CAF that wrote a message can read it.
-  if (!released_shop || !contains(nodes.mark.run({"--version"}).out, "CAF 0.17"))
+  if (release.shop == nullptr || !contains(nodes.mark.run({"--version"}).out, "CAF 0.17"))
     return;
   const auto host =
     nodes.mark.start({"--role=host", "--paxtor.listen=127.0.0.1:0", "--paxtor.guardian=off"},
-                     {"PAXTOR_VOTERS=" + nodes.voters}, *released_shop);
+                     {"PAXTOR_VOTERS=" + nodes.voters}, release.shop);
   const auto has_none = [&](const std::string& key, const std::string& kind) {
     const auto exported = state(nodes, "export", {"--key", key});
     return exported.status == 0 && !contains(exported.out, R"("kind":")" + kind + '"');
@@ -318,7 +340,9 @@ void check_orders_go_on(const kept_nodes& nodes) {
     CHECK(sales(sale.second).dump() == R"([[7,")" + order + R"("]])");
     CHECK(has_none(sale.second, "alarm"));
   }
-  CHECK(open_orders().empty());
+  CHECK(eventually(in_time, [&] { return open_orders().empty(); }));
+  if (has_dropped)
+    CHECK(state(nodes, "get", {"dropped", "--json"}).json()["tag"] == "taken");
   CHECK(eventually(in_time, [&] {
     return has_none("matinee", "row") || state(nodes, "get", {"matinee"}).status == 1;
   }));
@@ -328,17 +352,63 @@ void check_orders_go_on(const kept_nodes& nodes) {
   CHECK(eventually(in_time, [&] { return sales("stadium").size() == stadium_seats + 1; }));
 }
 
+std::string text_of(const std::string& file) {
+  std::ifstream in{file};
+  const std::string text{std::istreambuf_iterator<char>{in}, {}};
+  REQUIRE_MESSAGE(text.ends_with('\n'), file);
+  return text.substr(0, text.size() - 1);
+}
+
+/// The cursors of `leave_readers` in make.sh get what they have missed, and no new copy.
+void check_cursors_go_on(const kept_nodes& nodes, const stored_cluster& stored) {
+  using changes = std::set<std::string>;
+  const auto after = [&](const std::string& cursor, words args) {
+    args.insert(args.end(), {"--until-current", "--after", text_of(stored.feed_file(cursor))});
+    const auto followed = state(nodes, "follow", args);
+    REQUIRE_MESSAGE(followed.status == 0, followed.err);
+    changes found;
+    std::istringstream lines{followed.out};
+    for (std::string line; std::getline(lines, line);)
+      if (const auto item = nlohmann::json::parse(line); !item.contains("cursor"))
+        found.insert(item.value("kind", "") + " " + item.value("key", ""));
+    return found;
+  };
+  CHECK(after("key.cursor", {"--key", "opera"}) == changes{"erase opera"});
+  CHECK(after("filtered.cursor", {"op", "--type", "event"}) == changes{"erase opera"});
+  const auto rest = after("mid-copy.cursor", {});
+  CHECK_FALSE(rest.contains("reset "));
+  for (const auto* change : {"erase bulk", "singleton carol", "row stadium", "message waiting"})
+    CHECK_MESSAGE(rest.contains(change), std::string{change});
+}
+
+/// So does its mirror, and the release's report runs on it.
+void check_mirror_goes_on(const kept_nodes& nodes, const stored_cluster& stored) {
+  const auto file = stored.feed_file("mirror.db");
+  const sql_reader mirror{file};
+  const auto report = text_of(PAXTOR_ROOT "/test/compat/releases/5146cf55/sales_report.sql.txt");
+  const std::string events = "stadium|200|0|0|0|0|0\nconcert|0|1|1|0|0|0\nmatinee|0|1|0|0|0|0";
+  CHECK(mirror(report) == events + "\nopera|0|0|2|0|0|0");
+  REQUIRE(mirror("CREATE TRIGGER no_copy BEFORE DELETE ON map_rows WHEN old.key = 'stadium'"
+                 " BEGIN SELECT raise(ABORT, 'a new copy'); END")
+            .empty());
+  const auto mirrored = state(nodes, "mirror", {file, "--until-current"});
+  REQUIRE_MESSAGE(mirrored.status == 0, mirrored.err);
+  CHECK(mirror(report) == events);
+  CHECK(mirror("SELECT value ->> 'job' FROM messages WHERE key = 'paying'") == "charge");
+}
+
 /// make.sh stores all that it stores for 020fd0a6, and more.
-void check_783e3e0f(const kept_nodes& nodes) {
+void check_shop_release(const kept_nodes& nodes, const shop_release& release) {
   check_020fd0a6(nodes);
   check_shared_locks(nodes);
   CHECK(state(nodes, "get", {"opera"}).status == 1);
-  check_orders_go_on(nodes);
+  check_orders_go_on(nodes, release);
 }
 
 /// `state_file`: the file that has the only copy of some saved state.
-void open_783e3e0f(const std::string& kind, const std::string& state_file = {}) {
-  const stored_cluster stored{"783e3e0f-" + kind};
+void open_shop_release(const shop_release& release, const std::string& kind,
+                       const std::string& state_file = {}) {
+  const stored_cluster stored{release.commit + ("-" + kind)};
   const marked mark;
   // A repair from the other voters would hide a loss, so each directory must be whole by itself.
   for (const auto& [name, directory] : stored.directories()) {
@@ -347,16 +417,21 @@ void open_783e3e0f(const std::string& kind, const std::string& state_file = {}) 
     check_stored_orders(mark.run({"state", "export", "--from", directory}));
   }
   if (!state_file.empty()) {
-    const stored_cluster copy{"783e3e0f-" + kind};
+    const stored_cluster copy{release.commit + ("-" + kind)};
     const std::filesystem::path directory = copy.directories().at("a");
     REQUIRE(std::filesystem::remove(directory / state_file));
     CHECK(mark.run({"store", "inspect", directory}).status == 1);
   }
 
   const kept_nodes nodes{{}, "node", stored.directories()};
-  check_783e3e0f(nodes);
-  // The level stays, so that 783e3e0f can still open the directories.
-  CHECK(nodes.run("status", {"--json"}).json()["level"] == 2);
+  if (release.level >= 3) {
+    check_cursors_go_on(nodes, stored);
+    check_mirror_goes_on(nodes, stored);
+    CHECK(contains(nodes.run("history", {"dropped"}).out, "drop "));
+  }
+  check_shop_release(nodes, release);
+  // The level stays, so that the release can still open the directories.
+  CHECK(nodes.run("status", {"--json"}).json()["level"] == release.level);
   CHECK(contains(nodes.run("history", {"finished"}).out, "true"));
   for (const auto& [name, voter] : nodes.running) {
     REQUIRE(voter->running());
@@ -416,20 +491,20 @@ TEST_CASE("old data: an export of 020fd0a6") {
 }
 
 TEST_CASE("old data: 783e3e0f without a snapshot") {
-  open_783e3e0f("log");
+  open_shop_release(release_0_3, "log");
 }
 
 TEST_CASE("old data: 783e3e0f with its state in state.db") {
-  open_783e3e0f("snapshot", "state.db");
+  open_shop_release(release_0_3, "snapshot", "state.db");
 }
 
 TEST_CASE("old data: 783e3e0f after kill -9 with its state in state.db-wal") {
-  open_783e3e0f("killed", "state.db-wal");
+  open_shop_release(release_0_3, "killed", "state.db-wal");
 }
 
 TEST_CASE("old data: a backup of 783e3e0f") {
   const stored_cluster restored{"783e3e0f", marked{}};
-  check_783e3e0f(kept_nodes{{}, "node", restored.directories()});
+  check_shop_release(kept_nodes{{}, "node", restored.directories()}, release_0_3);
 }
 
 TEST_CASE("old data: an export of 783e3e0f") {
@@ -437,7 +512,32 @@ TEST_CASE("old data: an export of 783e3e0f") {
   const auto imported = state(nodes, "import", {PAXTOR_ROOT "/test/compat/data/783e3e0f.jsonl"});
   REQUIRE_MESSAGE(imported.status == 0, imported.err);
   check_saved_states(nodes);
-  check_orders_go_on(nodes);
+  check_orders_go_on(nodes, release_0_3);
+}
+
+TEST_CASE("old data: 5146cf55 without a snapshot") {
+  open_shop_release(release_0_4, "log");
+}
+
+TEST_CASE("old data: 5146cf55 with its state in state.db") {
+  open_shop_release(release_0_4, "snapshot", "state.db");
+}
+
+TEST_CASE("old data: 5146cf55 after kill -9 with its state in state.db-wal") {
+  open_shop_release(release_0_4, "killed", "state.db-wal");
+}
+
+TEST_CASE("old data: a backup of 5146cf55") {
+  const stored_cluster restored{"5146cf55", marked{}};
+  check_shop_release(kept_nodes{{}, "node", restored.directories()}, release_0_4);
+}
+
+TEST_CASE("old data: an export of 5146cf55") {
+  const kept_nodes nodes;
+  const auto imported = state(nodes, "import", {PAXTOR_ROOT "/test/compat/data/5146cf55.jsonl"});
+  REQUIRE_MESSAGE(imported.status == 0, imported.err);
+  check_saved_states(nodes);
+  check_orders_go_on(nodes, release_0_4);
 }
 
 TEST_CASE("old data: a backup of a migrated log restores the migrated state") {

@@ -7,6 +7,7 @@
 
 #include "libpaxtor/registry/level.hpp"
 #include "test/system/cluster/durable_load.hpp"
+#include "test/system/cluster/sql_reader.hpp"
 #include "test/system/cluster/watched_load.hpp"
 
 namespace release_upgrade_test {
@@ -67,6 +68,16 @@ public:
     }
   }
 
+  /// The two builds take turns at bringing one mirror up to date.
+  void check_mirror() const {
+    const auto file = nodes_.files.file("mirror.db");
+    (void)run("mirror", {file, "--until-current"}, round_ % 2 == 1 ? released("paxtor") : "");
+    const auto found =
+      sql_reader{file}("SELECT json_group_object(key, json(coalesce(r.value, s.value))) FROM"
+                       " singletons s LEFT JOIN map_rows r USING (key) WHERE type = 'cold'");
+    CHECK((nlohmann::json::parse(found) == nlohmann::json(saved_)));
+  }
+
 private:
   void save_every(int step) {
     const std::string value(2000, static_cast<char>('a' + round_));
@@ -86,11 +97,12 @@ private:
     (void)run("import", {nodes_.files.write("cold.jsonl", lines), "--overwrite"});
   }
 
-  [[nodiscard]] std::string run(const std::string& command, const words& rest) const {
+  [[nodiscard]] std::string run(const std::string& command, const words& rest,
+                                const std::string& program = {}) const {
     auto args = nodes_.args(command, rest);
     args.insert(args.begin(), "state");
     // An export does not fit into a pipe, so it is read before the wait.
-    const auto child = nodes_.mark.start(args);
+    const auto child = nodes_.mark.start(args, {}, program);
     auto out = child->read_all(in_time);
     REQUIRE_MESSAGE(child->wait(in_time) == 0, child->read_errors(1s));
     return out;
@@ -326,6 +338,59 @@ void go_back_and_forth(
     cluster.upgrade(name);
 }
 
+/// `level`: the newest feature level of the release.
+void upgrade_with_state_on_disk(const std::string& version, std::uint64_t level) {
+  mixed_cluster cluster{true};
+  cold_states states{cluster.nodes()};
+  mixed_hosts hosts{cluster.nodes()};
+  const auto& voters = cluster.nodes().names;
+  // Each build reads what the other has written, and then writes for the other to read.
+  const auto check_and_change = [&] {
+    states.check();
+    if (level >= paxtor::registry::feed_level)
+      states.check_mirror();
+    states.change();
+    hosts.check_moves();
+  };
+  check_and_change();
+
+  cluster.upgrade("a");
+  const auto versions = cluster.status()["versions"];
+  CHECK(versions["a"] != version);
+  CHECK(versions["b"] == version);
+  // Each build leads voters of the other.
+  for (const auto* leader : {"b", "a"}) {
+    REQUIRE(cluster.run("members", {"move-leader", leader}).status == 0);
+    cluster.check_progress();
+    states.change();
+    hosts.check_moves();
+  }
+  for (const auto* name : {"b", "c"}) {
+    cluster.upgrade(name);
+    CHECK(cluster.run_released("lock", {"by-the-release", "--", "true"}) == 0);
+  }
+  check_and_change();
+  hosts.check_crashes();
+  go_back_and_forth(cluster, check_and_change);
+  check_and_change();
+
+  // Each build also takes over the write-ahead logs of the other.
+  for (const auto& name : voters)
+    cluster.downgrade(name, ending::killed);
+  check_and_change();
+  for (const auto& name : voters)
+    cluster.upgrade(name, ending::killed);
+  check_and_change();
+
+  check_raise(cluster, level);
+  // A clean stop shows what each voter has logged since its last start.
+  for (const auto& name : voters)
+    cluster.upgrade(name);
+  states.check();
+  hosts.check_load();
+  cluster.check_load();
+}
+
 } // namespace
 
 TEST_CASE("release upgrade: from a24e44a" * doctest::skip()) {
@@ -378,53 +443,11 @@ TEST_CASE("release upgrade: from 020fd0a6" * doctest::skip()) {
 }
 
 TEST_CASE("release upgrade: from 783e3e0f" * doctest::skip()) {
-  mixed_cluster cluster{true};
-  cold_states states{cluster.nodes()};
-  mixed_hosts hosts{cluster.nodes()};
-  const auto& voters = cluster.nodes().names;
-  // Each build reads what the other has written, and then writes for the other to read.
-  const auto check_and_change = [&] {
-    states.check();
-    states.change();
-    hosts.check_moves();
-  };
-  check_and_change();
+  upgrade_with_state_on_disk("0.3.0", 2);
+}
 
-  cluster.upgrade("a");
-  const auto versions = cluster.status()["versions"];
-  CHECK(versions["a"] != "0.3.0");
-  CHECK(versions["b"] == "0.3.0");
-  // Each build leads voters of the other.
-  for (const auto* leader : {"b", "a"}) {
-    REQUIRE(cluster.run("members", {"move-leader", leader}).status == 0);
-    cluster.check_progress();
-    states.change();
-    hosts.check_moves();
-  }
-  for (const auto* name : {"b", "c"}) {
-    cluster.upgrade(name);
-    CHECK(cluster.run_released("lock", {"by-the-release", "--", "true"}) == 0);
-  }
-  check_and_change();
-  hosts.check_crashes();
-  go_back_and_forth(cluster, check_and_change);
-  check_and_change();
-
-  // Each build also takes over the write-ahead logs of the other.
-  for (const auto& name : voters)
-    cluster.downgrade(name, ending::killed);
-  check_and_change();
-  for (const auto& name : voters)
-    cluster.upgrade(name, ending::killed);
-  check_and_change();
-
-  check_raise(cluster, 2);
-  // A clean stop shows what each voter has logged since its last start.
-  for (const auto& name : voters)
-    cluster.upgrade(name);
-  states.check();
-  hosts.check_load();
-  cluster.check_load();
+TEST_CASE("release upgrade: from 5146cf55" * doctest::skip()) {
+  upgrade_with_state_on_disk("0.4.0", 3);
 }
 
 } // namespace release_upgrade_test

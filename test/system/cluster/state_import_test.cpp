@@ -104,7 +104,7 @@ void until_interrupted(const std::function<bool(const import_cluster&)>& attempt
 
 } // namespace
 
-#ifdef PAXTOR_RELEASED_SHOP
+#ifdef PAXTOR_SHOP_783e3e0f
 TEST_CASE("state import: a sender does not reach a receiver that is not imported yet") {
   const import_cluster cluster;
   // Only the CAF that wrote a message can read it.
@@ -122,7 +122,7 @@ TEST_CASE("state import: a sender does not reach a receiver that is not imported
             R"("value":{"order":"early","sold":true}})";
   const auto host =
     cluster.mark.start({"--role=host", "--paxtor.listen=127.0.0.1:0", "--paxtor.guardian=off"},
-                       cluster.variables, PAXTOR_RELEASED_SHOP);
+                       cluster.variables, PAXTOR_SHOP_783e3e0f);
   const auto sales = [&](const std::string& event) {
     return cluster.run({"call", "event", event, "sales"});
   };
