@@ -13,8 +13,8 @@ constexpr const char* footer =
   paxtor lock backup -- ./backup.sh
 
 Exit status: 0 success; 1 failure (see stderr); 64 usage error; 69 cannot join;
-75 timed out; 76 lock lost; 77 busy; the command's status with `paxtor lock` and
-`paxtor run`; 128+n killed by signal n.)";
+70 cannot go on safely; 75 timed out; 76 lock lost; 77 busy; the command's status
+with `paxtor lock` and `paxtor run`; 128+n killed by signal n.)";
 
 void add_commands(CLI::App& app, command_line& line) {
   add_node_command(app, line);
