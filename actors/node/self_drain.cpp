@@ -1,6 +1,7 @@
 #include "actors/node/self_drain.hpp"
 
 #include <algorithm>
+#include <functional>
 #include <optional>
 #include <string>
 #include <thread>
@@ -15,6 +16,7 @@
 #include "libpaxtor/base/canary.hpp"
 #include "libpaxtor/base/text.hpp"
 #include "net/caf/remoting/remote_requests.hpp"
+#include "net/caf/runtime/instance_traffic.hpp"
 #include "net/telemetry/log.hpp"
 
 namespace paxtor::actors {
@@ -106,6 +108,13 @@ caf::error flush_handles(node& leaver, std::chrono::steady_clock::time_point end
   };
   for (const auto& proxy : leaver.names().proxies())
     if (auto problem = wait_while([&] { return holds_messages(*proxy); }))
+      return problem;
+  std::vector<std::function<bool()>> marks;
+  for (const auto& proxy : leaver.names().proxies())
+    if (const auto instance = proxy->local_receiver())
+      marks.push_back(net::mark_mailbox(instance));
+  for (const auto& has_passed : marks)
+    if (auto problem = wait_while(std::not_fn(std::cref(has_passed))))
       return problem;
   // The process may end right after the drain, and with it what CAF has not written yet.
   const auto links = leaver.names().links();

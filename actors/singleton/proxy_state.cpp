@@ -38,10 +38,12 @@ bool answer_with(const caf::error& why, caf::mailbox_element& what, net::executo
   return true;
 }
 
-/// Orders to end, and news of ends: no reason to start a singleton.
+/// Orders to end, news of ends, and CAF's error for a reply that nobody has handled: no reason
+/// to start a singleton.
 bool starts_nothing(const caf::mailbox_element& what) {
   const auto& content = what.content();
-  return content.match_elements<caf::exit_msg>() || content.match_elements<caf::down_msg>();
+  return content.match_elements<caf::exit_msg>() || content.match_elements<caf::down_msg>()
+         || (content.match_elements<caf::error>() && !what.mid.is_request());
 }
 
 } // namespace
@@ -289,7 +291,7 @@ bool proxy_state::use_up_first() {
   }
   if (used.front().element->mid.is_request())
     bounce_all(std::move(used),
-               make_error(errc::not_delivered,
+               make_error(errc::start_failed,
                           name_.text() + " has run, and finished without taking a message"));
   else
     discard(std::move(used));
@@ -297,11 +299,13 @@ bool proxy_state::use_up_first() {
 }
 
 bool proxy_state::has_plain_messages() const {
-  if (!took_plain_)
-    return false;
   std::lock_guard guard{mutex_};
-  return waiting_.any_of([](const auto& message) { return !message.element->mid.is_request(); })
-         || (target_.load() != nullptr && !by_ && !net::waits_for_message(held_));
+  return waiting_.any_of([](const auto& message) { return !message.element->mid.is_request(); });
+}
+
+caf::strong_actor_ptr proxy_state::local_receiver() const {
+  std::lock_guard guard{mutex_};
+  return took_plain_ && !by_ ? held_ : nullptr;
 }
 
 void proxy_state::target_ended(caf::actor_control_block* which) {

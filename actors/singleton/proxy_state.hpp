@@ -101,9 +101,10 @@ public:
   void drop_first_exits() override;
   bool use_up_first() override;
 
-  /// Whether leaving now could lose a message that is no request: one waits here, or the handle has
-  /// taken one and its singleton is busy on this node.
+  /// Whether a message waits here that is no request.
   [[nodiscard]] bool has_plain_messages() const;
+  /// The instance, if it runs on this node and this handle has ever taken such a message.
+  [[nodiscard]] caf::strong_actor_ptr local_receiver() const;
 
   /// Answers the waiting requests of these actors with `why`. Other messages wait on.
   void refuse_requests_of(const net::actor_set& callers, const caf::error& why);

@@ -301,6 +301,17 @@ const idiom idioms[] = {
      return sender == s.handle;
    },
    local_sender, !is_caf0, false},
+  {"the sender of a delegate's response",
+   [](scene& s) {
+     return s.in_actor([&](actor_self self, const auto& done) {
+       const auto delegate = s.helper();
+       self->request(s.handle, patience, caf::forward_atom_v, delegate).then([=](int) {
+         done(self->current_sender() == delegate);
+       });
+       return doubler();
+     });
+   },
+   "With CAF 0.17, a delegate's reply can come from the handle.", is_caf0, is_caf0},
   {"monitor the handle",
    [](scene& s) {
      s.self->monitor(s.handle);
@@ -383,6 +394,13 @@ TEST_CASE("idioms: a reply comes from the handle that was asked, also if nobody 
                [](const caf::error&) {});
     CHECK(is_from_handle);
   }
+}
+
+TEST_CASE("idioms: the error for a reply that nobody has handled starts no instance") {
+  nodes cluster{1};
+  scene at{cluster[0], place::local, "it"};
+  at.self->send(at.handle, caf::make_error(caf::sec::unexpected_message));
+  CHECK(at.ask(1).value == 2);
 }
 
 } // namespace idioms_test

@@ -22,7 +22,6 @@
 #ifdef PAXTOR_HAS_CAF_NET
 #include <caf/net/http/with.hpp>
 #include <caf/net/middleman.hpp>
-#include <caf/net/tcp_accept_socket.hpp>
 #include <caf/net/tcp_stream_socket.hpp>
 #endif
 
@@ -286,6 +285,26 @@ TEST_CASE_FIXTURE(two_programs, "own network: a client uses a published named ha
   }
 }
 
+TEST_CASE_FIXTURE(two_programs, "own network: a handle crosses between the brokers and back") {
+  program front_end;
+  program client;
+  // Neither of the caller's brokers has a connection to the client.
+  const auto way = front_end.connect_to(caller.singleton());
+  const auto far = front_end.connect_to(client.spawn());
+  CHECK(front_end.ask<caf::actor>(way, far) == far);
+  CHECK(front_end.ask(way, caf::forward_atom_v, handles{far}) == 2);
+}
+
+TEST_CASE_FIXTURE(two_programs, "own network: a gateway keeps no handle that it has not sent") {
+  program client;
+  for (auto* gateway : {&host, &caller}) {
+    gateway->sys.registry().put(known_name, gateway->singleton());
+    CHECK(client.ask(client.connect_to(gateway->spawn()), caf::forward_atom_v) == 2);
+    CHECK_FALSE(gateway->sys.registry().get(gateway->singleton().id()));
+    gateway->sys.registry().erase(known_name);
+  }
+}
+
 TEST_CASE_FIXTURE(two_programs, "own network: a singleton delegates to a server of the program") {
   program server;
   host.sys.registry().put(known_name, host.connect_to(server.spawn()));
@@ -326,12 +345,11 @@ TEST_CASE("own network: an earlier release sees another node id on a wire") {
   paxtor::net::node_alias wire;
   const auto alias = sent(wire, real);
   CHECK(alias != real);
-  CHECK(sent(wire, alias) == alias);
   received(wire, "header");
   SUBCASE("an earlier release") {
     received(wire, "its node id");
-    CHECK(received(wire, alias + real + alias) == real + real + real);
-    CHECK(sent(wire, real + real) == alias + alias);
+    CHECK(received(wire, alias + real + alias) == real + alias + real);
+    CHECK(sent(wire, real + alias) == alias + real);
   }
   SUBCASE("this release") {
     CHECK(received(wire, alias) == real);
@@ -388,9 +406,7 @@ TEST_CASE("own modules: a program keeps its multiplexer") {
 /// Serves one HTTP request, whose handler calls the singleton under a lock. Returns the response.
 std::string serve_http(program& server) {
   namespace http = caf::net::http;
-  const auto door = caf::net::make_tcp_accept_socket(0, "127.0.0.1");
-  REQUIRE(door);
-  const auto port = *caf::net::local_port(*door);
+  const auto port = free_ports(1).front();
   const auto handler = [&server](http::responder& responder) {
     server.sys.spawn([&server,
                       request = std::move(responder).to_request()](caf::event_based_actor* self) {
@@ -401,7 +417,7 @@ std::string serve_http(program& server) {
       });
     });
   };
-  auto running = http::with(server.sys).accept(*door).route("/", handler).start();
+  auto running = http::with(server.sys).accept(port, "127.0.0.1").route("/", handler).start();
   REQUIRE(running);
   const auto client = caf::net::make_connected_tcp_stream_socket("127.0.0.1", port);
   REQUIRE(client);

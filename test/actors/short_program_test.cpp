@@ -25,6 +25,13 @@ caf::behavior slow_notebook() {
   }};
 }
 
+caf::behavior awaiting_notebook(caf::event_based_actor* self) {
+  return {[self](inc_atom) {
+    self->request(self->spawn<caf::hidden>(counter), caf::infinite, hang_atom::value, 5)
+      .await([](int) { ++notes; });
+  }};
+}
+
 void chore(caf::event_based_actor* /*self*/) {
   ++runs;
 }
@@ -32,6 +39,7 @@ void chore(caf::event_based_actor* /*self*/) {
 const auto added = [] {
   more_types().push_back([](caf::actor_system_config& cfg) {
     paxtor::add_actor_type(cfg, "slow-notebook", slow_notebook);
+    paxtor::add_actor_type(cfg, "awaiting-notebook", awaiting_notebook);
     paxtor::add_actor_type(cfg, "chore", chore);
   });
   return true;
@@ -39,9 +47,9 @@ const auto added = [] {
 
 constexpr int notes_per_sender = 10;
 
-void send_and_end(node& sender) {
+void send_and_end(node& sender, const char* type = "slow-notebook") {
   for (int i = 0; i < notes_per_sender; ++i)
-    caf::anon_send(sender.api.name("notes", "slow-notebook"), inc_atom::value);
+    caf::anon_send(sender.api.name("notes", type), inc_atom::value);
   sender.stop();
 }
 
@@ -74,6 +82,12 @@ TEST_CASE("a program that sends and ends loses no message") {
     send_and_end(cluster.add("finds-it-running", false, false));
     CHECK(eventually([] { return notes == 2 * notes_per_sender; }));
   }
+  SUBCASE("to a singleton of its own node that awaits answers") {
+    node single;
+    join_alone(single);
+    send_and_end(single, "awaiting-notebook");
+    CHECK(notes == notes_per_sender);
+  }
   SUBCASE("to its own node") {
     node single;
     join_alone(single);
@@ -91,7 +105,8 @@ TEST_CASE("a singleton that only does its work runs once for each message") {
       runs = 0;
       for (int i = 0; i < plain_messages; ++i)
         caf::anon_send(task, inc_atom::value);
-      CHECK(wait<int>(self->request(task, patience, inc_atom::value)).code == errc::not_delivered);
+      CHECK(wait<int>(caller->api.request_retrying(self, task, patience, inc_atom::value)).code
+            == errc::start_failed);
       CHECK(runs == plain_messages + 1);
     }
     CHECK(caller->api.status().dropped_messages == 0);

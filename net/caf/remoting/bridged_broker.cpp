@@ -23,13 +23,28 @@ bridged_broker& as_bridged(const caf::actor& broker) {
 void bridged_broker::connect(const caf::actor& first, const caf::actor& second) {
   as_bridged(first).other_ = second;
   as_bridged(second).other_ = first;
+  as_bridged(first).bridge_ = as_bridged(second).bridge_ = std::make_shared<bridge>();
 }
 
-bridged_broker& bridged_broker::other() const {
-  return as_bridged(other_);
+void bridged_broker::leave_to_other() {
+  auto& element = *current_mailbox_element();
+  other_->enqueue(make_element(element.sender, element.mid, take_content(element)), context());
+}
+
+auto bridged_broker::proxy_of_other(const caf::node_id& node, caf::actor_id id) const -> handle {
+  const std::lock_guard guard{bridge_->mutex};
+  return bridge_->is_closed ? nullptr : as_bridged(other_).proxies().get(node, id);
+}
+
+bool bridged_broker::other_knows(const caf::node_id& node) const {
+  const std::lock_guard guard{bridge_->mutex};
+  return !bridge_->is_closed && as_bridged(other_).proxies().count_proxies(node) > 0;
 }
 
 void bridged_broker::on_exit() {
+  std::unique_lock guard{bridge_->mutex};
+  bridge_->is_closed = true;
+  guard.unlock();
   loans_.clear();
   other_ = nullptr;
   basp_broker::on_exit();
@@ -52,13 +67,12 @@ void bridged_broker::leave_to_caf() {
 }
 
 void bridged_broker::borrow(const handle& actor) {
-  // CAF's tables of proxies have a mutex.
-  if (!actor || actor->node() == this_node()
-      || other().proxies().get(actor->node(), actor->id()) != actor)
+  if (!actor || actor->node() == this_node() || proxy_of_other(actor->node(), actor->id()) != actor)
     return;
   const remote_actor key{actor->node(), actor->id()};
-  if (!loans_.try_emplace(key, loan{actor}).second)
+  if (const std::lock_guard guard{bridge_->mutex}; !bridge_->on_loan.insert(key).second)
     return;
+  loans_.emplace(key, loan{actor});
   actor->get()->attach_functor([borrower = address(), key](const caf::error& reason) {
     if (const auto running = caf::actor_cast<caf::actor>(borrower))
       caf::anon_send(running, loan_ended_atom::value, key.first, key.second, reason);
@@ -82,6 +96,8 @@ void bridged_broker::on_loan_ended(const remote_actor& actor, const caf::error& 
   if (const auto ended = loans_.extract(actor))
     for (const auto& observer : ended.mapped().observers)
       report_down(observer, actor, reason);
+  const std::lock_guard guard{bridge_->mutex};
+  bridge_->on_loan.erase(actor);
 }
 
 void bridged_broker::report_down(const caf::node_id& observer, const remote_actor& actor,
@@ -117,7 +133,7 @@ bool bridged_broker::take_transit(const caf::io::new_data_msg& data) {
     loans_.at({goal, id}).observers.insert(origin);
   } else if (receiver) {
     deliver_transit({header, instance.tbl().lookup_direct(data.handle), origin, receiver}, source);
-  } else if (is_monitor && other().proxies().get(goal, id)) {
+  } else if (is_monitor && proxy_of_other(goal, id)) {
     dead_ends_.log(level::warn, "a peer cannot reach an actor of a third node through this node: "
                                 "send the handle as a caf::actor, and not inside another value");
     report_down(origin, {goal, id}, caf::exit_reason::remote_link_unreachable);

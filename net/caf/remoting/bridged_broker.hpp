@@ -9,6 +9,8 @@
 /// message crosses from one broker to the other.
 
 #include <map>
+#include <memory>
+#include <mutex>
 #include <set>
 #include <utility>
 
@@ -66,7 +68,10 @@ protected:
   /// Lets CAF's own handler take the current message. Nothing is copied.
   void leave_to_caf();
 
-  [[nodiscard]] bridged_broker& other() const;
+  /// Passes the current message on to the other broker.
+  void leave_to_other();
+  [[nodiscard]] handle proxy_of_other(const caf::node_id& node, caf::actor_id id) const;
+  [[nodiscard]] bool other_knows(const caf::node_id& node) const;
 
   /// Does nothing unless `actor` is a proxy of the other broker.
   void borrow(const handle& actor);
@@ -98,12 +103,22 @@ private:
     std::set<caf::node_id> observers{};
   };
 
+  /// Both brokers use it, each on its own thread.
+  struct bridge {
+    std::mutex mutex;
+    /// Only one broker may borrow an actor, or they would pass its messages back and forth.
+    std::set<remote_actor> on_loan;
+    /// A broker that ends clears its proxies without CAF's mutex.
+    bool is_closed = false;
+  };
+
   void on_loan_ended(const remote_actor& actor, const caf::error& reason);
   void report_down(const caf::node_id& observer, const remote_actor& actor,
                    const caf::error& reason);
 
   caf::behavior caf_behavior_;
   caf::actor other_;
+  std::shared_ptr<bridge> bridge_;
   std::map<remote_actor, loan> loans_;
   log_limiter dead_ends_;
 };

@@ -27,6 +27,7 @@
 #if CAF_VERSION_MAJOR >= 1
 #include <caf/detail/actor_system_access.hpp>
 #include <caf/init_global_meta_objects.hpp>
+#include <caf/thread_owner.hpp>
 #endif
 
 namespace paxtor::net {

@@ -18,31 +18,38 @@ inline constexpr std::string_view node_id_mark = "\xb7\x1d\xe4\x92\x6c\xf3\x58\x
 /// yet. Between two nodes that both have an alias, nothing else is translated.
 class node_alias {
 public:
-  /// It may get the same bytes again.
+  /// Call it once for each byte, with whole messages.
   void on_sending(std::span<char> bytes) const {
     if (!peer_has_alias_)
-      replace(bytes, node_id_mark, alias_mark);
+      swap_ids(bytes);
   }
 
   /// Call it for each header and each payload of CAF's protocol.
   void on_received(std::span<char> bytes) {
     if (peer_has_alias_)
       return;
-    const bool has_alias = replace(bytes, alias_mark, node_id_mark);
+    const bool has_alias = swap_ids(bytes);
     if (handshake_parts_ > 0 && --handshake_parts_ == 0)
       peer_has_alias_ = has_alias;
   }
 
 private:
-  /// It differs from `node_id_mark` in its first byte.
-  static constexpr std::string_view alias_mark = "\xb6\x1d\xe4\x92\x6c\xf3\x58\xa1";
+  /// An alias has this in place of the mark's first byte.
+  static constexpr char alias_byte = '\xb6';
 
-  static bool replace(std::span<char> bytes, std::string_view before, std::string_view after) {
+  /// The peer may know a node by both ids, and must get back the one that it has sent. So each
+  /// becomes the other. True: there was one.
+  static bool swap_ids(std::span<char> bytes) {
     const std::string_view text{bytes.data(), bytes.size()};
-    const auto first = text.find(before);
-    for (auto at = first; at != std::string_view::npos; at = text.find(before, at + 1))
-      bytes[at] = after.front();
-    return first != std::string_view::npos;
+    const auto rest = node_id_mark.substr(1);
+    bool found = false;
+    for (auto at = text.find(rest, 1); at != std::string_view::npos; at = text.find(rest, at + 1)) {
+      if (auto& first = bytes[at - 1]; first == alias_byte || first == node_id_mark.front()) {
+        first = first == alias_byte ? node_id_mark.front() : alias_byte;
+        found = true;
+      }
+    }
+    return found;
   }
 
   /// A peer begins with the header and the payload of its handshake.

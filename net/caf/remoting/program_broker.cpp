@@ -40,27 +40,23 @@ public:
       }};
 #if CAF_VERSION_MAJOR < 1
     return behavior_with(
-      common.or_else([this](caf::forward_atom, const handle& from, const stages& behind,
-                            const handle& to, caf::message_id id, const caf::message& content) {
+      common.or_else([this](caf::forward_atom, handle& from, const stages& behind, const handle& to,
+                            caf::message_id id, const caf::message& content) {
         for (const auto& stage : behind)
           borrow(stage);
         on_forward(from, behind, to, id, content);
       }));
 #else
-    return behavior_with(common.or_else(
-      [this](caf::forward_atom, handle& from, const handle& to, caf::message_id id,
-             const caf::message& content) {
-        if (from && to && is_instance(*from))
-          show_handle_as_sender(from, *to, id);
-        on_forward(from, {}, to, id, content);
-      },
-      [this](caf::monitor_atom, const caf::node_id& node, const caf::actor_addr&) {
-        leave_to_broker_of(node);
-      },
-      [this](caf::demonitor_atom, const caf::node_id&, const caf::actor_addr&) {
-        leave_to_caf();
-        leave_to_other();
-      }));
+    return behavior_with(
+      common.or_else([this](caf::forward_atom, handle& from, const handle& to, caf::message_id id,
+                            const caf::message& content) { on_forward(from, {}, to, id, content); },
+                     [this](caf::monitor_atom, const caf::node_id& node, const caf::actor_addr&) {
+                       leave_to_broker_of(node);
+                     },
+                     [this](caf::demonitor_atom, const caf::node_id&, const caf::actor_addr&) {
+                       leave_to_caf();
+                       leave_to_other();
+                     }));
 #endif
   }
 
@@ -71,25 +67,21 @@ private:
   using server_name = std::uint64_t;
 #endif
 
-  void leave_to_other() {
-    auto& element = *current_mailbox_element();
-    other().ctrl()->enqueue(make_element(element.sender, element.mid, take_content(element)),
-                            context());
-  }
-
   void leave_to_broker_of(const caf::node_id& node) {
-    if (instance.tbl().lookup_direct(node) || other().proxies().count_proxies(node) == 0)
+    if (instance.tbl().lookup_direct(node) || !other_knows(node))
       leave_to_caf();
     else
       leave_to_other();
   }
 
-  void on_forward(const handle& from, const stages& behind, const handle& to, caf::message_id id,
+  void on_forward(handle& from, const stages& behind, const handle& to, caf::message_id id,
                   const caf::message& content) {
     if (const auto proxy = to ? detour(to->node(), to->id()) : nullptr) {
       proxy->enqueue(make_element(from, id, content, behind), context());
       return;
     }
+    if (from && to && is_instance(*from))
+      show_handle_as_sender(from, *to, id);
     borrow(from);
     // Not by the message's bytes: a peer could have them echoed, and so name any actor.
     for (std::size_t i = 0; i < content.size(); ++i) {

@@ -148,7 +148,7 @@ caf::node_id wire_broker::next_hop(const handle& proxy) {
 void wire_broker::borrow_handles_in(std::string_view bytes) {
   for (const auto& [offset, node, id] : handles_in(bytes))
     if (!instance.tbl().lookup_direct(node) && !proxies().get(node, id))
-      borrow(other().proxies().get(node, id));
+      borrow(proxy_of_other(node, id));
 }
 
 auto wire_broker::transit_receiver(const caf::node_id& node, caf::actor_id id) -> handle {

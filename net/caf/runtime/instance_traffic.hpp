@@ -5,6 +5,7 @@
 
 #include <atomic>
 #include <cstdint>
+#include <functional>
 #include <memory>
 
 #include <caf/actor_control_block.hpp>
@@ -16,8 +17,9 @@ namespace paxtor::net {
 /// Whether `self` has sent a request that is not answered yet. Only `self` may call it.
 [[nodiscard]] bool awaits_replies(const caf::scheduled_actor& self);
 
-/// Whether this local actor is idle, with no message that it can handle. Any thread may ask.
-[[nodiscard]] bool waits_for_message(const caf::strong_actor_ptr& instance);
+/// Puts a mark into the mailbox of a local actor. The result tells whether the actor has handled
+/// all messages before it, also those that an `.await` has put aside. Call it until it is true.
+[[nodiscard]] std::function<bool()> mark_mailbox(const caf::strong_actor_ptr& instance);
 
 /// Senders' threads write it, and the host reads it from time to time. A message costs one relaxed
 /// load. A request also costs an addition, or two with CAF 0.17.

@@ -1,10 +1,12 @@
 #include "net/caf/runtime/reply_sender.hpp"
 
 #include <array>
+#include <atomic>
 #include <cstddef>
 #include <unordered_map>
 #include <utility>
 
+#include <caf/actor_registry.hpp>
 #include <caf/actor_system.hpp>
 #include <caf/exit_reason.hpp>
 #include <caf/make_actor.hpp>
@@ -85,17 +87,34 @@ public:
   reply_stage(caf::actor_config& cfg, std::weak_ptr<reply_source> source)
       : passive_actor(cfg), source_(std::move(source)) {}
 
+  void on_message_to(caf::actor_control_block& target) {
+    if (instance_id_ == target.id())
+      return;
+    const std::lock_guard guard{mutex_};
+    instance_.reset(&target);
+    instance_id_ = target.id();
+  }
+
   /// A stage gets the reply with the caller as its sender.
   void take(caf::mailbox_element_ptr reply, executor* context) override {
     const auto source = source_.lock();
-    if (auto caller = std::exchange(reply->sender, source ? source->current_handle() : nullptr))
+    if (auto caller = std::exchange(reply->sender, source ? source->current_handle() : instance()))
       caller->enqueue(std::move(reply), context);
   }
 
   [[nodiscard]] const char* name() const override { return "paxtor.reply"; }
 
 private:
+  /// The sender of a late reply, when this node has forgotten the name.
+  caf::strong_actor_ptr instance() {
+    const std::lock_guard guard{mutex_};
+    return instance_.lock();
+  }
+
   std::weak_ptr<reply_source> source_;
+  std::mutex mutex_;
+  caf::weak_actor_ptr instance_;
+  std::atomic<caf::actor_id> instance_id_ = 0;
 };
 #endif
 
@@ -110,11 +129,11 @@ reply_source::~reply_source() { // NOLINT(modernize-use-equals-default): not wit
 }
 
 void reply_source::expect_reply(std::weak_ptr<reply_source> self, caf::mailbox_element& message,
-                                const caf::actor_control_block& target) {
+                                caf::actor_control_block& target) {
   if (!message.sender || message.sender.get() == &target || message.mid.is_response())
     return;
 #if CAF_VERSION_MAJOR < 1
-  if (message.mid.is_async() && is_instance(target)) {
+  if (message.mid.is_async() && is_instance(target) && message.sender->node() == target.node()) {
     // The stages of a stream's handshake are its pipeline.
     if (!message.stages.empty() || message.content().match_elements<caf::open_stream_msg>())
       return;
@@ -123,6 +142,7 @@ void reply_source::expect_reply(std::weak_ptr<reply_source> self, caf::mailbox_e
       stage_ = caf::make_actor<reply_stage, caf::strong_actor_ptr>(secret_actor_id(), target.node(),
                                                                    target.home_system, cfg, self);
     });
+    static_cast<reply_stage*>(stage_->get())->on_message_to(target);
     return message.stages.push_back(stage_);
   }
 #endif
@@ -135,8 +155,13 @@ void show_handle_as_sender(caf::strong_actor_ptr& sender, const caf::actor_contr
   if (!sender || id.is_request())
     return;
   const caller_and_instance pair{receiver, *sender};
-  if (const auto source = used_handles::of(pair).find(pair))
-    sender = source->current_handle();
+  const auto source = used_handles::of(pair).find(pair);
+  auto handle = source ? source->current_handle() : nullptr;
+  // CAF keeps each sender that another node has seen. A client that was never given the handle
+  // cannot compare it, and a gateway would keep one for each key.
+  if (handle
+      && (receiver.node() == handle->node() || handle->home_system->registry().get(handle->id())))
+    sender = std::move(handle);
 }
 
 } // namespace paxtor::net

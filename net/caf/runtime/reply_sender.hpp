@@ -32,7 +32,7 @@ protected:
   /// Call it before `message` goes to `target`, a local instance or a remote front. `self` is this
   /// object. The process remembers about the latest 65,000 pairs of a sender and an instance.
   void expect_reply(std::weak_ptr<reply_source> self, caf::mailbox_element& message,
-                    const caf::actor_control_block& target);
+                    caf::actor_control_block& target);
 
 private:
 #if CAF_VERSION_MAJOR < 1
