@@ -238,12 +238,16 @@ std::optional<net::outgoing_call> proxy_state::lend_first_call() {
 void proxy_state::settle_loan(bool is_returned) {
   std::optional<waiting_message> gone; // Destroyed when the mutex is free.
   std::unique_lock guard{mutex_};
+  const bool is_used_up = std::exchange(is_loan_used_up_, false);
   if (is_returned) {
     waiting_.on_returned();
+    if (is_used_up)
+      use_up_first();
   } else {
     gone = waiting_.on_taken();
     waiting_bytes_ -= gone->bytes;
   }
+  asked_ = asked_ && !is_used_up;
   if (const auto why = closed_) {
     guard.unlock();
     refuse(why);
@@ -284,8 +288,10 @@ bool proxy_state::use_up_first() {
   messages used;
   {
     std::lock_guard guard{mutex_};
-    if (waiting_.first() == nullptr)
+    if (waiting_.empty() || is_loan_used_up_)
       return false;
+    if (waiting_.first() == nullptr)
+      return is_loan_used_up_ = true;
     used.push_back(take_first());
     asked_ = !waiting_.empty();
   }
@@ -399,7 +405,7 @@ void proxy_state::released() {
 
 std::size_t proxy_state::waiting() const {
   std::lock_guard guard{mutex_};
-  return waiting_.size();
+  return waiting_.size() - (is_loan_used_up_ ? 1 : 0);
 }
 
 } // namespace paxtor::actors

@@ -215,6 +215,8 @@ private:
   /// While `connect` passes on what has waited: how many were left after the last part.
   std::optional<std::size_t> backlog_;
   bool asked_ = false;
+  /// The lent call has started a task that has ended. It does not wait any more.
+  bool is_loan_used_up_ = false;
   caf::error closed_;
 };
 

@@ -91,6 +91,12 @@ struct program {
     return proxy ? *proxy : caf::actor{};
   }
 
+  /// A node that has left keeps its wires until the next join.
+  void cut_wires(const nodes& cluster) {
+    api.leave();
+    REQUIRE(paxtor::join(sys, cluster.client_options("again")));
+  }
+
   caf::actor spawn() { return sys.spawn(clerk); }
   [[nodiscard]] caf::actor singleton() const { return api.name("it", "clerk"); }
 
@@ -163,8 +169,8 @@ std::map<std::string, std::string> use_own_network(nodes* cluster) {
   client.sys.registry().put(known_name, remote);
   note("routed", third.ask(by_client, caf::forward_atom_v));
   client.sys.registry().erase(known_name);
-  client.api.leave();
-  server.api.leave();
+  if (cluster != nullptr)
+    server.cut_wires(*cluster);
   note("after leave", client.ask(remote, 2));
   caf::anon_send_exit(published, caf::exit_reason::user_shutdown);
   note("monitor", client.hears_end_of(remote));
@@ -242,7 +248,7 @@ TEST_CASE_FIXTURE(two_programs, "own network: remote_lookup and node monitors wo
   CHECK(caller.ask(caf::actor_cast<caf::actor>(found), 1) == 2);
 #if CAF_VERSION_MAJOR >= 1
   CHECK(self->mailbox().empty());
-  host.api.leave();
+  host.cut_wires(cluster);
   self->receive([&](const caf::node_down_msg& down) { CHECK(down.node == node); },
                 caf::after(patience) >> [] { FAIL("no node_down_msg"); });
 #endif
@@ -441,6 +447,8 @@ TEST_CASE("own modules: caf::net and caf::openssl run beside Paxtor, in either o
 #endif
 #ifdef PAXTOR_HAS_CAF_OPENSSL
     cfg.load<caf::openssl::manager>();
+    // CAF 1.x needs this for TLS without certificates.
+    caf::put(cfg.content, "caf.openssl.cipher-list", "AECDH-AES256-SHA@SECLEVEL=0");
 #endif
   };
   nodes cluster{1};
@@ -457,6 +465,7 @@ TEST_CASE("own modules: caf::net and caf::openssl run beside Paxtor, in either o
   const auto port = caf::openssl::publish(host.spawn(), 0, "127.0.0.1");
   REQUIRE(port);
   const auto remote = caf::openssl::remote_actor(caller.sys, "127.0.0.1", *port);
+  INFO((remote ? std::string{} : to_string(remote.error())));
   REQUIRE(remote);
   CHECK(caller.ask(*remote, 1) == 2);
 #endif

@@ -107,7 +107,7 @@ TEST_CASE("a singleton that only does its work runs once for each message") {
         caf::anon_send(task, inc_atom::value);
       CHECK(wait<int>(caller->api.request_retrying(self, task, patience, inc_atom::value)).code
             == errc::start_failed);
-      CHECK(runs == plain_messages + 1);
+      CHECK(runs.load() == plain_messages + 1);
     }
     CHECK(caller->api.status().dropped_messages == 0);
   }

@@ -56,7 +56,7 @@ public:
   /// Drops the exit messages that wait before all others: there is nothing to end.
   virtual void drop_first_exits() {}
   /// The oldest message that waits has started a task, and must not start another. Drops it, or
-  /// answers it with start_failed. False: none waits, or it is lent.
+  /// answers it with start_failed. False: none waits.
   virtual bool use_up_first() { return false; }
   /// Forgets the proxy. False if it has a handle (again): then nothing has happened.
   [[nodiscard]] virtual bool retire() = 0;

@@ -22,6 +22,7 @@
 #include "net/caf/remoting/broker.hpp"
 #include "net/caf/remoting/node_alias.hpp"
 #include "net/caf/remoting/program_broker.hpp"
+#include "net/caf/runtime/options.hpp"
 #include "net/transport/descriptors.hpp"
 
 #if CAF_VERSION_MAJOR >= 1
@@ -186,6 +187,9 @@ void load_middleman(caf::actor_system_config& cfg) {
 #if CAF_VERSION_MAJOR >= 1
   caf::core::init_global_meta_objects();
   caf::io::middleman::init_global_meta_objects();
+  // A second load would reset the options that the program has set.
+  if (has_option(cfg, "caf.middleman", "workers"))
+    return;
 #endif
   cfg.load<caf::io::middleman>();
 #if CAF_VERSION_MAJOR < 1

@@ -102,7 +102,7 @@ void set_scheduler(caf::actor_system_config& cfg, const std::string& policy);
 /// How many threads the scheduler has.
 void set_workers(caf::actor_system_config& cfg, std::size_t count);
 
-/// Loads CAF's middleman. With CAF 0.17, one that the program loads itself takes its place.
+/// Loads CAF's middleman, unless the program does so itself.
 void load_middleman(caf::actor_system_config& cfg);
 
 } // namespace paxtor::net
