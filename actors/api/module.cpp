@@ -18,6 +18,11 @@ module::module(caf::actor_system& sys, std::unique_ptr<net::system_module> wrapp
 }
 
 void module::stop() {
+  stop_node();
+  net::links_module::stop();
+}
+
+void module::stop_node() {
   is_stopping_ = true;
   std::shared_ptr<node> last;
   std::unique_ptr<http::door> door;
@@ -30,9 +35,6 @@ void module::stop() {
   // Requests that wait for an answer get one when the node stops.
   if (last)
     last->stop();
-  door.reset();
-  last.reset();
-  net::links_module::stop();
 }
 
 module* module::of(caf::actor_system& sys) {

@@ -27,6 +27,8 @@ public:
   module(caf::actor_system& sys, std::unique_ptr<net::system_module> wrapped);
 
   void stop() override;
+  /// Leaves the cluster for good, as `stop` does first. The actor system runs on.
+  void stop_node();
   [[nodiscard]] caf::strong_actor_ptr named(std::string_view definition) override;
 
   /// Null if paxtor::load was not called for this system's config.

@@ -203,13 +203,15 @@ registry::certify_end simulated_node::end(ending how) {
     throw failure{"node " + name() + " could not close its links in " + duration_text(timeout)};
   for (const auto& actor : std::exchange(last.adopted, {}))
     net::kill(actor);
+  // A crash delivers no last messages.
+  last.joined->leave_now();
   if (!in_time || !last.joined->leave_and_wait(timeout)
       || !poll_until(timeout, [&last] { return last.shared->adopted_alive == 0; }))
     throw failure{"an actor of node " + name() + " has not ended after " + duration_text(timeout)
                   + ": the test kit cannot kill a handler that blocks, or a scoped_actor that "
                     "holds a lock; end it first"};
   // This also closes the HTTP server, and frees the data directory.
-  module::of(*last.system)->stop();
+  module::of(*last.system)->stop_node();
   last.at = run::phase::ended;
   registry::certify_end proof;
   proof.node = last.joined->id();

@@ -88,7 +88,7 @@ caf::behavior deputy(actor_self self, caf::actor boss) {
 
 const auto registered = [] {
   more_types().push_back([](caf::actor_system_config& cfg) {
-    paxtor::add_actor_type(cfg, "subject", subject);
+    paxtor::add_actor_type(cfg, "idiomatic", subject);
     paxtor::add_actor_type(cfg, "deputy", deputy);
 #if CAF_VERSION_MAJOR < 1
     cfg.add_message_type<streamed_digit>("streamed_digit");
@@ -179,7 +179,7 @@ struct scene {
   place where;
   std::string key;
   caf::actor handle =
-    where == place::spawned ? home.sys->spawn(subject) : home.api.name(key, "subject");
+    where == place::spawned ? home.sys->spawn(subject) : home.api.name(key, "idiomatic");
   caf::scoped_actor self{*home.sys};
 };
 
@@ -377,7 +377,7 @@ TEST_CASE("idioms: a reply comes from the handle that was asked, also if nobody 
   for (auto* home : {&cluster[0], &cluster.add("x", false)}) {
     scene at{*home, place::local, "it"};
     for (const auto* note : {"first", "second", "first"}) {
-      const auto name = [=] { return home->api.name("it", "subject", {}, {.note = note}); };
+      const auto name = [=] { return home->api.name("it", "idiomatic", {}, {.note = note}); };
       CHECK(at.in_actor([&](actor_self self, const auto& done) {
         self->request(name(), patience, 1).then([=](int) {
           self->send(name(), 1);

@@ -298,7 +298,9 @@ TEST_CASE_FIXTURE(two_programs, "own network: a handle crosses between the broke
   const auto way = front_end.connect_to(caller.singleton());
   const auto far = front_end.connect_to(client.spawn());
   CHECK(front_end.ask<caf::actor>(way, far) == far);
-  CHECK(front_end.ask(way, caf::forward_atom_v, handles{far}) == 2);
+  const caf::scoped_actor self{front_end.sys};
+  self->send(way, caf::forward_atom_v, handles{far});
+  self->receive([](int sum) { CHECK(sum == 2); }, caf::after(patience) >> [] { FAIL("no reply"); });
 }
 
 TEST_CASE_FIXTURE(two_programs, "own network: a gateway keeps no handle that it has not sent") {
