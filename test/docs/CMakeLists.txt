@@ -11,12 +11,15 @@ set(messages "${CMAKE_CURRENT_SOURCE_DIR}/messages.py" "${PROJECT_SOURCE_DIR}")
 add_test(NAME "docs: the messages on the troubleshooting page are in the source" COMMAND ${messages})
 add_test(NAME "docs: a message that is not in the source is found" COMMAND ${messages} --selftest)
 
-foreach(page IN ITEMS start.md guide/state.md operate/backup.md operate/recovery.md operate/security.md
+foreach(page IN ITEMS start.md operate/backup.md operate/recovery.md operate/security.md
                      operate/state.md guide/workflows.md guide/http.md guide/follow.md)
   add_test(NAME "docs: the commands of ${page} work"
            COMMAND "${CMAKE_CURRENT_SOURCE_DIR}/run_page.py" "${PROJECT_SOURCE_DIR}/docs/${page}"
                    $<TARGET_FILE_DIR:paxtor_program> "${PROJECT_BINARY_DIR}/examples")
 endforeach()
+add_test(NAME "docs: the program of guide/state.md loses no deposit"
+         COMMAND "${CMAKE_CURRENT_SOURCE_DIR}/run_page.py" "${CMAKE_CURRENT_SOURCE_DIR}/deposit.md"
+                 $<TARGET_FILE_DIR:paxtor_program> "${PROJECT_BINARY_DIR}/examples")
 
 # Debian's Python, which has the package python3-yaml.
 add_test(NAME "docs: the voters' manifest does what the manual asks"

@@ -233,7 +233,7 @@ CHECKS: dict[str, Callable[[str, Path, Path], Iterator[str]]] = {
     "docs/reference/errors.md": check_errors,
     "docs/reference/http.md": check_http,
     "docs/reference/limits.md": check_limits,
-    "docs/reference/testing.md": check_testing,
+    "docs/guide/testing.md": check_testing,
 }
 
 # (page, a text on it, the text that replaces it, a part of the complaint)
@@ -256,8 +256,8 @@ PLANTED = [
     ("docs/reference/http.md", "/api/v1/graph", "/api/v1/map", "lacks the path /api/v1/graph"),
     ("docs/reference/http.md", "`waited=1`", "", "other parameters of /api/v1/locks"),
     ("docs/reference/limits.md", "| 4 KiB |", "| 8 KiB |", "max_term_bytes is 8 KiB"),
-    ("docs/reference/testing.md", "`drain()`", "", "lacks the name drain"),
-    ("docs/reference/testing.md", "| `voters` |", "| `timeout`, `voters` |", "cluster_options twice or out of order"),
+    ("docs/guide/testing.md", "`drain()`", "", "lacks the name drain"),
+    ("docs/guide/testing.md", "| `voters` |", "| `timeout`, `voters` |", "cluster_options twice or out of order"),
 ]
 
 
