@@ -11,7 +11,7 @@ namespace paxtor::storage {
 namespace {
 
 /// Beside the cache of the saved state: the other caches, the WALs' indexes, and the largest rows.
-constexpr std::uint64_t sqlite_working_mib = 64;
+constexpr sqlite3_int64 sqlite_working_mib = 64;
 
 /// SQLite has no call for this. But only in that mode does it deny a connection its mutex.
 bool is_in_single_thread_mode() {
@@ -48,7 +48,8 @@ std::string unusable_sqlite_setting(std::optional<std::uint64_t> cache_bytes) {
     return "this program's SQLite lacks the VFS unix-excl or unix-none, which a voter needs: leave "
            "both registered";
   const auto limit = sqlite3_hard_heap_limit64(-1);
-  const auto needed_mib = static_cast<sqlite3_int64>((*cache_bytes >> 20U) + sqlite_working_mib);
+  const auto needed_mib =
+    static_cast<sqlite3_int64>(*cache_bytes / (1U << 20U)) + sqlite_working_mib;
   if (limit > 0 && (limit - sqlite3_memory_used()) / (1 << 20) < needed_mib)
     return "this program's SQLite has a hard heap limit that does not leave a voter "
            + std::to_string(needed_mib) + " MiB: raise it, or use a soft heap limit";
