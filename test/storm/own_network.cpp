@@ -33,7 +33,7 @@ caf::actor broker_of_program(caf::actor_system& sys) {
 void cut_own_connections(caf::actor_system& sys, const std::string& address) {
   sys.middleman().run_later([handle = broker_of_program(sys), address] {
     auto& broker = dynamic_cast<caf::io::broker&>(*caf::actor_cast<caf::abstract_actor*>(handle));
-    for (const auto connection : broker.connections())
+    for (const auto& connection : broker.connections())
       if (address.empty() || broker.remote_addr(connection) == address)
         ::shutdown(static_cast<int>(connection.id()), SHUT_RDWR);
   });
