@@ -66,6 +66,10 @@ struct program_config : caf::actor_system_config {
     add_actor_type("ordinary", clerk);
     if (after)
       after(*this);
+#ifdef __SANITIZE_THREAD__
+    // The sanitizer does not see how libcaf hands a message to a worker, even without Paxtor.
+    set(option_prefix + "middleman.workers", std::size_t{0});
+#endif
   }
 };
 
