@@ -113,29 +113,6 @@ if(PAXTOR_BUILD_TOOLS)
   add_subdirectory(system/browser)
 endif()
 
-# Measurements, one program per file. Not tests: they assert nothing about time. Built when asked for: --target
-# paxtor-benches.
-if(NOT PAXTOR_SANITIZE)
-  find_package(benchmark REQUIRED)
-  add_custom_target(paxtor-benches)
-  file(GLOB benches CONFIGURE_DEPENDS bench/*_bench.cpp)
-  foreach(file IN LISTS benches)
-    cmake_path(GET file STEM name)
-    string(REPLACE "_" "-" name "paxtor-${name}")
-    # What is measured above floor 2 includes CAF.
-    if(name STREQUAL "paxtor-handle-bench")
-      paxtor_program(${name} SOURCES ${file} LINK paxtor_actors benchmark::benchmark)
-    elseif(name STREQUAL "paxtor-clients-bench")
-      paxtor_program(${name} SOURCES ${file} LINK paxtor_tools)
-    else()
-      paxtor_program(${name} PURE SOURCES ${file} LINK paxtor_storage benchmark::benchmark)
-    endif()
-    target_compile_options(${name} PRIVATE $<$<CONFIG:Release>:-O2>) # They measure inline code of the product.
-    set_target_properties(${name} PROPERTIES EXCLUDE_FROM_ALL ON)
-    add_dependencies(paxtor-benches ${name})
-  endforeach()
-endif()
-
 if(NOT PAXTOR_SANITIZE)
   add_subdirectory(compat)
 endif()
