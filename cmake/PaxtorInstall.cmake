@@ -11,8 +11,7 @@ install(EXPORT paxtor-targets NAMESPACE paxtor:: DESTINATION "${paxtor_package_d
 install(DIRECTORY libpaxtor/include/paxtor DESTINATION "${CMAKE_INSTALL_INCLUDEDIR}" COMPONENT library
         FILES_MATCHING PATTERN "*.hpp")
 install(DIRECTORY docs DESTINATION "${CMAKE_INSTALL_DATADIR}/doc/paxtor" COMPONENT program)
-install(DIRECTORY examples DESTINATION "${CMAKE_INSTALL_DATADIR}/doc/paxtor" COMPONENT library
-        PATTERN "http_counter_test.cpp" EXCLUDE)
+install(DIRECTORY examples DESTINATION "${CMAKE_INSTALL_DATADIR}/doc/paxtor" COMPONENT library)
 # Whatever the prefix is when it is installed, or where that is moved to.
 cmake_path(APPEND paxtor_programs "$<INSTALL_PREFIX>" "${CMAKE_INSTALL_BINDIR}")
 target_compile_definitions(paxtor_api INTERFACE

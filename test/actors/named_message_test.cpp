@@ -1,4 +1,4 @@
-// PAXTOR_MESSAGE between two releases. examples/deploy_test.cpp has the tests of the guide.
+// PAXTOR_MESSAGE between two releases. test/docs/programs/deploy_test.cpp has the guide's tests.
 
 #include <chrono>
 #include <cstdint>

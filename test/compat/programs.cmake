@@ -45,7 +45,8 @@ endif()
 
 # Each text is compiled once. The variable command_HASH says how to run it. Today's examples have tests of their own.
 if(PAXTOR_BUILD_EXAMPLES)
-  file(GLOB current CONFIGURE_DEPENDS "${PROJECT_SOURCE_DIR}/examples/*.cpp")
+  file(GLOB current CONFIGURE_DEPENDS "${PROJECT_SOURCE_DIR}/examples/*.cpp"
+       "${PROJECT_SOURCE_DIR}/test/docs/programs/*.cpp")
   foreach(file IN LISTS current)
     paxtor_example_hash(hash "${file}" "")
     cmake_path(GET file STEM name)

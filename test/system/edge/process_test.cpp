@@ -77,7 +77,7 @@ TEST_CASE("edge: a voter with a directory serves, and keeps what it said, or say
 
 #ifdef PAXTOR_EXAMPLES
 TEST_CASE("edge: programs of users join, lock and host, or say why not") {
-  for (const std::string program : {"lock_in_behavior", "named_counter"}) {
+  for (const std::string program : {"pool", "carts"}) {
     for (const auto& where : environments) {
       const std::string name = program + ": " + where.name;
       CAPTURE(name);
