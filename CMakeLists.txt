@@ -1,6 +1,9 @@
 cmake_minimum_required(VERSION 3.25)
 project(paxtor VERSION 0.5.0 LANGUAGES CXX
         DESCRIPTION "Cluster-wide locks and singleton actors for CAF")
+if(NOT CMAKE_SYSTEM_NAME STREQUAL "Linux")
+  message(FATAL_ERROR "Paxtor runs on Linux only, not on ${CMAKE_SYSTEM_NAME}: use a virtual machine or a container")
+endif()
 
 option(PAXTOR_BUILD_TESTS "Build the tests, the simulator and the benchmarks" OFF)
 option(PAXTOR_BUILD_EXAMPLES "Build the examples" ${PROJECT_IS_TOP_LEVEL})
@@ -18,12 +21,14 @@ endif()
 include(PaxtorMemory)
 include(PaxtorCompiler)
 
-find_package(Threads REQUIRED)
-find_package(nlohmann_json REQUIRED)
-find_package(OpenSSL REQUIRED)
-set(paxtor_oldest_sqlite 3.37) # for SQLITE_OPEN_EXRESCODE
-find_package(SQLite3 ${paxtor_oldest_sqlite} REQUIRED)
-find_package(CAF REQUIRED COMPONENTS core io)
+include(PaxtorDependencies)
+if(paxtor_missing)
+  list(JOIN paxtor_missing ", " paxtor_missing)
+  list(JOIN paxtor_missing_packages " " paxtor_missing_packages)
+  message(FATAL_ERROR "These libraries are missing or too old: ${paxtor_missing}. Install them, or add their prefix to "
+                      "CMAKE_PREFIX_PATH. On Debian:\n  apt-get install ${paxtor_missing_packages}")
+endif()
+include(PaxtorSQLite)
 include(PaxtorCafCheck)
 paxtor_check_caf(paxtor_caf_problem)
 if(paxtor_caf_problem)
@@ -33,17 +38,12 @@ if(CAF_VERSION VERSION_GREATER_EQUAL 1)
   # It has new names for sending, which 0.17 does not have.
   target_compile_options(paxtor_options INTERFACE -Wno-deprecated-declarations)
 endif()
-find_package(spdlog REQUIRED)
-find_package(libuv MODULE REQUIRED)
-find_package(prometheus-cpp MODULE REQUIRED)
-# Its CMake packages have a name for each version.
-find_path(PAXTOR_MSGPACK_FOLDER msgpack.hpp REQUIRED DOC "The folder of msgpack's C++ headers")
 include_directories(SYSTEM "${PAXTOR_MSGPACK_FOLDER}")
-# A part of the dashboard.
 find_file(PAXTOR_D3 d3.min.js PATH_SUFFIXES share/javascript/d3 share/nodejs/d3/dist)
-if(NOT PAXTOR_D3)
-  message(FATAL_ERROR "The dashboard needs d3, version 3: install it with 'apt-get install libjs-d3', or give its file "
-                      "as -DPAXTOR_D3=FOLDER/d3.min.js")
+if(PAXTOR_D3)
+  set(paxtor_d3_asset "d3.js=${PAXTOR_D3}")
+else()
+  message(STATUS "The dashboard will have no charts. They need d3, version 3: install libjs-d3, or set PAXTOR_D3")
 endif()
 include(PaxtorLibraries)
 include(PaxtorAssets)
@@ -61,11 +61,11 @@ paxtor_library(actors AS node DIR net/telemetry net/caf net/links actors WITHOUT
 target_compile_definitions(paxtor_actors PRIVATE "PAXTOR_BINDIR=\"${CMAKE_INSTALL_FULL_BINDIR}\"")
 # Each node tells the cluster its version.
 target_compile_definitions(paxtor_actors PRIVATE "PAXTOR_VERSION=\"${PROJECT_VERSION}\"")
-paxtor_assets(paxtor_actors "${PROJECT_SOURCE_DIR}/actors/http/page" "d3.js=${PAXTOR_D3}")
+paxtor_assets(paxtor_actors "${PROJECT_SOURCE_DIR}/actors/http/page" ${paxtor_d3_asset})
 # Floors 0 to 2: no CAF.
 paxtor_library(core DIR libpaxtor/base libpaxtor/paxos libpaxtor/registry libpaxtor/session
                LINK nlohmann_json::nlohmann_json PRIVATE_LINK OpenSSL::Crypto)
-paxtor_library(storage DIR libpaxtor/storage LINK paxtor_core PRIVATE_LINK SQLite::SQLite3)
+paxtor_library(storage DIR libpaxtor/storage LINK paxtor_core PRIVATE_LINK paxtor::sqlite)
 # Below net: the transport, and the guardian process, which uses it too. No CAF.
 paxtor_library(transport DIR net/transport net/guardian LINK paxtor_core OpenSSL::SSL Threads::Threads
                PRIVATE_LINK libuv::uv)

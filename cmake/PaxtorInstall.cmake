@@ -29,5 +29,5 @@ write_basic_package_version_file("${PROJECT_BINARY_DIR}/paxtor-config-version.cm
                                  COMPATIBILITY AnyNewerVersion)
 install(FILES "${PROJECT_BINARY_DIR}/paxtor-config.cmake" "${PROJECT_BINARY_DIR}/paxtor-config-version.cmake"
               cmake/FindCAF.cmake cmake/Findlibuv.cmake examples/Findhttplib.cmake cmake/Findprometheus-cpp.cmake
-              cmake/PaxtorCafCheck.cmake cmake/PaxtorLegacyTargets.cmake
+              cmake/PaxtorCafCheck.cmake cmake/PaxtorLegacyTargets.cmake cmake/PaxtorSQLite.cmake
         DESTINATION "${paxtor_package_dir}" COMPONENT library)

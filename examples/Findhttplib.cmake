@@ -16,7 +16,7 @@ find_package_handle_standard_args(httplib
   REASON_FAILURE_MESSAGE "Install it with: apt-get install libcpp-httplib-dev")
 
 if(httplib_FOUND)
-  find_package(OpenSSL REQUIRED)
+  find_package(OpenSSL QUIET)
   add_library(httplib::httplib UNKNOWN IMPORTED)
   # As the library was compiled: its classes depend on them.
   set_target_properties(httplib::httplib PROPERTIES

@@ -1,5 +1,4 @@
 # The `paxtor` program. docs/reference/cli.md has its commands and exit statuses.
-find_package(CLI11 REQUIRED)
 
 # The commands and what only they use are the program's. The rest is for the demo, the benchmarks and tests as well.
 file(GLOB shared CONFIGURE_DEPENDS cli/*.cpp certs/*.cpp lock_runner/*.cpp state/*.cpp commands/*.cpp)
@@ -8,7 +7,7 @@ set(for_commands "/(.*_commands?|job_state|owners|query|runnable|state_[a-z]*|su
 list(FILTER commands INCLUDE REGEX "${for_commands}")
 list(REMOVE_ITEM shared ${commands})
 add_library(paxtor_tools STATIC ${shared})
-target_link_libraries(paxtor_tools PUBLIC paxtor_actors CLI11::CLI11 PRIVATE paxtor_options SQLite::SQLite3)
+target_link_libraries(paxtor_tools PUBLIC paxtor_actors CLI11::CLI11 PRIVATE paxtor_options paxtor::sqlite)
 paxtor_precompiled(paxtor_tools CAF)
 paxtor_unity(paxtor_tools)
 

@@ -1,6 +1,5 @@
 # The program paxtor-bench, which `paxtor demo` and `paxtor bench` run; paxtor-demo, which ./tools/demo runs; and
 # clusters of child processes, which tests use as well.
-find_package(CLI11 REQUIRED)
 
 function(paxtor_process_library name)
   cmake_parse_arguments(ARG "" "" "SOURCES;LINK" ${ARGN})
@@ -39,7 +38,7 @@ file(GLOB bench CONFIGURE_DEPENDS *.cpp)
 list(FILTER bench EXCLUDE REGEX "_bench\\.cpp$")
 # `paxtor-bench node`
 list(APPEND bench ../../tools/commands/node_command.cpp ../../tools/cli/query.cpp ../../tools/cli/terminal.cpp)
-paxtor_process_program(paxtor-bench SOURCES ${bench} ${nodes} LINK paxtor_processes SQLite::SQLite3)
+paxtor_process_program(paxtor-bench SOURCES ${bench} ${nodes} LINK paxtor_processes paxtor::sqlite)
 
 paxtor_program(paxtor-clients-bench SOURCES clients_bench.cpp LINK paxtor_tools)
 set_target_properties(paxtor-clients-bench PROPERTIES EXCLUDE_FROM_ALL ON

@@ -61,9 +61,6 @@ foreach(file IN LISTS headers)
   configure_file("${releases}/${file}" "include/${name}" COPYONLY)
 endforeach()
 
-list(APPEND CMAKE_MODULE_PATH "${PROJECT_SOURCE_DIR}/examples")
-find_package(httplib MODULE REQUIRED) # for http_counter and seat_map
-
 # The released examples share most of their templates, so they are compiled as one file, each in its own namespace.
 set(includes)
 set(namespaces)

@@ -1,5 +1,4 @@
 # The simulator: see README.md. One library for the program and its own tests.
-find_package(CLI11 REQUIRED)
 
 # Sanitizers look for other faults than the checkers do, and a seed takes them ten times as long.
 if(PAXTOR_SANITIZE)

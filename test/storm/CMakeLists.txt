@@ -1,6 +1,5 @@
 # Storms over real processes in network namespaces: see README.md. One library for the program and its own tests. Built
 # when asked for: --target paxtor-storms.
-find_package(CLI11 REQUIRED)
 
 file(GLOB sources CONFIGURE_DEPENDS *.cpp)
 set(tests ${sources})

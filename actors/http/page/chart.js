@@ -10,14 +10,15 @@ const gap = 24;
 
 let loaded = null;
 
-/// d3 is large, and the first picture does without: it is loaded with the first curve.
+/// d3 is large, and the first picture does without: it is loaded with the first curve. The result
+/// is null if it cannot be loaded, as from a node that was built without it.
 export function d3() {
-  loaded ??= new Promise((done, failed) => {
+  loaded ??= new Promise(done => {
     document.head.append(
       el('script', {
         src: 'assets/d3.js',
         onload: () => done(window.d3),
-        onerror: () => failed(new Error('d3 cannot be loaded')),
+        onerror: () => done(null),
       }),
     );
   });

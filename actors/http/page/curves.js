@@ -66,6 +66,10 @@ let before = null;
 async function show() {
   const body = find('#curves-body');
   const lib = await d3();
+  if (!lib) {
+    fill(body, el('p', {class: 'empty'}, 'Charts need d3: build Paxtor with libjs-d3 installed.'));
+    return;
+  }
   const figures = drawCharts(lib, charts, points, body.clientWidth);
   fill(body, figures.length > 0 ? figures : el('p', {class: 'empty'}, 'Measuring …'));
 }

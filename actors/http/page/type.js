@@ -129,5 +129,5 @@ export function showType(word) {
   d3().then(loaded => {
     lib = loaded;
     show();
-  }, console.error);
+  });
 }

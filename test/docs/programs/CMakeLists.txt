@@ -19,8 +19,6 @@ endforeach()
 add_test(NAME "examples: shop --help" COMMAND example-shop --help)
 add_test(NAME "examples: tickets" COMMAND example-tickets --paxtor.alone)
 
-list(APPEND CMAKE_MODULE_PATH "${PROJECT_SOURCE_DIR}/examples")
-find_package(httplib MODULE REQUIRED)
 add_executable(example-http_counter_test http_counter_test.cpp)
 target_link_libraries(example-http_counter_test PRIVATE httplib::httplib nlohmann_json::nlohmann_json
                                                         Threads::Threads paxtor_options)

@@ -2,7 +2,6 @@
 if(PAXTOR_SANITIZE)
   return()
 endif()
-find_program(PAXTOR_SPIN spin REQUIRED)
 
 function(paxtor_model_test name)
   add_test(NAME "model: ${name}" COMMAND "${CMAKE_CURRENT_SOURCE_DIR}/run.sh" ${ARGN})

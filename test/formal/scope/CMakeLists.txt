@@ -1,5 +1,4 @@
 # Small-scope exhaustion: README.md.
-find_package(CLI11 REQUIRED)
 file(GLOB scope_sources CONFIGURE_DEPENDS *.cpp)
 paxtor_program(paxtor-scope PURE SOURCES ${scope_sources} LINK paxtor_core CLI11::CLI11)
 paxtor_quickly_compiled(paxtor-scope)

@@ -87,6 +87,14 @@ elseif(NOT command MATCHES "PUBLIC_HEADERS" OR command MATCHES "MSGPACK" OR NOT 
   message(FATAL_ERROR "part: the user's flags should name Paxtor's public headers and nothing private: ${command}")
 endif()
 
+configure_project(missing "missing or too old: spdlog, libuv[.].* apt-get install libspdlog-dev libuv1-dev" "${fetch}"
+                  "-DCAF_DIR=${CAF_DIR}" -DCMAKE_DISABLE_FIND_PACKAGE_spdlog=ON -DCMAKE_DISABLE_FIND_PACKAGE_libuv=ON)
+configure_project(part "" "${fetch}" "-DCAF_DIR=${CAF_DIR}" -DPAXTOR_D3=OFF)
+file(READ "${WORK}/part/build/paxtor/paxtor_actors_assets.cpp" assets)
+if(assets MATCHES "d3[.]js" OR NOT assets MATCHES "index[.]html")
+  message(FATAL_ERROR "part: without d3, the library should have the rest of the dashboard")
+endif()
+
 # check_memory(MIB COMPILERS UNITS): so many compilers run at once, and paxtor_core has one unit or several.
 function(check_memory mib compilers units)
   configure_project(part "" "${fetch}" "-DCAF_DIR=${CAF_DIR}" -DPAXTOR_BUILD_MEMORY=${mib})

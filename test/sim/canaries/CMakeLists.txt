@@ -11,7 +11,7 @@ add_executable(paxtor-canaries EXCLUDE_FROM_ALL main.cpp)
 foreach(program IN ITEMS paxtor-unit-tests paxtor-actor-tests paxtor-scope)
   target_sources(paxtor-canaries PRIVATE "$<FILTER:$<TARGET_OBJECTS:${program}>,EXCLUDE,/main[.]cpp[.]o$>")
 endforeach()
-target_link_libraries(paxtor-canaries PRIVATE paxtor_canary_floors paxtor_sim paxtor_testing SQLite::SQLite3
+target_link_libraries(paxtor-canaries PRIVATE paxtor_canary_floors paxtor_sim paxtor_testing paxtor::sqlite
                       doctest::doctest paxtor_options ${other_caf_modules})
 target_link_options(paxtor-canaries PRIVATE -Wl,--allow-multiple-definition)
 paxtor_quickly_compiled(paxtor-canaries)

@@ -1,5 +1,4 @@
 # Transcripts: see README.md. Each file is a test of its own.
-find_package(CLI11 REQUIRED)
 
 file(GLOB sources CONFIGURE_DEPENDS *.cpp)
 list(FILTER sources EXCLUDE REGEX "/main\\.cpp$")
