@@ -1,10 +1,20 @@
 # Programs and tests.
 
-# paxtor_quickly_compiled(TARGET): -O1 and cheap assertions, for test code and examples. Not for the product.
+# paxtor_quickly_compiled(TARGET): -O1 and cheap assertions, for benchmarks and test code that computes much.
 # An exception in a CHECK ends its test case, and is told as that of the case.
 function(paxtor_quickly_compiled target)
   target_compile_options(${target} PRIVATE $<$<CONFIG:Release>:-O1>)
   target_compile_definitions(${target} PRIVATE DOCTEST_CONFIG_SUPER_FAST_ASSERTS)
+endfunction()
+
+# paxtor_unoptimized(TARGET): the same with -O0 in a release build, for code that only calls the product and checks its
+# results. The precompiled headers are optimized, so it cannot use them.
+function(paxtor_unoptimized target)
+  paxtor_quickly_compiled(${target})
+  if(CMAKE_BUILD_TYPE STREQUAL "Release")
+    target_compile_options(${target} PRIVATE -O0)
+    set_target_properties(${target} PROPERTIES DISABLE_PRECOMPILE_HEADERS ON)
+  endif()
 endfunction()
 
 # paxtor_program(NAME SOURCES files... LINK targets... [PURE]): an executable with the project's options. PURE: includes
@@ -43,7 +53,7 @@ function(paxtor_tests name)
     set(kind)
   endif()
   paxtor_program(${name} ${kind} SOURCES ${sources} LINK ${ARG_LINK} doctest::doctest)
-  paxtor_quickly_compiled(${name})
+  paxtor_unoptimized(${name})
   # For what hangs. The slowest takes 35 s on an idle machine, and should hold on one that is ten times slower.
   set(timeout 600)
   if(PAXTOR_SANITIZE)

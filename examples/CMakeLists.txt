@@ -12,7 +12,7 @@ function(paxtor_example name)
   if(NOT PROJECT_IS_TOP_LEVEL)
     # Not precompiled: what an example does not include, a user who copies it misses.
     target_link_libraries(example-${name} PRIVATE paxtor_options)
-    paxtor_quickly_compiled(example-${name})
+    paxtor_unoptimized(example-${name})
   endif()
 endfunction()
 

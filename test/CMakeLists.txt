@@ -53,7 +53,7 @@ if(PAXTOR_BUILD_TOOLS)
   target_link_libraries(paxtor_damage_load PUBLIC paxtor_processes PRIVATE paxtor_options)
   paxtor_precompiled(paxtor_damage_load CAF)
   paxtor_unity(paxtor_damage_load)
-  paxtor_quickly_compiled(paxtor_damage_load)
+  paxtor_unoptimized(paxtor_damage_load)
 
   paxtor_tests(paxtor-cluster-tests DIR system/cluster LINK paxtor_damage_load paxtor_processes)
   target_compile_definitions(paxtor-cluster-tests PRIVATE PAXTOR_BENCH="$<TARGET_FILE:paxtor-bench>"

@@ -9,7 +9,7 @@ foreach(name IN LISTS programs)
   # As a user builds it: no precompiled header hides a missing include.
   add_executable(example-${name} ${name}.cpp)
   target_link_libraries(example-${name} PRIVATE paxtor::paxtor doctest::doctest paxtor_options)
-  paxtor_quickly_compiled(example-${name})
+  paxtor_unoptimized(example-${name})
 endforeach()
 
 # The other examples need a cluster: the commands of the manual's pages run them.
@@ -22,7 +22,7 @@ add_test(NAME "examples: tickets" COMMAND example-tickets --paxtor.alone)
 add_executable(example-http_counter_test http_counter_test.cpp)
 target_link_libraries(example-http_counter_test PRIVATE httplib::httplib nlohmann_json::nlohmann_json
                                                         Threads::Threads paxtor_options)
-paxtor_quickly_compiled(example-http_counter_test)
+paxtor_unoptimized(example-http_counter_test)
 add_test(NAME "examples: http_counter under load" COMMAND example-http_counter_test $<TARGET_FILE:example-http_counter>)
 
 # The first reads the variable, and the second overrides it in code.

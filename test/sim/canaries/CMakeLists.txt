@@ -7,7 +7,9 @@ foreach(file IN ITEMS actors/node/node actors/node/self_drain actors/client/watc
 endforeach()
 target_link_libraries(paxtor_canary_floors PRIVATE paxtor_actors)
 
-add_executable(paxtor-canaries EXCLUDE_FROM_ALL main.cpp)
+# These come first, so that the simulator gets their optimized templates, and not those of the tests.
+add_executable(paxtor-canaries EXCLUDE_FROM_ALL main.cpp $<TARGET_OBJECTS:paxtor_canary_floors>
+               $<TARGET_OBJECTS:paxtor_sim>)
 foreach(program IN ITEMS paxtor-unit-tests paxtor-actor-tests paxtor-scope)
   target_sources(paxtor-canaries PRIVATE "$<FILTER:$<TARGET_OBJECTS:${program}>,EXCLUDE,/main[.]cpp[.]o$>")
 endforeach()

@@ -8,9 +8,9 @@ add_library(paxtor_harness STATIC ${sources} "${PROJECT_SOURCE_DIR}/actors/api/r
 target_link_libraries(paxtor_harness PUBLIC paxtor_ground paxtor_storage PRIVATE paxtor_options)
 paxtor_precompiled(paxtor_harness PURE)
 paxtor_unity(paxtor_harness)
-paxtor_quickly_compiled(paxtor_harness)
+paxtor_unoptimized(paxtor_harness)
 paxtor_program(paxtor-transcripts PURE SOURCES main.cpp LINK paxtor_harness CLI11::CLI11)
-paxtor_quickly_compiled(paxtor-transcripts)
+paxtor_unoptimized(paxtor-transcripts)
 
 file(GLOB files CONFIGURE_DEPENDS *.txt)
 foreach(file IN LISTS files)

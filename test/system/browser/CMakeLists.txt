@@ -1,7 +1,7 @@
 # The dashboard in a real browser, and its modules by themselves: README.md. A test for each test function, so that
 # ctest names what failed.
 paxtor_program(paxtor-page-service SOURCES service.cpp LINK paxtor_actors)
-paxtor_quickly_compiled(paxtor-page-service)
+paxtor_unoptimized(paxtor-page-service)
 # The tests find it beside the program, as they do paxtor-bench. Only they need it.
 set_target_properties(paxtor-page-service PROPERTIES EXCLUDE_FROM_ALL TRUE
                                                      RUNTIME_OUTPUT_DIRECTORY "$<TARGET_FILE_DIR:paxtor_program>")
