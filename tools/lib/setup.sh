@@ -8,58 +8,32 @@ die() {
   exit 1
 }
 
-is_installed() { [ "$(dpkg-query -W -f '${Status}' "$1" 2>/dev/null)" = 'install ok installed' ]; }
+[ "$(uname -s)" = Linux ] || die "Paxtor runs on Linux only, not on $(uname -s): use a virtual machine or a container"
 
-# is_offered PACKAGE: by the lists that apt has fetched.
-is_offered() { [[ $(LC_ALL=C apt-cache policy "$1" 2>/dev/null) =~ Candidate:\ [0-9] ]]; }
+# shellcheck source=packages.sh
+. "$root/tools/lib/packages.sh"
 
-# missing_packages LIST...: those of packages/LIST.txt that dpkg does not know as installed. NAME=COMMAND: nor is there
-# such a command from elsewhere, beside which the package may be refused. NAME|OTHER: OTHER where apt has no NAME.
-missing_packages() {
-  local list name command
-  for list in "$@"; do sed 's/#.*//' "$root/tools/lib/packages/$list.txt"; done | while read -r name _; do
-    [ -n "$name" ] || continue
-    command=${name#*=}
-    if [ "$command" != "$name" ] && command -v "$command" >/dev/null; then continue; fi
-    name=${name%%=*}
-    if is_installed "${name%|*}"; then continue; fi
-    if [[ $name == *'|'* ]] && is_offered "${name%|*}"; then name=${name%|*}; fi
-    is_installed "${name#*|}" || echo "${name#*|}"
-  done
+# compiling SESSION: the targets that the processes of this session are compiling, and how long the large ones take.
+# Ninja names a step only when it has ended, unless it has the terminal.
+compiling() {
+  cat /proc/[0-9]*/stat 2>/dev/null | awk -v session="$1" '$6 == session { print "/proc/" $1 "/cmdline" }' |
+    xargs -r cat 2>/dev/null | tr '\0' '\n' | sed -n 's|^[^ ]*CMakeFiles/\([^/]*\)\.dir/[^ ]*\.o$|\1|p' | sort -u |
+    awk 'NR == FNR { usual[$1] = $2; next }
+         { printf "%s%s%s", (FNR == 1 ? ": " : ", "), $1, ($1 in usual ? " (usually " usual[$1] " s)" : "") }' \
+      "$root/tools/lib/usual-seconds.txt" -
 }
 
-# install_packages LIST...: installs what is missing of packages/LIST. Without apt (not Debian), leaves it to CMake to
-# say what it does not find.
-install_packages() {
-  command -v dpkg-query >/dev/null && command -v apt-get >/dev/null || return 0
-  local missing log as_root=()
-  mapfile -t missing < <(missing_packages "$@")
-  [ "${#missing[@]}" -gt 0 ] || return 0
-  if [ "$(id -u)" -ne 0 ]; then
-    command -v sudo >/dev/null ||
-      die "these packages are missing: ${missing[*]}. Install them as root: apt-get install ${missing[*]}"
-    as_root=(sudo)
-  fi
-  say "Installing ${#missing[@]} Debian packages: ${missing[*]}"
-  log=$(mktemp)
-  # noninteractive, and no stdin: nothing may ask.
-  if ! { "${as_root[@]}" env DEBIAN_FRONTEND=noninteractive apt-get -qq -o Acquire::Retries=3 update &&
-         # Only the new lists tell which of two names this release of Debian has.
-         mapfile -t missing < <(missing_packages "$@") &&
-         "${as_root[@]}" env DEBIAN_FRONTEND=noninteractive \
-           apt-get -qq -y --no-install-recommends -o Acquire::Retries=3 install "${missing[@]}"
-       } </dev/null >"$log" 2>&1; then
-    tail -n 20 "$log" >&2
-    rm -f "$log"
-    die "apt-get failed; its last lines are above"
-  fi
-  rm -f "$log"
+# progress_line WHAT SECONDS LOG SESSION
+progress_line() {
+  local counter
+  counter=$(grep -aoE '^\[[0-9]+/[0-9]+\]|^ *[0-9]+/[0-9]+ Test' "$3" | tail -n 1 || true)
+  echo "$1 ${counter% Test} $2 s$(compiling "$4" || true)"
 }
 
-# quietly WHAT COMMAND...: runs it with its output in a log; shows progress (ninja's counter) on a terminal, a line
+# quietly WHAT COMMAND...: runs it with its output in a log; shows progress on a terminal, a line
 # every 20 s elsewhere; the log's end if it fails.
 quietly() {
-  local what=$1 log status=0 started=$SECONDS shown=$SECONDS pid progress
+  local what=$1 log status=0 started=$SECONDS shown=$SECONDS pid
   shift
   log=$(mktemp)
   # A process group of its own, so that an interrupted script leaves no compiler and no test behind.
@@ -68,11 +42,12 @@ quietly() {
   # `|| true`: under `set -e` the end of what was interrupted would be the end of this trap too.
   trap 'kill -- "-$pid" 2>/dev/null || true; wait "$pid" 2>/dev/null || true; rm -f "$log"; exit 130' INT TERM
   while kill -0 "$pid" 2>/dev/null; do
-    progress=$(grep -oE '^\[[0-9]+/[0-9]+\]|^ *[0-9]+/[0-9]+ Test' "$log" | tail -n 1 || true)
-    if [ -t 2 ]; then
-      printf '\r\033[K%s %s %d s' "$what" "$progress" $((SECONDS - started)) >&2
+    if [ -t 2 ] && [ "$SECONDS" -gt "$shown" ]; then
+      # Without wrapping, so that the next line replaces all of it.
+      printf '\r\033[K\033[?7l%s\033[?7h' "$(progress_line "$what" $((SECONDS - started)) "$log" "$pid")" >&2
+      shown=$SECONDS
     elif [ $((SECONDS - shown)) -ge 20 ]; then
-      say "$what $progress $((SECONDS - started)) s"
+      say "$(progress_line "$what" $((SECONDS - started)) "$log" "$pid")"
       shown=$SECONDS
     fi
     sleep 0.3

@@ -14,7 +14,7 @@ built=$({
 } | sort -u)
 # test/support/sanitizers is part of sanitized builds alone: see its page. One program is for CAF 1.x.
 wanted=$(cd "$root" && find "$PWD" \( -name '.?*' -o -path "$PWD/build*" -o -path "$PWD/test/support/sanitizers" \
-         -o -name '*_caf1.cpp' -o -path "$PWD/test/docs/programs/shop.cpp" -o -path "$PWD/examples/typed_singleton.cpp" \) \
+         -o -name '*_caf1.cpp' -o -path "$PWD/test/docs/programs/shop.cpp" \) \
          -prune -o -name '*.cpp' -print | sort)
 missing=$(comm -23 <(echo "$wanted") <(echo "$built"))
 if [ -n "$missing" ] || [ -z "$wanted" ]; then
