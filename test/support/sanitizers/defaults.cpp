@@ -41,3 +41,19 @@ PAXTOR_NOT_SANITIZED const char* __tsan_default_suppressions() {
 }
 
 } // extern "C"
+
+#ifdef __SANITIZE_THREAD__
+
+#include <array>
+
+#include <sanitizer/common_interface_defs.h>
+
+/// The first match of a suppression reads the program's debug information, and all threads stand
+/// still meanwhile. That can outlast a short lease, so it is done before any node runs.
+[[gnu::constructor]] static void read_symbols_early() {
+  std::array<char, 256> name{};
+  __sanitizer_symbolize_pc(reinterpret_cast<char*>(&read_symbols_early) + 1, "%f", name.data(),
+                           name.size());
+}
+
+#endif
