@@ -27,6 +27,10 @@ add_test(NAME "docs: the voters' manifest does what the manual asks"
 
 get_property(tests DIRECTORY PROPERTY TESTS)
 set_tests_properties(${tests} PROPERTIES LABELS docs TIMEOUT 300)
+# Real processes for ./tools/check.
+foreach(page IN ITEMS start.md operate/backup.md operate/security.md)
+  set_property(TEST "docs: the commands of ${page} work" APPEND PROPERTY LABELS quick)
+endforeach()
 
 set(name "docs: a common mistake gives one compile error that says what to add")
 add_test(NAME "${name}" COMMAND_EXPAND_LISTS

@@ -49,6 +49,11 @@ set_tests_properties(sim.state PROPERTIES PROCESSORS 2)
 math(EXPR PAXTOR_SIM_SHARING_SEEDS "${PAXTOR_SIM_SEEDS} / 10")
 paxtor_sim_test(sim.sharing paxtor-sim --seeds "1-${PAXTOR_SIM_SHARING_SEEDS}" --set sharing=1)
 paxtor_sim_test(sim.feed paxtor-sim --seeds "1-${PAXTOR_SIM_SHARING_SEEDS}" --set feed=1)
+# For ./tools/check. These lie behind the seeds of the other tests, and draw all features.
+if(NOT PAXTOR_SANITIZE)
+  paxtor_sim_test(sim.quick paxtor-sim --seeds 1001-1200)
+  set_property(TEST sim.quick sim.kept APPEND PROPERTY LABELS quick)
+endif()
 # As seeds.txt, for the seeds that need knobs.
 paxtor_sim_test(sim.kept-with-rows paxtor-sim --seed 6787 --seed 21372 --set rows_percent=70,sharing=1,state=1)
 paxtor_sim_test(sim.repeatable paxtor-sim --seeds "1-${PAXTOR_SIM_REPEATED}" --twice)
