@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
-# What ./tools/demo and ./tools/check do first on other machines. A machine is a folder of commands as the only PATH. Its
-# apt-get is a mock that installs nothing.
+# What ./tools/demo and ./tools/check do first on other machines. A machine is a folder of commands as the only PATH.
+# Its apt-get is a mock that installs nothing.
 # Usage: setup_test.sh ROOT
 set -euo pipefail
 root=${1:?usage: setup_test.sh ROOT}
