@@ -245,4 +245,22 @@ TEST_CASE("an actor that is killed while it awaits a lock never runs its critica
   CHECK_FALSE(has_entered);
 }
 
+TEST_CASE("a waiter that is killed after a long wait leaves the queue") {
+  nodes cluster{1};
+  const auto& api = cluster[0].api;
+  const caf::scoped_actor self{*cluster[0].sys};
+  owner holder{cluster[0], "door"};
+  REQUIRE(holder.result().ok());
+  const auto waiter = self->spawn([api](caf::event_based_actor* actor) {
+    api.lock(actor, "door").await([](const paxtor::grant&) {});
+  });
+  const auto waiters = [&] {
+    return wait<paxtor::lock_report>(api.why(self, "door")).value.waiting.size();
+  };
+  REQUIRE(eventually([&] { return waiters() == 1; }));
+  std::this_thread::sleep_for(1s); // The node looks for kills several times meanwhile.
+  caf::anon_send_exit(waiter, caf::exit_reason::kill);
+  CHECK(eventually([&] { return waiters() == 0; }));
+}
+
 } // namespace await_test

@@ -84,6 +84,11 @@ caf::behavior plain_worker(caf::event_based_actor* self) {
   return handlers(self, [] {});
 }
 
+caf::behavior slow_starter(caf::event_based_actor* self) {
+  hold();
+  return plain_worker(self);
+}
+
 caf::behavior durable_worker(paxtor::durable<int>* self) {
   return handlers(self, [self] { ++self->edit(); });
 }
@@ -91,6 +96,7 @@ caf::behavior durable_worker(paxtor::durable<int>* self) {
 const auto added = [] {
   more_types().push_back([](caf::actor_system_config& cfg) {
     paxtor::add_actor_type(cfg, "busy-plain", plain_worker);
+    paxtor::add_actor_type(cfg, "busy-starting", slow_starter);
     paxtor::add_durable_type(cfg, "busy-durable", durable_worker);
   });
   return true;
@@ -231,6 +237,36 @@ TEST_CASE_FIXTURE(world, "a call whose deadline has passed is not begun") {
     CHECK(answer_of<int>(after).ok());
     CHECK(ran() == first(2));
   });
+}
+
+TEST_CASE_FIXTURE(world, "a first call whose deadline passes during the start is not begun") {
+  constexpr auto timeout = 1s;
+  const std::string text;
+  const caf::scoped_actor self{*caller.sys};
+  const auto other = caller.api.name("other", "counter");
+  // This opens the link, so that the call need not wait for it.
+  REQUIRE(wait<int>(caller.api.request_retrying(self, other, patience, inc_atom::value, 0)).ok());
+  ran_numbers.clear();
+  const auto handle = caller.api.name("late", "busy-starting");
+  CHECK_FALSE(wait<int>(caller.api.request_retrying(self, handle, timeout, -1, text)).ok());
+  auto after = caller.api.request_retrying(self, handle, patience, 0, text);
+  CHECK(eventually([] { return is_held.load(); }));
+  // The host counts the time from the arrival.
+  CHECK(wait<int>(caller.api.request_retrying(self, other, patience, inc_atom::value, 0)).ok());
+  std::this_thread::sleep_for(timeout);
+  release();
+  CHECK(answer_of<int>(after).ok());
+  CHECK(ran() == first(1));
+}
+
+TEST_CASE_FIXTURE(world, "a full mailbox drops no down message") {
+  const held_singleton held{host, "busy-plain", false};
+  for (std::size_t i = 0; i <= paxtor::net::buffers_for_one_way + unmeasured; ++i)
+    caf::anon_send(held.handle, 0, std::string(mebibyte, 'x'));
+  const auto dropped = host.api.status().dropped_messages;
+  REQUIRE(dropped > 0);
+  caf::anon_send(held.handle, caf::down_msg{{}, caf::exit_reason::user_shutdown});
+  CHECK(host.api.status().dropped_messages == dropped);
 }
 
 TEST_CASE_FIXTURE(world, "a reply waits for its save, and not for the requests behind it") {

@@ -49,6 +49,12 @@ caf::behavior clerk(caf::event_based_actor* self) {
     [self](caf::forward_atom) {
       return self->delegate(self->system().registry().get<caf::actor>(known_name), 1);
     },
+    [self](caf::spawn_atom, bool) {
+      const auto made = self->spawn(clerk);
+      self->system().registry().put(known_name, made);
+      return made.address();
+    },
+    [self](caf::ping_atom, const caf::actor& other) { self->send(other, caf::pong_atom_v); },
     [self](where_atom) { return self->node(); },
   };
 }
@@ -327,6 +333,62 @@ TEST_CASE_FIXTURE(two_programs, "own network: a singleton delegates to a server 
   self->send(caller.singleton(), caf::forward_atom_v);
   self->receive([](int) {}, caf::after(patience) >> [] { FAIL("no reply"); });
   host.sys.registry().erase(known_name);
+}
+
+TEST_CASE_FIXTURE(two_programs, "R17: a delegate's reply takes our link, and not the program's") {
+  program server;
+  REQUIRE(caller.ask(caller.connect_to(host.spawn()), 1) == 2);
+  host.sys.registry().put(known_name, host.connect_to(server.spawn()));
+  std::promise<void> go_on;
+  const auto is_waiting = std::make_shared<std::atomic<bool>>();
+  caller.sys.middleman().run_later([released = go_on.get_future().share(), is_waiting] {
+    *is_waiting = true;
+    released.wait();
+  });
+  REQUIRE(eventually([&] { return is_waiting->load(); }));
+  CHECK(caller.ask(caller.singleton(), caf::forward_atom_v) == 2);
+  go_on.set_value();
+  host.sys.registry().erase(known_name);
+}
+
+TEST_CASE_FIXTURE(two_programs, "own network: a monitor across the brokers hears the exit reason") {
+  program client;
+  const auto gateway = client.connect_to(caller.singleton());
+  const auto address = client.ask<caf::actor_addr>(gateway, caf::spawn_atom_v, true);
+  const auto worker = caf::actor_cast<caf::actor>(address);
+  REQUIRE(worker);
+  // The handle also comes back to the gateway's node, by the program's connection.
+  const caf::scoped_actor at_gateway{caller.sys};
+  caf::anon_send(client.connect_to(caf::actor_cast<caf::actor>(at_gateway)), worker);
+  at_gateway->receive([&](const caf::actor& returned) { at_gateway->monitor(returned); },
+                      caf::after(patience) >> [] { FAIL("no handle"); });
+  const caf::scoped_actor at_client{client.sys};
+  at_client->monitor(worker);
+  CHECK(client.ask(worker, 1) == 2);
+  caf::anon_send_exit(worker, caf::exit_reason::user_shutdown);
+  for (const auto* monitor : {&at_client, &at_gateway})
+    (*monitor)->receive(
+      [](const caf::down_msg& down) { CHECK(down.reason == caf::exit_reason::user_shutdown); },
+      caf::after(patience) >> [] { FAIL("no down_msg"); });
+  host.sys.registry().erase(known_name);
+}
+
+TEST_CASE_FIXTURE(two_programs, "own network: an instance's own handle comes back in a message") {
+  const caf::scoped_actor self{caller.sys};
+  caf::anon_send(caller.singleton(), caf::ping_atom_v, caf::actor_cast<caf::actor>(self));
+  caf::actor instance;
+  self->receive(
+    [&](caf::pong_atom) { instance = caf::actor_cast<caf::actor>(self->current_sender()); },
+    caf::after(patience) >> [] { FAIL("no message"); });
+  REQUIRE(instance);
+  CHECK(caller.ask<caf::actor>(caller.singleton(), instance) == instance);
+}
+
+TEST_CASE("own config: a dump of an earlier release does not replace the guardian's descriptors") {
+  caf::actor_system_config cfg;
+  paxtor::load(cfg, {.guardian_awaits = {7}});
+  cfg.content["paxtor-guardian-awaits"] = caf::config_value{std::vector{9}};
+  CHECK(paxtor::options_of(cfg)->guardian_awaits == std::vector{7});
 }
 
 TEST_CASE("own network: our wires ignore the options of the middleman") {

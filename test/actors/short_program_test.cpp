@@ -4,6 +4,9 @@
 #include <string>
 #include <thread>
 
+#include <paxtor/durable.hpp>
+
+#include "actors/config/plan.hpp"
 #include "net/caf/remoting/modules.hpp"
 #include "test/actors/folder.hpp"
 #include "test/actors/nodes.hpp"
@@ -36,11 +39,18 @@ void chore(caf::event_based_actor* /*self*/) {
   ++runs;
 }
 
+caf::behavior ends_at_first_start(paxtor::durable<int>* self) {
+  if (++runs == 1)
+    self->quit();
+  return {[](inc_atom) { return runs.load(); }};
+}
+
 const auto added = [] {
   more_types().push_back([](caf::actor_system_config& cfg) {
     paxtor::add_actor_type(cfg, "slow-notebook", slow_notebook);
     paxtor::add_actor_type(cfg, "awaiting-notebook", awaiting_notebook);
     paxtor::add_actor_type(cfg, "chore", chore);
+    paxtor::add_durable_type(cfg, "ends-at-first-start", ends_at_first_start);
   });
   return true;
 }();
@@ -113,6 +123,15 @@ TEST_CASE("a singleton that only does its work runs once for each message") {
   }
 }
 
+TEST_CASE("a durable instance that ends at its start uses up no message") {
+  nodes cluster{1};
+  runs = 0;
+  const auto& api = cluster[0].api;
+  const caf::scoped_actor self{*cluster[0].sys};
+  const auto handle = api.name("it", "ends-at-first-start");
+  CHECK(wait<int>(api.request_retrying(self, handle, patience, inc_atom::value)).value == 2);
+}
+
 TEST_CASE("alone: a cluster of one keeps its data in a data directory") {
   const folder data;
   for (const int value : {1, 2}) {
@@ -121,6 +140,13 @@ TEST_CASE("alone: a cluster of one keeps its data in a data directory") {
     const caf::scoped_actor self{*single.sys};
     CHECK(wait<paxtor::document>(single.api.put(self, "b", "first", value)).value.value == 1);
   }
+}
+
+TEST_CASE("alone: its voter has the address that it advertises") {
+  const auto made = paxtor::actors::make_plan(
+    {.name = "a", .listen = "127.0.0.1:4800", .advertise = "127.0.0.2:4801", .alone = true});
+  REQUIRE(made);
+  CHECK(made->options.voters == std::vector<std::string>{"a=127.0.0.2:4801"});
 }
 
 TEST_CASE("alone: it must be asked for, and excludes voters") {
