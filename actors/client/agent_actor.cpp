@@ -489,10 +489,10 @@ void agent_actor::on_io_stalled(bool stalled) {
   node_->on_io_stalled(stalled);
   if (!stalled) {
     setup_.progress->io_stalled({});
-    log_.info("CAF's I/O thread works again");
+    log_.info("the I/O thread works again");
     return;
   }
-  const auto why = "this node cannot pass on messages: CAF's I/O thread has been blocked for "
+  const auto why = "this node cannot pass on messages: its I/O thread has been blocked for "
                    + duration_text(net::io_stalls_after)
                    + ", perhaps in the inspect() of a message type; "
                    + (node_->is_silent() ? "the node gives up its lease and its singletons; " : "")
