@@ -9,9 +9,8 @@
 #include <stdexcept>
 #include <string>
 
-#include <stdlib.h>
-
 #include "net/transport/tls.hpp"
+#include "test/support/scratch_folder.hpp"
 
 namespace paxtor::test {
 
@@ -23,10 +22,6 @@ class authority {
 public:
   /// `days`: how long the node's certificate is good for; less than 1: it has expired.
   explicit authority(int days = 2) {
-    std::string pattern = (std::filesystem::temp_directory_path() / "paxtor-tls-XXXXXX").string();
-    if (::mkdtemp(pattern.data()) == nullptr)
-      throw std::runtime_error("cannot make the folder " + pattern);
-    folder_ = pattern;
     run("openssl req -x509 -newkey ec -pkeyopt ec_paramgen_curve:prime256v1 -nodes -days 99 -subj "
         "/CN=ca "
         "-keyout ca.key -out ca.pem");
@@ -76,8 +71,6 @@ public:
         "&& mv new.pem node.pem");
   }
 
-  ~authority() { std::filesystem::remove_all(folder_); }
-
   [[nodiscard]] tls_files files() const {
     return {folder_ + "/node.pem", folder_ + "/node.key", folder_ + "/ca.pem"};
   }
@@ -89,7 +82,8 @@ private:
       throw std::runtime_error("failed: " + command);
   }
 
-  std::string folder_;
+  scratch_folder scratch_;
+  std::string folder_ = scratch_.path;
 };
 
 } // namespace paxtor::test

@@ -1,24 +1,9 @@
 #pragma once
 
-#include <filesystem>
-
-#include <doctest/doctest.h>
-#include <stdlib.h>
+#include "test/support/scratch_folder.hpp"
 
 namespace test {
 
-/// A new folder, which goes with this object.
-struct folder {
-  folder() {
-    auto text = (std::filesystem::temp_directory_path() / "paxtor-test-XXXXXX").string();
-    REQUIRE(::mkdtemp(text.data()) != nullptr);
-    path = text;
-  }
-  ~folder() { std::filesystem::remove_all(path); }
-  folder(const folder&) = delete;
-  folder& operator=(const folder&) = delete;
-
-  std::filesystem::path path;
-};
+using folder = paxtor::test::scratch_folder;
 
 } // namespace test

@@ -23,7 +23,7 @@
 namespace host_moves_test {
 
 using namespace paxtor;
-using namespace test;
+using namespace ::test;
 
 namespace {
 

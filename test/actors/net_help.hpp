@@ -29,22 +29,12 @@
 #include "net/links/hub.hpp"
 #include "net/links/peer_table.hpp"
 #include "test/actors/authority.hpp"
+#include "test/support/eventually.hpp"
 #include "test/support/processes/ports.hpp"
 
 namespace paxtor::test {
 
 using namespace std::chrono_literals;
-
-/// Waits for `done` to become true; looks again every few milliseconds, up to `most`.
-inline bool eventually(const std::function<bool()>& done, std::chrono::milliseconds most = 60s) {
-  auto end = std::chrono::steady_clock::now() + most;
-  while (!done()) {
-    if (std::chrono::steady_clock::now() > end)
-      return false;
-    std::this_thread::sleep_for(3ms);
-  }
-  return true;
-}
 
 /// What an actor was told: (what, bytes or text). Thread-safe.
 class record {

@@ -84,16 +84,6 @@ nodes::~nodes() {
   all_.clear();
 }
 
-bool eventually(const std::function<bool()>& what) {
-  const auto end = std::chrono::steady_clock::now() + patience;
-  while (!what()) {
-    if (std::chrono::steady_clock::now() > end)
-      return false;
-    std::this_thread::sleep_for(2ms);
-  }
-  return true;
-}
-
 namespace {
 
 template <class Predicate>

@@ -19,6 +19,7 @@
 #include <paxtor/paxtor.hpp>
 
 #include "test/actors/caf_help.hpp"
+#include "test/support/eventually.hpp"
 #include "test/support/processes/ports.hpp"
 
 namespace test {
@@ -146,8 +147,7 @@ private:
   std::vector<std::unique_ptr<node>> all_;
 };
 
-/// Waits until `what` holds; fails the test if it does not within `patience`.
-bool eventually(const std::function<bool()>& what);
+using paxtor::test::eventually;
 
 /// Threads and sockets of this process.
 [[nodiscard]] std::size_t threads();

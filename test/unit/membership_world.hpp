@@ -1,8 +1,9 @@
 #pragma once
 
 /// \file
-/// Voters and standbys whose membership changes, joined by links that deliver at once unless one
-/// end is down. Time goes on by hand.
+/// Voters and standbys whose membership changes, and agents, joined by links that deliver at once
+/// unless one end is down. Nothing is relayed: agents find the leader by hints.
+/// Time goes on by hand.
 
 #include <chrono>
 #include <functional>
@@ -18,6 +19,7 @@
 #include <doctest/doctest.h>
 
 #include "libpaxtor/base/codec.hpp"
+#include "libpaxtor/session/client/agent.hpp"
 #include "libpaxtor/storage/memory_store.hpp"
 #include "test/support/ground/voter.hpp"
 
@@ -31,11 +33,19 @@ public:
   /// `founders`: how each of them founds a cluster.
   explicit membership_world(std::map<voter_id, founding_options> founders = {})
       : builds(std::move(founders)) {
-    for (std::uint64_t i = 1; i <= 3; ++i)
-      initial_.members.push_back({voter_id{i}, std::string(1, static_cast<char>('a' + i - 1)), {}});
-    for (const auto& who : initial_.members)
-      start(who.id, who.name);
+    found(3);
     REQUIRE(until([this] { return leader().has_value(); }));
+  }
+
+  /// With agents n0, n1 and so on. The voters know the time of day, which is `wall`.
+  membership_world(std::size_t voters, std::size_t agents) : has_wall_clock_(true) {
+    found(voters);
+    for (std::size_t i = 0; i < agents; ++i) {
+      node_info info;
+      info.id = id_of(i);
+      info.name = "n" + std::to_string(i);
+      agents_.try_emplace(info.id, info, lease_options{}, voters_now(), generator{i + 1}, now);
+    }
   }
 
   /// A blank store if the id is new; else what it kept. `at`: not at its usual address.
@@ -52,7 +62,11 @@ public:
     one.x->ask_of(voters_now());
   }
 
-  void kill(voter_id id) { all_.at(id).x.reset(); }
+  void kill(voter_id id) {
+    all_.at(id).x.reset();
+    for (auto& [ignored, x] : agents_)
+      x.link_down(now, id);
+  }
 
   /// Its writes are not durable until they are let go.
   void hold_disk(voter_id id) { held_.insert(id); }
@@ -60,10 +74,25 @@ public:
 
   void run(duration by) {
     for (auto end = now + by; now < end; now += 5ms) {
+      if (has_wall_clock_)
+        unix_ms = static_cast<std::uint64_t>(wall().time_since_epoch().count());
       for (auto& [id, one] : all_)
         if (one.x)
           one.x->tick(now, unix_ms);
+      for (auto& [id, x] : agents_)
+        x.tick(now);
       settle();
+    }
+  }
+
+  void settle() {
+    for (bool busy = true; busy;) {
+      busy = false;
+      for (auto& [id, x] : all_)
+        if (x.x)
+          busy = pump(id, x) || busy;
+      for (auto& [id, x] : agents_)
+        busy = pump(id, x) || busy;
     }
   }
 
@@ -81,6 +110,36 @@ public:
   }
 
   [[nodiscard]] ground::voter& at(voter_id id) { return *all_.at(id).x; }
+
+  [[nodiscard]] agent& node(std::size_t i) { return agents_.at(id_of(i)); }
+
+  template <class T>
+  std::vector<T> heard(std::size_t i) {
+    std::vector<T> result;
+    for (auto& x : notices_[id_of(i)])
+      if (auto* y = std::get_if<T>(&x))
+        result.push_back(*y);
+    return result;
+  }
+
+  std::vector<granted> grants(std::size_t i) {
+    std::vector<granted> result;
+    for (auto& x : heard<completion>(i))
+      if (auto* y = std::get_if<granted>(&x))
+        result.push_back(*y);
+    return result;
+  }
+
+  std::vector<event> events(voter_id of) {
+    std::vector<event> result;
+    for (const auto& x : events_[of])
+      result.push_back(x.what);
+    return result;
+  }
+
+  [[nodiscard]] wall_time wall() const {
+    return wall_time{std::chrono::duration_cast<std::chrono::milliseconds>(now.time_since_epoch())};
+  }
 
   /// The leader's answer now.
   voter_set ask(change_voters what) {
@@ -127,6 +186,8 @@ public:
     });
   }
 
+  static node_id id_of(std::size_t agent_number) { return node_id{200 + agent_number}; }
+  static std::string name_of(voter_id id) { return {static_cast<char>('a' + id.value - 1)}; }
   static std::string address(voter_id id) { return "10.0.0." + std::to_string(id.value) + ":4800"; }
 
   time_point now{1h};
@@ -135,6 +196,8 @@ public:
   std::map<voter_id, founding_options> builds;
   /// The time of day; 0: not known.
   std::uint64_t unix_ms = 0;
+  /// Agents that reach nobody.
+  std::map<node_id, bool> cut;
 
 private:
   struct one {
@@ -155,18 +218,27 @@ private:
     return result;
   }
 
-  void settle() {
-    for (bool busy = true; busy;) {
-      busy = false;
-      for (auto& [id, x] : all_)
-        if (x.x)
-          busy = pump(id, x) || busy;
-    }
+  void found(std::size_t voters) {
+    for (std::uint64_t i = 1; i <= voters; ++i)
+      initial_.members.push_back({voter_id{i}, name_of(voter_id{i}), {}});
+    for (const auto& who : initial_.members)
+      start(who.id, who.name);
+  }
+
+  bool pump(node_id id, agent& from) {
+    auto out = from.take_output();
+    for (auto& y : out.notices)
+      notices_[id].push_back(std::move(y));
+    for (auto& y : out.send)
+      if (auto i = all_.find(y.voter); i != all_.end() && i->second.x && !cut[id])
+        i->second.x->step(now, id, std::move(y.what));
+    return !out.send.empty() || !out.notices.empty();
   }
 
   bool pump(voter_id id, one& from) {
     auto out = from.x->take_output();
     bool busy = !out.send.empty() || !out.to_nodes.empty() || !out.to_voters.empty();
+    events_[id].insert(events_[id].end(), out.events.begin(), out.events.end());
     for (auto& what : out.writes)
       from.writing.push_back(std::move(what));
     if (!from.writing.empty() && held_.count(id) == 0) {
@@ -187,12 +259,18 @@ private:
         registry::report told;
         REQUIRE(registry::decode(answer->what, told));
         answers_[answer->id] = std::get<voter_set>(told);
+      } else if (auto i = agents_.find(y.node); i != agents_.end() && !cut[y.node]) {
+        i->second.step(now, id, y.what);
       }
     return busy;
   }
 
   paxos::configuration initial_;
   std::map<voter_id, one> all_;
+  std::map<node_id, agent> agents_;
+  std::map<node_id, std::vector<notice>> notices_;
+  std::map<voter_id, std::vector<registry::told_event>> events_;
+  bool has_wall_clock_ = false;
   std::set<voter_id> held_;
   std::map<std::uint64_t, voter_set> answers_;
   std::uint64_t questions_ = 0;

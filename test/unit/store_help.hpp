@@ -13,6 +13,7 @@
 #include "libpaxtor/base/codec.hpp"
 #include "libpaxtor/paxos/output.hpp"
 #include "libpaxtor/storage/sqlite_store.hpp"
+#include "test/support/scratch_folder.hpp"
 
 namespace paxtor::paxos::test {
 
@@ -20,25 +21,12 @@ using paxtor::storage::sqlite_store;
 
 namespace fs = std::filesystem;
 
-/// In memory where there is such a file system: thousands of syncs take no time there, and minutes
-/// on a disk that others write to. What a lost sync does, tests of the store find with a VFS.
+/// In memory. What a lost sync does, tests of the store find with a VFS.
 struct folder {
-  folder() {
-    const std::string memory = "/dev/shm";
-    auto parent = fs::temp_directory_path();
-    if (!parent.string().starts_with(memory) && fs::exists(memory))
-      parent = memory;
-    auto text = (parent / "paxtor-store-XXXXXX").string();
-    REQUIRE(mkdtemp(text.data()) != nullptr);
-    path = text;
-  }
-  ~folder() { fs::remove_all(path); }
-  folder(const folder&) = delete;
-  folder& operator=(const folder&) = delete;
-
   [[nodiscard]] std::string file() const { return path + "/" + sqlite_store::file_name; }
 
-  std::string path;
+  paxtor::test::scratch_folder scratch{paxtor::test::scratch_folder::in_memory()};
+  std::string path = scratch.path;
 };
 
 inline const configuration stored_voters{

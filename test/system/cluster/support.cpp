@@ -42,16 +42,6 @@ std::string unique() {
 
 } // namespace
 
-bool eventually(milliseconds patience, const std::function<bool()>& done) {
-  const auto deadline = clock::now() + patience;
-  while (!done()) {
-    if (clock::now() >= deadline)
-      return false;
-    poll(nullptr, 0, 5);
-  }
-  return true;
-}
-
 bool contains(const std::string& text, const std::string& part) {
   return text.find(part) != std::string::npos;
 }

@@ -15,6 +15,7 @@
 #include <doctest/doctest.h>
 #include <nlohmann/json.hpp>
 
+#include "test/support/eventually.hpp"
 #include "test/support/processes/launcher.hpp"
 
 /// A check of an exit status, or of a line, says what it got.
@@ -42,9 +43,6 @@ struct outcome {
   std::string err;
   [[nodiscard]] nlohmann::json json() const { return nlohmann::json::parse(out, nullptr, false); }
 };
-
-/// Waits until `done()`. False: not within `patience`.
-bool eventually(milliseconds patience, const std::function<bool()>& done);
 
 [[nodiscard]] bool contains(const std::string& text, const std::string& part);
 
