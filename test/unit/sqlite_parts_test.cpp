@@ -98,7 +98,7 @@ TEST_CASE(
     folder next;
     for (const auto* file : {"", "-wal"})
       fs::copy_file(f.file() + file, next.file() + file);
-    std::swap(f.path, next.path);
+    f.swap(next);
     store = std::make_unique<sqlite_store>(f.path, voter_id{7}, sqlite_store::access::adopt);
     auto found = store->load();
     REQUIRE_MESSAGE(found.outcome.ok(), found.outcome.why);

@@ -24,6 +24,10 @@ namespace fs = std::filesystem;
 /// In memory. What a lost sync does, tests of the store find with a VFS.
 struct folder {
   [[nodiscard]] std::string file() const { return path + "/" + sqlite_store::file_name; }
+  void swap(folder& other) noexcept {
+    scratch.path.swap(other.scratch.path);
+    path.swap(other.path);
+  }
 
   paxtor::test::scratch_folder scratch{paxtor::test::scratch_folder::in_memory()};
   std::string path = scratch.path;

@@ -59,7 +59,8 @@ TEST_CASE("a voter alone serves a node") {
 TEST_CASE("three voters: locks pass from node to node, and sessions stay open") {
   cluster x{3, 3};
   REQUIRE(x.until([&] {
-    return x.node(0).session().valid() && x.node(1).session().valid() && x.node(2).session().valid();
+    return x.node(0).session().valid() && x.node(1).session().valid()
+           && x.node(2).session().valid();
   }));
   for (std::size_t i = 0; i < 3; ++i) {
     ground::acquire(x.node(i), x.now, local_actor_id{1}, key("k"));
