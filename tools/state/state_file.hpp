@@ -1,7 +1,7 @@
 #pragma once
 
 /// \file
-/// The JSON lines that `paxtor state export` writes and `import` reads. docs/operate/state.md
+/// The JSON lines that `paxtor state export` writes and `import` reads. docs/operate/saved-state.md
 /// describes the format.
 
 #include <cstdint>

@@ -2,7 +2,7 @@
 
 /// \file
 /// The rows of an extended state in an export. Each has a line of its own behind that of its
-/// singleton, so that people can filter and edit them. docs/operate/state.md has the format.
+/// singleton, so that people can filter and edit them. docs/operate/saved-state.md has the format.
 
 #include <string>
 #include <vector>

@@ -1,6 +1,6 @@
 /// \file
 /// Tests a deploy before it happens: two releases of a box office run side by side in the test kit.
-/// docs/guide/deploy.md explains it. It compiles with CAF 0.17.6 and 1.1.
+/// docs/guide/new-version.md explains it. It compiles with CAF 0.17.6 and 1.1.
 
 #define DOCTEST_CONFIG_IMPLEMENT_WITH_MAIN
 #include <cstdint>

@@ -22,7 +22,7 @@ class ManifestTest(unittest.TestCase):
         self.assertGreaterEqual(int(container["resources"]["requests"]["memory"].removesuffix("Mi")), 10 * int(quota))
 
     def test_a_voter_requests_the_disk_that_the_default_quota_needs(self) -> None:
-        self.assertIn("twice the quota in disk space", (ROOT / "docs/operate/state.md").read_text())
+        self.assertIn("twice the quota in disk space", (ROOT / "docs/operate/saved-state.md").read_text())
         quota = re.search(r"(\d+) GiB \| `first_stored_quota`", (ROOT / "docs/reference/limits.md").read_text())[1]
         (claim,) = VOTERS["volumeClaimTemplates"]
         self.assertGreater(int(claim["spec"]["resources"]["requests"]["storage"].removesuffix("Gi")), 2 * int(quota))
