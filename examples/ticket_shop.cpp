@@ -17,10 +17,10 @@ namespace {
 using namespace std::chrono_literals;
 
 /// Stands for a slow payment service.
-caf::expected<int> pay(const paxtor::once& /*key*/, const std::string& /*card*/) {
+constexpr auto pay = [](const auto&... /*order and card*/) {
   std::this_thread::sleep_for(50ms);
   return 1;
-}
+};
 
 struct config : caf::actor_system_config {
   std::string role = "caller";
@@ -33,7 +33,7 @@ struct config : caf::actor_system_config {
       .add(orders, "orders", "how many orders the caller places")
       .add(seats, "seats", "for how many seats");
     paxtor::load(*this, {.drain_on_sigterm = 30s});
-    shop::add_shop(*this, pay, pay);
+    shop::add_shop(*this, {pay, pay});
   }
 };
 

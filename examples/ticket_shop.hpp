@@ -85,7 +85,8 @@ inline caf::behavior event(paxtor::durable<>* self) {
   };
 }
 
-/// Both messages answer how the order stands: "open", "done", "taken", "declined" or "refunded".
+/// Both messages answer how the order stands: "open", "done", "taken", "declined", "refunded" or
+/// "needs a person".
 #ifdef CAF_VERSION_MAJOR
 using order_actor =
   caf::typed_actor<caf::result<std::string>(purchase), caf::result<std::string>(caf::get_atom)>;
@@ -101,18 +102,25 @@ public:
 
   order_actor::behavior_type make_behavior() {
     self_->on_answer(
-      "held", [this] { self_->run_job("charge", self_->state().card); },
+      "held",
+      [this] {
+        self_->run_job({"charge", "", 5min}, its_id(), self_->state().card);
+      },
       [this](const caf::error&) { self_->set_tag("taken"); });
     self_->on_answer(
       "charge",
       [this] { self_->request_durably("confirmed", its_event(), confirm_atom{}, its_claim()); },
-      [this](const caf::error&) {
+      [this](const caf::error& error) {
         self_->send_durably(its_event(), release_atom{}, its_claim());
-        self_->set_tag("declined");
+        // After this error the card may be charged, now or later. After any other it is not.
+        if (paxtor::code_of(error) == paxtor::errc::outcome_unknown)
+          self_->run_job("refund", its_id());
+        else
+          self_->set_tag("declined");
       });
     self_->on_answer(
       "confirmed", [this] { self_->set_tag("done"); },
-      [this](const caf::error&) { self_->run_job("refund", self_->state().card); });
+      [this](const caf::error&) { self_->run_job("refund", its_id()); });
     self_->on_answer(
       "refund", [this] { self_->set_tag("refunded"); },
       [this](const caf::error&) { self_->set_tag("needs a person"); });
@@ -133,6 +141,7 @@ private:
   [[nodiscard]] caf::actor its_event() const {
     return paxtor::cluster::of(self_->system()).name(self_->state().event, "event");
   }
+  [[nodiscard]] std::string its_id() const { return self_->key().text(); }
   [[nodiscard]] claim its_claim() const {
     return {self_->key().as<nlohmann::json>(), self_->state().seat};
   }
@@ -140,13 +149,21 @@ private:
   paxtor::durable<purchase>* self_;
 };
 
-/// A call to the payment service, which takes the key as its idempotency key. It returns the
-/// payment's number, or an error if the service refuses. It throws if the service does not answer.
-using payment_call =
-  std::function<caf::expected<int>(const paxtor::once& key, const std::string& card)>;
+/// Each call takes the order's id as its idempotency key. It returns an error if the service
+/// refuses, and throws if the service does not answer.
+struct payment_service {
+  std::function<caf::expected<int>(const std::string& order, const std::string& card)> charge;
+  /// Pays back what the order was charged, if anything, and makes its later charges fail.
+  std::function<caf::expected<int>(const std::string& order)> refund;
+};
 
-inline void add_shop(caf::actor_system_config& config, const payment_call& charge,
-                     const payment_call& refund) {
+inline void add_shop(caf::actor_system_config& config, const payment_service& payments) {
+  // A job's own key would not do: an order that is restored from a backup may start the job anew.
+  const auto charge = [payments](const paxtor::once&, const std::string& order,
+                                 const std::string& card) { return payments.charge(order, card); };
+  const auto refund = [payments](const paxtor::once&, const std::string& order) {
+    return payments.refund(order);
+  };
   paxtor::add_durable_type(config, "order", paxtor::durable_class<order, purchase>{},
                            {.jobs = {{"charge", charge}, {"refund", refund}},
                             .job_threads = 4,
