@@ -20,7 +20,8 @@ std::string followed_text(const blob& value) {
 }
 
 std::string followed_text(const session::outgoing_message& message) {
-  nlohmann::json fields{{"to", nullptr},
+  nlohmann::json fields{{"id", message.id},
+                        {"to", nullptr},
                         {"job", nullptr},
                         {"types", nullptr},
                         {"queued_ms", message.queued_ms},

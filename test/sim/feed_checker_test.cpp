@@ -77,7 +77,7 @@ TEST_CASE_FIXTURE(history, "feed checker: a current reader has the state of that
   CHECK(gets({{change_kind::clear, key, "t", "", 20, 0, "m"}}, 20).empty());
   CHECK(gets({value_at(30)}, 30) == "current feed");
   CHECK(gets({{change_kind::message, key, "t", "", 30, 0, "", session::sixteen_hex_digits(1),
-               R"({"error":null,"job":"work","queued_ms":0,"to":null,"types":null})"}},
+               R"({"error":null,"id":"","job":"work","queued_ms":0,"to":null,"types":null})"}},
              30)
           .empty());
   CHECK(gets({}, 40) == "current feed");

@@ -584,14 +584,17 @@ TEST_CASE("D9: the feed has values as JSON, and neither receipts nor alarms") {
   log.rows_of("a").put(*node_side::name_of_row("", "alarm"), blob{"due"});
   log.rows_of("a").put(
     node_side::name_of_message(1),
-    node_side::content_of_message(
-      {.receiver = R"(["b",1])", .spec = blob{"spec"}, .queued_ms = 5, .types = "(i32)"}));
+    node_side::content_of_message({.receiver = R"(["b",1])",
+                                   .spec = blob{"spec"},
+                                   .queued_ms = 5,
+                                   .id = "7-1",
+                                   .types = "(i32)"}));
   log.truth_of("a").messages.insert("0000000000000001");
   const auto version = std::to_string(log.real.at.value);
   log.save_state("a", "job", false, 10);
   const auto saved = log.real.at.value;
   const auto* const message =
-    R"j({"error":null,"job":null,"queued_ms":5,"to":["b",1],"types":"(i32)"})j";
+    R"j({"error":null,"id":"7-1","job":null,"queued_ms":5,"to":["b",1],"types":"(i32)"})j";
   const std::vector<state_change> expected{
     {change_kind::reset},
     {change_kind::singleton, R"("a")", "job", "", saved, 1, "", "", version, true},

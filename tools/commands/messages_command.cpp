@@ -15,6 +15,7 @@
 #include "libpaxtor/registry/history/event_recorder.hpp"
 #include "libpaxtor/registry/reports.hpp"
 #include "libpaxtor/registry/stuck_text.hpp"
+#include "net/caf/bytes/arguments_json.hpp"
 #include "tools/cli/owners.hpp"
 #include "tools/cli/progress.hpp"
 #include "tools/cli/query.hpp"
@@ -125,6 +126,12 @@ nlohmann::json time_or_null(std::uint64_t ms) {
   return time ? nlohmann::json(to_string(*time)) : nlohmann::json(nullptr);
 }
 
+/// Null for a message that no longer waits, because its row then has no body.
+nlohmann::json arguments_of(const session::outgoing_message& message) {
+  return message.is_waiting() ? net::arguments_as_json(message.body.view(), message.types)
+                              : nlohmann::json(nullptr);
+}
+
 nlohmann::json json_of_message(const stored_state& sender, const listed_message& listed) {
   const auto& message = listed.message;
   const auto receiver = term::parse(message.receiver);
@@ -136,6 +143,7 @@ nlohmann::json json_of_message(const stored_state& sender, const listed_message&
           {"labels", listed.receiver_labels},
           {"job", text_or_null(message.is_job() ? message.receiver : "")},
           {"type", text_or_null(message.types)},
+          {"arguments", arguments_of(message)},
           {"answer", text_or_null(message.answer_handler)},
           {"answer_id", text_or_null(message.answer_id)},
           {"state", state_of_message(message)},
@@ -159,11 +167,15 @@ public:
                   listed.blocked_by.empty() ? show(listed.error) : "(behind an earlier message)"});
     if (json_)
       print_json(json_of_message(sender, listed));
+    else
+      only_arguments_ = count_ == 1 ? arguments_of(message) : nlohmann::json(nullptr);
   }
 
   void print() const {
     if (!table_.empty())
       table_.print(std::cout);
+    if (!only_arguments_.is_null())
+      std::cout << "Its arguments: " << json_line(only_arguments_) << '\n';
     if (count_ > max_messages_shown && !json_)
       std::cout << count_ - max_messages_shown << " more are not shown: add a filter, or --json.\n";
   }
@@ -173,6 +185,8 @@ public:
 private:
   bool json_;
   std::size_t count_ = 0;
+  /// They may be long, so a table shows them only if it has one message.
+  nlohmann::json only_arguments_;
   table table_{{"ID", "FROM", "TO", "TYPE", ">AGE", "STATE", "ERROR"}};
 };
 

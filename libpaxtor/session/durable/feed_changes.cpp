@@ -37,7 +37,8 @@ std::string describe_waiting(const outgoing_message& message) {
   const auto or_null = [](const std::string& text) {
     return text.empty() ? nlohmann::json{} : nlohmann::json(text);
   };
-  nlohmann::json fields{{"to", nullptr},
+  nlohmann::json fields{{"id", message.id},
+                        {"to", nullptr},
                         {"job", or_null(message.is_job() ? message.receiver : "")},
                         {"types", or_null(message.types)},
                         {"queued_ms", message.queued_ms},

@@ -141,6 +141,9 @@ TEST_CASE_FIXTURE(post_office, "messages: the list, each filter, and the summary
   CHECK(lane[0]["from"] == "shop");
   CHECK(lane[0]["to"] == "stock");
   CHECK(lane[0]["to_type"] == "mailbox");
+  CHECK(lane[0]["arguments"].at(1) == "bad 1");
+  CHECK(contains(succeed({"messages", "--id", lane[1]["id"]}), "\"behind\"]\n"));
+  CHECK(contains(succeed({"state", "follow", "shop", "--until-current"}), lane[0]["id"]));
   CHECK(lane[0]["answer"] == "sent");
   CHECK(lane[0]["state"] == "waiting");
   CHECK(lane[0]["queued"].is_string());
@@ -149,6 +152,7 @@ TEST_CASE_FIXTURE(post_office, "messages: the list, each filter, and the summary
   CHECK(lane[1]["blocked_by"] == lane[0]["error"]);
   const auto table = succeed({"messages"});
   INFO(table);
+  CHECK_FALSE(contains(table, "Its arguments"));
   for (const auto& part :
        words{lane[0]["id"], "job print", "no such product", "(behind an earlier message)"})
     CHECK(contains(table, part));
