@@ -440,6 +440,7 @@ void to_json(json& out, const cluster_counts& what) {
          {"alarms", what.alarms},
          {"next_alarm", value_of(what.next_alarm)},
          {"unreadable_states", what.unreadable_states},
+         {"unfinished_imports", what.unfinished_imports},
          {"states_near_limit", what.states_near_limit},
          {"stuck_outboxes", what.stuck_outboxes},
          {"last_backup", value_of(what.last_backup)},

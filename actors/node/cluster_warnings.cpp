@@ -155,6 +155,10 @@ std::vector<std::string> count_warnings(const cluster_counts& counts) {
     warnings.push_back("singletons whose saved schema no host reads: "
                        + std::to_string(counts.unreadable_states)
                        + "; deploy a release that does, and see paxtor state list --no-host");
+  if (counts.unfinished_imports > 0)
+    warnings.push_back("singletons whose import has not finished: "
+                       + std::to_string(counts.unfinished_imports)
+                       + "; if no paxtor state import is running, run it again with the same file");
   if (is_overdue(counts.next_alarm))
     warnings.push_back("an alarm is overdue by " + show_age(counts.next_alarm)
                        + "; paxtor state list --overdue shows which");

@@ -283,6 +283,19 @@ TEST_CASE("C2: reports show the keys that no host can run") {
   CHECK(w.query(query_counts{}).unreadable_states == 0);
 }
 
+TEST_CASE("C2: an unfinished import is counted as such, with a host of its type or without") {
+  state_world w{1, extended_cells_level};
+  w.put_to_sleep("old", 0);
+  auto cmd = w.by_operator(state_kind::singleton, "a", "v");
+  cmd.schema = unfinished_import_schema;
+  cmd.extension.emplace();
+  REQUIRE(w.ask(cmd).code == status::ok);
+  CHECK(w.query(query_counts{}).unfinished_imports == 1);
+  CHECK(w.query(query_counts{}).unreadable_states == 0);
+  w.die("h1", killed);
+  CHECK(w.query(query_counts{}).unfinished_imports == 1);
+}
+
 TEST_CASE("C2: state is not handed to another type") {
   state_world w{1};
   w.put_to_sleep("a", 0);

@@ -55,6 +55,9 @@ export function keyWarnings({counts, states, largest}, time) {
     ...stuckWarnings(states, counts.stuck_outboxes ?? 0),
     about('Near the size limit', counts.states_near_limit, keysOf(state => state.near_limit)),
     about('No host reads the saved schema', counts.unreadable_states, keysOf(isUnreadable)),
+    counts.unfinished_imports > 0 && [
+      `The import of ${plural(counts.unfinished_imports, 'singleton')} has not finished. If it has stopped, run it again.`,
+    ],
     counts.state_bytes > 0.8 * counts.state_quota && [
       `Saved state takes ${byteSize(counts.state_bytes)} of its quota of ` +
         `${byteSize(counts.state_quota)}. At the quota, no state can grow.`,

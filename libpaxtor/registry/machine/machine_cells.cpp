@@ -44,8 +44,10 @@ stored_state machine::impl::outline_of(state_kind kind, const term& key,
 
 void machine::impl::count_unreadable_states(cluster_counts& counts) const {
   for (const auto& [format, count] : states.formats()) {
-    if (!any_host_reads(who, format.first, {format.second})
-        && any_host_reads(who, format.first, {})) {
+    if (format.second == unfinished_import_schema) {
+      counts.unfinished_imports += count;
+    } else if (!any_host_reads(who, format.first, {format.second})
+               && any_host_reads(who, format.first, {})) {
       counts.unreadable_states += count;
       counts.unreadable_type = format.first;
     }

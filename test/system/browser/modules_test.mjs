@@ -451,6 +451,9 @@ test('each warning about singletons and saved state names its key', () => {
     {key: 't', stuck: 'to y', stuck_causes: ['no host']},
     {key: 'u', problem: 'no host reads schema 2'},
   ];
+  assert.deepEqual(warn({unfinished_imports: 2}, []), [
+    'The import of 2 singletons has not finished. If it has stopped, run it again.',
+  ]);
   assert.deepEqual(warn({states_near_limit: 9, stuck_outboxes: 3, unreadable_states: 1}, states), [
     'Stuck messages of s: a bug.',
     'Stuck messages of s, t: no host.',
