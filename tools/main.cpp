@@ -1,5 +1,9 @@
 /// The `paxtor` program: the commands of those who operate a cluster.
 
+#include <initializer_list>
+
+#include <CLI/CLI.hpp>
+
 #include "tools/commands/commands.hpp"
 
 namespace paxtor::tools {
@@ -15,6 +19,22 @@ constexpr const char* footer =
 Exit status: 0 success; 1 failure (see stderr); 64 usage error; 69 cannot join;
 70 cannot go on safely; 75 timed out; 76 lock lost; 77 busy; the command's status
 with `paxtor lock` and `paxtor run`; 128+n killed by signal n.)";
+
+/// The man pages and the completions take each heading that ends with "commands" for such a list.
+void group_by_task(CLI::App& app) {
+  const auto group = [&app](const char* heading, std::initializer_list<const char*> names) {
+    for (const auto* name : names)
+      app.get_subcommand(name)->group(heading);
+  };
+  group("Node commands", {"node", "run", "health"});
+  group("Lock commands", {"lock", "why", "locks", "observe", "release"});
+  group("Cluster commands", {"status", "members", "top", "watch", "history", "certs"});
+  group("Singleton commands",
+        {"whereis", "names", "call", "calls", "drain", "singleton", "rebalance"});
+  group("Put-once store commands", {"put", "get", "erase", "entries", "buckets"});
+  group("Saved state and backup commands", {"state", "messages", "snapshot", "store"});
+  group("Demo and benchmark commands", {"demo", "bench"});
+}
 
 void add_commands(CLI::App& app, command_line& line) {
   add_node_command(app, line);
@@ -32,6 +52,7 @@ void add_commands(CLI::App& app, command_line& line) {
     if (has_command(app, line.first_word))
       return;
   }
+  group_by_task(app);
 }
 
 } // namespace

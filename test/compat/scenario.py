@@ -129,7 +129,7 @@ class Scenario:
         text = self.run(*command, "--help").stdout
         self.note(" ".join(["paxtor", *command]),
                   *(f"takes {flag}" for flag in re.findall(r"^  (?:-\w,)?(--[a-z-]+)", text, re.MULTILINE)))
-        listed = text.partition("\nSubcommands:\n")[2].partition("\n\n")[0]
+        listed = "".join(re.findall(r"commands:\n((?:.+\n)+)", text))
         for name in re.findall(r"^  ([a-z-]+) ", listed, re.MULTILINE):
             # `paxtor bench` is paxtor-bench, which also lists commands of its own.
             if command != ("bench",) or name not in ("demo", "node"):

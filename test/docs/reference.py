@@ -141,8 +141,8 @@ def commands(program: Path, *words: str) -> dict[str, set[str]]:
     found = {}
     if usage and not usage[0].endswith(" SUBCOMMAND"):
         found[" ".join(words)] = set(re.findall(r"^  (?:-\w,)?(--[\w-]+)", text, re.MULTILINE))
-    for name in re.findall(r"^  ([a-z][\w-]*)", text.partition("\nSubcommands:\n")[2].partition("\n\n")[0],
-                           re.MULTILINE):
+    listed = "".join(re.findall(r"commands:\n((?:.+\n)+)", text))
+    for name in re.findall(r"^  ([a-z][\w-]*)", listed, re.MULTILINE):
         found |= commands(program, *words, name)
     return found
 

@@ -15,7 +15,7 @@ function end_of_entry(  part, kind) {
   entries = entries ".TP\n.B " roff(name) roff(text)
   split(name, part, " ")
   sub(/^-.,/, "", part[1])
-  kind = section == "Subcommands" ? "command" : part[1] !~ /^--/ ? "" : part[2] == "" ? "flag" : part[2]
+  kind = section ~ /commands$/ ? "command" : part[1] !~ /^--/ ? "" : part[2] == "" ? "flag" : part[2]
   # A table's line stands between the single quotes of three shells.
   gsub(/'/, "’", text)
   if (kind != "") print command "\t" part[1] "\t" kind "\t" text >> words
@@ -26,7 +26,7 @@ function end_of_entry(  part, kind) {
 !usage && /^$/ { usage = 1; next }
 !usage { summary = summary (summary == "" ? "" : " ") $0; next }
 
-!about && /^[A-Z][a-z]+:$/ && !/^Example/ {
+!about && /^([A-Z][a-z]+|[A-Z].* commands):$/ && !/^Example/ {
   end_of_entry()
   section = substr($0, 1, length($0) - 1)
   entries = entries ".SH " toupper(section) "\n"

@@ -116,6 +116,13 @@ TEST_CASE("mistakes: a value that is empty or misplaced is refused, not guessed"
   }
 }
 
+TEST_CASE("mistakes: the help lists every command under its task") {
+  const marked mark;
+  const auto help = mark.run({"--help"}).out;
+  CHECK(contains(help, "Lock commands:\n  lock "));
+  CHECK_FALSE(contains(help, "Subcommands:"));
+}
+
 TEST_CASE("mistakes: every command has help with an example") {
   const marked mark;
   for (const auto* command :
