@@ -7,6 +7,7 @@ Usage: postgres_test.py PAXTOR
 import contextlib
 import json
 import os
+import random
 import shutil
 import signal
 import subprocess
@@ -119,12 +120,54 @@ class Recipe(unittest.TestCase):
         self.ok(FEEDER, "--until-current")
         self.assertEqual(self.tables(), [["restored", "cart", None, 1]])
 
-    def test_only_current_states_are_committed(self) -> None:
-        # An import cannot erase a row or clear a map, so a script stands in for the program.
+    def test_it_takes_every_key_and_value(self) -> None:
+        self.start_cluster()
+        noise = random.Random(1).randbytes(2047).hex()  # PostgreSQL cannot compress it.
+        deep: object = 0
+        for _ in range(99):
+            deep = [deep]
+        similar = ["a\0", "a\uffff0", "a\uffff", "a\\u0000", "a\\\0", "a\\uffff", "a", 1, "1", [1], 1.5, None]
+        self.save(singleton(noise, deep), row(noise, "m", noise[:500], "'\\" * 150_000),
+                  singleton("numbers", [5e-324, -2**63, 0.1]),
+                  *(singleton(key, {"\0": key}) for key in similar),
+                  singleton("map", 0), *(row("map", "m", key, key) for key in similar[:-2]))
+        self.ok(FEEDER, "--until-current")
+
+        def with_nul(value: object) -> object:
+            text = json.dumps(value, ensure_ascii=False)
+            return json.loads("\uffff".join(part.replace("\uffff0", "\\u0000") for part in text.split("\uffff\uffff")))
+        self.assertCountEqual(map(with_nul, self.tables()), self.exported())
+        self.assertEqual(self.sql("""SELECT count(*) FROM map_rows WHERE key_id = id_of('"map"')"""), ["10"])
+
+    def test_its_work_is_in_proportion_to_the_feed(self) -> None:
+        self.fake_the_program()
+        current = {"kind": "current", "index": 1, "cursor": "01"}
+
+        def changes(keys: range) -> str:
+            return lines_of([*(line for key in keys for line in (
+                singleton(key, "x" * 200) | {"replaces_rows": True}, row(key, "m", 1), row(0, "m", key),
+                {"kind": "erase_row", "key": 0, "map": "m", "row": -1}, {"kind": "clear", "key": 0, "map": "other"},
+                {"kind": "erase", "key": -1})), current])
+        self.ok(FEEDER, stdin=changes(range(20)))
+        self.sql("ANALYZE")
+        lines = changes(range(20, 1020))
+        # A shell's count of system calls includes that of the children that it has waited for.
+        reads = self.ok("sh", "-c", '"$0" && sed -n "s/^syscr: //p" /proc/$$/io; :', FEEDER, stdin=lines)
+        self.assertLess(int(reads), len(lines) / 10)
+        wait_until("the statistics have arrived", lambda: self.sql(
+            "SELECT n_tup_ins FROM pg_stat_user_tables WHERE relname = 'singletons'") == ["1020"])
+        visited = self.sql("SELECT sum(seq_tup_read + idx_tup_fetch) FROM pg_stat_user_tables")
+        self.assertLess(int(visited[0]), 10_000)
+
+    def fake_the_program(self) -> None:
+        """An import cannot erase a row or clear a map, so a script passes on the feeder's stdin."""
         fake = self.folder / "paxtor"
         fake.write_text("#!/bin/sh\nexec cat\n")
         fake.chmod(0o755)
         self.env["PATH"] = f"{self.folder}{os.pathsep}{self.env['PATH']}"
+
+    def test_only_current_states_are_committed(self) -> None:
+        self.fake_the_program()
         rows = [row(key, name, number) for key in (1, 2) for name in "ab" for number in (1, 2)]
         self.ok(FEEDER, stdin=lines_of([*rows, {"kind": "erase_row", "key": 1, "map": "a", "row": 1},
                                         {"kind": "clear", "key": 1, "map": "b"},
