@@ -42,7 +42,8 @@ void check_partial_indexes(connection& db) {
 
 } // namespace
 
-void cell_tables::check_whole(const check_progress& progress) {
+void cell_tables::check_whole(const check_progress& progress,
+                              const damage_handler& on_damaged_row) {
   progress("checking the saved state", 0, 0);
   cell_tables blank{connection::in_memory, true, 0};
   blank.create({});
@@ -57,9 +58,9 @@ void cell_tables::check_whole(const check_progress& progress) {
   const auto total =
     expected.main.cells + expected.main.erased + expected.staged.cells + expected.staged.erased;
   std::uint64_t rows = 0;
+  const auto on_row = [&] { progress("checking the rows of the saved state", ++rows, total); };
   for (const auto area : {registry::cell_area::main, registry::cell_area::staged})
-    if (check_rows(area, [&] { progress("checking the rows of the saved state", ++rows, total); })
-        != expected.tally(area))
+    if (check_rows(area, on_row, on_damaged_row) != expected.tally(area))
       throw db_error(db_.file() + ": rows of the saved state are missing or out of date",
                      db_fault::damaged);
   const auto on_indexes = [&] { progress("checking the indexes of the saved state", 0, 0); };

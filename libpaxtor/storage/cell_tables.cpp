@@ -61,6 +61,16 @@ void remove_from_tally(registry::row_tally& tally, const registry::cell_row& row
     tally.checksum -= registry::checksum_term(row.key, row.stamp);
 }
 
+registry::cell_row unchecked_row(const statement& query, bool with_parts) {
+  registry::cell_row row{std::string{query.bytes(cell_key)},
+                         index{flip_sign(query.number(cell_stamp))},
+                         flip_sign(query.number(cell_alarm)), flip_sign(query.number(cell_expiry)),
+                         blob{std::string{query.bytes(cell_head)}}};
+  if (with_parts)
+    row.parts = blob{std::string{query.bytes(cell_parts)}};
+  return row;
+}
+
 // A timer of 0, which is 1 << 63 after flip_sign, is stored as NULL.
 constexpr std::string_view select_heads =
   "SELECT id, key, stamp, ifnull(alarm, 1 << 63), ifnull(expiry, 1 << 63), head_sum, head";
@@ -169,12 +179,7 @@ void cell_tables::put_summary(const cell_summary& summary) {
 }
 
 registry::cell_row cell_tables::read_row(const statement& query, bool with_parts) const {
-  registry::cell_row row{std::string{query.bytes(cell_key)},
-                         index{flip_sign(query.number(cell_stamp))},
-                         flip_sign(query.number(cell_alarm)), flip_sign(query.number(cell_expiry)),
-                         blob{std::string{query.bytes(cell_head)}}};
-  if (with_parts)
-    row.parts = blob{std::string{query.bytes(cell_parts)}};
+  auto row = unchecked_row(query, with_parts);
   const auto head_sum = head_sum_of(row);
   if (query.number(cell_head_sum) != head_sum
       || (with_parts
@@ -199,10 +204,21 @@ std::vector<registry::cell_row> cell_tables::read_rows(statement& query,
 }
 
 registry::row_tally cell_tables::check_rows(registry::cell_area area,
-                                            const std::function<void()>& on_row) {
+                                            const std::function<void()>& on_row,
+                                            const damage_handler& on_damaged_row) {
   registry::row_tally tally;
   for (auto query = db_.use(sql_of(area).all.c_str()); query.step(); on_row()) {
-    const auto row = read_row(query, true);
+    registry::cell_row row;
+    try {
+      row = read_row(query, true);
+    } catch (const db_error& error) {
+      if (!on_damaged_row)
+        throw;
+      on_damaged_row(error);
+      // The tally still checks its key and stamp, and the indexes check its timers and labels.
+      add_to_tally(tally, unchecked_row(query, false));
+      continue;
+    }
     const registry::row_labels stored{std::string{query.bytes(cell_type)},
                                       std::string{query.bytes(cell_tag)},
                                       query.number(cell_warning) == 1};

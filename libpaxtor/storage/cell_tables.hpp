@@ -44,6 +44,8 @@ public:
   /// Raised when the file changes its meaning.
   static constexpr std::uint64_t format = 1;
 
+  using damage_handler = std::function<void(const db_error&)>;
+
   /// Opens the file as `connection` does, with a page cache of `cache_bytes`.
   cell_tables(const std::string& file, bool writable, std::size_t cache_bytes,
               std::shared_ptr<page_sums> sums = std::make_shared<page_sums>());
@@ -56,7 +58,9 @@ public:
   void check_format();
   /// D6: reads all rows and indexes, and throws unless they are what the summary says. It finds
   /// all damage that could change a result, also without the checksums of the pages.
-  void check_whole(const check_progress& progress);
+  /// If `on_damaged_row` is set, a row that fails its own checksums is passed to it, and the check
+  /// goes on. Such a row changes no result, because each read of it throws.
+  void check_whole(const check_progress& progress, const damage_handler& on_damaged_row = {});
 
   [[nodiscard]] cell_summary summary();
   void put_summary(const cell_summary& summary);
@@ -110,7 +114,8 @@ private:
   void create_table(registry::cell_area area, cell_summary& summary);
   /// Reads the table without its indexes, and adds up its rows.
   [[nodiscard]] registry::row_tally check_rows(registry::cell_area area,
-                                               const std::function<void()>& on_row);
+                                               const std::function<void()>& on_row,
+                                               const damage_handler& on_damaged_row);
   /// D6: damage in the index can hide a row. A search ends between two entries, and if both pass
   /// their checksums, no key lies between them. This reads the first of the two.
   void check_row_before(registry::cell_area area, std::string_view key);

@@ -119,7 +119,9 @@ struct sqlite_cell_store::database {
   /// False: the checksums of the pages cannot be trusted.
   [[nodiscard]] bool load_sums(cell_tables& tables, const sums_link& link);
   /// Checks the whole file, and gives it new checksums in memory.
-  [[nodiscard]] std::unique_ptr<cell_tables> open_checked(const check_progress& progress);
+  [[nodiscard]] std::unique_ptr<cell_tables>
+  open_checked(const check_progress& progress,
+               const cell_tables::damage_handler& on_damaged_row = {});
   void set_aside();
   void connect();
   /// Opens the connections of a file that has no valid checksums on the disk, and stores these.
@@ -216,9 +218,14 @@ void sqlite_cell_store::database::open(access how, const check_progress& progres
   auto stored = tables->summary();
   if (std::find(stored.owners.begin(), stored.owners.end(), owner) == stored.owners.end())
     return;
+  std::optional<db_error> damaged_row;
   if (how != access::salvage && !load_sums(*tables, stored.link)) {
     tables.reset();
-    tables = open_checked(progress);
+    tables = open_checked(progress, [&](const db_error& error) {
+      if (!writable)
+        throw db_error{error};
+      damaged_row = damaged_row.value_or(error);
+    });
     stored = tables->summary();
   }
   summary = std::move(stored);
@@ -229,6 +236,9 @@ void sqlite_cell_store::database::open(access how, const check_progress& progres
   }
   tables.reset();
   checked ? connect_with_new_sums() : connect();
+  // Only now, so that a voter which nobody can repair has checksums, and serves the other rows.
+  if (damaged_row)
+    throw db_error{*damaged_row};
 }
 
 bool sqlite_cell_store::database::load_sums(cell_tables& tables, const sums_link& link) try {
@@ -243,10 +253,11 @@ bool sqlite_cell_store::database::load_sums(cell_tables& tables, const sums_link
 }
 
 std::unique_ptr<cell_tables>
-sqlite_cell_store::database::open_checked(const check_progress& progress) {
+sqlite_cell_store::database::open_checked(const check_progress& progress,
+                                          const cell_tables::damage_handler& on_damaged_row) {
   sums = std::make_shared<page_sums>();
   auto tables = std::make_unique<cell_tables>(file, false, cache_bytes, sums);
-  tables->check_whole(progress ? progress : ignore_progress);
+  tables->check_whole(progress ? progress : ignore_progress, on_damaged_row);
   checked = true;
   return tables;
 }
@@ -357,7 +368,7 @@ sqlite_cell_store::sqlite_cell_store(const std::string& directory, voter_id owne
     db_->unless_failed(
       [&] { how == access::replace ? db_->set_aside() : db_->open(how, progress); });
   } catch (const registry::cell_damage&) {
-    // The check has given its result. A voter that nobody can repair goes on with the old sums.
+    // The check has given its result. A voter that nobody can repair goes on, if it has sums.
     if (db_->writable)
       ::unlink(note.c_str());
     throw;

@@ -422,6 +422,49 @@ TEST_CASE("D6: after a failed check, the undamaged pages still serve a voter tha
         != std::string::npos);
 }
 
+TEST_CASE("D6: without checksums, damage costs a voter that is alone only the damaged rows") {
+  disk whole;
+  write_rows(*whole.start(), 1);
+  write_as_old_release(whole, row_number(3, 1), false);
+  fs::remove(whole.sums);
+  const auto lost_rows = [](const cell_store& store) {
+    int lost = 0;
+    for (int number = 0; number < keys; ++number) {
+      const auto row = row_number(number, 1);
+      const auto error = error_of([&] {
+        REQUIRE(store.find(row.key) == row);
+        return true;
+      });
+      lost += error == "no error" ? 0 : 1;
+    }
+    return lost;
+  };
+  SUBCASE("in a value") {
+    flip_bit(whole.db, bytes_of(whole.db).rfind(std::string(3000, '\1')));
+    REQUIRE(error_of([&] { return whole.start(); }).starts_with("damage"));
+    CHECK(lost_rows(*whole.start()) == 1);
+    CHECK_THROWS_AS(whole.start(access::read)->check_whole({}), cell_damage);
+  }
+  SUBCASE("anywhere") {
+    int served = 0;
+    for (std::uint64_t seed = 1; seed <= 100; ++seed) {
+      CAPTURE(seed);
+      generator random{seed};
+      disk files;
+      files.copy_of(whole);
+      damage(files.db, fs::file_size(files.db), random);
+      std::shared_ptr<sqlite_cell_store> store;
+      const auto start = [&] { return store = files.start(); };
+      if (error_of(start) == "no error" || error_of(start) != "no error")
+        continue;
+      ++served;
+      CHECK(lost_rows(*store) > 0);
+      CHECK(error_of([&] { return answers_of(*store); }).starts_with("damage"));
+    }
+    CHECK(served > 5);
+  }
+}
+
 TEST_CASE("D6: a scrub reads the pages that no row leads to") {
   disk files;
   write_rows(*files.start(), 1);

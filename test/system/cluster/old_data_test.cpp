@@ -502,6 +502,32 @@ TEST_CASE("old data: 783e3e0f after kill -9 with its state in state.db-wal") {
   open_shop_release(release_0_3, "killed", "state.db-wal");
 }
 
+TEST_CASE("old data: an only voter of 783e3e0f with a damaged value serves all else") {
+  const stored_cluster stored{"783e3e0f-snapshot"};
+  const auto directory = stored.directories().at("a");
+  const marked mark;
+  const std::string old_id =
+    mark.run({"store", "inspect", directory, "--json"}).json()["cluster"]["id"];
+  const auto alone =
+    mark.run({"store", "force-new-cluster", directory, "--yes-i-lose-data", old_id});
+  REQUIRE_MESSAGE(alone.status == 0, alone.err);
+  // That release keeps no checksums of pages.
+  REQUIRE(std::filesystem::remove(directory + "/state.sums"));
+  REQUIRE(sql_reader{directory + "/state.db"}(
+            "UPDATE cells SET parts = CAST(replace(parts, 'fan-117', 'fan-116') AS BLOB)"
+            " WHERE instr(parts, CAST('fan-117' AS BLOB)); SELECT changes()")
+          == "1");
+  const auto voters = paxtor::tools::address_book{}.voters({"a"});
+  const auto voter =
+    mark.launch({.command = "node", .name = "a", .voters = voters, .data_dir = directory});
+  paxtor::tools::await_ready(*voter, "a", in_time);
+  CHECK(mark.run({"lock", "--voters", voters, "new", "--", "true"}).status == 0);
+  CHECK(mark.run({"state", "get", "--voters", voters, "carol"}).json()["cents"] == 970);
+  voter->signal(SIGTERM);
+  CHECK(contains(voter->read_errors(in_time), "no other voter can repair it"));
+  CHECK(mark.run({"store", "inspect", directory}).status == 1);
+}
+
 TEST_CASE("old data: a backup of 783e3e0f") {
   const stored_cluster restored{"783e3e0f", marked{}};
   check_shop_release(kept_nodes{{}, "node", restored.directories()}, release_0_3);
