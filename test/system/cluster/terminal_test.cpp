@@ -5,10 +5,10 @@
 
 #include <doctest/doctest.h>
 #include <fcntl.h>
-#include <pty.h>
 #include <unistd.h>
 
 #include "test/system/cluster/support.hpp"
+#include "test/system/cluster/terminal_session.hpp"
 
 namespace terminal_test {
 
@@ -16,56 +16,12 @@ using namespace paxtor::test;
 
 namespace {
 
-/// A terminal whose session leader is a shell that runs a script; in that, "$@" is
-/// `paxtor lock --voters .. --ttl .. k`.
-class session {
-public:
-  session(const three_nodes& nodes, const std::string& shell_flags, const std::string& script) {
-    int slave = -1;
-    char name[128];
-    REQUIRE(openpty(&master_, &slave, name, nullptr, nullptr) == 0);
-    fcntl(master_, F_SETFL, O_NONBLOCK);
-    fcntl(master_, F_SETFD, FD_CLOEXEC);
-    fcntl(slave, F_SETFD, FD_CLOEXEC);
-    const auto start = std::string{"exec setsid -c bash "} + shell_flags
-                       + " -c \"$SCRIPT\" x \"$@\" <>" + name + " >&0 2>&0";
-    shell_ =
-      nodes.mark().start_under({"env", "SCRIPT=" + script, "sh", "-c", start, "x"},
-                               {"lock", "--voters", nodes.voters(), "--ttl", nodes.ttl(), "k"});
-    // Without a process at the other end reading the master fails.
-    slave_ = slave;
-  }
-  ~session() {
-    close(master_);
-    close(slave_);
-  }
-  session(const session&) = delete;
-  session& operator=(const session&) = delete;
-
-  void type(const std::string& keys) const {
-    REQUIRE(write(master_, keys.data(), keys.size()) == static_cast<ssize_t>(keys.size()));
-  }
-
-  /// Whether the terminal shows this within 20 s.
-  bool shows(const std::string& text) {
-    const bool shown = eventually(in_time, [&] {
-      char some[4096];
-      for (auto n = read(master_, some, sizeof some); n > 0; n = read(master_, some, sizeof some))
-        screen_.append(some, static_cast<std::size_t>(n));
-      return contains(screen_, text);
-    });
-    if (!shown)
-      MESSAGE("the terminal shows: " << screen_);
-    return shown;
-  }
-
-  [[nodiscard]] process& shell() { return *shell_; }
-
-private:
-  int master_ = -1;
-  int slave_ = -1;
-  std::unique_ptr<process> shell_;
-  std::string screen_;
+/// In its script, "$@" is `paxtor lock --voters .. --ttl .. k`.
+struct session : terminal_session {
+  session(const three_nodes& nodes, const std::string& shell_flags, const std::string& script)
+      : terminal_session(nodes.mark(),
+                         {"lock", "--voters", nodes.voters(), "--ttl", nodes.ttl(), "k"},
+                         shell_flags, script) {}
 };
 
 bool exists(const std::string& file) {
