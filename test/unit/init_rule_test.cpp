@@ -10,11 +10,15 @@
 namespace init_rule_test {
 
 using namespace std::chrono_literals;
+using paxtor::tools::after_stop;
+using paxtor::tools::foreground;
 using paxtor::tools::init_rule;
 using paxtor::tools::init_step;
 using paxtor::tools::init_view;
 using paxtor::tools::max_report_wait;
-using paxtor::tools::must_pass_on;
+using paxtor::tools::route_of;
+using paxtor::tools::signal_route;
+using paxtor::tools::stop_step;
 
 namespace {
 
@@ -77,15 +81,28 @@ TEST_CASE("init: a late SIGTERM neither shortens nor extends the wait for guardi
   CHECK(rule.next(orphans, start + max_report_wait) == init_step::give_up);
 }
 
-TEST_CASE("init: its program gets each signal once") {
-  for (const int number : {SIGHUP, SIGINT, SIGTERM, SIGUSR1, SIGWINCH, SIGCONT}) {
+TEST_CASE("init: only a terminal's signals and SIGCONT go to its program's whole group") {
+  for (const int number : {SIGHUP, SIGINT, SIGQUIT, SIGWINCH, SIGTSTP, SIGTTIN}) {
     CAPTURE(number);
-    CHECK(must_pass_on({.number = number}));
-    CHECK_FALSE(must_pass_on({.number = number, .from_shared_terminal = true}));
-    CHECK(must_pass_on({.number = number, .from_shared_terminal = true, .init_leads_session = true})
-          == (number == SIGHUP || number == SIGCONT));
+    CHECK(route_of({.number = number}) == signal_route::program);
+    CHECK(route_of({.number = number, .from_terminal = true}) == signal_route::program_group);
   }
-  CHECK_FALSE(must_pass_on({.number = SIGCHLD}));
+  CHECK(route_of({.number = SIGHUP, .from_terminal = true, .init_leads_session = true})
+        == signal_route::program);
+  CHECK(route_of({.number = SIGCONT}) == signal_route::program_group);
+  CHECK(route_of({.number = SIGCHLD}) == signal_route::nowhere);
+}
+
+TEST_CASE("init: the terminal goes to the part of the job that needs it") {
+  for (const int number : {SIGTTIN, SIGTTOU}) {
+    CHECK(route_of({.number = number, .from_terminal = true, .keys = foreground::program})
+          == signal_route::take_terminal);
+    CHECK(after_stop(number, foreground::init) == stop_step::give_terminal);
+    CHECK(after_stop(number, foreground::other) == stop_step::stop_job);
+  }
+  CHECK(after_stop(SIGTSTP, foreground::program) == stop_step::stop_job);
+  CHECK(after_stop(SIGTSTP, foreground::no_terminal) == stop_step::nothing);
+  CHECK(after_stop(SIGSTOP, foreground::program) == stop_step::nothing);
 }
 
 } // namespace init_rule_test

@@ -16,7 +16,15 @@ terminal::~terminal() {
 }
 
 bool terminal::in_foreground() const {
-  return tty_ >= 0 && tcgetpgrp(tty_) == getpgrp();
+  return belongs_to(getpgrp());
+}
+
+bool terminal::belongs_to(pid_t group) const {
+  return tty_ >= 0 && tcgetpgrp(tty_) == group;
+}
+
+void terminal::give_to(pid_t group) const {
+  tcsetpgrp(tty_, group);
 }
 
 void terminal::take_back() const {

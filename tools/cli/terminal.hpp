@@ -3,6 +3,8 @@
 /// \file
 /// The controlling terminal, for job control.
 
+#include <sys/types.h>
+
 namespace paxtor::tools {
 
 class terminal {
@@ -18,6 +20,12 @@ public:
 
   /// Whether this process's group has the foreground now.
   [[nodiscard]] bool in_foreground() const;
+
+  /// The same for another process group.
+  [[nodiscard]] bool belongs_to(pid_t group) const;
+
+  /// Gives the foreground to a group of this session. REQUIRES: SIGTTOU is blocked.
+  void give_to(pid_t group) const;
 
   /// The foreground back to this process's group, if the group that has it is gone: a command that
   /// took it was killed. REQUIRES: SIGTTOU is blocked (class signals), or this stops the group.

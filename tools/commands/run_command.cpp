@@ -14,6 +14,7 @@
 #include <poll.h>
 #include <sys/prctl.h>
 #include <sys/signalfd.h>
+#include <sys/stat.h>
 #include <sys/syscall.h>
 #include <sys/wait.h>
 #include <unistd.h>
@@ -37,31 +38,51 @@ namespace {
 /// A process that was forked during one sweep is killed by the next.
 constexpr int init_sweep_every_ms = 20;
 
-/// Blocks all signals but those of job control, which stop the init together with its program.
-/// Returns a signalfd for them, or -1 with errno.
+/// Blocks all signals. Returns a signalfd for them, or -1 with errno.
 int open_init_signals() {
   sigset_t wanted;
   sigfillset(&wanted);
-  for (const int number : {SIGTSTP, SIGTTIN, SIGTTOU})
-    sigdelset(&wanted, number);
   ::sigprocmask(SIG_BLOCK, &wanted, nullptr);
   return ::signalfd(-1, &wanted, SFD_CLOEXEC | SFD_NONBLOCK);
 }
 
+/// False if a script or the rest of a pipeline may share the init's process group. They then keep
+/// the terminal, and with it Ctrl-C, until the program needs it.
+bool is_whole_job() {
+  const auto is_pipe = [](int fd) {
+    struct stat about {};
+    return ::fstat(fd, &about) == 0 && S_ISFIFO(about.st_mode);
+  };
+  return ::getsid(0) == ::getpid()
+         || (::getpgrp() == ::getpid() && !is_pipe(STDIN_FILENO) && !is_pipe(STDOUT_FILENO));
+}
+
+/// Stops the init's group, and returns true when that is continued. False: the kernel has refused,
+/// as it does for process 1 and where no shell could continue the group.
+bool stop_own_job(int number) {
+  sigset_t set;
+  sigemptyset(&set);
+  sigaddset(&set, number);
+  ::kill(0, number);
+  ::sigprocmask(SIG_UNBLOCK, &set, nullptr);
+  ::sigprocmask(SIG_BLOCK, &set, nullptr);
+  ::sigpending(&set);
+  return sigismember(&set, SIGCONT) == 1;
+}
+
 /// Returns the child's id, or -1 with errno. A child that cannot run the command says why, and
 /// exits as a shell would.
-pid_t fork_init_program(std::vector<std::string> command) {
-  // At a terminal, the shell must see one job. Elsewhere the program gets its own process group, so
-  // that a signal to the init's group reaches it only once.
-  const bool own_group = !terminal{}.found();
+pid_t fork_init_program(std::vector<std::string> command, const terminal& tty) {
+  const bool gets_terminal = tty.in_foreground() && is_whole_job();
   const auto init = ::getpid();
   if (const auto child = ::fork(); child != 0)
     return child;
   ::prctl(PR_SET_PDEATHSIG, SIGKILL);
   if (::getppid() != init)
     ::_exit(exit_cannot_run);
-  if (own_group)
-    ::setpgid(0, 0);
+  ::setpgid(0, 0);
+  if (gets_terminal)
+    tty.give_to(::getpid());
   inherited::at_start().restore();
   std::vector<char*> argv;
   argv.reserve(command.size() + 1);
@@ -83,7 +104,10 @@ public:
   int run(const std::vector<std::string>& command);
 
 private:
+  [[nodiscard]] foreground keys() const;
   void pass_on_signals();
+  void signal_program(int number, bool whole_group) const;
+  void on_program_stopped(int number);
   /// Returns whether a child is left.
   bool reap();
   void stop_nodes();
@@ -92,6 +116,7 @@ private:
   void sleep(int timeout_ms) const;
 
   net::channel signals_{open_init_signals()};
+  terminal tty_;
   descendants below_;
   init_rule rule_;
   pid_t program_ = -1;
@@ -105,7 +130,7 @@ private:
 int init_process::run(const std::vector<std::string>& command) {
   // Process 1 gets all orphans anyway. A pod with shareProcessNamespace has another process 1.
   ::prctl(PR_SET_CHILD_SUBREAPER, 1);
-  program_ = signals_.fd() < 0 ? -1 : fork_init_program(command);
+  program_ = signals_.fd() < 0 ? -1 : fork_init_program(command, tty_);
   if (program_ < 0)
     return complain(line_not_run(command.front(), errno), exit_cannot_run);
   for (;;) {
@@ -138,34 +163,80 @@ int init_process::run(const std::vector<std::string>& command) {
   }
 }
 
+foreground init_process::keys() const {
+  if (!tty_.found())
+    return foreground::no_terminal;
+  if (tty_.belongs_to(program_))
+    return foreground::program;
+  return tty_.in_foreground() ? foreground::init : foreground::other;
+}
+
 void init_process::pass_on_signals() {
   signalfd_siginfo info{};
   while (::read(signals_.fd(), &info, sizeof info) == static_cast<ssize_t>(sizeof info)) {
-    const init_signal received{.number = static_cast<int>(info.ssi_signo),
-                               .from_shared_terminal =
-                                 info.ssi_code == SI_KERNEL
-                                 && (status_ || ::getpgid(program_) == ::getpgrp()),
-                               .init_leads_session = ::getsid(0) == ::getpid()};
-    if (!must_pass_on(received))
+    const auto number = static_cast<int>(info.ssi_signo);
+    const auto route = route_of({.number = number,
+                                 .from_terminal = info.ssi_code == SI_KERNEL,
+                                 .init_leads_session = ::getsid(0) == ::getpid(),
+                                 .keys = keys()});
+    if (route == signal_route::nowhere || static_cast<pid_t>(info.ssi_pid) == ::getpid())
       continue;
-    if (received.number == SIGTERM)
+    if (route == signal_route::take_terminal) {
+      tty_.give_to(::getpgrp());
+      ::kill(0, SIGCONT);
+      continue;
+    }
+    if (number == SIGTERM)
       rule_.on_sigterm();
-    if (!status_ && ::kill(program_, received.number) != 0)
-      mention("cannot pass on signal " + std::to_string(received.number) + ": "
-              + std::strerror(errno));
-    for (const auto& node : nodes_)
-      signal_by_pidfd(node, received.number);
+    if (number == SIGCONT && !status_ && tty_.in_foreground() && is_whole_job())
+      tty_.give_to(program_); // The shell's `fg`.
+    signal_program(number, route == signal_route::program_group);
+    // No shell would continue a node that stops in its drain.
+    if (number != SIGTSTP && number != SIGTTIN && number != SIGTTOU)
+      for (const auto& node : nodes_)
+        signal_by_pidfd(node, number);
+  }
+}
+
+void init_process::signal_program(int number, bool whole_group) const {
+  if (status_)
+    return;
+  const bool to_group = whole_group && ::getpgid(program_) == program_;
+  if (::kill(to_group ? -program_ : program_, number) != 0)
+    mention("cannot pass on signal " + std::to_string(number) + ": " + std::strerror(errno));
+}
+
+void init_process::on_program_stopped(int number) {
+  switch (after_stop(number, keys())) {
+    case stop_step::nothing:
+      break;
+    case stop_step::give_terminal:
+      tty_.give_to(program_);
+      signal_program(SIGCONT, true);
+      break;
+    case stop_step::stop_job:
+      // Nobody could undo this Ctrl-Z. After the other two signals it would only stop again.
+      if (!stop_own_job(number) && number == SIGTSTP)
+        signal_program(SIGCONT, true);
+      break;
   }
 }
 
 bool init_process::reap() {
   for (;;) {
     int status = 0;
-    const auto child = ::waitpid(-1, &status, WNOHANG);
+    const auto child = ::waitpid(-1, &status, WNOHANG | WUNTRACED);
     if (child <= 0)
       return child == 0;
-    if (child == program_ && !status_)
-      status_ = WIFSIGNALED(status) ? exit_signal + WTERMSIG(status) : WEXITSTATUS(status);
+    if (child != program_ || status_)
+      continue;
+    if (WIFSTOPPED(status)) {
+      on_program_stopped(WSTOPSIG(status));
+      continue;
+    }
+    status_ = WIFSIGNALED(status) ? exit_signal + WTERMSIG(status) : WEXITSTATUS(status);
+    if (keys() == foreground::program)
+      tty_.give_to(::getpgrp());
   }
 }
 

@@ -13,6 +13,7 @@
 
 #include "net/transport/channel.hpp"
 #include "test/system/cluster/support.hpp"
+#include "test/system/cluster/terminal_session.hpp"
 #include "tools/cli/init_rule.hpp"
 
 namespace run_test {
@@ -174,7 +175,7 @@ TEST_CASE("run: its program starts with the same signals and descriptors as with
 TEST_CASE("run: it has one thread, passes on signals, and takes its program along") {
   const marked mark;
   const auto init = mark.start({"run", "--", "bash", "-c",
-                                R"(for s in HUP INT QUIT USR1 TERM WINCH RTMIN; do
+                                R"(for s in HUP INT QUIT USR1 TERM WINCH TSTP RTMIN; do
                                      trap "echo $s" $s
                                    done
                                    echo $$; while :; do read -rt 0.05 _; done)"});
@@ -188,6 +189,7 @@ TEST_CASE("run: it has one thread, passes on signals, and takes its program alon
                                      {SIGUSR1, "USR1"},
                                      {SIGTERM, "TERM"},
                                      {SIGWINCH, "WINCH"},
+                                     {SIGTSTP, "TSTP"},
                                      {SIGRTMIN, "RTMIN"}}) {
     init->signal(number);
     CHECK(init->read_line(in_time) == name);
@@ -227,7 +229,7 @@ TEST_CASE("run: a daemon that it may not kill does not hold up its end") {
   CHECK(init->read_errors(in_time).empty());
 }
 
-TEST_CASE("run: at a terminal, its program reads the keyboard and gets Ctrl-C once") {
+TEST_CASE("run: at a terminal, its program reads the keyboard and gets each signal once") {
   int master_fd = -1;
   int slave_fd = -1;
   REQUIRE(::openpty(&master_fd, &slave_fd, nullptr, nullptr, nullptr) == 0);
@@ -240,18 +242,70 @@ TEST_CASE("run: at a terminal, its program reads the keyboard and gets Ctrl-C on
     mark.start_under(behind(R"(exec setsid -c "$@" <>)" + device.string()),
                      {"run", "--", "bash", "-c",
                       R"(trap 'echo INT' INT; trap 'echo TERM' TERM; trap 'exit 5' HUP
+                         trap 'echo USR1' USR1; trap 'echo CONT' CONT; echo $$
                          read -r line; echo "$line"; while :; do read -rt 0.05 _; done)"});
+  const auto program = std::stoi(init->read_line(in_time).value_or(""));
   REQUIRE(::write(master_fd, "hello\n", 6) == 6);
   REQUIRE(init->read_line(in_time) == "hello");
-  // The init is stopped, so that a second SIGINT could not merge with the first.
+  // Nobody could continue this job, so Ctrl-Z must not leave it stopped.
+  REQUIRE(::write(master_fd, "\032", 1) == 1);
+  CHECK(init->read_line(in_time) == "CONT");
+  // The init is stopped, so that a second signal could not merge with the first.
   init->signal(SIGSTOP);
   REQUIRE(::write(master_fd, "\003", 1) == 1);
   CHECK(init->read_line(in_time) == "INT");
+  REQUIRE(::kill(-init->pid(), SIGTERM) == 0);
+  REQUIRE(::kill(program, SIGUSR1) == 0);
+  CHECK(init->read_line(in_time) == "USR1");
+  REQUIRE(::write(master_fd, "\003", 1) == 1);
+  CHECK(init->read_line(in_time) == "INT");
   init->signal(SIGCONT);
-  init->signal(SIGTERM);
   CHECK(init->read_line(in_time) == "TERM");
+  CHECK(init->read_line(in_time) == "CONT");
   master = {};
   CHECK(init->wait(in_time) == 5);
+}
+
+TEST_CASE("run: at a terminal, it is a job like any other") {
+  const marked mark;
+  const words run{"run", "--"};
+  SUBCASE("Ctrl-Z stops it, and fg continues it") {
+    terminal_session at{
+      mark, run, "-m",
+      R"("$@" sh -c 'echo up; read a; echo "got $a"'; echo "job: $?"; fg >/dev/null)"};
+    REQUIRE(at.shows("up"));
+    at.type("\032");
+    REQUIRE(at.shows("job: " + std::to_string(128 + SIGTSTP)));
+    at.type("one\n");
+    CHECK(at.shows("got one"));
+    CHECK(at.shell().wait(in_time) == 0);
+  }
+  SUBCASE("in the background it stops when its program wants the keyboard") {
+    terminal_session at{
+      mark, run, "-m",
+      R"("$@" sh -c 'read a; echo "got $a"' & wait $!; echo "job: $?"; fg >/dev/null)"};
+    REQUIRE(at.shows("job: " + std::to_string(128 + SIGTTIN)));
+    at.type("one\n");
+    CHECK(at.shows("got one"));
+    CHECK(at.shell().wait(in_time) == 0);
+  }
+  SUBCASE("a script lends it the keyboard, and Ctrl-C ends both") {
+    terminal_session at{mark, run, "", R"("$@" sh -c 'read a; echo "got $a"'; read b
+      trap 'echo script ends; exit' INT; "$@" sh -c "echo then $b; sleep 1000; :"; sleep 1000)"};
+    at.type("one\ntwo\n");
+    CHECK(at.shows("got one"));
+    REQUIRE(at.shows("then two"));
+    at.type("\003");
+    CHECK(at.shows("script ends"));
+    CHECK(at.shell().wait(in_time));
+  }
+  SUBCASE("a pager gets the keyboard after its program") {
+    terminal_session at{mark, run, "-m", R"("$@" sh -c 'read a; echo $a; exec yes' |
+      { read a; read b </dev/tty; echo "got $a $b"; })"};
+    at.type("one\ntwo\n");
+    CHECK(at.shows("got one two"));
+    CHECK(at.shell().wait(in_time));
+  }
 }
 
 TEST_CASE("run: the death of a node in a container is reported") {
