@@ -59,6 +59,8 @@ followed_cell followed_cell_of(const cell_change& change) {
 }
 
 bool has_followed_data(const cell_change& change) {
+  if (change.content.extension && !change.content.extension->tag.empty())
+    return true;
   return std::ranges::any_of(change.content.parts, [](const auto& part) {
     return part.first == "value" || part.first.starts_with("map:")
            || part.first.starts_with("out:");

@@ -603,6 +603,30 @@ TEST_CASE("D9: the feed has values as JSON, and neither receipts nor alarms") {
   CHECK((reader{}.read(log.real.reg, log) == expected));
 }
 
+TEST_CASE("D9: a singleton that has only a tag is in the feed") {
+  writer log;
+  const auto save_tag = [&log](const std::string& tag) {
+    save cmd{log.real.from(log.real.caller), state_kind::singleton, key("a"), {}, {}, true};
+    cmd.parts["once:a"] = blob{"receipt"};
+    cmd.type = "job";
+    cmd.schema = 1;
+    cmd.extension.emplace().tag = tag;
+    log.log(cmd);
+    REQUIRE(log.real.last.answers.at(0).what.code == status::ok);
+  };
+  save_tag("open");
+  log.truth_of("a").type = "job";
+  log.truth_of("a").value = "null";
+  reader follower;
+  const auto copy = follower.read(log.real.reg, log);
+  REQUIRE(copy.size() == 2);
+  CHECK(copy.back().tag == "open");
+  save_tag("");
+  log.forget("a");
+  CHECK((follower.read(log.real.reg, log)
+         == std::vector<state_change>{{change_kind::erase, R"("a")"}}));
+}
+
 TEST_CASE("a list with values has each value, and no other part") {
   writer log;
   log.put("a", "seats", 1, 9000);

@@ -70,6 +70,7 @@ private:
   /// Users would count it as one that exists.
   [[nodiscard]] bool has_data(const kept_cell& kept) const {
     return kept.value_bytes != 0 || canary("FEED_SHOWS_EMPTY_CELLS")
+           || (kept.content.extension && !kept.content.extension->tag.empty())
            || source_.cells.has_part(kept, map_prefix)
            || source_.cells.has_part(kept, outbox_prefix);
   }
