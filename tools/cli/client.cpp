@@ -100,15 +100,19 @@ std::unique_ptr<client> client::join(const node_options& options, caf::error& pr
 }
 
 std::unique_ptr<client> client::join_briefly(const node_options& options, caf::error& problem) {
-  return join(options, problem, [](auto& config) {
+  auto result = join(options, problem, [](auto& config) {
     net::set_workers(config, command_workers);
     rest_when_idle(config);
   });
+  if (result)
+    result->on_signal_.emplace(result->api_);
+  return result;
 }
 
 client::~client() {
   if (api_)
     api_.leave();
+  on_signal_.reset();
   api_ = {};
 }
 

@@ -18,6 +18,7 @@
 #include <paxtor/document.hpp>
 #include <paxtor/paxtor.hpp>
 
+#include "tools/cli/leave_on_signal.hpp"
 #include "tools/cli/settings.hpp"
 
 namespace paxtor::tools {
@@ -39,7 +40,7 @@ public:
   join(const node_options& options, caf::error& problem,
        const std::function<void(caf::actor_system_config&)>& more = {});
 
-  /// The same for a command, which needs few threads.
+  /// The same for a command, which needs few threads. It also leaves if a signal ends the process.
   [[nodiscard]] static std::unique_ptr<client> join_briefly(const node_options& options,
                                                             caf::error& problem);
 
@@ -59,6 +60,7 @@ private:
   std::unique_ptr<caf::actor_system_config> config_;
   std::unique_ptr<caf::actor_system> system_;
   cluster api_;
+  std::optional<leave_on_signal> on_signal_;
 };
 
 /// Why a node cannot join. The library speaks of its options (`paxtor.voters`), a person typed

@@ -149,7 +149,8 @@ struct followed_cluster {
         with_rows.insert(line["key"]);
     for (auto& line : lines) {
       if (line["kind"] == "singleton"
-          && (!line["value"].is_null() || with_rows.contains(line["key"])))
+          && (!line["value"].is_null() || line["tag"].is_string()
+              || with_rows.contains(line["key"])))
         all.insert(json::array({line["key"], line["type"], line["tag"], line["schema"],
                                 line["version"], line["value"]}));
       if (line["kind"] == "row")
@@ -388,6 +389,32 @@ TEST_CASE_FIXTURE(followed_cluster, "mirror: a second process, another cluster, 
   other.must({"mirror", file, "--until-current"});
   CHECK(sql("UPDATE mirror SET cursor = 'nonsense'") == "");
   other.refuses({"mirror", file}, 1, "is damaged: add --reset");
+}
+
+TEST_CASE_FIXTURE(followed_cluster, "commands: one that a signal ends closes its session first") {
+  import(many_carts());
+  const auto check_no_session_is_left = [this] {
+    const auto list = nodes.run("members", {"--json"}).json();
+    CHECK_MESSAGE(list.at("members").size() == nodes.names.size(), list.dump());
+    CHECK_MESSAGE(list.at("ended").empty(), list.dump());
+  };
+  // The reader has ended before the command begins.
+  const words closed_pipe{"bash", "-c", R"(exec > >(:); wait $!; exec "$@")", "bash"};
+  for (const auto& args : {nodes.args("status", {}), nodes.args("members", {"--json"}),
+                           state_args({"list"}), state_args({"export"})}) {
+    const auto command = nodes.mark.start_under(closed_pipe, args);
+    CHECK(command->wait(in_time) == 128 + SIGPIPE);
+    CHECK(command->read_errors(in_time) == "");
+    check_no_session_is_left();
+  }
+  for (const int number : {SIGINT, SIGTERM, SIGHUP}) {
+    const auto command = start({"export"}); // It waits at the full pipe.
+    REQUIRE(command->read_line(in_time));
+    command->signal(number);
+    CHECK(command->wait(in_time) == 128 + number);
+    CHECK(command->read_errors(in_time) == "");
+    check_no_session_is_left();
+  }
 }
 
 TEST_CASE_FIXTURE(followed_cluster, "state list: --values, from the cluster and from a snapshot") {
