@@ -172,14 +172,17 @@ private:
 
   static constexpr std::chrono::milliseconds min_commit_interval{50};
   static constexpr std::chrono::milliseconds unlock_poll_interval{10};
-  /// It says that it waits after 2 s.
-  static constexpr int silent_unlock_polls = 200;
+  static constexpr std::chrono::seconds silent_unlock_wait{2};
   static constexpr const char* reset_advice =
     "add --reset to replace its rows, which keeps your indexes and views";
 
   void wait_for_unlock() {
-    if (++unlock_polls_ == silent_unlock_polls)
-      mention("waiting for another program that writes " + args_.file);
+    if (!mention_lock_at_)
+      mention_lock_at_ = steady::now() + silent_unlock_wait;
+    if (steady::now() >= *mention_lock_at_) {
+      mention("waiting for another program's transaction in " + args_.file);
+      mention_lock_at_ = steady::time_point::max();
+    }
     interrupt_feed_on(wait_for_end(stop_, unlock_poll_interval));
   }
 
@@ -189,7 +192,7 @@ private:
       throw failure{args_.file + " mirrors the cluster " + std::to_string(cluster_id_)
                       + ", and this is the cluster " + std::to_string(joined)
                       + ". Check --voters. If the cluster was restored or founded anew, "
-                      + reset_advice,
+                      + reset_advice + ". Copy the file first: it may have changes that were lost",
                     exit_failure};
     cluster_id_ = joined;
   }
@@ -240,14 +243,14 @@ private:
   void commit() {
     if (file_.commit_if_allowed())
       committed_at_ = steady::now();
-    unlock_polls_ = 0;
+    mention_lock_at_.reset();
   }
 
   const feed_args& args_;
   client& node_;
   signals& stop_;
-  /// Since the last commit. Opening `file_` already uses it.
-  int unlock_polls_ = 0;
+  /// Set if the file was locked since the last commit. Opening `file_` already uses it.
+  std::optional<steady::time_point> mention_lock_at_;
   mirror_file file_;
   /// The cluster that the file may be filled from. 0: any.
   std::uint64_t cluster_id_;

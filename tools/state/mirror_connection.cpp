@@ -1,5 +1,7 @@
 #include "tools/state/mirror_connection.hpp"
 
+#include <algorithm>
+#include <array>
 #include <cerrno>
 #include <utility>
 
@@ -9,8 +11,6 @@
 #include <sys/file.h>
 #include <sys/stat.h>
 #include <unistd.h>
-
-#include "tools/cli/exit_status.hpp"
 
 namespace paxtor::tools {
 
@@ -45,9 +45,42 @@ net::channel lock_mirror_file(const std::string& path) {
   throw failure{"cannot lock " + path + ": " + net::errno_text(errno), exit_unavailable};
 }
 
+/// False for an empty file, and for a copy that VACUUM INTO has made.
+bool is_in_wal_mode(int fd) {
+  constexpr off_t write_version_offset = 18;
+  char version = 0;
+  return ::pread(fd, &version, 1, write_version_offset) == 1 && version == 2;
+}
+
+std::array<std::string, 2> side_paths_of(sqlite3* db) {
+  const std::string real_path = sqlite3_db_filename(db, "main");
+  return {real_path + "-wal", real_path + "-shm"};
+}
+
+/// SQLite calls a file corrupt if it cannot parse the SQL of one view, index or trigger.
+bool blames_users_sql(std::string_view message) {
+  constexpr std::string_view head = "malformed database schema (";
+  constexpr std::array not_users{"singletons)", "map_rows)", "messages)", "mirror)",
+                                 "mirror_lag)", "sqlite_",   "?)"};
+  return message.starts_with(head) && std::ranges::none_of(not_users, [&](const char* name) {
+           return message.substr(head.size()).starts_with(name);
+         });
+}
+
+/// `code` is an extended result code.
 failure mirror_failure(const std::string& path, int code, const std::string& message) {
   const auto finding = path + ": " + message;
-  switch (code) {
+  if (blames_users_sql(message))
+    return {finding + ". This program has SQLite " + sqlite3_libversion()
+              + ", which cannot read that view, index, trigger or table of yours: drop it with the "
+                "program that made it, and start the mirror again",
+            exit_failure};
+  if (code == SQLITE_CORRUPT_INDEX)
+    return {finding
+              + ". An index differs from its table, as when two versions of SQLite compute an "
+                "expression differently: drop or REINDEX it, and start the mirror again",
+            exit_failure};
+  switch (code & 0xff) {
     case SQLITE_CONSTRAINT:
     case SQLITE_ERROR:
       return {finding
@@ -60,7 +93,8 @@ failure mirror_failure(const std::string& path, int code, const std::string& mes
               exit_unavailable};
     case SQLITE_CORRUPT:
     case SQLITE_NOTADB:
-      return {finding + ". Remove the file, and start the mirror again", exit_failure};
+      return {finding + ". The file is damaged: move it away, and start the mirror again",
+              exit_failure};
     case SQLITE_CANTOPEN:
     case SQLITE_READONLY:
       return {finding + ". This user must be able to write its directory, and its -wal and -shm",
@@ -103,15 +137,56 @@ mirror_connection::mirror_connection(std::string path, std::function<void()> pau
   db_.reset(db);
   if (code != SQLITE_OK)
     throw mirror_failure(path_, code, sqlite3_errstr(code));
-  // A reader that may not write the directory needs the -wal and -shm, also when no mirror runs.
-  int keep_log = 1;
-  sqlite3_file_control(db, "main", SQLITE_FCNTL_PERSIST_WAL, &keep_log);
+  sqlite3_extended_result_codes(db, 1);
+  // They are left from an earlier file of this name. If a reader still has that open, SQLite would
+  // trust them, and mix the pages of the two files.
+  if (!is_in_wal_mode(lock_.fd()))
+    for (const auto& stale : side_paths_of(db))
+      if (::unlink(stale.c_str()) != 0 && errno != ENOENT)
+        throw failure{"cannot remove " + stale
+                        + ", which belongs to an earlier file: " + net::errno_text(errno),
+                      exit_unavailable};
+  keep_side_files(true);
+}
+
+mirror_connection::~mirror_connection() {
+  statements_.clear();
+  // SQLite removes the two files by their names, which may be another mirror's by now.
+  if (side_files_.empty() || !missing_file().empty())
+    return;
+  sqlite3_exec(db_.get(), "ROLLBACK", nullptr, nullptr, nullptr);
+  keep_side_files(false);
+  sqlite3_exec(db_.get(), "PRAGMA journal_mode = DELETE", nullptr, nullptr, nullptr);
+  keep_side_files(true);
+}
+
+// A reader that may not write the directory needs them for as long as the file is in WAL mode.
+void mirror_connection::keep_side_files(bool keep) {
+  int keep_log = keep ? 1 : 0;
+  sqlite3_file_control(db_.get(), "main", SQLITE_FCNTL_PERSIST_WAL, &keep_log);
+}
+
+void mirror_connection::begin_wal_mode() {
+  // While SQLite itself waits, no new query begins. Without that, overlapping ones would never end.
+  constexpr int hold_off_queries_ms = 100;
+  sqlite3_busy_timeout(db_.get(), hold_off_queries_ms);
+  if (run("PRAGMA journal_mode = WAL").at(0) != "wal")
+    throw failure{path_ + " cannot be in WAL mode: put it on a local disk", exit_unavailable};
+  sqlite3_busy_timeout(db_.get(), 0);
+  run("PRAGMA schema_version"); // The first read opens the two files.
+  for (const auto& path : side_paths_of(db_.get()))
+    if (struct stat about{}; ::lstat(path.c_str(), &about) == 0)
+      side_files_.push_back({path, about.st_ino});
+  keep_readable();
 }
 
 bool mirror_connection::must_repeat(int code) const {
   if (code == SQLITE_OK || code == SQLITE_ROW || code == SQLITE_DONE)
     return false;
-  if (code != SQLITE_BUSY)
+  // A trigger's INSERT OR ROLLBACK has the same code, but ends the transaction.
+  if (code == SQLITE_CONSTRAINT_UNIQUE && sqlite3_get_autocommit(db_.get()) == 0)
+    throw unique_refusal{mirror_failure(path_, code, sqlite3_errmsg(db_.get()))};
+  if ((code & 0xff) != SQLITE_BUSY)
     throw mirror_failure(path_, code, sqlite3_errmsg(db_.get()));
   pause_();
   return true;
@@ -149,11 +224,34 @@ std::vector<std::string> mirror_connection::run(const char* sql,
   return row;
 }
 
-void mirror_connection::check_in_place() const {
+std::string mirror_connection::missing_file() const {
   int has_moved = 0;
   sqlite3_file_control(db_.get(), "main", SQLITE_FCNTL_HAS_MOVED, &has_moved);
   if (has_moved != 0)
-    throw failure{path_ + " was moved or removed: start the mirror again", exit_failure};
+    return path_;
+  for (const auto& [path, inode] : side_files_)
+    if (struct stat about{}; ::lstat(path.c_str(), &about) != 0 || about.st_ino != inode)
+      return path;
+  return {};
+}
+
+void mirror_connection::keep_readable() const {
+  if (const auto missing = missing_file(); !missing.empty())
+    throw failure{missing + " was moved or removed: start the mirror again", exit_failure};
+  struct stat wanted {};
+  if (::fstat(lock_.fd(), &wanted) != 0)
+    return;
+  // By name, because closing a descriptor would drop SQLite's locks. If this user may not make
+  // these changes, the mirror still serves all other readers.
+  for (const auto& file : side_files_) {
+    const auto* path = file.path.c_str();
+    struct stat found {};
+    if (::lstat(path, &found) != 0
+        || (found.st_gid != wanted.st_gid && ::lchown(path, found.st_uid, wanted.st_gid) != 0))
+      continue;
+    if (found.st_mode != wanted.st_mode)
+      ::fchmodat(AT_FDCWD, path, wanted.st_mode & ACCESSPERMS, AT_SYMLINK_NOFOLLOW);
+  }
 }
 
 } // namespace paxtor::tools

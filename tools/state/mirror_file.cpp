@@ -66,6 +66,34 @@ sql_value sql_number_or_null(std::uint64_t number) {
   return number != 0 ? sql_value{static_cast<std::int64_t>(number)} : sql_value{};
 }
 
+/// Names the table row that a change writes, or all that it erases: the names of those rows begin
+/// with the result. Keys and rows are JSON, and thus have no NUL character.
+std::string place_in_mirror(const state_change& change) {
+  const auto owner = change.key + '\0';
+  const auto map = owner + 'r' + change.map + '\0';
+  switch (change.kind) {
+    case change_kind::reset:
+      return {};
+    case change_kind::erase:
+      return owner;
+    case change_kind::singleton:
+      return change.replaces_rows ? owner : owner + 's';
+    case change_kind::clear:
+      return change.map.empty() ? owner + 'r' : map;
+    case change_kind::row:
+    case change_kind::erase_row:
+      return map + change.row + '\0';
+    case change_kind::message:
+    case change_kind::erase_message:
+      return owner + 'm' + change.row + '\0';
+  }
+  return {};
+}
+
+std::size_t deferred_size(const std::pair<const std::string, state_change>& entry) {
+  return sizeof entry + 2 * entry.first.size() + entry.second.value.size();
+}
+
 } // namespace
 
 mirror_file::mirror_file(std::string path, std::function<void()> pause)
@@ -78,16 +106,13 @@ mirror_file::mirror_file(std::string path, std::function<void()> pause)
                     + ", and this program knows only " + std::to_string(format)
                     + ": use a newer paxtor, or give the path of a new file",
                   exit_failure};
-  if (db_.run("PRAGMA journal_mode = WAL").at(0) != "wal")
-    throw failure{db_.path() + " cannot be in WAL mode: put it on a local disk", exit_unavailable};
+  db_.begin_wal_mode();
   for (const auto* setting : mirror_settings)
     db_.run(setting);
-  const auto position = db_.run("SELECT cursor, cluster_id, log_index FROM mirror");
+  auto position = db_.run("SELECT cursor, cluster_id, log_index FROM mirror");
+  // Somebody has deleted the row. As with a damaged cursor, only a new copy helps.
   if (position.empty())
-    throw failure{db_.path()
-                    + " has lost the row of its table 'mirror': remove the file, and start the "
-                      "mirror again",
-                  exit_failure};
+    position = {"lost", "", "0"};
   cursor_ = position[0];
   cluster_id_ = whole_number_in<std::uint64_t>(position[1]).value_or(0);
   has_been_current_ = !position[2].empty();
@@ -110,7 +135,13 @@ void mirror_file::apply(const change_list& page, std::uint64_t cluster_id, wall_
   if (!std::exchange(in_transaction_, true))
     db_.run("BEGIN IMMEDIATE");
   for (const auto& change : page.changes)
-    apply_change(change);
+    apply_or_defer(change);
+  if (page.current) {
+    for (const auto& [place, change] : std::exchange(deferred_, {}))
+      apply_change(change);
+    deferred_bytes_ = 0;
+  }
+  db_.run("INSERT INTO mirror (cursor) SELECT NULL WHERE NOT EXISTS (SELECT * FROM mirror)");
   cursor_ = page.cursor;
   cluster_id_ = cluster_id;
   db_.run("UPDATE mirror SET cursor = ?, cluster_id = ?", {cursor_, std::to_string(cluster_id)});
@@ -124,12 +155,45 @@ void mirror_file::apply(const change_list& page, std::uint64_t cluster_id, wall_
 }
 
 bool mirror_file::commit_if_allowed() {
-  if (!in_transaction_ || (has_been_current_ && !is_at_current_page_))
+  if (!in_transaction_ || !deferred_.empty() || (has_been_current_ && !is_at_current_page_))
     return false;
-  db_.check_in_place();
+  db_.keep_readable();
   db_.run("COMMIT");
   in_transaction_ = false;
   return true;
+}
+
+void mirror_file::apply_or_defer(const state_change& change) try {
+  drop_deferred(change);
+  apply_change(change);
+} catch (const unique_refusal&) {
+  if (deferred_bytes_ > max_deferred_bytes)
+    throw;
+  auto row = change;
+  row.replaces_rows = false; // That is done.
+  if (row.kind == change_kind::singleton) {
+    std::string buffer;
+    db_.run("DELETE FROM singletons WHERE key = ?", {sql_key_of(row.key, buffer)});
+  } else if (row.kind == change_kind::row || row.kind == change_kind::message) {
+    const auto kind =
+      row.kind == change_kind::row ? change_kind::erase_row : change_kind::erase_message;
+    apply_change({.kind = kind, .key = row.key, .map = row.map, .row = row.row});
+  } else {
+    throw; // Only a trigger of the user's can make an erasure collide.
+  }
+  auto place = place_in_mirror(row);
+  deferred_bytes_ += deferred_size(*deferred_.emplace(std::move(place), std::move(row)).first);
+}
+
+void mirror_file::drop_deferred(const state_change& change) {
+  if (deferred_.empty())
+    return;
+  const auto place = place_in_mirror(change);
+  auto entry = deferred_.lower_bound(place);
+  while (entry != deferred_.end() && entry->first.starts_with(place)) {
+    deferred_bytes_ -= deferred_size(*entry);
+    entry = deferred_.erase(entry);
+  }
 }
 
 void mirror_file::erase_rows_and_messages(const sql_value& owner) {

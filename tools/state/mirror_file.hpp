@@ -4,8 +4,10 @@
 /// The tables of `paxtor state mirror`, and how the feed's changes are applied to them. Their
 /// format is stored data: docs/guide/follow.md describes it.
 
+#include <cstddef>
 #include <cstdint>
 #include <functional>
+#include <map>
 #include <string>
 
 #include <paxtor/reports.hpp>
@@ -20,6 +22,8 @@ class mirror_file {
 public:
   /// The file's `user_version`.
   static constexpr int format = 1;
+  /// The most memory for the rows that wait for a unique index. Beyond it, the refusal is final.
+  static constexpr std::size_t max_deferred_bytes = std::size_t{256} << 20U;
 
   /// Opens a mirror, or makes one of a file that is missing or empty. `pause` is as for
   /// `mirror_connection`.
@@ -41,10 +45,19 @@ public:
 
 private:
   void create_tables();
+  /// Between current pages, the tables mix older and newer rows. So a user's unique index may
+  /// refuse a row although no state of the cluster breaks it, as when two rows swap their values.
+  /// Then the old row is deleted, and the new one waits for the next current page.
+  void apply_or_defer(const state_change& change);
+  /// Forgets the deferred changes that this one replaces or erases.
+  void drop_deferred(const state_change& change);
   void apply_change(const state_change& change);
   void erase_rows_and_messages(const sql_value& owner);
 
   mirror_connection db_;
+  /// By `place_in_mirror`.
+  std::map<std::string, state_change> deferred_;
+  std::size_t deferred_bytes_ = 0;
   std::string cursor_;
   std::uint64_t cluster_id_ = 0;
   bool has_been_current_ = false;

@@ -2,6 +2,7 @@
 
 #include "tools/state/mirror_file.hpp"
 
+#include <array>
 #include <chrono>
 #include <csignal>
 #include <filesystem>
@@ -13,7 +14,11 @@
 
 #include <doctest/doctest.h>
 #include <sys/resource.h>
+#include <sys/stat.h>
+#include <unistd.h>
 
+#include "libpaxtor/base/random.hpp"
+#include "libpaxtor/session/node/feed_cursor.hpp"
 #include "test/system/cluster/sql_reader.hpp"
 #include "test/system/cluster/support.hpp"
 #include "tools/cli/exit_status.hpp"
@@ -205,6 +210,142 @@ TEST_CASE_FIXTURE(open_mirror, "mirror file: it passes a long reader, and waits 
   take({{change_kind::reset}, singleton("3", "8")});
   CHECK(pauses == 3);
   CHECK(sql("SELECT key FROM singletons INDEXED BY mine WHERE value + 1 = 9") == "3");
+}
+
+TEST_CASE_FIXTURE(open_mirror, "mirror file: a unique index need only hold in current states") {
+  CHECK(
+    sql("CREATE UNIQUE INDEX a ON singletons (value); CREATE UNIQUE INDEX b ON map_rows (value);"
+        "CREATE UNIQUE INDEX c ON messages (value)")
+    == "");
+  SUBCASE("the first copy is not committed without a row that waits") {
+    CHECK_FALSE(take({singleton("1", "1"), singleton("2", "1")}, false));
+    CHECK(take({singleton("1", "2")}));
+    CHECK(sql("SELECT key, value FROM singletons ORDER BY key") == "1|2\n2|1");
+  }
+  SUBCASE("it changes no result") {
+    open_mirror plain;
+    paxtor::generator random{1};
+    const auto pick = [&random] { return std::to_string(1 + 10 * random.below(2)); }; // 1 or 11
+    const auto* all =
+      "SELECT * FROM singletons ORDER BY 1; SELECT * FROM map_rows ORDER BY 1, 2, 3;"
+      "SELECT * FROM messages ORDER BY 1, 2";
+    const auto* duplicates = "SELECT 1 FROM singletons GROUP BY value HAVING count(*) > 1;"
+                             "SELECT 1 FROM map_rows GROUP BY value HAVING count(*) > 1;"
+                             "SELECT 1 FROM messages GROUP BY value HAVING count(*) > 1";
+    int compared = 0;
+    for (int step = 0; step < 3000; ++step) {
+      auto change = row(pick(), pick(), pick(), pick());
+      const std::array kinds{change_kind::singleton,     change_kind::row,       change_kind::row,
+                             change_kind::message,       change_kind::erase_row, change_kind::clear,
+                             change_kind::erase_message, change_kind::erase};
+      change.kind = random.chance(2) ? change_kind::reset : kinds.at(random.below(kinds.size()));
+      change.replaces_rows = change.kind == change_kind::singleton && random.chance(30);
+      if (change.kind == change_kind::clear && random.chance(30))
+        change.map.clear();
+      plain.take({change});
+      const bool current = plain.sql(duplicates).empty();
+      REQUIRE(take({change}, current) == current);
+      if (current) {
+        REQUIRE(sql(all) == plain.sql(all));
+        ++compared;
+      }
+    }
+    CHECK(compared > 500);
+    CHECK(compared < 2500);
+  }
+}
+
+TEST_CASE_FIXTURE(open_mirror,
+                  "mirror file: a new file takes nothing from one that is still open") {
+  for (int key = 0; key < 50; ++key)
+    take({singleton(std::to_string(key), std::string(3000, '1'))});
+  // SQLite shares the -shm of one inode within a process, so the reader must be another.
+  process reader{{"python3", "-c",
+                  "import sqlite3, sys; db = sqlite3.connect(sys.argv[1]);"
+                  "print(*db.execute('SELECT count(*) FROM singletons').fetchone(), flush=True);"
+                  "sys.stdin.read()",
+                  path},
+                 {.pipe_stdin = true}};
+  REQUIRE(reader.read_line(in_time) == "50");
+  std::string count = "1";
+  SUBCASE("removed") {
+    file.reset();
+    std::filesystem::remove(path);
+  }
+  SUBCASE("replaced by a copy") {
+    CHECK(sql("VACUUM INTO '" + files.file("copy.db") + "'") == "");
+    take({{change_kind::reset}});
+    file.reset();
+    std::filesystem::rename(files.file("copy.db"), path);
+    count = "51";
+  }
+  reopen();
+  take({singleton("-1")});
+  CHECK(sql_reader{path}("PRAGMA integrity_check; SELECT count(*) FROM singletons")
+        == "ok\n" + count);
+}
+
+TEST_CASE_FIXTURE(open_mirror, "mirror file: it notices that its -wal or -shm was removed") {
+  for (const std::string ending : {"-wal", "-shm"}) {
+    take({singleton("1")});
+    std::filesystem::remove(path + ending);
+    CHECK(contains(failure_of([&] { take({singleton("2")}); }), ending + " was moved or removed"));
+    reopen();
+    CHECK(sql_reader{path}("SELECT key FROM singletons") == "1");
+  }
+}
+
+TEST_CASE_FIXTURE(open_mirror, "mirror file: all who may read the file can query it") {
+  // Only root may choose any group.
+  const gid_t group = ::geteuid() == 0 ? 61003 : ::getegid();
+  REQUIRE(::chown(path.c_str(), ::geteuid(), group) == 0);
+  REQUIRE(::chmod(path.c_str(), 0640) == 0);
+  take({singleton("1")});
+  for (const auto* ending : {"-wal", "-shm"}) {
+    struct stat about {};
+    REQUIRE(::stat((path + ending).c_str(), &about) == 0);
+    CHECK(about.st_gid == group);
+    CHECK((about.st_mode & ACCESSPERMS) == 0640);
+  }
+  // At rest it needs no other file, which a reader would have to create.
+  CHECK_FALSE(take({singleton("2")}, false));
+  file.reset();
+  CHECK_FALSE(std::filesystem::exists(path + "-wal"));
+  CHECK_FALSE(std::filesystem::exists(path + "-shm"));
+  CHECK(sql("BEGIN; SELECT key FROM singletons; PRAGMA journal_mode") == "1\ndelete");
+  on_locked = [this] { CHECK(sql("COMMIT") == ""); };
+  reopen();
+  take({singleton("3")});
+  CHECK(sql("SELECT key FROM singletons; PRAGMA journal_mode") == "1\n3\nwal");
+  // With a connection open, they must stay.
+  file.reset();
+  CHECK(std::filesystem::exists(path + "-shm"));
+}
+
+TEST_CASE_FIXTURE(open_mirror, "mirror file: a user's change is not called damage") {
+  take({singleton("1")});
+  SUBCASE("a view for a newer SQLite") {
+    CHECK(sql("PRAGMA writable_schema = ON; INSERT INTO sqlite_schema "
+              "VALUES ('view', 'mine', 'mine', 0, 'CREATE VIEW mine AS SELECT new syntax here')")
+          == "");
+    const auto error = failure_of([&] { reopen(); });
+    CHECK_MESSAGE(contains(error, "(mine)"), error);
+    CHECK(contains(error, "cannot read that view, index, trigger or table of yours: drop it"));
+  }
+  SUBCASE("an index that another SQLite has computed") {
+    CHECK(sql("CREATE INDEX mine ON singletons (value + 1); PRAGMA writable_schema = ON;"
+              "UPDATE sqlite_schema SET sql = replace(sql, '+ 1', '+ 2')")
+          == "");
+    reopen();
+    CHECK(contains(failure_of([&] { take({{change_kind::erase, "1"}}); }), "drop or REINDEX it"));
+  }
+  SUBCASE("an empty table 'mirror'") {
+    CHECK(sql("DELETE FROM mirror") == "");
+    reopen();
+    CHECK_FALSE(paxtor::session::read_cursor(file->cursor(), {}));
+    take({{change_kind::reset}, singleton("2")});
+    CHECK(sql("SELECT key, cursor FROM singletons, mirror") == "2|2");
+  }
 }
 
 TEST_CASE_FIXTURE(open_mirror, "mirror file: a refused write says why, and loses nothing") {
