@@ -94,6 +94,10 @@ caf::expected<std::vector<offered_call>> json_caller::list(std::chrono::millisec
   auto calls = calls_offered_by(*nodes);
   const std::lock_guard guard{mutex_};
   offered_ = calls;
+  hosted_types_.clear();
+  for (const auto& node : nodes->members)
+    if (node.open)
+      hosted_types_.insert(node.types.begin(), node.types.end());
   return calls;
 }
 
@@ -114,6 +118,31 @@ std::optional<json_result> json_caller::refusal_of(const json_request& request, 
                describe_foreign_key(request.type, name.text(), *offer->key_prefixes.begin())));
 }
 
+std::optional<json_result> json_caller::refusal_without_host(const json_request& request) {
+  if (const std::lock_guard guard{mutex_}; hosted_types_.contains(request.type))
+    return std::nullopt;
+  list_options page{.limit = 1};
+  page.type = request.type;
+  page.deadline = request.timeout;
+  caf::scoped_actor self{sys_, true};
+  caf::error error;
+  const auto on_page = [&](const state_list& found) {
+    page.after = found.next;
+    if (!found.states.empty())
+      error = make_error(errc::no_host, "no host of the type '" + request.type
+                                          + "' runs now: try again, or start one");
+  };
+  do {
+    api_.list_states(self, state_kind::singleton, page)
+      .receive(on_page, [&error](const caf::error& why) { error = why; });
+  } while (!error && !page.after.empty());
+  // The cluster refuses the list below feature level 2, and for a name that no type can have.
+  if (!error || code_of(error) == errc::invalid)
+    return std::nullopt;
+  return json_result{503, call_outcome::not_done, describe(error),
+                     name_of_call_error(code_of(error))};
+}
+
 json_result json_caller::call(const json_request& request) {
   const auto deadline = std::chrono::steady_clock::now() + request.timeout;
   const auto name = key::from_user(request.key);
@@ -128,7 +157,7 @@ json_result json_caller::call(const json_request& request) {
       return {503, call_outcome::not_done, describe(calls.error()),
               name_of_call_error(code_of(calls.error()))};
     if (auto refusal = refusal_of(request, name))
-      return std::move(*refusal);
+      return refusal_without_host(request).value_or(std::move(*refusal));
   }
   auto result = send(request, api_.name(name, request.type, {}, {.provisional = true}), deadline);
   // The list may be from before a deploy.

@@ -8,6 +8,8 @@
 #include <cstdint>
 #include <mutex>
 #include <optional>
+#include <set>
+#include <string>
 #include <vector>
 
 #include <caf/actor_system.hpp>
@@ -57,6 +59,8 @@ public:
 private:
   /// By the latest list. None: a host takes the call.
   [[nodiscard]] std::optional<json_result> refusal_of(const json_request& request, const key& name);
+  /// None: a host runs the type, or it has no saved state. Otherwise the caller should try again.
+  [[nodiscard]] std::optional<json_result> refusal_without_host(const json_request& request);
   [[nodiscard]] json_result send(const json_request& request, const caf::actor& singleton,
                                  std::chrono::steady_clock::time_point deadline);
 
@@ -65,6 +69,8 @@ private:
   std::mutex mutex_;
   /// The latest list. It saves each call a query to the leader.
   std::vector<offered_call> offered_;
+  /// The types that the hosts in that list run, with or without calls.
+  std::set<std::string> hosted_types_;
 };
 
 } // namespace paxtor::actors

@@ -118,6 +118,21 @@ void check_error(const answer& got, int status, const std::string& outcome,
 
 } // namespace
 
+TEST_CASE_FIXTURE(purses, "http calls: a type with saved state but no host is unavailable") {
+  REQUIRE(post("purse/ann/pay", R"({"cents":5})").status == 200);
+  for (auto* node : cluster.nodes())
+    if (!node->name().starts_with("v"))
+      node->stop();
+  cluster.node("v1").stop();
+  cluster.node("v1").restart();
+  port = http_port(cluster.node("v1").cluster());
+  check_error(post("purse/ann/get"), 503, "not_done", "no host of the type 'purse' runs now");
+  CHECK(post("purse/new/get").json()["code"] == "no_host");
+  check_error(post("purses/ann/get"), 404, "not_done", "no running host offers");
+  cluster.restart_stopped();
+  CHECK(eventually([this] { return post("purse/ann/get").status == 200; }));
+}
+
 TEST_CASE_FIXTURE(purses, "http calls: a node without the types lists the calls, and makes them") {
   const auto calls = get(port, "/api/v1/calls").json()["calls"];
   REQUIRE(calls.size() == 8);
