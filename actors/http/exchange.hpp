@@ -21,7 +21,7 @@ struct request {
   std::multimap<std::string, std::string> query;
   std::string last_event_id; ///< what a browser sends when it comes back to a stream
   bool head_only = false;    ///< the method is HEAD
-  /// It accepts only text/event-stream, as a browser's EventSource does.
+  /// It prefers text/event-stream, as a browser's EventSource does.
   bool wants_events = false;
   /// The method is POST.
   bool is_call = false;

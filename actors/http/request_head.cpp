@@ -25,6 +25,24 @@ request_head refused(int status, std::string problem) {
   return {{}, {}, status, std::move(problem)};
 }
 
+/// RFC 9110, 12.5.1. Of the types with the highest weight, the first counts.
+bool prefers_events(std::string_view accept) {
+  bool is_preferred = false;
+  double highest = 0;
+  for (const auto& member : split(in_small_letters(accept), ',')) {
+    const auto words = split(member, ';');
+    double weight = 1;
+    for (const auto& word : words)
+      if (const auto text = trimmed(word); text.starts_with("q="))
+        std::from_chars(text.data() + 2, text.data() + text.size(), weight);
+    if (!words.empty() && weight > highest) {
+      highest = weight;
+      is_preferred = trimmed(words.front()) == "text/event-stream";
+    }
+  }
+  return is_preferred;
+}
+
 /// "[::1]:80", "localhost:80", "localhost", "localhost.".
 std::string host_of(std::string_view value) {
   if (value.starts_with('['))
@@ -201,7 +219,7 @@ request_head read_lines(std::string_view rest, bool is_complete) {
       host_and_port = value;
     }
     if (name == "accept")
-      result.parsed.wants_events = in_small_letters(value) == "text/event-stream";
+      result.parsed.wants_events = prefers_events(value);
     if (name == "last-event-id" && result.parsed.last_event_id.empty())
       result.parsed.last_event_id = value;
   }

@@ -38,6 +38,19 @@ TEST_CASE("request head: what an answer needs is kept, all else is dropped") {
   CHECK(head.parsed == request{"/api/v1/why/a/b", {{"x", "1"}}, "7.1"});
 }
 
+TEST_CASE("request head: a client gets events if it prefers them to all other types") {
+  const auto wants_events = [](const std::string& accept) {
+    return read_head(get("Host: localhost\r\nAccept: " + accept + "\r\n")).parsed.wants_events;
+  };
+  for (const char* accept :
+       {"Text/Event-Stream", "text/event-stream, application/json;q=0.5", "text/event-stream, */*",
+        "text/event-stream;charset=utf-8", "*/*; q=0.1 , text/event-stream ; q=0.2"})
+    CHECK_MESSAGE(wants_events(accept), std::string{accept});
+  for (const char* accept : {"", ",;", "*/*", "text/event-stream;q=0", "text/event-streams",
+                             "application/json, text/event-stream", "text/event-stream;q=0.5, */*"})
+    CHECK_FALSE_MESSAGE(wants_events(accept), std::string{accept});
+}
+
 TEST_CASE("request head: a path is percent-decoded once") {
   const auto path_of = [](const std::string& target) { return parsed(target).path; };
   CHECK(path_of("/a%20b%2f%C3%bc") == "/a b/\xc3\xbc");
