@@ -38,8 +38,7 @@ change_list list_for_error(const caf::error& error) {
   // An agent that has ended gives one of CAF's errors.
   if (code == errc::none)
     return {.error = errc::not_joined, .problem = "this node has left the cluster", .ended = true};
-  const bool passes =
-    code == errc::timed_out || code == errc::overloaded || code == errc::wrong_cluster;
+  const bool passes = code == errc::timed_out || code == errc::overloaded;
   return {.error = code, .problem = describe(error), .ended = !passes};
 }
 
@@ -75,8 +74,11 @@ private:
   [[nodiscard]] change_list list_for(const session::followed& news) const {
     const auto& filter = std::get<session::follow_request>(next_.body->request).filter;
     const auto& page = *news.page;
-    return {session::changes_of(page), session::cursor_text(news.cursor, filter), page.current,
-            page.current ? page.next.since.value : 0};
+    return {.changes = session::changes_of(page),
+            .cursor = session::cursor_text(news.cursor, filter),
+            .current = page.current,
+            .index = page.current ? page.next.since.value : 0,
+            .behind = page.behind};
   }
 
   void tell(change_list page) {

@@ -412,7 +412,8 @@ void to_json(json& out, const change_list& page) {
     out = {{"changes", page.changes},
            {"cursor", page.cursor},
            {"current", page.current},
-           {"index", page.current ? json(page.index) : json(nullptr)}};
+           {"index", page.current ? json(page.index) : json(nullptr)},
+           {"behind", page.behind}};
 }
 
 void to_json(json& out, const state_list& page) {

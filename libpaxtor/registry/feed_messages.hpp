@@ -11,6 +11,7 @@
 #include <vector>
 
 #include "libpaxtor/base/blob.hpp"
+#include "libpaxtor/base/fields.hpp"
 #include "libpaxtor/base/ids.hpp"
 #include "libpaxtor/registry/cell.hpp"
 #include "libpaxtor/registry/cell_row.hpp"
@@ -32,8 +33,24 @@ struct feed_filter {
   void fields(auto& archive) { archive(type, prefix, key); }
 };
 
+/// Spares a reader that is behind what it has already. A node of 0.4.0 drops it, which is safe.
+struct feed_shortcuts {
+  /// The `recent_saves::id` that the next two members belong to. They name the first of its places
+  /// that the reader may lack.
+  std::uint64_t memory = 0;
+  index next_stamp{};
+  std::uint64_t next_key_hash = 0;
+  /// The reader has dropped all part rows whose keys begin so, by a page that was made after the
+  /// entry `cleared_at`.
+  std::string cleared{};
+  index cleared_at{};
+
+  bool operator==(const feed_shortcuts&) const = default;
+  void fields(auto& archive) { archive(memory, next_stamp, next_key_hash, cleared, cleared_at); }
+};
+
 /// How far a reader has come. The default is a reader that has nothing. Readers store it in their
-/// cursors, so its fields must keep their meanings.
+/// cursors, so its fields must keep their meanings. It names no key outside the reader's filter.
 struct feed_position {
   /// The entry at which the reader was last current, or at which its copy began.
   index since{};
@@ -45,9 +62,12 @@ struct feed_position {
   row_position next_change{};
   /// With `feed_filter::key`: the reader has a state for that key.
   bool has_key = false;
+  feed_shortcuts shortcuts{};
 
   bool operator==(const feed_position&) const = default;
-  void fields(auto& archive) { archive(since, next_key, next_part, next_change, has_key); }
+  void fields(auto& archive) {
+    archive(since, next_key, next_part, next_change, has_key, unless_default{shortcuts});
+  }
 };
 
 /// What has changed in one singleton's cell. The type, tag, schema and version are the cell's
@@ -83,9 +103,11 @@ struct feed_page {
   feed_position next{};
   /// With this page, the reader has exactly the state after the entry `next.since`.
   bool current = false;
+  /// As change_list::behind.
+  std::uint64_t behind = 0;
 
   bool operator==(const feed_page&) const = default;
-  void fields(auto& archive) { archive(reset, changes, next, current); }
+  void fields(auto& archive) { archive(reset, changes, next, current, unless_default{behind}); }
 };
 
 } // namespace paxtor::registry

@@ -11,6 +11,7 @@
 #include "libpaxtor/session/durable/outgoing_message.hpp"
 #include "libpaxtor/session/durable/row_names.hpp"
 #include "test/sim/feed_checker.hpp"
+#include "test/sim/feed_cost_checker.hpp"
 
 namespace feed_checker_test {
 
@@ -109,6 +110,30 @@ TEST_CASE_FIXTURE(history, "feed checker: a version goes back only after a reset
 TEST_CASE_FIXTURE(history, "feed checker: a reader is not current before an acknowledged save") {
   checker.acknowledged({}, paxtor::index{20});
   CHECK(gets({value_at(10), row_at(10)}, 19) == "feed in order");
+}
+
+TEST_CASE("feed checker: a reader gets a large value again only if a save has changed it") {
+  feed_cost_checker checker;
+  const auto save = [&checker](std::uint64_t entry, char letter) {
+    const registry::cell_parts parts{{"value", blob{std::string(5000, letter)}},
+                                     {"map:m", blob{std::to_string(entry)}}};
+    checker.saved({}, {.at = paxtor::index{entry},
+                       .key = {state_kind::singleton, term::from_canonical(key)},
+                       .written = parts,
+                       .content = {paxtor::index{entry}, 1, 0, 0, parts}});
+  };
+  const registry::feed_page page{.changes = {{.value = blob{std::string(5000, 'b')}}}};
+  save(10, 'a');
+  save(20, 'b');
+  save(30, 'b');
+  save(40, 'b');
+  feed_cost_checker::account before_change{paxtor::index{10}};
+  feed_cost_checker::account after_change{paxtor::index{30}};
+  CHECK_FALSE(checker.received({}, {}, page, before_change));
+  CHECK(checker.received({}, {}, page, after_change));
+  for (int more = 0; more < 3; ++more)
+    (void)checker.received({}, {}, page, before_change);
+  CHECK(checker.received({}, {}, page, before_change));
 }
 
 } // namespace feed_checker_test

@@ -78,6 +78,7 @@ void feed_readers::move(reader& who) {
     });
   who.home = nullptr;
   who.follower = ++last_follower_;
+  who.costs = {};
   who.is_current = false;
   const auto nodes = nodes_with_feeds();
   if (nodes.empty())
@@ -143,6 +144,11 @@ void feed_readers::on_page(reader& who, const session::followed& news) {
   count(page);
   const auto& log = who.home->record().log;
   auto bad = all_.feed.received(who.home->cluster(), who.filter, page, who.oldest, who.replica);
+  // A new leader may not remember what the last saves have changed.
+  if (who.costs.since < log.last_epoch_entry())
+    who.costs = {};
+  if (!bad)
+    bad = all_.feed_costs.received(who.home->cluster(), who.filter, *news.page, who.costs);
   if (log.level() < registry::feed_level)
     bad = wrong("feed level", "gets a page at level " + std::to_string(log.level()));
   else if (page.index > log.last().value)

@@ -48,6 +48,7 @@ private:
     /// The oldest entry that the next page may reflect.
     index oldest{};
     bool is_current = false;
+    feed_cost_checker::account costs{};
   };
 
   [[nodiscard]] registry::feed_filter draw_filter();

@@ -91,6 +91,7 @@ verdict log_witness::apply(const paxos::entry& what) {
   if (what.kind == paxos::entry_kind::epoch) {
     if (ballot by; decode(what.data, by))
       judged_.began_epoch(by);
+    last_epoch_entry_ = last_;
     return judged_.told().told(result.told, !state_.has_to_reap());
   }
   if (what.kind == paxos::entry_kind::configure)

@@ -55,6 +55,8 @@ public:
 
   /// The last entry that is chosen.
   [[nodiscard]] index last() const { return last_; }
+  /// The entry with which the latest leader began.
+  [[nodiscard]] index last_epoch_entry() const { return last_epoch_entry_; }
   [[nodiscard]] const registry_checker& judged() const { return judged_; }
   /// The saves and erases since the last call, those that led to a backup too.
   [[nodiscard]] std::vector<cell_change> take_cell_changes() {
@@ -77,6 +79,7 @@ private:
   supervision_checker supervision_;
   slot upto_;
   index last_;
+  index last_epoch_entry_;
   paxos::configuration voters_;
   std::map<voter_id, std::uint64_t> builds_;
   std::set<node_id> no_operators_;

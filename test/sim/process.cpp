@@ -56,12 +56,15 @@ void process::on_durable(const paxos::write& what) {
       all_.judge.hear(
         cluster->agreement.accepted(store_id(), x->where, x->value.at, x->value.value));
   all_.judge.hear(cluster->durability.wrote(store_id(), what));
+  const auto level_before = cluster->log.level();
   all_.judge.hear(cluster->log.follow());
   for (const auto& change : cluster->log.take_cell_changes()) {
     all_.judge.hear(all_.states.saved(cluster->id, change));
     all_.judge.hear(all_.rows.saved(cluster->id, change));
-    if (all_.how.feed)
+    if (all_.how.feed) {
       all_.feed.saved(cluster->id, change);
+      all_.feed_costs.saved(cluster->id, change, level_before >= registry::feed_level);
+    }
   }
 }
 

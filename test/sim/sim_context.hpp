@@ -20,6 +20,7 @@
 #include "test/sim/event_queue.hpp"
 #include "test/sim/exclusion_checker.hpp"
 #include "test/sim/feed_checker.hpp"
+#include "test/sim/feed_cost_checker.hpp"
 #include "test/sim/journal.hpp"
 #include "test/sim/knobs.hpp"
 #include "test/sim/mail.hpp"
@@ -118,6 +119,7 @@ struct sim_context {
   state_checker states;
   row_checker rows;
   feed_checker feed;
+  feed_cost_checker feed_costs;
   std::map<state_checker::place, std::vector<instance_inbox>> inboxes;
   cluster_records clusters;
   network net;

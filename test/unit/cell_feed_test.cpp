@@ -5,6 +5,7 @@
 #include <map>
 #include <set>
 #include <string>
+#include <tuple>
 #include <utility>
 #include <vector>
 
@@ -12,6 +13,8 @@
 
 #include "libpaxtor/base/cbor.hpp"
 #include "libpaxtor/registry/cells/recent_erasures.hpp"
+#include "libpaxtor/registry/cells/recent_saves.hpp"
+#include "libpaxtor/registry/cells/spilled_parts.hpp"
 #include "libpaxtor/session/durable/feed_changes.hpp"
 #include "libpaxtor/session/durable/outgoing_message.hpp"
 #include "libpaxtor/session/durable/row_names.hpp"
@@ -33,6 +36,7 @@ struct seen_state {
   std::string value;
   std::map<std::pair<std::string, std::string>, std::string> rows;
   std::set<std::string> messages;
+  std::string tag;
 
   void clear(const std::string& map) {
     std::erase_if(rows, [&](const auto& row) { return map.empty() || row.first.first == map; });
@@ -53,9 +57,8 @@ struct writer : recorded_log {
     told.push_back(told_by(real.apply(next)));
   }
 
-  /// One save erases one hidden row, so a mark stays for many saves.
   node_side::row_table& rows_of(const std::string& name) {
-    return tables.try_emplace(name, cell_parts{}, 1).first->second;
+    return tables.try_emplace(name, cell_parts{}, sweep_bytes).first->second;
   }
   seen_state& truth_of(const std::string& name) { return truth[key(name).text()]; }
 
@@ -95,15 +98,19 @@ struct writer : recorded_log {
     save cmd{real.from(real.caller), state_kind::singleton, key(name), {}, {}, true};
     (void)rows_of(name).end_turn();
     cmd.parts = rows_of(name).take_changes();
-    cmd.parts["value"] = blob{*encode_cbor(nlohmann::json(real.at.value))};
+    if (!keeps_values || state.value.empty())
+      state.value =
+        (value_bytes == 0 ? nlohmann::json(real.at.value)
+                          : nlohmann::json(std::string(value_bytes, 'v') + to_string(real.at)))
+          .dump();
+    cmd.parts["value"] = blob{*encode_cbor(nlohmann::json::parse(state.value))};
     cmd.parts["once:a"] = blob{std::string(receipt_bytes, 'r')};
     cmd.replace = replace;
     if (auto hidden = hidden_types.extract(name))
       state.type = hidden.mapped();
     cmd.type = state.type = state.type.empty() ? type : state.type;
     cmd.schema = 1;
-    cmd.extension.emplace();
-    state.value = std::to_string(real.at.value);
+    cmd.extension.emplace().tag = state.tag;
     log(cmd);
     REQUIRE(real.last.answers.at(0).what.code == status::ok);
   }
@@ -157,6 +164,10 @@ struct writer : recorded_log {
       forget(name);
     for (auto left = random.below(6); left > 0; --left)
       change_a_row(name, random);
+    keeps_values = random.chance(70);
+    value_bytes = random.chance(60) ? 1500 : 0;
+    if (random.chance(10))
+      truth_of(name).tag = to_string(real.at);
     save_state(name, random.chance(60) ? "job" : "task", replace, random.chance(4) ? 140'000 : 0);
   }
 
@@ -175,6 +186,12 @@ struct writer : recorded_log {
                   pick < 94 ? std::optional{random.chance(30)} : std::nullopt);
   }
 
+  /// By default one save erases one hidden row, so a mark stays for many saves.
+  std::size_t sweep_bytes = 1;
+  /// A save changes a value only if its singleton has none.
+  bool keeps_values = false;
+  /// Not 0: a new value is a text that is a little longer.
+  std::size_t value_bytes = 0;
   cluster_world real;
   std::map<std::string, node_side::row_table> tables;
   seen_states truth;
@@ -203,7 +220,7 @@ struct reader {
       state = {};
     state.type = change.type;
     if (change.kind == change_kind::singleton)
-      state.value = change.value;
+      std::tie(state.value, state.tag) = std::tie(change.value, change.tag);
     else if (change.kind == change_kind::row)
       state.rows[{change.map, change.row}] = change.value;
     else if (change.kind == change_kind::erase_row)
@@ -216,10 +233,35 @@ struct reader {
       state.messages.erase(change.row);
   }
 
+  /// A position names only keys of the filter, and only rows that the feed shows of them.
+  void check_names(const feed_position& next, const writer& log) const {
+    const auto fits = [&](const std::string& name) {
+      const auto state = log.truth.find(name);
+      const bool has_other_type = state != log.truth.end() && state->second.type != filter.type;
+      return name.starts_with('"' + filter.prefix) && (filter.key.empty() || name == filter.key)
+             && (filter.type.empty() || !has_other_type);
+    };
+    if (next.next_key && !next.next_key->empty() && next.next_key != position.next_key)
+      REQUIRE(fits(*next.next_key));
+    const auto& row = next.next_change.key;
+    if (row.empty() || row == position.next_change.key)
+      return;
+    if (is_part_row(row))
+      REQUIRE(row.find("once:") == std::string::npos);
+    else
+      REQUIRE((kind_of_row(row) == state_kind::singleton && fits(key_of_row(row).text())));
+  }
+
   /// Reads one page. If that is current, it checks all that the reader has.
   std::vector<state_change> read(const machine& voter, const writer& log,
                                  std::uint64_t page_bytes = 0) {
-    const auto page = voter.ask(query_changes{filter, position, 1, page_bytes});
+    if (is_old)
+      position.shortcuts = {};
+    const auto page = voter.ask(query_changes{filter, position, 1, page_bytes, !is_old});
+    bytes += paxtor::encode(page).size();
+    behind = page.behind;
+    REQUIRE((behind == 0) == page.current);
+    check_names(page.next, log);
     auto changes = node_side::changes_of(page);
     for (const auto& change : changes)
       apply(change);
@@ -255,12 +297,18 @@ struct reader {
   std::map<std::string, std::uint64_t> versions;
   bool current = false;
   unsigned resets = 0;
+  std::uint64_t behind = 0;
+  /// Of all its pages.
+  std::size_t bytes = 0;
+  /// Its node, or the leader, runs 0.4.0.
+  bool is_old = false;
 };
 
 /// Returns how often a reader was current.
 unsigned run_readers(std::uint64_t seed) {
   generator random{seed};
   writer log{2};
+  log.sweep_bytes = seed % 2 == 0 ? 1 : 40;
   std::deque<cell_replica> voters;
   for (int i = 0; i < 2; ++i)
     voters.emplace_back(log, random, seed % 3 == 0 ? 2 : 5000);
@@ -293,6 +341,7 @@ unsigned run_readers(std::uint64_t seed) {
       if (random.chance(2))
         one = reader{one.filter};
       for (auto pages = (step / 15 + i) % 3 == 0 ? 0 : random.below(5); pages > 0; --pages) {
+        one.is_old = random.chance(10);
         (void)one.read(voters[random.below(2)].state, log, random.between(1, 1 << (i % 3 + 11)));
         currents += one.current ? 1 : 0;
       }
@@ -373,9 +422,183 @@ TEST_CASE("D9: a clear comes before the rows, and none that it hides has its val
   }
   w.log.clear("hall", "seats");
   w.log.save_state("hall");
-  CHECK(w.news_for(all)
-        == R"(singleton "hall"; clear "hall"; erase_row "hall"0; erase_row "hall"2; )"
-           R"(erase_row "hall"3; )");
+  CHECK(w.news_for(all) == R"(singleton "hall"; clear "hall"; )");
+}
+
+TEST_CASE("D9: a clear is one change, however many saves erase its rows") {
+  for (const int rows : {30, 300})
+    for (const std::size_t sweep_bytes : {1000, 100'000})
+      for (const bool keeps_up : {true, false}) {
+        CAPTURE(rows);
+        CAPTURE(sweep_bytes);
+        CAPTURE(keeps_up);
+        one_voter w;
+        w.log.sweep_bytes = sweep_bytes;
+        w.log.keeps_values = true;
+        w.log.value_bytes = 2000;
+        for (int row = 0; row < rows; ++row)
+          w.log.put("hall", "seats", row, 10);
+        w.log.put("hall", "other", 1, 10);
+        w.log.save_state("hall");
+        w.merge();
+        reader all;
+        (void)w.news_for(all);
+        w.log.clear("hall", "seats");
+        w.log.put("hall", "seats", 7, 10);
+        std::string got;
+        do {
+          w.log.save_state("hall");
+          got += keeps_up ? w.news_for(all) : "";
+        } while (w.log.rows_of("hall").has_hidden());
+        w.merge();
+        got += all.catch_up(w.applied(), w.log, 3000);
+        CHECK(got == R"(clear "hall"; row "hall"7; )");
+      }
+}
+
+TEST_CASE("D9: a save that erases hidden rows still tells the erasures that a reader needs") {
+  one_voter w;
+  w.log.sweep_bytes = 100;
+  for (int row = 0; row < 12; ++row)
+    w.log.put("hall", "seats", row, 10);
+  w.log.put("hall", "other", 1, 9000);
+  w.log.save_state("hall");
+  reader all;
+  (void)w.news_for(all);
+  auto late = all;
+  w.log.clear("hall", "seats");
+  for (const int row : {100, 101})
+    w.log.put("hall", "seats", row, 10);
+  w.log.save_state("hall");
+  (void)w.news_for(all);
+  w.log.erase_row("hall", "seats", 100);
+  w.log.save_state("hall");
+  CHECK(w.news_for(all) == R"(singleton "hall"; erase_row "hall"100; )");
+  while (w.log.rows_of("hall").has_hidden())
+    w.log.save_state("hall");
+  // The mark is gone, and pages of one row show no clear.
+  (void)late.catch_up(w.applied(), w.log, 1);
+}
+
+TEST_CASE("D9: a changed row costs its own size beside a large value, in a small or large map") {
+  for (const int rows : {5, 300}) {
+    CAPTURE(rows);
+    one_voter w;
+    w.log.keeps_values = true;
+    w.log.value_bytes = 20'000;
+    for (int row = 0; row < rows; ++row)
+      w.log.put("hall", "seats", row, 10);
+    w.log.save_state("hall");
+    w.merge();
+    w.voter.restart();
+    std::vector readers{reader{}, reader{{.key = key("hall").text()}}};
+    const auto news = [&](const std::string& expected) {
+      for (auto& one : readers)
+        CHECK(w.news_for(one) == expected);
+    };
+    for (auto& one : readers)
+      (void)w.news_for(one);
+    auto old = readers.front();
+    old.is_old = true;
+    w.log.put("hall", "seats", 3, 10);
+    w.log.erase_row("hall", "seats", 4);
+    w.log.save_state("hall");
+    news(R"(row "hall"3; erase_row "hall"4; )");
+    CHECK(w.news_for(old).starts_with("singleton"));
+    w.log.save_state("hall", "job", false, 10);
+    w.log.log(control{w.log.real.from(w.log.real.caller), key("hall"), control_action::stop, {}});
+    news("");
+    w.log.truth_of("hall").tag = "full";
+    w.log.save_state("hall");
+    news(R"(singleton "hall"; )");
+  }
+}
+
+TEST_CASE("D9: a reader that is faster than the writes becomes current, although values changed") {
+  for (const int rows : {5, 300}) {
+    CAPTURE(rows);
+    one_voter w;
+    w.log.value_bytes = 20'000;
+    const auto save_each = [&w](int changed_rows) {
+      for (const char* name : {"a", "b", "c"}) {
+        for (int row = 0; row < changed_rows; ++row)
+          w.log.put(name, "seats", row, 10);
+        w.log.save_state(name);
+      }
+    };
+    save_each(rows);
+    reader all;
+    (void)w.news_for(all);
+    all.bytes = 0;
+    save_each(1);
+    w.log.keeps_values = true;
+    // Each value fills a page, and each singleton's row moves on before each page.
+    for (int page = 0; page < 4; ++page) {
+      save_each(1);
+      (void)all.read(w.applied(), w.log, 10'000);
+    }
+    CHECK(all.current);
+    CHECK(all.bytes < 65'000);
+  }
+}
+
+TEST_CASE("D9: a reader gets a value that it has passed on a voter that did not remember it") {
+  one_voter w;
+  w.log.value_bytes = 2000;
+  w.log.save_state("hall");
+  w.merge();
+  reader all;
+  (void)w.news_for(all);
+  for (const char* name : {"hall", "a", "b", "c"})
+    w.log.save_state(name);
+  w.log.keeps_values = true;
+  w.log.save_state("hall");
+  w.merge();
+  w.voter.restart();
+  for (int page = 0; page < 2; ++page)
+    (void)all.read(w.applied(), w.log, 1);
+  CHECK(all.catch_up(w.log.real.reg, w.log).starts_with(R"(singleton "hall"; )"));
+}
+
+TEST_CASE("D9: a voter remembers the parts of a bounded number of saves") {
+  kept_cell cell;
+  cell.content.parts["value"] = blob{std::string(2000, 'v')};
+  recent_saves saves;
+  std::uint64_t entry = 1;
+  const auto save = [&](const std::string& name, const std::string& part) {
+    saves.add(name, paxtor::index{entry}, paxtor::index{entry + 1}, {part}, cell);
+    ++entry;
+  };
+  for (std::size_t part = 0; part < recent_saves::max_remembered_parts; ++part)
+    save("a", std::to_string(part));
+  CHECK(saves.places().empty());
+  for (std::size_t i = 0; i < recent_saves::max_remembered_save_bytes / 4000; ++i) {
+    save(std::to_string(i) + std::string(4000, 'k'), "value");
+    save("busy", "value");
+  }
+  CHECK(saves.find("0" + std::string(4000, 'k')) == nullptr);
+  REQUIRE(saves.find("busy") != nullptr);
+  CHECK(saves.find("busy")->parts.begin()->second.value < 2000);
+}
+
+TEST_CASE("D9: a cursor names no key and no row outside its filter, wherever a page ends") {
+  for (const auto& filter : {feed_filter{.prefix = "public"}, feed_filter{.type = "job"}}) {
+    one_voter w;
+    w.log.save_state("public-0");
+    reader follower{filter};
+    (void)w.news_for(follower);
+    for (const std::string name : {"public-1", "public-2", "secret-1", "secret-2"}) {
+      for (const int row : {1, 2})
+        w.log.put(name, name, row, name.ends_with("1") ? 9000 : 1);
+      w.log.save_state(name, name.starts_with("public") ? "job" : "task", false, 140'000);
+    }
+    for (auto one : {follower, reader{filter}}) {
+      do {
+        (void)one.read(w.applied(), w.log, 1);
+        CHECK(paxtor::encode(one.position).find("secret") == std::string::npos);
+      } while (!one.current);
+    }
+  }
 }
 
 TEST_CASE("D9: one page takes a reader past a thousand saves of busy singletons, merged or not") {

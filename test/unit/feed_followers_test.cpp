@@ -1,5 +1,6 @@
 // D9 on the follower's node. This world's leader announces no change unless the test does.
 
+#include "libpaxtor/session/node/feed_lag.hpp"
 #include "test/unit/node_world.hpp"
 
 namespace paxtor::session::agent_test::following {
@@ -183,6 +184,55 @@ TEST_CASE("D9: a cursor is read back only whole, and with its own filter") {
     CHECK_FALSE(read_cursor(typo, filter));
     CHECK_FALSE(read_cursor(text.substr(0, i + 1 < text.size() ? i + 1 : 1), filter));
   }
+}
+
+TEST_CASE("D9: a cursor with the longest key fits into a request beside its filter") {
+  for (const std::size_t length : {1100, 4093, 4094}) {
+    const auto name = '"' + std::string(length, 'k') + '"';
+    const registry::feed_position position{
+      index{1ULL << 60U}, name, std::string(registry::max_text_bytes, '\xff'), {1ULL << 60U}};
+    const feed_cursor cursor{cluster_id{~0ULL}, position};
+    for (const auto& filter :
+         {registry::feed_filter{}, {.prefix = std::string(length - 1, 'k')}, {.key = name}}) {
+      const auto text = cursor_text(cursor, filter);
+      CHECK(text.size() + filter.prefix.size() + filter.key.size() <= max_cursor_bytes);
+      REQUIRE(read_cursor(text, filter));
+      CHECK(*read_cursor(text, filter) == cursor);
+      CHECK_FALSE(read_cursor(text, {.type = "job"}));
+      for (const auto& damaged :
+           {text.substr(0, text.size() - 2), text.substr(0, 3), text.substr(0, 1), text + "%"})
+        CHECK_FALSE(read_cursor(damaged, filter));
+    }
+  }
+  // Readers store this form too, and may have it from another release.
+  const feed_cursor cursor{cluster_id{9}, {index{4}, '"' + std::string(2000, 'k') + '"'}};
+  CHECK(cursor_text(cursor, {.prefix = std::string(2000, 'k')}) == "zC29zW5iSCZUE2gfSIqCSAKDC");
+}
+
+TEST_CASE("D9: a reader that falls behind says so, why, and when it is current again") {
+  feed_lag lag;
+  time_point now{};
+  change_list page{
+    .changes = {{.kind = change_kind::row, .key = "7", .value = std::string(5000, 'v')}}};
+  // Returns what the reader says in so many seconds, with one page in each.
+  const auto read = [&](int seconds, duration applying, int growth) {
+    std::string said;
+    for (int second = 0; second < seconds; ++second, now += 1s) {
+      page.behind += growth;
+      said += lag.on_page(page, now + 1s - applying, now + 1s);
+    }
+    return said;
+  };
+  CHECK(read(9, 1s, 10).empty());
+  CHECK(read(1, 1s, 10)
+        == "has not been current for 10 s, and falls behind: 100 log entries are left. It gets 5 "
+           "kB/s of changes, mostly of the key 7. Writing them takes 100 % of the time: check its "
+           "disk, your indexes and triggers, and other writers");
+  const auto later = read(60, 100ms, -1);
+  CHECK(later.starts_with("has not been current for 70 s, and catches up: 40 log entries"));
+  CHECK(later.find("Waiting for the leader takes 90 %") != std::string::npos);
+  page.current = true;
+  CHECK(read(20, 1s, 0) == "is current again");
 }
 
 } // namespace paxtor::session::agent_test::following

@@ -14,7 +14,9 @@
 #include <caf/after.hpp>
 #include <caf/scoped_actor.hpp>
 
+#include "actors/common/boot_clock.hpp"
 #include "libpaxtor/session/node/feed_cursor.hpp"
+#include "libpaxtor/session/node/feed_lag.hpp"
 #include "tools/cli/exit_status.hpp"
 #include "tools/cli/literal_words.hpp"
 #include "tools/cli/owners.hpp"
@@ -64,13 +66,10 @@ int stay_with_feed(const feed_args& args, const std::function<void(client&, sign
 
 /// Says on stderr when the cluster stops answering, and when it answers again. `was_failing` is the
 /// result of the last call. THROWS: a `failure` if no page will come any more.
-bool report_feed_problem(const client& node, const change_list& page, bool was_failing) {
+bool report_feed_problem(const change_list& page, bool was_failing) {
   const bool is_failing = page.error != errc::none;
   if (page.ended)
     throw failure{page.problem, status_of(make_error(page.error, page.problem))};
-  if (is_failing)
-    if (const auto status = node.api().status(); status.cluster_replaced)
-      throw failure{status.problem, exit_unavailable};
   if (is_failing != was_failing)
     mention(is_failing ? page.problem + "; this command keeps trying"
                        : "the cluster answers again");
@@ -91,7 +90,7 @@ void read_feed_pages(client& node, signals& stop, const follow_options& which, b
     bool has_page = false;
     const auto on_page = [&](const change_list& page) {
       try {
-        is_failing = report_feed_problem(node, page, is_failing);
+        is_failing = report_feed_problem(page, is_failing);
         has_page = !is_failing;
         if (has_page)
           take(page);
@@ -221,6 +220,7 @@ private:
 
   void take(const change_list& page) {
     const auto received = now();
+    const auto began = actors::boot_now();
     if (!page.changes.empty() && page.changes.front().kind == change_kind::reset) {
       check_cluster();
       if (file_.has_been_current())
@@ -232,6 +232,10 @@ private:
     show_progress(page);
     if (page.current || steady::now() >= committed_at_ + min_commit_interval)
       commit();
+    // A copy shows its progress instead.
+    if (!progress_)
+      if (const auto news = lag_.on_page(page, began, actors::boot_now()); !news.empty())
+        mention(args_.file + " " + news);
     if (!page.current || args_.until_current)
       return;
     if (!std::exchange(has_said_current_, true))
@@ -256,6 +260,7 @@ private:
   std::uint64_t cluster_id_;
   steady::time_point committed_at_;
   bool has_said_current_ = false;
+  session::feed_lag lag_;
   /// Set during a copy.
   std::optional<progress_reporter> progress_;
   std::uint64_t copied_ = 0;

@@ -285,10 +285,14 @@ struct change_list {
   /// If `current`: that moment, as a position in the log.
   std::uint64_t index = 0;
   /// Not `none`: this is no page, and `problem` tells people why. The feed keeps trying, unless it
-  /// has `ended`: the options are invalid, the node may not read values, or it has left.
+  /// has `ended`: the options are invalid, the node may not read values or has left, or its cluster
+  /// was replaced.
   errc error = errc::none;
   std::string problem{};
   bool ended = false;
+  /// The log entries that the reader has not passed yet. If it keeps growing, the reader is slower
+  /// than the writes. It is 0 for a current page, and with a leader of 0.4.0.
+  std::uint64_t behind = 0;
 
   bool operator==(const change_list&) const = default;
 };

@@ -65,6 +65,10 @@ public:
 
   /// Null if there is none. Without `with_parts`, it may lack its parts. It lives until `trim`.
   [[nodiscard]] const kept_cell* find(state_kind kind, const term& key, bool with_parts);
+  /// The stamp of the cell's row. REQUIRES: `find` has returned it since the last `trim`.
+  [[nodiscard]] index stamp_of(state_kind kind, const term& key) const {
+    return map_of(kind).at(key).stamp;
+  }
   /// True if `find` would read the store.
   [[nodiscard]] bool needs_read(state_kind kind, const term& key) const;
   /// Visits the cells from the canonical text `from` on, and keeps none of them in memory. It

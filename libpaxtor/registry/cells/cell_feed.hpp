@@ -11,6 +11,7 @@
 
 #include "libpaxtor/registry/cells/cell_cache.hpp"
 #include "libpaxtor/registry/cells/recent_erasures.hpp"
+#include "libpaxtor/registry/cells/recent_saves.hpp"
 #include "libpaxtor/registry/feed_messages.hpp"
 
 namespace paxtor::registry {
@@ -19,12 +20,14 @@ namespace paxtor::registry {
 struct feed_source {
   cell_cache& cells;
   const recent_erasures& erasures;
+  const recent_saves& saves;
   index last;
 };
 
 /// The page after `from`, of about `page_bytes`. It is safe for any position and filter.
-/// Throws cell_store_error.
+/// `keeps_shortcuts` is as in `query_changes`. Throws cell_store_error.
 [[nodiscard]] feed_page read_feed(const feed_source& source, const feed_filter& filter,
-                                  const feed_position& from, std::size_t page_bytes);
+                                  const feed_position& from, std::size_t page_bytes,
+                                  bool keeps_shortcuts);
 
 } // namespace paxtor::registry

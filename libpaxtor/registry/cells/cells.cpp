@@ -111,6 +111,24 @@ std::vector<spill_change> plan_parts(index at, const kept_cell& before, const sa
   return changes;
 }
 
+/// D9: tells `saves` which of the rows that this save erases a `clear` has hidden. One row is not
+/// worth the look at the marks.
+void note_sweep(index at, index spill, const std::vector<spill_change>& changes,
+                const cell_cache& cache, recent_saves& saves) {
+  std::vector<const cell_row*> erased;
+  for (const auto& change : changes)
+    if (change.bytes.empty() && name_of_part(change.before).starts_with(map_prefix))
+      erased.push_back(&change.before);
+  if (erased.size() < 2)
+    return;
+  std::vector<cell_row> marks;
+  cache.scan_parts(spill, clear_mark_prefix, {}, false, [&marks](const cell_row& row) {
+    marks.push_back(row);
+    return true;
+  });
+  saves.add_sweep(at, erased, marks);
+}
+
 /// What operators read while a stopped singleton cannot say so itself.
 constexpr const char* stopped_with_messages =
   "it is stopped, so its messages wait until a call starts it";
@@ -198,6 +216,12 @@ refusal cells::write(index at, std::uint64_t now_ms, const registry::save& cmd,
   if (cmd.replace)
     discard_spill(before);
   note_for_feed(cmd.kind, cmd.key, before, &after);
+  const bool continues = for_feed && cmd.kind == state_kind::singleton && exists && !cmd.replace;
+  const auto changed =
+    continues ? recent_saves::changed_parts(before, after, cmd.parts) : std::nullopt;
+  const auto old_stamp = changed ? cache_.stamp_of(cmd.kind, cmd.key) : index{};
+  if (continues)
+    note_sweep(at, before.spill, spills, cache_, saves_);
   cache_.edit(cmd.kind, cmd.key, at, [&](std::optional<kept_cell>& kept) {
     auto& parts = after.content.parts;
     if (kept && !cmd.replace)
@@ -214,6 +238,10 @@ refusal cells::write(index at, std::uint64_t now_ms, const registry::save& cmd,
       cache_.replace_part(change.before, at, change.bytes);
     }
     kept = std::move(after);
+    if (changed)
+      saves_.add(cmd.key.text(), old_stamp, at, *changed, *kept);
+    else if (cmd.kind == state_kind::singleton)
+      saves_.forget(cmd.key.text());
   });
   return {};
 }
@@ -238,6 +266,8 @@ void cells::note_for_feed(state_kind kind, const term& key, const kept_cell& bef
     return;
   if (tracks_changes_)
     changed_.push_back(key_number(key));
+  if (after == nullptr)
+    saves_.forget(key.text());
   if (!before.type.empty() && (after == nullptr || after->type != before.type))
     erasures_.add(entry_, key.text(), before.type);
   const bool keeps_spill = after != nullptr && after->spill == before.spill;
@@ -251,8 +281,9 @@ void cells::note_for_feed(state_kind kind, const term& key, const kept_cell& bef
 }
 
 feed_page cells::read_feed(const feed_filter& filter, const feed_position& from,
-                           std::size_t page_bytes) const {
-  return registry::read_feed({cache_, erasures_, entry_}, filter, from, page_bytes);
+                           std::size_t page_bytes, bool keeps_shortcuts) const {
+  return registry::read_feed({cache_, erasures_, saves_, entry_}, filter, from, page_bytes,
+                             keeps_shortcuts);
 }
 
 void cells::remove_discarded_parts(std::uint64_t most) {
@@ -275,11 +306,14 @@ void cells::remove_discarded_parts(std::uint64_t most) {
 
 void cells::amend(const term& name, const std::function<void(kept_cell&)>& change) {
   const auto version = cache_.find(state_kind::singleton, name, true)->content.version;
+  const auto old_stamp = cache_.stamp_of(state_kind::singleton, name);
   // Image 9 has no stamps, so until level 2 a stamp is the version.
   cache_.edit(state_kind::singleton, name, level_ >= stored_cells_level ? entry_ : version,
-              [&change](std::optional<kept_cell>& kept) {
+              [&](std::optional<kept_cell>& kept) {
                 if (kept)
                   change(*kept);
+                if (kept && level_ >= feed_level)
+                  saves_.add(name.text(), old_stamp, entry_, {}, *kept);
               });
 }
 
@@ -490,6 +524,7 @@ void cells::save(image_writer& out) const {
 
 bool cells::load(image_reader& in) {
   erasures_ = recent_erasures{entry_};
+  saves_.start_after(entry_);
   if (!in.has(level_1_image))
     return true;
   quota_ = in.number_upto(in.has(level_2_image) ? max_quota : max_memory_quota);

@@ -17,6 +17,7 @@
 #include "libpaxtor/registry/cell.hpp"
 #include "libpaxtor/registry/cells/cell_cache.hpp"
 #include "libpaxtor/registry/cells/recent_erasures.hpp"
+#include "libpaxtor/registry/cells/recent_saves.hpp"
 #include "libpaxtor/registry/effects.hpp"
 #include "libpaxtor/registry/feed_messages.hpp"
 #include "libpaxtor/registry/table.hpp"
@@ -95,7 +96,7 @@ public:
                                      std::size_t page_bytes = 0) const;
   /// D9: as in cell_feed.hpp.
   [[nodiscard]] feed_page read_feed(const feed_filter& filter, const feed_position& from,
-                                    std::size_t page_bytes) const;
+                                    std::size_t page_bytes, bool keeps_shortcuts) const;
   /// As machine::track_cells.
   void track_changes(bool on) { tracks_changes_ = on; }
   [[nodiscard]] std::vector<std::uint64_t> take_changes() { return std::exchange(changed_, {}); }
@@ -135,6 +136,7 @@ private:
   /// The spills that no cell has any more, each with the name from which its parts are left.
   std::map<index, std::string> discarded_;
   recent_erasures erasures_;
+  recent_saves saves_;
   bool tracks_changes_ = false;
   std::vector<std::uint64_t> changed_;
 };

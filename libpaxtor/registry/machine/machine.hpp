@@ -173,8 +173,13 @@ struct query_changes {
   std::uint64_t follower = 0;
   /// Not 0: asks for a smaller page.
   std::uint64_t page_bytes = 0;
+  /// The node returns `feed_position::shortcuts`, so a cell's row may come in parts. A node of
+  /// 0.4.0 would get the same parts again and again.
+  bool keeps_shortcuts = false;
   [[nodiscard]] static std::uint64_t level() { return feed_level; }
-  void fields(auto& archive) { archive(filter, from, follower, page_bytes); }
+  void fields(auto& archive) {
+    archive(filter, from, follower, page_bytes, unless_default{keeps_shortcuts});
+  }
 };
 /// Append only. A leader drops a question that it does not know, so a new one has a `level()`.
 using query = std::variant<query_get, query_entries, query_why, query_members, query_name,

@@ -193,7 +193,8 @@ state_list machine::impl::ask(const query_states& what, const silences&) const {
 feed_page machine::impl::ask(const query_changes& query, const silences&) const {
   const auto most = query.page_bytes != 0 ? query.page_bytes : max_feed_page_bytes;
   return states.read_feed(query.filter, query.from,
-                          std::min<std::uint64_t>(most, max_feed_page_bytes));
+                          std::min<std::uint64_t>(most, max_feed_page_bytes),
+                          query.keeps_shortcuts);
 }
 
 name_list machine::impl::ask(const query_names& what, const silences&) const {

@@ -33,6 +33,14 @@ bool is_hidden_by(const registry::cell_parts& marks, std::string_view name, cons
   });
 }
 
+bool clears_map(const registry::cell_change& cell, std::string_view map) {
+  const auto has_mark = [&cell](std::string_view prefix) {
+    const auto mark = cell.rows.find(std::string{clear_mark_prefix}.append(prefix));
+    return mark != cell.rows.end() && !mark->second.empty();
+  };
+  return has_mark(prefix_of_map(map)) || has_mark(registry::map_prefix);
+}
+
 std::string describe_waiting(const outgoing_message& message) {
   const auto or_null = [](const std::string& text) {
     return text.empty() ? nlohmann::json{} : nlohmann::json(text);
@@ -69,7 +77,7 @@ bool read_message_change(std::string_view name, const blob& bytes, state_change&
   return true;
 }
 
-bool read_row_change(std::string_view name, const blob& bytes, const registry::cell_parts& marks,
+bool read_row_change(std::string_view name, const blob& bytes, const registry::cell_change& cell,
                      state_change& change) {
   const auto key = name.starts_with(registry::map_prefix) ? key_in_name(name) : std::nullopt;
   if (!key || map_in_name(name).empty())
@@ -78,10 +86,11 @@ bool read_row_change(std::string_view name, const blob& bytes, const registry::c
   change.map = map_in_name(name);
   change.row = json_text(*key);
   if (bytes.empty())
-    return true;
+    return !clears_map(cell, change.map);
   const auto row = decode_followed_row(bytes);
-  if (is_hidden_by(marks, name, row))
-    return true;
+  // The reader gets the mark, or else the erasure of this row.
+  if (is_hidden_by(cell.marks, name, row))
+    return false;
   change.kind = change_kind::row;
   change.schema = row.schema;
   change.value = plain_value_text(row.content.view());
@@ -102,7 +111,7 @@ void append_changes(const registry::cell_change& cell, std::vector<state_change>
     const bool is_shown =
       name.starts_with(clear_mark_prefix) ? read_mark_change(name, bytes, change)
       : name.starts_with(outbox_prefix)   ? read_message_change(name, bytes, change)
-                                          : read_row_change(name, bytes, cell.marks, change);
+                                          : read_row_change(name, bytes, cell, change);
     // The reader has just dropped all rows, so there is nothing more to drop.
     if (is_shown && !(cell.replaces_rows && change.value.empty()))
       out.push_back(std::move(change));

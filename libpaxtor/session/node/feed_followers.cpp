@@ -131,8 +131,9 @@ void feed_followers::tick(time_point now) {
       continue;
     }
     const auto& [filter, after, page_bytes] = state.request;
-    state.query = agent_.ask(
-      now, registry::query_changes{filter, after.position, follower, page_bytes}, std::nullopt);
+    state.query =
+      agent_.ask(now, registry::query_changes{filter, after.position, follower, page_bytes, true},
+                 std::nullopt);
     queries_.emplace(state.query, follower);
     state.asked_at = now;
     state.ask_at =
