@@ -42,19 +42,24 @@ inline constexpr const char* seat_map_page = R"html(<!doctype html>
     }
   }
 
-  const source = new EventSource(`seats?${new URLSearchParams({event})}`);
-  source.onmessage = ({data}) => {
-    const page = JSON.parse(data);
-    if (page.clear) seats = emptyHall();
-    for (const [seat, state] of Object.entries(page.seats)) seats.set(Number(seat), state);
-    // Half a copy would show sold seats as free.
-    if (page.current) draw();
-    status.textContent = page.current ? 'Live' : 'Not up to date: waiting for the shop …';
-  };
-  source.onerror = () => {
-    const retries = source.readyState !== EventSource.CLOSED;
-    status.textContent = `Not up to date: ${retries ? 'connecting …' : 'reload the page later.'}`;
-  };
+  function connect() {
+    const source = new EventSource(`seats?${new URLSearchParams({event})}`);
+    source.onmessage = ({data}) => {
+      const page = JSON.parse(data);
+      if (page.clear) seats = emptyHall();
+      for (const [seat, state] of Object.entries(page.seats)) seats.set(Number(seat), state);
+      // Half a copy would show sold seats as free.
+      if (page.current) draw();
+      status.textContent = page.current ? 'Live' : 'Not up to date: waiting for the shop …';
+    };
+    // A browser gives up at an error status, such as a proxy's 502 while the server restarts.
+    source.onerror = () => {
+      source.close();
+      status.textContent = 'Not up to date: connecting …';
+      setTimeout(connect, 2000);
+    };
+  }
+  connect();
 </script>
 </html>
 )html";

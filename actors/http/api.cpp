@@ -321,9 +321,11 @@ reply api::changes(const std::string&, const request& what) {
   which.after = what.last_event_id.empty() ? parameter(what, "after") : what.last_event_id;
   change_stream feed{sys_, door_, which, what.wants_events};
   const auto& page = feed.first_page();
+  // A stream says that its cluster was replaced in the same way at its start as later on.
+  const bool is_replaced = page.error == errc::wrong_cluster;
   // An EventSource comes back only after a 503.
-  if (page.error != errc::none)
-    return refusal(page.ended ? status_of(page.error) : 503, page.problem);
+  if (page.error != errc::none && !(is_replaced && what.wants_events))
+    return refusal(page.ended && !is_replaced ? status_of(page.error) : 503, page.problem);
   if (!what.wants_events)
     return shown(page);
   return {200, "text/event-stream", {}, std::move(feed)};

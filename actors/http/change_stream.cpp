@@ -19,7 +19,9 @@ namespace {
 /// How soon an idle stream sees that its client has gone, or that the server ends.
 constexpr std::chrono::milliseconds change_stream_wakes_every{1000};
 
-std::string event_of_page(const change_list& page) {
+std::string event_of_page(change_list page) {
+  // The feed ends with this node, but the client's cursor is good on the next one.
+  page.ended = page.ended && page.error != errc::not_joined;
   const auto head = page.error == errc::none ? "id: " + page.cursor : "event: problem";
   return head + "\ndata: " + printable_json(json_text(page)) + "\n\n";
 }
@@ -47,10 +49,13 @@ std::optional<change_list> change_stream::wait_for_page() {
 }
 
 bool change_stream::operator()(const writer& write) {
-  if (!std::exchange(begun_, true))
-    return write(std::string{reconnect_advice} + event_of_page(std::exchange(first_, {})));
-  const auto page = wait_for_page();
-  return write(page ? event_of_page(*page) : "") && !(page && page->ended);
+  const bool is_first = !std::exchange(begun_, true);
+  auto page = is_first ? std::exchange(first_, {}) : wait_for_page();
+  if (!page)
+    return write("");
+  const bool goes_on = !page->ended;
+  return write(std::string{is_first ? reconnect_advice : ""} + event_of_page(std::move(*page)))
+         && goes_on;
 }
 
 } // namespace paxtor::http

@@ -1,6 +1,7 @@
 // The feed of changes on a real node: cluster::follow, its route, and lists with values.
 
 #include <deque>
+#include <optional>
 #include <string>
 #include <vector>
 
@@ -191,6 +192,55 @@ TEST_CASE("http: the feed comes as pages, and as a stream that resumes") {
   CHECK(get(a.port, "/api/v1/changes?tag=x").status == 400);
   // An empty key must not mean all keys, for a proxy may allow only one.
   CHECK(get(a.port, "/api/v1/changes?key=").status == 400);
+}
+
+TEST_CASE("http: a node that leaves closes its streams, and does not say that they have ended") {
+  web_node a{with_values()};
+  event_source stream{a.port, "?key=a"};
+  REQUIRE(stream.next() == R"(reset "" null; )");
+  a.api.leave();
+  CHECK(stream.socket.hear().find(R"({"ended":false,)") != std::string::npos);
+}
+
+TEST_CASE("http: a feed has ended once its cluster is replaced") {
+  const auto address = "127.0.0.1:" + std::to_string(free_ports(1).front());
+  auto options = with_values();
+  options.voters = {"a=" + address};
+  options.ttl = 3s;
+  auto of_voter = options;
+  of_voter.listen = address;
+  of_voter.first_start = true;
+  std::optional<web_node> voter{of_voter};
+  options.name = "client";
+  web_node client{options};
+  event_source stream{client.port, "?key=a"};
+  REQUIRE(stream.next() == R"(reset "" null; )");
+  voter.emplace(of_voter);
+  REQUIRE(eventually([&] { return client.api.status().cluster_replaced; }));
+  const auto last = follower{client, {}}.next();
+  CHECK(last.error == errc::wrong_cluster);
+  CHECK(last.ended);
+  CHECK(stream.socket.hear().find(R"({"ended":true,)") != std::string::npos);
+  CHECK(event_source{client.port, ""}.socket.hear().find(R"({"ended":true,)") != std::string::npos);
+  CHECK(get(client.port, "/api/v1/changes").status == 503);
+}
+
+TEST_CASE("http: the feed takes back its cursors, also among the longest keys") {
+  web_node a{with_values()};
+  const std::string prefix(3000, 'k');
+  for (const char last : {'a', 'b', 'c'})
+    set_state(a, prefix + std::string(1080, last), std::string(600'000, 'v'));
+  json page{{"cursor", ""}, {"current", false}};
+  std::size_t changes = 0;
+  while (page.at("current") == false) {
+    const auto got = get(a.port, "/api/v1/changes?prefix=" + prefix
+                                   + "&after=" + page.at("cursor").get<std::string>());
+    REQUIRE(got.status == 200);
+    page = got.json();
+    changes += page.at("changes").size();
+    CHECK((page.at("behind") == 0) == page.at("current").get<bool>());
+  }
+  CHECK(changes == 4);
 }
 
 TEST_CASE("http: streams of the feed have places of their own, which end with their clients") {

@@ -7,7 +7,7 @@ set_target_properties(paxtor-page-service PROPERTIES EXCLUDE_FROM_ALL TRUE
                                                      RUNTIME_OUTPUT_DIRECTORY "$<TARGET_FILE_DIR:paxtor_program>")
 
 set(here "${CMAKE_CURRENT_SOURCE_DIR}")
-foreach(script IN ITEMS "${here}/page_test.py" "${here}/live_test.py")
+foreach(script IN ITEMS "${here}/page_test.py" "${here}/live_test.py" "${here}/guide_test.py")
   set_property(DIRECTORY APPEND PROPERTY CMAKE_CONFIGURE_DEPENDS "${script}")
   file(STRINGS "${script}" lines REGEX "^class .*Test\\(|^    def test_")
   foreach(line IN LISTS lines)
