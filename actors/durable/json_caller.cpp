@@ -119,7 +119,8 @@ std::optional<json_result> json_caller::refusal_of(const json_request& request, 
 }
 
 std::optional<json_result> json_caller::refusal_without_host(const json_request& request) {
-  if (const std::lock_guard guard{mutex_}; hosted_types_.contains(request.type))
+  if (const std::lock_guard guard{mutex_};
+      request.type.empty() || hosted_types_.contains(request.type))
     return std::nullopt;
   list_options page{.limit = 1};
   page.type = request.type;
@@ -136,8 +137,8 @@ std::optional<json_result> json_caller::refusal_without_host(const json_request&
     api_.list_states(self, state_kind::singleton, page)
       .receive(on_page, [&error](const caf::error& why) { error = why; });
   } while (!error && !page.after.empty());
-  // The cluster refuses the list below feature level 2, and for a name that no type can have.
-  if (!error || code_of(error) == errc::invalid)
+  // The cluster refuses the list below feature level 2, and to a node without the right.
+  if (!error || code_of(error) == errc::invalid || code_of(error) == errc::forbidden)
     return std::nullopt;
   return json_result{503, call_outcome::not_done, describe(error),
                      name_of_call_error(code_of(error))};
