@@ -139,7 +139,7 @@ public:
   /// A receiver has challenged it, so the next save must reach the log even if it changes nothing.
   [[nodiscard]] bool needs_proof() const { return proof_save_ >= progress_.next; }
 
-  // -- outbox_withdrawals.cpp ---------------------------------------------------------------------
+  // -- outbox_outcomes.cpp ------------------------------------------------------------------------
   /// The rows of the waiting messages whose answer would go to this handler with this id, also
   /// those of the present turn.
   [[nodiscard]] std::vector<std::string>

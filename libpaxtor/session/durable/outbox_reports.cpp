@@ -1,0 +1,93 @@
+// What an outbox tells the registry and operators: its errors, its wake time, and what is stuck.
+
+#include <algorithm>
+#include <utility>
+
+#include "libpaxtor/base/canary.hpp"
+#include "libpaxtor/registry/reports.hpp"
+#include "libpaxtor/registry/stuck_text.hpp"
+#include "libpaxtor/session/durable/outbox.hpp"
+
+namespace paxtor::session {
+
+void outbox::note_error(std::uint64_t now_ms, const std::string& name, const back_off& pause,
+                        const std::string& why) {
+  const auto found = entries_.find(name);
+  if (found == entries_.end())
+    return;
+  const auto& message = found->second.message;
+  const auto first_try_ms = message.queued_ms + (found->second.rests ? limits_.tidies_after_ms : 0);
+  // Each costs a save, and most errors pass within moments.
+  if (message.error.empty() ? now_ms >= first_try_ms + limits_.saves_error_after_ms
+                            : pause.length_ms() >= limits_.saves_error_after_ms)
+    unsaved_errors_[name] = registry::brief(why);
+}
+
+bool outbox::save_next_error(row_table& rows) {
+  if (unsaved_errors_.empty())
+    return false;
+  auto next = unsaved_errors_.extract(unsaved_errors_.begin());
+  auto message = read_message(rows, next.key());
+  // It is only for people, and must not take the room that the cell keeps for answers and receipts.
+  if (!message || rows.bytes() > registry::max_singleton_bytes + registry::max_cell_bytes)
+    return true;
+  message->error = std::move(next.mapped());
+  if (auto content = content_of_message(*message); content.size() < registry::max_cell_bytes / 2)
+    rows.put(next.key(), std::move(content));
+  return true;
+}
+
+std::uint64_t outbox::wake_ms() const {
+  const bool has_deadline = !deadlines_.empty() && !canary("DEADLINE_WAKES_NOBODY");
+  return registry::wake_time(wake_ms_, has_deadline ? deadlines_.begin()->first : 0);
+}
+
+std::string outbox::describe_oldest(std::uint64_t now_ms) const {
+  constexpr std::size_t max_causes = 16;
+  const auto& [name, oldest] = *entries_.begin();
+  const auto& message = oldest.message;
+  const auto& error = lanes_.at(lane_of(message, name)).last_error;
+  const auto age_s = (now_ms - message.queued_ms) / 1000;
+  std::set<std::string> causes;
+  for (const auto& [lane_name, known] : lanes_)
+    if (!known.last_error.empty() && causes.size() < max_causes)
+      causes.insert(registry::cause_of(known.last_error));
+  return registry::stuck_text((message.is_job() ? "the job " : "a message to ")
+                                + registry::brief(message.receiver) + " has waited for "
+                                + std::to_string(age_s) + " s (" + std::to_string(entries_.size())
+                                + " in the outbox)",
+                              error.empty() ? "no answer yet" : error, causes);
+}
+
+void outbox::tick(std::uint64_t now_ms, std::uint64_t ahead_ms) {
+  follow_clock(now_ms);
+  if (tidy_save_ms_ <= now_ms)
+    tidy_save_ms_ = 0;
+  // C19: after a jump of the clock, a message can be old before its receiver is asked to forget it.
+  const auto only_rests = [this](const std::string& name, const entry& row) {
+    const auto& known = lanes_.at(lane_of(row.message, name));
+    return row.rests && known.sent.empty() && known.last_error.empty();
+  };
+  const auto oldest = entries_.begin();
+  const bool is_stuck = !entries_.empty()
+                        && now_ms >= oldest->second.message.queued_ms + limits_.stuck_after_ms
+                        && !only_rests(oldest->first, oldest->second);
+  if (!is_stuck)
+    stuck_.clear();
+  if (entries_.empty() || canary("MESSAGES_WAKE_NOBODY")) {
+    next_tick_ms_ = wake_ms_ = 0;
+    return;
+  }
+  const auto newest_age_ms = now_ms - std::min(now_ms, entries_.rbegin()->second.message.queued_ms);
+  const auto sleep_ms =
+    std::clamp(newest_age_ms / 6, limits_.wake_every_ms, limits_.longest_sleep_ms);
+  if (next_tick_ms_ <= now_ms || next_tick_ms_ > now_ms + sleep_ms) {
+    next_tick_ms_ = now_ms + sleep_ms;
+    // A host whose clock is years ahead must not let the messages sleep for years.
+    wake_ms_ = next_tick_ms_ - ahead_ms;
+    if (is_stuck)
+      stuck_ = describe_oldest(now_ms);
+  }
+}
+
+} // namespace paxtor::session
