@@ -189,6 +189,9 @@ void detail::register_durable_type(caf::actor_system_config& cfg, const std::str
     type.idle_ms = options.idle->count();
   for (const auto& [call, offer] : options.calls)
     type.calls[call] = example_argument(offer);
+  for (const auto& [job_name, job] : options.jobs)
+    if (const auto pause = job.first_pause())
+      type.first_job_pauses_ms[job_name] = pause->count();
   type.call_key_prefix = options.call_key_prefix;
   actors::note_durable_type(cfg, name, type);
   net::add_factory(cfg, name,

@@ -13,6 +13,7 @@
 #include "actors/client/call.hpp"
 #include "libpaxtor/base/cbor.hpp"
 #include "libpaxtor/base/json.hpp"
+#include "libpaxtor/session/durable/outgoing_message.hpp"
 
 namespace paxtor {
 
@@ -143,6 +144,7 @@ call import_state_call(const stored_state& state, const state_options& options) 
   if (!checked)
     return invalid_call(checked.why());
   auto command = *checked;
+  session::mark_as_imported(command.parts);
   command.if_version = options.if_version.value_or(0);
   command.replace = options.page.value_or(0) == 0;
   if (!state.next_part.empty()) {

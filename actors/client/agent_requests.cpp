@@ -12,6 +12,7 @@
 
 #include "actors/client/agent_actor.hpp"
 #include "actors/common/answers.hpp"
+#include "actors/durable/save_messages.hpp"
 #include "actors/durable/type_tags.hpp"
 #include "actors/singleton/host_actor.hpp"
 #include "net/caf/runtime/version.hpp"
@@ -49,6 +50,16 @@ caf::error invalid(std::string text) {
   return make_error(errc::invalid, std::move(text));
 }
 
+constexpr std::chrono::milliseconds cluster_request_patience{5000};
+
+detail::call_body::content content_of_request(const cluster_request& request) {
+  if (const auto* state = std::get_if<cluster_request::state_of>(&request.what))
+    return registry::query{registry::query_state{state_kind::singleton, state->name, {}, 1}};
+  if (const auto* instance = std::get_if<cluster_request::instance_of>(&request.what))
+    return registry::query{registry::query_name{instance->name}};
+  return std::get<registry::command>(request.what);
+}
+
 void deliver_document(caf::response_promise& whom, caf::expected<document> answer) {
   if (answer)
     whom.deliver(std::move(*answer));
@@ -63,6 +74,10 @@ caf::message_handler agent_actor::requests() {
     [this](const detail::call& call) {
       input turn{this};
       return on_call(turn.now, *call.body);
+    },
+    [this](const cluster_request& request) {
+      input turn{this};
+      return on_call(turn.now, {content_of_request(request), cluster_request_patience});
     },
     [this](kill_look_atom) { look_for_kills(); },
     // Of another node's host: what was sent there must be on its way before the answer is.

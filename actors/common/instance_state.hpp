@@ -49,11 +49,47 @@ private:
   session::recent_refusals refusals_;
 };
 
-/// As once_relay::post, to the singleton with this name and spec. Returns its handle; null: the
-/// node has left.
-using post_to_name = std::function<caf::strong_actor_ptr(
-  const term& name, const registry::singleton_spec& spec, caf::message request,
-  std::function<void(caf::message)> done)>;
+/// How durable instances send requests that they do not wait for, as in once_relay::post. Any
+/// thread may call these, and none keeps the node alive.
+struct message_post {
+  using reply_handler = std::function<void(caf::message)>;
+
+  /// To the singleton with this name and spec. Returns its handle; null: the node has left.
+  std::function<caf::strong_actor_ptr(const term& name, const registry::singleton_spec& spec,
+                                      caf::message request, reply_handler done)>
+    to_name;
+  /// The same, but it starts no singleton. Unless a handle of this node is connected to an
+  /// instance, it returns false, and `done` is not called.
+  std::function<bool(const term& name, const registry::singleton_spec& spec, caf::message request,
+                     reply_handler done)>
+    to_instance;
+  /// `done` is not called if the node has left.
+  std::function<void(const caf::actor_addr& receiver, caf::message request, reply_handler done)>
+    to_actor;
+};
+
+/// Bounds the log entries that a node's instances spend on reports of outcomes. Thread-safe.
+class report_budget {
+public:
+  static constexpr std::uint64_t max_reports_per_second = 10;
+
+  /// None: this report must be left out. Otherwise, how many were left out before it.
+  [[nodiscard]] std::optional<std::uint64_t> take(std::uint64_t now_ms) {
+    const std::lock_guard guard{mutex_};
+    if (const auto second = now_ms / 1000; std::exchange(second_, second) != second)
+      taken_ = 0;
+    if (++taken_ <= max_reports_per_second)
+      return std::exchange(left_out_, 0);
+    ++left_out_;
+    return std::nullopt;
+  }
+
+private:
+  std::mutex mutex_;
+  std::uint64_t second_ = 0;
+  std::uint64_t taken_ = 0;
+  std::uint64_t left_out_ = 0;
+};
 
 /// What the constructor of a durable instance gets from its host.
 struct durable_start {
@@ -68,7 +104,8 @@ struct durable_start {
   /// The cluster's feature level, as far as the host has heard.
   std::shared_ptr<std::atomic<std::uint64_t>> level =
     std::make_shared<std::atomic<std::uint64_t>>();
-  post_to_name post{};
+  std::shared_ptr<const message_post> post{};
+  std::shared_ptr<report_budget> reports = std::make_shared<report_budget>();
   std::shared_ptr<const type_meters> meters{};
   std::string type{};
   registry::cell state{};

@@ -31,6 +31,7 @@ type_counts& type_counts::operator-=(const type_counts& earlier) {
   saved_bytes -= earlier.saved_bytes;
   starts -= earlier.starts;
   passivations -= earlier.passivations;
+  refused_messages -= earlier.refused_messages;
   handler -= earlier.handler;
   reply -= earlier.reply;
   alarm_late -= earlier.alarm_late;
@@ -88,6 +89,7 @@ type_counts type_meter::read() const {
     counted.reply.add_to(sum.reply);
     counted.alarm_late.add_to(sum.alarm_late);
   }
+  sum.refused_messages = refused_messages_.value();
   sum.requests = plain_requests_.value() + sum.handler.total();
   return sum;
 }

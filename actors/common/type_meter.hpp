@@ -51,10 +51,12 @@ struct type_counts {
   time_counts handler{};
   time_counts reply{};
   time_counts alarm_late{};
+  std::uint64_t refused_messages = 0;
 
   type_counts& operator-=(const type_counts& earlier);
   void fields(auto& archive) {
-    archive(requests, errors, saves, saved_bytes, starts, passivations, handler, reply, alarm_late);
+    archive(requests, errors, saves, saved_bytes, starts, passivations, handler, reply, alarm_late,
+            refused_messages);
   }
 };
 
@@ -72,6 +74,7 @@ public:
   void count_handler(std::chrono::nanoseconds time) { own_shard().handler.add(time); }
   void count_reply(std::chrono::nanoseconds time) { own_shard().reply.add(time); }
   void count_error() { own_shard().errors.add(); }
+  void count_refused_message() { refused_messages_.add(); }
   void count_save(std::uint64_t bytes);
   /// Both are times of day.
   void count_alarm(std::uint64_t due_ms, std::uint64_t now_ms);
@@ -113,6 +116,7 @@ private:
   std::array<shard, shard_count> shards_;
   const std::string type_;
   const bool durable_;
+  net::shared_counter refused_messages_;
   net::counter plain_requests_;
   net::counter starts_;
   net::counter passivations_;

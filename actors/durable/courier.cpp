@@ -14,6 +14,7 @@
 #include "actors/durable/job_pool.hpp"
 #include "libpaxtor/base/codec.hpp"
 #include "libpaxtor/paxos/visit.hpp"
+#include "libpaxtor/registry/level.hpp"
 #include "libpaxtor/registry/reports.hpp"
 #include "libpaxtor/session/durable/row_names.hpp"
 #include "net/caf/bytes/arguments.hpp"
@@ -54,17 +55,6 @@ caf::message run_saved_job(caf::actor_system& sys, const durable_job& job,
   return answer_or_error(std::move(call.reply));
 }
 
-result<session::delivery_reply> reply_of_delivery(const caf::message& values) {
-  session::delivery_reply reply;
-  if (values.match_elements<delivery_atom, std::string>()
-      && paxtor::decode(values.get_as<std::string>(1), reply))
-    return reply;
-  if (values.match_elements<caf::error>()
-      && values.get_as<caf::error>(0) != caf::sec::unexpected_message)
-    return problem{describe(values.get_as<caf::error>(0))};
-  return problem{"the receiver is no durable singleton, or its host is older than Paxtor 0.3.0"};
-}
-
 /// False for the errors of a handle that has not passed the delivery on, and of an instance that
 /// has refused it whole.
 bool may_have_reached_handler(const caf::message& reply) {
@@ -82,13 +72,27 @@ caf::error error_of_withdrawn(const session::outgoing_message& message, bool may
     message.is_job() ? "the job '" + message.receiver + "'" : "the request to " + message.receiver;
   const auto* event = is_late                                      ? " has passed its deadline"
                       : message.withdrawn == withdrawal::cancelled ? " was cancelled"
-                                                                   : " was dropped by an operator";
+                      : message.withdrawn == withdrawal::dropped   ? " was dropped by an operator"
+                                                                   : " was given up";
+  const auto failure =
+    message.error.empty() ? "" : ". The last failure: " + registry::brief(message.error);
   if (may_have_run)
     return make_error(errc::outcome_unknown,
                       subject + event
-                        + ", and may have run or still run: check before you repeat it");
+                        + ", and may have run or still run: check before you repeat it" + failure);
   return make_error(is_late ? errc::timed_out : errc::not_delivered,
-                    subject + event + ". It has not run, and never will");
+                    subject + event + ". It has not run, and never will" + failure);
+}
+
+/// Four of these and an error fit into one event of the history.
+std::string clipped_for_report(const std::string& text) {
+  constexpr std::size_t most = 140;
+  if (text.size() <= most)
+    return text;
+  auto end = most;
+  while (end > 0 && (static_cast<unsigned char>(text[end]) & 0xc0U) == 0x80U)
+    --end; // not within a character
+  return text.substr(0, end) + "...";
 }
 
 void tell_end_of_try(const caf::actor_addr& instance, auto ended) {
@@ -157,7 +161,7 @@ std::optional<problem> courier::send_try(const session::outbox::attempt& next) {
       [&](const outbox::job_try& job) { return start_job(next.lane, job); },
       [&](const outbox::job_result_try& job) -> std::optional<problem> {
         tell_end_of_try(self_->address(),
-                        actors::job_ended{next.lane, job.id, {}, job_results_.at(job.id)});
+                        actors::job_ended{next.lane, job.id, {}, job_results_.at(job.id).values});
         return std::nullopt;
       },
     },
@@ -169,12 +173,21 @@ std::optional<problem> courier::send(const std::string& lane,
   auto* const to = receiver_of(next);
   if (to == nullptr)
     return problem{"its receiver's key or definition is malformed"};
+  if (next.content.messages.empty()) {
+    const auto done = [instance = self_->address(), lane](result<session::delivery_reply> reply) {
+      tell_end_of_try(instance, actors::try_ended{lane, std::move(reply)});
+    };
+    std::make_shared<ack_errand>(
+      post_, agent_, ack_errand::order{to->name, to->spec, next.content, next.repeats_acks, done})
+      ->begin();
+    return std::nullopt;
+  }
   to->handle =
-    post_(to->name, to->spec, caf::make_message(delivery_atom::value, paxtor::encode(next.content)),
-          [instance = self_->address(), lane](const caf::message& values) {
-            tell_end_of_try(instance, actors::try_ended{lane, reply_of_delivery(values),
-                                                        may_have_reached_handler(values)});
-          });
+    post_->to_name(to->name, to->spec, request_of_delivery(next.content),
+                   [instance = self_->address(), lane](const caf::message& values) {
+                     tell_end_of_try(instance, actors::try_ended{lane, reply_of_delivery(values),
+                                                                 may_have_reached_handler(values)});
+                   });
   if (!to->handle)
     return problem{"this node has left the cluster"};
   return std::nullopt;
@@ -241,9 +254,15 @@ void courier::on_job_ended(const actors::job_ended& ended) {
     (void)core_->turns().on_try_ended(ended.lane, problem{ended.outcome.why()});
     return;
   }
-  job_results_.insert_or_assign(ended.id, *ended.outcome);
-  if (core_->turns().on_try_ended(ended.lane, session::delivery_reply{{blob{}}}))
-    job_results_.erase(ended.id);
+  job_results_.insert_or_assign(ended.id, job_result{ended.lane, *ended.outcome});
+  (void)core_->turns().on_try_ended(ended.lane, session::delivery_reply{{blob{}}});
+}
+
+bool courier::keep_needed_results() {
+  std::erase_if(job_results_, [this](const auto& kept) {
+    return !core_->rows().needs_job_result(kept.second.lane);
+  });
+  return !job_results_.empty();
 }
 
 // -- the user's code ------------------------------------------------------------------------------
@@ -252,27 +271,20 @@ session::turn_result courier::run_answer(const session::outgoing_message& messag
                                          const blob& answer) {
   if (!message.answer_handler.empty())
     return run_outcome(message, [&] {
-      return message.is_job() ? job_results_.at(message.id)
+      return message.is_job() ? job_results_.at(message.id).values
                               : unpack_saved_message(self_->system(), answer);
     });
-  caf::message values;
-  if (!answer.empty() && !net::unpack_arguments(self_->system(), answer, values)
-      && values.match_elements<caf::error>())
-    core_->warn(
-      "the receiver of a durable message has refused it: use request_durably to handle that",
-      message.receiver + ": " + describe(values.get_as<caf::error>(0)));
+  on_one_way_answer(message, answer);
   return std::nullopt;
 }
 
 session::turn_result courier::run_no_answer(const session::outgoing_message& message,
                                             bool may_have_run) {
   if (message.answer_handler.empty()) {
-    core_->warn("an operator has dropped a durable message",
-                "(" + message.types + ") to " + message.receiver
-                  + (may_have_run ? ", which may have run" : ", which has not run"));
+    report_drop(message,
+                may_have_run ? "may have run, or still run" : "has not run, and never will");
     return std::nullopt;
   }
-  job_results_.erase(message.id);
   return run_outcome(message,
                      [&] { return caf::make_message(error_of_withdrawn(message, may_have_run)); });
 }
@@ -316,10 +328,63 @@ auto courier::run_message(const session::delivery::message& message)
     if (!reply)
       return session::turn_failure{session::turn_failure::kind::no_handler, reply.why()};
     const auto answer = answer_or_error(reply.take());
+    if (message.answer == session::answer_use::unwanted && answer.match_elements<caf::error>()
+        && answer.get_as<caf::error>(0))
+      core_->count_failure("the durable message (" + net::names_of(self_->system(), values)
+                           + "), id " + message.id
+                           + ", was refused: " + describe(answer.get_as<caf::error>(0)));
     return session::message_answer{pack(answer), answer.match_elements<caf::error>()};
   } catch (...) {
     return core_->caught("(" + net::names_of(self_->system(), values) + ")");
   }
+}
+
+// -- outcomes that no handler hears ---------------------------------------------------------------
+
+void courier::on_one_way_answer(const session::outgoing_message& message, const blob& answer) {
+  if (message.withdrawn == session::withdrawal::dropped)
+    report_drop(message, "has run all the same");
+  caf::message values;
+  if (answer.empty() || net::unpack_arguments(self_->system(), answer, values)
+      || !values.match_elements<caf::error>() || !values.get_as<caf::error>(0))
+    return;
+  auto text = describe_one_way(message)
+              + " was refused: " + registry::brief(describe(values.get_as<caf::error>(0)));
+  core_->warn(
+    "the receiver of a durable message has refused it: use request_durably to handle that", text);
+  report(text, true);
+  core_->count_refused_message(std::move(text));
+}
+
+std::string courier::describe_one_way(const session::outgoing_message& message) const {
+  return "the message (" + clipped_for_report(message.types) + ") from "
+         + clipped_for_report(core_->context().key()) + " to "
+         + clipped_for_report(message.receiver) + ", id " + clipped_for_report(message.id) + ",";
+}
+
+void courier::report_drop(const session::outgoing_message& message, const char* outcome) {
+  core_->after_save([this, text = describe_one_way(message) + " was dropped, and " + outcome] {
+    core_->warn("an operator has dropped a durable message", text);
+    report(text, false);
+  });
+}
+
+void courier::report(const std::string& text, bool is_refusal) const {
+  using registry::record_order;
+  const auto left_out = reports_->take(core_->now_ms());
+  if (!left_out || !core_->has_level(registry::message_orders_level))
+    return;
+  auto order = std::string{record_order::report_prefix} + text;
+  if (*left_out != 0)
+    order += " (this node has left out " + std::to_string(*left_out) + " reports before)";
+  const auto record = [&](std::string key) {
+    const record_order command{{}, term::from_canonical(std::move(key)), order};
+    post_->to_actor(agent_, caf::make_message(actors::cluster_request{registry::command{command}}),
+                    [](const caf::message&) {});
+  };
+  record(core_->context().key());
+  if (is_refusal)
+    record(std::string{record_order::refusals_key});
 }
 
 void courier::on_exit() {

@@ -22,14 +22,11 @@
 #include <paxtor/durable.hpp>
 
 #include "actors/common/instance_state.hpp"
+#include "actors/durable/ack_errand.hpp"
 #include "actors/durable/save_messages.hpp"
 #include "libpaxtor/session/durable/turn.hpp"
 
 namespace paxtor::detail {
-
-/// (delivery_atom, an encoded session::delivery) is a request to the receiver. Its reply is
-/// (delivery_atom, an encoded session::delivery_reply).
-using delivery_atom = atom<"pxDelivery">;
 
 /// It belongs to a durable_core, and runs on that actor's turns.
 class courier {
@@ -40,8 +37,12 @@ public:
     std::function<void(const caf::error&)> on_error;
   };
 
-  courier(durable_actor& self, durable_core& core, actors::post_to_name post)
-      : self_(&self), core_(&core), post_(std::move(post)) {}
+  courier(durable_actor& self, durable_core& core, const actors::durable_start& start)
+      : self_(&self),
+        core_(&core),
+        post_(start.post),
+        agent_(start.agent),
+        reports_(start.reports) {}
 
   // The calls of durable_actor. They throw state_error.
   /// `message` has only its receiver.
@@ -61,6 +62,8 @@ public:
   [[nodiscard]] bool recall_job(const std::string& id);
 
   void on_job_ended(const actors::job_ended& ended);
+  /// Drops the results of jobs whose handlers have succeeded. Returns whether any is left.
+  bool keep_needed_results();
   /// The bytes in which a message or an answer is saved. ERRORS: its size, or one of its types.
   [[nodiscard]] result<blob> pack(const caf::message& values) const;
   /// Drops all that may hold handles.
@@ -73,6 +76,11 @@ private:
     registry::singleton_spec spec;
     /// A name without a handle would be resolved for each try.
     caf::strong_actor_ptr handle;
+  };
+
+  struct job_result {
+    std::string lane;
+    caf::message values;
   };
 
   /// Null: its key or its spec is malformed.
@@ -88,17 +96,27 @@ private:
   /// Returns why no handler takes the values. It throws what the handler throws.
   [[nodiscard]] std::optional<problem> handle_answer(const session::outgoing_message& message,
                                                      caf::message values);
+  /// The sender of a one-way message has no handler, so operators hear what has become of it.
+  void on_one_way_answer(const session::outgoing_message& message, const blob& answer);
+  /// Names a one-way message, with its sender.
+  [[nodiscard]] std::string describe_one_way(const session::outgoing_message& message) const;
+  /// Tells operators, once the drop is saved and so final. `outcome` is as in "has not run".
+  void report_drop(const session::outgoing_message& message, const char* outcome);
+  /// Puts the text into the history of this singleton, and into that of all refusals if it is one.
+  void report(const std::string& text, bool is_refusal) const;
   /// An import can give two singletons jobs with the same id.
   [[nodiscard]] std::string id_in_pool(const std::string& id) const;
 
   durable_actor* self_;
   durable_core* core_;
-  actors::post_to_name post_;
+  std::shared_ptr<const actors::message_post> post_;
+  caf::actor_addr agent_;
+  std::shared_ptr<actors::report_budget> reports_;
   /// Shared, because a handler may replace itself.
   std::map<std::string, std::shared_ptr<answer_handlers>> answer_handlers_;
   std::string answer_id_;
   /// By the id of the job, until their handler has succeeded.
-  std::map<std::string, caf::message> job_results_;
+  std::map<std::string, job_result> job_results_;
   /// The ids of the jobs that wait in the pool, or run.
   std::set<std::string> submitted_jobs_;
   /// The latest receivers, by their keys.

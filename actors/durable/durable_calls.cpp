@@ -243,6 +243,8 @@ void durable_core::on_json_call(net::handler_call& call) {
                           "key: give each request its own key, and repeat a request unchanged");
       },
       [&](const turn_failure& failure) {
+        if (failure.what == turn_failure::kind::refusal)
+          return json_of_reply(sys, *offer, caf::make_message(error_of(failure)));
         // Clients of other types have always got status 500 at a limit.
         return json_reply(json_reply_kind::not_handled,
                           title + " has failed, and nothing has changed: " + failure.why,

@@ -42,6 +42,14 @@ constexpr std::chrono::steady_clock::duration catch_up_after = std::chrono::mill
 
 using actors::text_of_exception;
 
+session::outbox_limits outbox_limits_of(const durable_options& options) {
+  session::outbox_limits limits;
+  for (const auto& [name, job] : options.jobs)
+    if (const auto pause = job.first_pause())
+      limits.first_job_pauses_ms.emplace(name, static_cast<std::uint64_t>(pause->count()));
+  return limits;
+}
+
 session::durable_instance instance_of(const instance_state& state, const durable_options& options,
                                       const actors::durable_start& start) {
   thread_local std::random_device random;
@@ -54,7 +62,8 @@ session::durable_instance instance_of(const instance_state& state, const durable
            .remember_ms = static_cast<std::uint64_t>(options.remember.count()),
            .transactional = options.transactional,
            .refuses_reused_keys = options.refuse_reused_keys,
-           .nonce = std::uniform_int_distribution<std::uint64_t>{1}(random)},
+           .nonce = std::uniform_int_distribution<std::uint64_t>{1}(random),
+           .messages = outbox_limits_of(options)},
           start.refusals->find(name)};
 }
 
@@ -76,7 +85,7 @@ durable_core::durable_core(durable_actor& self, durable_setup setup,
       mistakes_{net::logger{start.node}, instance_->key(), start.type},
       meter_(start.meters->at(start.type)),
       turns_(*this, instance_of(*instance_, *setup_.options, start)),
-      courier_(self, *this, start.post) {
+      courier_(self, *this, start) {
   instance_->set_alarm_ms(turns_.instance().first_alarm_ms());
 }
 
@@ -141,11 +150,12 @@ caf::behavior durable_core::make_behavior() {
   handlers_ = std::exchange(setup_.make_behavior, nullptr)(self_);
   turns_.on_started(alarm_handlers_.contains({}));
   after_message();
-  return net::intercept(handlers_, [this, own = own_handlers()](net::handler_call& call) mutable {
+  auto on_any_message = [this, own = own_handlers()](net::handler_call& call) mutable {
     if (self_->current_message_id().is_request() || !call.invoke(own))
       on_message(call);
     after_message();
-  });
+  };
+  return net::intercept(handlers_, std::move(on_any_message), [this] { on_timeout(); });
 }
 
 void durable_core::after_message() {
@@ -176,6 +186,7 @@ void durable_core::on_exit() {
   // These may hold handles.
   answer_path_ = {};
   thrown_ = nullptr;
+  refusal_ = {};
   handlers_ = {};
   actions_.clear();
   alarm_handlers_.clear();
@@ -242,7 +253,8 @@ void durable_core::catch_up() {
 void durable_core::settle() {
   turns_.settle();
   instance_->set_alarm_ms(turns_.instance().first_alarm_ms());
-  instance_->set_awaits_replies(turns_.is_busy());
+  // The result of a job is only in memory, so passivation would lose it.
+  instance_->set_awaits_replies(courier_.keep_needed_results() || turns_.is_busy());
   if (turns_.instance().closing() && turns_.may_exit(actors::boot_now()))
     self_->scheduled_actor::quit(exit_reason_);
   else

@@ -92,6 +92,9 @@ public:
   [[nodiscard]] caf::error error_of(const session::turn_failure& failure) const;
   /// Counts it as an error of the type, and keeps it for `why`.
   void count_failure(std::string text);
+  /// The same for a one-way message of this instance that its receiver has refused.
+  void count_refused_message(std::string text);
+  [[nodiscard]] bool has_level(std::uint64_t level) const { return *level_ >= level; }
   void warn(const std::string& text, const std::string& why) const;
 
 private:
@@ -134,6 +137,7 @@ private:
   /// The user's code is about to change something.
   void note_change();
   void on_response(net::handler_call& call, caf::behavior& handlers);
+  void on_timeout();
 
   [[nodiscard]] session::turn_result run_alarm(const session::named_alarm& alarm) override;
   [[nodiscard]] session::turn_result run_action(session::reply_id action) override;
@@ -210,6 +214,8 @@ private:
   /// What the latest turn has thrown, and what ends the actor after this message.
   std::exception_ptr thrown_;
   std::exception_ptr fatal_;
+  /// The error of the latest turn that has refused by throwing it.
+  caf::error refusal_;
 
   // Replies.
   std::map<session::reply_id, held_reply> held_;

@@ -34,6 +34,8 @@ const char* words_for(turn_cause cause) {
       return "the alarm";
     case turn_cause::response:
       return "the response";
+    case turn_cause::timeout:
+      return "the timeout";
     case turn_cause::after_save:
       break;
   }
@@ -157,6 +159,18 @@ void durable_core::on_response(net::handler_call& call, caf::behavior& handlers)
   after_message();
 }
 
+void durable_core::on_timeout() {
+  turns_.on_timeout([this]() -> session::turn_result {
+    try {
+      handlers_.handle_timeout();
+      return std::nullopt;
+    } catch (...) {
+      return caught({});
+    }
+  });
+  after_message();
+}
+
 session::turn_result durable_core::run_alarm(const session::named_alarm& alarm) {
   const auto subject = [&alarm] {
     return alarm.kind.empty() ? std::string{} : "'" + alarm.kind + "' " + alarm.id;
@@ -199,6 +213,14 @@ turn_failure durable_core::caught(std::string subject) {
     failure.what = turn_failure::kind::limit;
     failure.code = error.code() != errc::none ? error.code() : errc::invalid;
     return failure;
+  } catch (const caf::error& error) {
+    failure.why = describe(error);
+    // Other types end their instance at an exception, as programs of 0.3.0 expect.
+    if (app_code_of(error).empty() || !setup_.options->transactional)
+      return failure;
+    failure.what = turn_failure::kind::refusal;
+    failure.packed = packed(caf::make_message(refusal_ = error));
+    return failure;
   } catch (...) {
     return failure;
   }
@@ -212,6 +234,8 @@ caf::error durable_core::error_of(const turn_failure& failure) const {
                              singleton + " threw an exception: " + failure.why);
     case turn_failure::kind::no_handler:
       return make_error(errc::invalid, "in " + singleton + ", " + failure.why);
+    case turn_failure::kind::refusal:
+      return refusal_;
     case turn_failure::kind::limit:
       break;
   }
@@ -224,6 +248,11 @@ void durable_core::count_failure(std::string text) {
   instance_->note_failed_handler(std::move(text), wall_time{std::chrono::milliseconds{now_ms()}});
 }
 
+void durable_core::count_refused_message(std::string text) {
+  meter_->count_refused_message();
+  instance_->note_failed_handler(std::move(text), wall_time{std::chrono::milliseconds{now_ms()}});
+}
+
 void durable_core::warn(const std::string& text, const std::string& why) const {
   mistakes_.log.warn(text, {{"name", instance_->key()}, {"why", why}});
 }
@@ -231,8 +260,12 @@ void durable_core::warn(const std::string& text, const std::string& why) const {
 void durable_core::on_turn_undone(turn_cause cause, const turn_failure& failure) {
   thrown_ = nullptr;
   auto text = text_of_failure(cause, failure);
-  // Callers are told of a limit, and a full singleton would flood the log.
-  if (failure.what != turn_failure::kind::limit || cause != turn_cause::request)
+  // Callers are told of a limit or a refusal, and either would flood the log.
+  const bool is_limit = failure.what == turn_failure::kind::limit && cause == turn_cause::request;
+  const bool is_answer = failure.what == turn_failure::kind::refusal
+                         && (cause == turn_cause::request || cause == turn_cause::json_call
+                             || cause == turn_cause::durable_message);
+  if (!is_limit && !is_answer)
     warn("a durable singleton's handler has failed, and its changes are undone", text);
   count_failure(std::move(text));
 }

@@ -54,6 +54,9 @@ caf::error check_durable_types(const caf::actor_system& sys) {
       return refuse("`remember` must be at least 1 ms");
     if (type.job_threads < 1 || type.job_threads > 1024)
       return refuse("choose `job_threads` from 1 to 1024");
+    for (const auto& [job, pause_ms] : type.first_job_pauses_ms)
+      if (pause_ms < 1 || pause_ms > 3'600'000)
+        return refuse("give the job '" + job + "' a first pause from 1 ms to 1 hour");
     if (type.idle_ms.value_or(1) < 1)
       return refuse("`idle` must be at least 1 ms, or std::nullopt to keep its instances running");
     if (type.call_key_prefix.size() > max_call_key_prefix_bytes || !is_utf8(type.call_key_prefix))

@@ -25,6 +25,8 @@ struct durable_type {
   /// An example of each call's argument, by its name.
   std::map<std::string, std::string> calls{};
   std::string call_key_prefix{};
+  /// By the name of the job.
+  std::map<std::string, std::int64_t> first_job_pauses_ms{};
 };
 
 void note_durable_type(caf::actor_system_config& cfg, const std::string& name,

@@ -75,14 +75,19 @@ std::string once_relay::close_key(const call& open) {
 
 void once_relay::post(const caf::strong_actor_ptr& target, caf::message request,
                       std::function<void(caf::message)> done) {
-  std::unique_lock guard{mutex_};
+  if (auto element = make_post(std::move(request), std::move(done)))
+    target->enqueue(std::move(element), nullptr);
+}
+
+caf::mailbox_element_ptr once_relay::make_post(caf::message request,
+                                               std::function<void(caf::message)> done) {
+  const std::lock_guard guard{mutex_};
   // The node has left, and has killed the instance.
   if (closed_)
-    return;
+    return nullptr;
   const auto id = ++last_post_ | post_id_mark;
   posts_.emplace(id, std::move(done));
-  guard.unlock();
-  target->enqueue(net::make_element(ctrl(), id_of_try(id), std::move(request)), nullptr);
+  return net::make_element(ctrl(), id_of_try(id), std::move(request));
 }
 
 bool once_relay::on_post_reply(std::uint64_t id, caf::message& reply) {

@@ -44,6 +44,9 @@ public:
   /// once. Unlike a request of the instance itself, this does not keep the instance from moving.
   void post(const caf::strong_actor_ptr& target, caf::message request,
             std::function<void(caf::message)> done);
+  /// The same, but the caller must deliver or refuse the request. Null: the node has left.
+  [[nodiscard]] caf::mailbox_element_ptr make_post(caf::message request,
+                                                   std::function<void(caf::message)> done);
 
   void take(caf::mailbox_element_ptr element, net::executor* context) override;
   [[nodiscard]] time_point deadline_of(caf::message_id id) override;

@@ -6,7 +6,9 @@
 #include <atomic>
 #include <cstdint>
 #include <memory>
+#include <optional>
 #include <string>
+#include <variant>
 
 #include <caf/actor_addr.hpp>
 #include <caf/message.hpp>
@@ -39,6 +41,19 @@ struct save_request {
   std::shared_ptr<save_slot> slot;
 };
 
+/// The relay -> agent, for an instance. The reply is that of a public call.
+struct cluster_request {
+  /// The first page of a singleton's state, without its large rows.
+  struct state_of {
+    term name;
+  };
+  struct instance_of {
+    term name;
+  };
+
+  std::variant<registry::command, state_of, instance_of> what;
+};
+
 /// The relay -> instance: a try of its outbox has ended.
 struct try_ended {
   std::string lane;
@@ -66,6 +81,8 @@ using time_moved_atom = detail::atom<"pxTimeMove">;
 } // namespace paxtor::actors
 
 PAXTOR_MESSAGE_TYPE(paxtor::actors::save_request)
+PAXTOR_MESSAGE_TYPE(paxtor::actors::cluster_request)
+PAXTOR_MESSAGE_TYPE(std::optional<paxtor::singleton_report>)
 PAXTOR_MESSAGE_TYPE(paxtor::actors::try_ended)
 PAXTOR_MESSAGE_TYPE(paxtor::actors::job_ended)
 // Host -> agent, and its answer.

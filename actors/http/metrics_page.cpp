@@ -204,6 +204,9 @@ void add_type_metrics(page& to, const actors::type_meters& meters) {
   to.count("paxtor_type_errors_total",
            "Durable types: handlers and jobs that failed, and requests that got an error", durable,
            &type_counts::errors);
+  to.count("paxtor_type_refused_messages_total",
+           "Durable types: messages of send_durably whose receivers answered with an error",
+           durable, &type_counts::refused_messages);
   to.show("paxtor_type_handler_seconds", "Durable types: time in a message handler", durable,
           &type_counts::handler);
   to.show("paxtor_type_reply_seconds",

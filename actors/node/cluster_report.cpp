@@ -108,6 +108,31 @@ std::vector<std::string> ask_key_warnings(caf::scoped_actor& self, const cluster
   return found.lines(counts, is_complete);
 }
 
+/// One line about the one-way durable messages that their receivers have refused lately.
+std::vector<std::string> ask_refusal_warnings(caf::scoped_actor& self, const cluster& asker,
+                                              const cluster_counts& counts,
+                                              const report_options& options) {
+  using registry::record_order;
+  constexpr std::chrono::minutes shown_for{15};
+  const auto since =
+    std::chrono::floor<std::chrono::milliseconds>(std::chrono::system_clock::now()) - shown_for;
+  const key refusals = nlohmann::json::parse(record_order::refusals_key);
+  key_history found;
+  if (counts.level < registry::message_orders_level
+      || receive_into(
+        found, asker.history(self, refusals, {.since = since, .deadline = options.patience})))
+    return {};
+  std::erase_if(found.orders, [](const event& order) {
+    return !order.detail.starts_with(record_order::report_prefix);
+  });
+  if (found.orders.empty())
+    return {};
+  return {"durable messages that were refused in the last 15 minutes: at least "
+          + std::to_string(found.orders.size())
+          + "; see paxtor history paxtor.refusals. The latest: "
+          + found.orders.front().detail.substr(record_order::report_prefix.size())};
+}
+
 } // namespace
 
 caf::expected<members_report> ask_members(caf::actor_system& sys, const cluster& asker,
@@ -166,6 +191,7 @@ caf::expected<status_report> ask_status(caf::actor_system& sys, const cluster& a
   warn(count_warnings(report.counts));
   warn(restart_warnings(report.counts, members->nodes));
   warn(ask_key_warnings(self, asker, report.counts, options));
+  warn(ask_refusal_warnings(self, asker, report.counts, options));
   return report;
 }
 

@@ -49,7 +49,8 @@ std::set<std::string> names_of_types(const std::map<std::string, durable_type>& 
 
 host_actor::host_actor(caf::actor_config& cfg, std::string node, net::parking_unit* unit,
                        session::host_limits limits, std::shared_ptr<const detail::lease_view> lease,
-                       std::shared_ptr<const time_of_day> wall_clock, post_to_name post,
+                       std::shared_ptr<const time_of_day> wall_clock,
+                       std::shared_ptr<const message_post> post,
                        std::shared_ptr<const type_meters> meters,
                        std::shared_ptr<const net::mailbox_settings> mailboxes)
     : net::own_actor(cfg),

@@ -98,7 +98,8 @@ public:
              session::host_limits limits = {},
              std::shared_ptr<const detail::lease_view> lease = nullptr,
              std::shared_ptr<const time_of_day> wall_clock = std::make_shared<time_of_day>(),
-             post_to_name post = {}, std::shared_ptr<const type_meters> meters = nullptr,
+             std::shared_ptr<const message_post> post = nullptr,
+             std::shared_ptr<const type_meters> meters = nullptr,
              std::shared_ptr<const net::mailbox_settings> mailboxes = nullptr);
 
   caf::behavior make_behavior() override;

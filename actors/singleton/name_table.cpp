@@ -172,10 +172,11 @@ caf::strong_actor_ptr name_table::requests_to(const caf::strong_actor_ptr& host,
   return made;
 }
 
-post_to_name name_table::poster() {
-  return [weak = weak_from_this()](
-           const term& name, const registry::singleton_spec& spec, caf::message request,
-           std::function<void(caf::message)> done) -> caf::strong_actor_ptr {
+std::shared_ptr<const message_post> name_table::poster() {
+  using reply_handler = message_post::reply_handler;
+  const auto weak = weak_from_this();
+  const auto to_name = [weak](const term& name, const registry::singleton_spec& spec,
+                              caf::message request, reply_handler done) -> caf::strong_actor_ptr {
     const auto table = weak.lock();
     const auto sender = table ? table->relay() : nullptr;
     if (!sender)
@@ -184,6 +185,37 @@ post_to_name name_table::poster() {
     static_cast<once_relay*>(sender->get())->post(receiver, std::move(request), std::move(done));
     return receiver;
   };
+  const auto to_instance = [weak](const term& name, const registry::singleton_spec& spec,
+                                  caf::message request, reply_handler done) {
+    const auto table = weak.lock();
+    return table && table->post_to_instance(name, spec, std::move(request), std::move(done));
+  };
+  const auto to_actor = [weak](const caf::actor_addr& address, caf::message request,
+                               reply_handler done) {
+    const auto table = weak.lock();
+    const auto sender = table ? table->relay() : nullptr;
+    if (const auto receiver = caf::actor_cast<caf::strong_actor_ptr>(address); sender && receiver)
+      static_cast<once_relay*>(sender->get())->post(receiver, std::move(request), std::move(done));
+  };
+  return std::make_shared<const message_post>(message_post{to_name, to_instance, to_actor});
+}
+
+bool name_table::post_to_instance(const term& name, const registry::singleton_spec& spec,
+                                  caf::message request, message_post::reply_handler done) {
+  // Not by `handle`: a new proxy starts an always-on singleton.
+  std::shared_ptr<proxy_state> proxy;
+  {
+    const std::lock_guard guard{mutex_};
+    if (const auto known = proxies_.find(key_of(name, spec, {})); known != proxies_.end())
+      proxy = known->second;
+  }
+  const auto sender = proxy && proxy->connected() ? relay() : nullptr;
+  if (!sender)
+    return false;
+  if (auto element =
+        static_cast<once_relay*>(sender->get())->make_post(std::move(request), std::move(done)))
+    proxy->deliver_or_refuse(std::move(element));
+  return true;
 }
 
 caf::strong_actor_ptr name_table::relay() {

@@ -104,7 +104,7 @@ public:
   /// The node's once_relay, made at the first call. Null after `close`.
   [[nodiscard]] caf::strong_actor_ptr relay();
   /// For durable messages. It does not keep this table alive.
-  [[nodiscard]] post_to_name poster();
+  [[nodiscard]] std::shared_ptr<const message_post> poster();
 
   void count_waited() { waited_.fetch_add(1, std::memory_order_relaxed); }
   /// Messages that had to wait for their singleton.
@@ -124,6 +124,9 @@ private:
 
   [[nodiscard]] static proxy_key key_of(const term& name, const registry::singleton_spec& spec,
                                         const std::set<std::string>& interface);
+  /// As message_post::to_instance.
+  [[nodiscard]] bool post_to_instance(const term& name, const registry::singleton_spec& spec,
+                                      caf::message request, message_post::reply_handler done);
   void link_ended(const caf::actor_control_block* host);
 
   caf::actor_system& sys_;

@@ -153,6 +153,16 @@ void proxy_state::wait_or_refuse(caf::mailbox_element_ptr what, net::executor* c
     table_->count_dropped(name_, 1, describe(why));
 }
 
+void proxy_state::deliver_or_refuse(caf::mailbox_element_ptr request) {
+  inside_.fetch_add(1);
+  auto* to = target_.load();
+  const auto passed = to != nullptr && pass_to(to, request, nullptr);
+  inside_.fetch_sub(1);
+  if (!passed)
+    answer_with(make_error(errc::not_delivered, name_.text() + " has no instance"), *request,
+                nullptr);
+}
+
 void proxy_state::connect(const caf::strong_actor_ptr& target, caf::strong_actor_ptr by,
                           const std::set<std::string>* offered) {
   if (!target)

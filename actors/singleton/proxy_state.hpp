@@ -78,6 +78,9 @@ public:
       wait_or_refuse(std::move(what), context);
   }
 
+  /// The same, but a request that would have to wait is refused, and so starts no singleton.
+  void deliver_or_refuse(caf::mailbox_element_ptr request);
+
   /// The singleton lives at `target`: hands over what waits, then everything goes there directly.
   /// `by`: the remote_requests to its node, if that is another one. `offered`: its interface;
   /// null: that of this handle.

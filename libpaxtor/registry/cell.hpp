@@ -28,6 +28,8 @@ inline constexpr std::string_view receipt_prefix = "once:";
 inline constexpr std::string_view map_prefix = "map:";
 /// The same for the durable messages and jobs that wait (C14).
 inline constexpr std::string_view outbox_prefix = "out:";
+/// The same for the answers by which a receiver recognises a repeat of a message (C14).
+inline constexpr std::string_view inbox_prefix = "in:";
 /// The mark of a `clear` (C12). Its name goes on with the prefix that was cleared.
 inline constexpr std::string_view clear_mark_prefix = "cleared:";
 

@@ -402,6 +402,25 @@ std::string save::summary() const {
          + (kind == state_kind::lock ? "lock " : "singleton ") + brief(key.text());
 }
 
+bool save::is_hosts_work() const {
+  const auto erases_answer = [](const auto& part) {
+    return part.first.starts_with(inbox_prefix) && part.second.empty();
+  };
+  return kind == state_kind::singleton && if_version.value_or(0) != 0 && !replace && type.empty()
+         && spec.empty() && !stopped && !parts.empty() && std::ranges::all_of(parts, erases_answer);
+}
+
+bool is_hosts_work(const command& request) {
+  return std::visit(
+    [](const auto& one) {
+      if constexpr (requires { one.is_hosts_work(); })
+        return one.is_hosts_work();
+      else
+        return false;
+    },
+    request);
+}
+
 std::string record_order::summary() const {
   return "change the messages of singleton " + brief(key.text());
 }

@@ -17,6 +17,7 @@
 /// - `needs_operator()` or `needs_operator(sender)`: true if it is an operator's call (S6). This
 ///   may depend on its fields, and on the name of the node that sends it. `summary()` then says
 ///   what it does, for errors and the history.
+/// - `is_hosts_work()`: true if a node that hosts singletons may make that call too.
 
 #include <chrono>
 #include <cstdint>
@@ -482,6 +483,8 @@ struct save {
   [[nodiscard]] local_actor_id owning_actor() const { return actor; }
   void own_by(local_actor_id caller) { actor = caller; }
   [[nodiscard]] bool needs_operator() const { return by_operator; }
+  /// C19: it only erases answers, in a singleton that does not run.
+  [[nodiscard]] bool is_hosts_work() const;
   [[nodiscard]] std::string summary() const;
   void fields(auto& archive) {
     archive(from, kind, key, grant, actor, by_operator, if_version, replace, parts, schema,
@@ -569,10 +572,15 @@ struct record_backup {
 };
 
 /// C17: puts an operator's order about a singleton's messages into the history of its key. The
-/// operator's program sends it before it carries the order out. No rule reads it.
+/// operator's program sends it before it carries the order out. A host *reports* with it an
+/// outcome that no handler hears. No rule reads it.
 struct record_order {
   /// It is empty.
   using reply = control_report;
+  /// The text of a report begins so. Nodes of 0.4.0 show it behind "asked to".
+  static constexpr std::string_view report_prefix = "report that ";
+  /// The history of this key has a copy of each report of a refusal.
+  static constexpr std::string_view refusals_key = R"("paxtor.refusals")";
 
   origin from;
   term key;
@@ -581,6 +589,7 @@ struct record_order {
 
   [[nodiscard]] static std::uint64_t level() { return message_orders_level; }
   [[nodiscard]] static bool needs_operator() { return true; }
+  [[nodiscard]] bool is_hosts_work() const { return order.starts_with(report_prefix); }
   [[nodiscard]] std::string summary() const;
   void fields(auto& archive) { archive(from, key, order); }
 };
@@ -675,5 +684,8 @@ void own_by(command& cmd, local_actor_id actor);
 /// A spec as a cell keeps it. `decode` also checks its bounds.
 [[nodiscard]] std::string encode(const singleton_spec& spec);
 [[nodiscard]] bool decode(std::string_view bytes, singleton_spec& out);
+
+/// S6: whether a node that hosts singletons may send it, although it is an operator's call.
+[[nodiscard]] bool is_hosts_work(const command& request);
 
 } // namespace paxtor::registry

@@ -206,6 +206,8 @@ struct session_opened {
   std::string name;
   /// S8. 0: the one that all nodes shared below level 2.
   std::uint64_t ttl_ms = 0;
+  /// It offers to host singletons.
+  bool is_host = false;
 };
 /// Also the news of what its end freed, and by which proof (F4). Told again when a session that had
 /// expired with strict owners is ended for good.

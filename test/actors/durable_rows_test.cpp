@@ -398,6 +398,91 @@ TEST_CASE_FIXTURE(world, "rows: one-way messages count once, and go without furt
   CHECK(text("b") == ">xxx");
 }
 
+TEST_CASE_FIXTURE(world, "rows: a receiver that a message has erased or stopped is not started") {
+  std::atomic<int> receiver_starts = 0;
+  on_start = [&](actor self) {
+    if (self->key().as<std::string>() == "b") {
+      ++receiver_starts;
+      self->set_alarm(self->now() + 24h);
+    }
+  };
+  run([](actor self) { self->edit() = "private"; }, "b");
+  const auto is_gone = [&] { return list().empty(); };
+  const auto leave = add([](actor self) {
+    self->erase();
+    self->quit();
+  });
+  SUBCASE("its sender stays") {
+    run([leave](actor self) { self->send_durably(other(self), leave); });
+    cluster->wait_until("nothing is left", is_gone);
+  }
+  SUBCASE("its sender erases itself too") {
+    run([leave](actor self) {
+      self->send_durably(other(self), leave);
+      self->erase();
+      self->quit();
+    });
+    cluster->wait_until("nothing is left", is_gone);
+    CHECK(starts == 2);
+  }
+  SUBCASE("an operator stops it") {
+    run([](actor self) { self->send_durably(other(self), std::string{"!"}); });
+    await_text("b", "private!");
+    caf::scoped_actor self{caller().system()};
+    REQUIRE_FALSE(
+      wait<paxtor::control_report>(paxtor::admin{caller().cluster()}.stop_singleton(self, "b"))
+        .error);
+    cluster->wait_until("it is stopped, and tidy", [&] {
+      const auto all = list();
+      return all.size() == 1 && all[0].stopped && !all[0].extended;
+    });
+  }
+  CHECK(receiver_starts == 1);
+}
+
+TEST_CASE_FIXTURE(world,
+                  "rows: a job keeps its result and its pause, and a deadline names the cause") {
+  std::atomic<int> runs = 0;
+  std::atomic<bool> is_broken = true;
+  const auto pay = [&runs](const once&, int number) {
+    if (++runs > 1)
+      throw std::runtime_error{"the bank is down"};
+    return number;
+  };
+  options.jobs.emplace("pay", paxtor::durable_job{pay, 1h});
+  std::atomic<int> handled = 0;
+  on_start = [&](actor self) {
+    self->on_answer(
+      "pay",
+      [&, self](int number) {
+        ++handled;
+        if (is_broken)
+          throw std::runtime_error{"a bug"};
+        self->edit() += std::to_string(number);
+      },
+      [self](const caf::error& error) { self->edit() += paxtor::describe(error); });
+  };
+  run([](actor self) { self->run_job({"pay", "", 10min}, 7); });
+  cluster->wait_until("its handler has failed", [&] { return handled > 0; });
+  cluster->advance_time(11min);
+  const int before = handled;
+  cluster->wait_until("it fails after the deadline too", [&] {
+    cluster->advance_time(1min);
+    return handled > before + 2;
+  });
+  is_broken = false;
+  cluster->advance_time(1min);
+  await_text("a", "7");
+
+  run([](actor self) { self->run_job({"pay", "", 30min}, 8); });
+  cluster->wait_until("its deadline has passed", [&] {
+    cluster->advance_time(runs > 1 ? 5min : 0min);
+    return text() != "7";
+  });
+  CHECK(text().get<std::string>().ends_with("The last failure: the bank is down"));
+  CHECK(runs == 2);
+}
+
 /// Notes the id of each answer "told" and "slow", and the code of its error.
 void note_outcomes(actor self) {
   for (const char* name : {"told", "slow"})

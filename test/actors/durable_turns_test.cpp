@@ -3,6 +3,7 @@
 #include <atomic>
 #include <cstdint>
 #include <functional>
+#include <memory>
 #include <optional>
 #include <stdexcept>
 #include <string>
@@ -14,6 +15,7 @@
 #include "actors/common/instance_state.hpp"
 #include "actors/durable/json_caller.hpp"
 #include "actors/node/cluster_activity.hpp"
+#include "actors/node/cluster_report.hpp"
 #include "net/caf/runtime/error_marks.hpp"
 #include "test/actors/nodes.hpp"
 
@@ -56,6 +58,8 @@ std::string carry_out(diary* self, const std::string& order) {
     }
     throw std::runtime_error{"a bug"};
   }
+  if (order == "refuse")
+    throw paxtor::make_app_error("sold_out", "no seat is left"); // NOLINT: that is how to refuse.
   if (order == "row")
     self->map<int, std::string>("rows").put(1, std::string(1 << 20, 'x'));
   if (order == "grow")
@@ -134,6 +138,16 @@ keyed_diary::behavior_type make_keyed(diary* self) {
           [](int number) { return number; }};
 }
 
+/// Its timeout edits, and fails twice.
+caf::behavior make_drowsy(diary* self) {
+  return {[self](const std::string&) { return self->state(); },
+          caf::after(20ms) >>
+            [self, runs = std::make_shared<int>()] {
+              if (++*runs <= 3)
+                carry_out(self, *runs == 1 ? "throw" : *runs == 2 ? "grow" : "woke");
+            }};
+}
+
 void add_diaries(caf::actor_system_config& config, paxtor::node_options& node) {
   if (node.name != "n1")
     return;
@@ -145,6 +159,7 @@ void add_diaries(caf::actor_system_config& config, paxtor::node_options& node) {
               {"key", paxtor::json_call<std::string(keyed_atom)>}},
     .transactional = true};
   paxtor::add_durable_type(config, "diary", make_diary, options);
+  paxtor::add_durable_type(config, "drowsy", make_drowsy, options);
   paxtor::add_durable_type(config, "plain", make_plain, options);
   paxtor::add_durable_type(config, "keyed", make_keyed, options);
 }
@@ -265,6 +280,64 @@ TEST_CASE_FIXTURE(diaries,
   CHECK(told.last.starts_with("the call: the state would have"));
   CHECK(ask(once{"k"}, std::string{"next"}) == "kept next ");
   CHECK(diary_starts == 1);
+}
+
+TEST_CASE_FIXTURE(diaries, "turns: a handler that throws its own error is undone, and answers it") {
+  REQUIRE(ask(std::string{"kept"}));
+  CHECK(paxtor::app_code_of(ask(std::string{"refuse"}).error()) == "sold_out");
+  CHECK(paxtor::app_code_of(ask(once{"k"}, std::string{"refuse"}).error()) == "sold_out");
+  const auto called = post("do", R"("refuse")", "json");
+  CHECK(contains(called.text, "no seat is left"));
+  CHECK((called.status >= 400 && called.status < 500));
+  send_by("ask", "refuse");
+  await_text("a", "no seat is left");
+  CHECK(text("b").empty());
+
+  // It is final for its key, as an error that the handler returns.
+  is_mended = true;
+  CHECK(paxtor::app_code_of(ask(once{"k"}, std::string{"refuse"}).error()) == "sold_out");
+  CHECK(post("do", R"("refuse")", "json").text == called.text);
+  CHECK(text().find("refuse ") == std::string::npos);
+  CHECK(diary_starts == 1);
+}
+
+TEST_CASE_FIXTURE(diaries,
+                  "turns: the refusal of a one-way message shows in why, history, status") {
+  send_by("send", "refuse");
+  send_by("send", "next");
+  await_text("b", "next");
+  CHECK(text("b") == "next ");
+  std::string warnings;
+  cluster.wait_until("status warns", [&] {
+    const auto status =
+      paxtor::actors::ask_status(caller.system(), caller.cluster(), {}, {.patience = patience});
+    for (const auto& line : status->warnings)
+      warnings += line;
+    return warnings.find("paxtor.refusals") != std::string::npos;
+  });
+  const caf::scoped_actor self{caller.system()};
+  const auto reports = wait<paxtor::key_history>(caller.cluster().history(self, "a")).value.orders;
+  REQUIRE(reports.size() == 1);
+  for (const auto& told : {warnings, reports.front().detail, failures().last}) {
+    CHECK(contains(told, R"(from "a" to "b", id )"));
+    CHECK(contains(told, "no seat is left"));
+  }
+  CHECK(contains(failures("b").last, "no seat is left"));
+}
+
+TEST_CASE_FIXTURE(diaries, "turns: the timeout of a behavior is undone like any other handler") {
+  const auto drowsy = caller.cluster().name("d", "drowsy");
+  REQUIRE(caller.request<std::string>(drowsy, std::string{}));
+  // A message would restart the timeout.
+  cluster.wait_until("it has failed twice", [&] { return failures("d").count == 2; });
+  CHECK(failures("d").last.starts_with("the timeout: "));
+  const caf::scoped_actor self{caller.system()};
+  cluster.wait_until("the third run is saved", [&] {
+    const auto found =
+      wait<paxtor::state_list>(caller.cluster().list_states(self, paxtor::state_kind::singleton));
+    return !found.value.states.empty();
+  });
+  CHECK(caller.request<std::string>(drowsy, std::string{}) == "woke ");
 }
 
 TEST_CASE_FIXTURE(diaries, "turns: a failure without a caller is undone, and shows in why") {

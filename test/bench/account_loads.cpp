@@ -116,7 +116,7 @@ nlohmann::json bench_transfers(client& node, int callers, milliseconds time,
     row["singletons"] = count;
     cost.add_to(row);
     // The last steps of these messages would start the erased accounts again, during the next row.
-    std::this_thread::sleep_for(milliseconds{session::tidy_delay_ms + 500});
+    std::this_thread::sleep_for(milliseconds{3 * session::tidy_delay_ms + 500});
   });
 }
 

@@ -63,6 +63,11 @@ cell_model::kept after_save(cell_model::kept cell, index at, const registry::sav
       to_wake.activate = registry::activation::usual;
     cell.spec_bytes = has_wake_time(cell.content) ? registry::encode(to_wake).size() : 0;
   }
+  if (command.by_operator) {
+    cell.type = command.type.empty() ? cell.type : command.type;
+    cell.spec_bytes = command.spec.empty() ? cell.spec_bytes : command.spec.size();
+    cell.spec_bytes = has_wake_time(cell.content) ? cell.spec_bytes : 0;
+  }
   return is_empty_cell(cell.content) ? cell_model::kept{} : cell;
 }
 
@@ -169,7 +174,7 @@ verdict cell_model::saved(index at, const registry::save& command, const ownersh
   const auto value = after.content.parts.find("value");
   changes_.push_back({at, key, value != after.content.parts.end() ? value->second : blob{},
                       after.content.alarm_ms, command.by_operator, command.grant, 0, command.parts,
-                      after.content, after.type});
+                      after.content, after.type, command.by_operator && !command.replace});
   return {};
 }
 

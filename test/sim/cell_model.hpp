@@ -40,6 +40,8 @@ struct cell_change {
   /// The whole cell afterwards. It has no version if it is erased.
   registry::cell content{};
   std::string type{};
+  /// C19: a sender has only erased answers. It counts as an operator.
+  bool is_ack = false;
 };
 
 /// Judges the registry's cells entry by entry. It is naive, and shares no code with the registry.

@@ -47,6 +47,7 @@ session::durable_settings durable_settings_of(const knobs& how, const process& h
                        .saves_error_after_ms = whole_ms(how.hold),
                        .tidies_after_ms = random.between(
                          0, whole_ms(random.chance(50) ? how.ttl / 2 : how.delay_max * 4))};
+  settings.messages.marks_after_ms = random.between(0, settings.messages.tidies_after_ms);
   return settings;
 }
 

@@ -138,7 +138,11 @@ private:
                bool may_have_run = true);
   void queue_job(const std::string& lane, const session::outbox::job_try& job);
   void send_delivery(const std::string& lane, const session::outbox::message_try& messages);
-  [[nodiscard]] session::turn_result run_outcome(row_checker::deed outcome);
+  /// Plays actors/durable/ack_errand for a receiver that does not run. False: it may run.
+  [[nodiscard]] bool ack_sleeping_receiver(const std::string& lane,
+                                           const session::outbox::message_try& acks);
+  [[nodiscard]] session::turn_result run_outcome(const session::outgoing_message& message,
+                                                 row_checker::deed outcome);
 
   durable_model& owner_;
   sim_context& all_;
@@ -166,6 +170,8 @@ private:
   session::delivery::message last_message_;
   /// The ids of the jobs that wait for a thread.
   std::set<std::string> queued_jobs_;
+  /// By the id of a message: the outcome that its handler has heard last, and how often it has run.
+  std::map<std::string, std::pair<row_checker::deed::kind, unsigned>> outcomes_told_;
   const char* quits_because_ = "";
   time_point patient_until_{};
   moment wake_at_ = moment::max();

@@ -10,6 +10,7 @@
 #include <nlohmann/json.hpp>
 
 #include "libpaxtor/session/durable/row_names.hpp"
+#include "libpaxtor/session/durable/sleeping_inbox.hpp"
 #include "test/sim/instance_model.hpp"
 #include "test/sim/process.hpp"
 #include "test/sim/script.hpp"
@@ -227,9 +228,32 @@ std::optional<problem> instance_model::send_try(const session::outbox::attempt& 
             session::delivery_reply{std::vector<blob>(messages->content.messages.size())});
   else if (random_.chance(15))
     end_try(next.lane, problem{"no host"}, false);
-  else
+  else if (!ack_sleeping_receiver(next.lane, *messages))
     send_delivery(next.lane, *messages);
   return std::nullopt;
+}
+
+bool instance_model::ack_sleeping_receiver(const std::string& lane,
+                                           const session::outbox::message_try& acks) {
+  // The checker of operators' calls does not know which nodes are hosts.
+  if (!acks.content.messages.empty() || all_.how.require_operator)
+    return false;
+  const auto& log = owner_.home_.record().log;
+  const auto receiver = term::from_canonical(acks.receiver);
+  // Now and then it has started since the sender has looked, and the registry must refuse the save.
+  if (log.judged().names().find(receiver) != nullptr && random_.chance(80))
+    return false;
+  const auto state = log.state_of(receiver);
+  const auto command =
+    state ? session::save_that_forgets(*state, acks.content.answered) : std::nullopt;
+  if (command)
+    owner_.home_.later(draw(random_, 0us, all_.how.delay_max),
+                       [&node = owner_.node_, command = *command, patience = all_.how.ttl] {
+                         node.order(command, patience);
+                       });
+  // The next try finds out whether the save has succeeded.
+  end_try(lane, session::delivery_reply{.is_pending = command.has_value()});
+  return true;
 }
 
 void instance_model::send_delivery(const std::string& lane,
@@ -281,9 +305,20 @@ bool instance_model::recall_job(const std::string& id) {
 
 // -- outcomes -------------------------------------------------------------------------------------
 
-session::turn_result instance_model::run_outcome(row_checker::deed outcome) {
+session::turn_result instance_model::run_outcome(const session::outgoing_message& message,
+                                                 row_checker::deed outcome) {
+  auto& [told, runs] = outcomes_told_.try_emplace(message.id, outcome.what, 0).first->second;
+  // Only an operator may take an answer away, from a handler that cannot take it.
+  const bool is_dropped =
+    told == deed_kind::answered && message.withdrawn == session::withdrawal::dropped;
+  wrong_if(told != outcome.what && told != deed_kind::unknown && !is_dropped, "exactly once",
+           "knows the outcome of the request of deed " + message.answer_id + ", and tells another");
+  told = outcome.what;
   begin_handler();
   (void)record(outcome);
+  // Some handlers fail for so long that a deadline, a cancel or a drop comes between.
+  if (!all_.calm && outcome.about % 5 == 0 && ++runs < 6)
+    return session::turn_failure{.why = "it throws for a while"};
   if (!all_.calm && random_.chance(5))
     cancel_something();
   return end_handler();
@@ -296,14 +331,14 @@ session::turn_result instance_model::run_answer(const session::outgoing_message&
     all_.rows.hears_answer(deed_of_request(message));
     return std::nullopt;
   }
-  return run_outcome({deed_kind::answered, deed_of_request(message),
-                      answer.empty() ? 0 : turn_of_value(answer.view())});
+  return run_outcome(message, {deed_kind::answered, deed_of_request(message),
+                               answer.empty() ? 0 : turn_of_value(answer.view())});
 }
 
 session::turn_result instance_model::run_no_answer(const session::outgoing_message& message,
                                                    bool may_have_run) {
   return run_outcome(
-    {may_have_run ? deed_kind::unknown : deed_kind::not_run, deed_of_request(message)});
+    message, {may_have_run ? deed_kind::unknown : deed_kind::not_run, deed_of_request(message)});
 }
 
 // -- giving up ------------------------------------------------------------------------------------

@@ -171,4 +171,15 @@ bool picked_for_images(index at) {
   return draw_of(at) % 8 == 0;
 }
 
+std::optional<stored_state> log_witness::state_of(const term& name) const {
+  const auto page = [&](const std::string& next) {
+    return state_.ask(registry::query_state{state_kind::singleton, name, next});
+  };
+  auto all = page({});
+  while (all && !all->next_part.empty())
+    if (!registry::append_page(*all, page(all->next_part)))
+      return std::nullopt;
+  return all;
+}
+
 } // namespace paxtor::sim

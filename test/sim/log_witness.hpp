@@ -58,6 +58,8 @@ public:
   /// The entry with which the latest leader began.
   [[nodiscard]] index last_epoch_entry() const { return last_epoch_entry_; }
   [[nodiscard]] const registry_checker& judged() const { return judged_; }
+  /// What a read of this singleton's state would return now, with all its pages.
+  [[nodiscard]] std::optional<stored_state> state_of(const term& name) const;
   /// The saves and erases since the last call, those that led to a backup too.
   [[nodiscard]] std::vector<cell_change> take_cell_changes() {
     return judged_.cells().take_changes();

@@ -6,6 +6,21 @@
 
 namespace paxtor::sim {
 
+namespace {
+
+/// None if the part is no message, or its sender has had the outcome.
+std::optional<session::outgoing_message> open_request_in(const std::string& name,
+                                                         const blob& bytes) {
+  session::stored_row row;
+  session::outgoing_message message;
+  if (!name.starts_with("out:") || !paxtor::decode(bytes.view(), row)
+      || !paxtor::decode(row.content.view(), message) || message.answered)
+    return std::nullopt;
+  return message;
+}
+
+} // namespace
+
 deed_id row_checker::did(const deed& done) {
   deeds_.push_back(done);
   return deeds_.size() - 1;
@@ -13,8 +28,12 @@ deed_id row_checker::did(const deed& done) {
 
 verdict row_checker::saved(cluster_id cluster, const cell_change& change) {
   const state_checker::place where{cluster, change.key};
-  if (change.by_operator)
+  if (change.is_ack)
+    return {};
+  if (change.by_operator) {
     cells_.erase(where);
+    on_imported(where, change.written);
+  }
   std::set<deed_id> added;
   const auto part = change.written.find(deed_row);
   if (session::stored_row row;
@@ -26,6 +45,21 @@ verdict row_checker::saved(cluster_id cluster, const cell_change& change) {
     if (auto bad = judge(where, id))
       return bad;
   return judge_outbox(where, change.written);
+}
+
+void row_checker::on_imported(const state_checker::place& where,
+                              const registry::cell_parts& written) {
+  for (const auto& [name, bytes] : written) {
+    const auto message = open_request_in(name, bytes);
+    if (!message)
+      continue;
+    const auto id = std::stoull(message->answer_id);
+    saved_.emplace(where.cluster, id);
+    cells_[where].open_requests.insert(id);
+    auto& known = fates_[{where.cluster, id}];
+    known.is_imported = known.is_withdrawn = true;
+    known.outcome.reset();
+  }
 }
 
 verdict row_checker::job_begins(cluster_id cluster, deed_id job) {
@@ -49,7 +83,8 @@ verdict row_checker::judge(const state_checker::place& where, deed_id id) {
     fault = "is saved before its cause";
   else if (done.what != deed::kind::received && done.what != deed::kind::rang)
     fault = judge_outcome(where, done);
-  else if (!cells_[where].taken.insert(done.about).second)
+  else if (!cells_[where].taken.insert(done.about).second
+           && !fates_[{where.cluster, done.about}].is_imported)
     fault = "takes effect a second time";
   else if (done.what == deed::kind::received)
     fault = judge_receipt(where, done.about);
@@ -66,6 +101,8 @@ const char* row_checker::judge_receipt(const state_checker::place& where, deed_i
   known.receiver = where;
   if (known.outcome == deed::kind::not_run)
     return "runs, but its sender has saved that it never will";
+  if (known.is_imported)
+    return nullptr;
   if (known.is_overtaken && known.outcome != deed::kind::unknown
       && known.outcome != deed::kind::erased)
     return "runs after a later message";
@@ -107,13 +144,11 @@ verdict row_checker::judge_outbox(const state_checker::place& where,
     if (!name.starts_with("out:"))
       continue;
     cell.open_rows.erase(name);
-    session::stored_row row;
-    session::outgoing_message message;
-    if (!paxtor::decode(bytes.view(), row) || !paxtor::decode(row.content.view(), message)
-        || message.answered)
+    const auto message = open_request_in(name, bytes);
+    if (!message)
       continue;
-    const auto id = cell.open_rows[name] = std::stoull(message.answer_id);
-    if (message.withdrawn != session::withdrawal::none)
+    const auto id = cell.open_rows[name] = std::stoull(message->answer_id);
+    if (message->withdrawn != session::withdrawal::none)
       fates_[{where.cluster, id}].is_withdrawn = true;
   }
   const auto fault = [&](deed_id id, const char* text) {

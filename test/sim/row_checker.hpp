@@ -28,6 +28,8 @@ using deed_id = std::uint64_t;
 /// - C17: a request (a message or a job) has one outcome, which is saved when its row is settled.
 ///   One that "has not run" never takes effect, before or after. A message may be overtaken only if
 ///   it is given up, and may run after that only if its outcome is unknown or it was erased.
+/// - An imported message gets another outcome, and may run again and out of order. But it "has not
+///   run" only if that holds for the time before the import too.
 /// - C19: a one-way message may leave the outbox with any save after its answer.
 class row_checker {
 public:
@@ -79,6 +81,7 @@ private:
     bool is_withdrawn = false;
     /// A later message has taken effect before it.
     bool is_overtaken = false;
+    bool is_imported = false;
     std::optional<deed::kind> outcome;
   };
 
@@ -95,6 +98,7 @@ private:
   /// These two return what is wrong, or null.
   [[nodiscard]] const char* judge_receipt(const state_checker::place& where, deed_id message);
   [[nodiscard]] const char* judge_outcome(const state_checker::place& where, const deed& done);
+  void on_imported(const state_checker::place& where, const registry::cell_parts& written);
   [[nodiscard]] verdict judge_outbox(const state_checker::place& where,
                                      const registry::cell_parts& written);
 

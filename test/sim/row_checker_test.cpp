@@ -80,6 +80,23 @@ TEST_CASE_FIXTURE(history, "row checker: a request has exactly one outcome") {
   }
 }
 
+TEST_CASE_FIXTURE(history, "row checker: an import does not undo that a request has run") {
+  CHECK(receives(first));
+  CHECK(ends(first, kind::answered));
+  last["1"] = 0;
+  CHECK_FALSE(checker.saved({}, {.at = {},
+                                 .key = {state_kind::singleton, term::from_canonical("1")},
+                                 .by_operator = true,
+                                 .written = row_of(first)}));
+  SUBCASE("it may run again") {
+    CHECK(receives(first));
+    CHECK(ends(first, kind::unknown));
+  }
+  SUBCASE("its sender must not hear that it has not run") {
+    CHECK_FALSE(ends(first, kind::not_run));
+  }
+}
+
 TEST_CASE_FIXTURE(history, "row checker: a request that has not run takes no effect at any time") {
   SUBCASE("before") {
     CHECK(receives(first));

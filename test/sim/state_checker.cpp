@@ -139,9 +139,11 @@ verdict state_checker::saved(cluster_id cluster, const cell_change& change) {
     read_clock(change.key, change.expired_ms);
     return {};
   }
+  if (change.is_ack)
+    return {};
   ++now_;
   auto& past = histories_[{cluster, change.key}];
-  if (change.by_operator) { // In the simulator, operators only erase.
+  if (change.by_operator) { // In the simulator, operators erase, and import only messages.
     past.replaced_at[past.last] = now_;
     past.last = 0;
     past.by_key.clear();

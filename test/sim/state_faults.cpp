@@ -4,6 +4,7 @@
 #include <cstdint>
 
 #include "libpaxtor/base/digest.hpp"
+#include "libpaxtor/session/durable/outgoing_message.hpp"
 #include "libpaxtor/session/voter/new_cluster.hpp"
 #include "test/sim/describe.hpp"
 #include "test/sim/process.hpp"
@@ -34,6 +35,8 @@ void state_faults::strike(generator own) {
     return pick < weights + how.damage_weight ? damage(own) : fill_disk(at, own);
   if (pick < how.clock_jump_weight)
     return jump(at, own);
+  if (how.rows_percent != 0 && pick < how.clock_jump_weight + how.erase_weight && own.chance(50))
+    return restore_messages(at, own);
   registry::command order = draw_erase(own);
   if (pick >= how.clock_jump_weight + how.erase_weight)
     order = registry::set_quota{{}, own.below(own.chance(50) ? 4'000 : 60'000)};
@@ -81,6 +84,41 @@ void state_faults::fill_disk(process& victim, generator& own) {
   cells->set_free_bytes(own.below(2 * simulated_disk_reserve));
   all_.events.after(draw(own, all_.how.ttl / 10, all_.how.ttl * 2),
                     [cells] { cells->set_free_bytes(std::nullopt); });
+}
+
+void state_faults::restore_messages(process& at, generator& own) {
+  const auto name = singleton_name(own.below(all_.how.names));
+  const auto exported = all_.clusters.current().log.state_of(name);
+  if (!exported || !exported->wake_at || !at.alive())
+    return;
+  auto cell = registry::cell_of(*exported);
+  std::erase_if(cell.parts, [](const auto& part) { return !part.first.starts_with("out:"); });
+  if (cell.parts.empty())
+    return;
+  session::mark_as_imported(cell.parts);
+  const registry::save restore{.from = {},
+                               .key = name,
+                               .by_operator = true,
+                               .replace = true,
+                               .parts = cell.parts,
+                               .schema = cell.schema,
+                               .type = exported->type,
+                               .spec = blob{exported->spec},
+                               .extension = registry::cell_extension{cell.extension->wake_ms}};
+  const auto order_after = [&](duration delay, const registry::command& order) {
+    at.later(delay, [this, &at, order] {
+      if (!all_.calm)
+        at.node().order(order, all_.how.ttl * 2);
+    });
+  };
+  all_.note(all_.plan.faults(), "fault " + std::to_string(all_.plan.faults()) + ": an operator at "
+                                  + at.name() + " exports the messages of " + name.text());
+  const auto stop_after = draw(own, duration{0}, all_.how.ttl);
+  order_after(stop_after, registry::control{{}, name, registry::control_action::stop, {}});
+  // It is refused while the singleton still runs, or runs again.
+  for (int tries = 0; tries < 3; ++tries)
+    order_after(stop_after + draw(own, duration{0}, all_.how.hold + all_.how.delay_max * 8),
+                restore);
 }
 
 registry::command state_faults::draw_erase(generator& own) const {

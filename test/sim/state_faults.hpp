@@ -17,7 +17,7 @@ namespace paxtor::sim {
 inline constexpr std::uint64_t simulated_disk_reserve = 1000;
 
 /// Wall clocks jump, cell stores are damaged, and disks run low. An operator stops singletons,
-/// erases state and sets a tiny quota.
+/// erases state, imports old messages and sets a tiny quota.
 class state_faults {
 public:
   state_faults(sim_context& all, process_list& processes, generator random)
@@ -34,6 +34,8 @@ private:
   void jump(process& victim, generator& own);
   void damage(generator& own);
   void fill_disk(process& victim, generator& own);
+  /// Exports the messages of a singleton now. Later it stops that singleton, and imports them.
+  void restore_messages(process& at, generator& own);
   [[nodiscard]] registry::command draw_erase(generator& own) const;
 
   sim_context& all_;

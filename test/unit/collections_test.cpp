@@ -123,7 +123,7 @@ struct message_world : rows_world {
     REQUIRE(next);
     const auto& content = std::get<message_try>(next->what).content;
     sender.rows().on_reply(now_ms, next->lane, arrive(content),
-                           [this](const auto&, const blob& answer) {
+                           [this](const auto&, auto, const blob& answer) {
                              answered += answer.view();
                              return std::nullopt;
                            });

@@ -103,6 +103,34 @@ TEST_CASE("S6: only an operator may drop messages") {
         == texts{": change the messages of singleton 1"});
 }
 
+TEST_CASE("S6: a host may erase answers and report outcomes, and a client may not") {
+  registry::save ack{.from = {},
+                     .key = term::from_canonical("1"),
+                     .by_operator = true,
+                     .if_version = 7,
+                     .parts = {{"in:id", blob{}}},
+                     .schema = 1};
+  const registry::record_order report{{}, ack.key, "report that it was refused"};
+  for (const bool is_host : {false, true}) {
+    guarded_lessor leader{true, registry::message_orders_level};
+    const session_id other{session.value + 1};
+    applied_note note{slot{++leader.slots},
+                      {registry::session_opened{other, node, "h", 0, is_host}}};
+    note.standing.level = registry::message_orders_level;
+    leader.keeper.applied(leader.now, note);
+    const auto is_proposed = [&](registry::command command) {
+      *registry::origin_of(command) = {other, seq{++leader.last_number}, seq{1}};
+      return proposed(leader.send(client, submit{{encode(command)}})) == texts{"call"};
+    };
+    CHECK(is_proposed(ack) == is_host);
+    CHECK(is_proposed(report) == is_host);
+    auto more = ack;
+    more.parts.emplace("value", blob{});
+    CHECK_FALSE(is_proposed(more));
+    CHECK_FALSE(is_proposed(registry::record_order{{}, ack.key, "drop 1 message"}));
+  }
+}
+
 TEST_CASE("S6: the record of a refusal names the certificate") {
   const auto out =
     guarded_lessor{}.send_command({node, "", "jobs"}, registry::drain{{}, "other", true});

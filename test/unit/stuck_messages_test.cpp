@@ -17,6 +17,7 @@
 #include "libpaxtor/base/random.hpp"
 #include "libpaxtor/registry/stuck_text.hpp"
 #include "libpaxtor/session/durable/row_names.hpp"
+#include "libpaxtor/session/durable/sleeping_inbox.hpp"
 #include "libpaxtor/session/durable/turn_runner.hpp"
 #include "test/unit/cluster_world.hpp"
 
@@ -32,7 +33,7 @@ using texts = std::vector<std::string>;
 
 namespace {
 
-constexpr std::uint64_t withdrawal_ms = session::outbox_limits{}.withdrawal_ms;
+const std::uint64_t withdrawal_ms = session::outbox_limits{}.withdrawal_ms;
 
 struct host_world : cluster_world {
   explicit host_world(std::uint64_t level = registry::newest_level, std::uint64_t capacity = 0)
@@ -75,10 +76,11 @@ struct party : session::turn_driver {
     open_save.reset();
     tries.clear();
     turns.emplace(*this,
-                  session::durable_instance{key(name),
-                                            token{world->report(name).token},
-                                            registry::cell_of(world->stored(name)),
-                                            {.transactional = true, .nonce = ++world->last_nonce}});
+                  session::durable_instance{
+                    key(name),
+                    token{world->report(name).token},
+                    registry::cell_of(world->stored(name)),
+                    {.transactional = true, .nonce = ++world->last_nonce, .messages = limits}});
     value = turns->instance().value().view();
     turns->on_started(true);
   }
@@ -173,6 +175,8 @@ struct party : session::turn_driver {
   turn_result run_alarm(const session::named_alarm& /*alarm*/) override { return {}; }
   std::variant<session::message_answer, turn_failure>
   run_message(const session::delivery::message& message) override {
+    if (has_no_effect)
+      return session::message_answer{blob{}};
     if (auto failure = note(std::string{message.body.view().substr(0, 9)}))
       return *failure;
     return session::message_answer{blob{"ok"}};
@@ -183,6 +187,7 @@ struct party : session::turn_driver {
     return is_one_way ? turn_result{} : note(message.answer_id + ":done");
   }
   turn_result run_no_answer(const session::outgoing_message& message, bool may_have_run) override {
+    last_failure = message.error;
     return note(message.answer_id + (may_have_run ? ":unknown" : ":not_run"));
   }
   turn_result run_action(session::reply_id /*action*/) override { return {}; }
@@ -212,14 +217,19 @@ struct party : session::turn_driver {
 
   host_world* world;
   std::string name;
+  session::outbox_limits limits;
   std::optional<session::turn_runner> turns;
   std::string value;
   std::optional<registry::save> open_save;
   std::vector<outbox::attempt> tries;
   /// The handlers that throw, by what they note.
   std::set<std::string> failing;
+  /// As the latest handler of an error has heard it.
+  std::string last_failure;
   /// Each handler puts a row.
   bool fills = false;
+  /// Its handler of messages changes nothing.
+  bool has_no_effect = false;
   /// No thread takes a job.
   bool jobs_wait = false;
   int refusals = 0;
@@ -250,6 +260,15 @@ struct pair_world : host_world {
     a.save();
     (void)a.turns->on_try_ended(a.next_try().lane, problem{why}, may_have_run);
     a.save();
+  }
+  /// An operator stops the singleton, and saves this in its name.
+  void save_as_operator(const std::string& name, registry::save command) {
+    order(registry::control_action::stop, name);
+    settle();
+    command.from = from(caller);
+    command.key = key(name);
+    command.by_operator = true;
+    REQUIRE(ask(command).code == registry::status::ok);
   }
   /// No row of a message is left on either side.
   [[nodiscard]] bool is_tidy() const { return !stored("a").extended && !stored("b").extended; }
@@ -451,12 +470,13 @@ TEST_CASE_FIXTURE(pair_world, "C17: a drop gets rid of an answer that its handle
   (void)a.order(message_order::kind::drop, "1");
   exchange();
   pass(withdrawal_ms);
-  CHECK(a.value.empty());
+  std::string expected = "2:done ";
+  CHECK(a.value == expected);
   CHECK(a.saved_messages().begin()->second.error.ends_with("a bug 1:unknown"));
   SUBCASE("its error handler is mended") {
     a.failing = {"1:done"};
-    pass(10);
-    CHECK(a.value == "1:unknown ");
+    pass(withdrawal_ms);
+    expected += "1:unknown ";
   }
   SUBCASE("it is erased") {
     (void)a.order(message_order::kind::erase, "1");
@@ -464,8 +484,159 @@ TEST_CASE_FIXTURE(pair_world, "C17: a drop gets rid of an answer that its handle
   exchange();
   pass(1000);
   exchange();
-  CHECK(a.value.ends_with("2:done "));
+  CHECK(a.value == expected);
   CHECK(a.saved_messages().empty());
+}
+
+TEST_CASE_FIXTURE(pair_world, "C17: an answer that has arrived outlasts a deadline and a cancel") {
+  a.failing = {"1:done"};
+  a.send("1", 1000);
+  a.send("2");
+  exchange();
+  SUBCASE("a deadline") {}
+  SUBCASE("a cancel") {
+    a.cancel("1");
+  }
+  for (int i = 0; i < 4; ++i) {
+    pass(withdrawal_ms);
+    exchange();
+  }
+  // It holds up nothing meanwhile.
+  CHECK(a.value == "2:done ");
+  a.failing.clear();
+  pass(withdrawal_ms);
+  exchange();
+  CHECK(a.value == "2:done 1:done ");
+  CHECK(b.value == "1 2 ");
+  CHECK(is_tidy());
+}
+
+TEST_CASE_FIXTURE(pair_world, "C17: the result of a job outlasts its deadline") {
+  a.failing = {"j:done"};
+  a.run_job("j", 1000);
+  a.save();
+  const auto lane = a.next_try().lane;
+  (void)a.turns->on_try_ended(lane, session::delivery_reply{{blob{}}});
+  for (int i = 0; i < 4; ++i)
+    pass(withdrawal_ms);
+  CHECK(a.value.empty());
+  CHECK(a.turns->rows().needs_job_result(lane));
+  a.failing.clear();
+  pass(withdrawal_ms);
+  CHECK(a.value == "j:done ");
+  CHECK(a.tries.empty());
+  CHECK_FALSE(a.turns->rows().needs_job_result(lane));
+}
+
+TEST_CASE_FIXTURE(pair_world, "C17: a handler that throws does not make a known outcome unknown") {
+  a.failing = {"1:not_run"};
+  a.send("1", 1000);
+  a.send("2");
+  SUBCASE("it has never left") {
+    fail_try(false);
+  }
+  SUBCASE("its receiver has said so") {
+    fail_try(true);
+  }
+  for (int i = 0; i < 4; ++i) {
+    pass(i == 0 ? 1000 : withdrawal_ms);
+    exchange();
+  }
+  CHECK(a.value == "2:done ");
+  a.failing.clear();
+  pass(withdrawal_ms);
+  CHECK(a.value == "2:done 1:not_run ");
+  CHECK(a.last_failure == "no host");
+}
+
+TEST_CASE_FIXTURE(pair_world, "C17: an imported sender does not hear that a request has not run") {
+  a.send("1", 1000);
+  a.save();
+  const auto exported = stored("a");
+  exchange();
+  REQUIRE(is_tidy());
+  auto cell = registry::cell_of(exported);
+  session::mark_as_imported(cell.parts);
+  save_as_operator("a", {.from = {},
+                         .key = {},
+                         .replace = true,
+                         .parts = cell.parts,
+                         .schema = cell.schema,
+                         .type = exported.type,
+                         .spec = blob{exported.spec},
+                         .extension = cell.extension});
+  now_ms += 1000;
+  run("a");
+  a.restart();
+  SUBCASE("at once") {}
+  SUBCASE("after it has saved the withdrawal, and has crashed") {
+    a.save();
+    a.restart();
+  }
+  exchange();
+  CHECK(a.value == "1:unknown ");
+  CHECK(b.value == "1 ");
+  CHECK(is_tidy());
+}
+
+TEST_CASE_FIXTURE(pair_world, "C17: a message that is given up holds up none to another type") {
+  const auto spec_of = [](const char* type) {
+    return registry::encode(registry::singleton_spec{type, {}, {}});
+  };
+  SUBCASE("its sender has had the outcome") {}
+  SUBCASE("its handler of errors throws") {
+    a.failing = {"1:unknown"};
+  }
+  a.send("1", 0, spec_of("retired"));
+  a.save();
+  a.restart();
+  a.cancel("1");
+  a.send("2", 0, spec_of("new"));
+  for (int second = 0; second < 15; ++second) {
+    pass(1000);
+    for (const auto& next : std::exchange(a.tries, {})) {
+      if (std::get<outbox::message_try>(next.what).spec.view() == spec_of("new"))
+        finish(next);
+      else
+        (void)a.turns->on_try_ended(next.lane, problem{"no host"}, false);
+    }
+  }
+  CHECK(a.value.ends_with("2:done "));
+  CHECK(b.value == "2 ");
+}
+
+TEST_CASE_FIXTURE(pair_world, "C17: a sender that has taken over an answer does not send again") {
+  a.send("0");
+  exchange();
+  a.send("1");
+  a.save();
+  const auto reply = b.receive(a.next_try());
+  a.restart();
+  const auto saved = a.saved_messages();
+  const auto& [row, message] = *saved.begin();
+  (void)a.turns->on_order({message_order::kind::keep_answers,
+                           {{row, message.id}},
+                           {},
+                           {{message.id, reply.answers.at(0)}}});
+  save_as_operator("b", {.from = {}, .key = {}, .replace = true});
+  run("b");
+  b.restart();
+  exchange();
+  CHECK(a.value == "0:done 1:done ");
+  CHECK(b.value.empty());
+}
+
+TEST_CASE_FIXTURE(pair_world, "C14: a job that throws takes its own first pause") {
+  a.limits.first_job_pauses_ms = {{"\"b\"", 20'000}};
+  a.restart();
+  a.run_job("j");
+  for (const std::uint64_t pause_ms : {20'000U, 30'000U, 30'000U}) {
+    fail_try(true);
+    pass(pause_ms - 1);
+    CHECK(a.tries.empty());
+    pass(1);
+    CHECK(a.tries.size() == 1);
+  }
 }
 
 TEST_CASE_FIXTURE(pair_world, "C17: a drop leaves nothing if the receiver is gone for good") {
@@ -692,6 +863,10 @@ TEST_CASE("C18: a backlog drains, however far the cluster is beyond its quota or
     else
       w.set_quota(random.between(1, before));
     w.exchange();
+    for (int step = 0; step < 3; ++step) {
+      w.pass(session::tidy_delay_ms);
+      w.exchange();
+    }
     CHECK(w.a.refusals + w.b.refusals == 0);
     CHECK(w.is_tidy());
     CHECK(w.used() < before);
@@ -724,7 +899,7 @@ TEST_CASE_FIXTURE(pair_world, "C18: messages that need more than they free get 5
   CHECK(b.refusals == 1);
   CHECK(used() > quota + 1000);
   CHECK(used() < quota + quota / 20 + 500);
-  CHECK(a.put("more", 10).why.empty());
+  CHECK(a.put("more", 1000).why.empty());
   a.save();
   CHECK(a.refusals == 1);
 }
@@ -752,6 +927,26 @@ TEST_CASE_FIXTURE(pair_world,
   CHECK(b.turns->rows().room() < session::max_turn_bytes);
   b.save();
   CHECK(b.refusals == 0);
+}
+
+TEST_CASE_FIXTURE(pair_world, "C18: a full singleton can say that it erases itself") {
+  for (int row = 0; a.turns->rows().room() > 400; ++row) {
+    const auto bytes = std::min<std::size_t>(a.turns->rows().room() - 300, 900'000);
+    REQUIRE(a.put(std::to_string(row), bytes).why.empty());
+    a.save();
+  }
+  const auto send = [this](std::size_t bytes) {
+    return a.turns->rows().send({"\"b\"", blob{"spec"}, blob{std::string(bytes, 'm')}});
+  };
+  CHECK(send(5000).code == errc::full);
+  for (int i = 0; i < 16; ++i)
+    CHECK(send(1000).why.empty());
+  CHECK(send(1000).code == errc::full);
+  a.turns->on_erase();
+  exchange();
+  CHECK(a.refusals == 0);
+  CHECK(b.value.size() == 160);
+  CHECK(stored("a").parts.empty());
 }
 
 TEST_CASE("C18: from level 3 on, a full host has spare room for the receivers of messages") {
@@ -783,20 +978,104 @@ TEST_CASE_FIXTURE(warm_world, "C19: a message costs two saves and one delivery, 
   for (int i = 1; i <= 20; ++i) {
     a.send_one_way("m");
     exchange();
-    idle_for(i < 20 ? 400 : session::tidy_delay_ms - 1);
+    idle_for(session::mark_delay_ms - 1);
     CHECK(cost() == std::pair{2 * i, i});
     CHECK(a.saved_messages().size() + b.turns->rows().table().all().size() <= 3);
     CHECK_FALSE(a.turns->is_busy());
   }
   idle_for(1);
-  CHECK(cost() == std::pair{42, 21});
+  CHECK(a.saved_messages().rbegin()->second.answered);
+  idle_for(session::tidy_delay_ms);
+  CHECK(cost() == std::pair{41, 21});
+  idle_for(session::tidy_delay_ms);
+  CHECK(cost() == std::pair{42, 22});
   CHECK_FALSE(stored("b").extended);
-  idle_for(session::tidy_delay_ms - 1);
   CHECK(stored("a").wake_at);
-  idle_for(1);
-  CHECK(cost() == std::pair{43, 21});
+  idle_for(session::tidy_delay_ms);
+  CHECK(cost() == std::pair{43, 22});
   CHECK(is_tidy());
   CHECK(a.turns->next_wake_ms() == 0);
+}
+
+TEST_CASE_FIXTURE(warm_world, "C19: between singletons that save anyway, a message costs three") {
+  a.send_one_way("m");
+  exchange();
+  constexpr int rounds = 8;
+  for (int i = 0; i < rounds; ++i) {
+    idle_for(session::tidy_delay_ms / 2 - 1);
+    for (auto* one : {&a, &b}) {
+      CHECK_FALSE(one->note("other"));
+      one->save();
+    }
+  }
+  CHECK(is_tidy());
+  CHECK(cost().first == 3 + 2 * rounds);
+}
+
+TEST_CASE_FIXTURE(warm_world, "C19: an ack counts only when its receiver has saved it") {
+  a.send_one_way("m");
+  exchange();
+  idle_for(session::tidy_delay_ms);
+  REQUIRE(b.deliveries == 2);
+  b.restart();
+  idle_for(2 * session::tidy_delay_ms);
+  CHECK(is_tidy());
+}
+
+TEST_CASE_FIXTURE(warm_world, "C19: a receiver that does not run forgets without a start") {
+  bool keeps_value = true;
+  SUBCASE("it has a value") {}
+  SUBCASE("it has erased itself") {
+    keeps_value = false;
+    b.turns->on_erase();
+    b.value.clear();
+    b.has_no_effect = true;
+  }
+  a.send_one_way("m");
+  a.save();
+  const auto copy = a.next_try();
+  finish(copy);
+  const std::vector ids{a.saved_messages().begin()->second.id};
+  CHECK_FALSE(session::save_that_forgets(stored("b"), {"other"}));
+  auto command = session::save_that_forgets(stored("b"), ids).value_or(registry::save{});
+  CHECK(command.is_hosts_work());
+  command.from = from(caller);
+  CHECK(ask(command).code == registry::status::busy);
+  save_as_operator("b", command);
+  CHECK(stored("b").parts.size() == (keeps_value ? 1 : 0));
+  CHECK(stored("b").stopped == keeps_value);
+  CHECK_FALSE(stored("b").extended);
+  run("b");
+  b.restart();
+  CHECK(b.receive(copy).answers.empty());
+}
+
+TEST_CASE_FIXTURE(warm_world, "C19: an instance that closes erases its cleared rows first") {
+  for (int row = 0; row < 20'000; ++row)
+    REQUIRE(a.put(std::to_string(row), 1).why.empty());
+  a.save();
+  a.turns->on_erase();
+  a.value.clear();
+  a.turns->close(time_point{}, std::chrono::seconds{10}, false);
+  a.save();
+  CHECK(a.turns->may_exit(time_point{}));
+  CHECK(stored("a").parts.empty());
+  CHECK_FALSE(stored("a").wake_at);
+}
+
+TEST_CASE_FIXTURE(warm_world, "C19: an instance that has erased itself waits for its last ack") {
+  a.send_one_way("1");
+  a.turns->on_erase();
+  a.value.clear();
+  a.turns->close(time_point{}, std::chrono::seconds{10}, false);
+  fail_try(false);
+  const auto later = time_point{} + std::chrono::seconds{1};
+  CHECK_FALSE(a.turns->may_exit(later));
+  CHECK(a.turns->may_exit(later + std::chrono::seconds{2}));
+  now_ms += 1000;
+  exchange();
+  CHECK(a.turns->may_exit(later));
+  CHECK(stored("a").parts.empty());
 }
 
 TEST_CASE_FIXTURE(warm_world, "C19: later marks do not put off the save of the first") {
@@ -805,7 +1084,7 @@ TEST_CASE_FIXTURE(warm_world, "C19: later marks do not put off the save of the f
   a.send_one_way("2");
   a.save();
   finish(a.next_try());
-  now_ms += session::tidy_delay_ms - 1;
+  now_ms += session::mark_delay_ms - 1;
   finish(a.next_try());
   const auto is_saved = [this] { return a.saved_messages().begin()->second.answered; };
   CHECK_FALSE(is_saved());
@@ -820,7 +1099,7 @@ TEST_CASE_FIXTURE(warm_world, "C19: an answer with a handler is saved at once") 
     a.save();
     const auto sent = a.next_try();
     (void)a.turns->rows().on_reply(now_ms, sent.lane, b.receive(sent),
-                                   [](const auto&, const auto&) { return std::nullopt; });
+                                   [](const auto&, auto, const auto&) { return std::nullopt; });
     a.save();
     CHECK(a.saved_messages().rbegin()->second.answered);
     CHECK(cost() == std::pair{3 * i, i});
@@ -855,7 +1134,7 @@ TEST_CASE_FIXTURE(warm_world, "C19: an instance that closes tidies up first") {
   }
   SUBCASE("its last row is not erased") {
     exchange();
-    idle_for(session::tidy_delay_ms);
+    idle_for(2 * session::tidy_delay_ms);
   }
   SUBCASE("its answer is still to come") {}
   a.turns->close(time_point{}, std::chrono::seconds{10}, true);
@@ -866,14 +1145,9 @@ TEST_CASE_FIXTURE(warm_world, "C19: an instance that closes tidies up first") {
   CHECK(is_tidy());
 }
 
-TEST_CASE_FIXTURE(warm_world, "C19: a receiver that may sleep soon or lacks room forgets at once") {
+TEST_CASE_FIXTURE(warm_world, "C19: a receiver that lacks room forgets at once") {
   bool hurries = true;
-  SUBCASE("it has just started") {
-    b.restart();
-  }
-  SUBCASE("it was started for a call") {
-    b.restart();
-    (void)b.turns->on_call({}, [] { return session::call_reply{}; });
+  SUBCASE("it has room") {
     hurries = false;
   }
   SUBCASE("it is nearly full") {
@@ -890,7 +1164,7 @@ TEST_CASE_FIXTURE(warm_world, "C19: a receiver that may sleep soon or lacks room
 TEST_CASE_FIXTURE(warm_world, "C19: large messages and backlogs free their room at once") {
   std::size_t most_left = 0;
   SUBCASE("a large one") {
-    a.send_one_way(std::string(session::max_resting_bytes + 1, 'm'));
+    a.send_one_way(std::string(session::max_delayed_ack_bytes + 1, 'm'));
   }
   SUBCASE("a backlog") {
     most_left = session::outbox_limits{}.delivery_messages;
@@ -911,14 +1185,14 @@ TEST_CASE_FIXTURE(warm_world, "C19: a message that has failed goes at once") {
   CHECK(is_tidy());
 }
 
-TEST_CASE_FIXTURE(warm_world, "C19: an operator's order ends the rest") {
+TEST_CASE_FIXTURE(warm_world, "C19: an operator's order saves the mark at once") {
   a.send_one_way("1");
   exchange();
   // It has run, so the operator must not hear that it was dropped.
   CHECK(a.order(message_order::kind::drop, "") == 0);
   exchange();
   CHECK(a.value == "a ");
-  CHECK_FALSE(stored("b").extended);
+  CHECK(a.saved_messages().begin()->second.answered);
 }
 
 TEST_CASE_FIXTURE(warm_world, "C19: a resting message holds up none to another type") {
@@ -942,7 +1216,7 @@ TEST_CASE_FIXTURE(warm_world, "C19: the first failure to tidy up is shown to nob
   now_ms += 1000;
   fail_try(false);
   CHECK(a.saved_messages().begin()->second.error == "no host");
-  idle_for(100);
+  idle_for(100 + 2 * session::tidy_delay_ms);
   CHECK(is_tidy());
 }
 
@@ -951,7 +1225,7 @@ TEST_CASE_FIXTURE(warm_world, "C19: a clock that is set back does not prolong th
   exchange();
   now_ms -= 3'600'000;
   pass(0);
-  idle_for(session::tidy_delay_ms);
+  idle_for(2 * session::tidy_delay_ms);
   CHECK_FALSE(stored("b").extended);
 }
 
@@ -961,7 +1235,7 @@ TEST_CASE_FIXTURE(warm_world, "C19: a clock that jumps ahead leaves no warning")
   pass(3'600'000);
   CHECK(query(registry::query_counts{}).stuck_outboxes == 0);
   exchange();
-  idle_for(session::tidy_delay_ms);
+  idle_for(2 * session::tidy_delay_ms);
   CHECK(is_tidy());
 }
 

@@ -10,6 +10,7 @@
 #include "tools/cli/query.hpp"
 #include "tools/cli/text.hpp"
 #include "tools/commands/commands.hpp"
+#include "tools/state/state_messages.hpp"
 
 namespace paxtor::tools {
 
@@ -42,8 +43,8 @@ void print(const key_history& all) {
     out.print(std::cout);
   }
   for (const auto& order : all.orders)
-    std::cout << (order.at ? show_time(*order.at) : "?") << ": an operator on node "
-              << printable(order.who.node) << " asked to " << printable(order.detail) << ".\n";
+    std::cout << (order.at ? show_time(*order.at) : "?") << ": "
+              << show_message_order(order, "asked to") << ".\n";
   if (all.more)
     std::cout << "Earlier owners are not shown.\n";
   if (all.known_since)

@@ -338,6 +338,11 @@ int run_order(const messages_args& args, std::chrono::milliseconds patience, mes
     std::cout << past << " " << count_of_messages(done)
               << (done < list.count() ? "; the others were gone by then.\n" : ".\n");
   flush_output();
+  if (!args.dry_run && done > 0 && order.action == message_order::kind::drop)
+    mention("a dropped message may have run, or still run. Its sender finds that out: see its "
+            "handler of errors, or paxtor history SENDER for a send_durably");
+  else if (!args.dry_run && done > 0 && order.action == message_order::kind::erase)
+    mention("an erased message may have run, or still run");
   return exit_ok;
 }
 
@@ -421,7 +426,7 @@ void add_messages_command(CLI::App& app, command_line& line) {
   drop->footer(
     R"(The sender may be busy meanwhile. The error handler of a request or job gets not_delivered if
 it has not run and never will, or else outcome_unknown. One that has run just before gets its
-answer. paxtor history SENDER shows the drop.
+answer. paxtor history SENDER shows the drop, and whether a send_durably has run.
 
 Example:
   paxtor messages drop --error 'no such product' --dry-run)");

@@ -13,6 +13,7 @@
 #include "tools/cli/stay.hpp"
 #include "tools/cli/text.hpp"
 #include "tools/commands/commands.hpp"
+#include "tools/state/state_messages.hpp"
 
 namespace paxtor::tools {
 
@@ -45,8 +46,7 @@ std::string sentence(const event& what) {
     case event_kind::singleton_quarantined:
       return "singleton " + key + ": " + printable(what.detail);
     case event_kind::message_order:
-      return "singleton " + key + ": an operator on node " + node + " asks to "
-             + printable(what.detail);
+      return "singleton " + key + ": " + show_message_order(what, "asks to");
     case event_kind::node_joined:
       return "node " + node + " has joined";
     case event_kind::node_ended:

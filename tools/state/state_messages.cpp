@@ -95,6 +95,10 @@ std::vector<session::message_order> parts_of_order(const listed_sender& sender,
     }
     parts.back().ids.emplace(listed.name, listed.message.id);
     bytes += session::content_of_message(listed.message).size();
+    if (const auto answer = order.answers.find(listed.message.id); answer != order.answers.end()) {
+      parts.back().answers.insert(*answer);
+      bytes += answer->second.size();
+    }
   }
   return parts;
 }
@@ -106,6 +110,14 @@ std::string show_message(const session::outgoing_message& message) {
   if (message.is_job())
     return "the job " + message.receiver + (types.empty() ? "" : " " + types);
   return (types.empty() ? "a message" : types) + " to " + registry::brief(message.receiver);
+}
+
+std::string show_message_order(const event& order, const std::string& asks) {
+  constexpr auto prefix = registry::record_order::report_prefix;
+  const auto node = printable(order.who.node);
+  if (order.detail.starts_with(prefix))
+    return "node " + node + " reports that " + printable(order.detail.substr(prefix.size()));
+  return "an operator on node " + node + " " + asks + " " + printable(order.detail);
 }
 
 // -- reading --------------------------------------------------------------------------------------

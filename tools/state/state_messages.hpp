@@ -77,5 +77,8 @@ private:
 
 /// As in `(refund, i32) to "bank"` or `the job charge (i32)`.
 [[nodiscard]] std::string show_message(const session::outgoing_message& message);
+/// An event of the kind `message_order`: an operator's order, or a host's report. `asks` is the
+/// verb for an order.
+[[nodiscard]] std::string show_message_order(const event& order, const std::string& asks);
 
 } // namespace paxtor::tools

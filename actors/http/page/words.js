@@ -223,7 +223,12 @@ const sentences = {
   singleton_ended: e => [{key: e.key}, ' ended on ', {node: e.node}, `: ${ending(e.reason)}`],
   singleton_start_failed: e => [{key: e.key}, ' could not be started on ', {node: e.node}],
   singleton_quarantined: e => [{key: e.key}, ' is quarantined after the end of ', {node: e.node}],
-  message_order: e => [{key: e.key}, `: an operator asked to ${visible(e.detail ?? '')}`],
+  message_order: e => [
+    {key: e.key},
+    e.detail?.startsWith('report that ')
+      ? `: ${visible(e.detail.slice('report that '.length))}`
+      : `: an operator asked to ${visible(e.detail ?? '')}`,
+  ],
   node_joined: e => [{node: e.node}, ' joined'],
   node_ended: e => [{node: e.node}, ` ${nodeEnding(e.reason)}`],
   leader_elected: e => [{node: e.node}, ' is the new leader'],

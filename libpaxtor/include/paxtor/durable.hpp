@@ -85,7 +85,8 @@ struct durable_options {
   std::map<std::string, durable_call> calls{};
   /// Set it in every new type. A handler that throws, or reaches a limit, is then undone, and the
   /// singleton goes on. A message is refused as `invalid` if a different one has had its
-  /// idempotency key. The struct is encoded after each handler that edits it.
+  /// idempotency key. The struct is encoded after each handler that edits it. A handler that throws
+  /// the error of `make_app_error` is undone too, and that error is its answer.
   ///
   /// Without it, a type behaves as in 0.3.0: most exceptions end the instance, and a message with a
   /// reused key gets the first one's reply.
@@ -219,7 +220,8 @@ public:
 
   /// Saves a message with this handler's changes. It then takes effect exactly once in `receiver`,
   /// a durable singleton's handle from `cluster::name`, through any crash, sleep or deploy. The
-  /// messages to one receiver keep their order. If its handler returns an error, that is logged.
+  /// messages to one receiver keep their order. If its handler returns an error, the sender's
+  /// history has that.
   template <class Handle, class... Args>
   void send_durably(const Handle& receiver, Args&&... args) {
     send_checked(nullptr, receiver, std::forward<Args>(args)...);

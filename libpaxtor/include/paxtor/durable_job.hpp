@@ -3,7 +3,9 @@
 /// \file
 /// Slow work that a durable singleton hands to other threads. <paxtor/durable.hpp> includes this.
 
+#include <chrono>
 #include <functional>
+#include <optional>
 #include <type_traits>
 #include <utility>
 
@@ -28,6 +30,17 @@ public:
   template <class Function>
   durable_job(Function function) {
     assign(std::function{std::move(function)});
+  }
+  /// `first_pause` follows the first run that throws, in place of 10 ms. It doubles up to 30 s, and
+  /// a longer one stays as it is. 1 ms to 1 hour.
+  template <class Function>
+  durable_job(Function function, std::chrono::milliseconds first_pause)
+      : durable_job(std::move(function)) {
+    first_pause_ = first_pause;
+  }
+
+  [[nodiscard]] std::optional<std::chrono::milliseconds> first_pause() const {
+    return first_pause_;
   }
 
   /// These two are not for users.
@@ -56,6 +69,7 @@ private:
 
   bool (*takes_)(const caf::message&) = nullptr;
   std::function<caf::behavior(const once&)> bind_;
+  std::optional<std::chrono::milliseconds> first_pause_;
 };
 
 } // namespace paxtor

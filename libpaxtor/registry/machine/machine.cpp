@@ -288,7 +288,7 @@ std::vector<session_opened> machine::open_sessions() const {
   std::vector<session_opened> result;
   for (const auto& [id, x] : impl_->who.all()) {
     if (x.open)
-      result.push_back({id, x.node, x.name, x.ttl_ms});
+      result.push_back({id, x.node, x.name, x.ttl_ms, !x.types.empty()});
   }
   return result;
 }

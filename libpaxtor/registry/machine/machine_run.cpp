@@ -29,8 +29,8 @@ void machine::impl::run(index at, const open_session& what, outcome& out) {
       opened->at = events.now();
       record_ttl(*opened, what);
       events.add(event_kind::node_joined, *opened);
-      out.events.emplace_back(
-        session_opened{opened->id, opened->node, opened->name, opened->ttl_ms});
+      out.events.emplace_back(session_opened{opened->id, opened->node, opened->name, opened->ttl_ms,
+                                             !opened->types.empty()});
       singletons.open_session(at, *opened, held.reaped_at_once(), effects);
     }
   }

@@ -20,6 +20,13 @@ constexpr std::size_t row_wrapping_bytes = 24;
 /// so a chain of messages cannot grow without end.
 constexpr std::size_t share_of_message_row = registry::part_overhead / 2;
 
+/// With less room, a receiver wants to forget its answers at once.
+constexpr std::size_t room_for_answers = registry::max_singleton_bytes / 8;
+
+/// C18: the outbox of a full singleton takes so many messages of this size.
+constexpr std::size_t reserved_messages = 16;
+constexpr std::size_t max_reserved_message_bytes = std::size_t{4} << 10U;
+
 } // namespace
 
 collections::collections(const registry::cell& stored, const durable_settings& settings,
@@ -36,12 +43,11 @@ collections::collections(const registry::cell& stored, const durable_settings& s
   alarms_.set({}, alarm_ms_);
 }
 
-bool collections::follow(const std::string& name, std::uint64_t save) {
+void collections::follow(const std::string& name, std::uint64_t save) {
   if (name.starts_with(outbox_prefix))
-    return outbox_.on_changed(rows_, name, save);
-  if (name.starts_with(registry::map_prefix))
+    outbox_.on_changed(rows_, name, save);
+  else if (name.starts_with(registry::map_prefix))
     alarms_.set(name, due_ms_of(name));
-  return true;
 }
 
 // -- during a turn --------------------------------------------------------------------------------
@@ -151,7 +157,23 @@ std::string collections::tag() const {
 
 row_refusal collections::send(outgoing_message message) {
   auto [name, content] = outbox_.make_row(std::move(message));
-  return put(name, std::move(content));
+  auto refusal = put(name, content);
+  if (refusal.code != errc::full || !has_reserve_for(content))
+    return refusal;
+  refusal = check_turn(name, content.size() + row_wrapping_bytes);
+  if (refusal.why.empty())
+    rows_.put(name, std::move(content));
+  return refusal;
+}
+
+bool collections::has_reserve_for(const blob& content) const {
+  std::size_t messages = 0;
+  const auto& all = rows_.all();
+  for (auto row = all.lower_bound(outbox_prefix);
+       row != all.end() && row->first.starts_with(outbox_prefix) && messages < reserved_messages;
+       ++row)
+    ++messages;
+  return messages < reserved_messages && content.size() <= max_reserved_message_bytes;
 }
 
 std::size_t collections::cancel(const std::string& handler, const std::string& id) {
@@ -219,17 +241,25 @@ bool collections::must_give_up(std::uint64_t now_ms) const {
   return due_ms != 0 && std::max(due_ms, pause_.until_ms()) <= now_ms;
 }
 
-void collections::give_up_next(std::uint64_t now_ms, const outbox::give_up_calls& calls) {
-  const auto tell_sender = [&](const outgoing_message& message, bool may_have_run) {
-    auto failure = with_room_of_message(share_of_message_row,
-                                        [&] { return calls.tell_sender(message, may_have_run); });
-    if (!failure) {
-      credit_ += share_of_message_row;
-      unrequested_save_ = progress_.next;
-    }
-    return failure;
-  };
-  outbox_.give_up_next(rows_, now_ms, {calls.recall_job, tell_sender});
+outbox::outcome_handler collections::with_credit(const outbox::outcome_handler& tell) {
+  return
+    [this, &tell](const outgoing_message& message, message_outcome outcome, const blob& answer) {
+      auto failure = with_room_of_message(message.body.size() + share_of_message_row,
+                                          [&] { return tell(message, outcome, answer); });
+      // Without a handler nothing grows, and the save that carries the mark must gain nothing by
+      // it.
+      if (!message.answer_handler.empty() || outcome != message_outcome::answer
+          || canary("MARK_GIVES_CREDIT")) {
+        credit_ += failure ? 0 : share_of_message_row;
+        unrequested_save_ = progress_.next;
+      }
+      return failure;
+    };
+}
+
+void collections::give_up_next(std::uint64_t now_ms, const outbox::job_recaller& recall,
+                               const outbox::outcome_handler& tell) {
+  outbox_.give_up_next(rows_, now_ms, recall, with_credit(tell));
 }
 
 bool collections::save_next_error() {
@@ -243,6 +273,7 @@ bool collections::obey(std::uint64_t now_ms, const message_order& order, const s
   if (!message || (message->id != order.ids.at(name) && !canary("ORDER_HITS_ANY_MESSAGE")))
     return false;
   outbox_.retry_now(now_ms, name);
+  deferred_.end();
   // C19: the operator has seen it as waiting only because its mark was not saved yet.
   if (order.action == message_order::kind::drop && message->answered && message->error.empty())
     return false;
@@ -254,23 +285,25 @@ bool collections::obey(std::uint64_t now_ms, const message_order& order, const s
 }
 
 bool collections::on_reply(std::uint64_t now_ms, const std::string& lane,
-                           const delivery_reply& reply, const outbox::answer_handler& run) {
-  const auto run_with_room = [&](const outgoing_message& message, const blob& answer) {
-    auto failure = with_room_of_message(message.body.size() + share_of_message_row,
-                                        [&] { return run(message, answer); });
-    // Without a handler nothing grows, and the save that carries the mark must gain nothing by it.
-    if (!message.answer_handler.empty() || canary("MARK_GIVES_CREDIT")) {
-      credit_ += failure ? 0 : share_of_message_row;
-      unrequested_save_ = progress_.next;
-    }
-    return failure;
-  };
-  return outbox_.on_reply(rows_, now_ms, lane, reply, run_with_room);
+                           const delivery_reply& reply, const outbox::outcome_handler& tell) {
+  return outbox_.on_reply(rows_, deferred_, now_ms, lane, reply, with_credit(tell));
 }
 
 delivery_reply collections::receive(std::uint64_t now_ms, const delivery& arrived,
                                     const inbox::handler& run) {
-  return inbox_.receive(rows_, arrived, [&](const delivery::message& message) -> result<blob> {
+  // C19: the reply may confirm an ack only behind the save that erases its answer.
+  const bool can_wait = arrived.can_wait && arrived.messages.empty();
+  bool is_pending = false;
+  for (const auto& id : arrived.answered) {
+    const auto name = inbox::name_of_answer(id);
+    const bool has_answer = rows_.find(name) != nullptr;
+    if (!has_answer && !rows_.has_change(name))
+      continue;
+    (can_wait ? is_pending : owes_save_) = true;
+    if (can_wait && has_answer)
+      deferred_.defer(name, now_ms + settings_.messages.tidies_after_ms);
+  }
+  const auto run_with_room = [&](const delivery::message& message) -> result<blob> {
     if (now_ms < pause_.until_ms() && !message.withdrawn)
       return problem{"its receiver's last save was refused: see paxtor status"};
     const auto freed = message.body.size() + share_of_message_row;
@@ -282,7 +315,11 @@ delivery_reply collections::receive(std::uint64_t now_ms, const delivery& arrive
       credit_ += freed + inbox_prefix.size()
                  + registry::part_size(message.id, answer->size() + row_wrapping_bytes);
     return answer;
-  });
+  };
+  auto reply = inbox_.receive(rows_, arrived, run_with_room);
+  reply.is_pending = is_pending;
+  reply.wants_ack_now = room() < room_for_answers && !canary("RECEIVER_NEVER_HURRIES");
+  return reply;
 }
 
 // -- for the durable_instance ---------------------------------------------------------------------
@@ -310,9 +347,11 @@ bool collections::on_started(std::uint64_t now_ms, bool has_alarm_handler) {
 
 bool collections::end_turn() {
   is_ringing_ = false;
-  bool needs_save = false;
-  for (const auto& name : rows_.end_turn())
-    needs_save = follow(name, progress_.next) || needs_save;
+  bool needs_save = std::exchange(owes_save_, false);
+  for (const auto& name : rows_.end_turn()) {
+    follow(name, progress_.next);
+    needs_save = !deferred_.take(name) || needs_save;
+  }
   if (!std::exchange(alarm_before_turn_ms_, std::nullopt))
     return needs_save;
   alarms_.set({}, alarm_ms_);
@@ -327,6 +366,8 @@ void collections::undo_turn() {
 }
 
 void collections::on_progress(const save_progress& progress) {
+  if (progress.next != progress_.next)
+    deferred_.end();
   progress_ = progress;
   outbox_.on_progress(progress);
   inbox_.on_saved(progress.version);
@@ -334,9 +375,15 @@ void collections::on_progress(const save_progress& progress) {
     pause_ = {};
 }
 
+void collections::stop_deferring() {
+  deferred_.close();
+  outbox_.stop_delaying_acks();
+}
+
 void collections::tick(std::uint64_t now_ms, std::uint64_t ahead_ms) {
   pause_.follow_clock(now_ms);
   alarms_.follow_clock(now_ms);
+  deferred_.tick(now_ms, settings_.messages.tidies_after_ms);
   outbox_.tick(now_ms, ahead_ms);
   sweep_ms_ = rows_.has_hidden() ? now_ms - ahead_ms + settings_.messages.wake_every_ms : 0;
 }
@@ -344,7 +391,7 @@ void collections::tick(std::uint64_t now_ms, std::uint64_t ahead_ms) {
 std::uint64_t collections::next_wake_ms() const {
   const auto work_ms = registry::wake_time(
     alarms_.next_run_ms(), registry::wake_time(outbox_.next_try_ms(), outbox_.next_give_up_ms()));
-  const auto tidy_ms = canary("TIDYING_HAS_NO_TIMER") ? 0 : outbox_.tidy_save_ms();
+  const auto tidy_ms = canary("TIDYING_HAS_NO_TIMER") ? 0 : deferred_.due_ms();
   return registry::wake_time(work_ms != 0 ? std::max(work_ms, pause_.until_ms()) : 0,
                              registry::wake_time(outbox_.next_tick_ms(), tidy_ms));
 }

@@ -51,6 +51,7 @@ public:
   [[nodiscard]] std::uint64_t alarm_ms(const std::string& kind, const std::string& id) const;
   [[nodiscard]] row_refusal set_tag(const std::string& text);
   [[nodiscard]] std::string tag() const;
+  /// A full singleton can still send a few small messages, such as that it erases itself.
   [[nodiscard]] row_refusal send(outgoing_message message);
   /// Withdraws the requests and jobs whose answer would go to this handler with this id. Returns
   /// how many.
@@ -72,7 +73,7 @@ public:
   [[nodiscard]] std::optional<outbox::attempt> take_try(std::uint64_t now_ms,
                                                         bool with_jobs = true);
   bool on_reply(std::uint64_t now_ms, const std::string& lane, const delivery_reply& reply,
-                const outbox::answer_handler& run);
+                const outbox::outcome_handler& tell);
   void on_try_failed(std::uint64_t now_ms, const std::string& lane, const std::string& why,
                      bool may_have_run = true) {
     outbox_.on_failed(now_ms, lane, why, may_have_run);
@@ -80,12 +81,13 @@ public:
   /// A message has passed its deadline, or a withdrawn one needs its next step.
   [[nodiscard]] bool must_give_up(std::uint64_t now_ms) const;
   /// REQUIRES, for these three: the last turn has ended.
-  void give_up_next(std::uint64_t now_ms, const outbox::give_up_calls& calls);
+  void give_up_next(std::uint64_t now_ms, const outbox::job_recaller& recall,
+                    const outbox::outcome_handler& tell);
   /// As outbox::save_next_error.
   bool save_next_error();
   /// Carries the order out for one of its messages. False: that one is gone.
   bool obey(std::uint64_t now_ms, const message_order& order, const std::string& name);
-  void recall_jobs(std::uint64_t now_ms, const std::function<bool(const std::string& id)>& recall) {
+  void recall_jobs(std::uint64_t now_ms, const outbox::job_recaller& recall) {
     outbox_.recall_jobs(now_ms, recall);
   }
   [[nodiscard]] delivery_reply receive(std::uint64_t now_ms, const delivery& arrived,
@@ -93,6 +95,10 @@ public:
   [[nodiscard]] bool runs_jobs() const { return outbox_.runs_jobs(); }
   [[nodiscard]] bool is_sending() const { return outbox_.is_sending(); }
   [[nodiscard]] bool has_withdrawn() const { return outbox_.has_withdrawn(); }
+  [[nodiscard]] bool has_deliveries() const { return outbox_.has_deliveries(); }
+  [[nodiscard]] bool needs_job_result(const std::string& lane) const {
+    return outbox_.needs_job_result(lane);
+  }
 
   // -- for the durable_instance -------------------------------------------------------------------
   /// Ends the changes of the actor's function, as `end_turn`. If that function has postponed an
@@ -109,8 +115,9 @@ public:
   void set_other_bytes(std::size_t bytes) { other_bytes_ = bytes; }
   [[nodiscard]] bool needs_proof() const { return outbox_.needs_proof(); }
   /// As of the last `tick`: changes that only tidy up still wait for another save (C19).
-  [[nodiscard]] bool awaits_other_save() const { return outbox_.tidy_save_ms() != 0; }
-  void stop_resting() { outbox_.stop_resting(); }
+  [[nodiscard]] bool awaits_other_save() const { return deferred_.due_ms() != 0; }
+  /// No step that tidies up waits from now on.
+  void stop_deferring();
   void tick(std::uint64_t now_ms, std::uint64_t ahead_ms = 0);
   /// When the instance has work. 0: never.
   [[nodiscard]] std::uint64_t next_wake_ms() const;
@@ -128,7 +135,11 @@ private:
   /// A named alarm that the actor's function has cancelled does not ring, even if it is set again.
   void forget_if_cancelled(const std::string& name);
   /// As outbox::on_changed, for any row.
-  bool follow(const std::string& name, std::uint64_t save);
+  void follow(const std::string& name, std::uint64_t save);
+  /// The same handler, with the room and the credit that its message frees (C18).
+  [[nodiscard]] outbox::outcome_handler with_credit(const outbox::outcome_handler& tell);
+  /// C18: a few small messages need no room.
+  [[nodiscard]] bool has_reserve_for(const blob& content) const;
   /// Runs a handler that may take `bytes` of room, because its message frees them afterwards.
   template <class Handler>
   auto with_room_of_message(std::size_t bytes, const Handler& handler);
@@ -145,6 +156,9 @@ private:
   alarm_queue alarms_;
   outbox outbox_;
   inbox inbox_;
+  deferred_save deferred_;
+  /// A sender waits for the save of a change that was deferred.
+  bool owes_save_ = false;
   /// As in `after_refusal`.
   back_off pause_;
   save_progress progress_;

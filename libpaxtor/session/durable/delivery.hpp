@@ -49,23 +49,29 @@ struct delivery {
   std::vector<std::string> answered{};
   /// A challenge that the sender had heard before it took the save `as_of`. 0: none.
   std::uint64_t challenge = 0;
+  /// C19: it has only `answered`, and the receiver may leave these to its next save.
+  bool can_wait = false;
 
-  void fields(auto& archive) { archive(as_of, messages, answered, challenge); }
+  void fields(auto& archive) {
+    archive(as_of, messages, answered, challenge, unless_default{can_wait});
+  }
 };
 
-/// It passes the receiver's reply gate, and also confirms `delivery::answered`.
+/// It passes the receiver's reply gate, and also confirms `delivery::answered` unless `is_pending`.
 struct delivery_reply {
   /// For the first messages of the delivery. The next two may say why the others have none.
   std::vector<blob> answers{};
   std::string problem{};
   /// Not 0: the delivery may be an old copy. The sender must save, and then send it again.
   std::uint64_t challenge = 0;
-  /// C19: the receiver may soon sleep or lack room, so it wants to forget these answers at once.
+  /// C19: the receiver may soon lack room, so it wants to forget these answers at once.
   /// A host of 0.3.0 neither sets nor reads it.
-  bool is_in_a_hurry = false;
+  bool wants_ack_now = false;
+  /// C19: the answers of `delivery::answered` are not gone yet, so the sender must ask again later.
+  bool is_pending = false;
 
   void fields(auto& archive) {
-    archive(answers, problem, challenge, unless_default{is_in_a_hurry});
+    archive(answers, problem, challenge, unless_default{wants_ack_now}, unless_default{is_pending});
   }
 };
 

@@ -193,6 +193,9 @@ void durable_instance::tick(std::uint64_t now_ms) {
   const bool can_wait = rows_.awaits_other_save() && !rows_.table().has_hidden() && !is_save_full();
   if (!closing_ && !can_wait && (rows_.table().has_changes() || extension() != saved_extension_))
     gate_.on_change();
+  // Otherwise erased rows would stay in the cell, and in backups, until the singleton runs again.
+  if (closing_ && rows_.table().has_hidden() && !canary("CLOSING_LEAVES_ERASED_ROWS"))
+    gate_.on_change();
   if (tidy_ms_ == 0 || now_ms - ahead_ms_ < tidy_ms_)
     return;
   tidy_ms_ = 0;
@@ -319,7 +322,7 @@ void durable_instance::close() {
     return;
   if (rows_.awaits_other_save())
     gate_.on_change();
-  rows_.stop_resting();
+  rows_.stop_deferring();
 }
 
 } // namespace paxtor::session

@@ -147,7 +147,8 @@ public:
   [[nodiscard]] static errc code_for_callers(errc code);
 
   // -- the end ------------------------------------------------------------------------------------
-  /// It tidies up its messages now, and wants no other wake-up or save for the upkeep of its rows.
+  /// It tidies up its messages and its cleared rows now, and wants no other wake-up or save for the
+  /// upkeep of its rows.
   void close();
   [[nodiscard]] bool closing() const { return closing_; }
 

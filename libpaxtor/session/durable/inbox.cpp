@@ -14,10 +14,6 @@ constexpr std::size_t max_reply_bytes = std::size_t{256} << 10U;
 /// The rest of an extended cell is for the value and the idempotency keys.
 constexpr std::size_t max_bytes_with_answers = registry::max_singleton_bytes + (2U << 20U);
 
-std::string name_of_answer(const std::string& id) {
-  return std::string{inbox_prefix} + id;
-}
-
 } // namespace
 
 delivery_reply inbox::receive(row_table& rows, const delivery& arrived, const handler& run) {

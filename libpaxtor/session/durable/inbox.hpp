@@ -37,6 +37,10 @@ public:
                                        const handler& run);
   void on_saved(index version);
 
+  [[nodiscard]] static std::string name_of_answer(const std::string& id) {
+    return std::string{inbox_prefix} + id;
+  }
+
 private:
   void forget(row_table& rows, const std::string& id, index as_of);
   [[nodiscard]] bool may_be_old(const delivery& arrived, const std::string& id) const;

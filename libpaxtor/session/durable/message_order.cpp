@@ -2,6 +2,7 @@
 
 #include <utility>
 
+#include "libpaxtor/base/canary.hpp"
 #include "libpaxtor/base/codec.hpp"
 #include "libpaxtor/registry/commands.hpp"
 
@@ -26,6 +27,11 @@ std::optional<outgoing_message> after_order(const message_order& order, outgoing
       break;
     case message_order::kind::erase:
       return std::nullopt;
+    case message_order::kind::keep_answers:
+      if (const auto found = order.answers.find(message.id);
+          found != order.answers.end() && !message.answered && !canary("ERASE_LOSES_ANSWERS"))
+        message.answer = found->second;
+      break;
   }
   return message;
 }
@@ -35,7 +41,7 @@ std::string encode_order(const message_order& order) {
 }
 
 bool decode_order(std::string_view bytes, message_order& order) {
-  return paxtor::decode(bytes, order) && order.action <= message_order::kind::erase;
+  return paxtor::decode(bytes, order) && order.action <= message_order::kind::keep_answers;
 }
 
 } // namespace paxtor::session

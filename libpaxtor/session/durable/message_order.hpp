@@ -25,14 +25,19 @@ struct message_order {
     drop = 2,
     /// Erases them, and tells nobody.
     erase = 3,
+    /// Their receiver has run them, and is about to be erased. They take over its `answers`, so
+    /// that they are not sent again. A host of 0.4.0 refuses it.
+    keep_answers = 4,
   };
 
   kind action = kind::retry;
   /// The id of each message, by the name of its row. A later message may have reused the name.
   std::map<std::string, std::string> ids{};
   std::map<std::string, std::string> labels{};
+  /// By the id of the message.
+  std::map<std::string, blob> answers{};
 
-  void fields(auto& archive) { archive(action, ids, labels); }
+  void fields(auto& archive) { archive(action, ids, labels, unless_default{answers}); }
 };
 
 /// What the order makes of one of its messages. None: its row is erased.

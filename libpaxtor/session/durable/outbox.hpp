@@ -17,7 +17,9 @@
 
 #include "libpaxtor/base/result.hpp"
 #include "libpaxtor/session/durable/back_off.hpp"
+#include "libpaxtor/session/durable/deferred_save.hpp"
 #include "libpaxtor/session/durable/delivery.hpp"
+#include "libpaxtor/session/durable/message_state.hpp"
 #include "libpaxtor/session/durable/outgoing_message.hpp"
 #include "libpaxtor/session/durable/row_table.hpp"
 
@@ -25,8 +27,10 @@ namespace paxtor::session {
 
 /// C19: so long a step that only tidies up waits for a save or a delivery that can carry it.
 inline constexpr std::uint64_t tidy_delay_ms = 2000;
+/// The same for the mark that a one-way message has arrived. Operators and followers see that one.
+inline constexpr std::uint64_t mark_delay_ms = 50;
 /// A message that is larger, together with its answer, frees its room at once.
-inline constexpr std::size_t max_resting_bytes = std::size_t{4} << 10U;
+inline constexpr std::size_t max_delayed_ack_bytes = std::size_t{4} << 10U;
 
 struct outbox_limits {
   /// Of one delivery, which has one message at least.
@@ -46,6 +50,9 @@ struct outbox_limits {
   /// A message's error is saved once it is this old, and changes at most this often.
   std::uint64_t saves_error_after_ms = 1000;
   std::uint64_t tidies_after_ms = tidy_delay_ms;
+  std::uint64_t marks_after_ms = mark_delay_ms;
+  /// By the name of a job: its first pause, in place of that in `pauses`.
+  std::map<std::string, std::uint64_t> first_job_pauses_ms{};
 };
 
 /// How far an instance's saves have come. The numbers are those of reply_gate.
@@ -62,13 +69,12 @@ struct save_progress {
 ///
 /// It follows the rows as they are at the end of each turn. A message leaves only when it is saved.
 ///
-/// **Giving up (C17).** A deadline, a cancel or an operator *withdraws* a message. If no try can
-/// have reached its receiver, it has not run. Otherwise it goes ahead of its lane, and the receiver
-/// either has its answer or promises never to run it. Without that word, the outcome is unknown.
+/// **Outcomes (C17).** Each row has a `message_state`, and what its sender hears follows from that
+/// alone. A message that is given up leaves the order of its lane, and holds up nothing.
 ///
-/// **Tidying up (C19).** A message whose first try was answered *rests*: its lane's next delivery
-/// tells the receiver to forget it, and any next save has the changes of its row. Timers do what is
-/// left.
+/// **Tidying up (C19).** The receiver must forget an answered message: it gets an *ack*. The ack of
+/// a message whose first try was answered is delayed, so that the lane's next delivery can carry
+/// it.
 class outbox {
 public:
   /// These are as in `outgoing_message`.
@@ -76,6 +82,9 @@ public:
     std::string receiver;
     blob spec;
     delivery content;
+    /// It has only acks, and an earlier try has left them pending. The driver starts no receiver
+    /// for acks, and so needs to know if one that runs has been doing so for a while.
+    bool repeats_acks = false;
   };
   struct job_try {
     std::string name;
@@ -92,50 +101,47 @@ public:
     std::string lane;
     std::variant<message_try, job_try, job_result_try> what;
   };
-  /// Begins a turn, runs the sender's handler for this answer, and leaves the turn open. Returns
-  /// why it has undone the turn instead.
-  using answer_handler =
-    std::function<std::optional<problem>(const outgoing_message&, const blob& answer)>;
-
-  /// What `give_up_next` needs of the driver.
-  struct give_up_calls {
-    /// True: the job has waited for a thread, and will neither begin nor end.
-    std::function<bool(const std::string& id)> recall_job;
-    /// As `answer_handler`, for a withdrawn message that gets no answer.
-    std::function<std::optional<problem>(const outgoing_message&, bool may_have_run)> tell_sender;
-  };
+  /// Begins a turn, tells the sender's handler the outcome, and leaves the turn open. Returns why
+  /// it has undone the turn instead. Without an answer, the message's `error` is its last failure.
+  using outcome_handler = std::function<std::optional<problem>(
+    const outgoing_message&, message_outcome outcome, const blob& answer)>;
+  /// True: the job has waited for a thread, and will neither begin nor end.
+  using job_recaller = std::function<bool(const std::string& id)>;
 
   /// `nonce` is random, and makes the ids of this instance's messages unique.
-  outbox(std::uint64_t nonce, outbox_limits limits) : nonce_(nonce), limits_(limits) {}
+  outbox(std::uint64_t nonce, outbox_limits limits) : nonce_(nonce), limits_(std::move(limits)) {}
 
+  // -- outbox.cpp: its rows and its lanes ---------------------------------------------------------
   /// Returns the name and content of the row for a new message.
   [[nodiscard]] std::pair<std::string, blob> make_row(outgoing_message message);
   /// Call it for each row at the start, with a `save` of 0, and for each that a turn has changed.
-  /// `save` has the row. Returns false if the change is no reason to take that save.
-  bool on_changed(const row_table& rows, const std::string& name, std::uint64_t save);
+  /// `save` has the row.
+  void on_changed(const row_table& rows, const std::string& name, std::uint64_t save);
   void on_progress(const save_progress& progress);
+  /// Ends the pauses that hold back the message in this row.
+  void retry_now(std::uint64_t now_ms, const std::string& name);
 
+  // -- outbox_tries.cpp ---------------------------------------------------------------------------
   /// When `take_try` has work. 0: not before the next save or reply.
   [[nodiscard]] std::uint64_t next_try_ms() const;
   [[nodiscard]] std::optional<attempt> take_try(std::uint64_t now_ms, bool with_jobs);
   /// Returns false if a message of the try is left without a handled answer.
-  bool on_reply(row_table& rows, std::uint64_t now_ms, const std::string& lane_name,
-                const delivery_reply& reply, const answer_handler& run);
+  bool on_reply(row_table& rows, deferred_save& deferred, std::uint64_t now_ms,
+                const std::string& lane_name, const delivery_reply& reply,
+                const outcome_handler& tell);
   /// Without `may_have_run`, the try has not reached its receiver and never will, or its job has
   /// not begun.
   void on_failed(std::uint64_t now_ms, const std::string& lane_name, const std::string& why,
                  bool may_have_run = true);
-  /// Ends the pauses that hold back the message in this row.
-  void retry_now(std::uint64_t now_ms, const std::string& name);
-  /// Writes the error of one failed try into its message's row. False: none is left to write.
-  bool save_next_error(row_table& rows);
   /// Ends the tries of the jobs that wait for a thread.
-  void recall_jobs(std::uint64_t now_ms, const std::function<bool(const std::string& id)>& recall);
+  void recall_jobs(std::uint64_t now_ms, const job_recaller& recall);
   [[nodiscard]] bool runs_jobs() const { return jobs_.open > 0; }
   /// A try is under way, or waits only for a save.
   [[nodiscard]] bool is_sending() const {
     return messages_.open > 0 || !lanes_awaiting_save_.empty();
   }
+  /// The same, or a message or an ack waits for its time.
+  [[nodiscard]] bool has_deliveries() const { return is_sending() || !messages_.ready.empty(); }
   /// A receiver has challenged it, so the next save must reach the log even if it changes nothing.
   [[nodiscard]] bool needs_proof() const { return proof_save_ >= progress_.next; }
 
@@ -147,15 +153,19 @@ public:
   /// When `give_up_next` has work. 0: not before the next reply.
   [[nodiscard]] std::uint64_t next_give_up_ms() const;
   /// Takes one step for the message that is due. REQUIRES: the last turn has ended.
-  void give_up_next(row_table& rows, std::uint64_t now_ms, const give_up_calls& calls);
+  void give_up_next(row_table& rows, std::uint64_t now_ms, const job_recaller& recall,
+                    const outcome_handler& tell);
   [[nodiscard]] bool has_withdrawn() const { return !withdrawn_.empty(); }
+  /// The driver must keep the result of this lane's job.
+  [[nodiscard]] bool needs_job_result(const std::string& lane_name) const;
 
   // -- outbox_tidying.cpp -------------------------------------------------------------------------
-  /// Changes that only tidy up wait for another save until a `tick` at this time. 0: none waits.
-  [[nodiscard]] std::uint64_t tidy_save_ms() const { return tidy_save_ms_; }
-  /// No message rests from now on.
-  void stop_resting();
+  /// No ack is delayed from now on.
+  void stop_delaying_acks();
 
+  // -- outbox_reports.cpp -------------------------------------------------------------------------
+  /// Writes the error of one failed try into its message's row. False: none is left to write.
+  bool save_next_error(row_table& rows);
   /// Brings the next three up to date. The host's clock is `ahead_ms` ahead of the cluster's.
   void tick(std::uint64_t now_ms, std::uint64_t ahead_ms);
   [[nodiscard]] std::uint64_t next_tick_ms() const { return next_tick_ms_; }
@@ -167,20 +177,20 @@ private:
   struct entry {
     outgoing_message message;
     std::uint64_t save = 0;
-    /// A try that has ended may have run it, or an earlier instance's.
-    bool may_have_run = false;
-    /// The try that is under way may run it.
-    bool is_under_way = false;
-    /// Of a withdrawn one: when its outcome counts as unknown. 0: not set yet.
-    std::uint64_t unknown_at_ms = 0;
-    /// After the handler of its outcome has failed.
+    message_state state = message_state::unsent;
+    /// Once it has arrived. The driver keeps the result of a job.
+    blob answer{};
+    /// Of one that is given up: why its lane had failed last.
+    std::string last_failure{};
+    /// Of one that is given up: when it is overdue. 0: not set yet.
+    std::uint64_t overdue_ms = 0;
+    /// These two are set when the handler of its outcome has failed.
     back_off pause{};
+    std::string handler_error{};
     /// Its place in `deadlines_` or `withdrawn_`. 0: it has none.
     std::uint64_t due_ms = 0;
-    /// It is among its lane's `resting` once it is answered.
-    bool rests = false;
-    /// Its change in the present turn only tidies up.
-    bool change_can_wait = false;
+    /// Of an answered one: nobody waits for it to go.
+    bool delays_ack = false;
   };
 
   /// A row in a try. It may change or go while the try is under way.
@@ -192,38 +202,37 @@ private:
 
   struct lane {
     bool is_job = false;
-    /// The names of its rows. The first have those that are answered or withdrawn, and do not rest.
-    std::set<std::string> settling{};
+    /// The names of its rows, each in one of these. Those in the first ask their receiver.
+    std::set<std::string> asking{};
     std::set<std::string> waiting{};
-    std::set<std::string> resting{};
-    /// Those that rest get a try of their own at this time.
-    std::uint64_t tidy_ms = 0;
+    std::set<std::string> answered{};
+    /// These are given up, and need no try.
+    std::set<std::string> decided{};
+    /// The acks get a try of their own at this time, or at once if one of them is urgent.
+    std::uint64_t ack_ms = 0;
+    bool has_urgent_ack = false;
+    /// The last try has left its acks pending.
+    bool repeats_acks = false;
     /// Its place in its queue. 0: it has none.
     std::uint64_t ready_ms = 0;
     /// Those of the try that is under way. Empty: there is none.
     std::vector<sent_row> sent{};
     back_off pause{};
     std::string last_error{};
-    bool job_has_run = false;
     std::uint64_t challenge = 0;
     /// No try leaves before this save is committed.
     std::uint64_t challenge_save = 0;
-    /// The same for a save that erases a message without an answer. A crash could bring that one
-    /// back, to run after those behind it.
-    std::uint64_t erasing_save = 0;
+    /// The same for waiting messages, and a save that gives one up or erases it without an answer.
+    /// A crash could bring that one back, to run after those behind it.
+    std::uint64_t leaving_save = 0;
 
-    [[nodiscard]] bool only_rests() const { return settling.empty() && waiting.empty(); }
-    [[nodiscard]] bool empty() const { return only_rests() && resting.empty(); }
-    [[nodiscard]] std::set<std::string>& names_like(const entry& row) {
-      return row.message.is_waiting() ? waiting : row.rests ? resting : settling;
-    }
-    /// REQUIRES: not empty.
-    [[nodiscard]] const std::string& first() const {
-      return *(only_rests() ? resting : settling.empty() ? waiting : settling).begin();
-    }
+    [[nodiscard]] bool has_only_acks() const { return asking.empty() && waiting.empty(); }
+    [[nodiscard]] bool needs_try() const { return !has_only_acks() || !answered.empty(); }
+    [[nodiscard]] std::set<std::string>& names_in(message_state state);
     /// Never 0, which stands for no time.
     [[nodiscard]] std::uint64_t retry_ms() const {
-      return std::max<std::uint64_t>({pause.until_ms(), only_rests() ? tidy_ms : 0, 1});
+      const bool delays = has_only_acks() && !has_urgent_ack;
+      return std::max<std::uint64_t>({pause.until_ms(), delays ? ack_ms : 0, 1});
     }
   };
 
@@ -235,43 +244,59 @@ private:
   };
 
   [[nodiscard]] lane_queue& queue_of(const lane& known) { return known.is_job ? jobs_ : messages_; }
-  [[nodiscard]] std::uint64_t next_try_ms(const lane_queue& queue) const;
-  /// Its `sent` stays empty if nothing is saved that it could send.
-  [[nodiscard]] delivery fill_delivery(lane& known);
-  [[nodiscard]] attempt make_try(const std::string& lane_name, delivery content) const;
-  /// `why` is empty unless the try has failed. `failed_row` is the row that it has failed for.
-  void close_try(std::uint64_t now_ms, const std::string& lane_name, const std::string& why,
-                 const std::string& failed_row, bool may_have_run = true);
-  /// Takes the row out of its lane and its timer, or puts it in.
-  void unlink(const std::string& name, entry& known);
-  void link(const std::string& name, entry& known);
-  /// Puts it into `deadlines_` or `withdrawn_`, as it is now.
-  void plan_give_up(const std::string& name, entry& known);
-  void note_error(std::uint64_t now_ms, const std::string& name, const back_off& pause,
-                  const std::string& why);
   /// No canonical key begins with a space.
   [[nodiscard]] static std::string lane_of(const outgoing_message& message,
                                            const std::string& name) {
     return message.is_job() ? ' ' + name : message.receiver;
   }
+
+  // outbox.cpp
+  /// Takes the row out of its lane and its timer, or puts it in.
+  void unlink(const std::string& name, entry& known);
+  void link(const std::string& name, entry& known);
+  /// Changes the state of a row that is linked.
+  void apply(const std::string& name, entry& known, message_event event);
   /// Gives it its place in its queue, or erases it if it is empty, unless a try is under way.
   void schedule(const std::string& lane_name);
   /// Schedules those that have a place in their queue.
   void reorder_lanes();
   /// As back_off::follow_clock, for all lanes.
   void follow_clock(std::uint64_t now_ms);
-  [[nodiscard]] std::string describe_oldest(std::uint64_t now_ms) const;
+
+  // outbox_tries.cpp
+  [[nodiscard]] std::uint64_t next_try_ms(const lane_queue& queue) const;
+  /// The message whose type the next try asks for. REQUIRES: the lane needs a try.
+  [[nodiscard]] const entry& head_of(const lane& known) const;
+  /// Its `sent` stays empty if nothing is saved that it could send.
+  [[nodiscard]] delivery fill_delivery(lane& known);
+  [[nodiscard]] attempt make_try(const std::string& lane_name, delivery content) const;
+  /// `why` is empty unless the try has failed. `failed_row` is the row that it has failed for.
+  void close_try(std::uint64_t now_ms, const std::string& lane_name, const std::string& why,
+                 const std::string& failed_row, bool may_have_run = true);
+
+  // outbox_outcomes.cpp
+  /// Its receiver, or its job, has replied with these bytes.
+  void hear(const std::string& name, entry& known, const blob& answer);
+  /// Puts it into `deadlines_` or `withdrawn_`, as it is now.
+  void plan_give_up(const std::string& name, entry& known);
+  /// Tells the sender the outcome of a message that is given up. If that fails, it pauses.
+  bool tell_given_up(row_table& rows, std::uint64_t now_ms, const std::string& name,
+                     const outcome_handler& tell);
 
   // outbox_tidying.cpp
-  /// Adds the lane's resting messages to a delivery that has all else.
-  void add_resting(lane& known, delivery& next);
-  /// The handler of this answer has succeeded.
-  void mark_answered(row_table& rows, std::uint64_t now_ms, lane& known, const std::string& name,
-                     const blob& answer, bool is_in_a_hurry);
-  /// Its receiver has forgotten it.
-  void erase_forgotten(row_table& rows, std::uint64_t now_ms, const lane& known,
-                       const std::string& name);
-  void let_change_wait(std::uint64_t now_ms, entry& row);
+  /// Adds the lane's acks to a delivery that has all else.
+  void add_acks(lane& known, delivery& next);
+  /// The handler of this waiting message's answer has succeeded. `was_smooth`: at its first try.
+  void mark_answered(row_table& rows, deferred_save& deferred, std::uint64_t now_ms,
+                     const std::string& name, bool was_smooth);
+  /// The receiver has replied to the acks of the try that is under way.
+  void on_acks_replied(row_table& rows, deferred_save& deferred, std::uint64_t now_ms, lane& known,
+                       bool is_pending);
+
+  // outbox_reports.cpp
+  void note_error(std::uint64_t now_ms, const std::string& name, const back_off& pause,
+                  const std::string& why);
+  [[nodiscard]] std::string describe_oldest(std::uint64_t now_ms) const;
 
   std::uint64_t nonce_;
   outbox_limits limits_;
@@ -290,8 +315,7 @@ private:
   std::map<std::string, std::string> unsaved_errors_;
   /// No pause has begun later.
   std::uint64_t closed_at_ms_ = 0;
-  std::uint64_t tidy_save_ms_ = 0;
-  bool lets_messages_rest_ = true;
+  bool delays_acks_ = true;
   std::uint64_t next_tick_ms_ = 0;
   std::uint64_t wake_ms_ = 0;
   std::string stuck_;

@@ -1,4 +1,4 @@
-// How an outbox gives a message or a job up (C17).
+// How an outbox gives a message or a job up, and tells its sender the outcome (C17).
 
 #include <algorithm>
 #include <utility>
@@ -26,20 +26,35 @@ std::vector<std::string> outbox::find_requests(const row_table& rows, const std:
   return names;
 }
 
+void outbox::hear(const std::string& name, entry& known, const blob& answer) {
+  if (answer.view() != withdrawn_answer) {
+    known.answer = answer;
+    return apply(name, known, message_event::answer_arrives);
+  }
+  apply(name, known,
+        known.message.is_imported ? message_event::doubtful_denial_arrives
+                                  : message_event::denial_arrives);
+}
+
+bool outbox::needs_job_result(const std::string& lane_name) const {
+  const auto found = entries_.find(lane_name.substr(1));
+  return found != entries_.end() && outcome_of(found->second.state) == message_outcome::answer;
+}
+
 void outbox::plan_give_up(const std::string& name, entry& known) {
   const auto& message = known.message;
-  auto& timers = message.is_waiting() ? deadlines_ : withdrawn_;
+  auto& timers = is_waiting(known.state) ? deadlines_ : withdrawn_;
   if (known.due_ms != 0)
     timers.erase({known.due_ms, name});
-  if (message.is_waiting() || message.answered) {
-    known.due_ms = message.is_waiting() ? message.deadline_ms : 0;
-  } else {
-    // Nothing can tell more about a job that does not run, and has no result.
+  if (is_given_up(known.state)) {
+    // Nothing can tell more about a job that does not run.
     const bool may_learn_more =
-      known.is_under_way
-      || (message.is_job() ? lanes_.at(lane_of(message, name)).job_has_run : known.may_have_run);
-    known.due_ms = std::max<std::uint64_t>(
-      {may_learn_more ? known.unknown_at_ms : 0, known.pause.until_ms(), 1});
+      outcome_of(known.state) == message_outcome::open
+      && (!message.is_job() || !lanes_.at(lane_of(message, name)).sent.empty());
+    known.due_ms =
+      std::max<std::uint64_t>({may_learn_more ? known.overdue_ms : 0, known.pause.until_ms(), 1});
+  } else {
+    known.due_ms = is_waiting(known.state) ? message.deadline_ms : 0;
   }
   if (known.due_ms != 0)
     timers.emplace(known.due_ms, name);
@@ -50,7 +65,8 @@ std::uint64_t outbox::next_give_up_ms() const {
                              withdrawn_.empty() ? 0 : withdrawn_.begin()->first);
 }
 
-void outbox::give_up_next(row_table& rows, std::uint64_t now_ms, const give_up_calls& calls) {
+void outbox::give_up_next(row_table& rows, std::uint64_t now_ms, const job_recaller& recall,
+                          const outcome_handler& tell) {
   if (!deadlines_.empty() && deadlines_.begin()->first <= now_ms) {
     const auto& name = deadlines_.begin()->second;
     rows.put(name,
@@ -59,30 +75,49 @@ void outbox::give_up_next(row_table& rows, std::uint64_t now_ms, const give_up_c
   }
   const auto name = withdrawn_.begin()->second;
   auto& known = entries_.at(name);
-  const auto message = known.message;
+  const auto lane_name = lane_of(known.message, name);
   closed_at_ms_ = std::max(closed_at_ms_, now_ms);
-  if (known.unknown_at_ms == 0) {
-    known.unknown_at_ms = now_ms + limits_.withdrawal_ms;
-    if (message.is_job() && known.is_under_way && calls.recall_job(message.id))
-      close_try(now_ms, lane_of(message, name), {}, {}, false);
+  if (known.overdue_ms == 0) {
+    known.overdue_ms = now_ms + limits_.withdrawal_ms;
+    if (known.message.is_job() && !lanes_.at(lane_name).sent.empty() && recall(known.message.id))
+      close_try(now_ms, lane_name, {}, {}, false);
     return retry_now(now_ms, name);
   }
-  const bool may_have_run =
-    known.may_have_run || (known.is_under_way && !canary("OPEN_TRY_HAS_NOT_RUN"));
-  // The driver drops the result of a job.
-  lanes_.at(lane_of(message, name)).job_has_run = false;
-  if (const auto why = calls.tell_sender(message, may_have_run)) {
+  apply(name, known, message_event::patience_ends);
+  (void)tell_given_up(rows, now_ms, name, tell);
+  schedule(lane_name);
+}
+
+bool outbox::tell_given_up(row_table& rows, std::uint64_t now_ms, const std::string& name,
+                           const outcome_handler& tell) {
+  auto& known = entries_.at(name);
+  const auto state = known.state;
+  auto message = known.message;
+  message.error = known.last_failure;
+  const bool is_dropped = message.withdrawn == withdrawal::dropped;
+  if (const auto why = tell(message, outcome_of(state), blob{known.answer})) {
+    if (known.overdue_ms == 0)
+      known.overdue_ms = now_ms;
+    // The operator wants to get rid of it, so the handler of errors gets its turn.
+    if (is_dropped && state == message_state::has_run) {
+      known.last_failure = why->text;
+      apply(name, known, message_event::answer_dropped);
+      return false;
+    }
     known.pause.on_failure(now_ms, limits_.pauses);
+    known.handler_error = why->text;
     note_error(now_ms, name, known.pause, why->text);
-    lanes_.at(lane_of(message, name)).last_error = why->text;
-    return plan_give_up(name, known);
+    plan_give_up(name, known);
+    return false;
   }
-  // The receiver may keep an answer until it is told to forget it. But an operator's drop must also
-  // get rid of a message whose receiver is gone for good.
-  if (may_have_run && !message.is_job() && message.withdrawn != withdrawal::dropped)
-    rows.put(name, content_of_message(as_answered(message, now_ms)));
-  else
+  // The receiver keeps its word until it gets an ack. But an operator's drop must also get rid of a
+  // message whose receiver is gone for good.
+  if (message.is_job() || state == message_state::never_sent
+      || (is_dropped && state == message_state::overdue))
     rows.erase(name);
+  else
+    rows.put(name, content_of_message(as_answered(message, now_ms)));
+  return true;
 }
 
 } // namespace paxtor::session

@@ -16,7 +16,8 @@ void outbox::note_error(std::uint64_t now_ms, const std::string& name, const bac
   if (found == entries_.end())
     return;
   const auto& message = found->second.message;
-  const auto first_try_ms = message.queued_ms + (found->second.rests ? limits_.tidies_after_ms : 0);
+  const auto first_try_ms =
+    message.queued_ms + (found->second.delays_ack ? limits_.tidies_after_ms : 0);
   // Each costs a save, and most errors pass within moments.
   if (message.error.empty() ? now_ms >= first_try_ms + limits_.saves_error_after_ms
                             : pause.length_ms() >= limits_.saves_error_after_ms)
@@ -46,12 +47,17 @@ std::string outbox::describe_oldest(std::uint64_t now_ms) const {
   constexpr std::size_t max_causes = 16;
   const auto& [name, oldest] = *entries_.begin();
   const auto& message = oldest.message;
-  const auto& error = lanes_.at(lane_of(message, name)).last_error;
+  const auto& lane_error = lanes_.at(lane_of(message, name)).last_error;
+  const auto& error = oldest.handler_error.empty() ? lane_error : oldest.handler_error;
   const auto age_s = (now_ms - message.queued_ms) / 1000;
   std::set<std::string> causes;
   for (const auto& [lane_name, known] : lanes_)
     if (!known.last_error.empty() && causes.size() < max_causes)
       causes.insert(registry::cause_of(known.last_error));
+  for (const auto& [due_ms, row] : withdrawn_)
+    if (const auto& why = entries_.at(row).handler_error;
+        !why.empty() && causes.size() < max_causes)
+      causes.insert(registry::cause_of(why));
   return registry::stuck_text((message.is_job() ? "the job " : "a message to ")
                                 + registry::brief(message.receiver) + " has waited for "
                                 + std::to_string(age_s) + " s (" + std::to_string(entries_.size())
@@ -61,17 +67,15 @@ std::string outbox::describe_oldest(std::uint64_t now_ms) const {
 
 void outbox::tick(std::uint64_t now_ms, std::uint64_t ahead_ms) {
   follow_clock(now_ms);
-  if (tidy_save_ms_ <= now_ms)
-    tidy_save_ms_ = 0;
   // C19: after a jump of the clock, a message can be old before its receiver is asked to forget it.
-  const auto only_rests = [this](const std::string& name, const entry& row) {
+  const auto awaits_ack_time = [this](const std::string& name, const entry& row) {
     const auto& known = lanes_.at(lane_of(row.message, name));
-    return row.rests && known.sent.empty() && known.last_error.empty();
+    return row.delays_ack && known.sent.empty() && known.last_error.empty();
   };
   const auto oldest = entries_.begin();
   const bool is_stuck = !entries_.empty()
                         && now_ms >= oldest->second.message.queued_ms + limits_.stuck_after_ms
-                        && !only_rests(oldest->first, oldest->second);
+                        && !awaits_ack_time(oldest->first, oldest->second);
   if (!is_stuck)
     stuck_.clear();
   if (entries_.empty() || canary("MESSAGES_WAKE_NOBODY")) {

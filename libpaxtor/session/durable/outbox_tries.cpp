@@ -16,54 +16,62 @@ std::uint64_t outbox::next_try_ms() const {
   return registry::wake_time(next_try_ms(messages_), next_try_ms(jobs_));
 }
 
+auto outbox::head_of(const lane& known) const -> const entry& {
+  if (known.has_only_acks())
+    return entries_.at(*known.answered.begin());
+  // A withdrawal for a type that is gone would hold up the messages to the type that has its key.
+  for (const auto& name : known.asking)
+    if (const auto& row = entries_.at(name);
+        known.waiting.empty() || row.state == message_state::asking)
+      return row;
+  return entries_.at(*known.waiting.begin());
+}
+
 delivery outbox::fill_delivery(lane& known) {
-  const auto& first = entries_.at(known.first()).message;
   delivery next{progress_.version, {}, {}, known.challenge};
-  if ((known.challenge_save > progress_.committed && !canary("CHALLENGE_NEEDS_NO_SAVE"))
-      || known.erasing_save > progress_.committed)
+  if (known.challenge_save > progress_.committed && !canary("CHALLENGE_NEEDS_NO_SAVE"))
     return next;
+  const auto& head = head_of(known).message;
   std::size_t bytes = 0;
   const auto add = [&](const std::string& name) {
     auto& row = entries_.at(name);
     const auto& message = row.message;
+    const bool waits = is_waiting(row.state);
     const bool saved = row.save <= progress_.committed
-                       || (message.answered       ? canary("FORGOTTEN_BEFORE_SAVE")
-                           : message.is_waiting() ? canary("SENT_BEFORE_SAVE")
-                                                  : canary("WITHDRAWN_BEFORE_SAVE"));
-    // No receiver has seen it, and it goes as soon as its sender's handler succeeds.
-    const bool stays_here = !message.answered && !message.is_waiting() && !row.may_have_run;
-    if (!saved || stays_here || !have_same_receiver_type(first, message)
+                       || (waits ? canary("SENT_BEFORE_SAVE") : canary("WITHDRAWN_BEFORE_SAVE"));
+    if (!waits && !have_same_receiver_type(head, message))
+      return true;
+    if (!saved || !have_same_receiver_type(head, message)
         || next.messages.size() >= limits_.delivery_messages || bytes >= limits_.delivery_bytes)
       return false;
-    known.sent.push_back({name, message.answered});
+    known.sent.push_back({name});
     bytes += message.id.size() + message.body.size();
-    row.is_under_way = message.is_waiting();
-    if (message.answered)
-      next.answered.push_back(message.id);
-    else
-      next.messages.push_back(
-        {message.id, message.body,
-         message.answer_handler.empty() ? answer_use::unwanted : answer_use::wanted,
-         !message.is_waiting()});
+    // It stays in its set.
+    row.state = state_after(row.state, message_event::try_begins);
+    next.messages.push_back(
+      {message.id, message.body,
+       message.answer_handler.empty() ? answer_use::unwanted : answer_use::wanted, !waits});
     return true;
   };
-  (void)(std::ranges::all_of(known.settling, add) && std::ranges::all_of(known.waiting, add));
-  add_resting(known, next);
+  if (std::ranges::all_of(known.asking, add) && known.leaving_save <= progress_.committed)
+    (void)std::ranges::all_of(known.waiting, add);
+  add_acks(known, next);
   return next;
 }
 
 auto outbox::make_try(const std::string& lane_name, delivery content) const -> attempt {
   const auto& known = lanes_.at(lane_name);
-  const auto& first = entries_.at(known.first()).message;
+  const auto& head = head_of(known);
+  const auto& first = head.message;
   if (!known.is_job) {
     // The labels of an old message may be those of hosts that are gone.
     const auto& newest = known.waiting.empty() || canary("OLD_LABELS_STAY")
                            ? first
                            : entries_.at(*known.waiting.rbegin()).message;
-    return {lane_name,
-            message_try{first.receiver, spec_with_labels_of(first, newest), std::move(content)}};
+    return {lane_name, message_try{first.receiver, spec_with_labels_of(first, newest),
+                                   std::move(content), known.repeats_acks}};
   }
-  if (known.job_has_run && !canary("FAILED_ANSWER_RERUNS_JOB"))
+  if (head.state == message_state::has_answer && !canary("FAILED_ANSWER_RERUNS_JOB"))
     return {lane_name, job_result_try{first.id}};
   return {lane_name, job_try{first.receiver, first.id, first.body}};
 }
@@ -77,9 +85,6 @@ auto outbox::take_try(std::uint64_t now_ms, bool with_jobs) -> std::optional<att
       const auto lane_name = queue->ready.extract(queue->ready.begin()).value().second;
       auto& known = lanes_.at(lane_name);
       known.ready_ms = 0;
-      if (known.is_job && known.waiting.empty() && !known.job_has_run
-          && !canary("WITHDRAWN_JOB_BEGINS"))
-        continue;
       auto content = fill_delivery(known);
       if (!known.sent.empty()) {
         ++queue->open;
@@ -91,44 +96,65 @@ auto outbox::take_try(std::uint64_t now_ms, bool with_jobs) -> std::optional<att
   return std::nullopt;
 }
 
-bool outbox::on_reply(row_table& rows, std::uint64_t now_ms, const std::string& lane_name,
-                      const delivery_reply& reply, const answer_handler& run) {
+bool outbox::on_reply(row_table& rows, deferred_save& deferred, std::uint64_t now_ms,
+                      const std::string& lane_name, const delivery_reply& reply,
+                      const outcome_handler& tell) {
   auto& known = lanes_.at(lane_name);
-  known.job_has_run = known.is_job && !reply.answers.empty();
-  auto answer = reply.answers.begin();
+  on_acks_replied(rows, deferred, now_ms, known, reply.is_pending);
+
+  // All answers count before any handler runs, because that may fail, or cancel the next message.
+  struct heard_row {
+    std::string name;
+    bool was_smooth = false;
+  };
+  std::vector<heard_row> heard;
   std::string unanswered;
+  auto answer = reply.answers.begin();
   for (const auto& [name, was_answered] : known.sent) {
-    if (was_answered) {
-      erase_forgotten(rows, now_ms, known, name);
+    if (was_answered)
       continue;
-    }
     if (answer == reply.answers.end()) {
-      unanswered = unanswered.empty() ? name : unanswered;
-      continue;
+      unanswered = name;
+      break;
     }
     const auto& bytes = *answer++;
     const auto found = entries_.find(name);
-    // Its sender has had the outcome, and must get no second one.
-    if (found == entries_.end() || (found->second.message.answered && !canary("TWO_OUTCOMES")))
+    if (found == entries_.end())
       continue;
-    // A copy: the handler of the answer before may have cancelled it, and `run` ends that turn.
-    const auto message = found->second.message;
-    if (const auto why = run(message, bytes)) {
-      close_try(now_ms, lane_name, why->text, std::string{name});
+    auto& row = found->second;
+    // Its sender has had the outcome, and must get no second one.
+    if (row.state == message_state::answered && !canary("TWO_OUTCOMES"))
+      continue;
+    heard.push_back({name, row.state == message_state::in_flight && known.last_error.empty()
+                             && !reply.wants_ack_now});
+    hear(name, row, bytes);
+  }
+
+  bool is_all_handled = unanswered.empty();
+  for (const auto& [name, was_smooth] : heard) {
+    const auto& row = entries_.at(name);
+    if (is_given_up(row.state)) {
+      is_all_handled = tell_given_up(rows, now_ms, name, tell) && is_all_handled;
+      continue;
+    }
+    // Copies: the handler of the answer before may have cancelled it, and `tell` ends that turn.
+    if (const auto why =
+          tell(outgoing_message{row.message}, message_outcome::answer, blob{row.answer})) {
+      close_try(now_ms, lane_name, why->text, name);
       return false;
     }
     known.pause.on_success(now_ms);
     if (known.is_job)
       rows.erase(name);
     else
-      mark_answered(rows, now_ms, known, name, bytes, reply.is_in_a_hurry);
+      mark_answered(rows, deferred, now_ms, name, was_smooth);
   }
   if (reply.challenge != 0) {
     known.challenge = reply.challenge;
     proof_save_ = known.challenge_save = progress_.next;
   }
   close_try(now_ms, lane_name, reply.problem, unanswered);
-  return unanswered.empty();
+  return is_all_handled;
 }
 
 void outbox::on_failed(std::uint64_t now_ms, const std::string& lane_name, const std::string& why,
@@ -145,13 +171,9 @@ void outbox::close_try(std::uint64_t now_ms, const std::string& lane_name, const
   --queue_of(known).open;
   for (const auto& sent : std::exchange(known.sent, {})) {
     const auto found = entries_.find(sent.name);
-    if (found == entries_.end())
-      continue;
-    auto& row = found->second;
-    if (std::exchange(row.is_under_way, false) && may_have_run && !canary("LOST_TRY_HAS_NOT_RUN"))
-      row.may_have_run = true;
-    if (!row.message.is_waiting())
-      plan_give_up(sent.name, row);
+    if (found != entries_.end() && !sent.was_answered)
+      apply(sent.name, found->second,
+            may_have_run ? message_event::try_ended : message_event::try_refused);
   }
   // An instance that began with a stuck message has only now heard why, or that cause is gone.
   if (known.last_error.empty() != why.empty() && !stuck_.empty())
@@ -160,20 +182,30 @@ void outbox::close_try(std::uint64_t now_ms, const std::string& lane_name, const
   if (why.empty()) {
     known.pause.on_success(now_ms);
   } else {
-    known.pause.on_failure(now_ms, limits_.pauses);
+    auto pauses = limits_.pauses;
+    // Only a job that has thrown takes its own pause: it may have called another service.
+    const auto* job =
+      known.is_job && may_have_run && !known.waiting.empty() ? &head_of(known) : nullptr;
+    if (job != nullptr && job->state != message_state::has_answer)
+      if (const auto own = limits_.first_job_pauses_ms.find(job->message.receiver);
+          own != limits_.first_job_pauses_ms.end())
+        pauses = {own->second, std::max(own->second, pauses.longest_ms)};
+    known.pause.on_failure(now_ms, pauses);
     note_error(now_ms, failed_row, known.pause, why);
   }
   closed_at_ms_ = std::max(closed_at_ms_, now_ms);
   schedule(lane_name);
 }
 
-void outbox::recall_jobs(std::uint64_t now_ms,
-                         const std::function<bool(const std::string& id)>& recall) {
+void outbox::recall_jobs(std::uint64_t now_ms, const job_recaller& recall) {
   std::vector<std::string> recalled;
-  for (const auto& [lane_name, known] : lanes_)
-    if (known.is_job && !known.sent.empty() && !known.empty()
-        && recall(entries_.at(known.first()).message.id))
+  for (const auto& [lane_name, known] : lanes_) {
+    if (!known.is_job || known.sent.empty())
+      continue;
+    if (const auto job = entries_.find(known.sent.front().name);
+        job != entries_.end() && recall(job->second.message.id))
       recalled.push_back(lane_name);
+  }
   for (const auto& lane_name : recalled)
     close_try(now_ms, lane_name, {}, {}, false);
 }

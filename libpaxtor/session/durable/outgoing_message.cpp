@@ -1,5 +1,6 @@
 #include "libpaxtor/session/durable/outgoing_message.hpp"
 
+#include "libpaxtor/base/canary.hpp"
 #include "libpaxtor/base/codec.hpp"
 #include "libpaxtor/registry/commands.hpp"
 
@@ -59,7 +60,18 @@ std::optional<outgoing_message> read_message(const row_table& rows, const std::s
   outgoing_message message;
   if (row == nullptr || !paxtor::decode(row->content.view(), message))
     return std::nullopt;
+  message.is_imported = message.is_imported || row->is_imported;
   return message;
+}
+
+void mark_as_imported(registry::cell_parts& parts) {
+  for (auto& [name, bytes] : parts) {
+    stored_row row;
+    if (!name.starts_with(outbox_prefix) || !paxtor::decode(bytes.view(), row))
+      continue;
+    row.is_imported = !canary("IMPORT_LEAVES_NO_MARK");
+    bytes = blob{paxtor::encode(row)};
+  }
 }
 
 } // namespace paxtor::session

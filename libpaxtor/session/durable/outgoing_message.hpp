@@ -45,14 +45,21 @@ struct outgoing_message {
   withdrawal withdrawn = withdrawal::none;
   /// Why a recent try has failed, for people. The messages behind it have none.
   std::string error{};
+  // A host of 0.4.0 ignores the rest.
+  /// It comes from an import. It may have run since the export, and its receiver have forgotten it.
+  bool is_imported = false;
+  /// Its receiver's answer, which an operator has moved here before erasing that receiver.
+  std::optional<blob> answer{};
 
   [[nodiscard]] bool is_job() const { return spec.empty(); }
-  /// It is neither answered nor withdrawn.
-  [[nodiscard]] bool is_waiting() const { return !answered && withdrawn == withdrawal::none; }
+  /// Its receiver is still to get it.
+  [[nodiscard]] bool is_waiting() const {
+    return !answered && withdrawn == withdrawal::none && !answer;
+  }
   void fields(auto& archive) {
     archive(receiver, spec, body, answer_handler, answer_id, queued_ms, id, answered,
             unless_default{types}, unless_default{deadline_ms}, unless_default{withdrawn},
-            unless_default{error});
+            unless_default{error}, unless_default{is_imported}, unless_default{answer});
   }
 };
 
@@ -72,6 +79,9 @@ struct outgoing_message {
 /// None if there is no such row, or it is no message.
 [[nodiscard]] std::optional<outgoing_message> read_message(const row_table& rows,
                                                            const std::string& name);
+
+/// Marks the messages among the parts that an import is about to write.
+void mark_as_imported(registry::cell_parts& parts);
 
 /// Texts of one length are in the order of their numbers.
 [[nodiscard]] std::string sixteen_hex_digits(std::uint64_t number);

@@ -14,14 +14,15 @@
 #include <vector>
 
 #include "libpaxtor/base/blob.hpp"
+#include "libpaxtor/base/fields.hpp"
 #include "libpaxtor/registry/cell.hpp"
 
 namespace paxtor::session {
 
 /// Rows have these names, beside those with `registry::map_prefix`.
 using registry::clear_mark_prefix;
+using registry::inbox_prefix;
 using registry::outbox_prefix;
-inline constexpr std::string_view inbox_prefix = "in:";
 inline constexpr std::string_view tag_row = "tag:";
 
 [[nodiscard]] bool is_row_name(std::string_view part);
@@ -33,7 +34,10 @@ struct stored_row {
   std::uint64_t schema = 0;
   /// Tells whether it was written before or after a `clear`.
   std::uint64_t generation = 0;
-  void fields(auto& archive) { archive(content, schema, generation); }
+  /// An import has written this message. It is not in `content`, which an export must keep as it
+  /// is.
+  bool is_imported = false;
+  void fields(auto& archive) { archive(content, schema, generation, unless_default{is_imported}); }
 };
 
 /// A `clear` must be atomic, but its rows may be too many for one save. So it saves one *mark*,
@@ -75,6 +79,7 @@ public:
   [[nodiscard]] std::size_t changed_bytes() const { return changed_bytes_; }
   [[nodiscard]] bool has_hidden() const { return !hidden_.empty(); }
   [[nodiscard]] bool has_changes() const { return !changes_.empty() || has_hidden(); }
+  [[nodiscard]] bool has_change(std::string_view name) const { return changes_.contains(name); }
   /// The parts that the next save writes or erases. REQUIRES: the turn has ended.
   [[nodiscard]] registry::cell_parts take_changes();
 

@@ -36,6 +36,8 @@ enum class turn_cause : std::uint8_t {
   /// To an ordinary request of the instance: the handler of a `.then`.
   response,
   after_save,
+  /// Of the behavior, as from `caf::after`.
+  timeout,
 };
 
 struct turn_failure {
@@ -44,6 +46,8 @@ struct turn_failure {
     /// A call of the handler was refused, or the value that it has left cannot be saved.
     limit,
     no_handler,
+    /// The handler of a transactional type has thrown an application's error, which is its answer.
+    refusal,
   };
 
   kind what = kind::exception;
@@ -53,6 +57,8 @@ struct turn_failure {
   errc code = errc::none;
   /// Names the message, the alarm or the answer, for people. It may be empty.
   std::string subject{};
+  /// Of a refusal: that error, as an answer or a receipt has it. None: it cannot be kept.
+  std::optional<blob> packed{};
 };
 
 /// None: the user's code has returned.

@@ -17,9 +17,7 @@ constexpr int max_give_ups_in_a_row = 256;
 
 /// So long an instance that closes goes on sending.
 constexpr std::chrono::milliseconds last_sends{200};
-
-/// With less room, a receiver wants to forget its answers at once.
-constexpr std::size_t room_for_answers = registry::max_singleton_bytes / 8;
+constexpr std::chrono::milliseconds last_sends_after_erase{3000};
 
 constexpr const char* too_many_saves = "too many of its saves are waiting";
 
@@ -48,6 +46,17 @@ result<blob> answer_to_keep(answer_use use, const message_answer& answer) {
 }
 
 } // namespace
+
+turn_runner::turn_scope::turn_scope(turn_runner& runner) : runner_(&runner) {
+  runner_->instance_.end_turn();
+}
+
+turn_runner::turn_scope::~turn_scope() {
+  runner_->hold_actions();
+  // The gate learns of an action's rows only now, and an instance that closes must wait for them.
+  if (!canary("EXIT_BEFORE_ACTION_IS_SAVED"))
+    runner_->instance_.end_turn();
+}
 
 std::uint64_t turn_runner::read_clocks() {
   const auto clocks = driver_->read_clocks();
@@ -79,6 +88,7 @@ auto turn_runner::keep_value() -> value_before {
 void turn_runner::on_erase() {
   on_edit();
   encoded_ = blob{};
+  has_erased_ = true;
   rows().erase_user_data();
 }
 
@@ -257,6 +267,7 @@ void turn_runner::hold_actions() {
 }
 
 void turn_runner::release(const std::vector<reply_id>& replies) {
+  const turn_scope scope{*this};
   // Their save is committed, so all of them leave even if an action ends the instance.
   for (const auto id : replies) {
     if (held_actions_.erase(id) != 0)
@@ -264,40 +275,38 @@ void turn_runner::release(const std::vector<reply_id>& replies) {
     else
       driver_->send_reply(id);
   }
-  // The gate learns of an action's rows only now, and an instance that closes must wait for them.
-  if (!canary("EXIT_BEFORE_ACTION_IS_SAVED"))
-    instance_.end_turn();
 }
 
 // -- the ways in ----------------------------------------------------------------------------------
 
 void turn_runner::on_started(bool has_alarm_handler) {
-  const auto now_ms = read_clocks();
-  may_be_guest_until_ms_ = now_ms + instance_.settings().messages.tidies_after_ms;
-  instance_.on_started(now_ms, has_alarm_handler);
+  instance_.on_started(read_clocks(), has_alarm_handler);
 }
 
 call_result turn_runner::on_call(const incoming_call& call, const call_handler& handler) {
   if (const auto refusal = refusal_of(call.cause))
     return {*refusal};
-  may_be_guest_until_ms_ = 0;
   const auto now_ms = call.key ? read_clocks() : 0;
   if (call.key)
     if (auto known = recognise(call, now_ms))
       return std::move(*known);
   call_reply reply;
-  auto failure = run_turn(call.cause, [&handler, &reply]() -> turn_result {
-    auto outcome = handler();
-    if (auto* thrown = std::get_if<turn_failure>(&outcome))
-      return std::move(*thrown);
-    reply = std::get<call_reply>(std::move(outcome));
-    return std::nullopt;
-  });
-  // A call that has changed nothing may run when it comes again.
-  if (call.key && (!failure || canary("FAILED_TURN_LEAVES_RECEIPT")))
-    instance_.record(now_ms, call.key->text, call.key->expires_ms, std::move(reply.packed),
-                     call.key->request);
-  hold_actions();
+  turn_result failure;
+  {
+    const turn_scope scope{*this};
+    failure = run_turn(call.cause, [&handler, &reply]() -> turn_result {
+      auto outcome = handler();
+      if (auto* thrown = std::get_if<turn_failure>(&outcome))
+        return std::move(*thrown);
+      reply = std::get<call_reply>(std::move(outcome));
+      return std::nullopt;
+    });
+    // A call that has failed may run when it comes again. A refusal is an answer, and so is final.
+    const bool is_refusal = failure && failure->what == turn_failure::kind::refusal;
+    if (call.key && (!failure || is_refusal || canary("FAILED_TURN_LEAVES_RECEIPT")))
+      instance_.record(now_ms, call.key->text, call.key->expires_ms,
+                       is_refusal ? failure->packed : std::move(reply.packed), call.key->request);
+  }
   if (has_failed())
     return {call_result::instance_ends{}};
   if (!failure)
@@ -310,12 +319,13 @@ call_result turn_runner::on_call(const incoming_call& call, const call_handler& 
 delivery_result turn_runner::on_delivery(const delivery& arrived) {
   if (const auto refusal = refusal_of(turn_cause::durable_message))
     return {*refusal};
-  const auto now_ms = read_clocks();
-  auto reply = rows().receive(
-    now_ms, arrived, [this](const delivery::message& message) { return run_message(message); });
-  reply.is_in_a_hurry = (now_ms < may_be_guest_until_ms_ || rows().room() < room_for_answers)
-                        && !canary("RECEIVER_NEVER_HURRIES");
-  hold_actions();
+  delivery_reply reply;
+  {
+    const turn_scope scope{*this};
+    reply = rows().receive(read_clocks(), arrived, [this](const delivery::message& message) {
+      return run_message(message);
+    });
+  }
   if (has_failed())
     return {call_refusal::closing};
   return {std::move(reply), hold_reply()};
@@ -339,6 +349,8 @@ result<blob> turn_runner::run_message(const delivery::message& message) {
   });
   if (!failure)
     return answer;
+  if (failure->packed && !has_failed())
+    return *failure->packed;
   // A message whose sender does not listen would be lost, so that one waits for room.
   const bool has_listener =
     message.answer == answer_use::wanted || canary("LIMIT_DROPS_ONE_WAY_MESSAGE");
@@ -349,7 +361,12 @@ result<blob> turn_runner::run_message(const delivery::message& message) {
 }
 
 std::optional<problem> turn_runner::run_outcome(const outgoing_message& message,
-                                                const std::function<turn_result()>& code) {
+                                                message_outcome outcome, const blob& answer) {
+  const auto code = [&] {
+    return outcome == message_outcome::answer
+             ? driver_->run_answer(message, answer)
+             : driver_->run_no_answer(message, outcome != message_outcome::not_run);
+  };
   const auto failure = instance_.is_backlogged() ? turn_failure{.why = too_many_saves}
                                                  : run_turn(turn_cause::answer, code);
   if (!failure)
@@ -361,19 +378,12 @@ std::optional<problem> turn_runner::run_outcome(const outgoing_message& message,
 bool turn_runner::on_try_ended(const std::string& lane, const result<delivery_reply>& reply,
                                bool may_have_run) {
   const auto now_ms = read_clocks();
-  // The outbox must know what the last turn has withdrawn or erased.
-  instance_.end_turn();
+  const turn_scope scope{*this};
   if (!reply) {
     rows().on_try_failed(now_ms, lane, reply.why(), may_have_run);
     return false;
   }
-  const auto run = [this](const outgoing_message& message, const blob& answer) {
-    return run_outcome(message, [&] {
-      return answer.view() == withdrawn_answer ? driver_->run_no_answer(message, false)
-                                               : driver_->run_answer(message, answer);
-    });
-  };
-  return rows().on_reply(now_ms, lane, *reply, run);
+  return rows().on_reply(now_ms, lane, *reply, std::bind_front(&turn_runner::run_outcome, this));
 }
 
 order_result turn_runner::on_order(const message_order& order) {
@@ -384,7 +394,7 @@ order_result turn_runner::on_order(const message_order& order) {
     std::set<std::string> erased;
     for (const auto& [name, id] : order.ids)
       erased.insert(id);
-    instance_.end_turn();
+    const turn_scope scope{*this};
     rows().recall_jobs(now_ms, [&](const std::string& id) {
       return erased.contains(id) && driver_->recall_job(id);
     });
@@ -398,19 +408,13 @@ order_result turn_runner::on_order(const message_order& order) {
 }
 
 void turn_runner::give_up_messages(std::uint64_t now_ms) {
-  const outbox::give_up_calls calls{
-    [this](const std::string& id) { return driver_->recall_job(id); },
-    [this](const outgoing_message& message, bool may_have_run) {
-      return run_outcome(message, [&] { return driver_->run_no_answer(message, may_have_run); });
-    }};
-  for (int done = 0; done < max_give_ups_in_a_row && is_running() && !instance_.is_backlogged();
+  for (int done = 0; done < max_give_ups_in_a_row && is_running() && !instance_.is_backlogged()
+                     && rows().must_give_up(now_ms);
        ++done) {
-    instance_.end_turn();
-    if (!rows().must_give_up(now_ms))
-      return;
+    const turn_scope scope{*this};
     make_room_in_save();
-    rows().give_up_next(now_ms, calls);
-    hold_actions();
+    rows().give_up_next(now_ms, std::bind_front(&turn_driver::recall_job, driver_),
+                        std::bind_front(&turn_runner::run_outcome, this));
   }
 }
 
@@ -418,13 +422,22 @@ void turn_runner::save_errors() {
   // Without a credit, a full quota would refuse the save and so end the instance.
   if (level_ < registry::save_credit_level)
     return;
+  const turn_scope scope{*this};
   while (is_running() && !instance_.is_backlogged() && rows().save_next_error())
     make_room_in_save();
 }
 
 void turn_runner::on_response(const std::function<turn_result()>& handler) {
+  const turn_scope scope{*this};
   (void)run_turn(turn_cause::response, handler);
-  hold_actions();
+}
+
+void turn_runner::on_timeout(const std::function<turn_result()>& handler) {
+  // As with a one-way message, nobody would bring it again.
+  if (refusal_of(turn_cause::one_way_message))
+    return;
+  const turn_scope scope{*this};
+  (void)run_turn(turn_cause::timeout, handler);
 }
 
 void turn_runner::run_action(reply_id action) {
@@ -435,7 +448,7 @@ void turn_runner::run_alarms(std::uint64_t now_ms) {
   std::optional<std::string> last;
   for (int done = 0; done < max_alarms_in_a_row && is_running() && !instance_.is_backlogged();
        ++done) {
-    instance_.end_turn();
+    const turn_scope scope{*this};
     auto name = rows().due_alarm(now_ms);
     // An alarm that sets itself to now does long work in steps, and messages must come between.
     if (!name || (name == last && !canary("ALARM_RUNS_IN_A_LOOP")))
@@ -445,14 +458,14 @@ void turn_runner::run_alarms(std::uint64_t now_ms) {
       run_turn(turn_cause::alarm, [this] { return driver_->run_alarm(rows().take_due_alarm()); });
     if (failure && !has_failed() && !canary("FAILED_ALARM_RUNS_AT_ONCE"))
       rows().on_alarm_failed(now_ms);
-    hold_actions();
   }
 }
 
 // -- between turns --------------------------------------------------------------------------------
 
 void turn_runner::settle() {
-  hold_actions();
+  // The actor's function, and a monitor's, run outside a turn.
+  { const turn_scope scope{*this}; }
   const auto now_ms = read_clocks();
   instance_.tick(now_ms);
   run_alarms(now_ms);
@@ -460,7 +473,6 @@ void turn_runner::settle() {
   save_errors();
   if (has_failed() && !canary("FAILED_INSTANCE_SAVES"))
     return;
-  instance_.end_turn();
   // A job that began now would outlive the instance.
   while (const auto next = rows().take_try(now_ms, is_running() || canary("CLOSING_STARTS_JOBS")))
     if (const auto why = driver_->send_try(*next))
@@ -533,7 +545,8 @@ void turn_runner::close(time_point now, duration patience, bool was_asked) {
   if (!is_running())
     return;
   phase_ = closing{was_asked ? now + patience : time_point{},
-                   now + std::min<duration>(last_sends, patience)};
+                   now + std::min<duration>(last_sends, patience),
+                   now + std::min<duration>(last_sends_after_erase, patience)};
   instance_.close();
   // The next instance runs them, unless an operator has stopped or erased the singleton.
   if (!canary("CLOSING_KEEPS_QUEUED_JOBS"))
@@ -548,6 +561,8 @@ bool turn_runner::may_exit(time_point now) const {
   if (now < limits->awaits_results_until && awaits_results() && !canary("EXIT_BEFORE_REPLY"))
     return false;
   if (now < limits->sends_until && instance_.rows().is_sending() && !canary("EXIT_BEFORE_SENDS"))
+    return false;
+  if (now < limits->empties_outbox_until && has_erased_ && instance_.rows().has_deliveries())
     return false;
   return instance_.is_saved() || canary("EXIT_BEFORE_SAVE");
 }

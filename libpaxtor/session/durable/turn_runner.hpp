@@ -57,6 +57,8 @@ public:
   /// `has_alarm_handler` is about the single alarm.
   void on_started(bool has_alarm_handler);
   [[nodiscard]] call_result on_call(const incoming_call& call, const call_handler& handler);
+  /// Runs the timeout of the behavior, unless the instance closes.
+  void on_timeout(const std::function<turn_result()>& handler);
   [[nodiscard]] delivery_result on_delivery(const delivery& arrived);
   /// Runs the handler of a `.then`.
   void on_response(const std::function<turn_result()>& handler);
@@ -91,6 +93,22 @@ public:
   [[nodiscard]] bool may_exit(time_point now) const;
 
 private:
+  /// Each way in has one around the user's code. Its end keeps what the last turn has changed, with
+  /// the receipt or the answer that was added behind it, and gives that turn's actions to the gate.
+  class turn_scope {
+  public:
+    /// It first ends what the user's code has changed outside a turn.
+    explicit turn_scope(turn_runner& runner);
+    ~turn_scope();
+    turn_scope(const turn_scope&) = delete;
+    turn_scope& operator=(const turn_scope&) = delete;
+    turn_scope(turn_scope&&) = delete;
+    turn_scope& operator=(turn_scope&&) = delete;
+
+  private:
+    turn_runner* runner_;
+  };
+
   /// The value before the first edit of a turn.
   struct not_edited {};
   struct as_saved {};
@@ -109,6 +127,9 @@ private:
     time_point awaits_results_until;
     /// It goes on with its durable messages until then. The rest waits for its next start.
     time_point sends_until;
+    /// An instance that has erased its state also waits out their pauses until then. What is left
+    /// would start it again, and its function may write.
+    time_point empties_outbox_until;
   };
   /// A turn was not undone, or a save was refused. Nothing more may be saved.
   struct failed {};
@@ -140,9 +161,9 @@ private:
   void release(const std::vector<reply_id>& replies);
 
   [[nodiscard]] result<blob> run_message(const delivery::message& message);
-  /// `code` runs one of the sender's handlers for this message.
+  /// As outbox::outcome_handler.
   [[nodiscard]] std::optional<problem> run_outcome(const outgoing_message& message,
-                                                   const std::function<turn_result()>& code);
+                                                   message_outcome outcome, const blob& answer);
   void give_up_messages(std::uint64_t now_ms);
   void save_errors();
   void run_alarms(std::uint64_t now_ms);
@@ -160,8 +181,7 @@ private:
   /// The value, if it was encoded after its last edit.
   std::optional<blob> encoded_;
   std::uint64_t level_ = 0;
-  /// Until then it may have been started only for a message, and be passivated at once (C18).
-  std::uint64_t may_be_guest_until_ms_ = 0;
+  bool has_erased_ = false;
   bool uses_rows_ = instance_.is_extended();
   /// Actions whose turn has not reached the gate yet, and those that wait in it.
   std::vector<reply_id> new_actions_;

@@ -142,7 +142,7 @@ bool intake::permits_command(time_point now, const caller& from, const registry:
   if (!io_.options.require_operator || origin == nullptr)
     return true;
   const auto summary = registry::operator_call_of(command, lessor_.name_of(origin->session));
-  if (summary.empty())
+  if (summary.empty() || (registry::is_hosts_work(command) && lessor_.is_host(origin->session)))
     return true;
   const auto verdict =
     judge_call(now, from, summary, registry::is_repeatable(command) ? seq{} : origin->number);

@@ -65,7 +65,8 @@ void lessor::announce() {
 void lessor::on_opened(time_point now, const registry::session_opened& what) {
   // S1: opened in this epoch, or learned late: it is heard of now, which is not before phase 1
   // ended.
-  sessions_.try_emplace(what.session, open{what.node, now, false, what.name, what.ttl_ms});
+  sessions_.try_emplace(what.session,
+                        open{what.node, now, false, what.name, what.ttl_ms, what.is_host});
 }
 
 void lessor::on_closed(const registry::session_closed& what) {

@@ -66,6 +66,8 @@ public:
   [[nodiscard]] bool is_open(session_id session, node_id node) const;
   /// The name of a session's node. REQUIRES: the session is open.
   [[nodiscard]] const std::string& name_of(session_id session) const;
+  /// As in registry::session_opened. REQUIRES: the session is open.
+  [[nodiscard]] bool is_host(session_id session) const { return sessions_.at(session).is_host; }
   /// The name of a node that has a session, else its id.
   [[nodiscard]] std::string name_of(node_id node) const;
 
@@ -88,6 +90,7 @@ private:
     std::string name{};
     /// As in registry::session_opened.
     std::uint64_t ttl_ms = 0;
+    bool is_host = false;
     /// As in node_report, by the last renewal.
     std::optional<std::chrono::milliseconds> clock_offset{};
     /// The node's time of day by its last renewal. nullopt: its session is older than this epoch,

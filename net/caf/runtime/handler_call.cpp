@@ -36,8 +36,9 @@ private:
 
 class intercepting_behavior final : public caf::detail::behavior_impl {
 public:
-  intercepting_behavior(const caf::behavior& inner, std::function<void(handler_call&)> around)
-      : inner_(inner), around_(std::move(around)) {
+  intercepting_behavior(const caf::behavior& inner, std::function<void(handler_call&)> around,
+                        std::function<void()> on_timeout)
+      : inner_(inner), around_(std::move(around)), on_timeout_(std::move(on_timeout)) {
 #if CAF_VERSION_MAJOR >= 1
     timeout_ = caf::infinite;
 #endif
@@ -63,7 +64,10 @@ public:
 #endif
 
   void handle_timeout() override {
-    inner_.handle_timeout();
+    if (on_timeout_)
+      on_timeout_();
+    else
+      inner_.handle_timeout();
   }
 
 private:
@@ -77,6 +81,7 @@ private:
 
   caf::behavior inner_;
   std::function<void(handler_call&)> around_;
+  std::function<void()> on_timeout_;
 };
 
 /// Names the handlers of an actor's open requests, which CAF protects. It adds a new request at the
@@ -114,9 +119,10 @@ bool handler_call::invoke(caf::behavior& handlers) {
   return outcome == status::handled;
 }
 
-caf::behavior intercept(const caf::behavior& inner, std::function<void(handler_call&)> around) {
-  return caf::behavior{
-    caf::behavior::impl_ptr{caf::make_counted<intercepting_behavior>(inner, std::move(around))}};
+caf::behavior intercept(const caf::behavior& inner, std::function<void(handler_call&)> around,
+                        std::function<void()> on_timeout) {
+  return caf::behavior{caf::behavior::impl_ptr{
+    caf::make_counted<intercepting_behavior>(inner, std::move(around), std::move(on_timeout))}};
 }
 
 void intercept_responses(caf::scheduled_actor& self,

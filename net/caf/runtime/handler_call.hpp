@@ -35,9 +35,11 @@ struct handler_call {
   bool invoke(caf::behavior& handlers);
 };
 
-/// A behavior that passes every message to `around`, and has the time-out of `inner`.
+/// A behavior that passes every message to `around`, and has the time-out of `inner`. If
+/// `on_timeout` is set, it runs in place of the handler of that time-out.
 [[nodiscard]] caf::behavior intercept(const caf::behavior& inner,
-                                      std::function<void(handler_call&)> around);
+                                      std::function<void(handler_call&)> around,
+                                      std::function<void()> on_timeout = {});
 
 /// Replaces the handlers of each request that `self` waits for by what `replace` returns for them,
 /// unless it has done so before. Only `self` may call it. REQUIRES: `replace` uses `intercept`.

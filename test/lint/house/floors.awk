@@ -46,6 +46,8 @@ BEGIN {
   drives["save_messages"] = " session/singleton/host_output session/durable/save_queue session/durable/delivery " \
                             "session/durable/message_order "
   drives["durable_turns"] = drives["json_map"] = " session/durable/row_names "
+  drives["ack_errand"] = " session/durable/delivery session/durable/sleeping_inbox "
+  drives["state_calls"] = " session/durable/outgoing_message "
   drives["courier"] = " session/durable/turn session/durable/row_names "
   drives["state_view"] = " session/durable/named_alarms session/durable/row_names session/durable/row_table "
   drives["value_format"] = " session/durable/unknown_data "

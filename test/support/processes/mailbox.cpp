@@ -43,6 +43,8 @@ void obey_mail_order(durable<mailbox_state>* self, const nlohmann::json& order) 
     cluster::of(self->system()).name(order["to"].get<std::string>(), "mailbox", {}, options);
   if (const auto text = order.value("note", ""); !text.empty())
     self->request_durably({"sent", text}, receiver, mail_note_atom::value, text);
+  if (const auto text = order.value("post", ""); !text.empty())
+    self->send_durably(receiver, mail_note_atom::value, text);
   if (const auto text = order.value("parcel", ""); !text.empty())
     self->request_durably({"sent", text}, receiver, mail_parcel_atom::value, text);
 }
@@ -55,6 +57,8 @@ std::string word_of_mail_error(const caf::error& why) {
 
 caf::behavior mailbox_behavior(durable<mailbox_state>* self, const std::string& release) {
   const auto record = [self](const std::string& outcome) {
+    if (self->answer_id() == "private" && self->state().count == 0)
+      throw std::runtime_error{"it takes this answer only after an add"};
     self->edit().outcomes.emplace_back(self->answer_id(), outcome);
   };
   for (const auto* handler : {"sent", "print"})
@@ -74,6 +78,8 @@ caf::behavior mailbox_behavior(durable<mailbox_state>* self, const std::string& 
       ++tries_of_bad_notes;
       throw std::runtime_error{"no such product"};
     }
+    if (text == "unwanted")
+      throw make_app_error("unwanted", "no advertising"); // NOLINT: that is how to refuse.
     if (text == "for old" && release != "old")
       throw std::runtime_error{"only the old release takes it"};
     self->edit().received.push_back(text);

@@ -6,6 +6,8 @@
 ///
 ///   "bad..."     the handler throws "no such product"
 ///   "for old"    the handler throws unless the host's release is "old"
+///   "unwanted"   the handler refuses it with an app error
+///   "private"    it is accepted, but its sender's handler throws while the sender's count is 0
 ///   "crash"      the handler aborts its process
 ///
 /// Only the release "new" has a handler for a *parcel*. The job "print" always throws.

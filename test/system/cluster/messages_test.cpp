@@ -207,6 +207,39 @@ TEST_CASE_FIXTURE(post_office, "messages: a drop loses no other change of a busy
   CHECK(ask("shop")["count"] == added);
 }
 
+TEST_CASE_FIXTURE(post_office,
+                  "messages: the history tells of a refusal, and of a drop's outcome") {
+  const auto await_history = [this](const std::string& key, const std::string& part) {
+    std::string history;
+    (void)eventually(in_time, [&] { return contains(history = succeed({"history", key}), part); });
+    INFO(history);
+    CHECK(contains(history, part));
+  };
+  ask("shop", {{"to", "stock"}, {"post", "unwanted"}});
+  for (const auto* key : {"shop", "paxtor.refusals"})
+    await_history(key, "node first reports that the message (");
+  CHECK(contains(run({"status"}).out, "no advertising"));
+  CHECK(contains(succeed({"why", "shop"}), "no advertising"));
+
+  ask("shop", {{"to", "stock"}, {"post", "bad"}});
+  await_errors("no such product");
+  CHECK(contains(run({"messages", "drop", "--from", "shop"}).err, "may have run, or still run"));
+  await_history("shop", "was dropped, and has not run, and never will");
+}
+
+TEST_CASE_FIXTURE(post_office, "messages: one that has run does not run again after an erase") {
+  send("shop", "stock", "private");
+  await_errors("only after an add");
+  SUBCASE("its sender runs") {}
+  SUBCASE("its sender does not run") {
+    succeed({"singleton", "stop", "shop"});
+  }
+  succeed({"state", "erase", "stock"});
+  ask("shop", {{"add", 1}});
+  await_state("shop", "outcomes", R"([["private", "answered"]])");
+  CHECK(ask("stock")["received"].empty());
+}
+
 TEST_CASE_FIXTURE(post_office, "messages: a stopped sender is warned of, and stays stopped") {
   send("shop", "stock", "bad 1");
   send("shop", "depot", "bad 2");
