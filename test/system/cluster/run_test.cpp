@@ -238,12 +238,19 @@ TEST_CASE("run: at a terminal, its program reads the keyboard and gets each sign
   ::fcntl(master_fd, F_SETFD, FD_CLOEXEC);
   const auto device = std::filesystem::read_symlink("/proc/self/fd/" + std::to_string(slave_fd));
   const marked mark;
-  const auto init =
-    mark.start_under(behind(R"(exec setsid -c "$@" <>)" + device.string()),
-                     {"run", "--", "bash", "-c",
-                      R"(trap 'echo INT' INT; trap 'echo TERM' TERM; trap 'exit 5' HUP
-                         trap 'echo USR1' USR1; trap 'echo CONT' CONT; echo $$
-                         read -r line; echo "$line"; while :; do read -rt 0.05 _; done)"});
+  // It takes waiting signals by their number. A shell's traps may swap or miss them.
+  const auto* script = R"(
+import os
+from signal import *
+wanted = {SIGHUP, SIGINT, SIGTERM, SIGCONT, SIGWINCH}
+pthread_sigmask(SIG_BLOCK, wanted)
+print(os.getpid())
+print(input())
+while (got := sigwait(wanted)) != SIGHUP:
+    print(got.name[3:])
+os._exit(5))";
+  const auto init = mark.start_under(behind(R"(exec setsid -c "$@" <>)" + device.string()),
+                                     {"run", "--", "python3", "-uc", script});
   const auto program = std::stoi(init->read_line(in_time).value_or(""));
   REQUIRE(::write(master_fd, "hello\n", 6) == 6);
   REQUIRE(init->read_line(in_time) == "hello");
@@ -255,10 +262,8 @@ TEST_CASE("run: at a terminal, its program reads the keyboard and gets each sign
   REQUIRE(::write(master_fd, "\003", 1) == 1);
   CHECK(init->read_line(in_time) == "INT");
   REQUIRE(::kill(-init->pid(), SIGTERM) == 0);
-  REQUIRE(::kill(program, SIGUSR1) == 0);
-  CHECK(init->read_line(in_time) == "USR1");
-  REQUIRE(::write(master_fd, "\003", 1) == 1);
-  CHECK(init->read_line(in_time) == "INT");
+  REQUIRE(::kill(program, SIGWINCH) == 0);
+  CHECK(init->read_line(in_time) == "WINCH");
   init->signal(SIGCONT);
   CHECK(init->read_line(in_time) == "TERM");
   CHECK(init->read_line(in_time) == "CONT");
@@ -290,8 +295,11 @@ TEST_CASE("run: at a terminal, it is a job like any other") {
     CHECK(at.shell().wait(in_time) == 0);
   }
   SUBCASE("a script lends it the keyboard, and Ctrl-C ends both") {
-    terminal_session at{mark, run, "", R"("$@" sh -c 'read a; echo "got $a"'; read b
-      trap 'echo script ends; exit' INT; "$@" sh -c "echo then $b; sleep 1000; :"; sleep 1000)"};
+    // The line comes from the last process, because a shell may miss Ctrl-C while it forks.
+    const scratch dir;
+    terminal_session at{mark, run, "", "file=" + dir.file("line") + R"(
+      "$@" sh -c 'read a; echo "got $a"'; read b; echo then $b >$file
+      trap 'echo script ends; exit' INT; "$@" sh -c "tail -f $file; :"; sleep 1000)"};
     at.type("one\ntwo\n");
     CHECK(at.shows("got one"));
     REQUIRE(at.shows("then two"));
