@@ -805,13 +805,12 @@ TEST_CASE("D9: the feed has values as JSON, and neither receipts nor alarms") {
   writer log;
   log.put("a", "seats", 7, 0);
   log.rows_of("a").put(*node_side::name_of_row("", "alarm"), blob{"due"});
-  log.rows_of("a").put(
-    node_side::name_of_message(1),
-    node_side::content_of_message({.receiver = R"(["b",1])",
-                                   .spec = blob{"spec"},
-                                   .queued_ms = 5,
-                                   .id = "7-1",
-                                   .types = "(i32)"}));
+  log.rows_of("a").put(node_side::name_of_message(1),
+                       node_side::content_of_message({.receiver = R"(["b",1])",
+                                                      .spec = blob{"spec"},
+                                                      .queued_ms = 5,
+                                                      .id = "7-1",
+                                                      .types = "(i32)"}));
   log.truth_of("a").messages.insert("0000000000000001");
   const auto version = std::to_string(log.real.at.value);
   log.save_state("a", "job", false, 10);

@@ -69,7 +69,7 @@ sql_value sql_number_or_null(std::uint64_t number) {
 /// Names the table row that a change writes, or all that it erases: the names of those rows begin
 /// with the result. Keys and rows are JSON, and thus have no NUL character.
 std::string place_in_mirror(const state_change& change) {
-  const auto owner = change.key + '\0';
+  auto owner = change.key + '\0';
   const auto map = owner + 'r' + change.map + '\0';
   switch (change.kind) {
     case change_kind::reset:

@@ -30,7 +30,7 @@ std::uint64_t schema_to_write(std::uint64_t schema, std::uint64_t wanted,
 }
 
 durable_instance::durable_instance(term name, token grant, const registry::cell& stored,
-                                   durable_settings settings, const after_refusal& refusal)
+                                   const durable_settings& settings, const after_refusal& refusal)
     : name_(std::move(name)),
       grant_(grant),
       settings_(settings),

@@ -47,8 +47,8 @@ public:
   };
 
   /// `refusal` is from the node's recent_refusals.
-  durable_instance(term name, token grant, const registry::cell& stored, durable_settings settings,
-                   const after_refusal& refusal = {});
+  durable_instance(term name, token grant, const registry::cell& stored,
+                   const durable_settings& settings, const after_refusal& refusal = {});
 
   [[nodiscard]] const durable_settings& settings() const { return settings_; }
   /// As of the last save that was taken.
