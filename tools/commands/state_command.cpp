@@ -25,7 +25,7 @@
 #include "tools/cli/query.hpp"
 #include "tools/cli/text.hpp"
 #include "tools/commands/commands.hpp"
-#include "tools/state/erased_receivers.hpp"
+#include "tools/state/state_answers.hpp"
 #include "tools/state/state_census.hpp"
 #include "tools/state/state_digests.hpp"
 #include "tools/state/state_file.hpp"

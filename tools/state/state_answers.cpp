@@ -1,4 +1,4 @@
-#include "tools/state/erased_receivers.hpp"
+#include "tools/state/state_answers.hpp"
 
 #include <map>
 #include <optional>
