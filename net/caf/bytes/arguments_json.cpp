@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <array>
 #include <bit>
+#include <cmath>
 #include <cstddef>
 #include <cstdint>
 #include <string>
@@ -167,12 +168,15 @@ nlohmann::json arguments_as_json(std::string_view bytes, std::string_view types)
   if (bytes.empty())
     return arguments;
   argument_reader in{bytes};
-  const auto forms = bytes.starts_with(std::string_view{"\0\0", 2}) ? take_forms_of_caf0(in)
-                                                                    : take_forms_of_caf1(in, types);
+  const bool is_caf0 = bytes.starts_with(std::string_view{"\0\0", 2});
+  const auto forms = is_caf0 ? take_forms_of_caf0(in) : take_forms_of_caf1(in, types);
   if (!in.ok())
     return nullptr;
   for (const auto form : forms) {
-    const auto value = take_argument(in, form, take_listed(types, ", "));
+    auto value = take_argument(in, form, take_listed(types, ", "));
+    // CAF 1.x writes an infinity with the other sign.
+    if (!is_caf0 && value.is_number_float() && std::isinf(value.get<double>()))
+      value = -value.get<double>();
     arguments.push_back(in.ok() ? to_plain_json(value) : nlohmann::json{});
   }
   return arguments;
