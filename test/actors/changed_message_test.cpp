@@ -103,6 +103,11 @@ TEST_CASE("changed message: requests, replies and arguments fail, and name the t
   const test_cluster cluster{{.nodes = 1, .configure = configure}};
   auto& caller = cluster.node("v1");
   const auto office = caller.cluster().name("main", "office", caf::make_message(seat{}));
+  // A first message may overtake the news of its node's name. Its error then has CAF's node ids.
+  cluster.wait_until("the host knows the caller's name", [&] {
+    const auto refused = caller.request<int>(office, seat{added}, 2);
+    return !refused && paxtor::describe(refused.error()).find("node v1") != std::string::npos;
+  });
   for (const int kind : {added, removed, retyped, reordered}) {
     INFO(kind);
     check_error(caller.request<int>(office, seat{kind}, 2), errc::invalid,
