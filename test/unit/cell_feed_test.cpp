@@ -839,6 +839,7 @@ TEST_CASE("D9: a singleton that has only a tag is in the feed") {
   save_tag("open");
   log.truth_of("a").type = "job";
   log.truth_of("a").value = "null";
+  log.truth_of("a").tag = "open";
   reader follower;
   const auto copy = follower.read(log.real.reg, log);
   REQUIRE(copy.size() == 2);
