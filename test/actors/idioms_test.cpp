@@ -326,6 +326,17 @@ const idiom idioms[] = {
      return heard;
    },
    outlives},
+  {"the actor ends with its last handle",
+   [](scene& s) {
+     s.self->send(s.handle, caf::put_atom_v, 4);
+     s.self->monitor(s.ask<caf::actor>(where_atom::value).value);
+     s.handle = nullptr;
+     if (s.where == place::spawned)
+       return s.hears<caf::down_msg>(true);
+     s.handle = s.home.api.name(s.key, "idiomatic");
+     return s.ask(caf::get_atom_v).value != 4;
+   },
+   "An instance outlives its handles."},
   {"self equals the handle",
    [](scene& s) { return s.ask<caf::actor>(where_atom::value).value == s.handle; },
    "`self` is the instance, and not the handle."},
