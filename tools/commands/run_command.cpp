@@ -46,8 +46,14 @@ int open_init_signals() {
   return ::signalfd(-1, &wanted, SFD_CLOEXEC | SFD_NONBLOCK);
 }
 
-/// False if a script or the rest of a pipeline may share the init's process group. They then keep
-/// the terminal, and with it Ctrl-C, until the program needs it.
+/// At a terminal, the init's process group may be that of a script. The program then stays in it,
+/// and the init leaves. So the program has the keyboard and job control as without an init.
+bool is_in_scripts_job(const terminal& tty) {
+  return tty.found() && ::getpgrp() != ::getpid();
+}
+
+/// False if the rest of a pipeline may share the init's process group. That then keeps the
+/// terminal, and with it Ctrl-C, until the program needs it.
 bool is_whole_job() {
   const auto is_pipe = [](int fd) {
     struct stat about {};
@@ -72,15 +78,19 @@ bool stop_own_job(int number) {
 
 /// Returns the child's id, or -1 with errno. A child that cannot run the command says why, and
 /// exits as a shell would.
-pid_t fork_init_program(std::vector<std::string> command, const terminal& tty) {
+pid_t fork_init_program(std::vector<std::string> command, const terminal& tty, bool keeps_group) {
   const bool gets_terminal = tty.in_foreground() && is_whole_job();
   const auto init = ::getpid();
-  if (const auto child = ::fork(); child != 0)
+  if (const auto child = ::fork(); child != 0) {
+    if (child > 0 && keeps_group)
+      ::setpgid(0, 0);
     return child;
+  }
   ::prctl(PR_SET_PDEATHSIG, SIGKILL);
   if (::getppid() != init)
     ::_exit(exit_cannot_run);
-  ::setpgid(0, 0);
+  if (!keeps_group)
+    ::setpgid(0, 0);
   if (gets_terminal)
     tty.give_to(::getpid());
   inherited::at_start().restore();
@@ -117,6 +127,7 @@ private:
 
   net::channel signals_{open_init_signals()};
   terminal tty_;
+  bool leaves_group_ = is_in_scripts_job(tty_);
   descendants below_;
   init_rule rule_;
   pid_t program_ = -1;
@@ -130,7 +141,7 @@ private:
 int init_process::run(const std::vector<std::string>& command) {
   // Process 1 gets all orphans anyway. A pod with shareProcessNamespace has another process 1.
   ::prctl(PR_SET_CHILD_SUBREAPER, 1);
-  program_ = signals_.fd() < 0 ? -1 : fork_init_program(command, tty_);
+  program_ = signals_.fd() < 0 ? -1 : fork_init_program(command, tty_, leaves_group_);
   if (program_ < 0)
     return complain(line_not_run(command.front(), errno), exit_cannot_run);
   for (;;) {
@@ -164,7 +175,7 @@ int init_process::run(const std::vector<std::string>& command) {
 }
 
 foreground init_process::keys() const {
-  if (!tty_.found())
+  if (!tty_.found() || leaves_group_)
     return foreground::no_terminal;
   if (tty_.belongs_to(program_))
     return foreground::program;

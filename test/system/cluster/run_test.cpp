@@ -307,6 +307,12 @@ TEST_CASE("run: at a terminal, it is a job like any other") {
     CHECK(at.shows("script ends"));
     CHECK(at.shell().wait(in_time));
   }
+  SUBCASE("in a script, also a program that no signal can stop has the keyboard") {
+    terminal_session at{mark, run, "", R"("$@" sh -c 'trap "" TTIN; read a; echo "got $a"'; :)"};
+    at.type("one\n");
+    CHECK(at.shows("got one"));
+    CHECK(at.shell().wait(in_time) == 0);
+  }
   SUBCASE("a pager gets the keyboard after its program") {
     terminal_session at{mark, run, "-m", R"("$@" sh -c 'read a; echo $a; exec yes' |
       { read a; read b </dev/tty; echo "got $a $b"; })"};
