@@ -5,6 +5,7 @@
 
 #include <string>
 
+#include <caf/actor_registry.hpp>
 #include <caf/all.hpp>
 
 #include <paxtor/message_type.hpp>
