@@ -34,6 +34,7 @@ PAXTOR_NOT_SANITIZED const char* __tsan_default_suppressions() {
          "race:^caf::scheduler::coordinator<\n"
          "race:^caf::detail::double_ended_queue<caf::resumable>::\n"
          "race:closedir$\n"
+         "race:write_unordered\n"
          // libuv closes what it made with these unseen, by a bare system call.
          "race:interceptor_epoll_create1$\n"
          "race:interceptor_eventfd$\n"
@@ -44,16 +45,30 @@ PAXTOR_NOT_SANITIZED const char* __tsan_default_suppressions() {
 
 #ifdef __SANITIZE_THREAD__
 
-#include <array>
+#include <atomic>
+#include <thread>
 
-#include <sanitizer/common_interface_defs.h>
+#include <dlfcn.h>
+
+[[gnu::noinline]] static void write_unordered(volatile int& value) {
+  value = 1;
+}
 
 /// The first match of a suppression reads the program's debug information, and all threads stand
-/// still meanwhile. That can outlast a short lease, so it is done before any node runs.
+/// still meanwhile. That can outlast a short lease, so this race causes it before any node runs.
 [[gnu::constructor]] static void read_symbols_early() {
-  std::array<char, 256> name{};
-  __sanitizer_symbolize_pc(reinterpret_cast<char*>(&read_symbols_early) + 1, "%f", name.data(),
-                           name.size());
+  // The symbolizer calls the tests' own `open`, whose dlsym must find no earlier error to free.
+  (void)::dlsym(RTLD_DEFAULT, "open");
+  static volatile int value = 0;
+  std::atomic<bool> is_written{false};
+  std::thread other{[&is_written] {
+    write_unordered(value);
+    is_written.store(true, std::memory_order_relaxed);
+  }};
+  while (!is_written.load(std::memory_order_relaxed))
+    std::this_thread::yield();
+  write_unordered(value);
+  other.join();
 }
 
 #endif
