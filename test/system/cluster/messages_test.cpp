@@ -124,6 +124,8 @@ TEST_CASE_FIXTURE(post_office, "messages: the list, each filter, and the summary
   const auto job = await_errors("the printer is offline");
   CHECK(job["job"] == "print");
   CHECK(job["to"].is_null());
+  CHECK(job["arguments"].dump() == R"(["page"])");
+  CHECK(contains(succeed({"messages", "--id", job["id"]}), R"(Its arguments: ["page"])"));
 
   CHECK(texts() == "bad 1, bad 2, behind, box, page");
   CHECK(texts({"--from", "shop"}) == "bad 1, behind, page");
@@ -141,8 +143,6 @@ TEST_CASE_FIXTURE(post_office, "messages: the list, each filter, and the summary
   CHECK(lane[0]["from"] == "shop");
   CHECK(lane[0]["to"] == "stock");
   CHECK(lane[0]["to_type"] == "mailbox");
-  CHECK(lane[0]["arguments"].at(1) == "bad 1");
-  CHECK(contains(succeed({"messages", "--id", lane[1]["id"]}), "\"behind\"]\n"));
   CHECK(contains(succeed({"state", "follow", "shop", "--until-current"}), lane[0]["id"]));
   CHECK(lane[0]["answer"] == "sent");
   CHECK(lane[0]["state"] == "waiting");
