@@ -171,6 +171,21 @@ PAXTOR_UNSEEN int consume(void* self, void* element) {
   return result;
 }
 
+// caf::scheduled_actor::mailbox_visitor::operator() for stream acknowledgements, which do not pass
+// consume. The visitor begins with its actor.
+#define PAXTOR_UPSTREAM                                                                            \
+  "_ZN3caf15scheduled_actor15mailbox_visitorclEmRNS_9intrusive"                                    \
+  "9drr_queueINS_6policy17upstream_messagesEEERNS_15mailbox_elementE"
+int visit_upstream(void** visitor, std::size_t id, void* queue,
+                   void* element) __asm__(PAXTOR_UPSTREAM);
+PAXTOR_UNSEEN int visit_upstream(void** visitor, std::size_t id, void* queue, void* element) {
+  static auto* const go_on = next(&visit_upstream, PAXTOR_UPSTREAM);
+  __tsan_acquire(*visitor);
+  const auto result = go_on(visitor, id, queue, element);
+  __tsan_release(*visitor);
+  return result;
+}
+
 // caf::scheduled_actor::activate(execution_unit*): the first run, which may handle no message.
 #define PAXTOR_ACTIVATE "_ZN3caf15scheduled_actor8activateEPNS_14execution_unitE"
 bool activate(void* self, void* unit) __asm__(PAXTOR_ACTIVATE);
