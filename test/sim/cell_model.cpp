@@ -175,6 +175,9 @@ verdict cell_model::saved(index at, const registry::save& command, const ownersh
   changes_.push_back({at, key, value != after.content.parts.end() ? value->second : blob{},
                       after.content.alarm_ms, command.by_operator, command.grant, 0, command.parts,
                       after.content, after.type, command.by_operator && !command.replace});
+  // An import replaces the mark of a stop, and a second stop does not bring it back.
+  if (command.replace && command.kind == state_kind::singleton && stopped_.contains(command.key))
+    stopped_unmarked_.insert(command.key);
   return {};
 }
 

@@ -121,7 +121,8 @@ private:
   std::set<term> to_erase_;
   std::set<term> to_stop_;
   std::set<term> stopped_;
-  /// These were stopped below level 3, and not started since. Another stop may change nothing.
+  /// These were stopped below level 3 or before an import, and not started since. Another stop may
+  /// change nothing.
   std::set<term> stopped_unmarked_;
   std::set<cell_key> touched_;
   std::vector<cell_change> changes_;
