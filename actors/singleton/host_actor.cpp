@@ -116,6 +116,7 @@ caf::behavior host_actor::make_behavior() {
       flush();
     },
     [this](no_starts_atom) {
+      host_.on_session_over();
       give_up_starts("its node lost its session or left before it was started");
       flush();
     },

@@ -31,7 +31,7 @@ bool host_links::ask_host(std::uint64_t question, const registry::location& wher
   if (!asked.host)
     return false;
   asked_.emplace(question, asked);
-  if (asked.takes_calls && asked.host->node() != self_->node()) {
+  if (proxy && asked.takes_calls && asked.host->node() != self_->node()) {
     const auto lender = std::static_pointer_cast<proxy_state>(proxy);
     if (auto call = lender->lend_first_call()) {
       const auto& wanted = lender->interface();

@@ -74,7 +74,8 @@ struct answer {
   /// settings that are not in force, for people.
   std::string value;
   std::string detail;
-  std::vector<location> where; ///< zero or one
+  /// Zero or one. With `starting` it has no actor, and releases before 0.5.0 ignore it (R18).
+  std::vector<location> where;
   /// resolve, with `no_host`: a host of this durable type is full, and may make room soon.
   bool hosts_are_full = false;
   /// With `granted`: as in `lock_granted`.

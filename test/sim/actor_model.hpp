@@ -36,6 +36,7 @@ public:
   void start_singleton(const registry::start_singleton& what) { host_.start(what); }
   void hand_over(const registry::hand_over& what) { host_.hand_over(what); }
   void fenced(const session::fence& what);
+  void session_over() { host_.session_over(); }
   void observed(const holder_report& report) { observer_.on_report(report); }
 
   void receive(process_number from, const letter& what);

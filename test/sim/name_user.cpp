@@ -307,7 +307,7 @@ bool name_user::ask_host(std::uint64_t question, const registry::location& where
   asked_[host].insert(where.node);
   letter fetch{letter::kind::fetch, where.name, where.grant, question};
   const auto lender = std::static_pointer_cast<proxy>(asker);
-  fetch.first_call = host != home_.number() ? lender->lend_first_call() : 0;
+  fetch.first_call = lender && host != home_.number() ? lender->lend_first_call() : 0;
   if (fetch.first_call != 0) {
     fetch.call = calls_.at(fetch.first_call).call;
     (void)open_.add(fetch.first_call, {fetch.first_call, host});

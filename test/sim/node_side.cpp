@@ -179,6 +179,8 @@ void node_side::on_notice(session::node_notice news) {
                  all_.note(x.session.value, home_.name() + " lost session " + to_string(x.session)
                                               + ": " + x.reason);
                  lost_session_ = lost_session_ || (x.session.valid() && !leaving());
+                 if (x.session.valid())
+                   actors_->session_over();
                },
                [this](const session::observed& x) { actors_->observed(x.report); },
                [this](const session::followed& x) { all_.followed(x); },

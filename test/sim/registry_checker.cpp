@@ -144,6 +144,9 @@ verdict registry_checker::carried_out(index at, const registry::command& what,
   } else if (std::holds_alternative<registry::resolve>(what)) {
     if (reply.code == status::located)
       return names_.located(reply.where.at(0));
+    // R18. Its start order comes with the effects of this entry.
+    if (!reply.where.empty() && names_.find(reply.where.front().name) != nullptr)
+      return names_.located(reply.where.front());
   } else if (const auto* s = std::get_if<registry::started>(&what)) {
     if (ok)
       for (const auto& one : s->all())

@@ -91,6 +91,10 @@ void singleton_host::fenced(const std::vector<local_actor_id>& singletons) {
   });
 }
 
+void singleton_host::session_over() {
+  use([this](time_point) { host_.on_session_over(); });
+}
+
 void singleton_host::receive(process_number from, const letter& what) {
   const auto peer = peer_of(from, what.link);
   if (what.first_call != 0)

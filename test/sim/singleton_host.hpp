@@ -34,6 +34,7 @@ public:
   void start(const registry::start_singleton& what);
   void hand_over(const registry::hand_over& what);
   void fenced(const std::vector<local_actor_id>& singletons);
+  void session_over();
 
   /// A node wants a handle, sends a message, has let go, or is linked no more.
   void receive(process_number from, const letter& what);

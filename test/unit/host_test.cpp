@@ -121,6 +121,52 @@ TEST_CASE("singleton host: a repeated order makes no second instance") {
   CHECK(f.take<out::spawn>().empty());
 }
 
+TEST_CASE("R18: a request for a handle may come before the start order") {
+  fixture f;
+  f.ask(alice);
+  f.ask(bob);
+  f.host.on_peer_gone(f.now, bob);
+  f.pass(4s);
+  f.start();
+  CHECK(f.take_one<out::give_handle>().peer == alice);
+  CHECK(f.take<out::deny_handle>().empty());
+  f.hand_over();
+  CHECK(f.take_one<out::ask_to_let_go>().peer == alice);
+}
+
+TEST_CASE("R18: a request for a handle is denied if its start order does not come") {
+  fixture f;
+  f.ask(alice);
+  SUBCASE("in time") {
+    CHECK(f.wake() == 5s);
+  }
+  SUBCASE("in this session") {
+    f.host.on_session_over();
+  }
+  CHECK(f.take_one<out::deny_handle>().peer == alice);
+  CHECK(f.host.empty());
+}
+
+TEST_CASE("R18: a request for the handle of a singleton that has ended is denied at once") {
+  fixture f;
+  f.start();
+  f.host.on_exited(f.now, first, false, "done");
+  f.ask(alice);
+  f.take_one<out::deny_handle>();
+}
+
+TEST_CASE("R18: nobody gets the handle of an instance that was made after its session") {
+  fixture f;
+  f.order();
+  f.ask(alice);
+  f.host.on_session_over();
+  CHECK(f.take_one<out::deny_handle>().peer == alice);
+  f.host.on_spawned(f.now, f.name, grant, first, {});
+  f.ask(bob);
+  CHECK(f.take_one<out::deny_handle>().peer == bob);
+  CHECK(f.take<out::give_handle>().empty());
+}
+
 TEST_CASE("singleton host: a failed first spawn is reported, and not retried") {
   fixture f;
   f.order();

@@ -42,7 +42,7 @@ struct proxy final : name_proxy {
 };
 
 /// Node 0 has a handle of a counter, which only node 1 hosts.
-class fixture final : public name_links {
+class fixture : public name_links {
 public:
   explicit fixture(std::set<std::string> may_send = {}, std::size_t at_once = 500) {
     x.add("host", {"counter"});
@@ -113,6 +113,8 @@ public:
   bool linked = true;
   std::string mismatch;
   bool starts = true;
+  bool asks_early = false;
+  std::size_t loans = 0; ///< questions that may take a message along
   request_id glance{}; ///< asked without a handle
   std::vector<std::uint64_t> questions;
   std::vector<std::uint64_t> abandoned;
@@ -133,6 +135,8 @@ private:
         const auto news = x.members[0].heard[heard_];
         if (const auto* moved = std::get_if<name_moved>(&news))
           names->moved(x.now, *moved);
+        else if (const auto* start = std::get_if<name_starts>(&news); start && asks_early)
+          names->starts(x.now, *start);
         else if (const auto* done = std::get_if<completion>(&news)) {
           if (const auto* found = std::get_if<located>(done))
             CHECK(names->located(x.now, *found) == (found->id != glance));
@@ -153,8 +157,9 @@ private:
   }
 
   [[nodiscard]] bool ask_host(std::uint64_t question, const registry::location& where,
-                              const session::name_resolver::proxy_ptr&) override {
+                              const session::name_resolver::proxy_ptr& lender) override {
     asked_for = where;
+    loans += lender ? 1 : 0;
     if (linked)
       questions.push_back(question);
     return linked;
@@ -168,6 +173,25 @@ private:
   std::size_t heard_ = 0;
   std::uint64_t last_grant_ = 1000;
   std::set<token> started_;
+};
+
+/// A message waits, its singleton is placed, and the log has no report of the start.
+struct early_fixture : fixture {
+  early_fixture() {
+    asks_early = true;
+    starts = false;
+    send();
+    REQUIRE(questions.size() == 1);
+  }
+
+  void report_start() {
+    starts = true;
+    run(10ms);
+  }
+  void deny() {
+    names->not_given(x.now, questions.back(), true);
+    run(10ms);
+  }
 };
 
 } // namespace
@@ -212,6 +236,84 @@ TEST_CASE("a name's first message has it started, fetched and connected") {
   CHECK(f.one->direct);
   CHECK(f.questions.size() == 1);
   CHECK(f.one->refused.empty());
+}
+
+TEST_CASE("R18: a first message waits for one entry, and travels with no early question") {
+  early_fixture f;
+  f.give(f.one);
+  CHECK(f.x.logged<registry::resolve>() == 1);
+  CHECK(f.x.logged<registry::started>() == 0);
+  f.report_start();
+  CHECK(f.one->direct);
+  CHECK(f.questions.size() == 1);
+  CHECK(f.loans == 0);
+}
+
+TEST_CASE("R18: a singleton that has served its message is not started again") {
+  early_fixture f;
+  f.give(f.one);
+  f.x.at(1).start_failed(f.x.now, apple, f.asked_for.grant, "its report is all that the log sees");
+  f.run(1s);
+  CHECK_FALSE(f.one->direct);
+  CHECK(f.x.logged<registry::resolve>() == 1);
+  f.send();
+  CHECK(f.x.logged<registry::resolve>() == 2);
+}
+
+TEST_CASE("R18: an early question is not repeated when the report of the start comes first") {
+  early_fixture f;
+  f.report_start();
+  f.give(f.one);
+  CHECK(f.questions.size() == 1);
+}
+
+TEST_CASE("R18: after an early question has failed, the host is asked when the singleton runs") {
+  early_fixture f;
+  SUBCASE("it is denied before the report") {
+    f.deny();
+    CHECK(f.questions.size() == 1);
+    f.report_start();
+  }
+  SUBCASE("it is denied after the report") {
+    f.report_start();
+    f.deny();
+  }
+  SUBCASE("its link ends") {
+    f.names->link_down(f.x.now, node_of(1));
+    f.report_start();
+  }
+  CHECK(f.questions.size() == 2);
+  CHECK(f.loans == 1);
+  f.give(f.one);
+  CHECK(f.one->refused.empty());
+}
+
+TEST_CASE("R18: a start that fails refuses what waits, as the log says") {
+  early_fixture f;
+  f.deny();
+  CHECK(f.one->refused.empty());
+  f.x.at(1).start_failed(f.x.now, apple, f.asked_for.grant, "no luck");
+  f.run(10ms);
+  CHECK(f.one->refused == std::vector{errc::start_failed});
+}
+
+TEST_CASE("R18: a host's word does not count after its caller has lost its session") {
+  early_fixture f;
+  const auto where = f.asked_for;
+  const auto question = f.questions.back();
+  const auto first_session = f.x.at(0).session();
+  f.x.members[0].cut = true;
+  f.run(5s);
+  f.x.members[0].cut = false;
+  // The new session would never hear of this instance's end.
+  f.asks_early = false;
+  f.x.at(1).start_failed(f.x.now, apple, where.grant, "no luck");
+  f.x.settle();
+  REQUIRE(f.x.until([&] { return f.x.at(0).valid(f.x.now); }));
+  REQUIRE(f.x.at(0).session() != first_session);
+  bool connected = false;
+  f.names->given(f.x.now, question, {}, [&](name_proxy&) { connected = true; });
+  CHECK_FALSE(connected);
 }
 
 TEST_CASE("I35: a handle is connected to an actor that has a part of its interface") {

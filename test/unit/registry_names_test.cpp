@@ -55,6 +55,9 @@ TEST_CASE("a singleton is placed once, started, and told to all who asked") {
   auto order = w.order();
   CHECK(order.first == a);
   CHECK(order.second.spec == counter());
+  REQUIRE(reply.where.size() == 1); // R18
+  CHECK(reply.where[0].session == a);
+  CHECK(reply.where[0].grant == order.second.grant);
   CHECK(w.resolve(c, "apple").code == status::starting);
   CHECK(w.last.effects.empty());
   CHECK(w.report(order, 5).code == status::ok);

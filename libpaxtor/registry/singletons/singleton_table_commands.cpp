@@ -166,12 +166,12 @@ void singleton_table::locate(const session& from, const resolve& cmd, answer& re
   reply.grant = record.grant;
   reply.value = ignored_settings(record.spec, cmd.spec);
   // One that moves takes no new senders where it still runs.
-  if (!names_.can_be_told(record)) {
-    reply.code = status::starting;
-    return;
-  }
-  reply.code = status::located;
-  reply.where.push_back(names_.where(cmd.name, record));
+  reply.code = names_.can_be_told(record) ? status::located : status::starting;
+  // R18: one that is to stop as soon as it runs takes none either.
+  const bool will_run = record.as<lifecycle::starting>() != nullptr && !record.order()
+                        && names_.host_of(record) != nullptr;
+  if (reply.code == status::located || will_run)
+    reply.where.push_back(names_.where(cmd.name, record));
 }
 
 void singleton_table::repeat(const resolve& cmd, const session& from, answer& reply) const {

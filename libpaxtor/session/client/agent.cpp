@@ -78,6 +78,11 @@ void agent::suspect(time_point now, const term& name, token over) {
   names_.suspect(name, over);
 }
 
+bool agent::runs_at(time_point now, const registry::location& where) {
+  begin(now);
+  return names_.runs_at(where);
+}
+
 void agent::started(time_point now, const term& name, token grant, local_actor_id actor) {
   begin(now);
   hosted_.started(name, grant, actor);

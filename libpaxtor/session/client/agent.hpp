@@ -67,6 +67,9 @@ public:
   /// which may be where it lived before. Does nothing if the last news was that it does not run.
   /// `over`: this life takes no more messages, so only news of another one counts.
   void suspect(time_point now, const term& name, token over = {});
+  /// R18: the host of a `name_starts` says that the singleton runs. That counts as the cluster's
+  /// word, and answers the resolves. False: the cluster has said something else since.
+  [[nodiscard]] bool runs_at(time_point now, const registry::location& where);
   /// S5: whether messages wait for this singleton. If they do and its host has ended, the agent
   /// resolves the name again, so that it restarts ahead of those that nobody waits for.
   void set_messages_wait(const term& name, bool wait) { names_.set_messages_wait(name, wait); }

@@ -78,6 +78,12 @@ struct name_moved {
   std::string reason{};
 };
 
+/// R18: a singleton that this node has resolved is being started there. The start may still fail,
+/// so the request stays open.
+struct name_starts {
+  registry::location where;
+};
+
 /// A caller on this node wants a singleton with other settings than those in force.
 struct settings_ignored {
   term name;
@@ -113,8 +119,9 @@ struct session_left {
 
 /// A singleton of this node moves to another one: session/singleton/host.hpp says how no
 /// message is lost. Its end is reported by singleton_exited, as any other.
-using notice = std::variant<completion, registry::start_singleton, name_moved, fence, session_up,
-                            session_down, session_left, registry::hand_over, settings_ignored>;
+using notice =
+  std::variant<completion, registry::start_singleton, name_moved, fence, session_up, session_down,
+               session_left, registry::hand_over, settings_ignored, name_starts>;
 
 /// For the watchdog (F2): while `armed`, the process must not outlive `lease_end`.
 struct lease_state {

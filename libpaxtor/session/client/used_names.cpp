@@ -46,6 +46,7 @@ bool used_names::refresh(const term& name, use& one) {
   if (std::exchange(one.losses, losses_) != losses_) {
     one.watched = false;
     one.asked = false;
+    one.starts = {};
     one.stale = one.where.has_value();
     look_no_more(name, one);
   }
@@ -200,6 +201,15 @@ void used_names::suspect(const term& name, token over) {
     look_later(name, one);
 }
 
+bool used_names::runs_at(const registry::location& where) {
+  auto* one = find(where.name);
+  if (one == nullptr || !session_.usable(io_.now))
+    return false;
+  if (one->starts == where.grant || canary("HOST_OUTWEIGHS_LOG"))
+    located(where);
+  return one->where && one->where->grant == where.grant;
+}
+
 // -- from the cluster -----------------------------------------------------------------------------
 
 void used_names::answered(const registry::resolve& was, const registry::answer& what) {
@@ -239,6 +249,9 @@ void used_names::answered(const registry::resolve& was, const registry::answer& 
         if (one.asked && !current && covered) {
           one.asked = false;
           look_later(was.name, one);
+        } else if (one.asked && current && !what.where.empty()) {
+          one.starts = what.grant;
+          io_.tell(name_starts{what.where.front()});
         }
       } else if (is_wanted(was.name, one)) {
         ask(was.name, one);
@@ -295,6 +308,7 @@ void used_names::is_at(use& one, const registry::location& where) {
   // The same place again is news for whoever suspected it: it may try again.
   const bool news = std::exchange(one.suspect, false) || one.where != where;
   one.where = where;
+  one.starts = {};
   one.watched = true;
   one.asked = false;
   look_no_more(where.name, one);
@@ -314,6 +328,7 @@ void used_names::is_nowhere(const term& name, use& one, std::optional<token> end
   if (ended)
     one.gone = std::max(one.gone, *ended);
   one.where.reset();
+  one.starts = {};
   look_no_more(name, one);
   if (news)
     io_.tell(name_moved{name, std::nullopt,

@@ -52,6 +52,8 @@ public:
   bool forget(const term& name);
   /// See agent::suspect.
   void suspect(const term& name, token over);
+  /// See agent::runs_at.
+  [[nodiscard]] bool runs_at(const registry::location& where);
   /// See agent::set_messages_wait.
   void set_messages_wait(const term& name, bool wait);
 
@@ -80,6 +82,8 @@ private:
     std::optional<registry::location> where{};
     /// The last life that is known to have ended: answers about it that come later are old.
     token gone{};
+    /// R18: the life that was told in a `name_starts`, until there is other news.
+    token starts{};
     /// This session resolved it, so it gets news.
     bool watched = false;
     /// Its resolve has taken back a forget, so the watch of an earlier use may go on.

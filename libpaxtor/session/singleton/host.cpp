@@ -36,7 +36,20 @@ void host::on_start(const registry::start_singleton& order) {
   hosted.order = order;
   hosted.is_in_spare_room = limits_.capacity != 0 && all_.size() > limits_.capacity;
   by_name_.emplace(std::pair{order.name, order.grant}, hosted.number);
+  newest_order_ = std::max(newest_order_, order.grant);
+  const auto [first, last] = early_.equal_range({order.name, order.grant});
+  for (auto early = first; early != last; early = early_.erase(early))
+    add_waiting(hosted, early->second);
   start_instance(hosted);
+}
+
+void host::on_session_over() {
+  deny_early_requests();
+  for (auto& [number, hosted] : all_) {
+    hosted.is_orphan = hosted.is_orphan || !hosted.first_instance.valid();
+    if (hosted.is_orphan)
+      deny_waiting(hosted);
+  }
 }
 
 void host::start_instance(singleton& hosted) {
@@ -192,21 +205,35 @@ void host::finish(time_point now, singleton& hosted, bool failed, std::string re
 void host::on_handle_request(time_point now, peer_id peer, std::uint64_t question, const term& name,
                              token grant) {
   auto* hosted = find(name, grant);
-  if (hosted == nullptr || hosted->step != hand_over_step::none) { // I58
+  if (grant > newest_order_) {
+    if (early_.empty())
+      early_until_ = now + limits_.peer_timeout;
+    early_.emplace(std::pair{name, grant}, handle_request{peer, question});
+    return;
+  }
+  if (hosted == nullptr || hosted->is_orphan || hosted->step != hand_over_step::none) { // I58
     if (hosted != nullptr && hosted->instance.valid() && canary("MOVING_HANDLE_IS_GIVEN"))
       output_.emplace_back(host_output::give_handle{peer, question, hosted->instance});
     else
       output_.emplace_back(host_output::deny_handle{peer, question});
     return;
   }
-  hosted->holders.try_emplace(peer);
-  peers_[peer].holds.insert(hosted->number);
-  if (hosted->state == phase::backing_off && canary("BACKOFF_FORGETS_CALLERS"))
-    return;
-  // Without an instance the request waits: asking again and again would bring nothing sooner.
-  hosted->waiting.push_back({peer, question});
+  add_waiting(*hosted, {peer, question});
   if (hosted->state == phase::running && !hosted->stopped)
     answer_waiting(now, *hosted);
+}
+
+void host::add_waiting(singleton& hosted, handle_request request) {
+  hosted.holders.try_emplace(request.peer);
+  peers_[request.peer].holds.insert(hosted.number);
+  // Without an instance the request waits: asking again and again would bring nothing sooner.
+  if (hosted.state != phase::backing_off || !canary("BACKOFF_FORGETS_CALLERS"))
+    hosted.waiting.push_back(request);
+}
+
+void host::deny_early_requests() {
+  for (const auto& [wanted, request] : std::exchange(early_, {}))
+    output_.emplace_back(host_output::deny_handle{request.peer, request.question});
 }
 
 void host::answer_waiting(time_point now, singleton& hosted) {
@@ -362,6 +389,7 @@ void host::on_let_go(time_point now, peer_id peer, const term& name, token grant
 }
 
 void host::on_peer_gone(time_point now, peer_id peer) {
+  std::erase_if(early_, [peer](const auto& early) { return early.second.peer == peer; });
   const auto gone = peers_.extract(peer);
   if (gone.empty())
     return;
@@ -440,6 +468,8 @@ void host::set_timer(singleton& hosted, std::optional<time_point> due) {
 }
 
 void host::tick(time_point now) {
+  if (early_until_ <= now)
+    deny_early_requests();
   for (auto left = limits_.timers_at_once;
        left > 0 && !timers_.empty() && timers_.begin()->first <= now; --left) {
     auto& hosted = all_.at(timers_.begin()->second);
@@ -473,7 +503,8 @@ void host::on_timer(time_point now, singleton& hosted) {
 }
 
 std::optional<time_point> host::next_wake() const {
-  return timers_.empty() ? std::nullopt : std::optional{timers_.begin()->first};
+  const auto due = timers_.empty() ? std::nullopt : std::optional{timers_.begin()->first};
+  return early_.empty() ? due : std::min(early_until_, due.value_or(early_until_));
 }
 
 // -- queries --------------------------------------------------------------------------------------
@@ -516,7 +547,8 @@ std::optional<singleton_failures> host::failures_of(time_point now, const term& 
 
 bool host::empty() const {
   return all_.empty() && by_name_.empty() && by_first_instance_.empty() && by_instance_.empty()
-         && timers_.empty() && peers_.empty() && peers_asked_ == 0 && leaving_ == 0;
+         && timers_.empty() && peers_.empty() && early_.empty() && peers_asked_ == 0
+         && leaving_ == 0;
 }
 
 } // namespace paxtor::session

@@ -27,7 +27,8 @@ namespace paxtor::session {
 
 struct host_limits {
   /// A peer has this long to let go, counted from its last answer about any singleton. A new
-  /// instance also waits this long for its first peer before it may be passivated.
+  /// instance also waits this long for its first peer before it may be passivated, and an early
+  /// request for a handle at most this long for its start order.
   duration peer_timeout = std::chrono::seconds{5};
   /// An instance is killed this long after its last peer has let go. The host waits for open
   /// requests during the first half.
@@ -100,6 +101,10 @@ public:
   void on_stop(time_point now, local_actor_id first_instance, stop_reason cause,
                const std::string& reason);
 
+  /// R18: the agent will stop the singletons that are still being started, so nobody gets their
+  /// handles.
+  void on_session_over();
+
   // -- from instances -----------------------------------------------------------------------------
   /// REQUIRES: each `spawn` is answered once, by one of these two.
   /// `initializing`: its actor function may still throw, so nobody gets its handle before
@@ -120,7 +125,8 @@ public:
   void on_requests_checked(time_point now, local_actor_id instance, bool open);
 
   // -- from peers ---------------------------------------------------------------------------------
-  /// Answered once, by `give_handle` or `deny_handle`, unless the peer is gone before.
+  /// Answered once, by `give_handle` or `deny_handle`, unless the peer is gone before. R18: the
+  /// request may come before the start order.
   void on_handle_request(time_point now, peer_id peer, std::uint64_t question, const term& name,
                          token grant);
   void on_let_go(time_point now, peer_id peer, const term& name, token grant);
@@ -179,6 +185,8 @@ private:
     time_point released_at;
     /// F1: it is killed, and is not restarted.
     bool stopped = false;
+    /// Its session has ended before its first instance was made.
+    bool is_orphan = false;
 
     /// The peers that have asked for its handle, and when each was asked to let go.
     std::map<peer_id, std::optional<time_point>> holders;
@@ -208,6 +216,8 @@ private:
   /// Every end passes here. Destroys `hosted`.
   void finish(time_point now, singleton& hosted, bool failed, std::string reason);
 
+  void add_waiting(singleton& hosted, handle_request request);
+  void deny_early_requests();
   void answer_waiting(time_point now, singleton& hosted);
   void deny_waiting(singleton& hosted);
   [[nodiscard]] bool lacks_room() const;
@@ -236,6 +246,10 @@ private:
   std::map<local_actor_id, std::uint64_t> by_instance_;
   std::set<std::pair<time_point, std::uint64_t>> timers_;
   std::map<peer_id, peer_state> peers_;
+  /// Requests for tokens above those of all start orders so far, and when they are denied.
+  std::multimap<std::pair<term, token>, handle_request> early_;
+  time_point early_until_;
+  token newest_order_;
   /// How many peers have an unanswered `ask_to_let_go`.
   std::size_t peers_asked_ = 0;
   /// How many singletons are being handed over.

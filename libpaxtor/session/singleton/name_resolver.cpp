@@ -124,6 +124,7 @@ bool name_resolver::replied(time_point now, const session::replied& what) {
   }
   one->at = step::idle;
   one->lives = 0;
+  abandon(*one);
   unsettle(*one);
   one->proxy->drop_first_exits();
   report_waiting(*one);
@@ -224,22 +225,40 @@ void name_resolver::moved(time_point now, const session::name_moved& what) {
   }
 }
 
+void name_resolver::starts(time_point now, const name_starts& what) {
+  const auto known = names_.find(what.where.name);
+  if (known == names_.end())
+    return;
+  for (auto& one : known->second)
+    if (one.at == step::resolving && one.messages_wait && one.proxy->spec().type == what.where.type)
+      ask_host(now, one, what.where, true);
+}
+
 // -- the handle -----------------------------------------------------------------------------------
 
 void name_resolver::fetch(time_point now, use& one, const registry::location& where) {
-  abandon(one);
   one.at = step::fetching;
-  if (one.where.grant != where.grant)
+  if (std::exchange(one.last_life, where.grant) != where.grant)
     ++one.lives;
-  settle_at(now, one, where);
-  one.question = ++last_question_;
-  if (links_.ask_host(one.question, where, one.proxy)) {
-    questions_[one.question] = one.proxy;
-    return;
-  }
+  // The answer to an early question is still good.
+  if (one.question == 0 || one.where.grant != where.grant)
+    ask_host(now, one, where, false);
   // Linked to its voters alone, as yet: link_up comes back to it.
-  one.question = 0;
-  wait_for_link(now, one);
+  if (one.question == 0)
+    wait_for_link(now, one);
+}
+
+void name_resolver::ask_host(time_point now, use& one, const registry::location& where,
+                             bool is_early) {
+  abandon(one);
+  settle_at(now, one, where);
+  one.is_early = is_early;
+  // A call that is lent to a host which dies would have an unknown outcome.
+  const bool may_lend = !is_early || canary("EARLY_QUESTION_TAKES_CALL");
+  if (!links_.ask_host(++last_question_, where, may_lend ? one.proxy : nullptr))
+    return;
+  one.question = last_question_;
+  questions_[one.question] = one.proxy;
 }
 
 void name_resolver::abandon(use& one) {
@@ -335,7 +354,7 @@ void name_resolver::given(time_point now, std::uint64_t question,
                           const std::set<std::string>& interface,
                           const std::function<void(name_proxy&)>& connect) {
   auto* one = answered(question);
-  if (one == nullptr)
+  if (one == nullptr || (one->at == step::resolving && !agent_.runs_at(now, one->where)))
     return;
   // I35: a typed handle to something else would be answered with garbage, or not at all. An untyped
   // one may call a typed actor. If only some messages are missing, the proxy refuses those.
@@ -354,7 +373,13 @@ void name_resolver::given(time_point now, std::uint64_t question,
 }
 
 void name_resolver::not_given(time_point now, std::uint64_t question, bool over) {
-  if (auto* one = answered(question))
+  auto* one = answered(question);
+  if (one == nullptr || one->at == step::resolving)
+    return;
+  // The question may have come before the start order.
+  if (one->is_early)
+    fetch(now, *one, registry::location{one->where});
+  else
     suspect(now, *one, over ? one->where.grant : token{});
 }
 
@@ -417,6 +442,8 @@ void name_resolver::hear(time_point now, use& one, link_news::kind what) {
     case link_news::kind::down:
       if (one.at == step::direct || one.at == step::fetching)
         suspect(now, one);
+      else
+        abandon(one);
       return;
     case link_news::kind::missing:
       if (waits_for_link && one.proxy->waiting() > 0)

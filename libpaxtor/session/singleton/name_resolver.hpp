@@ -69,7 +69,7 @@ public:
 
   /// Asks the host of `where` for the singleton's handle: name_resolver::given or not_given tells
   /// the answer, under this number. False: there is no link to it. R15: the question may take along
-  /// the first message that waits in `proxy`.
+  /// the first message that waits in `proxy`, unless that is null.
   [[nodiscard]] virtual bool ask_host(std::uint64_t question, const registry::location& where,
                                       const std::shared_ptr<name_proxy>& proxy) = 0;
   /// Nobody wants the answer any more.
@@ -89,6 +89,10 @@ public:
 ///
 /// A host that is slow is no host that is gone: it is asked once, and its answer is waited for as
 /// long as it is linked. So a thousand names that move at once cost what a thousand alone do.
+///
+/// R18: the host of a singleton that is being started is asked *early*, while the resolve is still
+/// open. If it gives the handle, that answers the resolve. Any other outcome of an early question
+/// is ignored, and no message travels with it. So the log alone decides about failures.
 ///
 /// What happens to a link concerns all names of its host. They hear of it one after the other: one
 /// input never handles more than `at_once`, and `tick` goes on.
@@ -126,6 +130,7 @@ public:
   [[nodiscard]] bool failed(time_point now, const session::failed& what);
   [[nodiscard]] bool replied(time_point now, const session::replied& what);
   void moved(time_point now, const name_moved& what);
+  void starts(time_point now, const name_starts& what);
 
   // -- from hosts and links -----------------------------------------------------------------------
   /// The host gives the handle of something that answers `interface`. Calls `connect`, which must
@@ -150,7 +155,7 @@ public:
 private:
   enum class step : std::uint8_t {
     idle,      ///< the next message asks
-    resolving, ///< the agent was asked
+    resolving, ///< the agent was asked, and perhaps the host early
     fetching,  ///< the host was asked for the handle, or a link to it is being made
     direct,    ///< connected
     suspect,   ///< lost: the agent looks, and will say name_moved
@@ -164,8 +169,11 @@ private:
     registry::location where{};
     /// What its host was asked and has not answered; 0: nothing, a link to it is being made.
     std::uint64_t question = 0;
-    /// Lives that were found since one took a message.
+    /// It was asked before the singleton was known to run.
+    bool is_early = false;
+    /// Lives that were found since one took a message, and the latest of them.
     unsigned lives = 0;
+    token last_life{};
     /// Its place in `unused_`.
     std::optional<time_point> unused_since{};
     /// As `report_waiting` has last found it.
@@ -206,6 +214,8 @@ private:
   [[nodiscard]] use* answered(std::uint64_t question);
   void resolve(time_point now, use& one);
   void fetch(time_point now, use& one, const registry::location& where);
+  /// `question` stays 0 if there is no link with the host.
+  void ask_host(time_point now, use& one, const registry::location& where, bool is_early);
   /// S5: tells the agent when messages begin or cease to wait for a name.
   void report_waiting(use& one);
   /// Wants no answer of its host any more.

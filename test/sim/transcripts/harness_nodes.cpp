@@ -118,6 +118,7 @@ void harness::handle(process& home, const session::notice& what) {
         tell(home.name + ": session " + to_string(x.session) + " is lost: " + x.reason);
       },
       [](const session::settings_ignored&) {},
+      [](const session::name_starts&) {},
       [&](const session::session_left&) { tell(home.name + ": has left"); },
     },
     what);
