@@ -277,11 +277,10 @@ std::optional<blob> applier::small_image(const paxos::snapshot_task& task) const
 }
 
 void applier::apply(std::uint64_t most_effort) {
-  // Each entry costs 1 at least, so there is no need to decode many.
-  if (decided_.empty() || decided_.size() > most_effort
-      || (most_effort != no_limit && registrar_.effort(decided_) > most_effort))
-    return;
-  registrar_.apply(std::exchange(decided_, {}));
+  if (most_effort == no_limit)
+    registrar_.apply(std::exchange(decided_, {}));
+  else if (registrar_.apply_if_cheap(decided_, most_effort))
+    decided_.clear();
 }
 
 std::optional<log_news> applier::changes() {

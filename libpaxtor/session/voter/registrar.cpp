@@ -114,6 +114,11 @@ void registrar::install(const paxos::write_snapshot& snapshot) {
 }
 
 void registrar::apply(const std::vector<paxos::decided_entry>& entries) {
+  apply(entries, {});
+}
+
+void registrar::apply(const std::vector<paxos::decided_entry>& entries,
+                      const std::vector<std::optional<registry::command>>& decoded) {
   if (entries.empty())
     return;
   registry::outcome result;
@@ -121,9 +126,11 @@ void registrar::apply(const std::vector<paxos::decided_entry>& entries) {
     result.answers.reserve(entries.size());
   machine_.track_holders(!observed_.empty());
   machine_.track_cells(!followed_.empty());
+  auto command = decoded.begin();
   for (auto& entry : entries) {
     const auto answered = result.answers.size();
-    if (!apply_entry(machine_, entry, result))
+    if (decoded.empty() ? !apply_entry(machine_, entry, result)
+                        : !apply_entry(machine_, entry, *command++, result))
       cannot_read(entry);
     if (leading_ && result.answers.size() > answered
         && result.answers.back().what.code == registry::status::name_taken)
@@ -151,19 +158,26 @@ void registrar::apply(const std::vector<paxos::decided_entry>& entries) {
   answer_reads();
 }
 
-std::uint64_t registrar::effort(const std::vector<paxos::decided_entry>& entries) const {
-  std::uint64_t result = 0;
-  for (const auto& entry : entries) {
-    registry::command what;
-    result += entry.what.kind == paxos::entry_kind::command && decode(entry.what.data, what)
-                ? machine_.effort(what)
-                : 1;
-    // It places all singletons that have waited for it.
-    result += entry.what.kind == paxos::entry_kind::begin ? registry::effort_of_reading : 0;
-  }
+bool registrar::apply_if_cheap(const std::vector<paxos::decided_entry>& entries,
+                               std::uint64_t most_effort) {
+  // Each entry costs 1 at least, so there is no need to decode many.
+  if (entries.size() > most_effort)
+    return false;
+  std::uint64_t effort = 0;
   for (const auto& [upto, question] : reads_)
-    result += machine_.effort(question.what);
-  return result;
+    effort += machine_.effort(question.what);
+  std::vector<std::optional<registry::command>> decoded;
+  decoded.reserve(entries.size());
+  for (const auto& entry : entries) {
+    const auto& command = decoded.emplace_back(command_of(entry.what));
+    effort += command ? machine_.effort(*command) : 1;
+    // It places all singletons that have waited for it.
+    effort += entry.what.kind == paxos::entry_kind::begin ? registry::effort_of_reading : 0;
+    if (effort > most_effort)
+      return false;
+  }
+  apply(entries, decoded);
+  return true;
 }
 
 void registrar::cannot_read(const paxos::decided_entry& entry) {

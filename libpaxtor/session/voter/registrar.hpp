@@ -60,10 +60,10 @@ public:
 
   void install(const paxos::write_snapshot& snapshot);
   void apply(const std::vector<paxos::decided_entry>& entries);
-
-  /// About how much work `apply` would have with them, in commands of one lock, and with the
-  /// questions that wait. Small entries may have large effects.
-  [[nodiscard]] std::uint64_t effort(const std::vector<paxos::decided_entry>& entries) const;
+  /// The same, unless they and the questions that wait are more work than `most_effort` commands of
+  /// one lock. Then it does nothing, and returns false. Small entries may have large effects.
+  [[nodiscard]] bool apply_if_cheap(const std::vector<paxos::decided_entry>& entries,
+                                    std::uint64_t most_effort);
 
   /// Hands out the events that wait.
   void tick();
@@ -95,6 +95,9 @@ public:
   [[nodiscard]] std::optional<index> unreadable() const { return unreadable_; }
 
 private:
+  /// `decoded` is empty, or has the `command_of` each entry.
+  void apply(const std::vector<paxos::decided_entry>& entries,
+             const std::vector<std::optional<registry::command>>& decoded);
   void cannot_read(const paxos::decided_entry& entry);
   /// S10: adds the name's holder to the refusal of this entry's open_session.
   void add_name_holder(const paxos::decided_entry& entry, registry::answer& refusal) const;

@@ -15,8 +15,15 @@ constexpr std::uint64_t look_every = 1024;
 
 } // namespace
 
+std::optional<registry::command> command_of(const paxos::entry& entry) {
+  std::optional<registry::command> command;
+  if (entry.kind == paxos::entry_kind::command && !decode(entry.data, command.emplace()))
+    command.reset();
+  return command;
+}
+
 bool apply_entry(registry::machine& state, const paxos::decided_entry& entry,
-                 registry::outcome& result) {
+                 const std::optional<registry::command>& command, registry::outcome& result) {
   if (entry.what.unix_ms != 0)
     state.time_is(entry.what.unix_ms);
   switch (entry.what.kind) {
@@ -34,13 +41,12 @@ bool apply_entry(registry::machine& state, const paxos::decided_entry& entry,
       return true;
     }
     case paxos::entry_kind::command: {
-      registry::command what;
-      if (!decode(entry.what.data, what))
+      if (!command)
         return false;
-      if (const auto* raise = std::get_if<registry::set_level>(&what);
+      if (const auto* raise = std::get_if<registry::set_level>(&*command);
           raise != nullptr && raise->level > registry::newest_level)
         return false;
-      state.apply(entry.at, what, result);
+      state.apply(entry.at, *command, result);
       return true;
     }
     case paxos::entry_kind::begin:

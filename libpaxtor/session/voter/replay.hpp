@@ -15,10 +15,17 @@
 
 namespace paxtor::session {
 
-/// Applies one decided entry. False: this build cannot read it (docs/internals/versions.md), and
-/// nothing was changed.
+/// nullopt: the entry is of another kind, or this build cannot read it.
+[[nodiscard]] std::optional<registry::command> command_of(const paxos::entry& entry);
+
+/// Applies one decided entry, whose `command_of` is `command`. False: this build cannot read it
+/// (docs/internals/versions.md), and nothing was changed.
 bool apply_entry(registry::machine& state, const paxos::decided_entry& entry,
-                 registry::outcome& result);
+                 const std::optional<registry::command>& command, registry::outcome& result);
+inline bool apply_entry(registry::machine& state, const paxos::decided_entry& entry,
+                        registry::outcome& result) {
+  return apply_entry(state, entry, command_of(entry.what), result);
+}
 
 /// V2: the state before the first slot of a log that the build 19d7842 began.
 [[nodiscard]] paxos::write_snapshot legacy_origin(paxos::configuration voters);
