@@ -21,6 +21,17 @@ public:
     bytes_ = {owner, owner->data()};
   }
 
+  /// Takes one allocation, where a string and its owner take two.
+  [[nodiscard]] static blob copy_of(std::string_view bytes) {
+    blob result;
+    if (bytes.empty())
+      return result;
+    const auto owner = std::make_shared_for_overwrite<char[]>(bytes.size());
+    result.size_ = bytes.copy(owner.get(), bytes.size());
+    result.bytes_ = {owner, owner.get()};
+    return result;
+  }
+
   /// A part of `whole`, which keeps all of it alive. REQUIRES: `part` lies in `whole.view()`.
   blob(const blob& whole, std::string_view part)
       : bytes_(whole.bytes_, part.data()), size_(part.size()) {}
@@ -41,7 +52,7 @@ public:
     pk.pack_bin_body(view().data(), static_cast<std::uint32_t>(size()));
   }
 
-  void read_from(auto& reader) { *this = blob{std::string{reader.read_bytes()}}; }
+  void read_from(auto& reader) { *this = copy_of(reader.read_bytes()); }
 
 private:
   std::shared_ptr<const char> bytes_;

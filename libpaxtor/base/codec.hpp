@@ -187,6 +187,9 @@ class buffered_text {
 public:
   void write(const char* data, std::size_t size) {
     if (size > buffer_.size() - used_) {
+      // With room for the next fields, or they would move a large value once more.
+      if (const auto needed = bytes_.size() + used_ + size; needed > bytes_.capacity())
+        bytes_.reserve(needed + buffer_.size());
       bytes_.append(buffer_.data(), std::exchange(used_, 0)).append(data, size);
       return;
     }
@@ -204,12 +207,19 @@ private:
 
 } // namespace detail
 
+/// The bytes of one struct, behind `head`.
+template <class T>
+[[nodiscard]] std::string encode_behind(std::string_view head, const T& value) {
+  detail::buffered_text out;
+  out.write(head.data(), head.size());
+  msgpack::pack(out, value);
+  return out.take();
+}
+
 /// The bytes of one struct.
 template <class T>
 [[nodiscard]] std::string encode(const T& value) {
-  detail::buffered_text out;
-  msgpack::pack(out, value);
-  return out.take();
+  return encode_behind({}, value);
 }
 
 /// Reads one struct. Returns false, with `out` unspecified, unless `bytes` is exactly one value of

@@ -96,7 +96,7 @@ std::string encode_frame(const frame& what, std::uint8_t version) {
   std::string result{magic};
   result.push_back(static_cast<char>(greeting ? greeting_version : version));
   result.push_back(static_cast<char>(what.index()));
-  std::visit([&result](const auto& body) { result += encode(body); }, what);
+  std::visit([&result](const auto& body) { result = encode_behind(result, body); }, what);
   if (!greeting)
     finish_frame(version, header_bytes, result);
   return result;
