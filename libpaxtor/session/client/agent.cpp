@@ -17,7 +17,7 @@ request request_for(registry::command command, std::optional<time_point> deadlin
   }
   if (auto* name = std::get_if<registry::resolve>(&command))
     return resolve_request{std::move(name->name), std::move(name->spec), deadline};
-  return command_request{std::move(command), deadline};
+  return command_request{std::make_shared<registry::command>(std::move(command)), deadline};
 }
 
 } // namespace

@@ -56,6 +56,8 @@ public:
   /// calls owner_exited once when it ends.
   request_id submit(time_point now, registry::command command, std::optional<time_point> deadline,
                     local_actor_id asker = {});
+  /// False: the next request fails as `overloaded`.
+  [[nodiscard]] bool has_room() const { return requests_.has_room(); }
   void owner_exited(time_point now, local_actor_id actor, std::string reason);
   /// Submits a resolve.
   request_id resolve(time_point now, term name, registry::singleton_spec spec,

@@ -147,9 +147,9 @@ void agent_inbox::answered(const registry::answer& what) {
       [&](const registry::started& was) { all_.hosted.answered(was, what); },
       [&](const registry::start_failed& was) { all_.hosted.forget(was.name, was.grant); },
       [&](const registry::singleton_exited& was) { all_.hosted.forget(was.name, was.grant); },
-      [&](const auto&) { all_.requests.answered(id, item->what, what); },
+      [&](const auto&) { all_.requests.answered(id, *item->what, what); },
     },
-    item->what);
+    *item->what);
 }
 
 // -- effects --------------------------------------------------------------------------------------

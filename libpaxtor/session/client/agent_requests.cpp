@@ -45,7 +45,7 @@ bool well_formed(const acquire_request& x, std::string& why) {
 
 /// Checks the command in place: a save would be copied with all its parts.
 bool well_formed(command_request& x, std::string& why) {
-  return is_valid_in_a_session(x.command, why);
+  return is_valid_in_a_session(*x.command, why);
 }
 
 /// Whether the command that serves this request has been sent in this session, and is not answered.
@@ -95,7 +95,7 @@ request_id agent_requests::admit(request what, local_actor_id asker) {
     return refuse(errc::not_joined, "this node is leaving the cluster, or has left it");
   if (stopped_.contains(asker))
     return refuse(errc::ownership_lost, asker_is_stopped);
-  if (io_.commands.full() || table_.size() >= request_table::max_requests)
+  if (!has_room())
     return refuse(errc::overloaded, "too many requests are pending on this node: try again later");
   std::string why;
   if (!std::visit([&](auto& x) { return well_formed(x, why); }, what))
@@ -199,7 +199,7 @@ void agent_requests::session_lost() {
     if (x.ever_sent)
       sent.insert(x.request);
     // F5: proof of an end is told even if its session is over by then: it may have held strictly.
-    if (std::holds_alternative<registry::owner_exited>(x.what))
+    if (std::holds_alternative<registry::owner_exited>(*x.what))
       io_.commands.push(std::move(x.what));
   }
   table_.unqueue_all();
@@ -221,7 +221,7 @@ void agent_requests::session_lost() {
       other->sent_before = other->sent_before || sent.count(id) != 0;
       // C1: in the next session it would replace its holder's later save, which may be answered.
       const bool outdated = table_.is_superseded(id) && !canary("OLD_SAVE_SENT_AGAIN");
-      if (other->sent_before && (outdated || !registry::is_repeatable(other->command))) {
+      if (other->sent_before && (outdated || !registry::is_repeatable(*other->command))) {
         unsettled_.insert(id);
         table_.fail(id, errc::outcome_unknown, "the session ended before the answer");
         continue;
@@ -374,7 +374,7 @@ void agent_requests::granted(const registry::lock_granted& what) {
 // -- commands -------------------------------------------------------------------------------------
 
 bool agent_requests::first_sent(const command_queue::item& one) {
-  if (const auto* lock = std::get_if<registry::acquire>(&one.what)) {
+  if (const auto* lock = std::get_if<registry::acquire>(one.what.get())) {
     const bool first = owners_.sent(lock->actor, lock->kind);
     if (lock->delay_ms != 0 && !canary("LEAVE_DELAYS_ENDED_OWNERS"))
       owners_.note_delay();
@@ -386,7 +386,7 @@ bool agent_requests::first_sent(const command_queue::item& one) {
     return lock->mode == registry::acquire_mode::wait
            && (!deadline || *deadline - io_.now >= 4 * tick_);
   }
-  if (const auto owner = registry::owning_actor(one.what); owner.valid())
+  if (const auto owner = registry::owning_actor(*one.what); owner.valid())
     owners_.sent(owner, std::nullopt);
   return false;
 }

@@ -70,6 +70,10 @@ public:
   void tick();
   /// Sends the commands that are due. REQUIRES: there is a session.
   void flush();
+  /// False: `admit` fails a request as `overloaded`.
+  [[nodiscard]] bool has_room() const {
+    return !io_.commands.full() && table_.size() < request_table::max_requests;
+  }
 
 private:
   void queue(request_id id, const request& what);

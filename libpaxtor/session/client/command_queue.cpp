@@ -25,7 +25,7 @@ seq command_queue::done_below() const {
   return open_.empty() ? next_ : open_.begin()->first;
 }
 
-void command_queue::push(registry::command what, request_id request) {
+void command_queue::push(std::shared_ptr<registry::command> what, request_id request) {
   backlog_.push_back({std::move(what), request, false, true, {}, 0});
   if (request.valid())
     wanted_.insert(wanted_.end(), request);
@@ -37,7 +37,7 @@ void command_queue::push_start(registry::started::instance start) {
   // Of this instance's own commands it overtakes only saves, which count before and after it.
   const auto recent = static_cast<std::ptrdiff_t>(std::min(backlog_.size(), starts_looked_for));
   for (auto earlier = backlog_.rbegin(); earlier != backlog_.rbegin() + recent; ++earlier) {
-    auto* report = std::get_if<registry::started>(&earlier->what);
+    auto* report = std::get_if<registry::started>(earlier->what.get());
     if (report != nullptr && report->more.size() + 1 < registry::max_bundled_reports) {
       report->more.push_back(std::move(start));
       return;
@@ -74,9 +74,9 @@ command_queue::take(time_point now, session_id session,
       continue;
     const bool patient = !x.ever_sent && first(x);
     // done_below is of this moment, so it is set anew each time.
-    if (auto* from = registry::origin_of(x.what))
+    if (auto* from = registry::origin_of(*x.what))
       *from = {session, number, done_below()};
-    result.push_back({encode(x.what), patient});
+    result.push_back({encode(*x.what), patient});
     x.bytes = result.back().bytes.size();
     x.to_send = false;
     x.ever_sent = true;
@@ -173,7 +173,7 @@ void command_queue::drop(request_id request) {
 
 void command_queue::keep_if(const std::function<bool(const registry::command&)>& wanted) {
   std::erase_if(backlog_, [&](const item& x) {
-    if (is_wanted(x) && wanted(x.what))
+    if (is_wanted(x) && wanted(*x.what))
       return false;
     if (x.request.valid())
       wanted_.erase(x.request);
@@ -182,7 +182,7 @@ void command_queue::keep_if(const std::function<bool(const registry::command&)>&
     return true;
   });
   std::erase_if(open_, [&](const auto& x) {
-    if (wanted(x.second.what))
+    if (wanted(*x.second.what))
       return false;
     by_request_.erase(x.second.request);
     return true;

@@ -4,6 +4,7 @@
 #include <deque>
 #include <functional>
 #include <map>
+#include <memory>
 #include <optional>
 #include <set>
 #include <string>
@@ -31,7 +32,8 @@ public:
   static constexpr std::size_t max_backlog = 65536;
 
   struct item {
-    registry::command what;
+    /// Never null. Its request may share it, so that a save's parts are not copied.
+    std::shared_ptr<registry::command> what;
     /// The request that it serves, if any.
     request_id request;
     bool ever_sent = false;
@@ -53,7 +55,11 @@ public:
     return open_.size() >= busy_from && waiting() > 0 && waiting() < open_.size() / 2;
   }
 
-  void push(registry::command what, request_id request = {});
+  void push(registry::command what, request_id request = {}) {
+    push(std::make_shared<registry::command>(std::move(what)), request);
+  }
+  /// It changes only the command's origin.
+  void push(std::shared_ptr<registry::command> what, request_id request = {});
   /// R16: adds the instance to a recent `started` that has no number yet, or else pushes one.
   void push_start(registry::started::instance start);
 

@@ -14,7 +14,7 @@ std::optional<local_actor_id> actor_of(const request& what) {
   if (const auto* lock = std::get_if<acquire_request>(&what))
     return lock->command.actor;
   if (const auto* other = std::get_if<command_request>(&what))
-    if (const auto actor = registry::owning_actor(other->command); actor.valid())
+    if (const auto actor = registry::owning_actor(*other->command); actor.valid())
       return actor;
   return std::nullopt;
 }
@@ -22,10 +22,10 @@ std::optional<local_actor_id> actor_of(const request& what) {
 /// The owner and the key, if it is a command that overwrites one.
 std::optional<std::pair<local_actor_id, term>> writer_of(const request& asked) {
   const auto* other = std::get_if<command_request>(&asked);
-  const auto* key = other != nullptr ? registry::overwritten_key(other->command) : nullptr;
+  const auto* key = other != nullptr ? registry::overwritten_key(*other->command) : nullptr;
   if (key == nullptr)
     return std::nullopt;
-  return std::pair{registry::owning_actor(other->command), *key};
+  return std::pair{registry::owning_actor(*other->command), *key};
 }
 
 /// The second of all pairs that begin with `first`.
@@ -53,7 +53,7 @@ std::optional<time_point> deadline_of(const request& what) {
 std::uint64_t level_needed(const request& asked) {
   return std::visit(paxos::overloaded{
                       [](const acquire_request& x) { return registry::level_of(x.command); },
-                      [](const command_request& x) { return registry::level_needed(x.command); },
+                      [](const command_request& x) { return registry::level_needed(*x.command); },
                       [](const resolve_request& x) {
                         return registry::level_needed(registry::resolve{{}, x.name, x.spec});
                       },
@@ -87,6 +87,11 @@ std::vector<request_id> request_table::ids() const {
   for (const auto& [id, what] : all_)
     result.push_back(id);
   return result;
+}
+
+bool request_table::is_awaited(const term& name) const {
+  const auto first = of_names_.lower_bound({name, request_id{}});
+  return first != of_names_.end() && first->first == name;
 }
 
 void request_table::complete(request_id id, completion what) {

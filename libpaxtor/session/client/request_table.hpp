@@ -3,6 +3,7 @@
 #include <cstddef>
 #include <cstdint>
 #include <map>
+#include <memory>
 #include <optional>
 #include <set>
 #include <string>
@@ -38,7 +39,8 @@ struct resolve_request {
 
 /// Any other command: it is sent in the session, and answered once.
 struct command_request {
-  registry::command command;
+  /// Never null. The command_queue shares it.
+  std::shared_ptr<registry::command> command;
   std::optional<time_point> deadline;
   /// An earlier session has sent it, and ended before the answer.
   bool sent_before = false;
@@ -98,7 +100,7 @@ public:
   void await_name(request_id id, const term& name) { of_names_.insert({name, id}); }
   /// Those that wait to hear where this singleton lives.
   [[nodiscard]] std::set<request_id> of_name(const term& name) const;
-  [[nodiscard]] bool is_awaited(const term& name) const { return !of_name(name).empty(); }
+  [[nodiscard]] bool is_awaited(const term& name) const;
   /// Each is an ask_request.
   [[nodiscard]] const std::set<request_id>& asks() const { return asks_; }
 

@@ -53,8 +53,12 @@ void save_queue::advance(time_point now, lane& jobs) {
     if (!jobs.open.empty()
         && (jobs.open.size() >= limits_.requests || jobs.open_bytes + next.bytes > limits_.bytes))
       return;
+    if (!agent_.has_room()) {
+      paused_until_ = now + limits_.retry;
+      return;
+    }
     const auto id = next.command
-                      ? agent_.submit(now, *next.command, std::nullopt)
+                      ? agent_.submit(now, std::move(*next.command), std::nullopt)
                       : agent_.ask(now,
                                    registry::query_state{state_kind::singleton, next.name,
                                                          next.pages.next_part, limits_.page_bytes},
@@ -78,13 +82,7 @@ bool save_queue::on_failed(time_point now, const failed& outcome) {
   auto ended = take_open(outcome.id);
   if (!ended)
     return false;
-  if (outcome.code == errc::overloaded) {
-    auto& jobs = ended->command ? saves_ : loads_;
-    jobs.waiting.push_front(std::move(*ended));
-    paused_until_ = now + limits_.retry;
-  } else {
-    fail(*ended, outcome.code, outcome.detail);
-  }
+  fail(*ended, outcome.code, outcome.detail);
   tick(now);
   return true;
 }

@@ -24,7 +24,7 @@ namespace paxtor::session {
 struct save_limits {
   std::size_t bytes = std::size_t{4} << 20U;
   std::size_t requests = registry::max_window / 2;
-  /// The pause after the agent has refused one as overloaded.
+  /// The pause while the agent has no room for requests.
   duration retry = std::chrono::milliseconds{10};
   /// As in registry::query_state.
   std::size_t page_bytes = 0;
@@ -80,7 +80,7 @@ private:
     token grant;
     std::size_t bytes = 0;
     local_actor_id instance{};
-    /// nullopt: it is a load.
+    /// nullopt: it is a load. Once it is open, the agent has its content.
     std::optional<registry::save> command{};
     /// The pages that a load has got so far.
     stored_state pages{};
