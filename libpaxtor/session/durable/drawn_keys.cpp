@@ -1,5 +1,6 @@
 #include "libpaxtor/session/durable/drawn_keys.hpp"
 
+#include <algorithm>
 #include <charconv>
 #include <cstddef>
 #include <iterator>
@@ -120,8 +121,11 @@ std::optional<key_range> closed_calls(const term& singleton, std::string_view te
   if (!fields || fields->target != target_of(singleton))
     return std::nullopt;
   const auto head = text.substr(0, separator_at - number_digits);
-  return key_range{std::string{fields->is_hint ? text.substr(0, separator_at) : head},
-                   std::string{head}.append(text.substr(separator_at + 1))};
+  key_range keys{fields->is_hint ? text.substr(0, separator_at) : head};
+  static_assert(sizeof(keys.end_text) == separator_at);
+  std::ranges::copy(text.substr(separator_at + 1),
+                    std::ranges::copy(head, keys.end_text.begin()).out);
+  return keys;
 }
 
 } // namespace paxtor::session

@@ -7,6 +7,7 @@
 /// node says so in a hint, but hints are lost whenever an instance ends. So each new key also tells
 /// the node's oldest open call to that singleton, which frees all receipts before it.
 
+#include <array>
 #include <cstdint>
 #include <optional>
 #include <set>
@@ -19,10 +20,13 @@
 
 namespace paxtor::session {
 
-/// The keys from `first` up to, and without, `end`.
+/// The keys from `first` up to, and without, `end()`.
 struct key_range {
-  std::string first;
-  std::string end;
+  /// A part of the text that has told of them.
+  std::string_view first;
+  std::array<char, 37> end_text{};
+
+  [[nodiscard]] std::string_view end() const { return {end_text.data(), end_text.size()}; }
 };
 
 /// Draws the keys of one node, and knows which of their calls are open.

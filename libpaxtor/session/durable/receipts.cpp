@@ -11,7 +11,10 @@ namespace paxtor::session {
 namespace {
 
 std::string receipt_part(std::string_view key) {
-  return std::string{registry::receipt_prefix}.append(key);
+  std::string name;
+  name.reserve(registry::receipt_prefix.size() + key.size());
+  name.append(registry::receipt_prefix).append(key);
+  return name;
 }
 
 } // namespace
@@ -77,9 +80,9 @@ void receipts::forget(std::string_view key, std::uint64_t next_save) {
 }
 
 void receipts::close(const key_range& keys, std::uint64_t next_save) {
-  for (auto next = by_key_.lower_bound(keys.first); next != by_key_.end() && next->first < keys.end
-                                                    && closed_.size() < max_closed_keys
-                                                    && may_erase();) {
+  for (auto next = by_key_.lower_bound(keys.first);
+       next != by_key_.end() && next->first < keys.end() && closed_.size() < max_closed_keys
+       && may_erase();) {
     const auto known = next++;
     if (known->second.save >= next_save)
       continue;

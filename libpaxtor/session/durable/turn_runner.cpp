@@ -121,17 +121,19 @@ std::optional<call_refusal> turn_runner::refusal_of(turn_cause cause) const {
 }
 
 // A receipt has the key as it was sent, so a host of 0.3.0 finds it for an unchanged repeat.
-std::string turn_runner::known_spelling(const incoming_call& call) const {
+std::optional<std::string> turn_runner::other_known_spelling(const incoming_call& call) const {
   const auto& sent = call.key->text;
-  if (instance_.receipt_of(sent) != nullptr || canary("QUOTES_MAKE_ANOTHER_KEY"))
-    return sent;
+  // No JSON call has a drawn key, in either spelling.
+  if (instance_.is_drawn(sent) || instance_.receipt_of(sent) != nullptr
+      || canary("QUOTES_MAKE_ANOTHER_KEY"))
+    return std::nullopt;
   auto other = other_spelling_of_key(sent);
   const auto* known = instance_.receipt_of(other);
   // Between two programs, a key is any bytes.
   const bool is_same_key =
     known != nullptr
     && (call.cause == turn_cause::json_call || known->request.form == json_call_form);
-  return is_same_key ? other : sent;
+  return is_same_key ? std::optional{std::move(other)} : std::nullopt;
 }
 
 std::optional<call_result> turn_runner::recognise(const incoming_call& call, std::uint64_t now_ms) {
@@ -150,8 +152,9 @@ std::optional<call_result> turn_runner::recognise(const incoming_call& call, std
   }
   auto found = instance_.check_key(now_ms, key.text, key.expires_ms, key.request);
   // That has forgotten the expired receipts, also those of the other spelling.
-  const auto text = known_spelling(call);
-  if (text != key.text)
+  const auto other = other_known_spelling(call);
+  const auto& text = other ? *other : key.text;
+  if (other)
     found = instance_.check_key(now_ms, text, key.expires_ms, key.request);
   const auto& settings = instance_.settings();
   switch (found) {

@@ -144,7 +144,7 @@ private:
   [[nodiscard]] std::optional<call_result> recognise(const incoming_call& call,
                                                      std::uint64_t now_ms);
   /// The spelling under which the call's key may have a receipt.
-  [[nodiscard]] std::string known_spelling(const incoming_call& call) const;
+  [[nodiscard]] std::optional<std::string> other_known_spelling(const incoming_call& call) const;
   // Steps 3 and 4.
   [[nodiscard]] turn_result run_turn(turn_cause cause, const std::function<turn_result()>& code);
   /// Ends the last turn, and begins a new save if the next one is full.
