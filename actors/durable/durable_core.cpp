@@ -220,9 +220,7 @@ void durable_core::settle_soon() {
   if (std::exchange(settles_soon_, true))
     return;
   catches_up_at_ = std::max(catches_up_at_, std::chrono::steady_clock::now() + catch_up_after);
-  self_->enqueue(
-    net::make_element(nullptr, caf::make_message_id(), caf::make_message(settle_atom::value)),
-    self_->context());
+  self_->enqueue(net::make_anonymous_element(settle_atom::value), self_->context());
 }
 
 void durable_core::catch_up_if_due() {

@@ -42,10 +42,8 @@ std::uint64_t random_caller() {
 
 void send_hint(const caf::strong_actor_ptr& target, std::string hint, net::executor* context) {
   if (!hint.empty())
-    target->enqueue(
-      net::make_element(nullptr, caf::make_message_id(),
-                        caf::make_message(net::forget_key_atom::value, std::move(hint))),
-      context);
+    target->enqueue(net::make_anonymous_element(net::forget_key_atom::value, std::move(hint)),
+                    context);
 }
 
 } // namespace

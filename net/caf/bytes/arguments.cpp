@@ -65,6 +65,7 @@ caf::error pack_arguments(caf::actor_system& sys, const caf::message& args, blob
                                            "send it to the singleton in a message, or pass a "
                                            "handle from name()");
   byte_buffer bytes;
+  bytes.reserve(128); // Each saved reply passes here.
   std::string trailer;
   try {
     auto problem = write_message(sys, args, bytes, trailer);
@@ -92,7 +93,7 @@ caf::error pack_arguments(caf::actor_system& sys, const caf::message& args, blob
   if (bytes.size() > max_argument_bytes)
     return make_error(errc::invalid, "the arguments have " + std::to_string(bytes.size())
                                        + " bytes, more than " + std::to_string(max_argument_bytes));
-  out = blob{std::string{reinterpret_cast<const char*>(bytes.data()), bytes.size()}};
+  out = blob::copy_of(text_view(bytes));
   return {};
 }
 

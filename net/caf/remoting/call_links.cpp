@@ -352,10 +352,8 @@ void call_links::on_call(link& from, const caf::node_id& node, const session::ca
 
 void call_links::on_hint(const session::call_item& item) {
   if (const auto front = find_front(item.target))
-    front->enqueue(
-      make_element(nullptr, caf::make_message_id(),
-                   caf::make_message(forget_key_atom::value, std::string{item.content})),
-      broker_->context());
+    front->enqueue(make_anonymous_element(forget_key_atom::value, std::string{item.content}),
+                   broker_->context());
 }
 
 void call_links::on_first_call(link& from, const caf::node_id& node,

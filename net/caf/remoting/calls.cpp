@@ -40,12 +40,8 @@ outgoing_call call_of(const caf::mailbox_element& element) {
 }
 
 void send_order(const caf::actor& broker, call_order::any order, executor* context) {
-#if CAF_VERSION_MAJOR < 1
-  auto element = caf::make_mailbox_element(nullptr, caf::make_message_id(), {}, std::move(order));
-#else
-  auto element = caf::make_mailbox_element(nullptr, caf::make_message_id(), std::move(order));
-#endif
-  caf::actor_cast<caf::abstract_actor*>(broker)->enqueue(std::move(element), context);
+  caf::actor_cast<caf::abstract_actor*>(broker)->enqueue(make_anonymous_element(std::move(order)),
+                                                         context);
 }
 
 struct offered_call::loan {

@@ -136,6 +136,9 @@ caf::error net::exit_note(std::string note) {
 }
 
 errc code_of(const caf::error& err) {
+  // CAF 0.17 allocates an error for each comparison.
+  if (!err)
+    return errc::none;
   // CAF's own word for a message that a mailbox did not take, or still held when its actor ended.
   if (err == caf::sec::request_receiver_down)
     return errc::not_delivered;
@@ -143,7 +146,7 @@ errc code_of(const caf::error& err) {
   if (err == caf::sec::broken_promise)
     return errc::outcome_unknown;
 #endif
-  if (!err || err.category() != category || err.code() >= errc_texts.size())
+  if (err.category() != category || err.code() >= errc_texts.size())
     return errc::none;
   return static_cast<errc>(err.code());
 }

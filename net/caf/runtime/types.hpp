@@ -75,6 +75,18 @@ inline constexpr std::uint32_t caf_version =
 #endif
 }
 
+/// A one-way message without a sender. CAF 0.17 keeps the values in the element itself.
+template <class... Values>
+[[nodiscard]] caf::mailbox_element_ptr make_anonymous_element(Values&&... values) {
+#if CAF_VERSION_MAJOR < 1
+  return caf::make_mailbox_element(nullptr, caf::make_message_id(), {},
+                                   std::forward<Values>(values)...);
+#else
+  return caf::make_mailbox_element(nullptr, caf::make_message_id(),
+                                   std::forward<Values>(values)...);
+#endif
+}
+
 /// Moves the message out of an element.
 [[nodiscard]] inline caf::message take_content(caf::mailbox_element& element) {
 #if CAF_VERSION_MAJOR < 1
