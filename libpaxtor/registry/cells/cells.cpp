@@ -1,7 +1,9 @@
 #include "libpaxtor/registry/cells/cells.hpp"
 
 #include <algorithm>
+#include <functional>
 #include <string_view>
+#include <utility>
 #include <vector>
 
 #include "libpaxtor/base/canary.hpp"
@@ -45,6 +47,22 @@ kept_cell outline_after(const kept_cell& before, const save& cmd, const cell_sou
     after.spill = before.spill;
   }
   return after;
+}
+
+/// Most saves erase one receipt and add the next, which then takes the memory of the first.
+void change_parts(cell_parts& parts, const cell_parts& changes) {
+  cell_parts::node_type erased;
+  for (const auto& [name, bytes] : changes) {
+    if (bytes.empty()) {
+      erased = parts.extract(name);
+    } else if (erased && erased.key().size() == name.size() && !parts.contains(name)) {
+      erased.key() = name;
+      erased.mapped() = bytes;
+      parts.insert(std::exchange(erased, {}));
+    } else {
+      parts.insert_or_assign(name, bytes);
+    }
+  }
 }
 
 /// D8: a small singleton stays one row, which its start order can carry. Receipts and messages get
@@ -222,16 +240,11 @@ refusal cells::write(index at, std::uint64_t now_ms, const registry::save& cmd,
   const auto old_stamp = changed ? cache_.stamp_of(cmd.kind, cmd.key) : index{};
   if (continues)
     note_sweep(at, before.spill, spills, cache_, saves_);
-  cache_.edit(cmd.kind, cmd.key, at, [&](std::optional<kept_cell>& kept) {
+  const auto change_cell = [&](std::optional<kept_cell>& kept) {
     auto& parts = after.content.parts;
     if (kept && !cmd.replace)
       parts = std::move(kept->content.parts);
-    for (const auto& [name, bytes] : cmd.parts) {
-      if (bytes.empty())
-        parts.erase(name);
-      else
-        parts.insert_or_assign(name, bytes);
-    }
+    change_parts(parts, cmd.parts);
     for (const auto& change : spills) {
       if (!change.bytes.empty())
         parts.erase(parts.find(name_of_part(change.before)));
@@ -242,7 +255,8 @@ refusal cells::write(index at, std::uint64_t now_ms, const registry::save& cmd,
       saves_.add(cmd.key.text(), old_stamp, at, *changed, *kept);
     else if (cmd.kind == state_kind::singleton)
       saves_.forget(cmd.key.text());
-  });
+  };
+  cache_.edit(cmd.kind, cmd.key, at, std::cref(change_cell));
   return {};
 }
 
