@@ -32,7 +32,7 @@ paxtor_process_program(paxtor-demo SOURCES demo/main.cpp LINK paxtor_demo)
 set(nodes ${processes})
 list(FILTER nodes INCLUDE REGEX "/(actor_types|held_locks|test_orders)\\.cpp$")
 list(REMOVE_ITEM processes ${demo} ${nodes})
-paxtor_process_library(paxtor_processes SOURCES ${processes} LINK paxtor_demo paxtor_testing)
+paxtor_process_library(paxtor_processes SOURCES ${processes} LINK paxtor_demo paxtor_testing ${CMAKE_DL_LIBS})
 
 file(GLOB bench CONFIGURE_DEPENDS *.cpp)
 list(FILTER bench EXCLUDE REGEX "_bench\\.cpp$")

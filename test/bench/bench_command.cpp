@@ -8,6 +8,7 @@
 
 #include <CLI/CLI.hpp>
 
+#include "test/bench/allocations.hpp"
 #include "test/bench/bench.hpp"
 #include "test/bench/commands.hpp"
 #include "test/bench/hosts.hpp"
@@ -180,16 +181,20 @@ void add_save_rate(table& out, const std::string& what, const json& row) {
     out.add({where, what + ": " + problem});
     return;
   }
+  const auto cost = [&](const char* field, int digits) {
+    return row.contains(field) ? fixed(row[field], digits) : "";
+  };
   out.add({where, what, std::to_string(row.value("singletons", 1)), row["callers"].dump(),
            fixed(row["per_s"], 0), show_us(row, "p50_us"), show_us(row, "p99_us"),
-           row.contains("entries_per_request") ? fixed(row["entries_per_request"], 2) : "",
-           row.contains("cpu_us_per_request") ? show_us(row, "cpu_us_per_request") : ""});
+           cost("entries_per_request", 2),
+           row.contains("cpu_us_per_request") ? show_us(row, "cpu_us_per_request") : "",
+           cost("allocations_per_request", 0), cost("wakeups_per_request", 1)});
 }
 
 void print_saves(const json& result) {
   heading("durable singletons: requests that change the state");
   table rates{{"ACTOR LIVES", "CALL", ">SINGLETONS", ">CALLERS", ">REQUESTS/S", ">P50", ">P99",
-               ">ENTRIES", ">CPU"}};
+               ">ENTRIES", ">CPU", ">MALLOCS", ">WAKE-UPS"}};
   for (const auto& row : result.value("saves", json::array()))
     add_save_rate(rates, row["once"] == true ? "request_once" : "request", row);
   for (const auto& row : result.value("transfers", json::array()))
@@ -201,7 +206,8 @@ void print_saves(const json& result) {
     add_save_rate(rates, "1 MB by to_json", result["structs"]);
   }
   rates.print(std::cout);
-  std::cout << "For each request: ENTRIES of the log, and CPU time of all processes\n";
+  std::cout << "For each request: ENTRIES of the log; CPU time, MALLOCS and WAKE-UPS of all "
+               "processes\n";
   if (!result.contains("reads"))
     return;
   heading("a read: durable singleton compared with a plain one");
@@ -240,6 +246,7 @@ void print_failovers(const json& result) {
 }
 
 int run_bench(const bench_args& args) {
+  start_allocation_count();
   const clean_end clean;
   place here;
   int status = exit_ok;

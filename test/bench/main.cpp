@@ -2,6 +2,7 @@
 
 #include <CLI/CLI.hpp>
 
+#include "test/bench/allocations.hpp"
 #include "test/bench/commands.hpp"
 #include "test/bench/demo/demo.hpp"
 #include "test/bench/hosts.hpp"
@@ -10,6 +11,7 @@
 
 int main(int argc, char** argv) {
   using namespace paxtor::tools;
+  join_allocation_count();
   return run_program(
     {"paxtor-bench", PAXTOR_VERSION,
      "Benchmarks Paxtor's locks, hand-offs and singleton messages, and runs the demo.",

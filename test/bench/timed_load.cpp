@@ -2,13 +2,18 @@
 
 #include <atomic>
 #include <ctime>
+#include <filesystem>
+#include <fstream>
 #include <memory>
 #include <mutex>
 #include <stdexcept>
 #include <string>
+#include <string_view>
+#include <system_error>
 #include <thread>
 #include <utility>
 
+#include "test/bench/allocations.hpp"
 #include "test/bench/bench.hpp"
 
 namespace paxtor::tools {
@@ -53,6 +58,23 @@ void keep_asking(caf::event_based_actor* self, const std::shared_ptr<timed_calle
   });
 }
 
+/// The voluntary context switches of each thread of these processes, by the thread's id.
+std::map<std::string, std::uint64_t> wakeups_of_threads(const std::vector<pid_t>& pids) {
+  constexpr std::string_view field = "voluntary_ctxt_switches:";
+  std::map<std::string, std::uint64_t> result;
+  for (const auto pid : pids) {
+    std::error_code ended;
+    for (const auto& thread :
+         std::filesystem::directory_iterator{"/proc/" + std::to_string(pid) + "/task", ended}) {
+      std::ifstream status{thread.path() / "status"};
+      for (std::string line; std::getline(status, line);)
+        if (line.starts_with(field))
+          result[thread.path().filename()] = std::stoull(line.substr(field.size()));
+    }
+  }
+  return result;
+}
+
 } // namespace
 
 double processor_seconds(const std::vector<pid_t>& pids) {
@@ -75,6 +97,9 @@ cost_meter::cost_meter(client& node, std::vector<pid_t> processes)
     if (const auto before = std::exchange(first_index_, last_index()); before == first_index_)
       break;
   }
+  // Reading /proc takes time and allocates, so it comes first here, and last in `add_to`.
+  first_wakeups_ = wakeups_of_threads(processes_);
+  first_allocations_ = counted_allocations(processes_.size());
   first_seconds_ = processor_seconds(processes_);
 }
 
@@ -82,8 +107,18 @@ void cost_meter::add_to(nlohmann::json& row) const {
   const auto requests = row.value("answered", 0.0);
   if (requests <= 0)
     return;
-  if (!processes_.empty())
+  if (!processes_.empty()) {
     row["cpu_us_per_request"] = (processor_seconds(processes_) - first_seconds_) * 1e6 / requests;
+    if (const auto calls = counted_allocations(processes_.size()); calls && first_allocations_)
+      row["allocations_per_request"] = static_cast<double>(*calls - *first_allocations_) / requests;
+  }
+  if (!first_wakeups_.empty()) {
+    // Thread by thread, because one that has ended takes its count with it.
+    std::uint64_t wakeups = 0;
+    for (const auto& [thread, count] : wakeups_of_threads(processes_))
+      wakeups += count - (first_wakeups_.contains(thread) ? first_wakeups_.at(thread) : 0);
+    row["wakeups_per_request"] = static_cast<double>(wakeups) / requests;
+  }
   if (const auto index = last_index(); index && first_index_)
     row["entries_per_request"] = static_cast<double>(*index - *first_index_) / requests;
 }

@@ -5,7 +5,9 @@
 
 #include <cstdint>
 #include <functional>
+#include <map>
 #include <optional>
+#include <string>
 #include <vector>
 
 #include <nlohmann/json.hpp>
@@ -19,14 +21,14 @@ namespace paxtor::tools {
 /// What these processes have used together. Throws std::runtime_error if one has ended.
 [[nodiscard]] double processor_seconds(const std::vector<pid_t>& pids);
 
-/// The log entries and the processor time from its construction on.
+/// The log entries, processor time, allocations and wake-ups from its construction on.
 class cost_meter {
 public:
   /// `processes`: all of the cluster's, or none if they are not known.
   cost_meter(client& node, std::vector<pid_t> processes);
 
-  /// Adds "entries_per_request" and "cpu_us_per_request" to a row of `run_timed_load`, as far as
-  /// they are known.
+  /// Adds "entries_per_request", "cpu_us_per_request", "allocations_per_request" and
+  /// "wakeups_per_request" to a row of `run_timed_load`, as far as they are known.
   void add_to(nlohmann::json& row) const;
 
 private:
@@ -36,6 +38,9 @@ private:
   std::vector<pid_t> processes_;
   std::optional<std::uint64_t> first_index_;
   double first_seconds_ = 0;
+  std::optional<std::uint64_t> first_allocations_;
+  /// By the thread's id.
+  std::map<std::string, std::uint64_t> first_wakeups_;
 };
 
 /// Returns `samples::summary` of the requests, their rate "per_s", and "error" if one has failed. A

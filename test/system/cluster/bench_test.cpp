@@ -48,6 +48,8 @@ TEST_CASE("bench: the bank's rows say what a request costs") {
     INFO(row.dump());
     CHECK(row.value("answered", 0) > 0);
     CHECK(row.value("cpu_us_per_request", 0.0) > 0);
+    CHECK(row.value("allocations_per_request", 0.0) >= 1);
+    CHECK(row.value("wakeups_per_request", 0.0) > 0);
     CHECK(row.value("entries_per_request", 0.0) >= saves);
   };
   for (const char* rows : {"saves", "transfers", "first_requests"}) {
