@@ -1,12 +1,14 @@
 #include "test/bench/account.hpp"
 
 #include <cstdint>
+#include <memory>
 #include <string>
 #include <thread>
 #include <vector>
 
 #include <paxtor/durable.hpp>
 #include <paxtor/paxtor.hpp>
+#include <paxtor/singleton_context.hpp>
 
 namespace paxtor::tools {
 
@@ -61,10 +63,23 @@ caf::behavior bench_account(durable<bench_balance>* self) {
   };
 }
 
+caf::behavior bench_purse(caf::event_based_actor* self) {
+  const auto income = std::make_shared<std::int64_t>(0);
+  return {
+    [=](credit_atom) { return ++*income; },
+    [=](income_atom) { return *income; },
+    [=](dissolve_atom) {
+      singleton_context::of(self).retire();
+      return *income;
+    },
+  };
+}
+
 } // namespace
 
 void add_bench_account(caf::actor_system_config& config) {
   add_durable_type(config, bench_account_type, bench_account);
+  add_actor_type(config, bench_purse_type, bench_purse);
 }
 
 } // namespace paxtor::tools

@@ -13,6 +13,9 @@ namespace paxtor::tools {
 
 inline constexpr const char* bench_account_type = "bench-account";
 
+/// A plain singleton. It answers (credit_atom), (income_atom) and (dissolve_atom) like an account.
+inline constexpr const char* bench_purse_type = "bench-purse";
+
 /// How many small structs a large account has.
 inline constexpr int large_account_lines = 15'000;
 

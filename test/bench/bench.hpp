@@ -79,8 +79,8 @@ enum class request_kind : std::uint8_t { plain, once };
                                            std::chrono::milliseconds time,
                                            const std::vector<pid_t>& processes);
 
-/// The same for accounts (account.hpp), with `request_once`: each request sends a cent to another
-/// account; or it is the first to its account; or its account is large.
+/// The same for accounts (account.hpp), with `request_once`: each request sends a cent between two
+/// random accounts; or it is the first to its account; or its account is large.
 [[nodiscard]] nlohmann::json bench_transfers(client& node, int callers,
                                              std::chrono::milliseconds time,
                                              const std::vector<pid_t>& processes);
@@ -88,6 +88,15 @@ enum class request_kind : std::uint8_t { plain, once };
                                                   std::chrono::milliseconds time,
                                                   const std::vector<pid_t>& processes);
 [[nodiscard]] nlohmann::json bench_large_account(client& node, std::chrono::milliseconds time,
+                                                 const std::vector<pid_t>& processes);
+
+/// The same without a save: each request is the first to a plain singleton; or it reads the
+/// caller's own account with `request_retrying`.
+[[nodiscard]] nlohmann::json bench_first_messages(client& node, int callers,
+                                                  std::chrono::milliseconds time,
+                                                  const std::vector<pid_t>& processes);
+[[nodiscard]] nlohmann::json bench_account_reads(client& node, int callers,
+                                                 std::chrono::milliseconds time,
                                                  const std::vector<pid_t>& processes);
 
 /// Requests that change one row of a singleton of 10 MiB against those that save a small struct.

@@ -136,16 +136,17 @@ bool run_saves(const place& here, const bench_args& args, std::chrono::milliseco
       add_row("local-", callers, callers, request_kind::once);
   }
   if (args.wants_saves("once"))
-    for (const int callers : {1, 256})
+    for (const int callers : {1, 256, 32}) // The first two keep their places in the JSON.
       add_row("", callers, callers, request_kind::once);
-  if (args.wants_saves("transfers"))
-    for (const int callers : {1, 256})
-      result["transfers"].push_back(
-        labelled(bench_transfers(node, callers, time, processes), "", callers));
-  if (args.wants_saves("first"))
-    for (const int callers : {1, 256})
-      result["first_requests"].push_back(
-        labelled(bench_first_requests(node, callers, time, processes), "", callers));
+  const auto add_rows = [&](const char* part, const char* field, auto measure) {
+    if (args.wants_saves(part))
+      for (const int callers : {1, 256})
+        result[field].push_back(labelled(measure(node, callers, time, processes), "", callers));
+  };
+  add_rows("transfers", "transfers", bench_transfers);
+  add_rows("first", "first_requests", bench_first_requests);
+  add_rows("first", "first_messages", bench_first_messages);
+  add_rows("reads", "read_rates", bench_account_reads);
   if (args.wants("saves"))
     for (const std::string prefix : {"local-", ""})
       result["reads"][where_of(prefix)] =
@@ -192,7 +193,7 @@ void add_save_rate(table& out, const std::string& what, const json& row) {
 }
 
 void print_saves(const json& result) {
-  heading("durable singletons: requests that change the state");
+  heading("singletons: saved requests, first requests and reads");
   table rates{{"ACTOR LIVES", "CALL", ">SINGLETONS", ">CALLERS", ">REQUESTS/S", ">P50", ">P99",
                ">ENTRIES", ">CPU", ">MALLOCS", ">WAKE-UPS"}};
   for (const auto& row : result.value("saves", json::array()))
@@ -201,6 +202,10 @@ void print_saves(const json& result) {
     add_save_rate(rates, "transfer", row);
   for (const auto& row : result.value("first_requests", json::array()))
     add_save_rate(rates, "first request", row);
+  for (const auto& row : result.value("first_messages", json::array()))
+    add_save_rate(rates, "first, plain", row);
+  for (const auto& row : result.value("read_rates", json::array()))
+    add_save_rate(rates, "read", row);
   if (result.contains("structs")) {
     add_save_rate(rates, "15,000 structs", result["message_structs"]);
     add_save_rate(rates, "1 MB by to_json", result["structs"]);
@@ -255,7 +260,7 @@ int run_bench(const bench_args& args) {
   const auto time = std::chrono::milliseconds{static_cast<std::int64_t>(args.seconds * 1000)};
   const bool text = !args.given.json;
   const bool saves = args.wants_saves("once") || args.wants("transfers") || args.wants("first")
-                     || args.wants("struct");
+                     || args.wants("reads") || args.wants("struct");
   if (saves && here.own)
     here.where += "; 2 host processes for the saves";
   json result{{"where", here.where},
@@ -434,12 +439,12 @@ void add_measurements(CLI::App& app, command_line& line) {
     ->check(CLI::Range(0.1, 600.0))
     ->capture_default_str();
   app
-    .add_option(
-      "--part", args->parts,
-      "cycles, handoffs, names, saves or all; once, transfers, first and struct are parts of saves")
+    .add_option("--part", args->parts,
+                "cycles, handoffs, names, saves or all; once, transfers, first, reads and struct "
+                "are parts of saves")
     ->delimiter(',')
-    ->check(CLI::IsMember(
-      {"cycles", "handoffs", "names", "saves", "once", "transfers", "first", "struct", "all"}))
+    ->check(CLI::IsMember({"cycles", "handoffs", "names", "saves", "once", "transfers", "first",
+                           "reads", "struct", "all"}))
     ->capture_default_str();
   app
     .add_option("--in-flight", args->in_flight,
@@ -461,7 +466,7 @@ void add_measurements(CLI::App& app, command_line& line) {
 Example:
   paxtor bench --seconds 5
   paxtor bench --store sqlite --part cycles
-  paxtor bench --store sqlite --part once,transfers,first,struct
+  paxtor bench --store sqlite --part once,transfers,first,reads,struct
   paxtor bench shell --store sqlite
   paxtor bench keys --count 1000000
   paxtor bench failover --runs 50

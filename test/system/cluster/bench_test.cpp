@@ -40,8 +40,8 @@ TEST_CASE("bench: voters with data directories, which are gone afterwards") {
 TEST_CASE("bench: the bank's rows say what a request costs") {
   const marked mark;
   const auto result =
-    mark.run({"bench", "--part", "once,transfers,first,struct", "--seconds", "0.2", "--json"}, {},
-             5 * in_time);
+    mark.run({"bench", "--part", "once,transfers,first,reads,struct", "--seconds", "0.2", "--json"},
+             {}, 5 * in_time);
   REQUIRE_MESSAGE(result.status == 0, result.err);
   const auto json = result.json();
   const auto check_row = [](const nlohmann::json& row, double saves) {
@@ -52,12 +52,21 @@ TEST_CASE("bench: the bank's rows say what a request costs") {
     CHECK(row.value("wakeups_per_request", 0.0) > 0);
     CHECK(row.value("entries_per_request", 0.0) >= saves);
   };
-  for (const char* rows : {"saves", "transfers", "first_requests"}) {
-    REQUIRE(json[rows].size() == 2);
+  REQUIRE(json["saves"].size() == 3);
+  CHECK(json["saves"][2]["callers"] == 32);
+  check_row(json["saves"][2], 1.0 / 32);
+  for (const char* rows : {"saves", "transfers", "first_requests", "first_messages"}) {
+    REQUIRE(json[rows].size() >= 2);
+    CHECK(json[rows][1]["callers"] == 256);
     check_row(json[rows][0], 1);
     // Requests of many callers may share an entry.
     check_row(json[rows][1], 1.0 / 256);
   }
+  for (const auto& row : json["transfers"])
+    CHECK(row["singletons"] == 2000);
+  REQUIRE(json["read_rates"].size() == 2);
+  for (const auto& row : json["read_rates"])
+    check_row(row, 0);
   check_row(json["message_structs"], 1);
   check_row(json["structs"], 1);
   CHECK(!json.contains("reads"));

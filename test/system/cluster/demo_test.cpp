@@ -61,7 +61,7 @@ TEST_CASE("bench: reports JSON, and serves a queue in order") {
   CHECK(json["handoffs"]["fifo"] == true);
   CHECK(json["names"]["in this process"].contains("ratio"));
   CHECK(json["names"]["on another node"].contains("ratio"));
-  CHECK(json["saves"].size() == 10);
+  CHECK(json["saves"].size() == 11);
   CHECK(json["structs"].value("answered", 0) > 0);
   for (const auto& row : json["saves"])
     CHECK_MESSAGE(row.value("answered", 0) > 0, row.dump());
