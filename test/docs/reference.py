@@ -19,20 +19,16 @@ PUBLIC_HEADERS = ("admin", "cluster", "config", "document", "durable", "durable_
 HOOKS = {"fields", "inspect", "to_json", "from_string", "from_integer", "message_types", "on_exit"}
 UNITS = {"": 1, "bytes": 1, "s": 1, "ms": 1, "KiB": 2**10, "MiB": 2**20, "GiB": 2**30}
 
-
 @cache
 def read(path: Path) -> str:
     return path.read_text()
-
 
 def rows(page: str) -> list[list[str]]:
     """Returns the cells of each table row."""
     return [[cell.strip() for cell in line.split("|")[1:-1]] for line in page.splitlines() if line.startswith("|")]
 
-
 def quoted(text: str) -> list[str]:
     return re.findall(r"`([^`]+)`", text)
-
 
 def compare(kind: str, in_code: set[str], on_page: set[str]) -> Iterator[str]:
     if not in_code:
@@ -40,11 +36,9 @@ def compare(kind: str, in_code: set[str], on_page: set[str]) -> Iterator[str]:
     yield from (f"lacks the {kind} {name}" for name in sorted(in_code - on_page))
     yield from (f"has the {kind} {name}, which the code lacks" for name in sorted(on_page - in_code))
 
-
 def code_of(header: Path) -> str:
     """Returns a header without comments, preprocessor lines and macro calls."""
     return re.sub(r"//.*|^#(?:.*\\\n)*.*|^[A-Z_]+\(.*", "", read(header), flags=re.MULTILINE)
-
 
 def declarations(code: str) -> Iterator[tuple[str, str]]:
     """Yields each top-level declaration as its text before the braces, and the text within them."""
@@ -61,7 +55,6 @@ def declarations(code: str) -> Iterator[tuple[str, str]]:
             body += char
         else:
             head += char
-
 
 def public_api(code: str, scope: str = "") -> Iterator[tuple[str, str, bool]]:
     """Yields (class or "", name, whether it is a function) for all that is public and not deprecated."""
@@ -80,7 +73,6 @@ def public_api(code: str, scope: str = "") -> Iterator[tuple[str, str, bool]]:
         elif scope and (field := re.match(r"[^=]* (\w+)(?: =.*)?$", head)):
             yield scope, field[1], False
 
-
 def fields_on_page(page: str) -> dict[str, list[str]]:
     """Returns the names that the page lists for each struct, in their order. A struct has a row of a table, or
     heads a table with a row for each field. Remarks in parentheses do not count."""
@@ -93,12 +85,10 @@ def fields_on_page(page: str) -> dict[str, list[str]]:
     listed["node_options"] = quoted(page.partition("order of declaration:\n\n")[2].partition("\n\n")[0])
     return listed
 
-
 def check_order(struct: str, fields: list[str], listed: list[str]) -> Iterator[str]:
     """C++ takes designated initializers only in the order of declaration, so readers copy that from the page."""
     if [name for name in listed if name in fields] != [name for name in fields if name in listed]:
         yield f"has the fields of {struct} twice or out of order: they are {', '.join(fields)}"
-
 
 def check_api(page: str, root: Path, _: Path) -> Iterator[str]:
     api = [item for name in PUBLIC_HEADERS
@@ -108,12 +98,13 @@ def check_api(page: str, root: Path, _: Path) -> Iterator[str]:
     functions = {name for _, name, is_function in api if is_function}
     yield from compare("call", functions, in_tables | (calls & functions))
     listed = fields_on_page(page)
-    for struct in sorted({scope for scope, _, is_function in api if not is_function}):
+    # For the fields of these structs, the page refers to their header.
+    reports = {scope for scope, _, _ in public_api(code_of(root / "libpaxtor/include/paxtor/reports.hpp"))}
+    for struct in sorted({scope for scope, _, is_function in api if not is_function} - reports):
         fields = [name for scope, name, is_function in api if scope == struct and not is_function]
         yield from (f"lacks the field {struct}::{name}" for name in fields if name not in listed.get(struct, []))
         if struct.endswith("_options") or struct == "voter_wish":
             yield from check_order(struct, fields, listed.get(struct, []))
-
 
 def check_testing(page: str, root: Path, _: Path) -> Iterator[str]:
     code = code_of(root / "libpaxtor/include/paxtor/testing.hpp")
@@ -124,12 +115,10 @@ def check_testing(page: str, root: Path, _: Path) -> Iterator[str]:
     yield from compare("name", names | set(fields), set(listed))
     yield from check_order("cluster_options", fields, listed[:len(fields)])
 
-
 def check_errors(page: str, root: Path, _: Path) -> Iterator[str]:
     enum = code_of(root / "libpaxtor/include/paxtor/errc.hpp").partition("enum class errc")[2].partition("}")[0]
     codes = set(re.findall(r"^ +(\w+)", enum.partition("{")[2], re.MULTILINE))
     yield from compare("code", codes, {name for row in rows(page) for name in quoted(row[0])})
-
 
 @cache
 def commands(program: Path, *words: str) -> dict[str, set[str]]:
@@ -145,7 +134,6 @@ def commands(program: Path, *words: str) -> dict[str, set[str]]:
     for name in re.findall(r"^  ([a-z][\w-]*)", listed, re.MULTILINE):
         found |= commands(program, *words, name)
     return found
-
 
 def check_cli(page: str, root: Path, program: Path) -> Iterator[str]:
     options = read(root / "docs/reference/options.md")
@@ -163,7 +151,6 @@ def check_cli(page: str, root: Path, program: Path) -> Iterator[str]:
     yield from compare("exit status", statuses,
                        {match[0] for row in rows(page) if (match := re.match(r"\d+", row[0]))})
 
-
 def check_http(page: str, root: Path, _: Path) -> Iterator[str]:
     real = {path: set[str]() for path in re.findall(r'path == "(/[^"]*)"', read(root / "actors/http/door.cpp"))}
     real["/assets/NAME"] = set()
@@ -177,7 +164,6 @@ def check_http(page: str, root: Path, _: Path) -> Iterator[str]:
         if real[path] != listed[path]:
             yield f"has other parameters of {path} than {sorted(real[path])}"
 
-
 @cache
 def constants(root: Path) -> list[tuple[str, str, int]]:
     """Returns (file, name, value) of each constant that is a number, or a number shifted left."""
@@ -185,7 +171,6 @@ def constants(root: Path) -> list[tuple[str, str, int]]:
     return [(str(path), name, int(number.replace("'", "")) << int(shift or 0))
             for folder in ("libpaxtor", "net", "actors", "tools") for path in (root / folder).rglob("*.?pp")
             for name, number, shift in re.findall(pattern, read(path))]
-
 
 def check_limits(page: str, root: Path, _: Path) -> Iterator[str]:
     for row in rows(page):
@@ -197,7 +182,6 @@ def check_limits(page: str, root: Path, _: Path) -> Iterator[str]:
         if values != {int(number.replace(",", "")) * UNITS[unit]}:
             yield f"says that {name} is {row[1]}, but the code has {sorted(values)}"
 
-
 def check_levels(page: str, root: Path, _: Path) -> Iterator[str]:
     """The words for what a constant turns on are followed by its name, in a comment."""
     gates = {f"{name} = {value}" for path, name, value in constants(root)
@@ -205,25 +189,21 @@ def check_levels(page: str, root: Path, _: Path) -> Iterator[str]:
     yield from compare("feature", gates, {f"{name} = {row[0]}" for row in rows(page)
                                           for name in re.findall(r"(?<=\S) <!-- (\w+_level) -->", row[-1])})
 
-
 def anchors(page: str) -> set[str]:
     """Returns the anchors that GitHub makes of the headings."""
     prose = re.sub(r"^```.*?^```", "", page, flags=re.MULTILINE | re.DOTALL)
     return {re.sub(r"[^\w -]", "", title).lower().replace(" ", "-")
             for title in re.findall(r"^#+ (.*)", prose, re.MULTILINE)}
 
-
 def check_index(page: str, root: Path, _: Path) -> Iterator[str]:
     pages = {str(path.relative_to(root / "docs")) for path in (root / "docs").rglob("*.md")} - {"README.md"}
     yield from compare("page", pages, set(re.findall(r"\]\((\w[\w/-]*\.md)\)", page)))
-
 
 def broken_anchors(path: Path, page: str) -> Iterator[str]:
     for file, anchor in re.findall(r"\]\(([\w./-]*)#([\w-]+)\)", page):
         target = path.parent / file if file else path
         if not target.is_file() or anchor not in anchors(read(target)):
             yield f"links to {file}#{anchor}, which does not exist"
-
 
 CHECKS: dict[str, Callable[[str, Path, Path], Iterator[str]]] = {
     "docs/README.md": check_index,
@@ -247,7 +227,7 @@ PLANTED = [
     ("docs/reference/api.md", "with_lock(", "", "lacks the call with_lock"),
     ("docs/reference/api.md", "`grant.valid()`", "`grant.unlock()`", "has the call unlock"),
     ("docs/reference/api.md", "`fewest`", "", "name_options::fewest"),
-    ("docs/reference/api.md", "`watcher_count`", "", "singleton_report::watcher_count"),
+    ("docs/reference/api.md", "`found`", "", "document::found"),
     ("docs/reference/api.md", "(cli.md#json-output)", "(cli.md#json)", "links to cli.md#json,"),
     ("docs/reference/cli.md", "`paxtor store inspect", "`paxtor store look", "lacks the command store inspect"),
     ("docs/reference/cli.md", "`--strict`", "`--lax`", "lacks the flag --strict of lock"),
@@ -260,11 +240,9 @@ PLANTED = [
     ("docs/guide/testing.md", "| `voters` |", "| `timeout`, `voters` |", "cluster_options twice or out of order"),
 ]
 
-
 def differences(name: str, page: str, root: Path, program: Path) -> list[str]:
     found = [*broken_anchors(root / name, page), *(CHECKS[name](page, root, program) if name in CHECKS else ())]
     return [f"{name}: {line}" for line in found]
-
 
 def main() -> int:
     if len(sys.argv) < 3:
@@ -279,7 +257,6 @@ def main() -> int:
                     for line in differences(name, read(root / name), root, program)]
     print(*problems, f"reference: {len(problems)} problems", sep="\n")
     return 1 if problems else 0
-
 
 if __name__ == "__main__":
     sys.exit(main())
