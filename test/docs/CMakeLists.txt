@@ -12,13 +12,16 @@ add_test(NAME "docs: the messages on the troubleshooting page are in the source"
 add_test(NAME "docs: a message that is not in the source is found" COMMAND ${messages} --selftest)
 
 foreach(page IN ITEMS start.md operate/backup.md operate/recovery.md operate/security.md
-                     operate/saved-state.md guide/workflows.md guide/calls.md guide/follow.md)
+                     operate/saved-state.md guide/calls.md guide/follow.md)
   add_test(NAME "docs: the commands of ${page} work"
            COMMAND "${CMAKE_CURRENT_SOURCE_DIR}/run_page.py" "${PROJECT_SOURCE_DIR}/docs/${page}"
                    $<TARGET_FILE_DIR:paxtor_program> "${PROJECT_BINARY_DIR}/examples")
 endforeach()
 add_test(NAME "docs: the program of guide/state.md loses no deposit"
          COMMAND "${CMAKE_CURRENT_SOURCE_DIR}/run_page.py" "${CMAKE_CURRENT_SOURCE_DIR}/deposit.md"
+                 $<TARGET_FILE_DIR:paxtor_program> "${PROJECT_BINARY_DIR}/examples")
+add_test(NAME "docs: the program of guide/workflows.md sells no seat twice"
+         COMMAND "${CMAKE_CURRENT_SOURCE_DIR}/run_page.py" "${CMAKE_CURRENT_SOURCE_DIR}/seats.md"
                  $<TARGET_FILE_DIR:paxtor_program> "${PROJECT_BINARY_DIR}/examples")
 
 # Debian's Python, which has the package python3-yaml.
