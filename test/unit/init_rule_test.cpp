@@ -1,24 +1,18 @@
-// When `paxtor run` ends, and which signals it passes on.
+// When `paxtor run` ends.
 
 #include "tools/cli/init_rule.hpp"
 
 #include <chrono>
-#include <csignal>
 
 #include <doctest/doctest.h>
 
 namespace init_rule_test {
 
 using namespace std::chrono_literals;
-using paxtor::tools::after_stop;
-using paxtor::tools::foreground;
 using paxtor::tools::init_rule;
 using paxtor::tools::init_step;
 using paxtor::tools::init_view;
 using paxtor::tools::max_report_wait;
-using paxtor::tools::route_of;
-using paxtor::tools::signal_route;
-using paxtor::tools::stop_step;
 
 namespace {
 
@@ -79,30 +73,6 @@ TEST_CASE("init: a late SIGTERM neither shortens nor extends the wait for guardi
   rule.on_sigterm();
   CHECK(rule.next(orphans, start + 1s) == init_step::kill_rest);
   CHECK(rule.next(orphans, start + max_report_wait) == init_step::give_up);
-}
-
-TEST_CASE("init: only a terminal's signals and SIGCONT go to its program's whole group") {
-  for (const int number : {SIGHUP, SIGINT, SIGQUIT, SIGWINCH, SIGTSTP, SIGTTIN}) {
-    CAPTURE(number);
-    CHECK(route_of({.number = number}) == signal_route::program);
-    CHECK(route_of({.number = number, .from_terminal = true}) == signal_route::program_group);
-  }
-  CHECK(route_of({.number = SIGHUP, .from_terminal = true, .init_leads_session = true})
-        == signal_route::program);
-  CHECK(route_of({.number = SIGCONT}) == signal_route::program_group);
-  CHECK(route_of({.number = SIGCHLD}) == signal_route::nowhere);
-}
-
-TEST_CASE("init: the terminal goes to the part of the job that needs it") {
-  for (const int number : {SIGTTIN, SIGTTOU}) {
-    CHECK(route_of({.number = number, .from_terminal = true, .keys = foreground::program})
-          == signal_route::take_terminal);
-    CHECK(after_stop(number, foreground::init) == stop_step::give_terminal);
-    CHECK(after_stop(number, foreground::other) == stop_step::stop_job);
-  }
-  CHECK(after_stop(SIGTSTP, foreground::program) == stop_step::stop_job);
-  CHECK(after_stop(SIGTSTP, foreground::no_terminal) == stop_step::nothing);
-  CHECK(after_stop(SIGSTOP, foreground::program) == stop_step::nothing);
 }
 
 } // namespace init_rule_test

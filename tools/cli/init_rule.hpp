@@ -1,12 +1,10 @@
 #pragma once
 
 /// \file
-/// The decisions of `paxtor run`: which signals it passes on, and when it ends. The kernel kills
-/// all processes of a container when its init ends, so the init must outlive the guardians. Nothing
-/// here reads a clock or touches a process.
+/// When `paxtor run` ends. The kernel kills all processes of a container when its init ends, so the
+/// init must outlive the guardians. Nothing here reads a clock or touches a process.
 
 #include <chrono>
-#include <csignal>
 #include <cstdint>
 #include <optional>
 #include <utility>
@@ -16,58 +14,6 @@ namespace paxtor::tools {
 /// The longest wait for guardians. It covers an election. A longer one would delay the restart of
 /// a voter that the others need for a majority.
 inline constexpr std::chrono::seconds max_report_wait{2};
-
-/// Which process group the terminal's keys go to. The program has a group of its own, so a signal
-/// to the init's group reaches it only through the init, and thus once.
-enum class foreground : std::uint8_t { no_terminal, init, program, other };
-
-/// A signal that the init has received.
-struct init_signal {
-  int number = 0;
-  /// The kernel sent it for a terminal.
-  bool from_terminal = false;
-  bool init_leads_session = false;
-  foreground keys = foreground::no_terminal;
-};
-
-enum class signal_route : std::uint8_t {
-  nowhere,
-  /// Not to its group: a script that passes on SIGTERM would give its node a second one.
-  program,
-  program_group,
-  /// Another process of the init's job, such as a pager, was stopped because it needs the terminal.
-  take_terminal,
-};
-
-[[nodiscard]] constexpr signal_route route_of(const init_signal& received) {
-  const int number = received.number;
-  if (number == SIGCHLD)
-    return signal_route::nowhere;
-  if (number == SIGCONT)
-    return signal_route::program_group;
-  // A terminal signals a whole group, but reports a hangup to the session's leader alone.
-  if (!received.from_terminal || (number == SIGHUP && received.init_leads_session))
-    return signal_route::program;
-  return (number == SIGTTIN || number == SIGTTOU) && received.keys == foreground::program
-           ? signal_route::take_terminal
-           : signal_route::program_group;
-}
-
-/// What the init does when a signal has stopped its program.
-enum class stop_step : std::uint8_t {
-  /// The sender of the signal will continue the program.
-  nothing,
-  give_terminal,
-  /// Stop the init's group too, because the shell watches only that.
-  stop_job,
-};
-
-[[nodiscard]] constexpr stop_step after_stop(int number, foreground keys) {
-  if (keys == foreground::no_terminal || number == SIGSTOP)
-    return stop_step::nothing;
-  return number != SIGTSTP && keys != foreground::other ? stop_step::give_terminal
-                                                        : stop_step::stop_job;
-}
 
 /// The processes below the init.
 struct init_view {

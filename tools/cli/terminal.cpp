@@ -16,11 +16,7 @@ terminal::~terminal() {
 }
 
 bool terminal::in_foreground() const {
-  return belongs_to(getpgrp());
-}
-
-bool terminal::belongs_to(pid_t group) const {
-  return tty_ >= 0 && tcgetpgrp(tty_) == group;
+  return tty_ >= 0 && tcgetpgrp(tty_) == getpgrp();
 }
 
 void terminal::give_to(pid_t group) const {

@@ -21,9 +21,6 @@ public:
   /// Whether this process's group has the foreground now.
   [[nodiscard]] bool in_foreground() const;
 
-  /// The same for another process group.
-  [[nodiscard]] bool belongs_to(pid_t group) const;
-
   /// Gives the foreground to a group of this session. REQUIRES: SIGTTOU is blocked.
   void give_to(pid_t group) const;
 

@@ -1,5 +1,5 @@
 /// `paxtor run`: a container's init. It has one thread and no actor system, and sleeps without a
-/// timer while its program runs. tools/cli/init_rule.hpp makes its decisions.
+/// timer while its program runs. tools/cli/init_rule.hpp decides when it ends.
 
 #include <algorithm>
 #include <cerrno>
@@ -12,9 +12,9 @@
 #include <vector>
 
 #include <poll.h>
+#include <sys/eventfd.h>
 #include <sys/prctl.h>
 #include <sys/signalfd.h>
-#include <sys/stat.h>
 #include <sys/syscall.h>
 #include <sys/wait.h>
 #include <unistd.h>
@@ -26,6 +26,7 @@
 #include "tools/cli/exit_status.hpp"
 #include "tools/cli/inherited.hpp"
 #include "tools/cli/init_rule.hpp"
+#include "tools/cli/shell_job.hpp"
 #include "tools/cli/terminal.hpp"
 #include "tools/commands/commands.hpp"
 #include "tools/lock_runner/descendants.hpp"
@@ -46,53 +47,37 @@ int open_init_signals() {
   return ::signalfd(-1, &wanted, SFD_CLOEXEC | SFD_NONBLOCK);
 }
 
-/// At a terminal, the init's process group may be that of a script. The program then stays in it,
-/// and the init leaves. So the program has the keyboard and job control as without an init.
-bool is_in_scripts_job(const terminal& tty) {
-  return tty.found() && ::getpgrp() != ::getpid();
-}
-
-/// False if the rest of a pipeline may share the init's process group. That then keeps the
-/// terminal, and with it Ctrl-C, until the program needs it.
-bool is_whole_job() {
-  const auto is_pipe = [](int fd) {
-    struct stat about {};
-    return ::fstat(fd, &about) == 0 && S_ISFIFO(about.st_mode);
-  };
-  return ::getsid(0) == ::getpid()
-         || (::getpgrp() == ::getpid() && !is_pipe(STDIN_FILENO) && !is_pipe(STDOUT_FILENO));
-}
-
-/// Stops the init's group, and returns true when that is continued. False: the kernel has refused,
-/// as it does for process 1 and where no shell could continue the group.
-bool stop_own_job(int number) {
-  sigset_t set;
-  sigemptyset(&set);
-  sigaddset(&set, number);
-  ::kill(0, number);
-  ::sigprocmask(SIG_UNBLOCK, &set, nullptr);
-  ::sigprocmask(SIG_BLOCK, &set, nullptr);
-  ::sigpending(&set);
-  return sigismember(&set, SIGCONT) == 1;
+/// The leader of a session cannot. Nor may process 1 move to a group that a child has founded: its
+/// exit would wait for ever until that id is free.
+bool can_leave_group() {
+  return ::getsid(0) != ::getpid() && (::getpid() != 1 || ::getpgrp() != 1);
 }
 
 /// Returns the child's id, or -1 with errno. A child that cannot run the command says why, and
-/// exits as a shell would.
-pid_t fork_init_program(std::vector<std::string> command, const terminal& tty, bool keeps_group) {
-  const bool gets_terminal = tty.in_foreground() && is_whole_job();
+/// exits as a shell would. Sets `job` if this process leaves its group to the child.
+pid_t fork_init_program(std::vector<std::string> command, const terminal& tty,
+                        std::optional<shell_job>& job) {
+  const bool is_in_job = tty.found() && can_leave_group();
+  const net::channel has_left{is_in_job ? ::eventfd(0, EFD_CLOEXEC) : -1};
   const auto init = ::getpid();
   if (const auto child = ::fork(); child != 0) {
-    if (child > 0 && keeps_group)
-      ::setpgid(0, 0);
+    if (child > 0 && is_in_job) {
+      job.emplace();
+      ::eventfd_write(has_left.fd(), 1);
+    }
     return child;
   }
   ::prctl(PR_SET_PDEATHSIG, SIGKILL);
   if (::getppid() != init)
     ::_exit(exit_cannot_run);
-  if (!keeps_group)
+  if (is_in_job) {
+    eventfd_t ignored = 0;
+    ::eventfd_read(has_left.fd(), &ignored);
+  } else {
     ::setpgid(0, 0);
-  if (gets_terminal)
-    tty.give_to(::getpid());
+    if (tty.found())
+      tty.give_to(::getpid());
+  }
   inherited::at_start().restore();
   std::vector<char*> argv;
   argv.reserve(command.size() + 1);
@@ -114,10 +99,9 @@ public:
   int run(const std::vector<std::string>& command);
 
 private:
-  [[nodiscard]] foreground keys() const;
   void pass_on_signals();
-  void signal_program(int number, bool whole_group) const;
-  void on_program_stopped(int number);
+  void signal_program(int number, bool sent_to_job) const;
+  void on_program_stopped(int number) const;
   /// Returns whether a child is left.
   bool reap();
   void stop_nodes();
@@ -127,12 +111,16 @@ private:
 
   net::channel signals_{open_init_signals()};
   terminal tty_;
-  bool leaves_group_ = is_in_scripts_job(tty_);
+  /// Set if the init has left its process group to the program, which otherwise has a new one.
+  /// Either way, a signal to a group reaches only one of them.
+  std::optional<shell_job> job_;
   descendants below_;
   init_rule rule_;
   pid_t program_ = -1;
   /// Set once the program is reaped. From then on, its id may be another process's.
   std::optional<int> status_;
+  /// The last SIGTERM was sent to all of `job_`.
+  bool job_got_sigterm_ = false;
   /// The pidfds of the nodes that got SIGTERM and still run.
   std::vector<net::channel> nodes_;
   bool only_unkillable_ = false;
@@ -141,7 +129,7 @@ private:
 int init_process::run(const std::vector<std::string>& command) {
   // Process 1 gets all orphans anyway. A pod with shareProcessNamespace has another process 1.
   ::prctl(PR_SET_CHILD_SUBREAPER, 1);
-  program_ = signals_.fd() < 0 ? -1 : fork_init_program(command, tty_, leaves_group_);
+  program_ = signals_.fd() < 0 ? -1 : fork_init_program(command, tty_, job_);
   if (program_ < 0)
     return complain(line_not_run(command.front(), errno), exit_cannot_run);
   for (;;) {
@@ -174,34 +162,18 @@ int init_process::run(const std::vector<std::string>& command) {
   }
 }
 
-foreground init_process::keys() const {
-  if (!tty_.found() || leaves_group_)
-    return foreground::no_terminal;
-  if (tty_.belongs_to(program_))
-    return foreground::program;
-  return tty_.in_foreground() ? foreground::init : foreground::other;
-}
-
 void init_process::pass_on_signals() {
   signalfd_siginfo info{};
   while (::read(signals_.fd(), &info, sizeof info) == static_cast<ssize_t>(sizeof info)) {
     const auto number = static_cast<int>(info.ssi_signo);
-    const auto route = route_of({.number = number,
-                                 .from_terminal = info.ssi_code == SI_KERNEL,
-                                 .init_leads_session = ::getsid(0) == ::getpid(),
-                                 .keys = keys()});
-    if (route == signal_route::nowhere || static_cast<pid_t>(info.ssi_pid) == ::getpid())
+    if (number == SIGCHLD)
       continue;
-    if (route == signal_route::take_terminal) {
-      tty_.give_to(::getpgrp());
-      ::kill(0, SIGCONT);
-      continue;
-    }
-    if (number == SIGTERM)
+    const bool sent_to_job = job_ && static_cast<pid_t>(info.ssi_pid) == job_->relay();
+    if (number == SIGTERM) {
       rule_.on_sigterm();
-    if (number == SIGCONT && !status_ && tty_.in_foreground() && is_whole_job())
-      tty_.give_to(program_); // The shell's `fg`.
-    signal_program(number, route == signal_route::program_group);
+      job_got_sigterm_ = sent_to_job;
+    }
+    signal_program(number, sent_to_job);
     // No shell would continue a node that stops in its drain.
     if (number != SIGTSTP && number != SIGTTIN && number != SIGTTOU)
       for (const auto& node : nodes_)
@@ -209,28 +181,21 @@ void init_process::pass_on_signals() {
   }
 }
 
-void init_process::signal_program(int number, bool whole_group) const {
-  if (status_)
+void init_process::signal_program(int number, bool sent_to_job) const {
+  if (status_ || (sent_to_job && job_->contains(program_)))
     return;
-  const bool to_group = whole_group && ::getpgid(program_) == program_;
+  // A program such as timeout(1) has founded a group, which stands for the job. Other signals do
+  // not go to a group: a script that passes on SIGTERM would give its node a second one.
+  const bool to_group = sent_to_job && ::getpgid(program_) == program_;
   if (::kill(to_group ? -program_ : program_, number) != 0)
     mention("cannot pass on signal " + std::to_string(number) + ": " + std::strerror(errno));
 }
 
-void init_process::on_program_stopped(int number) {
-  switch (after_stop(number, keys())) {
-    case stop_step::nothing:
-      break;
-    case stop_step::give_terminal:
-      tty_.give_to(program_);
-      signal_program(SIGCONT, true);
-      break;
-    case stop_step::stop_job:
-      // Nobody could undo this Ctrl-Z. After the other two signals it would only stop again.
-      if (!stop_own_job(number) && number == SIGTSTP)
-        signal_program(SIGCONT, true);
-      break;
-  }
+void init_process::on_program_stopped(int number) const {
+  if (job_)
+    job_->follow_stop(number);
+  else if (tty_.found() && number == SIGTSTP)
+    ::kill(-program_, SIGCONT); // Nobody could undo this Ctrl-Z.
 }
 
 bool init_process::reap() {
@@ -239,6 +204,8 @@ bool init_process::reap() {
     const auto child = ::waitpid(-1, &status, WNOHANG | WUNTRACED);
     if (child <= 0)
       return child == 0;
+    if (job_ && child == job_->relay() && WIFSIGNALED(status))
+      signal_program(SIGKILL, true);
     if (child != program_ || status_)
       continue;
     if (WIFSTOPPED(status)) {
@@ -246,8 +213,11 @@ bool init_process::reap() {
       continue;
     }
     status_ = WIFSIGNALED(status) ? exit_signal + WTERMSIG(status) : WEXITSTATUS(status);
-    if (keys() == foreground::program)
-      tty_.give_to(::getpgrp());
+    // The SIGTERM that has ended a script may still be on its way through the relay.
+    if (job_) {
+      job_->end_relay();
+      pass_on_signals();
+    }
   }
 }
 
@@ -273,7 +243,8 @@ void init_process::stop_nodes() {
     // I110: first the pidfd, then the proof that its number still means the guardian's parent.
     net::channel pidfd{guardian::open_pidfd(node)};
     const auto helper = below_.look(guardian_pid);
-    if (helper && helper->parent == node && !is_nested(node) && signal_by_pidfd(pidfd, SIGTERM))
+    const int number = job_got_sigterm_ && job_->contains(node) ? 0 : SIGTERM;
+    if (helper && helper->parent == node && !is_nested(node) && signal_by_pidfd(pidfd, number))
       nodes_.push_back(std::move(pidfd));
   }
 }

@@ -307,9 +307,60 @@ TEST_CASE("run: at a terminal, it is a job like any other") {
     CHECK(at.shows("script ends"));
     CHECK(at.shell().wait(in_time));
   }
-  SUBCASE("in a script, also a program that no signal can stop has the keyboard") {
-    terminal_session at{mark, run, "", R"("$@" sh -c 'trap "" TTIN; read a; echo "got $a"'; :)"};
+  SUBCASE("also a program that no signal can stop has the keyboard, in each kind of job") {
+    const std::string job = R"("$@" sh -c 'trap "" TTIN; read a </dev/tty; echo "got $a"')";
+    for (const auto* flags : {"", "-m"})
+      for (const auto& script : {job, job + " | cat", ": | " + job, "(" + job + "; :) | cat"}) {
+        CAPTURE(script);
+        terminal_session at{mark, run, flags, script + "; :"};
+        at.type("one\n");
+        CHECK(at.shows("got one"));
+        CHECK(at.shell().wait(in_time) == 0);
+      }
+  }
+  SUBCASE("the shell sees each stop, wherever it is in a pipeline") {
+    for (const std::string stop : {"TSTP", "STOP"}) {
+      const auto job = R"("$@" sh -c 'kill -)" + stop + R"( 0; read a </dev/tty; echo "got $a"')";
+      for (const auto& script : {job, job + " | cat", ": | " + job}) {
+        CAPTURE(script);
+        terminal_session at{mark, run, "-m", script + "; echo prompt; fg >/dev/null"};
+        REQUIRE(at.shows("prompt"));
+        at.type("one\n");
+        CHECK(at.shows("got one"));
+        CHECK(at.shell().wait(in_time) == 0);
+      }
+    }
+  }
+  SUBCASE("Ctrl-C reaches a program that has founded a group") {
+    terminal_session at{mark, run, "-m", R"("$@" python3 -uc 'import os, signal
+os.setpgid(0, 0)
+signal.pthread_sigmask(signal.SIG_BLOCK, {signal.SIGINT})
+print("up")
+print("got", signal.sigwait({signal.SIGINT}).name)'; :)"};
+    REQUIRE(at.shows("up"));
+    at.type("\003");
+    CHECK(at.shows("got SIGINT"));
+    CHECK(at.shell().wait(in_time) == 0);
+  }
+  SUBCASE("as process 1, its program has the keyboard, and it ends") {
+    if (!has_namespaces())
+      return;
+    terminal_session at{mark, run, "-m",
+                        R"(unshare --pid --kill-child "$@" sh -c 'read a; echo "got $a"'; :)"};
     at.type("one\n");
+    CHECK(at.shows("got one"));
+    CHECK(at.shell().wait(in_time) == 0);
+  }
+  SUBCASE("SIGKILL ends a job that is stopped") {
+    terminal_session at{mark, run, "-m", R"sh("$@" sh -c 'kill -TSTP 0'; init=$(jobs -p)
+      kill -KILL -- -$init; while kill -0 $init; do sleep 0.01; done; echo gone)sh"};
+    CHECK(at.shows("gone"));
+    CHECK(at.shell().wait(in_time) == 0);
+  }
+  SUBCASE("Ctrl-Z does not stop a script that no shell could continue") {
+    terminal_session at{mark, run, "", R"("$@" sh -c 'echo up; read a; echo "got $a"'; :)"};
+    REQUIRE(at.shows("up"));
+    at.type("\032one\n");
     CHECK(at.shows("got one"));
     CHECK(at.shell().wait(in_time) == 0);
   }
@@ -320,6 +371,56 @@ TEST_CASE("run: at a terminal, it is a job like any other") {
     CHECK(at.shows("got one two"));
     CHECK(at.shell().wait(in_time));
   }
+}
+
+TEST_CASE("run: in a pipeline, a signal to the job or to the init reaches its program once") {
+  const marked mark;
+  const words run{"run", "--", "python3", "-uc", R"(
+import os
+from signal import *
+pthread_sigmask(SIG_BLOCK, {SIGTERM, SIGCONT})
+print('up')
+os.kill(0, int(open('/dev/tty').readline()))
+got = [sigwaitinfo({SIGTERM})]
+while more := sigtimedwait({SIGTERM, SIGCONT}, 0.5):
+    if more.si_signo == SIGTERM or more.si_pid == os.getppid():
+        got.append(more)
+print([Signals(one.si_signo).name + ' passed' * (one.si_pid == os.getppid()) for one in got]))"};
+  const std::string job = R"("$@" | (trap '' TERM; exec cat))";
+  const auto check = [&](const std::string& script, int first_signal, const std::string& got) {
+    CAPTURE(script);
+    terminal_session at{mark, run, "-m", script};
+    REQUIRE(at.shows("up"));
+    at.type(std::to_string(first_signal) + "\n");
+    CHECK(at.shows(got));
+    CHECK(at.shell().wait(in_time) == 0);
+  };
+  check(job, SIGTERM, "['SIGTERM']");
+  check(job + "; kill -TERM -- -$(jobs -p); fg >/dev/null", SIGTSTP, "['SIGTERM']");
+  check(job + "; kill $(jobs -p); fg >/dev/null", SIGTSTP, "['SIGTERM passed']");
+}
+
+TEST_CASE("run: at the head of a pipeline, the command of paxtor lock has the keyboard") {
+  const three_nodes nodes;
+  terminal_session at{nodes.mark(),
+                      {"run", "--", PAXTOR_PROGRAM, "lock", "--voters", nodes.voters(), "k", "--"},
+                      "-m",
+                      R"("$@" sh -c 'read a; echo "got $a"' | cat)"};
+  at.type("one\n");
+  CHECK(at.shows("got one"));
+  CHECK(at.shell().wait(in_time) == 0);
+}
+
+TEST_CASE("run: SIGTERM to a job lets the nodes of its script end in order") {
+  const three_nodes nodes;
+  // The command outlasts the script by many of the init's sweeps.
+  terminal_session at{nodes.mark(),
+                      words{"run", "--"} + behind(plain_script)
+                        + words{PAXTOR_PROGRAM, "lock", "--voters", nodes.voters(), "k", "--"},
+                      "-m", R"sh("$@" sh -c 'trap "" TERM; kill 0; sleep 0.5; echo ended in order'
+                                 echo "job: $?")sh"};
+  CHECK(at.shows("ended in order\r\njob: " + std::to_string(128 + SIGTERM)));
+  CHECK(at.shell().wait(in_time) == 0);
 }
 
 TEST_CASE("run: the death of a node in a container is reported") {
