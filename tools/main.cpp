@@ -37,6 +37,9 @@ void group_by_task(CLI::App& app) {
 }
 
 void add_commands(CLI::App& app, command_line& line) {
+  // All commands and their options take 5 ms to add, so only those that may be needed are added.
+  if (line.first_word == "--version")
+    return;
   add_node_command(app, line);
   add_run_command(app, line);
   add_health_command(app, line);
@@ -48,7 +51,6 @@ void add_commands(CLI::App& app, command_line& line) {
         add_state_command,   add_messages_command, add_snapshot_command,  add_store_command,
         add_certs_command,   add_bench_commands,   add_guard_command}) {
     add(app, line);
-    // All commands and their options take 3 ms to add, and one that was typed needs no others.
     if (has_command(app, line.first_word))
       return;
   }
