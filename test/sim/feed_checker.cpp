@@ -74,13 +74,6 @@ bool is_followed(const registry::feed_filter& filter, const std::string& key,
          && (filter.key.empty() || filter.key == key) && key.starts_with('"' + filter.prefix);
 }
 
-/// A value of more than 1 KiB does not come with each save, so its version may be an earlier one.
-bool is_same_followed(followed_cell has, const followed_cell& truth) {
-  if (has.value.size() > std::size_t{2} * 1024 && has.version < truth.version)
-    has.version = truth.version;
-  return has == truth;
-}
-
 std::string outline_of_followed(const followed_cell* cell) {
   if (cell == nullptr)
     return "nothing";
@@ -99,6 +92,7 @@ void feed_replica::apply(const state_change& change) {
   const auto known = cells.find(change.key);
   followed_cell unknown;
   auto& old = known != cells.end() ? known->second : unknown;
+  old.version = change.version;
   switch (change.kind) {
     case change_kind::reset:
       cells.clear();
@@ -206,7 +200,7 @@ std::string feed_checker::difference(cluster_id cluster, const registry::feed_fi
       truth = nullptr;
     const auto known = replica.cells.find(key);
     const auto* has = known != replica.cells.end() ? &known->second : nullptr;
-    if (has != nullptr && truth != nullptr ? !is_same_followed(*has, *truth) : has != truth)
+    if (has != nullptr && truth != nullptr ? *has != *truth : has != truth)
       return "of " + key + " has " + outline_of_followed(has) + ", not "
              + outline_of_followed(truth);
   }

@@ -83,10 +83,7 @@ private:
       const bool fits = told.scope == "*" || told.scope == past.type || told.scope == key;
       const auto later = past.digests.upper_bound(told.index);
       const auto expected = fits && later != past.digests.begin() ? std::prev(later)->first : 0;
-      // The feed leaves out a save that changes nothing beside a large value.
-      const bool has_same_content = copy[key] != 0 && copy[key] < expected
-                                    && past.digests.at(copy[key]) == past.digests.at(expected);
-      if (copy[key] != expected && !has_same_content)
+      if (copy[key] != expected)
         object(std::string{head}.append(key) + " in version " + std::to_string(copy[key])
                + ", and not " + std::to_string(expected));
     }

@@ -28,8 +28,7 @@ struct moments_verdict {
 
 /// All readers have the same content for one version of a key. At each moment, the money adds up,
 /// and the reader has each key of its scope in the last version up to that index that any reader
-/// has had, or in an earlier one with the same content. No key of the storm is ever erased.
-/// REQUIRES: the lines of each reader are in order.
+/// has had. No key of the storm is ever erased. REQUIRES: the lines of each reader are in order.
 [[nodiscard]] moments_verdict judge_moments(const std::vector<std::string>& lines,
                                             const std::vector<span>& unrest);
 

@@ -45,7 +45,6 @@ state_change payment_row(change_kind kind) {
 } // namespace
 
 TEST_CASE("moments: readers of all keys, a type and a key may skip versions") {
-  CHECK(findings_with("moment s b 3 9 0 b account 8 60 .") == "");
   CHECK(findings_with("moment s * 3 9 0 a wallet 9 90 b account 6 60 .") == "");
   CHECK(findings_with("moment s wallet 3 8 0 a wallet 5 50 .") == "");
   CHECK(findings_with("moment s b 3 5 0 .") == "");

@@ -98,7 +98,7 @@ public:
         continue;
       ++fitting;
       const auto copied = copy_.singletons.find(state.key);
-      if (copied == copy_.singletons.end() || copied->second.version > state.version
+      if (copied == copy_.singletons.end() || copied->second.version != state.version
           || copied->second.value != state.value)
         return head + "lacks the value of version " + std::to_string(state.version) + " of "
                + state.key;

@@ -55,6 +55,8 @@ struct writer : recorded_log {
   void log(const command& next) {
     commands.push_back(next);
     told.push_back(told_by(real.apply(next)));
+    if (const auto* saved = std::get_if<save>(&next); saved && saved->kind == state_kind::singleton)
+      versions[saved->key.text()] = real.at.value;
   }
 
   node_side::row_table& rows_of(const std::string& name) {
@@ -195,6 +197,7 @@ struct writer : recorded_log {
   cluster_world real;
   std::map<std::string, node_side::row_table> tables;
   seen_states truth;
+  std::map<std::string, std::uint64_t> versions;
   /// Of the cells that have only receipts.
   std::map<std::string, std::string> hidden_types;
 };
@@ -277,6 +280,8 @@ struct reader {
              || !state.first.starts_with('"' + filter.prefix);
     });
     REQUIRE((states == expected));
+    for (const auto& [name, state] : states)
+      REQUIRE(versions.at(name) == log.versions.at(name));
     return changes;
   }
 
@@ -452,6 +457,10 @@ TEST_CASE("D9: a clear is one change, however many saves erase its rows") {
         } while (w.log.rows_of("hall").has_hidden());
         w.merge();
         got += all.catch_up(w.applied(), w.log, 3000);
+        // Each later save tells only its version.
+        const std::string version = R"(erase_message "hall"; )";
+        while (got.ends_with(version))
+          got.resize(got.size() - version.size());
         CHECK(got == R"(clear "hall"; row "hall"7; )");
       }
 }
@@ -507,7 +516,7 @@ TEST_CASE("D9: a changed row costs its own size beside a large value, in a small
     CHECK(w.news_for(old).starts_with("singleton"));
     w.log.save_state("hall", "job", false, 10);
     w.log.log(control{w.log.real.from(w.log.real.caller), key("hall"), control_action::stop, {}});
-    news("");
+    news(R"(erase_message "hall"; )");
     w.log.truth_of("hall").tag = "full";
     w.log.save_state("hall");
     news(R"(singleton "hall"; )");

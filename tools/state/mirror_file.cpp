@@ -134,8 +134,13 @@ std::uint64_t mirror_file::count_singletons() {
 void mirror_file::apply(const change_list& page, std::uint64_t cluster_id, wall_time received) {
   if (!std::exchange(in_transaction_, true))
     db_.run("BEGIN IMMEDIATE");
-  for (const auto& change : page.changes)
+  const state_change* previous = nullptr;
+  for (const auto& change : page.changes) {
     apply_or_defer(change);
+    if (previous == nullptr || previous->key != change.key || previous->version != change.version)
+      store_version(change);
+    previous = &change;
+  }
   if (page.current) {
     for (const auto& [place, change] : std::exchange(deferred_, {}))
       apply_change(change);
@@ -183,6 +188,18 @@ void mirror_file::apply_or_defer(const state_change& change) try {
   }
   auto place = place_in_mirror(row);
   deferred_bytes_ += deferred_size(*deferred_.emplace(std::move(place), std::move(row)).first);
+}
+
+void mirror_file::store_version(const state_change& change) {
+  if (change.version == 0 || change.kind == change_kind::singleton)
+    return;
+  if (const auto waiting =
+        deferred_.find(place_in_mirror({.kind = change_kind::singleton, .key = change.key}));
+      waiting != deferred_.end())
+    waiting->second.version = change.version;
+  std::string buffer;
+  db_.run("UPDATE singletons SET version = ?2 WHERE key = ?1 AND version <> ?2",
+          {sql_key_of(change.key, buffer), static_cast<std::int64_t>(change.version)});
 }
 
 void mirror_file::drop_deferred(const state_change& change) {

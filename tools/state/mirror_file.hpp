@@ -49,6 +49,8 @@ private:
   /// refuse a row although no state of the cluster breaks it, as when two rows swap their values.
   /// Then the old row is deleted, and the new one waits for the next current page.
   void apply_or_defer(const state_change& change);
+  /// A save that keeps the value may come without a `singleton`.
+  void store_version(const state_change& change);
   /// Forgets the deferred changes that this one replaces or erases.
   void drop_deferred(const state_change& change);
   void apply_change(const state_change& change);

@@ -503,8 +503,10 @@ private:
     for (const auto& [name, stamp] : saves->parts)
       if (stamp >= from)
         add_part(key, kept, *saves, name, from);
-    // It costs little, and keeps the version that the reader has stored with it up to date.
-    if (!has_large_value(kept))
+    // Each save tells its version. A small value costs little more.
+    if (has_large_value(kept))
+      change_of(key, kept);
+    else
       add_value(key, kept);
   }
 

@@ -100,6 +100,7 @@ bool read_row_change(std::string_view name, const blob& bytes, const registry::c
 void append_changes(const registry::cell_change& cell, std::vector<state_change>& out) {
   const state_change blank{change_kind::singleton, cell.key, cell.type, cell.tag,
                            cell.version.value};
+  const auto before = out.size();
   if (cell.has_value) {
     auto& change = out.emplace_back(blank);
     change.schema = cell.schema != registry::unfinished_import_schema ? cell.schema : 0;
@@ -116,6 +117,9 @@ void append_changes(const registry::cell_change& cell, std::vector<state_change>
     if (is_shown && !(cell.replaces_rows && change.value.empty()))
       out.push_back(std::move(change));
   }
+  // Only the version is new. Readers of all releases know this kind, and no message has this id.
+  if (out.size() == before)
+    out.emplace_back(blank).kind = change_kind::erase_message;
 }
 
 } // namespace

@@ -167,6 +167,9 @@ TEST_CASE_FIXTURE(open_mirror, "mirror file: each kind of change touches only wh
         == "NULL|1|7|0\na2=9\nb1=0\ny=[]");
   CHECK(after({.kind = change_kind::clear, .key = "1", .map = "a"}) == "NULL|1|7|0\nb1=0\ny=[]");
   CHECK(after({.kind = change_kind::clear, .key = "1"}) == "NULL|1|7|0\ny=[]");
+  CHECK(after({change_kind::erase_message, "1", "cart", "", 8}) == "NULL|1|8|0\ny=[]");
+  CHECK(after({change_kind::row, "1", "cart", "", 9, 1, "a", "1", "0"})
+        == "NULL|1|9|0\na1=0\ny=[]");
   auto replacing = singleton("1");
   replacing.replaces_rows = true;
   take({row("1", "a", "1")});
@@ -239,6 +242,7 @@ TEST_CASE_FIXTURE(open_mirror, "mirror file: a unique index need only hold in cu
                              change_kind::message,       change_kind::erase_row, change_kind::clear,
                              change_kind::erase_message, change_kind::erase};
       change.kind = random.chance(2) ? change_kind::reset : kinds.at(random.below(kinds.size()));
+      change.version += static_cast<std::uint64_t>(step);
       change.replaces_rows = change.kind == change_kind::singleton && random.chance(30);
       if (change.kind == change_kind::clear && random.chance(30))
         change.map.clear();
