@@ -84,17 +84,6 @@ caf::error error_of_withdrawn(const session::outgoing_message& message, bool may
                     subject + event + ". It has not run, and never will" + failure);
 }
 
-/// Four of these and an error fit into one event of the history.
-std::string clipped_for_report(const std::string& text) {
-  constexpr std::size_t most = 140;
-  if (text.size() <= most)
-    return text;
-  auto end = most;
-  while (end > 0 && (static_cast<unsigned char>(text[end]) & 0xc0U) == 0x80U)
-    --end; // not within a character
-  return text.substr(0, end) + "...";
-}
-
 void tell_end_of_try(const caf::actor_addr& instance, auto ended) {
   if (const auto alive = caf::actor_cast<caf::actor>(instance))
     caf::anon_send(alive, std::move(ended));
@@ -357,9 +346,10 @@ void courier::on_one_way_answer(const session::outgoing_message& message, const 
 }
 
 std::string courier::describe_one_way(const session::outgoing_message& message) const {
-  return "the message (" + clipped_for_report(message.types) + ") from "
-         + clipped_for_report(core_->context().key()) + " to "
-         + clipped_for_report(message.receiver) + ", id " + clipped_for_report(message.id) + ",";
+  // Four such texts and an error fit into one event of the history.
+  const auto brief = [](const std::string& text) { return registry::brief(text, 140); };
+  return "the message (" + brief(message.types) + ") from " + brief(core_->context().key()) + " to "
+         + brief(message.receiver) + ", id " + brief(message.id) + ",";
 }
 
 void courier::report_drop(const session::outgoing_message& message, const char* outcome) {

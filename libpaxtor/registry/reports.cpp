@@ -30,11 +30,10 @@ inline void read_value(value_reader& in, wall_time& out) {
 
 namespace paxtor::registry {
 
-std::string brief(const std::string& key) {
-  constexpr std::size_t max_key_shown = 256;
-  if (key.size() <= max_key_shown)
+std::string brief(const std::string& key, std::size_t max_bytes) {
+  if (key.size() <= max_bytes)
     return key;
-  auto end = max_key_shown - 3;
+  auto end = max_bytes - 3;
   while (end > 0 && (static_cast<unsigned char>(key[end]) & 0xc0) == 0x80)
     --end; // not within a character
   return key.substr(0, end) + "...";

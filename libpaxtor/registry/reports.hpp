@@ -47,8 +47,8 @@ struct told_event {
 /// The most items of a long queue or list that a report shows.
 inline constexpr std::size_t max_waiting_shown = 100;
 
-/// A key for people: whole if it is short.
-[[nodiscard]] std::string brief(const std::string& key);
+/// A key for people: whole if it has `max_bytes` at most. REQUIRES: that is 3 or more.
+[[nodiscard]] std::string brief(const std::string& key, std::size_t max_bytes = 256);
 
 [[nodiscard]] std::string encode(const report& what);
 /// Total, as paxtor::decode.
