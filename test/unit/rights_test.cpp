@@ -1,5 +1,6 @@
 // S6: operators' calls need an operator's certificate, and the history records them.
 
+#include "libpaxtor/session/voter/registrar.hpp"
 #include "libpaxtor/session/wire/frame.hpp"
 #include "libpaxtor/storage/event_store.hpp"
 #include "test/unit/lessor_fixture.hpp"
@@ -103,32 +104,114 @@ TEST_CASE("S6: only an operator may drop messages") {
         == texts{": change the messages of singleton 1"});
 }
 
-TEST_CASE("S6: a host may erase answers and report outcomes, and a client may not") {
+namespace {
+
+/// A leader whose registry has a singleton that sleeps, with a tag, a row and an answer.
+struct with_sleeper {
+  explicit with_sleeper(bool is_host) {
+    apply(registry::set_level{registry::message_orders_level, {}});
+    registry::open_session opening;
+    opening.node = node;
+    opening.name = "h";
+    apply(opening);
+    auto import = ack;
+    import.from = {session_id{entries}, seq{1}, seq { 1 }};
+    import.type = "job";
+    import.spec = blob{registry::encode(registry::singleton_spec{"job", {}, {}})};
+    import.parts = {{"in:id",
+                     blob {
+                       "answer"
+                     }},
+                    {"map:m",
+                     blob {
+                       "row"
+                     }},
+                    { "tag:",
+                      blob {
+                        "open"
+                      } }};
+    apply(import);
+    ack.if_version = entries;
+    REQUIRE(voter.machine().ask(registry::query_state{state_kind::singleton, ack.key}));
+    (void)voter.take_output();
+
+    applied_note note{slot{leader.slots}, {registry::session_opened{other, node, "h", 0, is_host}}};
+    note.standing.level = registry::message_orders_level;
+    leader.keeper.applied(leader.now, note);
+  }
+
+  void apply(const registry::command& command) {
+    ++entries;
+    const slot where{++leader.slots};
+    voter.apply({{index{entries}, where, {paxos::entry_kind::command, encode(command)}}});
+  }
+
+  /// "proposed", or the status with which it is refused.
+  std::string outcome_of(registry::command command) {
+    *registry::origin_of(command) = {other, seq{++leader.last_number}, seq{1}};
+    auto out = leader.send(client, submit{{encode(command)}});
+    if (!out.reads.empty()) {
+      CHECK(out.proposals.empty());
+      voter.read(out.reads.at(0));
+      auto judged = voter.take_output();
+      CHECK(judged.send.empty());
+      leader.keeper.applied(leader.now, judged.notes.at(0));
+      out = leader.keeper.take_output();
+    }
+    if (proposed(out) == texts{"call"})
+      return "proposed";
+    const auto code = all<answers>(out).at(0).items.at(0).code;
+    return code == registry::status::forbidden  ? "forbidden"
+           : code == registry::status::conflict ? "conflict"
+                                                : "another status";
+  }
+
+  registrar voter;
+  std::uint64_t entries = 0;
+  guarded_lessor leader{true, registry::message_orders_level};
+  session_id other{session.value + 1};
   registry::save ack{.from = {},
                      .key = term::from_canonical("1"),
                      .by_operator = true,
-                     .if_version = 7,
                      .parts = {{"in:id", blob{}}},
-                     .schema = 1};
-  const registry::record_order report{{}, ack.key, "report that it was refused"};
+                     .schema = 1,
+                     .alarm_ms = 5000,
+                     .extension = registry::cell_extension{6000, "open"}};
+};
+
+} // namespace
+
+TEST_CASE("S6: a host may erase answers and report outcomes, and a client may not") {
   for (const bool is_host : {false, true}) {
-    guarded_lessor leader{true, registry::message_orders_level};
-    const session_id other{session.value + 1};
-    applied_note note{slot{++leader.slots},
-                      {registry::session_opened{other, node, "h", 0, is_host}}};
-    note.standing.level = registry::message_orders_level;
-    leader.keeper.applied(leader.now, note);
-    const auto is_proposed = [&](registry::command command) {
-      *registry::origin_of(command) = {other, seq{++leader.last_number}, seq{1}};
-      return proposed(leader.send(client, submit{{encode(command)}})) == texts{"call"};
-    };
-    CHECK(is_proposed(ack) == is_host);
-    CHECK(is_proposed(report) == is_host);
-    auto more = ack;
-    more.parts.emplace("value", blob{});
-    CHECK_FALSE(is_proposed(more));
-    CHECK_FALSE(is_proposed(registry::record_order{{}, ack.key, "drop 1 message"}));
+    with_sleeper world{is_host};
+    const std::string expected = is_host ? "proposed" : "forbidden";
+    const auto& key = world.ack.key;
+    CHECK(world.outcome_of(world.ack) == expected);
+    CHECK(world.outcome_of(registry::record_order{{}, key, "report that it failed"}) == expected);
+    CHECK(world.outcome_of(registry::record_order{{}, key, "drop 1 message"}) == "forbidden");
   }
+}
+
+TEST_CASE("S6: a host that erases answers can change nothing else") {
+  with_sleeper world{true};
+  const auto outcome_with = [&world](auto change) {
+    auto command = world.ack;
+    change(command);
+    return world.outcome_of(command);
+  };
+  using registry::cell_extension;
+  using registry::save;
+  CHECK(outcome_with([](save& x) { x.parts.emplace("value", blob{}); }) == "forbidden");
+  CHECK(outcome_with([](save& x) { x.schema = 2; }) == "forbidden");
+  CHECK(outcome_with([](save& x) { x.alarm_ms = 0; }) == "forbidden");
+  CHECK(outcome_with([](save& x) { x.tidy_ms = 1; }) == "forbidden");
+  CHECK(outcome_with([](save& x) { x.extension = cell_extension{1, "open"}; }) == "forbidden");
+  CHECK(outcome_with([](save& x) { x.extension = cell_extension{6000, "shut"}; }) == "forbidden");
+  CHECK(outcome_with([](save& x) { x.extension.reset(); }) == "forbidden");
+  CHECK(outcome_with([](save& x) { x.extension = {6000, "open", "stuck"}; }) == "conflict");
+  // The cell could have that version by the time that the save is applied.
+  CHECK(outcome_with([](save& x) { x.if_version = 99; }) == "conflict");
+  CHECK(outcome_with([](save& x) { x.key = term::from_canonical("2"); }) == "conflict");
 }
 
 TEST_CASE("S6: the record of a refusal names the certificate") {

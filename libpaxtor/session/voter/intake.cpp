@@ -1,5 +1,6 @@
 #include "libpaxtor/session/voter/intake.hpp"
 
+#include <memory>
 #include <utility>
 #include <variant>
 
@@ -142,12 +143,39 @@ bool intake::permits_command(time_point now, const caller& from, const registry:
   if (!io_.options.require_operator || origin == nullptr)
     return true;
   const auto summary = registry::operator_call_of(command, lessor_.name_of(origin->session));
-  if (summary.empty() || (registry::is_hosts_work(command) && lessor_.is_host(origin->session)))
+  if (summary.empty())
     return true;
+  if (!registry::is_hosts_work(command) || !lessor_.is_host(origin->session))
+    return permits_call(now, from, command, summary);
+  const auto* save = std::get_if<registry::save>(&command);
+  if (save == nullptr || !from.operator_name.value_or("").empty())
+    return true;
+  io_.out.reads.push_back({from.node, 0, registry::query_state{save->kind, save->key, {}, 1},
+                           io_.applied, nullptr,
+                           std::make_shared<const host_save>(host_save{from.node, *save})});
+  return false;
+}
+
+void intake::on_judged(time_point now, const host_save& save) {
+  const auto& origin = save.command.from;
+  const registry::command command{save.command};
+  if (!io_.leadership.leading)
+    io_.say_not_leading(save.node);
+  else if (save.verdict == host_save::finding::is_outdated)
+    refuse(save.node, origin.session, origin.number, registry::status::conflict,
+           "the key's state has changed");
+  else if (save.verdict == host_save::finding::only_erases_answers
+           || permits_call(now, caller{save.node}, command, save.command.summary()))
+    gate_.submit(save.node, command, encode(command), false);
+}
+
+bool intake::permits_call(time_point now, const caller& from, const registry::command& command,
+                          const std::string& summary) {
+  const auto& origin = *registry::origin_of(command);
   const auto verdict =
-    judge_call(now, from, summary, registry::is_repeatable(command) ? seq{} : origin->number);
+    judge_call(now, from, summary, registry::is_repeatable(command) ? seq{} : origin.number);
   if (verdict == rights::verdict::forbidden)
-    refuse(from.node, origin->session, origin->number, registry::status::forbidden,
+    refuse(from.node, origin.session, origin.number, registry::status::forbidden,
            describe_forbidden(summary));
   return verdict == rights::verdict::allowed;
 }

@@ -37,6 +37,8 @@ public:
   void on_submit(time_point now, const caller& from, submit&& request);
   void on_certify(node_id from, certify&& request);
 
+  /// S6: proposes or refuses a host's save, which the registrar has compared with its cell.
+  void on_judged(time_point now, const host_save& save);
   void on_end_certified(const registry::end_certified& event);
   /// The proposer did not take this node's command.
   void on_refused(const service_output::proposal& proposal);
@@ -55,13 +57,17 @@ private:
     std::string bytes;
   };
 
-  /// True if the command may be proposed. Otherwise it is answered, or counted as dropped.
+  /// True if the command may be proposed now. Otherwise it is answered, counted as dropped, or
+  /// comes back in `on_judged`.
   [[nodiscard]] bool admit(time_point now, const caller& from, const registry::command& command);
   /// S8: also completes the ttl in `opening`.
   [[nodiscard]] bool admit_ttl(const caller& from, submission& opening);
   /// S6: as `permits`. REQUIRES: the command is valid, and of an open session of `from`.
   [[nodiscard]] bool permits_command(time_point now, const caller& from,
                                      const registry::command& command);
+  /// The same for a command that needs an operator.
+  [[nodiscard]] bool permits_call(time_point now, const caller& from,
+                                  const registry::command& command, const std::string& summary);
   /// S6: asks `rights_`, and records the call.
   [[nodiscard]] rights::verdict judge_call(time_point now, const caller& from,
                                            const std::string& summary, seq number);

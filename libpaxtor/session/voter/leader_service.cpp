@@ -39,6 +39,8 @@ void leader_service::applied(time_point now, const applied_note& note) {
   lessor_.on_applied(note);
   timers_.on_applied(note);
   gate_.on_applied(note);
+  for (const auto& save : note.judged)
+    intake_.on_judged(now, save);
 }
 
 void leader_service::on_event(time_point now, const registry::session_event& event) {

@@ -278,6 +278,13 @@ void registrar::answer_reads() {
 }
 
 void registrar::answer(const ready_read& what) {
+  if (const auto& save = what.to_judge) {
+    const auto page = machine_.ask(std::get<registry::query_state>(what.what));
+    note_progress(applied_, last_);
+    out_.notes.front().judged.push_back(
+      {save->node, save->command, judge_host_save(save->command, page)});
+    return;
+  }
   if (registry::backup_cursor_of(what.what) != nullptr) {
     out_.backups.push_back(what);
     return;

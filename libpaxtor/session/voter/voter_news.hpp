@@ -10,6 +10,7 @@
 #include <vector>
 
 #include "libpaxtor/base/ids.hpp"
+#include "libpaxtor/session/voter/host_saves.hpp"
 #include "libpaxtor/session/wire/messages.hpp"
 
 namespace paxtor::session {
@@ -22,6 +23,8 @@ struct ready_read {
   slot upto;
   /// As known when it was confirmed; null if the question does not show it.
   std::shared_ptr<const registry::silences> silent;
+  /// S6: not null if the leader itself asks, to judge this save.
+  std::shared_ptr<const host_save> to_judge{};
 };
 
 /// A renewal said that its session has missed effects, perhaps: the registrar compares and syncs
@@ -52,6 +55,8 @@ struct applied_note {
   /// D3: some cells are only in the store; too many are not in the store yet.
   bool cells_stored = false;
   bool merges_lag = false;
+  /// S6: those of `ready_read::to_judge`, with their verdicts.
+  std::vector<host_save> judged{};
 };
 
 /// leader side -> applier: leadership first, then what was asked under it.
