@@ -226,7 +226,11 @@ call stop_singleton_call(const key& name, const ask_options& options) {
 }
 
 call erase_singleton_call(const key& name, const ask_options& options) {
-  return control_call(name, registry::control_action::erase, {}, options);
+  if (!name.ok())
+    return invalid_call(name.problem());
+  return erasing_call(term_of(name),
+                      registry::control{{}, term_of(name), registry::control_action::erase, {}},
+                      options.deadline);
 }
 
 call restart_singleton_call(const key& name, const ask_options& options) {

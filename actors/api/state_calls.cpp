@@ -161,6 +161,8 @@ call erase_state_call(state_kind kind, const key& k, const state_options& option
   auto command = empty_save(kind, term::from_canonical(k.text()));
   command.by_operator = true;
   command.if_version = options.if_version;
+  if (kind == state_kind::singleton)
+    return erasing_call(command.key, command, options.deadline);
   return make_call(registry::command{std::move(command)}, options.deadline);
 }
 

@@ -11,6 +11,7 @@
 #include <paxtor/error.hpp>
 
 #include "actors/client/agent_actor.hpp"
+#include "actors/client/erase_errand.hpp"
 #include "actors/common/answers.hpp"
 #include "actors/durable/save_messages.hpp"
 #include "actors/durable/type_tags.hpp"
@@ -130,6 +131,12 @@ caf::result<caf::message> agent_actor::on_call(time_point now, const detail::cal
       return make_error(errc::ownership_lost,
                         "the owner of this grant has ended, or is an actor of another node");
     asker = local_actor_id{known->first};
+  }
+  if (call.erases) {
+    const auto errand = spawn_erase_errand(caf::actor_cast<caf::actor>(ctrl()), setup_.names, log_,
+                                           call, patience_for(call.deadline));
+    make_response_promise().delegate(errand, erase_atom::value);
+    return caf::delegated<caf::message>{};
   }
   if (const auto* command = std::get_if<registry::command>(&call.request))
     return submit(now, *command, call, asker);

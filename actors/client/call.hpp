@@ -53,12 +53,22 @@ struct call_body {
   bool wants_type_tags = false;
   /// The caller of with_lock. Its end makes the sender give up the lock that it waits for.
   caf::actor_addr waiter{};
+  /// C17: the command erases this singleton, whose answers first go to their senders.
+  std::optional<term> erases{};
 };
 
 [[nodiscard]] inline call make_call(call_body::content request,
                                     std::optional<std::chrono::milliseconds> deadline,
                                     const char* needs_owner = nullptr) {
   return {std::make_shared<const call_body>(call_body{std::move(request), deadline, needs_owner})};
+}
+
+/// For a command that erases the state of the singleton `name`.
+[[nodiscard]] inline call erasing_call(term name, registry::command command,
+                                       std::optional<std::chrono::milliseconds> deadline) {
+  call_body body{std::move(command), deadline};
+  body.erases = std::move(name);
+  return {std::make_shared<const call_body>(std::move(body))};
 }
 
 /// The agent answers it with errc::invalid and this text.

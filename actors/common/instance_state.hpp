@@ -144,6 +144,9 @@ public:
   [[nodiscard]] std::unique_ptr<actors::durable_start> take_durable_start() {
     return std::move(durable_start_);
   }
+  /// As registry::start_singleton::is_woken. It is set before the instance is made.
+  void set_woken(bool is_woken) { is_woken_ = is_woken; }
+  [[nodiscard]] bool is_woken() const { return is_woken_; }
   /// As lease_view::cluster_ms.
   [[nodiscard]] std::uint64_t cluster_ms() const { return lease_ ? lease_->cluster_ms() : 0; }
   /// 0: it has no alarm. The host does not passivate an instance whose alarm is near.
@@ -183,6 +186,7 @@ private:
   std::atomic<bool> awaits_replies_ = false;
   std::atomic<bool> retires_ = false;
   std::atomic<bool> ended_ = false;
+  bool is_woken_ = false;
 };
 
 } // namespace paxtor::detail

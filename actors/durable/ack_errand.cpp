@@ -105,9 +105,10 @@ void ack_errand::on_saved(const caf::message& reply) {
   const auto code = code_of(error_in_reply(reply));
   if (code == errc::busy || code == errc::conflict)
     return task_.done(acks_are_pending());
-  // A leader of 0.4.0 with `require_operator` takes this save only from an operator.
+  // A delivery would start the receiver, so the acks wait for an upgrade or for its next start.
   if (code == errc::forbidden)
-    return deliver_by_name();
+    return task_.done(problem{"its receiver cannot be told to forget it: with require_operator, "
+                              "that needs a leader of Paxtor 0.5.0, so upgrade the voters"});
   task_.done(problem_of_reply(reply));
 }
 

@@ -87,6 +87,12 @@ durable_core::durable_core(durable_actor& self, durable_setup setup,
       turns_(*this, instance_of(*instance_, *setup_.options, start)),
       courier_(self, *this, start) {
   instance_->set_alarm_ms(turns_.instance().first_alarm_ms());
+  if (const auto& cell = start.state; instance_->is_woken() && cell.extension) {
+    const auto due_ms =
+      rows().function_due_ms(registry::wake_time(cell.alarm_ms, cell.extension->wake_ms));
+    if (due_ms == 0 || due_ms > now_ms())
+      function_due_ms_ = due_ms;
+  }
 }
 
 // -- start and end --------------------------------------------------------------------------------
@@ -113,6 +119,7 @@ caf::behavior durable_core::own_handlers() {
       timer_ms_ = 0;
       settle();
     },
+    [this](actors::has_caller_atom) { run_postponed_function(); },
     [this](actors::time_moved_atom) {
       timer_ms_ = 0;
       settle();
@@ -147,9 +154,28 @@ caf::behavior durable_core::make_behavior() {
           + "; a handler that begins with paxtor::once needs request_once or a key");
     });
   settle_soon(); // An alarm that is overdue runs before the first message.
+  if (!postpones_function())
+    run_function();
+  after_message();
+  return intercepted_handlers();
+}
+
+void durable_core::run_function() {
   handlers_ = std::exchange(setup_.make_behavior, nullptr)(self_);
   turns_.on_started(alarm_handlers_.contains({}));
-  after_message();
+}
+
+void durable_core::run_postponed_function() {
+  if (!postpones_function() || turns_.instance().closing())
+    return;
+  function_due_ms_.reset();
+  settle_soon();
+  run_function();
+  // For the timeout of its handlers.
+  self_->event_based_actor::become(intercepted_handlers());
+}
+
+caf::behavior durable_core::intercepted_handlers() {
   auto on_any_message = [this, own = own_handlers()](net::handler_call& call) mutable {
     if (self_->current_message_id().is_request() || !call.invoke(own))
       on_message(call);
@@ -249,7 +275,14 @@ void durable_core::catch_up() {
 }
 
 void durable_core::settle() {
+  // Otherwise the alarm would ring without its handler.
+  if (const auto due_ms = function_due_ms_.value_or(0);
+      due_ms != 0 && due_ms <= now_ms() + turns_.instance().settings().clock_tolerance_ms
+      && !turns_.instance().closing())
+    return run_postponed_function();
   turns_.settle();
+  if (postpones_function() && !rows().has_messages())
+    instance_->retire();
   instance_->set_alarm_ms(turns_.instance().first_alarm_ms());
   // The result of a job is only in memory, so passivation would lose it.
   instance_->set_awaits_replies(courier_.keep_needed_results() || turns_.is_busy());

@@ -109,6 +109,13 @@ private:
 
   // -- durable_core.cpp: the actor's life, its value and its saves --------------------------------
   [[nodiscard]] caf::behavior own_handlers();
+  /// Passes the messages to `own_handlers` and `on_message`.
+  [[nodiscard]] caf::behavior intercepted_handlers();
+  void run_function();
+  /// C19: an instance that is started only to send or to tidy up leaves the actor's function out,
+  /// which could bring erased state back.
+  [[nodiscard]] bool postpones_function() const { return function_due_ms_.has_value(); }
+  void run_postponed_function();
   /// Ends each message: throws what has made a turn fatal, and sees that `settle` follows.
   void after_message();
   /// Makes sure that `settle` runs after the current handler.
@@ -206,6 +213,8 @@ private:
   const direct_codec* struct_codec_ = nullptr;
 
   // The user's code.
+  /// As collections::function_due_ms. None: the function is not postponed.
+  std::optional<std::uint64_t> function_due_ms_;
   caf::behavior handlers_;
   /// By kind, and the single alarm has none. Shared, because a handler may replace itself.
   std::map<std::string, std::shared_ptr<named_alarm_handler>> alarm_handlers_;

@@ -75,6 +75,8 @@ struct job_ended {
 using message_order_atom = detail::atom<"pxMsgOrder">;
 /// Agent -> host: (level_atom, the cluster's feature level).
 using level_atom = detail::atom<"pxLevel">;
+/// Host -> an instance that its wake time has started, ahead of the first caller's messages.
+using has_caller_atom = detail::atom<"pxCaller">;
 /// Test kit -> host -> its durable instances: the time of day has jumped.
 using time_moved_atom = detail::atom<"pxTimeMove">;
 

@@ -349,6 +349,8 @@ void host_actor::carry_out(const session::host_output::give_handle& output) {
   if (!agent)
     return;
   auto& running = instances_.at(output.instance);
+  if (!running.front && running.durable && running.state->is_woken())
+    caf::anon_send(caf::actor_cast<caf::actor>(running.actor), has_caller_atom::value);
   if (!running.front)
     running.front = net::front_of(running.actor, running.traffic,
                                   mailboxes_ ? std::make_shared<net::mailbox_limit>(

@@ -102,6 +102,7 @@ made_singleton starter::carry_out(registry::start_singleton& order) {
   made_singleton out{order.name, order.grant, order.spec.type, order.spec.activate};
   out.state =
     std::make_shared<detail::instance_state>(order.name.text(), order.grant.value, lease_, host_);
+  out.state->set_woken(order.is_woken);
   auto start = std::make_unique<durable_start>(durable_);
   start->type = order.spec.type;
   start->state = std::move(order.state);

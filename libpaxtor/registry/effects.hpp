@@ -108,8 +108,11 @@ struct start_singleton {
   /// Above 0: `state` lacks its parts, which have this size. The host reads them with `query_state`
   /// before it starts the instance, a few at a time.
   std::uint64_t bytes_to_fetch = 0;
+  /// C19: nothing but its wake time wants it. Nodes of 0.4.0 neither set nor read this.
+  bool is_woken = false;
   void fields(auto& archive) {
-    archive(name, grant, spec, unless_default{state}, unless_default{bytes_to_fetch});
+    archive(name, grant, spec, unless_default{state}, unless_default{bytes_to_fetch},
+            unless_default{is_woken});
   }
 };
 

@@ -181,6 +181,9 @@ struct singleton {
   [[nodiscard]] bool is_stopped() const { return order() && order() != stop_order::restart; }
   /// It should run though nobody sends it a message (R10, C5).
   [[nodiscard]] bool is_wanted() const { return spec.activate == activation::always || woken; }
+  [[nodiscard]] bool is_only_woken() const {
+    return woken && watchers.empty() && spec.activate != activation::always;
+  }
 };
 
 using name_map = std::map<term, singleton>;

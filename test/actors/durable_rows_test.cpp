@@ -440,6 +440,110 @@ TEST_CASE_FIXTURE(world, "rows: a receiver that a message has erased or stopped 
   CHECK(receiver_starts == 1);
 }
 
+TEST_CASE_FIXTURE(world, "rows: a sender that is started to tidy up does not run its function") {
+  std::atomic<int> sender_starts = 0;
+  std::atomic<int> rings = 0;
+  on_start = [&](actor self) {
+    self->on_alarm([&rings](paxtor::wall_time) { ++rings; });
+    if (self->key().as<std::string>() == "a" && ++sender_starts == 1)
+      self->edit() = "private";
+  };
+  begin();
+  // No node hosts this type, so the message waits.
+  const auto send_to_nobody = [](actor self) {
+    self->send_durably(paxtor::cluster::of(self->system()).name("c", "unknown"), 1);
+  };
+  const auto sender = [&]() -> std::optional<paxtor::stored_state> {
+    const auto all = list({.prefix = "a"});
+    return all.empty() ? std::nullopt : std::optional{all.front()};
+  };
+  // Returns when an instance that nobody has asked for has saved.
+  const auto crash_and_wake = [&] {
+    std::uint64_t version = 0;
+    crash([&] { version = sender().value().version; });
+    cluster->advance_time(1min);
+    cluster->wait_until("it has saved", [&] {
+      const auto state = sender();
+      return !state || state->version != version;
+    });
+  };
+  // A handle would keep the singleton wanted, so its host makes the call.
+  const auto run_on_host = [&](auto code) {
+    auto& host = cluster->node("n1");
+    caf::scoped_actor self{host.system()};
+    REQUIRE(wait<std::string>(self->request(host.cluster().name("a", "thing"), patience, add(code)))
+              .ok());
+  };
+
+  SUBCASE("it has erased itself") {
+    run_on_host([](actor self) {
+      self->send_durably(other(self), std::string{"!"});
+      self->erase();
+    });
+    crash_and_wake();
+    cluster->wait_until("it is gone", [&] { return !sender(); });
+    CHECK(sender_starts == 1);
+    CHECK(text("b") == "!");
+  }
+  SUBCASE("until a caller comes") {
+    run_on_host(send_to_nobody);
+    crash_and_wake();
+    CHECK(sender_starts == 1);
+    CHECK(text() == "private");
+    CHECK(sender_starts == 2);
+  }
+  SUBCASE("until its alarm is due") {
+    run_on_host([&](actor self) {
+      send_to_nobody(self);
+      self->set_alarm(self->now() + 1h);
+    });
+    crash_and_wake();
+    CHECK(sender_starts == 1);
+    cluster->advance_time(1h);
+    cluster->wait_until("it has rung", [&] { return rings == 1; });
+    CHECK(sender_starts == 2);
+  }
+}
+
+TEST_CASE_FIXTURE(world, "rows: a message that has run does not run again after admin erases") {
+  std::atomic<bool> is_broken = true;
+  std::atomic<int> tries = 0;
+  on_start = [&](actor self) {
+    self->on_answer(
+      "told",
+      [&, self](const std::string& answer) {
+        ++tries;
+        if (is_broken)
+          throw std::runtime_error{"a bug"};
+        self->edit() = answer;
+      },
+      [self](const caf::error& error) { self->edit() = paxtor::describe(error); });
+  };
+  run([](actor self) { self->request_durably("told", other(self), std::string{"private"}); });
+  cluster->wait_until("its handler has failed", [&] { return tries > 0; });
+  caf::scoped_actor self{caller().system()};
+  const paxtor::admin admin{caller().cluster()};
+  const auto stop = [&](const char* name) {
+    REQUIRE(wait<paxtor::control_report>(admin.stop_singleton(self, name)).ok());
+    cluster->wait_until("it is stopped", [&] { return list({.prefix = name}).at(0).stopped; });
+  };
+  SUBCASE("both run") {
+    REQUIRE(wait<paxtor::control_report>(admin.erase_singleton(self, "b")).ok());
+  }
+  SUBCASE("neither runs") {
+    stop("a");
+    stop("b");
+    REQUIRE(
+      wait<paxtor::save_report>(admin.erase_state(self, paxtor::state_kind::singleton, "b")).ok());
+    CHECK(list({.prefix = "a"}).at(0).stopped);
+  }
+  cluster->wait_until("it is erased", [&] { return list({.prefix = "b"}).empty(); });
+  // The instance that has heard the answer would not send the message again anyway.
+  crash([&] { is_broken = false; });
+  await_text("a", "private");
+  CHECK(text("b") == "");
+}
+
 TEST_CASE_FIXTURE(world,
                   "rows: a job keeps its result and its pause, and a deadline names the cause") {
   std::atomic<int> runs = 0;

@@ -19,6 +19,7 @@
 #include "libpaxtor/session/durable/row_names.hpp"
 #include "libpaxtor/session/durable/sleeping_inbox.hpp"
 #include "libpaxtor/session/durable/turn_runner.hpp"
+#include "libpaxtor/session/voter/host_saves.hpp"
 #include "test/unit/cluster_world.hpp"
 
 namespace stuck_messages_test {
@@ -612,18 +613,38 @@ TEST_CASE_FIXTURE(pair_world, "C17: a sender that has taken over an answer does 
   a.save();
   const auto reply = b.receive(a.next_try());
   a.restart();
-  const auto saved = a.saved_messages();
-  const auto& [row, message] = *saved.begin();
-  (void)a.turns->on_order({message_order::kind::keep_answers,
-                           {{row, message.id}},
-                           {},
-                           {{message.id, reply.answers.at(0)}}});
+  std::map<std::string, session::saved_answers> answers;
+  session::collect_answers(stored("b"), answers);
+  REQUIRE(answers.size() == 1);
+  const auto messages = session::messages_of(stored("a"));
+  const auto keep = session::order_to_keep(answers.at(key("a").text()), messages);
+  REQUIRE(keep.ids.size() == 1);
+  CHECK(keep.answers.begin()->second == reply.answers.at(0));
+  SUBCASE("it runs") {
+    (void)a.turns->on_order(keep);
+  }
+  SUBCASE("it does not") {
+    save_as_operator("a", session::save_of_order(stored("a"), messages, keep));
+    run("a");
+    a.restart();
+  }
   save_as_operator("b", {.from = {}, .key = {}, .replace = true});
   run("b");
   b.restart();
   exchange();
   CHECK(a.value == "0:done 1:done ");
   CHECK(b.value.empty());
+}
+
+TEST_CASE_FIXTURE(warm_world, "C17: the reply to an order waits for a mark that was deferred") {
+  a.send_one_way("m");
+  exchange();
+  const auto messages = a.saved_messages();
+  const auto& [row, message] = *messages.begin();
+  REQUIRE_FALSE(message.answered);
+  CHECK(a.turns->on_order({message_order::kind::keep_answers, {{row, message.id}}}).held);
+  a.save();
+  CHECK(a.saved_messages().at(row).answered);
 }
 
 TEST_CASE_FIXTURE(pair_world, "C14: a job that throws takes its own first pause") {
@@ -1039,6 +1060,8 @@ TEST_CASE_FIXTURE(warm_world, "C19: a receiver that does not run forgets without
   CHECK_FALSE(session::save_that_forgets(stored("b"), {"other"}));
   auto command = session::save_that_forgets(stored("b"), ids).value_or(registry::save{});
   CHECK(command.is_hosts_work());
+  CHECK(session::judge_host_save(command, stored("b"))
+        == session::host_save::finding::only_erases_answers);
   command.from = from(caller);
   CHECK(ask(command).code == registry::status::busy);
   save_as_operator("b", command);
@@ -1048,6 +1071,23 @@ TEST_CASE_FIXTURE(warm_world, "C19: a receiver that does not run forgets without
   run("b");
   b.restart();
   CHECK(b.receive(copy).answers.empty());
+}
+
+TEST_CASE_FIXTURE(warm_world, "C19: only an alarm or an outcome needs the function of a sender") {
+  const auto due_ms = [this] { return a.turns->rows().function_due_ms(now_ms); };
+  a.send_one_way("m");
+  a.save();
+  CHECK(due_ms() == 0);
+  a.send("asks");
+  a.save();
+  CHECK(due_ms() == 1);
+  exchange();
+  REQUIRE(a.turns->rows().has_messages());
+  CHECK(due_ms() == 0);
+  a.turns->rows().set_alarm(now_ms + 60'000);
+  a.save();
+  CHECK(due_ms() == now_ms + 60'000);
+  CHECK(a.turns->rows().function_due_ms(now_ms + 60'000) == 1);
 }
 
 TEST_CASE_FIXTURE(warm_world, "C19: an instance that closes erases its cleared rows first") {

@@ -25,7 +25,6 @@
 #include "tools/cli/query.hpp"
 #include "tools/cli/text.hpp"
 #include "tools/commands/commands.hpp"
-#include "tools/state/state_answers.hpp"
 #include "tools/state/state_census.hpp"
 #include "tools/state/state_digests.hpp"
 #include "tools/state/state_file.hpp"
@@ -216,7 +215,6 @@ int erase_one_state(const state_args& args, std::chrono::milliseconds patience) 
   state_source source{args.given, patience};
   auto& node = source.node();
   const auto state = only_state(source, args, name);
-  hand_answers_to_senders(node, {state}, patience);
   if (state.kind == state_kind::singleton && !args.if_version)
     stop_and_erase(node, name, patience);
   else
@@ -244,7 +242,6 @@ int erase_states_by_prefix(const state_args& args, std::chrono::milliseconds pat
   progress_reporter progress;
   progress.step("erasing");
   const auto take = [&](const std::vector<stored_state>& page) {
-    hand_answers_to_senders(source.node(), page, patience);
     for (const auto& answer : ask_all<save_report>(source.node(), page, erase)) {
       if (answer)
         ++erased;

@@ -10,7 +10,6 @@
 
 #include "actors/client/call.hpp"
 #include "actors/durable/save_messages.hpp"
-#include "libpaxtor/base/codec.hpp"
 #include "libpaxtor/registry/reports.hpp"
 #include "libpaxtor/registry/stuck_text.hpp"
 #include "tools/cli/batch.hpp"
@@ -95,10 +94,6 @@ std::vector<session::message_order> parts_of_order(const listed_sender& sender,
     }
     parts.back().ids.emplace(listed.name, listed.message.id);
     bytes += session::content_of_message(listed.message).size();
-    if (const auto answer = order.answers.find(listed.message.id); answer != order.answers.end()) {
-      parts.back().answers.insert(*answer);
-      bytes += answer->second.size();
-    }
   }
   return parts;
 }
@@ -226,25 +221,11 @@ std::size_t message_source::carry_out(listed_sender sender, const session::messa
 
 caf::expected<std::size_t> message_source::save_order(listed_sender& sender,
                                                       const session::message_order& order) const {
-  const auto saved = registry::cell_of(sender.state);
-  registry::save command{.from = {},
-                         .key = term::from_canonical(sender.state.key),
-                         .by_operator = true,
-                         .if_version = sender.state.version,
-                         .schema = saved.schema,
-                         .alarm_ms = saved.alarm_ms,
-                         .tidy_ms = saved.tidy_ms,
-                         .extension = saved.extension};
-  for (const auto& listed : sender.messages) {
-    const auto named = order.ids.find(listed.name);
-    if (named == order.ids.end() || named->second != listed.message.id)
-      continue;
-    const auto changed = session::after_order(order, listed.message);
-    const auto content = changed ? session::content_of_message(*changed) : blob{};
-    command.parts[listed.name] =
-      changed ? blob{paxtor::encode(session::stored_row{content})} : blob{};
-    command.credit += content.size();
-  }
+  std::map<std::string, session::outgoing_message> messages;
+  for (const auto& listed : sender.messages)
+    if (order.ids.contains(listed.name))
+      messages.emplace(listed.name, listed.message);
+  auto command = session::save_of_order(sender.state, messages, order);
   const auto found = command.parts.size();
   if (found == 0 || !command.extension)
     return std::size_t{0};

@@ -257,7 +257,7 @@ std::optional<effects_for> machine::sync(session_id session, index watermark) co
   for (auto what : to->hosted) {
     const auto& x = what->second;
     if (!x.actor().valid() && x.grant.value > watermark.value && !impl_->held.paused()) {
-      start_singleton order{what->first, x.grant, x.spec};
+      start_singleton order{what->first, x.grant, x.spec, {}, 0, x.is_only_woken()};
       impl_->states.complete(order, budget);
       result.effects.emplace_back(std::move(order));
     }

@@ -164,7 +164,8 @@ void names::start(index at, name_it entry, lifecycle::starting state, effect_lis
   auto& record = edit(entry);
   record.at = events_.now();
   record.reported = {};
-  out.add(record.host(), start_singleton{entry->first, record.grant, record.spec});
+  out.add(record.host(),
+          start_singleton{entry->first, record.grant, record.spec, {}, 0, record.is_only_woken()});
 }
 
 void names::run(index at, name_it entry, local_actor_id actor, effect_list& out) {

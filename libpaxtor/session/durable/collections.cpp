@@ -274,6 +274,8 @@ bool collections::obey(std::uint64_t now_ms, const message_order& order, const s
     return false;
   outbox_.retry_now(now_ms, name);
   deferred_.end();
+  // The reply tells the operator that the row is saved as it is now, also if its mark was deferred.
+  owes_save_ = owes_save_ || rows_.has_change(name);
   // C19: the operator has seen it as waiting only because its mark was not saved yet.
   if (order.action == message_order::kind::drop && message->answered && message->error.empty())
     return false;
@@ -312,7 +314,7 @@ delivery_reply collections::receive(std::uint64_t now_ms, const delivery& arrive
     unrequested_save_ = progress_.next;
     // The row of its answer goes again too.
     if (answer)
-      credit_ += freed + inbox_prefix.size()
+      credit_ += freed + inbox_prefix.size() + arrived.sender.size()
                  + registry::part_size(message.id, answer->size() + row_wrapping_bytes);
     return answer;
   };
@@ -320,6 +322,17 @@ delivery_reply collections::receive(std::uint64_t now_ms, const delivery& arrive
   reply.is_pending = is_pending;
   reply.wants_ack_now = room() < room_for_answers && !canary("RECEIVER_NEVER_HURRIES");
   return reply;
+}
+
+// -- for an instance that its wake time has started -----------------------------------------------
+
+std::uint64_t collections::function_due_ms(std::uint64_t woken_for_ms) const {
+  const auto first_alarm_ms = alarms_.next_run_ms();
+  // The leader's clock may be far ahead of the host's, which must not pass the alarm back to it.
+  const bool is_woken_for_alarm = first_alarm_ms != 0 && first_alarm_ms <= woken_for_ms;
+  return is_woken_for_alarm || outbox_.needs_handlers() || canary("TIDYING_RUNS_FUNCTION")
+           ? 1
+           : first_alarm_ms;
 }
 
 // -- for the durable_instance ---------------------------------------------------------------------

@@ -100,6 +100,12 @@ public:
     return outbox_.needs_job_result(lane);
   }
 
+  // -- for an instance that its wake time has started (C19) ---------------------------------------
+  /// When the actor's function must run, if no caller comes. `woken_for_ms` is the wake time of the
+  /// cell. 1: at once. 0: never.
+  [[nodiscard]] std::uint64_t function_due_ms(std::uint64_t woken_for_ms) const;
+  [[nodiscard]] bool has_messages() const { return !outbox_.is_empty(); }
+
   // -- for the durable_instance -------------------------------------------------------------------
   /// Ends the changes of the actor's function, as `end_turn`. If that function has postponed an
   /// alarm that is due, the alarm rings first: otherwise each start would postpone it again.

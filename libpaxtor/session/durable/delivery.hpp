@@ -51,9 +51,11 @@ struct delivery {
   std::uint64_t challenge = 0;
   /// C19: it has only `answered`, and the receiver may leave these to its next save.
   bool can_wait = false;
+  /// The canonical key of the sender, if there are `messages`. A host of 0.4.0 does not tell it.
+  std::string sender{};
 
   void fields(auto& archive) {
-    archive(as_of, messages, answered, challenge, unless_default{can_wait});
+    archive(as_of, messages, answered, challenge, unless_default{can_wait}, unless_default{sender});
   }
 };
 

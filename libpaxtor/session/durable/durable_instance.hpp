@@ -50,6 +50,7 @@ public:
   durable_instance(term name, token grant, const registry::cell& stored,
                    const durable_settings& settings, const after_refusal& refusal = {});
 
+  [[nodiscard]] const term& name() const { return name_; }
   [[nodiscard]] const durable_settings& settings() const { return settings_; }
   /// As of the last save that was taken.
   [[nodiscard]] bool is_extended() const { return saved_extension_.has_value(); }

@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "libpaxtor/base/canary.hpp"
+#include "libpaxtor/base/term.hpp"
 
 namespace paxtor::session {
 
@@ -34,7 +35,8 @@ delivery_reply inbox::receive(row_table& rows, const delivery& arrived, const ha
       reply.challenge = nonce_;
       break;
     }
-    const auto answer = id.size() > max_message_id_bytes ? problem{"its id is too long"}
+    const auto answer = id.size() > max_message_id_bytes || arrived.sender.size() > max_term_bytes
+                          ? problem{"its id or its sender's key is too long"}
                         : rows.bytes() > max_bytes_with_answers
                           ? result<blob>{problem{"the receiver is full"}}
                           : run(message);
@@ -42,7 +44,7 @@ delivery_reply inbox::receive(row_table& rows, const delivery& arrived, const ha
       reply.problem = answer.why();
       break;
     }
-    rows.put(name_of_answer(id), *answer);
+    rows.put_answer(name_of_answer(id), *answer, arrived.sender);
     reply.answers.push_back(*answer);
   }
   return reply;

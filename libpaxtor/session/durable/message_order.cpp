@@ -4,7 +4,6 @@
 
 #include "libpaxtor/base/canary.hpp"
 #include "libpaxtor/base/codec.hpp"
-#include "libpaxtor/registry/commands.hpp"
 
 namespace paxtor::session {
 
@@ -34,6 +33,59 @@ std::optional<outgoing_message> after_order(const message_order& order, outgoing
       break;
   }
   return message;
+}
+
+registry::save save_of_order(const stored_state& sender,
+                             const std::map<std::string, outgoing_message>& messages,
+                             const message_order& order) {
+  const auto saved = registry::cell_of(sender);
+  registry::save command{.from = {},
+                         .key = term::from_canonical(sender.key),
+                         .by_operator = true,
+                         .if_version = sender.version,
+                         .schema = saved.schema,
+                         .alarm_ms = saved.alarm_ms,
+                         .tidy_ms = saved.tidy_ms,
+                         .extension = saved.extension};
+  for (const auto& [name, id] : order.ids) {
+    const auto message = messages.find(name);
+    if (message == messages.end() || message->second.id != id)
+      continue;
+    const auto changed = after_order(order, message->second);
+    const auto content = changed ? content_of_message(*changed) : blob{};
+    command.parts[name] = changed ? blob{paxtor::encode(stored_row{content})} : blob{};
+    command.credit += content.size();
+  }
+  return command;
+}
+
+void collect_answers(const stored_state& page, std::map<std::string, saved_answers>& by_sender) {
+  for (const auto& [name, bytes] : page.parts)
+    if (stored_answer row;
+        name.starts_with(inbox_prefix) && paxtor::decode(bytes, row) && term::parse(row.sender))
+      by_sender[row.sender].emplace(name.substr(inbox_prefix.size()), std::move(row.content));
+}
+
+std::map<std::string, outgoing_message> messages_of(const stored_state& page) {
+  const row_table rows{registry::cell_of(page).parts};
+  std::map<std::string, outgoing_message> found;
+  for (const auto& [name, row] : rows.all())
+    if (auto message = read_message(rows, name))
+      found.emplace(name, std::move(*message));
+  return found;
+}
+
+message_order order_to_keep(const saved_answers& answers,
+                            const std::map<std::string, outgoing_message>& messages) {
+  message_order order{message_order::kind::keep_answers};
+  for (const auto& [name, message] : messages) {
+    const auto answer = answers.find(message.id);
+    if (answer == answers.end() || message.answered || message.answer)
+      continue;
+    order.ids.emplace(name, message.id);
+    order.answers.insert(*answer);
+  }
+  return order;
 }
 
 std::string encode_order(const message_order& order) {

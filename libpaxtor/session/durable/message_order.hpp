@@ -10,6 +10,9 @@
 #include <string>
 #include <string_view>
 
+#include <paxtor/reports.hpp>
+
+#include "libpaxtor/registry/commands.hpp"
 #include "libpaxtor/session/durable/outgoing_message.hpp"
 
 namespace paxtor::session {
@@ -43,6 +46,22 @@ struct message_order {
 /// What the order makes of one of its messages. None: its row is erased.
 [[nodiscard]] std::optional<outgoing_message> after_order(const message_order& order,
                                                           outgoing_message message);
+
+/// The save that carries the order out for a sender that does not run. `messages` are those of
+/// `sender`, by the names of their rows. It has no parts if the order concerns none of them.
+[[nodiscard]] registry::save save_of_order(const stored_state& sender,
+                                           const std::map<std::string, outgoing_message>& messages,
+                                           const message_order& order);
+
+/// By the id of the message.
+using saved_answers = std::map<std::string, blob>;
+/// The answers in this page of a receiver's state, by the canonical key of their sender.
+void collect_answers(const stored_state& page, std::map<std::string, saved_answers>& by_sender);
+/// The messages in this page of a sender's state, by the names of their rows.
+[[nodiscard]] std::map<std::string, outgoing_message> messages_of(const stored_state& page);
+/// Hands these answers to those of `messages` that would be sent again. Its `ids` may be empty.
+[[nodiscard]] message_order order_to_keep(const saved_answers& answers,
+                                          const std::map<std::string, outgoing_message>& messages);
 
 [[nodiscard]] std::string encode_order(const message_order& order);
 [[nodiscard]] bool decode_order(std::string_view bytes, message_order& order);

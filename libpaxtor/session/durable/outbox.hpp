@@ -120,6 +120,7 @@ public:
   void on_progress(const save_progress& progress);
   /// Ends the pauses that hold back the message in this row.
   void retry_now(std::uint64_t now_ms, const std::string& name);
+  [[nodiscard]] bool is_empty() const { return entries_.empty(); }
 
   // -- outbox_tries.cpp ---------------------------------------------------------------------------
   /// When `take_try` has work. 0: not before the next save or reply.
@@ -162,6 +163,8 @@ public:
   // -- outbox_tidying.cpp -------------------------------------------------------------------------
   /// No ack is delayed from now on.
   void stop_delaying_acks();
+  /// A handler of the sender is still to hear the outcome of a request or a job.
+  [[nodiscard]] bool needs_handlers() const;
 
   // -- outbox_reports.cpp -------------------------------------------------------------------------
   /// Writes the error of one failed try into its message's row. False: none is left to write.

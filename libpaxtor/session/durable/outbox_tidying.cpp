@@ -72,4 +72,9 @@ void outbox::stop_delaying_acks() {
   reorder_lanes();
 }
 
+bool outbox::needs_handlers() const {
+  return std::ranges::any_of(
+    entries_, [](const auto& named) { return !named.second.message.answer_handler.empty(); });
+}
+
 } // namespace paxtor::session

@@ -116,6 +116,12 @@ void row_table::put(const std::string& name, blob content, std::uint64_t schema)
     write(name, std::move(content), schema);
 }
 
+void row_table::put_answer(const std::string& name, blob content, std::string sender) {
+  stored_row written{std::move(content), 0, generation_};
+  const blob part{paxtor::encode(stored_answer{written, std::move(sender)})};
+  change(name, {row{std::move(written), registry::part_size(name, part.size())}, 0, part});
+}
+
 bool row_table::erase(const std::string& name) {
   const bool exists = live_.contains(name);
   if (exists)

@@ -40,6 +40,15 @@ struct stored_row {
   void fields(auto& archive) { archive(content, schema, generation, unless_default{is_imported}); }
 };
 
+/// The part of an answer also names its sender, for an erase of the receiver (C17). An instance
+/// reads it as a `stored_row`, so that its other rows need no room for that field.
+struct stored_answer : stored_row {
+  std::string sender{};
+  void fields(auto& archive) {
+    archive(content, schema, generation, unless_default{is_imported}, unless_default{sender});
+  }
+};
+
 /// A `clear` must be atomic, but its rows may be too many for one save. So it saves one *mark*,
 /// which hides the older rows, and the following saves erase them.
 class row_table {
@@ -60,6 +69,7 @@ public:
   [[nodiscard]] std::size_t count(std::string_view prefix) const;
 
   void put(const std::string& name, blob content, std::uint64_t schema = 0);
+  void put_answer(const std::string& name, blob content, std::string sender);
   /// False: there was no such row.
   bool erase(const std::string& name);
   /// Erases all rows whose names begin so.

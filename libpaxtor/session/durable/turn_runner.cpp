@@ -477,9 +477,13 @@ void turn_runner::settle() {
   if (has_failed() && !canary("FAILED_INSTANCE_SAVES"))
     return;
   // A job that began now would outlive the instance.
-  while (const auto next = rows().take_try(now_ms, is_running() || canary("CLOSING_STARTS_JOBS")))
+  while (auto next = rows().take_try(now_ms, is_running() || canary("CLOSING_STARTS_JOBS"))) {
+    if (auto* sent = std::get_if<outbox::message_try>(&next->what);
+        sent != nullptr && !sent->content.messages.empty())
+      sent->content.sender = instance_.name().text();
     if (const auto why = driver_->send_try(*next))
       rows().on_try_failed(now_ms, next->lane, why->text, false);
+  }
   if (instance_.wants_save())
     save(now_ms);
 }

@@ -74,7 +74,9 @@ void host::on_state_loaded(time_point now, const term& name, token grant, regist
   if (hosted->stopped)
     finish(now, *hosted, true, "it was stopped while its state was loaded");
   else
-    output_.emplace_back(host_output::spawn{{name, grant, hosted->order.spec, std::move(state)}});
+    output_.emplace_back(
+      host_output::spawn{{name, grant, hosted->order.spec, std::move(state), 0,
+                          hosted->order.is_woken && !hosted->first_instance.valid()}});
 }
 
 void host::on_spawned(time_point now, const term& name, token grant, local_actor_id instance,

@@ -1,0 +1,30 @@
+#pragma once
+
+/// \file
+/// Keeps the durable messages that a singleton has run from running again after an operator has
+/// erased it (C17).
+
+#include <memory>
+#include <optional>
+
+#include <caf/actor.hpp>
+
+#include "actors/client/call.hpp"
+#include "actors/singleton/name_table.hpp"
+#include "net/telemetry/log.hpp"
+
+namespace paxtor::actors {
+
+/// The agent delegates the caller's request to the errand as this.
+using erase_atom = detail::atom<"pxErase">;
+
+/// A receiver recognises a repeat by the answer that it has saved, and an erase takes that along.
+/// So this actor moves each answer of `*erase.erases` to its sender, unless that has saved it
+/// already. It then makes the call, whatever has become of the answers, and ends with its reply.
+/// `patience` is for all steps together. None: the call waits for ever.
+[[nodiscard]] caf::actor spawn_erase_errand(const caf::actor& agent,
+                                            std::shared_ptr<name_table> names,
+                                            const net::logger& log, const detail::call_body& erase,
+                                            std::optional<duration> patience);
+
+} // namespace paxtor::actors
