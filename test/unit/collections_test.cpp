@@ -445,6 +445,22 @@ TEST_CASE_FIXTURE(message_world, "C15: no old copy of a message runs again after
   CHECK(received == "xy");
 }
 
+TEST_CASE("C15: a receiver keeps an erased message's id for a minute, and then challenges it") {
+  session::row_table rows{registry::cell_parts{}};
+  session::inbox box{paxtor::index{1}, 7, 100};
+  const auto run = [](const session::delivery::message&) -> result<blob> { return blob{}; };
+  const auto acknowledge = [&](std::uint64_t now_ms, std::uint64_t as_of, std::string id) {
+    (void)box.receive(rows, now_ms, {paxtor::index{as_of}, {}, {std::move(id)}}, run);
+  };
+  acknowledge(1'000, 10, "a");
+  acknowledge(60'999, 20, "b");
+  CHECK(box.remembered() == 2);
+  acknowledge(61'000, 30, "c");
+  CHECK(box.remembered() == 2);
+  CHECK(box.receive(rows, 61'000, {paxtor::index{9}, {{"a"}}}, run).challenge == 7);
+  CHECK(box.receive(rows, 61'000, {paxtor::index{10}, {{"d"}}}, run).answers.size() == 1);
+}
+
 TEST_CASE_FIXTURE(message_world,
                   "outbox: new messages follow many that an earlier instance has left") {
   for (const char body : std::string{"abcdefghijklmnopq"})

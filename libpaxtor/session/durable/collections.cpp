@@ -318,7 +318,7 @@ delivery_reply collections::receive(std::uint64_t now_ms, const delivery& arrive
                  + registry::part_size(message.id, answer->size() + row_wrapping_bytes);
     return answer;
   };
-  auto reply = inbox_.receive(rows_, arrived, run_with_room);
+  auto reply = inbox_.receive(rows_, now_ms, arrived, run_with_room);
   reply.is_pending = is_pending;
   reply.wants_ack_now = room() < room_for_answers && !canary("RECEIVER_NEVER_HURRIES");
   return reply;

@@ -10,6 +10,8 @@ namespace paxtor::session {
 namespace {
 
 constexpr std::size_t max_message_id_bytes = 64;
+/// Otherwise a singleton that never sleeps would fill its list, however few messages it gets.
+constexpr std::uint64_t remembers_erased_ms = 60'000;
 /// The sender asks again for the answers that a reply has no room for.
 constexpr std::size_t max_reply_bytes = std::size_t{256} << 10U;
 /// The rest of an extended cell is for the value and the idempotency keys.
@@ -17,9 +19,10 @@ constexpr std::size_t max_bytes_with_answers = registry::max_singleton_bytes + (
 
 } // namespace
 
-delivery_reply inbox::receive(row_table& rows, const delivery& arrived, const handler& run) {
+delivery_reply inbox::receive(row_table& rows, std::uint64_t now_ms, const delivery& arrived,
+                              const handler& run) {
   for (const auto& id : arrived.answered)
-    forget(rows, id, arrived.as_of);
+    forget(rows, now_ms, id, arrived.as_of);
   delivery_reply reply;
   std::size_t bytes = 0;
   for (const auto& message : arrived.messages) {
@@ -55,7 +58,7 @@ void inbox::on_saved(index version) {
     first_version_ = version;
 }
 
-void inbox::forget(row_table& rows, const std::string& id, index as_of) {
+void inbox::forget(row_table& rows, std::uint64_t now_ms, const std::string& id, index as_of) {
   if (id.size() > max_message_id_bytes)
     return;
   // A message that its sender has given up may have no row, and a copy of it still be on its way.
@@ -63,9 +66,13 @@ void inbox::forget(row_table& rows, const std::string& id, index as_of) {
   const auto [known, is_new] = forgotten_.try_emplace(id);
   known->second = std::max(known->second, as_of);
   if (is_new)
-    forgotten_in_order_.push_back(id);
-  for (; forgotten_in_order_.size() > max_forgotten_; forgotten_in_order_.pop_front())
-    floor_ = std::max(floor_, forgotten_.extract(forgotten_in_order_.front()).mapped());
+    forgotten_in_order_.emplace_back(now_ms, id);
+  for (; !forgotten_in_order_.empty(); forgotten_in_order_.pop_front()) {
+    const auto& [erased_ms, oldest] = forgotten_in_order_.front();
+    if (forgotten_in_order_.size() <= max_forgotten_ && now_ms < erased_ms + remembers_erased_ms)
+      return;
+    floor_ = std::max(floor_, forgotten_.extract(oldest).mapped());
+  }
 }
 
 bool inbox::may_be_old(const delivery& arrived, const std::string& id) const {

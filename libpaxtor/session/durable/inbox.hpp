@@ -9,6 +9,7 @@
 #include <list>
 #include <map>
 #include <string>
+#include <utility>
 
 #include "libpaxtor/base/result.hpp"
 #include "libpaxtor/session/durable/delivery.hpp"
@@ -29,20 +30,22 @@ public:
   using handler = std::function<result<blob>(const delivery::message&)>;
 
   /// `version` is that of the cell at the start. `nonce` is random and not 0. It remembers the
-  /// latest `max_forgotten` messages whose rows it has erased.
+  /// latest `max_forgotten` messages whose rows it has erased, but none for much over a minute.
   inbox(index version, std::uint64_t nonce, std::size_t max_forgotten)
       : first_version_(version), nonce_(nonce), max_forgotten_(max_forgotten) {}
 
-  [[nodiscard]] delivery_reply receive(row_table& rows, const delivery& arrived,
-                                       const handler& run);
+  /// A wrong `now_ms` costs at most memory, or a challenge.
+  [[nodiscard]] delivery_reply receive(row_table& rows, std::uint64_t now_ms,
+                                       const delivery& arrived, const handler& run);
   void on_saved(index version);
+  [[nodiscard]] std::size_t remembered() const { return forgotten_.size(); }
 
   [[nodiscard]] static std::string name_of_answer(const std::string& id) {
     return std::string{inbox_prefix} + id;
   }
 
 private:
-  void forget(row_table& rows, const std::string& id, index as_of);
+  void forget(row_table& rows, std::uint64_t now_ms, const std::string& id, index as_of);
   [[nodiscard]] bool may_be_old(const delivery& arrived, const std::string& id) const;
 
   /// Earlier instances have erased rows only before this version. Not valid(): it is not known,
@@ -52,8 +55,8 @@ private:
   std::size_t max_forgotten_;
   /// Each copy of such a message has an `as_of` below the index. An imported sender's is higher.
   std::map<std::string, index> forgotten_;
-  /// Their ids, oldest first.
-  std::list<std::string> forgotten_in_order_;
+  /// When each was erased, and its id, oldest first.
+  std::list<std::pair<std::uint64_t, std::string>> forgotten_in_order_;
   /// The highest index that has left that list.
   index floor_;
 };
