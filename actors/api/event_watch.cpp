@@ -52,7 +52,11 @@ public:
     return {[this](look_atom) { ask([this](const event_list& news) { tell(news); }); }};
   }
 
-  void on_exit() override { agent_ = nullptr; }
+  void on_exit() override {
+    // Otherwise the agent would keep this actor's memory for as long as the node runs.
+    demonitor(agent_);
+    agent_ = nullptr;
+  }
 
 private:
   template <class Fn>
