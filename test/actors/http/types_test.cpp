@@ -40,6 +40,10 @@ caf::behavior make_till(paxtor::durable<till>* self) {
       return ms;
     },
     [self](ring_atom) { self->set_alarm(self->now() - 20s); },
+    [self](ring_atom, int cents) {
+      const auto bob = paxtor::cluster::of(self->system()).name("bob", "till");
+      self->send_durably(bob, inc_atom::value, cents);
+    },
     [self](stop_atom) { self->singleton().retire(); },
   };
 }
@@ -109,6 +113,12 @@ TEST_CASE("http, types: the metrics count requests, errors, saves, alarms and pa
   // No handler takes this one.
   CHECK_FALSE(wait<int>(self->request(a.api.name(2, "till"), patience, where_atom::value)).ok());
   CHECK(metric("errors_total") == 3);
+
+  CHECK(metric("refused_messages_total") == 0);
+  for (const int cents : {1, -1})
+    caf::anon_send(alice, ring_atom::value, cents);
+  CHECK(eventually([&] { return metric("refused_messages_total") != 0; }));
+  CHECK(metric("refused_messages_total") == 1);
 
   // The requests of a plain singleton count also if it ends before its host has looked.
   const auto plain = a.api.name("n", "counter");
