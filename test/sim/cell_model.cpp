@@ -175,9 +175,6 @@ verdict cell_model::saved(index at, const registry::save& command, const ownersh
   changes_.push_back({at, key, value != after.content.parts.end() ? value->second : blob{},
                       after.content.alarm_ms, command.by_operator, command.grant, 0, command.parts,
                       after.content, after.type, command.by_operator && !command.replace});
-  // An import replaces the mark of a stop, and a second stop does not bring it back.
-  if (command.replace && command.kind == state_kind::singleton && stopped_.contains(command.key))
-    stopped_unmarked_.insert(command.key);
   return {};
 }
 
@@ -199,8 +196,8 @@ verdict cell_model::started(const registry::open_session& host,
   // R10: one entry can erase the state of an always-on singleton and start it again.
   if (!held_back) {
     erase_if_ordered(index{order.grant.value}, key);
-    stop_if_ordered(key, order.state);
-    stopped_unmarked_.erase(order.name);
+    stop_if_ordered(key);
+    shown_as_stopped_.erase(order.name);
   }
   if (order.state.tidy_ms == 0)
     expire_if_due(index{order.grant.value}, key);
@@ -254,14 +251,11 @@ void cell_model::erase_if_ordered(index at, const cell_key& key) {
   changes_.push_back({at, key, {}, 0, true});
 }
 
-void cell_model::stop_if_ordered(const cell_key& key, const registry::cell& told) {
+void cell_model::stop_if_ordered(const cell_key& key) {
   if (to_stop_.erase(key.second) == 0)
     return;
-  if (level_ < 3)
-    stopped_unmarked_.insert(key.second);
   const auto found = all_.find(key);
-  if (level_ < 3 || found == all_.end()
-      || (stopped_unmarked_.contains(key.second) && !is_marked_by_stop(told)))
+  if (level_ < 3 || found == all_.end() || shown_as_stopped_.contains(key.second))
     return;
   auto& content = found->second.content;
   const auto is_message = [](const auto& part) { return part.first.starts_with("out:"); };
@@ -270,7 +264,7 @@ void cell_model::stop_if_ordered(const cell_key& key, const registry::cell& told
 }
 
 std::set<cell_key> cell_model::take_touched() {
-  for (const auto* names : {&to_erase_, &to_stop_})
+  for (const auto* names : {&to_erase_, &to_stop_, &shown_as_stopped_})
     for (const auto& name : *names)
       touched_.emplace(state_kind::singleton, name);
   return std::exchange(touched_, {});
@@ -287,7 +281,11 @@ verdict cell_model::look_at(index at, const cell_key& key, const std::optional<s
   const auto told = says ? content_of(*says) : registry::cell{};
   if (key.first == state_kind::singleton && !owner.has_owner
       && (owner.certain || (is_marked_by_stop(told) && !is_marked_by_stop(find(key).content))))
-    stop_if_ordered(key, told);
+    stop_if_ordered(key);
+  if (key.first == state_kind::singleton && says && says->stopped)
+    shown_as_stopped_.insert(key.second);
+  else if (key.first == state_kind::singleton)
+    shown_as_stopped_.erase(key.second);
   const auto cell = find(key);
   if (told != cell.content || says.has_value() != all_.contains(key))
     return wrong(fenced_state, "after entry " + to_string(at) + " " + name_of_cell(key) + " has "

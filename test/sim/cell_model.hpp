@@ -106,8 +106,7 @@ private:
   /// The registry has changed a cell without an owner. Follows it if `reaped` allows that.
   void expire_if_due(index at, const cell_key& key);
   void erase_if_ordered(index at, const cell_key& key);
-  /// `told` is what the registry has afterwards.
-  void stop_if_ordered(const cell_key& key, const registry::cell& told);
+  void stop_if_ordered(const cell_key& key);
   [[nodiscard]] registry::status expected(const registry::save& command, const kept& before,
                                           const kept& after) const;
 
@@ -121,9 +120,9 @@ private:
   std::set<term> to_erase_;
   std::set<term> to_stop_;
   std::set<term> stopped_;
-  /// These were stopped below level 3 or before an import, and not started since. Another stop may
-  /// change nothing.
-  std::set<term> stopped_unmarked_;
+  /// As of the entry before. Another stop changes nothing in these, even if they have no mark, as
+  /// after an import or a stop below level 3.
+  std::set<term> shown_as_stopped_;
   std::set<cell_key> touched_;
   std::vector<cell_change> changes_;
 };
