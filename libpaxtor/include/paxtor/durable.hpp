@@ -465,7 +465,8 @@ struct durable_class {
 
 /// Lets this program host durable singletons of the type `name`. `function` takes a `durable<T>*`,
 /// and then the arguments that callers give to `cluster::name`. It returns a `caf::behavior`, or
-/// the `behavior_type` of a typed actor. It runs at each start, after the state has been read.
+/// the `behavior_type` of a typed actor. It runs at each start, after the state has been read. A
+/// start that only sends messages or tidies up runs it when a caller, alarm or answer needs it.
 template <class Function>
 void add_durable_type(caf::actor_system_config& cfg, const std::string& name, Function function,
                       durable_options options = {}) {
