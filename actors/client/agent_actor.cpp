@@ -212,7 +212,7 @@ caf::message_handler agent_actor::local() {
     [this](const singleton_started& what) {
       input turn{this};
       setup_.peers->numbers().agent.singletons_started.add();
-      agent().started(turn.now, what.name, what.grant, what.actor);
+      agent().started(turn.now, what.name, what.grant, what.actor, what.can_wait);
     },
     [this](const singleton_failed& what) {
       input turn{this};

@@ -39,6 +39,7 @@ struct singleton_started {
   term name;
   token grant;
   local_actor_id actor;
+  bool can_wait = false;
 };
 struct singleton_failed {
   term name;

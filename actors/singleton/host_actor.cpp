@@ -395,7 +395,8 @@ void host_actor::carry_out(const session::host_output::started& output) {
                                   {"type", output.type},
                                   {"actor", output.first_instance.value},
                                   {"token", output.grant.value}});
-  send(agent_, singleton_started{output.name, output.grant, output.first_instance});
+  send(agent_,
+       singleton_started{output.name, output.grant, output.first_instance, output.can_wait});
 }
 
 void host_actor::carry_out(const session::host_output::start_failed& output) {

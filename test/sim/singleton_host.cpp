@@ -183,7 +183,9 @@ void singleton_host::carry_out(const session::host_output::any& output) {
         send(x.peer, {letter::kind::let_go, x.name, x.grant});
       },
       [&](const out::started& x) {
-        tell_agent([x](auto& to, auto now) { to.started(now, x.name, x.grant, x.first_instance); });
+        tell_agent([x](auto& to, auto now) {
+          to.started(now, x.name, x.grant, x.first_instance, x.can_wait);
+        });
       },
       [&](const out::start_failed& x) {
         tell_agent([x](auto& to, auto now) { to.start_failed(now, x.name, x.grant, x.reason); });

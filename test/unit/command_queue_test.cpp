@@ -50,6 +50,17 @@ TEST_CASE("what a busy cluster has not come to yet is not sent again") {
   CHECK(x.send() == 10);
 }
 
+TEST_CASE("R18: a report of starts is patient only if nobody waits for any of them") {
+  for (const bool second_can_wait : {false, true}) {
+    sender x;
+    x.queue.push_start({term{}, token{1}, local_actor_id{1}}, true);
+    x.queue.push_start({term{}, token{2}, local_actor_id{2}}, second_can_wait);
+    const auto sent = x.queue.take(x.now, session_id{1}, [](const auto&) { return false; });
+    REQUIRE(sent.size() == 1);
+    CHECK(sent[0].patient == second_can_wait);
+  }
+}
+
 TEST_CASE("a command is sent again when later ones have been answered") {
   sender x;
   x.push(1);

@@ -134,6 +134,17 @@ TEST_CASE("R18: a request for a handle may come before the start order") {
   CHECK(f.take_one<out::ask_to_let_go>().peer == alice);
 }
 
+TEST_CASE("R18: the report of a start can wait only if a node has asked for the handle") {
+  for (const bool is_asked : {false, true}) {
+    fixture f;
+    f.order();
+    if (is_asked)
+      f.ask(alice);
+    f.host.on_spawned(f.now, f.name, grant, first, {});
+    CHECK(f.take_one<out::started>().can_wait == is_asked);
+  }
+}
+
 TEST_CASE("R18: a request for a handle is denied if its start order does not come") {
   fixture f;
   f.ask(alice);

@@ -129,6 +129,24 @@ TEST_CASE(
   CHECK(x.keeper.take_output().proposals.size() == 1);
 }
 
+TEST_CASE("R18: the report of a start that nobody waits for goes with the next command or query") {
+  resting_lessor x;
+  const auto report = [&x](std::uint64_t number, std::vector<std::uint32_t> patient) {
+    const registry::command started = registry::started{
+      {session, seq{number}, seq{1}}, term::from_canonical("1"), token{1}, local_actor_id{1}};
+    x.keeper.step(x.now, node, submit{{encode(started)}, std::move(patient)});
+    return x.keeper.take_output().proposals.size();
+  };
+  CHECK(report(1, {}) == 1);
+  CHECK(report(2, {0}) == 0);
+  CHECK(x.submitted({acquire_bytes(session, 3)}) == 2);
+  CHECK(report(4, {0}) == 0);
+  x.keeper.step(x.now, node, read{7, registry::query_counts{}});
+  CHECK(x.keeper.take_output().proposals.size() == 1);
+  CHECK(report(5, {0}) == 0);
+  CHECK(x.tick_after(25ms).proposals.size() == 1);
+}
+
 TEST_CASE("I62: a shared acquire does not rest, because it may fit beside the holders") {
   resting_lessor x;
   x.wanted(3, 0);

@@ -288,6 +288,17 @@ TEST_CASE("R18: after an early question has failed, the host is asked when the s
   CHECK(f.one->refused.empty());
 }
 
+TEST_CASE("R18: a node with many open resolves asks no host early") {
+  early_fixture f;
+  for (int i = 0; i < 20; ++i) {
+    const auto other = std::make_shared<proxy>(*f.one);
+    other->what = key("n" + std::to_string(i));
+    f.names->wanted(f.x.now, other);
+    f.run(10ms);
+  }
+  CHECK(f.questions.size() == 16);
+}
+
 TEST_CASE("R18: a start that fails refuses what waits, as the log says") {
   early_fixture f;
   f.deny();

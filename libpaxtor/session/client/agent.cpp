@@ -83,9 +83,10 @@ bool agent::runs_at(time_point now, const registry::location& where) {
   return names_.runs_at(where);
 }
 
-void agent::started(time_point now, const term& name, token grant, local_actor_id actor) {
+void agent::started(time_point now, const term& name, token grant, local_actor_id actor,
+                    bool can_wait) {
   begin(now);
-  hosted_.started(name, grant, actor);
+  hosted_.started(name, grant, actor, can_wait);
 }
 
 void agent::start_failed(time_point now, const term& name, token grant, std::string error) {

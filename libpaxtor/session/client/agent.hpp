@@ -76,8 +76,10 @@ public:
   /// resolves the name again, so that it restarts ahead of those that nobody waits for.
   void set_messages_wait(const term& name, bool wait) { names_.set_messages_wait(name, wait); }
   /// Each start_singleton is answered by exactly one of these two; a start that was answered by
-  /// `started` by one singleton_exited when the actor ends.
-  void started(time_point now, const term& name, token grant, local_actor_id actor);
+  /// `started` by one singleton_exited when the actor ends. `can_wait`: the leader may delay the
+  /// report until the next command (R18).
+  void started(time_point now, const term& name, token grant, local_actor_id actor,
+               bool can_wait = false);
   void start_failed(time_point now, const term& name, token grant, std::string error);
   void singleton_exited(time_point now, const term& name, token grant, bool failed,
                         std::string reason);

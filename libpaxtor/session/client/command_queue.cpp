@@ -33,17 +33,19 @@ void command_queue::push(std::shared_ptr<registry::command> what, request_id req
     ++reports_;
 }
 
-void command_queue::push_start(registry::started::instance start) {
+void command_queue::push_start(registry::started::instance start, bool can_wait) {
   // Of this instance's own commands it overtakes only saves, which count before and after it.
   const auto recent = static_cast<std::ptrdiff_t>(std::min(backlog_.size(), starts_looked_for));
   for (auto earlier = backlog_.rbegin(); earlier != backlog_.rbegin() + recent; ++earlier) {
     auto* report = std::get_if<registry::started>(earlier->what.get());
     if (report != nullptr && report->more.size() + 1 < registry::max_bundled_reports) {
       report->more.push_back(std::move(start));
+      earlier->can_wait = earlier->can_wait && can_wait;
       return;
     }
   }
   push(registry::started{{}, std::move(start.name), start.grant, start.actor});
+  backlog_.back().can_wait = can_wait;
 }
 
 std::vector<command_queue::outgoing>
@@ -72,7 +74,7 @@ command_queue::take(time_point now, session_id session,
     auto& [number, x] = *i;
     if (!x.to_send)
       continue;
-    const bool patient = !x.ever_sent && first(x);
+    const bool patient = !x.ever_sent && (first(x) || x.can_wait);
     // done_below is of this moment, so it is set anew each time.
     if (auto* from = registry::origin_of(*x.what))
       *from = {session, number, done_below()};

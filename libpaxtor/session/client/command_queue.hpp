@@ -46,6 +46,8 @@ public:
     voter_id sent_to{};
     /// A later probe went to another voter, and may arrive first.
     bool overtaken = false;
+    /// A `started` that nobody waits for. It is patient when it is first sent.
+    bool can_wait = false;
   };
 
   [[nodiscard]] bool full() const { return waiting() >= max_backlog; }
@@ -61,7 +63,7 @@ public:
   /// It changes only the command's origin.
   void push(std::shared_ptr<registry::command> what, request_id request = {});
   /// R16: adds the instance to a recent `started` that has no number yet, or else pushes one.
-  void push_start(registry::started::instance start);
+  void push_start(registry::started::instance start, bool can_wait);
 
   struct outgoing {
     std::string bytes;

@@ -130,7 +130,8 @@ void hosted_singletons::answered(const registry::started& was, const registry::a
     io_.tell(fence{{}, {was.actor}, "the cluster rejected it: " + what.detail});
 }
 
-void hosted_singletons::started(const term& name, token grant, local_actor_id actor) {
+void hosted_singletons::started(const term& name, token grant, local_actor_id actor,
+                                bool can_wait) {
   const auto i = all_.find({name, grant});
   const bool ours = i != all_.end() && i->second.now == phase::starting;
   if (ours) {
@@ -141,7 +142,7 @@ void hosted_singletons::started(const term& name, token grant, local_actor_id ac
     // F1: it was still starting when the others were stopped.
     io_.tell(fence{{}, {actor}, "its session ended while it was starting"});
   else if (session_.level >= registry::bundled_reports_level)
-    io_.commands.push_start({name, grant, actor});
+    io_.commands.push_start({name, grant, actor}, can_wait);
   else
     io_.commands.push(registry::started{{}, name, grant, actor});
 }

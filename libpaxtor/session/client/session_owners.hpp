@@ -90,7 +90,7 @@ public:
   void forget(const term& name, token grant) { all_.erase({name, grant}); }
 
   // From the host.
-  void started(const term& name, token grant, local_actor_id actor);
+  void started(const term& name, token grant, local_actor_id actor, bool can_wait);
   void backing_off(registry::backing_off report);
   /// `report` says how. Returns true if it was the session's end that ended it.
   [[nodiscard]] bool ended(const term& name, token grant, registry::command report);

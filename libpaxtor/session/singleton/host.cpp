@@ -97,7 +97,8 @@ void host::on_spawned(time_point now, const term& name, token grant, local_actor
   } else {
     hosted.first_instance = instance;
     by_first_instance_.emplace(instance, hosted.number);
-    output_.emplace_back(host_output::started{name, grant, instance, hosted.order.spec.type});
+    output_.emplace_back(
+      host_output::started{name, grant, instance, hosted.order.spec.type, !hosted.waiting.empty()});
   }
   if (hosted.stopped)
     output_.emplace_back(host_output::kill{name, instance, hosted.reason});

@@ -104,6 +104,8 @@ struct started {
   token grant;
   local_actor_id first_instance;
   std::string type;
+  /// R18: a node has asked for the handle already, and so does not wait for this report.
+  bool can_wait = false;
 };
 struct start_failed {
   term name;

@@ -13,6 +13,10 @@ namespace {
 /// Singletons that end, one after the other, before they take what waits. Then it is refused.
 constexpr unsigned max_lives = 3;
 
+/// R18: with more open resolves the log's entries are shared by many, and processor time is what
+/// counts. A call that travels with its question then saves more than an early question does.
+constexpr std::size_t max_resolves_to_ask_early = 16;
+
 /// How often a host that cannot be reached is looked for, while messages to it wait.
 constexpr duration search_every = std::chrono::seconds{1};
 
@@ -227,7 +231,7 @@ void name_resolver::moved(time_point now, const session::name_moved& what) {
 
 void name_resolver::starts(time_point now, const name_starts& what) {
   const auto known = names_.find(what.where.name);
-  if (known == names_.end())
+  if (known == names_.end() || asked_.size() > max_resolves_to_ask_early)
     return;
   for (auto& one : known->second)
     if (one.at == step::resolving && one.messages_wait && one.proxy->spec().type == what.where.type)

@@ -70,13 +70,15 @@ void proposal_queue::on_refused(const registry::command& command) {
 void proposal_queue::check() const {
   PAXTOR_CHECK("I62", delayed_.empty()
                         || (io_.leadership.leading && io_.out.proposals.empty()
-                            && (lock_waits_ == 0 || delayed_kind_ == delay::waiter)));
+                            && (lock_waits_ == 0 || delayed_kind_ != delay::release)));
 }
 
 proposal_queue::delay proposal_queue::possible_delay(const registry::command& command,
                                                      bool deferrable) const {
   if (std::holds_alternative<registry::owner_exited>(command))
     return delay::release; // The only way to release.
+  if (deferrable && std::holds_alternative<registry::started>(command))
+    return delay::start;
   const auto* request = std::get_if<registry::acquire>(&command);
   return deferrable && request != nullptr && can_only_queue(*request) ? delay::waiter : delay::none;
 }
@@ -96,7 +98,8 @@ bool proposal_queue::may_delay(delay kind) const {
   if (!io_.out.proposals.empty() || delayed_.size() >= max_delayed
       || (!delayed_.empty() && delayed_kind_ != kind))
     return false;
-  return kind == delay::waiter || (kind == delay::release && log_idle_ && lock_waits_ == 0);
+  return kind == delay::waiter || kind == delay::start
+         || (kind == delay::release && log_idle_ && lock_waits_ == 0);
 }
 
 } // namespace paxtor::session

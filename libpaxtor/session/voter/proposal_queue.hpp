@@ -33,7 +33,7 @@ public:
   void propose(const registry::command& command);
 
   /// Proposes or delays a node's command. `bytes` is its encoding. `deferrable`: the node allows
-  /// that this acquire waits for a tick.
+  /// that this command waits for a tick.
   void submit(node_id from, const registry::command& command, std::string bytes,
               bool deferrable = false);
 
@@ -57,7 +57,8 @@ private:
   enum class delay : std::uint8_t {
     none,
     release, ///< a lock's owner has ended
-    waiter   ///< an acquire that can only be queued
+    waiter,  ///< an acquire that can only be queued
+    start    ///< R18: the report of a start whose caller has asked the host
   };
 
   /// A contended key, and how many ends there must have been before it can be free.

@@ -24,7 +24,8 @@ namespace paxtor::session {
 struct submit {
   std::vector<std::string> commands;
   /// Positions in `commands`, rising: acquires that may rest if they can only be queued. The
-  /// cluster has not heard of their owners before, and they have time.
+  /// cluster has not heard of their owners before, and they have time. Since 0.5.0 also reports of
+  /// starts that nobody waits for.
   std::vector<std::uint32_t> patient{};
   void fields(auto& archive) { archive(commands, patient); }
 };
