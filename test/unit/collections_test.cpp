@@ -457,8 +457,8 @@ TEST_CASE("C15: a receiver keeps an erased message's id for a minute, and then c
   CHECK(box.remembered() == 2);
   acknowledge(61'000, 30, "c");
   CHECK(box.remembered() == 2);
-  CHECK(box.receive(rows, 61'000, {paxtor::index{9}, {{"a"}}}, run).challenge == 7);
-  CHECK(box.receive(rows, 61'000, {paxtor::index{10}, {{"d"}}}, run).answers.size() == 1);
+  CHECK(box.receive(rows, 61'000, {paxtor::index{9}, {{"a", {}}}}, run).challenge == 7);
+  CHECK(box.receive(rows, 61'000, {paxtor::index{10}, {{"d", {}}}}, run).answers.size() == 1);
 }
 
 TEST_CASE_FIXTURE(message_world,
