@@ -52,6 +52,11 @@ deed_id instance_model::record(row_checker::deed done) {
   auto& rows = turns_.rows();
   if (const auto* last = rows.table().find(deed_row))
     done.parent = turn_of_value(last->content.view());
+  else if (all_.calm && done.what >= row_checker::deed::kind::answered)
+    // An import has left the row out. This handler adds it, which a full quota may refuse for good.
+    later(0us, [](instance_model& self) {
+      self.owner_.node_.order(registry::set_quota{}, self.all_.how.ttl * 2);
+    });
   const auto id = all_.rows.did(done);
   all_.note(id, owner_.home_.name() + " " + name_of_cell(where_.key) + " deed " + std::to_string(id)
                   + " of kind " + std::to_string(static_cast<int>(done.what)) + " about "
