@@ -1,5 +1,6 @@
 // Maps, named alarms, durable messages and jobs, through the public calls.
 
+#include <array>
 #include <atomic>
 #include <cstdint>
 #include <functional>
@@ -507,20 +508,22 @@ TEST_CASE_FIXTURE(world, "rows: a sender that is started to tidy up does not run
 
 TEST_CASE_FIXTURE(world, "rows: a message that has run does not run again after admin erases") {
   std::atomic<bool> is_broken = true;
-  std::atomic<int> tries = 0;
+  std::array<std::atomic<bool>, 2> has_tried{};
   on_start = [&](actor self) {
     self->on_answer(
       "told",
       [&, self](const std::string& answer) {
-        ++tries;
+        has_tried.at(self->key().as<std::string>() == "a" ? 0 : 1) = true;
         if (is_broken)
           throw std::runtime_error{"a bug"};
         self->edit() = answer;
       },
       [self](const caf::error& error) { self->edit() = paxtor::describe(error); });
   };
-  run([](actor self) { self->request_durably("told", other(self), std::string{"private"}); });
-  cluster->wait_until("its handler has failed", [&] { return tries > 0; });
+  for (const char* sender : {"a", "c"})
+    run([](actor self) { self->request_durably("told", other(self), std::string{"private"}); },
+        sender);
+  cluster->wait_until("both handlers have failed", [&] { return has_tried[0] && has_tried[1]; });
   caf::scoped_actor self{caller().system()};
   const paxtor::admin admin{caller().cluster()};
   const auto stop = [&](const char* name) {
@@ -533,6 +536,7 @@ TEST_CASE_FIXTURE(world, "rows: a message that has run does not run again after 
   SUBCASE("neither runs") {
     stop("a");
     stop("b");
+    stop("c");
     REQUIRE(
       wait<paxtor::save_report>(admin.erase_state(self, paxtor::state_kind::singleton, "b")).ok());
     CHECK(list({.prefix = "a"}).at(0).stopped);
@@ -541,6 +545,7 @@ TEST_CASE_FIXTURE(world, "rows: a message that has run does not run again after 
   // The instance that has heard the answer would not send the message again anyway.
   crash([&] { is_broken = false; });
   await_text("a", "private");
+  cluster->wait_until("c has its answer", [&] { return text("c") != ""; });
   CHECK(text("b") == "");
 }
 

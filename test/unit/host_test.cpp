@@ -161,6 +161,8 @@ TEST_CASE("R18: a request for a handle is denied if its start order does not com
 TEST_CASE("R18: a request for the handle of a singleton that has ended is denied at once") {
   fixture f;
   f.start();
+  // A sync has its orders in any sequence.
+  f.host.on_start({name_of(2), token{grant.value - 1}, {}});
   f.host.on_exited(f.now, first, false, "done");
   f.ask(alice);
   f.take_one<out::deny_handle>();

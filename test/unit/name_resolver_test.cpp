@@ -288,6 +288,25 @@ TEST_CASE("R18: after an early question has failed, the host is asked when the s
   CHECK(f.one->refused.empty());
 }
 
+TEST_CASE("R18: an early question is for one life, and for a handle of its type") {
+  fixture f;
+  f.asks_early = true;
+  f.starts = false;
+  const auto other = std::make_shared<proxy>(*f.one);
+  other->how.type = "clock";
+  f.one->messages = other->messages = 1;
+  f.names->wanted(f.x.now, f.one);
+  f.names->wanted(f.x.now, other);
+  f.run(10ms);
+  REQUIRE(f.questions.size() == 1);
+  // The first host is silent, and the singleton runs on the next.
+  auto next = f.asked_for;
+  next.grant = next.grant.next();
+  REQUIRE(f.names->located(f.x.now, {request_id{1}, next}));
+  CHECK(f.abandoned == std::vector{f.questions.front()});
+  CHECK(f.asked_for.grant == next.grant);
+}
+
 TEST_CASE("R18: a node with many open resolves asks no host early") {
   early_fixture f;
   for (int i = 0; i < 20; ++i) {
@@ -308,7 +327,7 @@ TEST_CASE("R18: a start that fails refuses what waits, as the log says") {
   CHECK(f.one->refused == std::vector{errc::start_failed});
 }
 
-TEST_CASE("R18: a host's word does not count after its caller has lost its session") {
+TEST_CASE("R18: a handle that comes after the loss of the session is not connected") {
   early_fixture f;
   const auto where = f.asked_for;
   const auto question = f.questions.back();

@@ -172,6 +172,22 @@ TEST_CASE("C1: of two saves of a holder the later stays, in whatever order the l
   }
 }
 
+TEST_CASE("a save erases, changes and adds parts whose names have one length") {
+  state_world w{1};
+  w.run("a");
+  auto first = w.by_host("a", "");
+  first.parts = {{"once:a", blob{"1"}}, {"once:b", blob{"2"}}, {"once:c", blob{"3"}}};
+  REQUIRE(w.ask(first).code == status::ok);
+  auto second = w.by_host("a", "");
+  second.parts = {
+    {"once:a", {}}, {"once:b", blob{"4"}}, {"once:d", blob{"5"}}, {"once:e", blob{"6"}}};
+  REQUIRE(w.ask(second).code == status::ok);
+  CHECK(
+    cell_of(w.stored("a")).parts
+    == cell_parts{
+      {"once:b", blob{"4"}}, {"once:c", blob{"3"}}, {"once:d", blob{"5"}}, {"once:e", blob{"6"}}});
+}
+
 TEST_CASE("R1: a repeated save changes nothing, and is told the same version") {
   state_world w{0};
   w.lock(w.caller, 1, {"k"});

@@ -368,8 +368,9 @@ TEST_CASE("an operator stops, restarts and moves a singleton") {
 
 TEST_CASE("a singleton that is stopped while it starts ends once it has started") {
   cluster_world w{1};
-  w.use("a");
+  CHECK(w.use("a").where.size() == 1);
   w.order(control_action::stop, "a");
+  CHECK(w.use("a").where.empty()); // R18
   w.settle();
   CHECK(w.state("a") == "absent");
   CHECK(w.told_of<name_located>(w.caller).empty());

@@ -1289,4 +1289,34 @@ TEST_CASE_FIXTURE(warm_world, "C19: a save gets no room beyond the quota for car
   CHECK(a.refusals == 1);
 }
 
+TEST_CASE("C17: a receiver's word still counts when the wait for it is over") {
+  using enum session::message_state;
+  CHECK(session::state_after(overdue, session::message_event::answer_arrives) == has_run);
+  CHECK(session::state_after(overdue, session::message_event::denial_arrives) == never_ran);
+}
+
+TEST_CASE("C19: an ack erases answers beyond the first page, but none of an unfinished import") {
+  stored_state page;
+  page.key = "1";
+  page.schema = 1;
+  page.extended = true;
+  page.parts = {{"in:a", "answer"}};
+  page.next_part = "in:b";
+  const auto command = session::save_that_forgets(page, {"a", "z"}).value_or(registry::save{});
+  CHECK(command.parts == registry::cell_parts{{"in:a", {}}, {"in:z", {}}});
+  CHECK(command.extension);
+  page.schema = registry::unfinished_import_schema;
+  CHECK_FALSE(session::save_that_forgets(page, {"a"}));
+}
+
+TEST_CASE("C17: an operator's order leaves the times of a sleeping sender as they are") {
+  stored_state sender;
+  sender.key = "1";
+  sender.alarm = wall_time{std::chrono::milliseconds{5'000}};
+  sender.tidy_at = wall_time{std::chrono::milliseconds{6'000}};
+  const auto command = session::save_of_order(sender, {}, {message_order::kind::drop});
+  CHECK(command.alarm_ms == 5'000);
+  CHECK(command.tidy_ms == 6'000);
+}
+
 } // namespace stuck_messages_test

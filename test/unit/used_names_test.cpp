@@ -286,4 +286,35 @@ TEST_CASE("S5: a node has few repeated resolves open, and skips names that have 
   CHECK(n.said() == lines{"resolve", "moved to 6"});
 }
 
+TEST_CASE("R18: a host's word counts only while the session waits for that very start") {
+  node n;
+  n.request();
+  n.names.answered({{}, n.name, n.spec}, {.number = {},
+                                          .code = status::starting,
+                                          .grant = token{5},
+                                          .opened = {},
+                                          .value = {},
+                                          .detail = {},
+                                          .where = {n.instance(5)}});
+  bool counts = false;
+  SUBCASE("nothing else has happened") {
+    CHECK_FALSE(n.names.runs_at(n.instance(6)));
+    counts = true;
+  }
+  SUBCASE("the lease is over") {
+    n.io.now += n.options.ttl;
+  }
+  SUBCASE("the node has a new session") {
+    n.names.session_lost();
+  }
+  SUBCASE("the log has told its end") {
+    n.ends(5);
+  }
+  SUBCASE("a sync lacks it") {
+    n.names.synced({}, index{9});
+  }
+  CHECK(n.names.runs_at(n.instance(5)) == counts);
+  CHECK(n.requests.is_awaited(n.name) == !counts);
+}
+
 } // namespace paxtor::session::used_names_test
