@@ -56,7 +56,7 @@ if(NOT PAXTOR_SANITIZE)
 endif()
 # As seeds.txt, for the seeds that need knobs.
 paxtor_sim_test(sim.kept-with-rows paxtor-sim --seed 6787 --seed 21372 --set rows_percent=70,sharing=1,state=1)
-paxtor_sim_test(sim.kept-with-quota paxtor-sim --seed 200842 --set rows_percent=80,state=1)
+paxtor_sim_test(sim.kept-with-state paxtor-sim --seed 200842 --seed 202179 --set rows_percent=80,state=1)
 paxtor_sim_test(sim.repeatable paxtor-sim --seeds "1-${PAXTOR_SIM_REPEATED}" --twice)
 paxtor_sim_test(sim.forever "${CMAKE_CURRENT_SOURCE_DIR}/forever.sh" $<TARGET_FILE:paxtor-sim>)
 paxtor_sim_test(sim.usage "${CMAKE_COMMAND}" -DEXPECTED=64 "-DCOMMAND=$<TARGET_FILE:paxtor-sim> --seeds 9-1"

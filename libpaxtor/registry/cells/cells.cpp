@@ -326,7 +326,8 @@ void cells::amend(const term& name, const std::function<void(kept_cell&)>& chang
               [&](std::optional<kept_cell>& kept) {
                 if (kept)
                   change(*kept);
-                if (kept && level_ >= feed_level)
+                // One entry may complete a stop and take it back. The first has noted the row.
+                if (kept && level_ >= feed_level && old_stamp != entry_)
                   saves_.add(name.text(), old_stamp, entry_, {}, *kept);
               });
 }
