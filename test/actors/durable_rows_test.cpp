@@ -545,7 +545,7 @@ TEST_CASE_FIXTURE(world, "rows: a message that has run does not run again after 
   // The instance that has heard the answer would not send the message again anyway.
   crash([&] { is_broken = false; });
   await_text("a", "private");
-  cluster->wait_until("c has its answer", [&] { return text("c") != ""; });
+  cluster->wait_until("c has its answer", [&] { return !text("c").empty(); });
   CHECK(text("b") == "");
 }
 
