@@ -105,6 +105,13 @@ bool is_awaiting(const caf::scheduled_actor& self) {
   return !(self.*&await_access::awaited_responses_).empty();
 }
 
+/// CAF's iterator casts the end of a queue to an element, which is undefined behaviour. That end is
+/// the only node that points back.
+caf::mailbox_element* element_after(const caf::mailbox_element& element) {
+  return element.next->next == &element ? nullptr
+                                        : static_cast<caf::mailbox_element*>(element.next);
+}
+
 bool has_skipped_kill(caf::scheduled_actor& self) {
   if (!is_awaiting(self))
     return false;
@@ -116,8 +123,9 @@ bool has_skipped_kill(caf::scheduled_actor& self) {
                 && message.get_as<caf::exit_msg>(0).reason == caf::exit_reason::kill);
   };
   const auto search = [&look](auto& queue) {
-    queue.cache().peek_all(look);
-    queue.peek_all(look);
+    for (auto* first : {queue.cache().peek(), queue.peek()})
+      for (auto* element = first; element != nullptr; element = element_after(*element))
+        look(*element);
   };
   search(self.get_urgent_queue());
   search(self.get_normal_queue());
