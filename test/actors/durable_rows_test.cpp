@@ -534,9 +534,10 @@ TEST_CASE_FIXTURE(world, "rows: a message that has run does not run again after 
     REQUIRE(wait<paxtor::control_report>(admin.erase_singleton(self, "b")).ok());
   }
   SUBCASE("neither runs") {
+    // The receiver last, because a sender that runs repeats its message, and so starts it.
     stop("a");
-    stop("b");
     stop("c");
+    stop("b");
     REQUIRE(
       wait<paxtor::save_report>(admin.erase_state(self, paxtor::state_kind::singleton, "b")).ok());
     CHECK(list({.prefix = "a"}).at(0).stopped);
