@@ -25,6 +25,12 @@
 #include <caf/net/tcp_stream_socket.hpp>
 #endif
 
+#if CAF_VERSION_MAJOR < 1
+// Null without LeakSanitizer.
+// NOLINTNEXTLINE(bugprone-reserved-identifier)
+extern "C" [[gnu::weak]] void __lsan_ignore_object(const void* object);
+#endif
+
 namespace own_network_test {
 
 using namespace test;
@@ -84,6 +90,13 @@ struct program {
   explicit program(nodes* cluster = nullptr, const std::string& name = "", const setup& after = {},
                    const setup& before = {})
       : cfg(cluster != nullptr, before, after) {
+#if CAF_VERSION_MAJOR < 1
+    // CAF 0.17 never frees a broker that sends heartbeats, also in a program without Paxtor.
+    if (__lsan_ignore_object != nullptr
+        && caf::get_if(&cfg.content, "middleman.heartbeat-interval") != nullptr)
+      __lsan_ignore_object(caf::actor_cast<caf::abstract_actor*>(
+        sys.middleman().named_broker<caf::io::basp_broker>(caf::atom("BASP"))));
+#endif
     if (cluster == nullptr)
       return;
     auto joined = paxtor::join(sys, cluster->client_options(name, name == "host"));
