@@ -35,18 +35,22 @@ std::optional<outgoing_message> after_order(const message_order& order, outgoing
   return message;
 }
 
+registry::save save_without_change(const stored_state& state) {
+  const auto saved = registry::cell_of(state);
+  return {.from = {},
+          .key = term::from_canonical(state.key),
+          .by_operator = true,
+          .if_version = state.version,
+          .schema = saved.schema,
+          .alarm_ms = saved.alarm_ms,
+          .tidy_ms = saved.tidy_ms,
+          .extension = saved.extension};
+}
+
 registry::save save_of_order(const stored_state& sender,
                              const std::map<std::string, outgoing_message>& messages,
                              const message_order& order) {
-  const auto saved = registry::cell_of(sender);
-  registry::save command{.from = {},
-                         .key = term::from_canonical(sender.key),
-                         .by_operator = true,
-                         .if_version = sender.version,
-                         .schema = saved.schema,
-                         .alarm_ms = saved.alarm_ms,
-                         .tidy_ms = saved.tidy_ms,
-                         .extension = saved.extension};
+  auto command = save_without_change(sender);
   for (const auto& [name, id] : order.ids) {
     const auto message = messages.find(name);
     if (message == messages.end() || message->second.id != id)

@@ -47,6 +47,10 @@ struct message_order {
 [[nodiscard]] std::optional<outgoing_message> after_order(const message_order& order,
                                                           outgoing_message message);
 
+/// A save without parts for a singleton that does not run. The registry refuses it if that
+/// singleton runs, or has saved since `state`.
+[[nodiscard]] registry::save save_without_change(const stored_state& state);
+
 /// The save that carries the order out for a sender that does not run. `messages` are those of
 /// `sender`, by the names of their rows. It has no parts if the order concerns none of them.
 [[nodiscard]] registry::save save_of_order(const stored_state& sender,
