@@ -196,6 +196,7 @@ std::string summary_of(const std::vector<json>& lines) {
   return paxtor::tools::join_text(changes, ", ");
 }
 
+// docs/guide/follow.md quotes this.
 caf::behavior count_carts(caf::event_based_actor* self,
                           const std::function<void(std::size_t)>& show) {
   paxtor::cluster::of(self->system()).follow(self, {.type = "cart"});
