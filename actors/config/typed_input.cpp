@@ -132,8 +132,8 @@ std::vector<std::string> misspelt_variables() {
     auto upper = name;
     for (auto& letter : upper)
       letter = static_cast<char>(std::toupper(static_cast<unsigned char>(letter)));
-    // `paxtor lock` sets PAXTOR_TOKEN for its command.
-    if (!upper.starts_with(variable_prefix) || name == "PAXTOR_TOKEN")
+    // `paxtor lock` sets these for its command.
+    if (!upper.starts_with(variable_prefix) || name == "PAXTOR_TOKEN" || name == "PAXTOR_STATE")
       continue;
     const auto meant = intended_variable(upper.substr(variable_prefix.size()), known);
     if (const auto right = std::string{variable_prefix} + meant; !meant.empty() && right != name) {

@@ -89,8 +89,9 @@ TEST_CASE("input: a misspelt variable is named, and others are left alone") {
     check_refused(result, 64, typed + " is no option");
     check_refused(result, 64, "did you mean PAXTOR_" + meant + "?");
   }
-  const auto quiet = mark.run({"status"}, {"PAXTOR_KEY=1", "PAXTOR_TOKEN=1", "PAXTOR_OUTER_KEYS=1",
-                                           "PAXTOR_DATA_DIR=x", "PAXTOR_SERVICE_PORT=1"});
+  const auto quiet =
+    mark.run({"status"}, {"PAXTOR_KEY=1", "PAXTOR_TOKEN=1", "PAXTOR_OUTER_KEYS=1", "PAXTOR_SLOT=1",
+                          "PAXTOR_STATE=x", "PAXTOR_DATA_DIR=x", "PAXTOR_SERVICE_PORT=1"});
   CHECK_MESSAGE(!contains(quiet.err, "is no option"), quiet.err);
 }
 
