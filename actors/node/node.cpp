@@ -524,6 +524,9 @@ caf::strong_actor_ptr node::named(const key& k, const std::string& type, const c
   spec.interface = interface.codes;
   if (!problem)
     return names_->handle(term::from_canonical(k.text()), spec, interface.signatures);
+  // Its program may never send it a message, and so never get the error.
+  if (options.always_on)
+    log_.error("an always-on singleton cannot start", {{"type", type}, {"why", describe(problem)}});
   // A handle all the same, so that the caller hears of it where answers are heard.
   auto refusing = std::make_shared<name_table>(*sys);
   refusing->close(problem);

@@ -1,9 +1,14 @@
 // When singletons start without a message, and what reports say of those that do not run.
 
+#include <array>
 #include <map>
 #include <optional>
 #include <string>
 
+#include <fcntl.h>
+#include <unistd.h>
+
+#include "net/telemetry/log.hpp"
 #include "test/actors/nodes.hpp"
 
 namespace always_on_test {
@@ -76,6 +81,22 @@ TEST_CASE("always on: a node that already uses the singleton can turn it on") {
   caf::anon_send(plain, stop_atom::value);
   REQUIRE(reaches(voter, "cron", singleton_state::backing_off));
   REQUIRE(reaches(voter, "cron", singleton_state::running));
+}
+
+TEST_CASE("always on: invalid options are logged, because no message may hear of them") {
+  nodes cluster{1};
+  std::array<int, 2> ends{};
+  REQUIRE(::pipe2(ends.data(), O_NONBLOCK) == 0);
+  const int real_stderr = ::dup(STDERR_FILENO);
+  ::dup2(ends[1], STDERR_FILENO);
+  (void)cluster[0].api.name("cron", "counter", {}, {.always_on = true, .start_on_demand = true});
+  paxtor::net::flush_log(patience);
+  ::dup2(real_stderr, STDERR_FILENO);
+  std::array<char, 4096> said{};
+  CHECK(::read(ends[0], said.data(), said.size() - 1) > 0);
+  CHECK(std::string{said.data()}.find("exclude each other") != std::string::npos);
+  for (const int descriptor : {ends[0], ends[1], real_stderr})
+    ::close(descriptor);
 }
 
 TEST_CASE("on demand: after its host has gone, a singleton starts with its next message") {
