@@ -92,8 +92,8 @@ void add_whereis_command(CLI::App& app, command_line& line) {
     ->type_name("TYPE");
   add_query_flags(*sub, *args);
   sub->footer(
-    R"(A singleton that this command starts has no arguments and the default options. The first
-program that uses the name with others replaces them.
+    R"(This command starts a singleton with the arguments and options that are stored for its alarm.
+If there are none, the first program that uses the name with any restarts it.
 
 Example:
   paxtor whereis apple --type counter)");
