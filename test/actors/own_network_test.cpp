@@ -85,18 +85,22 @@ struct program_config : caf::actor_system_config {
   }
 };
 
+/// CAF 0.17 never frees a broker that sends heartbeats, also in a program without Paxtor.
+void allow_leak_of_broker([[maybe_unused]] caf::actor_system& sys) {
+#if CAF_VERSION_MAJOR < 1
+  if (__lsan_ignore_object != nullptr
+      && caf::get_if(&sys.config().content, "middleman.heartbeat-interval") != nullptr)
+    __lsan_ignore_object(caf::actor_cast<caf::abstract_actor*>(
+      sys.middleman().named_broker<caf::io::basp_broker>(caf::atom("BASP"))));
+#endif
+}
+
 /// Without `cluster` it has no Paxtor.
 struct program {
   explicit program(nodes* cluster = nullptr, const std::string& name = "", const setup& after = {},
                    const setup& before = {})
       : cfg(cluster != nullptr, before, after) {
-#if CAF_VERSION_MAJOR < 1
-    // CAF 0.17 never frees a broker that sends heartbeats, also in a program without Paxtor.
-    if (__lsan_ignore_object != nullptr
-        && caf::get_if(&cfg.content, "middleman.heartbeat-interval") != nullptr)
-      __lsan_ignore_object(caf::actor_cast<caf::abstract_actor*>(
-        sys.middleman().named_broker<caf::io::basp_broker>(caf::atom("BASP"))));
-#endif
+    allow_leak_of_broker(sys);
     if (cluster == nullptr)
       return;
     auto joined = paxtor::join(sys, cluster->client_options(name, name == "host"));

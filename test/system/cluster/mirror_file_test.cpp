@@ -269,7 +269,7 @@ TEST_CASE_FIXTURE(open_mirror,
                   "print(*db.execute('SELECT count(*) FROM singletons').fetchone(), flush=True);"
                   "sys.stdin.read()",
                   path},
-                 {.pipe_stdin = true}};
+                 {.variables = {}, .pipe_stdin = true}};
   REQUIRE(reader.read_line(in_time) == "50");
   std::string count = "1";
   SUBCASE("removed") {

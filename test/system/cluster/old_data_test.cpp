@@ -519,7 +519,7 @@ TEST_CASE("old data: an only voter of 783e3e0f with a damaged value serves all e
           == "1");
   const auto voters = paxtor::tools::address_book{}.voters({"a"});
   const auto voter =
-    mark.launch({.command = "node", .name = "a", .voters = voters, .data_dir = directory});
+    mark.launch({.program = {}, .name = "a", .voters = voters, .data_dir = directory});
   paxtor::tools::await_ready(*voter, "a", in_time);
   CHECK(mark.run({"lock", "--voters", voters, "new", "--", "true"}).status == 0);
   CHECK(mark.run({"state", "get", "--voters", voters, "carol"}).json()["cents"] == 970);
