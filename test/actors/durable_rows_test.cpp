@@ -520,10 +520,14 @@ TEST_CASE_FIXTURE(world, "rows: a message that has run does not run again after 
       },
       [self](const caf::error& error) { self->edit() = paxtor::describe(error); });
   };
-  for (const char* sender : {"a", "c"})
-    run([](actor self) { self->request_durably("told", other(self), std::string{"private"}); },
-        sender);
-  cluster->wait_until("both handlers have failed", [&] { return has_tried[0] && has_tried[1]; });
+  const auto ask = [](actor self) {
+    self->request_durably("told", other(self), std::string{"private"});
+  };
+  // One after the other, because the second answer has both texts.
+  run(ask, "a");
+  cluster->wait_until("a's handler has failed", [&] { return has_tried[0].load(); });
+  run(ask, "c");
+  cluster->wait_until("c's handler has failed", [&] { return has_tried[1].load(); });
   caf::scoped_actor self{caller().system()};
   const paxtor::admin admin{caller().cluster()};
   const auto stop = [&](const char* name) {
