@@ -159,6 +159,10 @@ inspection inspect(const std::string& directory) {
   } catch (const db_error& error) {
     result.why = error.what();
   }
+  // Whoever compares directories must not choose one that force-new-cluster refuses.
+  if (!result.damages.empty()
+      && !sqlite_store{directory, {}, sqlite_store::access::salvage}.load().outcome.ok())
+    result.recoverable = {};
   result.file_bytes = size_of(file);
   result.log_bytes = size_of(log_of(file));
   return result;

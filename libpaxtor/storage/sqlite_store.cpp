@@ -239,8 +239,11 @@ result sqlite_store::database::fail(const db_error& error) {
     problem += "; start the node again: it then checks the whole file";
   if (error.fault() == db_fault::damaged) {
     damage = problem;
-    problem += ". A voter that may have lost data must not vote, so ";
-    problem += advice_after_loss;
+    if (salvaging)
+      problem += ". Use another voter's directory, or see 'paxtor snapshot restore --help'";
+    else
+      problem.append(". A voter that may have lost data must not vote, so ")
+        .append(advice_after_loss);
   }
   return {problem};
 }

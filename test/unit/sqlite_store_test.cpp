@@ -184,10 +184,17 @@ TEST_CASE("a row that does not match its checksum stops the voter, with the file
     REQUIRE_FALSE(x.outcome.ok());
     CHECK(x.outcome.why.find(f.file()) != std::string::npos);
     CHECK(x.outcome.why.find(named) != std::string::npos);
-    const auto damage = paxtor::storage::inspect(f.path).damages;
+    const auto found = paxtor::storage::inspect(f.path);
+    const auto& damage = found.damages;
     REQUIRE_FALSE(damage.empty());
     CHECK(damage[0].find(std::string{named}.starts_with("not a") ? "id is missing" : named)
           != std::string::npos);
+    // Only a damaged slot leaves something to make a new cluster of.
+    const bool is_slot = std::string{named}.starts_with("slot");
+    CHECK(found.recoverable == slot{is_slot ? 1U : 0U});
+    const auto salvaged = sqlite_store{f.path, {}, sqlite_store::access::salvage}.load().outcome;
+    CHECK(salvaged.ok() == is_slot);
+    CHECK(salvaged.why.find("force-new-cluster") == std::string::npos);
   }
 }
 
