@@ -157,9 +157,10 @@ void check_round_trip(std::string_view text) {
                        && std::string_view{"%&#+?\x7f"}.find(c) == std::string_view::npos;
     encoded += plain ? std::string(1, c) : "%" + to_hex(std::string(1, c));
   }
+  // Below /x/ no text is the route of a call, which refuses a GET.
   const auto head =
-    http::read_head("GET /" + encoded + "?prefix=" + encoded + " HTTP/1.1\r\nHost: a\r\n\r\n");
-  const http::request wanted{"/" + std::string{text}, {{"prefix", std::string{text}}}, {}};
+    http::read_head("GET /x/" + encoded + "?prefix=" + encoded + " HTTP/1.1\r\nHost: a\r\n\r\n");
+  const http::request wanted{"/x/" + std::string{text}, {{"prefix", std::string{text}}}, {}};
   require(head.status == 0 && head.parsed == wanted, "encoded text is decoded as it was");
 }
 
