@@ -15,6 +15,22 @@ from cluster import PATIENCE, wait_for
 AXE = "4.10.3"
 AXE_SHA256 = "880970c081707360e64f34cea25ff91892f5bc95675b0776925b9709dd8a68bb"
 SIZES = {1280: 900, 390: 844}
+# Returns the middle of the element to click on. `aimedAt` is that element until a click has hit it.
+AIM = """
+const found = [...document.querySelectorAll(arguments[0])]
+  .find(one => one.checkVisibility() && one.innerText.includes(arguments[1]));
+if (!found || found.closest('dialog')?.getAnimations().length) return null;
+if (!('aimedAt' in window)) addEventListener('click', event => {
+  if (window.aimedAt?.contains(event.target)) window.aimedAt = null;
+  if (!window.aimedAt) return;
+  event.preventDefault();
+  event.stopPropagation();
+}, true);
+window.aimedAt = found;
+found.scrollIntoView({block: 'nearest'});
+const box = found.getClientRects()[0];
+return {x: box.x + box.width / 2, y: box.y + box.height / 2};
+"""
 
 
 def axe_source(folder):
@@ -75,18 +91,16 @@ class Browser:
             raise AssertionError(f"{error}; it says: {self.text(selector)!r}") from None
 
     def click(self, selector, text):
-        """Clicks with the mouse on the first such element that shows the text, once there is one."""
-        def middle():
-            return self.run(
-                "const found = [...document.querySelectorAll(arguments[0])]"
-                ".find(one => one.checkVisibility() && one.innerText.includes(arguments[1]));"
-                "if (!found || found.closest('dialog')?.getAnimations().length) return null;"
-                "found.scrollIntoView({block: 'nearest'});"
-                "const box = found.getClientRects()[0];"
-                "return {x: box.x + box.width / 2, y: box.y + box.height / 2}", selector, text)
-        place = wait_for(f"{selector} says {text}", middle)
-        for kind in ("mousePressed", "mouseReleased"):
-            self.command("Input.dispatchMouseEvent", type=kind, button="left", clickCount=1, **place)
+        """Clicks with the mouse on the first such element that shows the text, once there is one.
+        A live page may move it before the mouse arrives. Such a click does nothing, and is repeated."""
+        def hit():
+            place = self.run(AIM, selector, text)
+            if not place:
+                return False
+            for kind in ("mousePressed", "mouseReleased"):
+                self.command("Input.dispatchMouseEvent", type=kind, button="left", clickCount=1, **place)
+            return self.run("return !window.aimedAt")
+        wait_for(f"a click on {selector} that says {text}", hit)
 
     def texts(self, selector):
         """What each such element shows, if it is visible."""
