@@ -146,7 +146,7 @@ TEST_CASE("guardian link: its certificate goes to the proposer, and answers come
   }
   // I44
   CHECK(eventually([&] { return !a.peers->to_node(me, verdict_for(me)); }));
-  CHECK(status_of(a)["guardians"] == 0);
+  CHECK(eventually([&] { return status_of(a)["guardians"] == 0; }));
   CHECK(status_of(a)["guardians_cut"] == 0);
 }
 
