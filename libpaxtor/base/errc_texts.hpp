@@ -30,7 +30,7 @@ inline constexpr std::array<errc_text, 19> errc_texts{{
   {"not_delivered",
    "the singleton moved or ended before it received the message: it is safe to resend"},
   {"overloaded", "too many messages or requests are waiting: reduce the send rate"},
-  {"ownership_lost", "the node lost its session: it no longer holds its locks and singletons"},
+  {"ownership_lost", "the node lost its session: it keeps no singletons, and only strict locks"},
   {"outcome_unknown", "the request may or may not have taken effect: check before you retry"},
   {"not_joined", "this node is not in the cluster: join again"},
   {"name_taken", "another node in the cluster has this node's name: choose another name"},

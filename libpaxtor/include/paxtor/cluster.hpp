@@ -136,7 +136,7 @@ public:
   /// Each request gets exactly one answer or error, also without a time-out: not_delivered (it may
   /// be sent again), outcome_unknown (the singleton, its node or the link to it ended before the
   /// answer came), or why no singleton can be started. One that timed out may still be carried out.
-  /// A handle that is sent to another node has only CAF's guarantees there.
+  /// Sent to another node of the cluster, it is the handle that `name` would return there.
   [[nodiscard]] caf::actor name(const key& k, const std::string& type, caf::message args = {},
                                 const name_options& options = {}) const {
     return caf::actor_cast<caf::actor>(named(k, type, std::move(args), options, nullptr));

@@ -28,7 +28,7 @@ enum class errc : std::uint8_t {
   not_delivered,
   /// Too many messages wait for this name, or too many requests for this node. Send slower.
   overloaded,
-  /// The node lost its session: what it held is not held any more, and its owners are stopped.
+  /// The node lost its session: it keeps only strict locks, and its bounded owners are stopped.
   ownership_lost,
   /// It may or may not have been done. Look (get, why, whereis, or ask the singleton) before it is
   /// tried again.

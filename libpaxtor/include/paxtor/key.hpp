@@ -80,7 +80,7 @@ public:
   }
 
   /// Its value, such as `as<std::string>()` or `as<std::pair<std::string, int>>()`. Throws
-  /// nlohmann::json::exception if it has another type, or is not ok().
+  /// nlohmann::json::exception if it has another type, or is not ok(). Numbers are cast unchecked.
   template <class T, class Json = nlohmann::json>
   [[nodiscard]] T as() const {
     Json value;
