@@ -108,7 +108,7 @@ std::pair<caf::strong_actor_ptr, once> cluster::relay_to(caf::actor_system& aski
   auto key = static_cast<actors::once_relay*>(relay->get())
                ->expect(std::move(singleton), handle ? &handle->proxy()->name() : nullptr, timeout,
                         keyless_caller);
-  return {relay, {std::move(key), now_ms + valid_for}};
+  return {relay, once{std::move(key), now_ms + valid_for}};
 }
 
 caf::actor_system* cluster::system() const {

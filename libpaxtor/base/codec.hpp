@@ -24,6 +24,7 @@
 
 #include <msgpack.hpp>
 
+#include "libpaxtor/base/blob.hpp"
 #include "libpaxtor/base/fields.hpp"
 #include "libpaxtor/base/value_reader.hpp"
 
@@ -198,6 +199,9 @@ public:
   }
 
   [[nodiscard]] std::string take() { return std::move(bytes_.append(buffer_.data(), used_)); }
+  [[nodiscard]] blob take_blob() {
+    return bytes_.empty() ? blob::copy_of({buffer_.data(), used_}) : blob{take()};
+  }
 
 private:
   std::string bytes_;
@@ -220,6 +224,14 @@ template <class T>
 template <class T>
 [[nodiscard]] std::string encode(const T& value) {
   return encode_behind({}, value);
+}
+
+/// The same bytes as a blob. A small struct takes one allocation.
+template <class T>
+[[nodiscard]] blob encode_blob(const T& value) {
+  detail::buffered_text out;
+  msgpack::pack(out, value);
+  return out.take_blob();
 }
 
 /// Reads one struct. Returns false, with `out` unspecified, unless `bytes` is exactly one value of

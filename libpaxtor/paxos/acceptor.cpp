@@ -271,7 +271,7 @@ void acceptor::tell_observed() {
 void acceptor::delay_news_of_accepts() {
   const auto news =
     std::stable_partition(out_.send.begin(), out_.send.end(), [this](const auto& x) {
-      return x.to_role != role::learner || x.to != std::vector{self_}
+      return x.to_role != role::learner || x.to.size() != 1 || x.to.front() != self_
              || !(std::holds_alternative<accepted_here>(x.what)
                   || std::holds_alternative<observed>(x.what));
     });

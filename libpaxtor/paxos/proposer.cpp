@@ -399,7 +399,7 @@ void proposer::try_finish_phase_one() {
 // -- phase 2
 // ----------------------------------------------------------------------------------------
 
-bool proposer::propose(entry what) {
+bool proposer::propose(const entry& what) {
   return phase_ == phase::leading && pipeline_->add(what);
 }
 

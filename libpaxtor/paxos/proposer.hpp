@@ -88,7 +88,7 @@ public:
   /// proposer does not lead, its queue is full, or the entry is longer than max_entry_bytes; the
   /// caller tells its client to try elsewhere. An entry that was taken may still be lost with the
   /// leadership, or be decided much later as a ghost (R1 and S3 make that harmless).
-  [[nodiscard]] bool propose(entry what);
+  [[nodiscard]] bool propose(const entry& what);
 
   /// This `epoch` entry is in force. An own epoch must be above it, else its entry is a ghost (S2,
   /// S3). While the voters stay the same that follows from the promises; a voter that has come

@@ -31,10 +31,8 @@ std::optional<snapshot_chunk> snapshot_source::chunk(const learn_snapshot& asked
     return std::nullopt;
   serve_behind(image->upto);
   auto bytes = image->image.view().substr(offset, chunk_bytes);
-  return snapshot_chunk{image->upto,         image->last,
-                        image->voters,       offset,
-                        image->image.size(), blob{std::string{bytes}},
-                        image->voters_since};
+  return snapshot_chunk{image->upto,         image->last,          image->voters,      offset,
+                        image->image.size(), blob::copy_of(bytes), image->voters_since};
 }
 
 void snapshot_source::tick(time_point now, duration patience) {

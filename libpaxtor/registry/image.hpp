@@ -156,7 +156,7 @@ public:
     const auto part = text(most);
     if (part.empty())
       return {};
-    return shared_.empty() ? blob{std::string{part}} : blob{shared_, part};
+    return shared_.empty() ? blob::copy_of(part) : blob{shared_, part};
   }
 
   template <class Strong>

@@ -65,9 +65,9 @@ registry::cell_row unchecked_row(const statement& query, bool with_parts) {
   registry::cell_row row{std::string{query.bytes(cell_key)},
                          index{flip_sign(query.number(cell_stamp))},
                          flip_sign(query.number(cell_alarm)), flip_sign(query.number(cell_expiry)),
-                         blob{std::string{query.bytes(cell_head)}}};
+                         blob::copy_of(query.bytes(cell_head))};
   if (with_parts)
-    row.parts = blob{std::string{query.bytes(cell_parts)}};
+    row.parts = blob::copy_of(query.bytes(cell_parts));
   return row;
 }
 

@@ -355,7 +355,7 @@ void sqlite_store::database::load_accepted(paxos::recovered& out) {
       losses.push_back("slot " + to_string(where) + " is damaged");
       continue;
     }
-    out.accepted.emplace(where, paxos::accepted_value{at, blob{std::string{value}}});
+    out.accepted.emplace(where, paxos::accepted_value{at, blob::copy_of(value)});
   }
 }
 

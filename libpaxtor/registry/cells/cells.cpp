@@ -21,7 +21,7 @@ namespace {
 blob spec_to_wake(singleton_spec spec) {
   if (spec.activate == activation::always)
     spec.activate = activation::usual;
-  return blob{encode(spec)};
+  return encode_blob(spec);
 }
 
 /// The cell after a save, without its parts. Its sums lack the changes of the parts.

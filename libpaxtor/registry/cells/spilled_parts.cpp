@@ -142,8 +142,7 @@ void spilled_parts::replace(const cell_row& before, index stamp, const blob& byt
 
 void spilled_parts::load(const cell_row& row) {
   // Copies, so that the row does not keep its whole image alive.
-  keep({row.key, row.stamp, 0, 0, blob{std::string{row.head.view()}},
-        blob{std::string{row.parts.view()}}},
+  keep({row.key, row.stamp, 0, 0, blob::copy_of(row.head.view()), blob::copy_of(row.parts.view())},
        row.parts.size());
 }
 

@@ -165,8 +165,9 @@ void machine::impl::send(index at, effect_list& effects, outcome& out) {
                   [](const auto& x) { return std::holds_alternative<start_singleton>(x.second); });
   if (all.empty())
     return;
-  std::stable_sort(all.begin(), all.end(),
-                   [](const auto& x, const auto& y) { return x.first < y.first; });
+  const auto by_session = [](const auto& x, const auto& y) { return x.first < y.first; };
+  if (!std::is_sorted(all.begin(), all.end(), by_session)) // A stable sort always allocates.
+    std::stable_sort(all.begin(), all.end(), by_session);
   for (auto pos = all.begin(); pos != all.end();) {
     auto end = std::find_if(pos, all.end(), [&](const auto& x) { return x.first != pos->first; });
     auto* to = who.find_open(pos->first);

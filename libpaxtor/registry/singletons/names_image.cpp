@@ -120,7 +120,7 @@ void save_definition(image_writer& out, const singleton_spec& spec) {
 singleton_spec load_definition(image_reader& in) {
   singleton_spec spec;
   spec.type = in.text(max_text_bytes);
-  spec.args = blob{std::string{in.text(max_value_bytes)}};
+  spec.args = blob::copy_of(in.text(max_value_bytes));
   for (auto left = in.count(); left > 0 && in.ok(); --left) {
     std::string key{in.text(max_text_bytes)};
     std::string value{in.text(max_text_bytes)};

@@ -25,7 +25,7 @@ result<std::string> name_of_alarm(const std::string& kind, const std::string& id
 }
 
 blob content_of_alarm(std::uint64_t due_ms) {
-  return blob{paxtor::encode(stored_alarm{due_ms})};
+  return encode_blob(stored_alarm{due_ms});
 }
 
 std::optional<named_alarm> read_alarm(const row_table& rows, const std::string& name) {

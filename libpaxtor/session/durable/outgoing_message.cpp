@@ -52,7 +52,7 @@ std::string name_of_message(std::uint64_t number) {
 }
 
 blob content_of_message(const outgoing_message& message) {
-  return blob{paxtor::encode(message)};
+  return encode_blob(message);
 }
 
 std::optional<outgoing_message> read_message(const row_table& rows, const std::string& name) {
@@ -70,7 +70,7 @@ void mark_as_imported(registry::cell_parts& parts) {
     if (!name.starts_with(outbox_prefix) || !paxtor::decode(bytes.view(), row))
       continue;
     row.is_imported = !canary("IMPORT_LEAVES_NO_MARK");
-    bytes = blob{paxtor::encode(row)};
+    bytes = encode_blob(row);
   }
 }
 

@@ -57,7 +57,7 @@ void receipts::add(const std::string& key, receipt content, std::uint64_t save) 
   if (content.reply && content.reply->size() > max_kept_reply_bytes)
     content.reply.reset();
   auto name = receipt_part(key);
-  blob bytes{paxtor::encode(content)};
+  auto bytes = encode_blob(content);
   insert(key, {std::move(content), save, registry::part_size(name, bytes.size())});
   added_bytes_ += registry::wire_size(name, bytes.size());
   changes_.insert_or_assign(std::move(name), std::move(bytes));

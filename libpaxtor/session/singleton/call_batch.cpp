@@ -45,20 +45,18 @@ std::optional<call_item> take_call_item(std::string_view& batch) {
 
 void call_batcher::add(const call_item& item) {
   if (item.what == call_item::kind::hint) {
-    hints_[item.target].emplace_back(item.content);
+    hints_.emplace(item.target, item.content);
     return;
   }
   if (item.what == call_item::kind::call && !canary("CALL_LEAVES_HINTS"))
-    if (const auto held = hints_.extract(item.target))
-      for (const auto& hint : held.mapped())
-        append({call_item::kind::hint, 0, item.target, hint});
+    for (auto [hint, end] = hints_.equal_range(item.target); hint != end; hint = hints_.erase(hint))
+      append({call_item::kind::hint, 0, item.target, hint->second});
   append(item);
 }
 
 void call_batcher::release_hints() {
-  for (const auto& [target, hints] : std::exchange(hints_, {}))
-    for (const auto& hint : hints)
-      append({call_item::kind::hint, 0, target, hint});
+  for (const auto& [target, hint] : std::exchange(hints_, {}))
+    append({call_item::kind::hint, 0, target, hint});
 }
 
 void call_batcher::append(const call_item& item) {

@@ -75,7 +75,7 @@ private:
 
   std::vector<std::string> batches_;
   /// By their instance.
-  std::map<std::uint64_t, std::vector<std::string>> hints_;
+  std::multimap<std::uint64_t, std::string> hints_;
 };
 
 } // namespace paxtor::session

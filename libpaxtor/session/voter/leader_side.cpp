@@ -195,14 +195,25 @@ bool leader_side::pump_proposer() {
   return busy;
 }
 
-bool leader_side::propose(paxos::entry what) {
+bool leader_side::propose(paxos::entry& what) {
   const bool due = wall_.unix_ms != 0 && (!stamped_at_ || now_ - *stamped_at_ >= stamp_every);
   if (due)
     what.unix_ms = wall_.ms_at(now_);
-  const bool taken = proposer_.propose(std::move(what));
+  const bool taken = proposer_.propose(what);
   if (due && taken)
     stamped_at_ = now_;
   return taken;
+}
+
+void leader_side::propose_command(service_output::proposal& proposal) {
+  paxos::entry entry{paxos::entry_kind::command, std::move(proposal.command)};
+  if (!propose(entry)) {
+    ++refused_;
+    proposal.command = std::move(entry.data);
+    service_.refused(proposal);
+  } else if (proposal.session.valid()) {
+    pending_.add(proposal.session, proposal.number, proposer_.last_slot());
+  }
 }
 
 bool leader_side::pump_founding() {
@@ -211,7 +222,7 @@ bool leader_side::pump_founding() {
     entry = founding_.next(now_, wall_.ms_at(now_), state().at, membership_.levels());
     move_behind(out_.notices, founding_.take_notices());
   }
-  const bool proposed = entry && propose(std::move(*entry));
+  const bool proposed = entry && propose(*entry);
   if (entry && !proposed)
     founding_.refused();
   service_.admit_sessions(founding_.admits_sessions());
@@ -228,14 +239,10 @@ bool leader_side::pump_service() {
   service_.log_is_idle(proposer_.idle());
   auto wanted = service_.take_output();
   for (auto& proposal : wanted.proposals)
-    if (pending_.contains(proposal.session, proposal.number) && !canary("COPIES_ARE_PROPOSED")) {
+    if (pending_.contains(proposal.session, proposal.number) && !canary("COPIES_ARE_PROPOSED"))
       service_.skipped(proposal);
-    } else if (!propose({paxos::entry_kind::command, proposal.command})) {
-      ++refused_;
-      service_.refused(proposal);
-    } else if (proposal.session.valid()) {
-      pending_.add(proposal.session, proposal.number, proposer_.last_slot());
-    }
+    else
+      propose_command(proposal);
   for (auto id : wanted.confirms)
     if (state().leading)
       proposer_.confirm(now_, id);

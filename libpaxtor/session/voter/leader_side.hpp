@@ -101,7 +101,9 @@ private:
   /// Serves a node's request, or passes it on to the leader.
   void route(node_frame frame);
   /// Proposes it, with the time if that is due.
-  [[nodiscard]] bool propose(paxos::entry what);
+  [[nodiscard]] bool propose(paxos::entry& what);
+  [[nodiscard]] bool propose(paxos::entry&& what) { return propose(what); }
+  void propose_command(service_output::proposal& proposal);
   /// Carries what one part says to the others, until all are quiet.
   void pump();
   [[nodiscard]] bool pump_proposer();
