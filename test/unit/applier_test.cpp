@@ -3,7 +3,9 @@
 #include <doctest/doctest.h>
 
 #include <algorithm>
+#include <memory>
 #include <string>
+#include <utility>
 #include <vector>
 
 #include "libpaxtor/base/random.hpp"
@@ -29,7 +31,78 @@ registry::open_session open_of(std::uint64_t node) {
   return result;
 }
 
+using proposals = std::vector<proposed_command>;
+
+/// Returns a pointer that expires when the applier has forgotten them.
+std::weak_ptr<proposals> propose(applier& log, proposals commands) {
+  leader_news news;
+  news.proposed = std::make_shared<proposals>(std::move(commands));
+  log.hear(news);
+  return news.proposed;
+}
+
+/// Its decoded form is of the node 100 higher, so that a test sees which form was applied.
+proposed_command marked(std::uint64_t where, std::uint64_t node) {
+  return {slot{where}, encode(registry::command{open_of(node)}), open_of(100 + node)};
+}
+
+using numbers = std::vector<std::uint64_t>;
+
+numbers nodes_in(const applier& log) {
+  numbers nodes;
+  for (const auto& opened : log.machine().open_sessions())
+    nodes.push_back(opened.node.value);
+  return nodes;
+}
+
 } // namespace
+
+TEST_CASE("L2: a leader applies the decided command, and decodes it unless it is its own") {
+  for (const auto effort : {applier::no_limit, std::uint64_t{1'000'000}}) {
+    CAPTURE(effort);
+    applier log{blank(a), three(), {}, {}, start};
+    (void)propose(log, {marked(1, 1), marked(2, 2)});
+    (void)propose(log, {marked(3, 3), marked(5, 5)});
+    for (const auto node : numbers{1, 9, 3, 4, 5, 6})
+      decide(log, open_of(node));
+    (void)log.take_output(effort);
+    CHECK(nodes_in(log) == numbers{101, 9, 103, 4, 105, 6});
+  }
+}
+
+TEST_CASE("applier: proposed commands are found among the other entries of their slot") {
+  const auto list = std::make_shared<proposals>(proposals{marked(1, 1), marked(1, 2)});
+  proposed_commands known;
+  known.add(list);
+  const auto entry_of = [](paxos::entry_kind kind, std::uint64_t node) {
+    return paxos::decided_entry{{}, slot{1}, {kind, marked(1, node).bytes}};
+  };
+  using enum paxos::entry_kind;
+  CHECK(known.find(
+          {entry_of(noop, 1), entry_of(command, 1), entry_of(command, 9), entry_of(command, 2)})
+        == std::vector<const registry::command*>{nullptr, &list->at(0).command, nullptr,
+                                                 &list->at(1).command});
+}
+
+TEST_CASE("applier: proposed commands are kept until they are applied, or the epoch ends") {
+  applier log{blank(a), three(), {}, {}, start};
+  const auto first = propose(log, {marked(1, 1), marked(2, 2)});
+  const auto second = propose(log, {marked(2, 3)});
+  const auto third = propose(log, {marked(3, 4)});
+  decide(log, open_of(1));
+  REQUIRE(log.take_output(0).more);
+  (void)log.take_output();
+  decide(log, open_of(2));
+  (void)log.take_output();
+  CHECK(nodes_in(log) == numbers{101, 102});
+  CHECK(first.expired());
+  CHECK(second.expired());
+  CHECK_FALSE(third.expired());
+  leader_news deposed;
+  deposed.leading = false;
+  log.hear(deposed);
+  CHECK(third.expired());
+}
 
 TEST_CASE("applier: entries wait while they cost more than a turn allows, with the waiting reads") {
   applier log{blank(a), three(), {}, {}, start};

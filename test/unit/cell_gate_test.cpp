@@ -138,6 +138,7 @@ TEST_CASE("D5: each save has the room that the disks have when it is proposed") 
   const auto room_in = [](const service_output& out) {
     registry::command command;
     REQUIRE(decode(out.proposals.at(0).command, command));
+    CHECK(encode(out.proposals.at(0).decoded) == out.proposals.at(0).command);
     return std::get<registry::save>(command).room;
   };
   CHECK(room_in(leader.send({gated_leader::save(1, state_kind::lock)})) == disk_room::enough);

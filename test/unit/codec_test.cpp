@@ -76,6 +76,13 @@ TEST_CASE("structs and variants come back as they went") {
   CHECK(std::get<std::string>(s) == "x");
 }
 
+TEST_CASE("a struct has the same bytes as a blob, whatever its size") {
+  for (std::string text; text.size() < 600; text += 'x') {
+    const std::vector<std::string> value{text, "end"};
+    REQUIRE(encode_blob(value).view() == encode(value));
+  }
+}
+
 TEST_CASE("fields at the end may be missing or surplus") {
   point p;
   REQUIRE(decode(encode(old_point{3}), p));

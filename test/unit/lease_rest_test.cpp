@@ -176,6 +176,8 @@ TEST_CASE("I62: an acquire does not rest if what is under way may free its key")
   x.keeper.step(x.now, node, submit{{x.release_bytes(6)}, {}});
   for (auto& refused : x.keeper.take_output().proposals)
     x.keeper.refused(refused);
+  x.keeper.step(x.now, node, submit{{x.release_bytes(3)}, {}});
+  x.keeper.skipped(x.keeper.take_output().proposals.at(0));
   x.wanted(1, 2);
   CHECK(x.patient(7) == 0);
   // The end of a session may take everybody away.

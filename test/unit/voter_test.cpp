@@ -10,6 +10,7 @@
 #include "test/support/ground/acquire.hpp"
 #include "test/support/ground/voter.hpp"
 #include "test/unit/membership_world.hpp"
+#include "test/unit/paxos_help.hpp"
 
 namespace paxtor::session::voter_test {
 
@@ -22,6 +23,47 @@ using cluster = test::membership_world;
 std::vector<term> key(const char* text) {
   return {term::from_canonical('"' + std::string{text} + '"')};
 }
+
+/// An only voter that leads, and knows one session. It has no learner, so nothing is decided.
+struct undecided_leader {
+  explicit undecided_leader(const paxos::limits& bounds = {})
+      : side(paxos::test::blank(self), {{{self, "a"}}}, timing_for(3s), bounds, {}, generator{1},
+             now) {
+    paxos::acceptor acceptor{paxos::test::blank(self), {}};
+    for (int ticks = 0; ticks < 100 && !side.state().leading; ++ticks) {
+      side.tick(now += 25ms, 0);
+      for (const auto& sent : side.take_output().send)
+        acceptor.step(self, sent.what);
+      for (const auto& write : acceptor.take_output().writes)
+        acceptor.persisted(write.id);
+      for (const auto& sent : acceptor.take_output().send)
+        side.step(now, self, sent.what);
+    }
+    REQUIRE(side.state().leading);
+    opened.session = session_id{5};
+    opened.node = node_id{100};
+    side.applied(now, {applied_note{{}, {opened}}});
+    (void)side.take_output();
+  }
+
+  std::string acquire(const std::string& name) {
+    registry::acquire command;
+    command.from = {opened.session, seq{++commands}, seq{1}};
+    command.actor = local_actor_id{1};
+    command.keys = key(name.c_str());
+    return encode(registry::command{command});
+  }
+
+  void send(const node_message& message) {
+    side.step(now, node_frame{cluster_id{7}, opened.node, {}, message});
+  }
+
+  voter_id self{1};
+  time_point now{1h};
+  leader_side side;
+  registry::session_opened opened;
+  std::uint64_t commands = 0;
+};
 
 } // namespace
 
@@ -42,6 +84,40 @@ TEST_CASE("a follower relays a request once, and answers also one that was relay
     REQUIRE(out.to_nodes.size() == 1);
     CHECK(std::get<not_leading>(out.to_nodes.front().what).leader == leader);
   }
+}
+
+TEST_CASE("a leader tells its applier the short commands that it proposes, with their slot") {
+  undecided_leader x;
+  const submit request{
+    {x.acquire("a"), x.acquire(std::string(proposed_command::max_bytes, 'b')), x.acquire("c")}, {}};
+  x.send(request);
+  const auto news = x.side.take_output().news;
+  REQUIRE(news.size() == 1);
+  REQUIRE(news.front().proposed);
+  std::vector<std::string> told;
+  for (const auto& proposed : *news.front().proposed) {
+    CHECK(proposed.where == slot{2}); // The first one has the epoch.
+    CHECK(encode(proposed.command) == proposed.bytes);
+    told.push_back(proposed.bytes);
+  }
+  CHECK(told == std::vector{request.commands.front(), request.commands.back()});
+  // F8: the long one is pending too, so its copy takes no slot.
+  x.send(request);
+  (void)x.side.take_output();
+  CHECK(x.side.get_proposer().last_slot() == slot{2});
+}
+
+TEST_CASE("a leader whose queue was full proposes a certificate that is brought again") {
+  undecided_leader x{{.entries_waiting = 1}};
+  const certify proof{
+    {node_id{9}, {}, registry::end_reason::process_died, "sixteen bytes ok", "signal 9"}};
+  x.send(submit{{x.acquire("a")}, {}});
+  x.send(proof);
+  (void)x.side.take_output();
+  REQUIRE(x.side.refused() == 1);
+  x.send(proof);
+  (void)x.side.take_output();
+  CHECK(x.side.get_proposer().last_slot() == slot{3});
 }
 
 TEST_CASE("a voter alone serves a node") {

@@ -75,6 +75,8 @@ void applier::hear(const leader_news& news) {
     leads_ = *news.leading;
     registrar_.lead(leads_);
   }
+  if (news.proposed)
+    registrar_.proposed().add(news.proposed);
   // A sync reads cells. The node's next renewal asks again.
   if (!awaited_)
     for (const auto& note : news.watermarks)

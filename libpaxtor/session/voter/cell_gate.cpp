@@ -78,18 +78,19 @@ std::pair<session_id, seq> number_of(const registry::command& command) {
 
 } // namespace
 
-void cell_gate::submit(node_id from, const registry::command& command, std::string bytes,
+void cell_gate::submit(node_id from, registry::command command, std::string bytes,
                        bool deferrable) {
   auto rows = cells_stored_ ? rows_for(command) : std::nullopt;
   if (!rows && !(lags() && may_lag(command)))
-    return propose(from, command, std::move(bytes), deferrable);
-  if (held_.contains(number_of(command)))
+    return propose(from, std::move(command), std::move(bytes), deferrable);
+  const auto number = number_of(command);
+  if (held_.contains(number))
     return;
   const auto size = 2 * bytes.size() + held_overhead;
-  held_request held{from, held_command{command, std::move(bytes)}, size, next_.ticket};
+  held_request held{from, held_command{std::move(command), std::move(bytes)}, size, next_.ticket};
   if (!reserve(held))
     return;
-  held_.insert(number_of(command));
+  held_.insert(number);
   if (!rows)
     return pass_unless_lagging(std::move(held));
   next_.ranges.push_back(std::move(*rows));
@@ -169,18 +170,17 @@ void cell_gate::pass(held_request&& held) {
   if (command == nullptr)
     return pass_read(held.from, std::move(std::get<session::read>(held.request)));
   held_.erase(number_of(command->command));
-  propose(held.from, command->command, std::move(command->bytes), false);
+  propose(held.from, std::move(command->command), std::move(command->bytes), false);
 }
 
-void cell_gate::propose(node_id from, const registry::command& command, std::string bytes,
+void cell_gate::propose(node_id from, registry::command command, std::string bytes,
                         bool deferrable) {
-  const auto* save = std::get_if<registry::save>(&command);
+  auto* save = std::get_if<registry::save>(&command);
   if (save != nullptr && pressure_.room != disk_room::enough) {
-    auto limited = *save;
-    limited.room = pressure_.room;
-    bytes = encode(registry::command{std::move(limited)});
+    save->room = pressure_.room;
+    bytes = encode(command);
   }
-  proposals_.submit(from, command, std::move(bytes), deferrable);
+  proposals_.submit(from, std::move(command), std::move(bytes), deferrable);
 }
 
 void cell_gate::pass_read(node_id from, session::read&& request) {

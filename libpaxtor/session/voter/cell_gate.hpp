@@ -30,7 +30,7 @@ public:
       : io_(io), proposals_(proposals), lessor_(leases) {}
 
   /// As proposal_queue::submit.
-  void submit(node_id from, const registry::command& command, std::string bytes, bool deferrable);
+  void submit(node_id from, registry::command command, std::string bytes, bool deferrable);
   /// As lessor::on_read.
   void read(node_id from, session::read&& request);
 
@@ -57,7 +57,7 @@ private:
 
   [[nodiscard]] bool lags() const { return merges_lag_ || pressure_.follower_lags; }
   void release_unless_lagging();
-  void propose(node_id from, const registry::command& command, std::string bytes, bool deferrable);
+  void propose(node_id from, registry::command command, std::string bytes, bool deferrable);
   void pass(held_request&& held);
   void pass_read(node_id from, session::read&& request);
   /// Passes a save on, or puts it into `lagging_`.

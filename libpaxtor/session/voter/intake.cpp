@@ -32,7 +32,7 @@ void intake::on_submit(time_point now, const caller& from, submit&& request) {
     if (!admit(now, from, next.command) || (opens && !admit_ttl(from, next)))
       continue;
     if (!opens || admits_sessions_)
-      gate_.submit(from.node, next.command, std::move(next.bytes), deferrable);
+      gate_.submit(from.node, std::move(next.command), std::move(next.bytes), deferrable);
     else if (joining_.size() < max_joining) // A node that finds no room here asks again.
       joining_.insert_or_assign(from.node, std::move(next));
   }

@@ -78,9 +78,7 @@ void leader_service::step(time_point now, const caller& from, node_message messa
 }
 
 void leader_service::refused(const service_output::proposal& proposal) {
-  registry::command command;
-  if (!decode(proposal.command, command))
-    return;
+  const auto& command = proposal.decoded;
   proposals_.on_refused(command);
   if (proposal.node.valid())
     intake_.on_refused(proposal);
@@ -93,8 +91,7 @@ void leader_service::refused(const service_output::proposal& proposal) {
 }
 
 void leader_service::skipped(const service_output::proposal& proposal) {
-  if (registry::command command; decode(proposal.command, command))
-    proposals_.on_refused(command);
+  proposals_.on_refused(proposal.decoded);
 }
 
 void leader_service::tick(time_point now, std::uint64_t unix_ms) {

@@ -210,10 +210,18 @@ void leader_side::propose_command(service_output::proposal& proposal) {
   if (!propose(entry)) {
     ++refused_;
     proposal.command = std::move(entry.data);
-    service_.refused(proposal);
-  } else if (proposal.session.valid()) {
-    pending_.add(proposal.session, proposal.number, proposer_.last_slot());
+    return service_.refused(proposal);
   }
+  if (!proposal.session.valid())
+    return;
+  const auto where = proposer_.last_slot();
+  pending_.add(proposal.session, proposal.number, where);
+  if (entry.data.size() > proposed_command::max_bytes)
+    return;
+  auto& proposed = news().proposed;
+  if (!proposed)
+    proposed = std::make_shared<std::vector<proposed_command>>();
+  proposed->push_back({where, std::move(entry.data), std::move(proposal.decoded)});
 }
 
 bool leader_side::pump_founding() {

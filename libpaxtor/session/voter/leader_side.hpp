@@ -103,6 +103,7 @@ private:
   /// Proposes it, with the time if that is due.
   [[nodiscard]] bool propose(paxos::entry& what);
   [[nodiscard]] bool propose(paxos::entry&& what) { return propose(what); }
+  /// Takes its content, or tells the service that it is refused.
   void propose_command(service_output::proposal& proposal);
   /// Carries what one part says to the others, until all are quiet.
   void pump();

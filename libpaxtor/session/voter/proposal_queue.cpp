@@ -12,10 +12,10 @@ namespace paxtor::session {
 
 void proposal_queue::propose(const registry::command& command) {
   ends_ += registry::most_ended(command);
-  append({node_id{}, encode(command)});
+  append({.node = {}, .command = encode(command), .decoded = command});
 }
 
-void proposal_queue::submit(node_id from, const registry::command& command, std::string bytes,
+void proposal_queue::submit(node_id from, registry::command command, std::string bytes,
                             bool deferrable) {
   ends_ += registry::most_ended(command);
   service_output::proposal next{from, std::move(bytes)};
@@ -24,6 +24,7 @@ void proposal_queue::submit(node_id from, const registry::command& command, std:
     next.number = origin->number;
   }
   const auto kind = possible_delay(command, deferrable);
+  next.decoded = std::move(command);
   if (!may_delay(kind))
     return append(std::move(next));
   delayed_kind_ = kind;

@@ -34,8 +34,7 @@ public:
 
   /// Proposes or delays a node's command. `bytes` is its encoding. `deferrable`: the node allows
   /// that this command waits for a tick.
-  void submit(node_id from, const registry::command& command, std::string bytes,
-              bool deferrable = false);
+  void submit(node_id from, registry::command command, std::string bytes, bool deferrable = false);
 
   /// Proposes the delayed commands.
   void flush();

@@ -73,6 +73,7 @@ void registrar::lead(bool leading) {
   // their unanswered commands again when they learn of the new leader (R1).
   leading_ = leading;
   lags_.clear();
+  proposed_ = {};
   names_.forget_renewals();
   observed_ = {};
   followed_ = {};
@@ -114,11 +115,11 @@ void registrar::install(const paxos::write_snapshot& snapshot) {
 }
 
 void registrar::apply(const std::vector<paxos::decided_entry>& entries) {
-  apply(entries, {});
+  apply(entries, proposed_.find(entries));
 }
 
 void registrar::apply(const std::vector<paxos::decided_entry>& entries,
-                      const std::vector<std::optional<registry::command>>& decoded) {
+                      const std::vector<const registry::command*>& decoded) {
   if (entries.empty())
     return;
   registry::outcome result;
@@ -129,8 +130,9 @@ void registrar::apply(const std::vector<paxos::decided_entry>& entries,
   auto command = decoded.begin();
   for (auto& entry : entries) {
     const auto answered = result.answers.size();
-    if (decoded.empty() ? !apply_entry(machine_, entry, result)
-                        : !apply_entry(machine_, entry, *command++, result))
+    const auto* known = *command++;
+    if (known == nullptr ? !apply_entry(machine_, entry, result)
+                         : !apply_entry(machine_, entry, known, result))
       cannot_read(entry);
     if (leading_ && result.answers.size() > answered
         && result.answers.back().what.code == registry::status::name_taken)
@@ -147,6 +149,7 @@ void registrar::apply(const std::vector<paxos::decided_entry>& entries,
       result.answers.clear();
   }
   note_progress(entries.back().where, entries.back().at);
+  proposed_.forget_upto(applied_);
   gather(std::move(result));
   for (const auto key : machine_.take_changed_locks())
     observed_.on_changed(key, out_.send);
@@ -166,10 +169,15 @@ bool registrar::apply_if_cheap(const std::vector<paxos::decided_entry>& entries,
   std::uint64_t effort = 0;
   for (const auto& [upto, question] : reads_)
     effort += machine_.effort(question.what);
-  std::vector<std::optional<registry::command>> decoded;
-  decoded.reserve(entries.size());
+  auto decoded = proposed_.find(entries);
+  std::vector<registry::command> others;
+  auto next = decoded.begin();
   for (const auto& entry : entries) {
-    const auto& command = decoded.emplace_back(command_of(entry.what));
+    auto& command = *next++;
+    if (auto other = command != nullptr ? std::nullopt : command_of(entry.what)) {
+      others.reserve(entries.size()); // So that no command moves.
+      command = &others.emplace_back(std::move(*other));
+    }
     effort += command ? machine_.effort(*command) : 1;
     // It places all singletons that have waited for it.
     effort += entry.what.kind == paxos::entry_kind::begin ? registry::effort_of_reading : 0;

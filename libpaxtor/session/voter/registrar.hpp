@@ -78,6 +78,8 @@ public:
   /// REQUIRES: `entry` is the last one that the registry has applied.
   [[nodiscard]] state_comparison::point checksums_at(index entry) const;
 
+  [[nodiscard]] proposed_commands& proposed() { return proposed_; }
+
   void read(ready_read what);
   void sync(const watermark_note& note);
 
@@ -95,9 +97,9 @@ public:
   [[nodiscard]] std::optional<index> unreadable() const { return unreadable_; }
 
 private:
-  /// `decoded` is empty, or has the `command_of` each entry.
+  /// `decoded` has, for each entry, its `command_of` or null.
   void apply(const std::vector<paxos::decided_entry>& entries,
-             const std::vector<std::optional<registry::command>>& decoded);
+             const std::vector<const registry::command*>& decoded);
   void cannot_read(const paxos::decided_entry& entry);
   /// S10: adds the name's holder to the refusal of this entry's open_session.
   void add_name_holder(const paxos::decided_entry& entry, registry::answer& refusal) const;
@@ -122,6 +124,7 @@ private:
   state_comparison comparison_;
   bool leading_ = false;
   std::map<session_id, lag> lags_;
+  proposed_commands proposed_;
   name_holders names_;
   observed_keys observed_;
   observed_keys followed_;

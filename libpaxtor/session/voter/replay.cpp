@@ -23,7 +23,7 @@ std::optional<registry::command> command_of(const paxos::entry& entry) {
 }
 
 bool apply_entry(registry::machine& state, const paxos::decided_entry& entry,
-                 const std::optional<registry::command>& command, registry::outcome& result) {
+                 const registry::command* command, registry::outcome& result) {
   if (entry.what.unix_ms != 0)
     state.time_is(entry.what.unix_ms);
   switch (entry.what.kind) {
@@ -41,9 +41,9 @@ bool apply_entry(registry::machine& state, const paxos::decided_entry& entry,
       return true;
     }
     case paxos::entry_kind::command: {
-      if (!command)
+      if (command == nullptr)
         return false;
-      if (const auto* raise = std::get_if<registry::set_level>(&*command);
+      if (const auto* raise = std::get_if<registry::set_level>(command);
           raise != nullptr && raise->level > registry::newest_level)
         return false;
       state.apply(entry.at, *command, result);

@@ -21,10 +21,11 @@ namespace paxtor::session {
 /// Applies one decided entry, whose `command_of` is `command`. False: this build cannot read it
 /// (docs/internals/versions.md), and nothing was changed.
 bool apply_entry(registry::machine& state, const paxos::decided_entry& entry,
-                 const std::optional<registry::command>& command, registry::outcome& result);
+                 const registry::command* command, registry::outcome& result);
 inline bool apply_entry(registry::machine& state, const paxos::decided_entry& entry,
                         registry::outcome& result) {
-  return apply_entry(state, entry, command_of(entry.what), result);
+  const auto command = command_of(entry.what);
+  return apply_entry(state, entry, command ? &*command : nullptr, result);
 }
 
 /// V2: the state before the first slot of a log that the build 19d7842 began.

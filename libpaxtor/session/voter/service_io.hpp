@@ -22,10 +22,11 @@ struct service_output {
   /// For proposer::propose, in order, with the node to tell if it is refused.
   struct proposal {
     node_id node;
-    std::string command; ///< encode(registry::command)
+    std::string command; ///< encode(decoded)
     /// Not valid(): it is no numbered command of a session.
     session_id session{};
     seq number{};
+    registry::command decoded{};
   };
   std::vector<proposal> proposals;
   /// For proposer::confirm.

@@ -11,6 +11,7 @@
 
 #include "libpaxtor/base/ids.hpp"
 #include "libpaxtor/session/voter/host_saves.hpp"
+#include "libpaxtor/session/voter/proposed_commands.hpp"
 #include "libpaxtor/session/wire/messages.hpp"
 
 namespace paxtor::session {
@@ -66,8 +67,12 @@ struct leader_news {
   ballot at;
   std::vector<watermark_note> watermarks;
   std::vector<ready_read> reads;
+  /// Null, or not empty. It does not change once it is told.
+  std::shared_ptr<std::vector<proposed_command>> proposed{};
 
-  [[nodiscard]] bool empty() const { return !leading && watermarks.empty() && reads.empty(); }
+  [[nodiscard]] bool empty() const {
+    return !leading && watermarks.empty() && reads.empty() && !proposed;
+  }
 };
 
 /// applier -> leader side, and whoever follows who votes; when one of them changes.

@@ -196,8 +196,14 @@ void voter::turn_of_acceptor() {
 
 void voter::turn_of_leader() {
   auto out = leader_.take_output();
-  for (auto& news : out.news)
-    box_of(role::learner).push_back([this, news = std::move(news)] { applier_.hear(news); });
+  for (auto& news : out.news) {
+    // Decoded commands cause no output, so they need no turn of their own.
+    session::leader_news commands;
+    commands.proposed = std::exchange(news.proposed, nullptr);
+    applier_.hear(commands);
+    if (!news.empty())
+      box_of(role::learner).push_back([this, news = std::move(news)] { applier_.hear(news); });
+  }
   route(std::move(out.send));
   append(out_.to_nodes, std::move(out.to_nodes));
   append(out_.to_voters, std::move(out.to_voters));
