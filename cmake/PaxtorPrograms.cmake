@@ -31,6 +31,10 @@ function(paxtor_program name)
   endif()
 endfunction()
 
+# A test that cannot run on this machine says MESSAGE("skipped: REASON"). CTest ignores the exit status after a match, so
+# the output must also end with doctest's success.
+set(paxtor_skip_pattern ": skipped: .*Status: SUCCESS!.$")
+
 # paxtor_tests(NAME DIR folder [CAF] LINK targets...): one doctest program of all files in
 # the folder; each test case is a CTest test of its own, labelled with the folder's name. Folders
 # without a main.cpp get that of unit/.
@@ -61,6 +65,7 @@ function(paxtor_tests name)
   endif()
   # A name that doctest's filter does not match would run nothing and pass: that is a failure here.
   cmake_path(GET ARG_DIR FILENAME label)
-  set(properties LABELS ${label} TIMEOUT ${timeout} FAIL_REGULAR_EXPRESSION "test cases: +0 ")
+  set(properties LABELS ${label} TIMEOUT ${timeout} FAIL_REGULAR_EXPRESSION "test cases: +0 "
+                 SKIP_REGULAR_EXPRESSION "${paxtor_skip_pattern}")
   doctest_discover_tests(${name} TEST_PREFIX "${label}: " PROPERTIES ${properties})
 endfunction()

@@ -71,7 +71,7 @@ TEST_CASE("inherited: processes of one number, as in containers, do not take eac
   // CAF knows a node by its process's number and the host's hardware addresses.
   const words first_process{"unshare", "-pf", "--mount-proc"};
   if (!can({"unshare", "-pf", "--mount-proc", "true"})) {
-    MESSAGE("no namespaces here");
+    MESSAGE("skipped: no namespace can be made here");
     return;
   }
   three_nodes nodes{"1s"};
