@@ -23,10 +23,10 @@ jobs:
       options: --privileged --init
     steps:
       # The gate installs the rest. Without git, the checkout would have no history.
-      - name: Install git and ruff
+      - name: Install git, npm and ruff
         run: |
           apt-get update
-          apt-get install -y --no-install-recommends ca-certificates git pipx
+          apt-get install -y --no-install-recommends ca-certificates git npm pipx
           PIPX_BIN_DIR=/usr/local/bin pipx install ruff
           git config --global --add safe.directory "$GITHUB_WORKSPACE"
       - uses: actions/checkout@v4
