@@ -31,8 +31,8 @@ function(paxtor_program name)
   endif()
 endfunction()
 
-# A test that cannot run on this machine says MESSAGE("skipped: REASON"). CTest ignores the exit status after a match, so
-# the output must also end with doctest's success.
+# A test that cannot run on this machine says MESSAGE("skipped: REASON"). CTest ignores the exit status after a match,
+# so the output must also end with doctest's success.
 set(paxtor_skip_pattern ": skipped: .*Status: SUCCESS!.$")
 
 # paxtor_tests(NAME DIR folder [CAF] LINK targets...): one doctest program of all files in
