@@ -461,6 +461,11 @@ class Scenario:
         except subprocess.TimeoutExpired:
             os.kill(ready["pid"], signal.SIGKILL)
 
+    def lone_node(self) -> None:
+        """It must be the last step, because --alone excludes a list of voters."""
+        del self.env["PAXTOR_VOTERS"]
+        self.stop("node --alone", self.node("node --alone", self.paxtor, "--alone"))
+
     def play(self) -> set[str]:
         self.flags()
         self.usage()
@@ -496,6 +501,8 @@ class Scenario:
             self.maps()
             self.calls()
             self.http(ROUTES_0_3)
+            # An order that is done has this time only until it has erased its messages.
+            self.facts.discard(f"GET {ROUTES_0_3[1]}: .states[].wake_at is string")
         if "paxtor state follow: takes --after" in self.facts:
             self.feed()
             self.http(ROUTES_0_4)
@@ -507,4 +514,6 @@ class Scenario:
         self.step("status without a cluster", "status", "--join-timeout", "100ms")
         self.store()
         self.bare_node()
+        if "paxtor node: takes --alone" in self.facts:
+            self.lone_node()
         return self.facts

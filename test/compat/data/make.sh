@@ -1,7 +1,8 @@
 #!/usr/bin/env bash
 # Writes the data directories of three voters with a released build, for test/system/cluster/old_data_test.cpp.
 # Usage: make.sh RELEASE KIND FOLDER
-#   FOLDER  has that release's programs, and from 0.3.0 on its example ticket_shop
+#   FOLDER  has that release's programs, and from 0.3.0 on its example ticket_shop. From 0.5.0 on it also has
+#           `handles`, which is ../handles_5a0aec43.cpp linked with that release.
 #   KIND    log: no snapshot. snapshot: a snapshot, and a log after it. drained: likewise, with a drained node.
 #           killed: as snapshot, but the voters end by kill -9, and leave their write-ahead logs.
 # The result is RELEASE-KIND.tar.xz, beside this script. From 0.2.0 on, `snapshot` also writes the backup
@@ -22,15 +23,17 @@ export PAXTOR_VOTERS=a=127.77.0.1:4801,b=127.77.0.1:4802,c=127.77.0.1:4803 PAXTO
 host=paxtor-bench
 [ "$release" != 19d7842 ] || host=paxtor
 durable=false
-if paxtor state --help | grep -q export; then
+if [[ $(paxtor state --help) == *export* ]]; then
   durable=true
   # A restore waits out the ttl of its backup.
   export PAXTOR_TTL=3s
 fi
 level2=false
-if paxtor lock --help | grep -q -- --holders; then level2=true; fi
+if [[ $(paxtor lock --help) == *--holders* ]]; then level2=true; fi
 level3=false
-if paxtor state --help | grep -q mirror; then level3=true; fi
+if [[ $(paxtor state --help) == *mirror* ]]; then level3=true; fi
+named_handles=false
+if [[ $(paxtor node --help) == *--alone* ]]; then named_handles=true; fi
 
 for name in a b c; do
   "$host" node --name $name --data-dir $name &
@@ -135,6 +138,15 @@ C
   paxtor state erase gone
 }
 
+# Leaves named handles in the arguments of `donor` and `payer`, and in a message that waits in `payer`.
+leave_handles() {
+  handles store &
+  others+=($!)
+  until paxtor messages --from payer --json | grep -q '"to":"relay"'; do sleep 0.1; done
+  until paxtor why donor --json | grep -q '"always_on":true'; do sleep 0.1; done
+  kill_last handles
+}
+
 # first_cursor KIND [FILTER...]: prints the cursor of the feed's first page that ends with this kind of line.
 first_cursor() {
   paxtor state follow --until-current "${@:2}" >pages
@@ -186,6 +198,7 @@ if $level2; then
   ask delayed --lock-delay 10min
   leave_orders
 fi
+if $named_handles; then leave_handles; fi
 [ "$kind" != drained ] || paxtor drain a
 if [ "$kind" != log ]; then
   # A change of the voters makes a snapshot.

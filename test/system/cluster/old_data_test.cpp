@@ -28,9 +28,13 @@ constexpr std::uint64_t old_tokens = 1000;
 #ifndef PAXTOR_SHOP_783e3e0f
 constexpr const char* shop_783e3e0f = nullptr;
 constexpr const char* shop_5146cf55 = nullptr;
+constexpr const char* shop_5a0aec43 = nullptr;
+constexpr const char* handles_5a0aec43 = nullptr;
 #else
 constexpr const char* shop_783e3e0f = PAXTOR_SHOP_783e3e0f;
 constexpr const char* shop_5146cf55 = PAXTOR_SHOP_5146cf55;
+constexpr const char* shop_5a0aec43 = PAXTOR_SHOP_5a0aec43;
+constexpr const char* handles_5a0aec43 = PAXTOR_STORED_HANDLES;
 #endif
 
 /// A release whose data has the orders of a ticket shop.
@@ -39,10 +43,14 @@ struct shop_release {
   int level;
   /// Its example ticket_shop, linked with this build. Null in builds with sanitizers.
   const char* shop;
+  bool has_named_handles = false;
+  /// The stored job has a deadline, which has passed. So the shop refunds its order.
+  bool has_expired_charge = false;
 };
 
 constexpr shop_release release_0_3{"783e3e0f", 2, shop_783e3e0f};
 constexpr shop_release release_0_4{"5146cf55", 3, shop_5146cf55};
+constexpr shop_release release_0_5{"5a0aec43", 3, shop_5a0aec43, true, true};
 
 /// The directories of the voters a, b and c, unpacked.
 class stored_cluster {
@@ -334,9 +342,17 @@ void check_orders_go_on(const kept_nodes& nodes, const shop_release& release) {
   for (const auto& sale : {std::pair{"paying", "concert"}, std::pair{"waiting", "opera"}}) {
     const std::string order = sale.first;
     CAPTURE(order);
+    const bool is_refunded = release.has_expired_charge && order == "paying";
     REQUIRE(eventually(in_time, [&] {
-      return state(nodes, "get", {order, "--json"}).json()["tag"] == "done";
+      return state(nodes, "get", {order, "--json"}).json()["tag"]
+             == (is_refunded ? "refunded" : "done");
     }));
+    if (is_refunded) {
+      CHECK(eventually(in_time, [&] {
+        return has_none(sale.second, "row") || state(nodes, "get", {sale.second}).status == 1;
+      }));
+      continue;
+    }
     CHECK(sales(sale.second).dump() == R"([[7,")" + order + R"("]])");
     CHECK(has_none(sale.second, "alarm"));
   }
@@ -350,6 +366,31 @@ void check_orders_go_on(const kept_nodes& nodes, const shop_release& release) {
   // A large map takes one more row.
   CHECK(nodes.run("call", {"order", "late", "buy", R"({"event":"stadium","seat":0})"}).status == 0);
   CHECK(eventually(in_time, [&] { return sales("stadium").size() == stadium_seats + 1; }));
+}
+
+/// Starts a host for what `leave_handles` in make.sh has left. Each stored handle must start its
+/// purse, which saves its argument. `has_donor` is false for an export, which has only saved state.
+void check_stored_handles(const kept_nodes& nodes, bool has_donor) {
+  std::map<std::string, int> purses{
+    {"purse/argument", 12}, {"purse/message", 13}, {"purse/typed", 14}};
+  if (has_donor) {
+    CHECK(nodes.why("donor")["singleton"]["settings"]["always_on"] == true);
+    purses["purse/always-on"] = 11;
+  }
+  CHECK(nodes.run("messages", {"--from", "payer", "--json"}).json()["to"] == "relay");
+  CHECK_FALSE(contains(nodes.run("names", {"--json"}).out, "purse/"));
+  // Only the CAF that wrote a message can read it.
+  if (handles_5a0aec43 == nullptr || !contains(nodes.mark.run({"--version"}).out, "CAF 0.17"))
+    return;
+  const auto host = nodes.mark.start({}, {"PAXTOR_VOTERS=" + nodes.voters}, handles_5a0aec43);
+  for (const auto& purse : purses) {
+    const auto& key = purse.first;
+    CAPTURE(key);
+    REQUIRE_MESSAGE(eventually(in_time, [&] { return state(nodes, "get", {key}).status == 0; }),
+                    host->read_errors(100ms));
+    CHECK(state(nodes, "get", {key}).json() == purse.second);
+    CHECK(nodes.why(key)["singleton"]["note"] == "stored");
+  }
 }
 
 std::string text_of(const std::string& file) {
@@ -403,6 +444,8 @@ void check_shop_release(const kept_nodes& nodes, const shop_release& release) {
   check_shared_locks(nodes);
   CHECK(state(nodes, "get", {"opera"}).status == 1);
   check_orders_go_on(nodes, release);
+  if (release.has_named_handles)
+    check_stored_handles(nodes, true);
 }
 
 /// `state_file`: the file that has the only copy of some saved state.
@@ -425,8 +468,12 @@ void open_shop_release(const shop_release& release, const std::string& kind,
 
   const kept_nodes nodes{{}, "node", stored.directories()};
   if (release.level >= 3) {
-    check_cursors_go_on(nodes, stored);
-    check_mirror_goes_on(nodes, stored);
+    // The voters' new addresses cause a snapshot. If that is their first, they forget all erases,
+    // and readers rightly get a new copy.
+    if (!state_file.empty()) {
+      check_cursors_go_on(nodes, stored);
+      check_mirror_goes_on(nodes, stored);
+    }
     CHECK(contains(nodes.run("history", {"dropped"}).out, "drop "));
   }
   check_shop_release(nodes, release);
@@ -564,6 +611,32 @@ TEST_CASE("old data: an export of 5146cf55") {
   REQUIRE_MESSAGE(imported.status == 0, imported.err);
   check_saved_states(nodes);
   check_orders_go_on(nodes, release_0_4);
+}
+
+TEST_CASE("old data: 5a0aec43 without a snapshot") {
+  open_shop_release(release_0_5, "log");
+}
+
+TEST_CASE("old data: 5a0aec43 with its state in state.db") {
+  open_shop_release(release_0_5, "snapshot", "state.db");
+}
+
+TEST_CASE("old data: 5a0aec43 after kill -9 with its state in state.db-wal") {
+  open_shop_release(release_0_5, "killed", "state.db-wal");
+}
+
+TEST_CASE("old data: a backup of 5a0aec43") {
+  const stored_cluster restored{"5a0aec43", marked{}};
+  check_shop_release(kept_nodes{{}, "node", restored.directories()}, release_0_5);
+}
+
+TEST_CASE("old data: an export of 5a0aec43") {
+  const kept_nodes nodes;
+  const auto imported = state(nodes, "import", {PAXTOR_ROOT "/test/compat/data/5a0aec43.jsonl"});
+  REQUIRE_MESSAGE(imported.status == 0, imported.err);
+  check_saved_states(nodes);
+  check_orders_go_on(nodes, release_0_5);
+  check_stored_handles(nodes, false);
 }
 
 TEST_CASE("old data: a backup of a migrated log restores the migrated state") {

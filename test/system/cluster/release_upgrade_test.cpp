@@ -450,4 +450,8 @@ TEST_CASE("release upgrade: from 5146cf55" * doctest::skip()) {
   upgrade_with_state_on_disk("0.4.0", 3);
 }
 
+TEST_CASE("release upgrade: from 5a0aec43" * doctest::skip()) {
+  upgrade_with_state_on_disk("0.5.0", 3);
+}
+
 } // namespace release_upgrade_test
