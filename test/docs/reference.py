@@ -207,6 +207,7 @@ def broken_anchors(path: Path, page: str) -> Iterator[str]:
 
 CHECKS: dict[str, Callable[[str, Path, Path], Iterator[str]]] = {
     "docs/README.md": check_index,
+    "docs/internals/limits.md": check_limits,
     "docs/operate/upgrade.md": check_levels,
     "docs/reference/api.md": check_api,
     "docs/reference/cli.md": check_cli,
