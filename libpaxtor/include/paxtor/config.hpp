@@ -16,6 +16,10 @@
 
 #include <paxtor/node_options.hpp>
 
+#ifdef CAF_VERSION_MAJOR
+#include <caf/actor_from_state.hpp>
+#endif
+
 namespace paxtor {
 
 /// Adds Paxtor's options, message types and error texts, and loads CAF's I/O module. Call it in
@@ -60,6 +64,36 @@ std::set<std::string> interface_of_function(caf::actor_system& sys) {
 void add_actor_factory(caf::actor_system_config& cfg, const std::string& name,
                        caf::actor_factory factory);
 
+#ifdef CAF_VERSION_MAJOR
+template <class Actor, class... Args>
+caf::actor_factory factory_of_class(caf::type_list<Args...> /*arguments*/) {
+  return caf::make_actor_factory<Actor, Args...>();
+}
+
+template <class Function, class... Lists>
+caf::actor_factory factory_of(Function function, Lists... lists) {
+  if constexpr (sizeof...(Lists) == 0 && requires { typename Function::handle_type; })
+    return factory_of(std::move(function), caf::type_list<>{});
+  else
+    return caf::make_actor_factory(std::move(function), lists...);
+}
+
+/// CAF's own factory for a state class ignores the actor_config, by which a host knows an instance.
+/// Each list has the arguments of one constructor.
+template <class State, class... Lists>
+caf::actor_factory factory_of(caf::actor_from_state_t<State> tag, Lists... lists) {
+  using actor = caf::stateful_actor<State, typename decltype(tag)::base_type>;
+  if constexpr (sizeof...(Lists) == 0)
+    return caf::make_actor_factory<actor>();
+  else
+    return [lists...](caf::actor_system& sys, caf::actor_config& config, caf::message& args) {
+      caf::actor_factory_result made;
+      (void)(... || (made = factory_of_class<actor>(lists)(sys, config, args)).first);
+      return made;
+    };
+}
+#endif
+
 } // namespace detail
 
 /// As `cfg.add_actor_type`. Needed with CAF 1.x, which tells nobody what types there are.
@@ -68,10 +102,7 @@ template <class... Ts>
 void add_actor_type(caf::actor_system_config& cfg, const std::string& name, Ts&&... xs) {
 #ifdef CAF_VERSION_MAJOR
   // For a function, CAF asks for a type ID of the typed handle, which a singleton does not need.
-  if constexpr (sizeof...(Ts) == 1 && (... && requires { typename std::decay_t<Ts>::handle_type; }))
-    detail::add_actor_factory(cfg, name, caf::make_actor_factory(xs..., caf::type_list<>{}));
-  else
-    detail::add_actor_factory(cfg, name, caf::make_actor_factory(std::forward<Ts>(xs)...));
+  detail::add_actor_factory(cfg, name, detail::factory_of(std::forward<Ts>(xs)...));
 #else
   cfg.add_actor_type(name, std::forward<Ts>(xs)...);
   detail::add_actor_factory(cfg, name, cfg.actor_factories.extract(name).mapped());
