@@ -86,6 +86,14 @@ caf::actor cluster::agent(caf::actor_system& asking) const {
                                                                     "cluster, or has left it"));
 }
 
+caf::actor cluster::only_named(caf::actor_system& asking, caf::actor handle) {
+  if (handle
+      && dynamic_cast<actors::singleton_proxy*>(caf::actor_cast<caf::abstract_actor*>(handle)))
+    return handle;
+  return asking.spawn<caf::hidden>(
+    closed_door, make_error(errc::invalid, "whereis takes only a handle from cluster::name"));
+}
+
 std::pair<caf::strong_actor_ptr, once> cluster::relay_to(caf::actor_system& asking,
                                                          caf::strong_actor_ptr singleton,
                                                          std::chrono::milliseconds timeout,

@@ -6,6 +6,7 @@
 #include <caf/actor_cast.hpp>
 #include <caf/send.hpp>
 
+#include "actors/common/answers.hpp"
 #include "actors/singleton/host_actor.hpp"
 #include "libpaxtor/base/codec.hpp"
 #include "net/caf/remoting/broker.hpp"
@@ -30,7 +31,7 @@ bool host_links::ask_host(std::uint64_t question, const registry::location& wher
   const auto asked = peers_->host_of(where.node);
   if (!asked.host)
     return false;
-  asked_.emplace(question, asked);
+  asked_.emplace(question, asked_host{asked, whereabouts_for(where)});
   if (proxy && asked.takes_calls && asked.host->node() != self_->node()) {
     const auto lender = std::static_pointer_cast<proxy_state>(proxy);
     if (auto call = lender->lend_first_call()) {
@@ -48,7 +49,7 @@ bool host_links::ask_host(std::uint64_t question, const registry::location& wher
   return true;
 }
 
-net::linked_host host_links::take_answer(std::uint64_t question) {
+auto host_links::take_answer(std::uint64_t question) -> asked_host {
   const auto asked = asked_.find(question);
   if (asked == asked_.end() || asked->second.host != self_->current_sender())
     return {};
@@ -68,7 +69,7 @@ void host_links::given(std::uint64_t question, const caf::strong_actor_ptr& acto
     else
       names.given(now, question, interface, [&](session::name_proxy& proxy) {
         static_cast<proxy_state&>(proxy).connect(
-          actor, names_->requests_to(host, asked.takes_calls), &interface);
+          actor, names_->requests_to(host, asked.takes_calls), &interface, asked.where);
       });
   });
 }

@@ -42,8 +42,12 @@ public:
   void not_given(std::uint64_t question);
 
 private:
+  struct asked_host : net::linked_host {
+    whereabouts where;
+  };
+
   /// The host that answers this question now. Null: it was not asked, or not this one.
-  [[nodiscard]] net::linked_host take_answer(std::uint64_t question);
+  [[nodiscard]] asked_host take_answer(std::uint64_t question);
 
   caf::event_based_actor* self_;
   caf::actor hub_;
@@ -51,7 +55,7 @@ private:
   std::shared_ptr<name_table> names_;
   std::function<void(const answer&)> tell_;
   /// Who was asked what, and has not answered. The resolver forgets them if the link is lost.
-  std::map<std::uint64_t, net::linked_host> asked_;
+  std::map<std::uint64_t, asked_host> asked_;
 };
 
 } // namespace paxtor::actors

@@ -6,6 +6,7 @@
 #include <utility>
 
 #include <caf/abstract_actor.hpp>
+#include <caf/actor_cast.hpp>
 #include <caf/system_messages.hpp>
 
 #include <paxtor/error.hpp>
@@ -93,6 +94,17 @@ bool proxy_state::refuse_missing(caf::mailbox_element& message, net::executor* c
   return true;
 }
 
+bool proxy_state::answer_whereis(const caf::mailbox_element& request, net::executor* context) {
+  const auto front = front_.lock();
+  if (!front || net::has_ended(front.get()))
+    return false;
+  const instance_whereabouts answer{where_, caf::actor_cast<caf::actor>(front)};
+  if (request.sender)
+    request.sender->enqueue(
+      net::make_element(nullptr, request.mid.response_id(), caf::make_message(answer)), context);
+  return true;
+}
+
 bool proxy_state::admit(caf::mailbox_element_ptr& message, std::optional<std::size_t> bytes,
                         net::executor* context) {
   if (const bool wanted = limit_->wants_sizes();
@@ -164,7 +176,7 @@ void proxy_state::deliver_or_refuse(caf::mailbox_element_ptr request) {
 }
 
 void proxy_state::connect(const caf::strong_actor_ptr& target, caf::strong_actor_ptr by,
-                          const std::set<std::string>* offered) {
+                          const std::set<std::string>* offered, whereabouts where) {
   if (!target)
     return;
   disconnect();
@@ -178,6 +190,8 @@ void proxy_state::connect(const caf::strong_actor_ptr& target, caf::strong_actor
     limit_ = std::move(behind.limit);
     measures_ = false;
     by_ = std::move(by);
+    where_ = std::move(where);
+    front_.reset(target.get());
     missing_.clear();
     if (offered != nullptr)
       std::ranges::set_difference(interface_, *offered, std::back_inserter(missing_));

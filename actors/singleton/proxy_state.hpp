@@ -20,6 +20,8 @@
 #include <caf/error.hpp>
 #include <caf/mailbox_element.hpp>
 
+#include <paxtor/detail/requests.hpp>
+#include <paxtor/grant.hpp>
 #include <paxtor/message_type.hpp>
 
 #include "libpaxtor/base/term.hpp"
@@ -85,7 +87,7 @@ public:
   /// `by`: the remote_requests to its node, if that is another one. `offered`: its interface;
   /// null: that of this handle.
   void connect(const caf::strong_actor_ptr& target, caf::strong_actor_ptr by = nullptr,
-               const std::set<std::string>* offered = nullptr);
+               const std::set<std::string>* offered = nullptr, whereabouts where = {});
   /// Goes on with `connect`. That passes a long backlog in parts, since the caller has a lease to
   /// renew; proxy_news::kind::more asks for the next part.
   void pass_more();
@@ -154,6 +156,8 @@ private:
   /// False: it has ended, or the link to its node is down, and `what` is as it was.
   [[nodiscard]] bool pass_to(caf::actor_control_block* to, caf::mailbox_element_ptr& what,
                              net::executor* context, std::optional<std::size_t> bytes = {}) {
+    if (what->content().match_elements<detail::whereis_atom>())
+      return answer_whereis(*what, context);
     if (!missing_.empty() && refuse_missing(*what, context))
       return true;
     if (!by_ && net::has_ended(to))
@@ -166,6 +170,8 @@ private:
       net::pass_on(std::move(what), to, context, traffic_.get());
     return true;
   }
+  /// False: the instance has ended, and the request must wait for the next one.
+  [[nodiscard]] bool answer_whereis(const caf::mailbox_element& request, net::executor* context);
   /// False: the mailbox of this node's instance is full, and `message` is refused.
   [[nodiscard]] bool admit(caf::mailbox_element_ptr& message, std::optional<std::size_t> bytes,
                            net::executor* context);
@@ -197,6 +203,9 @@ private:
   std::atomic<bool> took_plain_{false};
   /// How it is reached; changed only while there is no target and nobody inside.
   caf::strong_actor_ptr by_;
+  whereabouts where_;
+  /// The handle that the host has given.
+  caf::weak_actor_ptr front_;
   std::shared_ptr<net::instance_traffic> traffic_;
   std::shared_ptr<net::mailbox_limit> limit_;
   /// What `limit_->wants_sizes` has said last, for senders that are not inside yet.

@@ -65,7 +65,7 @@ public:
   /// `self` must be an actor of the actor system that joined. If the node loses the cluster, `self`
   /// is killed before its lease ends. An actor that blocks (scoped_actor, blocking_actor) cannot be
   /// killed: if it has not ended by then, the process is. What `self` has spawned goes on, unless
-  /// it is linked: `self->spawn<caf::linked>(...)`. The members of an actor's class may be
+  /// it is adopted: `paxtor::adopt(self, child)`. The members of an actor's class may be
   /// destroyed after the next owner has begun: what it must find closed, close in `on_exit`.
   /// ERRORS: deadlock, timed_out, busy, ownership_lost, overloaded, not_joined, invalid; and
   /// outcome_unknown, if the cluster did not say in time whether the deadline came first. Then end
@@ -202,6 +202,19 @@ public:
                const name_options& options = {}, const ask_options& wait = {}) const {
     auto& sys = detail::self_pointer(self)->home_system();
     return submit(self, detail::whereis_call(sys, k, type, args, options, wait));
+  }
+
+  /// The same for a handle from `name`. Answers `instance_whereabouts`, whose `instance` can be
+  /// monitored. Like a message, it starts the singleton, and waits through a move or a back-off.
+  /// The actor sees nothing of it. Keep `singleton`, or the connection to the host may be closed.
+  /// ERRORS: those of `name`; CAF's request_timeout; invalid: it is another kind of handle.
+  template <class Self, class Handle>
+  auto whereis(Self&& self, const Handle& singleton, std::chrono::milliseconds timeout) const
+    requires(std::is_same_v<Handle, caf::actor> || caf::is_typed_actor<Handle>::value) {
+    auto* asker = detail::self_pointer(self);
+    return detail::request_within(
+      asker, only_named(asker->home_system(), caf::actor_cast<caf::actor>(singleton)),
+      within_limits(timeout), detail::whereis_atom::value);
   }
 
   /// Put-once: answers a `document` with the value that was chosen first, this one or an earlier
@@ -341,11 +354,11 @@ public:
   /// the actor system ends. Further requests fail with not_joined.
   void leave();
 
-  /// Moves this node's singletons to other nodes without losing a message (see `admin::drain`),
+  /// Moves this node's singletons to other nodes when their work is done (see `admin::drain`),
   /// delivers what waits in its handles, then leaves. Blocks until then or for `grace`, and then as
   /// `leave` does. Call it from an ordinary thread, not from an actor or a signal handler.
   /// ERRORS, after which the node has left all the same: timed_out: singletons or messages were
-  /// left; ownership_lost: the node lost its lease first; not_joined: it had left before.
+  /// left or lost; ownership_lost: the node lost its lease first; not_joined: it had left before.
   caf::error drain_and_leave(std::chrono::milliseconds grace);
 
   explicit operator bool() const { return impl_ != nullptr; }
@@ -368,6 +381,8 @@ private:
     return std::clamp<std::chrono::milliseconds>(timeout, std::chrono::milliseconds{1},
                                                  std::chrono::years{1});
   }
+  /// `handle` if it is from `name`, and otherwise an actor that answers `invalid`.
+  [[nodiscard]] static caf::actor only_named(caf::actor_system& asking, caf::actor handle);
   /// An actor that takes one request with this key, and passes it on to `singleton`. If
   /// `keyless_caller` is not 0, it takes that actor's next request instead.
   [[nodiscard]] std::pair<caf::strong_actor_ptr, once>

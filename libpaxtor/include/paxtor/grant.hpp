@@ -10,6 +10,7 @@
 #include <string>
 #include <vector>
 
+#include <caf/actor.hpp>
 #include <caf/actor_addr.hpp>
 
 #include <paxtor/message_type.hpp>
@@ -81,6 +82,13 @@ struct whereabouts {
   std::uint64_t token = 0;
 };
 
+/// The same, with the instance that runs there.
+struct instance_whereabouts : whereabouts {
+  /// Monitor it: it ends with this instance, or with the connection to its host. Unlike a named
+  /// handle, it does not follow a move or a restart.
+  caf::actor instance;
+};
+
 /// The value of an entry, defined in <paxtor/document.hpp>.
 struct document;
 
@@ -89,3 +97,4 @@ struct document;
 // Answers travel between actors of one process only, never over the wire.
 PAXTOR_MESSAGE_TYPE(paxtor::grant)
 PAXTOR_MESSAGE_TYPE(paxtor::whereabouts)
+PAXTOR_MESSAGE_TYPE(paxtor::instance_whereabouts)

@@ -162,6 +162,8 @@ PAXTOR_MESSAGE_TYPE(paxtor::erase_report)
 namespace paxtor::detail {
 
 using run_atom = detail::atom<"pxRun">;
+/// A named handle itself answers this request, with `instance_whereabouts`.
+using whereis_atom = detail::atom<"pxWhereIs">;
 
 // CAF 1.x deprecates `request` and down handlers, and 0.17 has nothing else. The handle that `mail`
 // returns is no replacement for that of `request`: programs could not call it as an lvalue.
