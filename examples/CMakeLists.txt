@@ -16,7 +16,7 @@ function(paxtor_example name)
   endif()
 endfunction()
 
-foreach(name IN ITEMS quickstart counter tickets carts pool election account ticket_shop)
+foreach(name IN ITEMS quickstart counter tickets carts supervisor pool election account ticket_shop)
   paxtor_example(${name})
 endforeach()
 

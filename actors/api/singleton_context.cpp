@@ -1,5 +1,6 @@
 #include <paxtor/singleton_context.hpp>
 
+#include "actors/common/adoptions.hpp"
 #include "actors/common/instance_state.hpp"
 
 namespace paxtor {
@@ -7,6 +8,8 @@ namespace paxtor {
 singleton_context singleton_context::of_actor(caf::actor_control_block* actor) {
   singleton_context result;
   result.state_ = actors::find_instance(actor);
+  if (!result.state_ && actor != nullptr)
+    result.state_ = actors::instance_above(*actor->home_system, actor->id());
   return result;
 }
 

@@ -13,6 +13,7 @@
 
 #include <paxtor/error.hpp>
 
+#include "actors/common/adoptions.hpp"
 #include "actors/roles/voter_actor.hpp"
 #include "actors/singleton/host_actor.hpp"
 #include "libpaxtor/base/json.hpp"
@@ -217,6 +218,7 @@ caf::message_handler agent_actor::local() {
     [this](const singleton_failed& what) {
       input turn{this};
       setup_.peers->numbers().agent.singletons_failed.add();
+      setup_.dog->keys().remove_singleton(what.name, what.grant);
       agent().start_failed(turn.now, what.name, what.grant, what.error);
     },
     [this](const singleton_backs_off& news) {
@@ -227,6 +229,9 @@ caf::message_handler agent_actor::local() {
       input turn{this};
       setup_.peers->numbers().agent.singletons_ended.add();
       setup_.peers->numbers().agent.singletons_failed.add(what.failed ? 1 : 0);
+      if (what.reason.starts_with(session::ended_with_loss))
+        setup_.peers->numbers().agent.hand_overs_with_loss.add();
+      setup_.dog->keys().remove_singleton(what.name, what.grant);
       agent().singleton_exited(turn.now, what.name, what.grant, what.failed, what.reason);
     },
     [this](leave_atom) {
@@ -364,6 +369,7 @@ void agent_actor::take(session::load_result& outcome) {
 }
 
 void agent_actor::take(const registry::start_singleton& what) {
+  setup_.dog->keys().add_singleton(what.name, what.grant);
   tell_host_level();
   send(host_, what);
 }
@@ -387,11 +393,8 @@ void agent_actor::take(const session::fence& what) {
     const auto known = owners_.find(id.value);
     const auto owner =
       known != owners_.end() ? caf::actor_cast<caf::strong_actor_ptr>(known->second.who) : nullptr;
-    if (!owner)
-      continue;
-    net::kill(owner);
-    if (net::blocks(owner))
-      blocked.insert(owner.get());
+    if (owner)
+      blocked.merge(kill_with_children(owner));
   }
   if (!what.singletons.empty())
     send(host_, stop_singletons{what.singletons, what.reason,
@@ -539,6 +542,7 @@ void agent_actor::owner_down(time_point now, const caf::down_msg& what) {
   if (known->second.granted)
     setup_.peers->numbers().agent.hold.observe(now - *known->second.granted);
   owners_.erase(known);
+  setup_.dog->keys().remove_locks(local_actor_id{id});
   observers_.erase(id);
   node_->observers().stop(id);
   node_->followers().stop(now, id);

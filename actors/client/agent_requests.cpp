@@ -12,6 +12,7 @@
 
 #include "actors/client/agent_actor.hpp"
 #include "actors/client/erase_errand.hpp"
+#include "actors/common/adoptions.hpp"
 #include "actors/common/answers.hpp"
 #include "actors/durable/save_messages.hpp"
 #include "actors/durable/type_tags.hpp"
@@ -103,7 +104,7 @@ std::optional<local_actor_id> agent_actor::watch_sender() {
   // Once for each: its end says `owner_exited`, whatever it holds by then.
   const auto address = caf::actor_cast<caf::actor_addr>(sender);
   if (owners_.emplace(id, owner{address}).second)
-    net::monitor_exit(this->address(), sender);
+    monitor_group(this->address(), sender);
   return local_actor_id{id};
 }
 
@@ -279,6 +280,9 @@ void agent_actor::complete(const session::granted& what) {
   if (const auto known = owners_.find(one->owner); known != owners_.end()) {
     known->second.granted = known->second.granted.value_or(now_);
     owner = known->second.who;
+    if (what.kind == ownership::bounded)
+      for (const auto& key : what.keys)
+        setup_.dog->keys().add_lock(what.actor, key);
   }
   net::answer_unless_killed(
     std::move(one->promise), ctrl(),

@@ -134,18 +134,20 @@ void watchdog::outlive() noexcept {
 }
 
 void watchdog::bite(std::int64_t late_ns) noexcept {
-  std::array<char, 512> line{};
+  std::array<char, 3072> line{};
   const auto size = std::snprintf(
     line.data(), line.size(),
     "paxtor watchdog: node=%.200s owners=%llu late_us=%lld: the lease has expired, but lock owners "
     "or singletons are still running: exiting (status %d), because the cluster may now grant their "
-    "locks to others\n",
+    "locks to others",
     node_.c_str(), static_cast<unsigned long long>(guarded_.load(std::memory_order_relaxed)),
     static_cast<long long>(late_ns / 1000), watchdog_exit_status);
   // From here on this process has words_patience left.
   poke(speaking_);
   if (size > 0) {
-    const auto bytes = std::min(static_cast<std::size_t>(size), line.size() - 1);
+    auto bytes = std::min(static_cast<std::size_t>(size), line.size() - 1);
+    bytes += keys_.write({line.data() + bytes, line.size() - 1 - bytes});
+    line[bytes++] = '\n';
     [[maybe_unused]] const auto n = ::write(STDERR_FILENO, line.data(), bytes);
   }
   ::_exit(watchdog_exit_status);

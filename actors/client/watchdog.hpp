@@ -10,6 +10,7 @@
 #include <string>
 #include <thread>
 
+#include "actors/client/guarded_keys.hpp"
 #include "libpaxtor/base/time.hpp"
 
 namespace paxtor::actors {
@@ -44,6 +45,9 @@ public:
   /// is armed, there is at least one.
   void update(time_point lease_end, std::uint64_t guarded) noexcept;
 
+  /// The keys for its last line.
+  [[nodiscard]] guarded_keys& keys() { return keys_; }
+
   /// Ends the thread. REQUIRES: nothing bounded is left, or the process is about to end.
   /// Idempotent.
   void stop() noexcept;
@@ -55,6 +59,7 @@ private:
   static void poke(int eventfd) noexcept;
 
   std::string node_;
+  guarded_keys keys_;
   std::function<void()> on_expiry_;
   int timer_ = -1;
   int wakeup_ = -1;

@@ -12,6 +12,7 @@
 #include <caf/actor_system.hpp>
 #include <caf/send.hpp>
 
+#include "actors/common/adoptions.hpp"
 #include "net/caf/runtime/actor_types.hpp"
 
 namespace paxtor::detail {
@@ -155,6 +156,8 @@ std::shared_ptr<detail::instance_state> find_crashed_instance(const caf::actor_s
     return making->second->state_;
   if (const auto job = directory.jobs.find(thread); job != directory.jobs.end())
     return job->second;
+  if (auto adopter = instance_above(system, actor))
+    return adopter;
   // An actor with a thread of its own can crash before its starter has entered it.
   directory.making_ended.wait_for(guard, registration_patience, [&] {
     return directory.running.contains(key) || directory.making.empty();

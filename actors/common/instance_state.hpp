@@ -161,11 +161,23 @@ public:
   /// A handler or a job has failed. `why` shows the latest one.
   void note_failed_handler(std::string text, wall_time at);
   [[nodiscard]] std::optional<handler_failures> failed_handlers() const;
+  /// One-way messages that it has refused because it was ending.
+  void count_refused() { refused_.add(); }
+  [[nodiscard]] std::uint64_t refused() const { return refused_.value(); }
+
+  // -- for an instance with children (F9) ---------------------------------------------------------
+  /// The instance's actor id, from its first adoption on. A constructor that throws leaves no other
+  /// trace of it.
+  void set_group(caf::actor_id root) { group_ = root; }
+  [[nodiscard]] caf::actor_id group() const { return group_; }
 
   // -- for the host -------------------------------------------------------------------------------
   /// From now on `retire` tells the host. Returns true if it was called before.
   [[nodiscard]] bool adopt(caf::actor_id id);
   void set_reason(stop_reason reason) { reason_ = reason; }
+  /// It had work of its own when it got to its exit message.
+  void set_had_work(bool had_work) { had_work_ = had_work; }
+  [[nodiscard]] bool had_work() const { return had_work_; }
   void set_ended() { ended_ = true; }
 
 private:
@@ -178,13 +190,16 @@ private:
   std::unique_ptr<actors::durable_start> durable_start_;
   std::atomic<std::uint64_t> alarm_ms_ = 0;
   net::counter handled_;
+  net::counter refused_;
   mutable std::mutex failures_mutex_;
   /// Null until the first, because a host may have a million instances.
   std::unique_ptr<handler_failures> failures_;
   std::atomic<caf::actor_id> adopted_as_ = 0;
+  std::atomic<caf::actor_id> group_ = 0;
   std::atomic<stop_reason> reason_ = stop_reason::none;
   std::atomic<bool> awaits_replies_ = false;
   std::atomic<bool> retires_ = false;
+  std::atomic<bool> had_work_ = false;
   std::atomic<bool> ended_ = false;
   bool is_woken_ = false;
 };
@@ -235,8 +250,8 @@ public:
 [[nodiscard]] std::shared_ptr<detail::instance_state>
 find_instance(caf::actor_control_block* actor);
 
-/// The instance that `thread` constructs or works for, or else the one with this id. Null if there
-/// is none. It allocates nothing.
+/// The instance that `thread` constructs or works for, or else the one that this actor is part of.
+/// Null if there is none. It allocates nothing.
 [[nodiscard]] std::shared_ptr<detail::instance_state>
 find_crashed_instance(const caf::actor_system& system, std::thread::id thread, caf::actor_id actor);
 

@@ -20,6 +20,7 @@
 #include "net/caf/runtime/atoms.hpp"
 #include "net/caf/runtime/instance_traffic.hpp"
 #include "net/caf/runtime/mailbox.hpp"
+#include "net/caf/runtime/version.hpp"
 
 namespace paxtor::detail {
 
@@ -128,6 +129,7 @@ caf::behavior durable_core::own_handlers() {
 }
 
 caf::behavior durable_core::make_behavior() {
+  net::after_exit(*self_, [this](const caf::error&) { free_state(); });
   // As CAF's own two, but they wait for the last save.
   self_->set_error_handler([this](caf::error& error) { quit(std::move(error)); });
   self_->set_exit_handler([this](caf::exit_msg& exit) {
@@ -220,6 +222,13 @@ void durable_core::on_exit() {
   courier_.on_exit();
   setup_.make_behavior = nullptr;
   agent_ = nullptr;
+}
+
+void durable_core::free_state() {
+  (void)restore_value({}, 0);
+  const auto& ended = turns_.instance();
+  session::turn_runner empty{*this, {ended.name(), {}, {}, ended.settings()}};
+  std::swap(turns_, empty);
 }
 
 void durable_core::break_promises(const caf::error& why) {

@@ -129,6 +129,9 @@ private:
   /// Throws what `from_json` or `upgrade` throws.
   void decode_value(const blob& encoded, std::uint64_t schema);
   [[nodiscard]] actors::value_format format_of_struct() const;
+  /// CAF destroys an actor only with its last handle, which a timer may hold for hours. This runs
+  /// after the functors that the user has attached, because those may still read the state.
+  void free_state();
   void break_promises(const caf::error& why);
 
   [[nodiscard]] session::clock_reading read_clocks() override;

@@ -25,6 +25,12 @@ bool has_receiver(const caf::mailbox_element& element, const std::optional<caf::
   return reply && element.sender && (element.mid.is_request() || !reply->empty());
 }
 
+/// False for the actor's own timers, and for CAF's news of ends.
+bool is_from_others(const caf::mailbox_element& element, const caf::abstract_actor& self) {
+  return element.sender.get() != self.ctrl() && !element.content().match_elements<caf::exit_msg>()
+         && !element.content().match_elements<caf::down_msg>();
+}
+
 } // namespace
 
 void durable_core::on_message(net::handler_call& call) {
@@ -91,6 +97,8 @@ void durable_core::on_plain_message(net::handler_call& call) {
                  auto error = error_of(refusal, key());
                  if (!is_request && refusal != session::call_refusal::closing)
                    warn("a durable singleton dropped a message", describe(error));
+                 else if (!is_request && is_from_others(element, *self_))
+                   instance_->count_refused();
                  reply_with(caf::make_message(std::move(error)));
                },
                [&](const session::turn_failure& failure) {

@@ -75,6 +75,9 @@ public:
   [[nodiscard]] std::uint16_t port() const { return port_; }
   /// It listens, and has an actor type: the cluster may place singletons here.
   [[nodiscard]] bool hosts_singletons() const { return hosts_singletons_; }
+  [[nodiscard]] std::uint64_t hand_overs_with_loss() const {
+    return peers_->numbers().agent.hand_overs_with_loss.value();
+  }
   [[nodiscard]] node_status status() const;
   [[nodiscard]] nlohmann::json counters() const;
 

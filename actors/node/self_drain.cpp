@@ -143,9 +143,15 @@ caf::error drain_and_leave(node& leaver, std::chrono::milliseconds grace) {
   grace = std::clamp(grace, std::chrono::milliseconds{0}, longest_grace);
   log.info("draining the node before it leaves", {{"grace_ms", grace.count()}});
   const auto end = std::chrono::steady_clock::now() + grace;
+  const auto losses_before = leaver.hand_overs_with_loss();
   auto problem = drain_node(leaver, grace);
   if (!problem && !canary("DRAIN_IGNORES_HANDLES"))
     problem = flush_handles(leaver, end, [](const auto& proxy) { return proxy.waiting() > 0; });
+  if (const auto losses = leaver.hand_overs_with_loss() - losses_before; !problem && losses > 0)
+    problem = make_error(errc::timed_out,
+                         std::to_string(losses)
+                           + " of the singletons have moved without finishing their work: see the "
+                             "log, and raise move_timeout");
   if (problem && code_of(problem) != errc::not_joined)
     log.warn("leaving without a complete drain", {{"why", describe(problem)}});
   leaver.leave_now();

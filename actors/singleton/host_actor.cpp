@@ -15,11 +15,13 @@
 #include <paxtor/error.hpp>
 #include <paxtor/singleton_context.hpp>
 
+#include "actors/common/adoptions.hpp"
 #include "actors/common/boot_clock.hpp"
 #include "libpaxtor/base/codec.hpp"
 #include "libpaxtor/registry/reports.hpp"
 #include "net/caf/remoting/broker.hpp"
 #include "net/caf/runtime/open_request.hpp"
+#include "net/caf/runtime/streams.hpp"
 #include "net/caf/runtime/types.hpp"
 #include "net/caf/runtime/version.hpp"
 #include "net/links/hub.hpp"
@@ -142,6 +144,10 @@ caf::behavior host_actor::make_behavior() {
         host_.on_initialized(boot_now(), known->first);
       flush();
     },
+    [this](surveyed_atom, caf::actor_id id, bool is_for_hand_over, int pass, bool has_work) {
+      on_surveyed(local_actor_id{id}, is_for_hand_over, pass, has_work);
+      flush();
+    },
     [this](retire_instance_atom, caf::actor_id id) {
       host_.on_retire(boot_now(), local_actor_id{id});
       flush();
@@ -224,12 +230,18 @@ void host_actor::on_down(const caf::down_msg& down) {
   const bool was_task =
     !failed && !known->second.durable && !known->second.traffic->has_had_message();
   const auto own_reason = was_task ? std::string{session::ended_task} : describe(down.reason);
+  const auto& state = *known->second.state;
+  const session::lost_work lost{known->second.limit ? known->second.limit->report_lost() : 0,
+                                state.had_work() || state.group() != 0};
+  if (mailboxes_ && state.refused() > 0)
+    mailboxes_->on_dropped(state.key(), state.refused(), "the instance was ending");
   const net::guest last{std::move(known->second.actor)};
   instances_.erase(known); // The front has the actor, too.
   // The history should say who wanted this end, and not only that it was orderly.
   host_.on_exited(boot_now(), id, failed,
                   failed || asked == stop_reason::none ? own_reason
-                                                       : "asked to end: " + to_string(asked));
+                                                       : "asked to end: " + to_string(asked),
+                  lost);
 }
 
 void host_actor::on_handle_request(handle_question question,
@@ -300,21 +312,8 @@ void host_actor::carry_out(const session::host_output::spawn& output) {
   employ(output.order);
 }
 
-void host_actor::carry_out(const session::host_output::check_idle& output) {
-  const auto& running = instances_.at(output.instance);
-  const session::alarm_reading alarm{running.state->alarm_ms(), durable_start_.clock->now_ms()};
-  const bool active = running.traffic->is_active(running.actor) || running.state->awaits_replies();
-  host_.on_idle_checked(boot_now(), output.instance, active, alarm);
-}
-
 void host_actor::carry_out(const session::host_output::load_state& output) {
   send(agent_, output);
-}
-
-void host_actor::carry_out(const session::host_output::check_requests& output) {
-  const auto& running = instances_.at(output.instance);
-  host_.on_requests_checked(boot_now(), output.instance,
-                            running.traffic->has_open_requests(running.actor));
 }
 
 void host_actor::carry_out(const session::host_output::ask_to_exit& output) {
@@ -323,6 +322,13 @@ void host_actor::carry_out(const session::host_output::ask_to_exit& output) {
               {{"name", output.name.text()}, {"reason", to_string(output.reason)}});
   const auto& running = instances_.at(output.instance);
   running.state->set_reason(output.reason);
+  if (auto* actor = dynamic_cast<caf::scheduled_actor*>(running.actor->get())) {
+    // A backlog alone is no loss, because the instance may still finish it.
+    if (output.requests_open)
+      net::look_for_work(*actor, [state = running.state](bool any) { state->set_had_work(any); });
+    net::fail_streams_later(*actor);
+  }
+  fail_streams_of_children(*running.actor->get());
   // Of normal priority, which send_exit has not: it is handled after all that is in the mailbox.
   running.actor->enqueue(
     net::make_element(ctrl(), caf::make_message_id(caf::message_priority::normal),
@@ -337,7 +343,7 @@ void host_actor::carry_out(const session::host_output::kill& output) {
               {{"name", output.name.text()}, {"reason", to_string(output.reason)}});
   const auto& running = instances_.at(output.instance);
   running.state->set_reason(output.reason);
-  net::kill(running.actor);
+  kill_with_children(running.actor);
 }
 
 caf::actor host_actor::agent_of(session::peer_id peer) const {
@@ -351,11 +357,11 @@ void host_actor::carry_out(const session::host_output::give_handle& output) {
   auto& running = instances_.at(output.instance);
   if (!running.front && running.durable && running.state->is_woken())
     caf::anon_send(caf::actor_cast<caf::actor>(running.actor), has_caller_atom::value);
+  if (!running.front && mailboxes_)
+    running.limit =
+      std::make_shared<net::mailbox_limit>(running.actor, running.state->key(), mailboxes_);
   if (!running.front)
-    running.front = net::front_of(running.actor, running.traffic,
-                                  mailboxes_ ? std::make_shared<net::mailbox_limit>(
-                                    running.actor, running.state->key(), mailboxes_)
-                                             : nullptr);
+    running.front = net::front_of(running.actor, running.traffic, running.limit);
   // I35: otherwise the handle judges the call when it is connected.
   const auto is_offered = [&](const auto& message) { return running.interface.contains(message); };
   if (const auto first = first_calls_.extract({output.peer, output.question});

@@ -34,6 +34,7 @@
 #include "net/caf/remoting/calls.hpp"
 #include "net/caf/remoting/io_watch.hpp"
 #include "net/caf/runtime/instance_traffic.hpp"
+#include "net/caf/runtime/mailbox_limit.hpp"
 #include "net/caf/runtime/own_actor.hpp"
 #include "net/caf/runtime/parking_unit.hpp"
 #include "net/telemetry/log.hpp"
@@ -77,6 +78,9 @@ using count_atom = detail::atom<"pxCount">;
 /// To the host: (initialized_atom, actor id). The instance's actor function has returned or thrown.
 using initialized_atom = detail::atom<"pxInited">;
 
+/// To the host: (surveyed_atom, actor id, it is for a hand-over, pass, the group has work left).
+using surveyed_atom = detail::atom<"pxSurveyed">;
+
 /// Starter -> host: the start_queue has singletons that are made.
 using made_atom = detail::atom<"pxMade">;
 
@@ -88,7 +92,7 @@ using made_atom = detail::atom<"pxMade">;
 /// Mailbox: start_singleton, hand_over, stop_singletons, level_atom and load_result of the session
 /// agent, and of any node ask_atom, first_call_atom, failures_atom, activity_atom, and (get_atom),
 /// whose answer says only that all that was sent before has come; retire_instance_atom of an
-/// instance; time_moved_atom; made_atom; initialized_atom; status_atom.
+/// instance; time_moved_atom; made_atom; initialized_atom; surveyed_atom; status_atom.
 ///
 /// It never waits for code of the user: constructors run on starters. One starter is enough while
 /// it gets on; when it does not, another takes the orders that wait behind it.
@@ -122,6 +126,10 @@ private:
     std::shared_ptr<net::instance_traffic> traffic = std::make_shared<net::instance_traffic>();
     /// Peers get this in place of `actor` (net::front_of).
     caf::strong_actor_ptr front{};
+    /// Made with `front`, unless mailboxes have no limit.
+    std::shared_ptr<net::mailbox_limit> limit{};
+    /// A survey for its hand-over is under way.
+    bool is_surveyed = false;
     bool durable = false;
     type_meter* meter = nullptr;
     /// The requests in `traffic` that `meter` has counted. A durable instance counts by itself.
@@ -146,8 +154,6 @@ private:
   void flush();
   void carry_out(const session::host_output::spawn& output);
   void carry_out(const session::host_output::load_state& output);
-  void carry_out(const session::host_output::check_idle& output);
-  void carry_out(const session::host_output::check_requests& output);
   void carry_out(const session::host_output::ask_to_exit& output);
   void carry_out(const session::host_output::kill& output);
   void carry_out(const session::host_output::give_handle& output);
@@ -163,6 +169,14 @@ private:
   /// Null if the peer has ended.
   [[nodiscard]] caf::actor agent_of(session::peer_id peer) const;
   void warn_of_peer(const term& name, const std::string& why);
+
+  // -- host_work.cpp -----------------------------------------------------------------------------
+  void carry_out(const session::host_output::check_idle& output);
+  void carry_out(const session::host_output::check_requests& output);
+  /// Asks the instance and its children whether they have work left. `on_surveyed` follows.
+  void survey(const instance& running, bool is_for_hand_over, int pass = 1);
+  void on_surveyed(local_actor_id id, bool is_for_hand_over, int pass, bool has_work);
+  void report_activity(const instance& running, bool active);
 
   // -- host_activity.cpp -------------------------------------------------------------------------
   void count_start(instance& started, const std::string& type);

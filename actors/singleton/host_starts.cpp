@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <exception>
+#include <future>
 #include <system_error>
 #include <utility>
 #include <variant>
@@ -12,6 +13,7 @@
 
 #include <paxtor/error.hpp>
 
+#include "actors/common/adoptions.hpp"
 #include "actors/common/boot_clock.hpp"
 #include "actors/common/mistakes.hpp"
 #include "actors/singleton/host_actor.hpp"
@@ -120,6 +122,15 @@ made_singleton starter::carry_out(registry::start_singleton& order) {
       caf::anon_send(alive, initialized_atom::value, id);
   };
   out.parked = unit_->stop_parking(out.actor ? out.actor->get() : nullptr, tell_host);
+  if (!out.actor && out.state->group() != 0) {
+    // F9: the constructor has adopted children and thrown. They must run to be killed, and the next
+    // host must not try before they have ended.
+    out.parked.reset();
+    const auto ended = std::make_shared<std::promise<void>>();
+    const auto has_ended = ended->get_future();
+    after_children(system(), out.state->group(), [ended] { ended->set_value(); });
+    has_ended.wait();
+  }
   return out;
 }
 
@@ -216,7 +227,7 @@ void host_actor::adopt(const made_singleton& what) {
       packed.idle_ms = static_cast<std::uint64_t>(type->second.idle_ms.value_or(0));
   }
   count_start(added, what.type);
-  net::monitor_exit(address(), what.actor);
+  monitor_group(address(), what.actor);
   host_.on_spawned(boot_now(), what.name, what.grant, id, times_of(packed), true);
   if (what.state->adopt(id.value))
     host_.on_retire(boot_now(), id);

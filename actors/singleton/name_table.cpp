@@ -258,10 +258,10 @@ void name_table::count_dropped(const term& name, std::uint64_t messages, const s
 }
 
 std::shared_ptr<const net::mailbox_settings> name_table::mailbox_settings() {
-  const auto on_dropped = [weak = weak_from_this()](const std::string& key,
+  const auto on_dropped = [weak = weak_from_this()](const std::string& key, std::uint64_t count,
                                                     const std::string& why) {
     if (const auto table = weak.lock())
-      table->count_dropped(term::from_canonical(key), 1, why);
+      table->count_dropped(term::from_canonical(key), count, why);
   };
   return std::make_shared<net::mailbox_settings>(net::mailbox_settings{buffer_bytes(), on_dropped});
 }

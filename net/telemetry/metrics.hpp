@@ -126,6 +126,7 @@ struct metrics {
     counter singletons_ended;
     counter singletons_failed; ///< at their start, or later
     counter singletons_moved;  ///< away
+    counter hand_overs_with_loss;
   } agent;
 
   /// Written by the proposer.

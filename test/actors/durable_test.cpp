@@ -575,9 +575,7 @@ TEST_CASE("durable: an instance waits for the reply to its own request before it
   }
   SUBCASE("it hands over afterwards") {
     REQUIRE(world.order("retire") == 0);
-#if CAF_VERSION_MAJOR < 1 // With 1.x, the host itself waits for the reply before it asks.
-    world.cluster.wait_until("it is asked to end", [] { return seen->exit_messages > 0; });
-#endif
+    CHECK(seen->exit_messages == 0);
   }
   holder.reset();
   world.wait_until_it_sleeps();

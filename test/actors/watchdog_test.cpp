@@ -84,6 +84,22 @@ TEST_CASE("the watchdog ends the process at the end of the lease, and says why")
   CHECK(words.text.back() == '\n');
 }
 
+TEST_CASE("the watchdog names the keys whose owners are left, ten at most") {
+  const auto words = in_child([] {
+    actors::watchdog dog{"x"};
+    for (std::uint64_t i = 1; i <= 12; ++i)
+      dog.keys().add_singleton(term::from_canonical(std::to_string(i)), token{i});
+    dog.keys().remove_singleton(term::from_canonical("1"), token{1});
+    dog.keys().add_lock(local_actor_id{1}, term::from_canonical("\"gone\""));
+    dog.keys().add_lock(local_actor_id{2}, term::from_canonical("\"a\u009b\""));
+    dog.keys().remove_locks(local_actor_id{1});
+    dog.update(actors::boot_now(), 12);
+    hang();
+  });
+  CHECK(words.text.find("; keys: lock \"a\\u009b\", singleton 2, ") != std::string::npos);
+  CHECK(words.text.ends_with("singleton 10, and 2 more\n"));
+}
+
 TEST_CASE("the watchdog leaves a process alone that holds nothing when its lease ends") {
   const auto words = in_child([] {
     actors::watchdog dog{"x"};

@@ -121,6 +121,40 @@ TEST_CASE("singleton host: a repeated order makes no second instance") {
   CHECK(f.take<out::spawn>().empty());
 }
 
+TEST_CASE("singleton host: the end of a hand-over says what was lost") {
+  const auto reason = [](bool finishes, bool is_killed, session::lost_work lost) {
+    fixture f;
+    f.start();
+    f.hand_over();
+    f.pass(15s);
+    f.host.on_requests_checked(f.now, first, !finishes);
+    f.pass(is_killed ? 15s : 14s);
+    f.host.on_exited(f.now, first, false, "end", lost);
+    return f.take_one<out::ended>().reason;
+  };
+  const std::string loss{session::ended_with_loss};
+  CHECK(reason(true, false, {0, true}) == "end");
+  CHECK(reason(false, false, {}) == "end");
+  CHECK(reason(true, false, {1, false}) == loss + "1 message was lost (end)");
+  CHECK(reason(false, false, {0, true}) == loss + "it had to end with work left (end)");
+  CHECK(reason(true, true, {2, false})
+        == loss + "it was killed at move_timeout, and 2 messages were lost (end)");
+}
+
+TEST_CASE("singleton host: only the last idle check passivates, however late another is answered") {
+  fixture f;
+  f.start(idle_times);
+  f.wake();
+  CHECK_FALSE(f.take_one<out::check_idle>().is_last);
+  f.pass(8s);
+  f.host.on_idle_checked(f.now, first, false);
+  CHECK(f.take<out::handing_over>().empty());
+  f.pass(0s);
+  CHECK(f.take_one<out::check_idle>().is_last);
+  f.host.on_idle_checked(f.now, first, false);
+  CHECK(f.take_one<out::handing_over>().reason == stop_reason::idle);
+}
+
 TEST_CASE("R18: a request for a handle may come before the start order") {
   fixture f;
   f.ask(alice);

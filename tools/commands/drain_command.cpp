@@ -11,6 +11,7 @@
 #include <paxtor/admin.hpp>
 
 #include "libpaxtor/registry/commands.hpp"
+#include "libpaxtor/session/singleton/host_output.hpp"
 #include "tools/cli/exit_status.hpp"
 #include "tools/cli/progress.hpp"
 #include "tools/cli/query.hpp"
@@ -93,22 +94,48 @@ event_list events_after(client& node, const event_list& before, std::uint64_t li
   });
 }
 
-/// Describes the first start that has failed since the events `seen`. Empty: none has.
-std::string first_failed_start(client& node, event_list seen, milliseconds patience) {
-  constexpr std::uint64_t page_size = 1000;
-  // The history tells of 10,000 events at once at most.
-  constexpr int max_pages = 20;
-  for (int page = 0; page < max_pages; ++page) {
-    seen = events_after(node, seen, page_size, patience);
-    for (const auto& one : seen.events)
-      if (one.kind == event_kind::singleton_start_failed)
-        return "node " + printable(one.who.node) + " could not start " + printable(bare(one.key))
-               + " during the drain, so its build may be bad: " + printable(one.detail);
-    if (seen.events.size() < page_size)
-      break;
+/// What the history has told since a drain began.
+struct drain_history {
+  event_list seen;
+  /// Describes the first start that has failed. Empty: none has.
+  std::string failed_start{};
+  /// The hand-overs of the drained node that have lost work, and the first of them.
+  std::size_t losses = 0;
+  std::string first_loss{};
+  std::uint64_t missed_events = 0;
+
+  /// Call it at each look, because the cluster keeps only its latest events.
+  void read_on(client& node, const std::string& drained, milliseconds patience) {
+    constexpr std::uint64_t page_size = 1000;
+    // The history tells of 10,000 events at once at most.
+    constexpr int max_pages = 20;
+    for (int page = 0; page < max_pages; ++page) {
+      seen = events_after(node, seen, page_size, patience);
+      missed_events += seen.missed;
+      for (const auto& one : seen.events) {
+        if (one.kind == event_kind::singleton_start_failed && failed_start.empty())
+          failed_start = "node " + printable(one.who.node) + " could not start "
+                         + printable(bare(one.key))
+                         + " during the drain, so its build may be bad: " + printable(one.detail);
+        if (one.kind == event_kind::singleton_ended && one.who.node == drained
+            && one.detail.starts_with(session::ended_with_loss) && losses++ == 0)
+          first_loss = printable(bare(one.key)) + ": "
+                       + printable(one.detail.substr(session::ended_with_loss.size()));
+      }
+      if (seen.events.size() < page_size)
+        break;
+    }
   }
-  return {};
-}
+
+  /// Empty: all went well.
+  [[nodiscard]] std::string problems() const {
+    if (losses == 0)
+      return failed_start;
+    return std::to_string(losses) + " of the singletons did not finish their work, such as "
+           + first_loss + ". Raise move_timeout on the hosts, or keep backlogs shorter"
+           + (failed_start.empty() ? "" : ". Also, " + failed_start);
+  }
+};
 
 /// The actor types that no other host runs in the build of this node. A build that is not known
 /// counts as one of its own.
@@ -216,7 +243,7 @@ int fail_with(const drain_args& args, const drain_report& found, const std::stri
 int run_drain(const drain_args& args, std::chrono::milliseconds patience) {
   const auto node = join_for_command(args.given, "drain");
   const auto deadline = clock::now() + patience;
-  const auto began = args.undo ? event_list{} : events_after(*node, {}, 1, patience);
+  drain_history history{args.undo ? event_list{} : events_after(*node, {}, 1, patience)};
   drain_report before;
   for (bool first = true;; first = false) {
     const auto left =
@@ -231,11 +258,11 @@ int run_drain(const drain_args& args, std::chrono::milliseconds patience) {
     // One that is not drained has joined since it was.
     if (args.undo)
       return finish(args, found);
+    history.read_on(*node, args.node, left);
     if (found.drained && found.singletons == 0) {
-      const auto failed_start = first_failed_start(*node, began, left);
-      if (args.strict && !failed_start.empty())
-        return fail_with(args, found, "all singletons have moved, but " + failed_start,
-                         exit_failure);
+      const auto problems = history.problems();
+      if (args.strict && !problems.empty())
+        return fail_with(args, found, "all singletons have moved, but " + problems, exit_failure);
       if (const auto unhandled =
             args.strict ? unhandled_messages(*node, args.node, deadline, patience) : "";
           !unhandled.empty())
@@ -244,8 +271,13 @@ int run_drain(const drain_args& args, std::chrono::milliseconds patience) {
                            + ". See paxtor messages --summary. Then drop them, or run paxtor drain "
                              "--undo and move their singletons back with paxtor singleton move",
                          exit_failure);
-      if (!failed_start.empty())
-        complain("warning: " + failed_start, exit_ok);
+      if (!problems.empty())
+        complain("warning: " + problems, exit_ok);
+      if (history.missed_events > 0)
+        complain("warning: the cluster was too busy to check every move: look for lost messages in "
+                 "the log of node "
+                   + args.node,
+                 exit_ok);
       return finish(args, found);
     }
     if (!args.given.json)
@@ -276,15 +308,15 @@ void add_drain_command(CLI::App& app, command_line& line) {
   sub->add_option("NODE", args->node, "the node's name")->required();
   sub->add_flag("--undo", args->undo, "let the node accept singletons again");
   sub->add_flag("--strict", args->strict,
-                "exit with 1 if any host fails to start a singleton, even if another one can, or "
-                "if waiting durable messages may need this node's build");
+                "exit with 1 if a singleton loses work, if any host fails to start one, even if "
+                "another one can, or if waiting durable messages may need this node's build");
   add_query_flags(*sub, *args);
   sub->footer(
     R"(The node accepts no new singletons until it is restarted or you run --undo. Each singleton
 on it moves: senders buffer their messages, the singleton handles those it already has and
 answers its open requests, gets an exit message (so it can save its state), and a new
-instance starts on another node. No message is lost, and two instances never run at once. An
-instance that takes longer than its host's move_timeout (30 s) is killed. A singleton that no
+instance starts on another node. Two instances never run at once. One that takes longer than its
+host's move_timeout (30 s) is killed, and the drain reports its lost messages. A singleton that no
 other node can host keeps running (status 1, with its name on stderr). If one cannot be
 started on any other node, it starts here again, and the drain stops (status 1). Locks do not
 move: the node's own actors hold them, and they are released when the node leaves.

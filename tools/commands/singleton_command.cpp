@@ -135,7 +135,7 @@ void add_singleton_command(CLI::App& app, command_line& line) {
     app.add_subcommand("singleton", "Stop, restart or move a singleton, or lift its quarantine");
   sub->require_subcommand(1);
   sub->footer(
-    R"(An instance ends as in a drain: it handles the messages that it has, and no message is lost.
+    R"(An instance ends as in a drain: it handles the messages that it has, within move_timeout.
 
 Example:
   paxtor singleton move billing shop-2)");

@@ -21,7 +21,7 @@ public:
 
   /// Wants the node named `node` empty of singletons, before it is stopped. It gets no new ones;
   /// each that another node can host moves there: messages wait at their senders, it ends behind
-  /// the last that it got, and starts anew. No message is lost, no two lives overlap, and each
+  /// the last that it got, and starts anew. Within move_timeout nothing is lost, and each
   /// sender's order is kept. Answers at once, with a `drain_report` of what is left: ask again
   /// until `singletons` is 0. `staying` of them found no other host, and run on. If `failed` is
   /// above 0, a singleton could not be started elsewhere and the drain has halted. Locks do not

@@ -398,7 +398,13 @@ private:
       return default_json();
   }
 
-  void reset_state() override { state_ = T(); }
+  void reset_state() override {
+    // An assignment alone would let a string keep its memory.
+    if constexpr (std::is_move_constructible_v<T>) {
+      [[maybe_unused]] const T old(std::move(state_));
+    }
+    state_ = T();
+  }
 
   T state_ = T();
 };

@@ -9,6 +9,7 @@
 /// and `document`. Include <paxtor/document.hpp> in the files that use them, and
 /// <paxtor/message.hpp> for PAXTOR_MESSAGE.
 
+#include <paxtor/adopt.hpp>
 #include <paxtor/cluster.hpp>
 #include <paxtor/config.hpp>
 #include <paxtor/error.hpp>

@@ -29,6 +29,8 @@ public:
 
   /// Returns the context of `self`, a pointer to an actor of any kind. It works from the actor's
   /// constructor to its `on_exit`. It takes a lock, so keep the result.
+  /// A child gets the context of its singleton once `paxtor::adopt` has returned. It may start
+  /// before that, so pass the context as an argument if it needs that at its start.
   template <class Self>
   [[nodiscard]] static singleton_context of(const Self& self) {
     return of_actor(self->ctrl());

@@ -4,6 +4,7 @@
 
 #include "libpaxtor/base/canary.hpp"
 #include "libpaxtor/base/check.hpp"
+#include "libpaxtor/base/text.hpp"
 
 namespace paxtor::session {
 
@@ -131,7 +132,7 @@ void host::on_terminating(local_actor_id instance) {
 }
 
 void host::on_exited(time_point now, local_actor_id instance, bool failed,
-                     const std::string& reason) {
+                     const std::string& reason, const lost_work& lost) {
   auto* hosted = find(instance);
   if (hosted == nullptr)
     return;
@@ -140,7 +141,9 @@ void host::on_exited(time_point now, local_actor_id instance, bool failed,
   // An instance that has run for as long as the longest pause has recovered.
   if (now - hosted->spawned_at >= hosted->times.max_backoff)
     hosted->failures = 0;
-  if (failed)
+  if (const auto loss = describe_loss(*hosted, lost); !loss.empty())
+    finish(now, *hosted, failed, std::string{ended_with_loss} + loss + " (" + reason + ")");
+  else if (failed)
     fail(now, *hosted, reason);
   else if (hosted->reason == stop_reason::idle)
     finish(now, *hosted, false, std::string{ended_idle});
@@ -148,6 +151,20 @@ void host::on_exited(time_point now, local_actor_id instance, bool failed,
     finish(now, *hosted, false, std::string{ended_retired});
   else
     finish(now, *hosted, false, reason);
+}
+
+std::string host::describe_loss(const singleton& hosted, const lost_work& lost) {
+  if (hosted.step == hand_over_step::none)
+    return {};
+  std::vector<std::string> losses;
+  if (hosted.is_overdue)
+    losses.emplace_back("it was killed at move_timeout");
+  else if (lost.own_work && !hosted.is_finished)
+    losses.emplace_back("it had to end with work left");
+  if (lost.messages > 0)
+    losses.push_back(std::to_string(lost.messages)
+                     + (lost.messages == 1 ? " message was lost" : " messages were lost"));
+  return join_text(losses, ", and ");
 }
 
 void host::on_stop(time_point now, local_actor_id first_instance, stop_reason cause,
@@ -272,7 +289,7 @@ void host::on_idle_checked(time_point now, local_actor_id instance, bool active,
   const auto idle = idle_timeout_of(*hosted);
   if (active || (is_due_within(alarm, idle) && !canary("PASSIVATES_BEFORE_ALARM")))
     hosted->active_at = now;
-  if (!hosted->retires && now - hosted->active_at >= idle)
+  if (!hosted->retires && hosted->may_passivate && now - hosted->active_at >= idle)
     begin_hand_over(now, *hosted, stop_reason::idle);
   else
     plan_passivation(now, *hosted);
@@ -454,6 +471,7 @@ void host::on_requests_checked(time_point now, local_actor_id instance, bool ope
   }
   PAXTOR_CHECK("I56", hosted->holders.empty());
   hosted->step = hand_over_step::exiting;
+  hosted->is_finished = !open;
   output_.emplace_back(
     host_output::ask_to_exit{hosted->order.name, instance, hosted->reason, open});
   if (!canary("MOVE_HAS_NO_TIME_LIMIT"))
@@ -489,7 +507,8 @@ void host::on_timer(time_point now, singleton& hosted) {
       } else if (hosted.retires) {
         plan_passivation(now, hosted);
       } else {
-        output_.emplace_back(host_output::check_idle{hosted.instance});
+        hosted.may_passivate = now - hosted.active_at >= idle_timeout_of(hosted);
+        output_.emplace_back(host_output::check_idle{hosted.instance, hosted.may_passivate});
       }
       return;
     case hand_over_step::letting_go:
@@ -499,6 +518,7 @@ void host::on_timer(time_point now, singleton& hosted) {
       output_.emplace_back(host_output::check_requests{hosted.instance});
       return;
     case hand_over_step::exiting:
+      hosted.is_overdue = true;
       output_.emplace_back(
         host_output::kill{hosted.order.name, hosted.instance, hosted.reason, true});
       return;

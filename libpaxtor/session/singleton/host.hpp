@@ -59,6 +59,15 @@ struct alarm_reading {
   std::uint64_t now_ms = 0;
 };
 
+/// What has ended with an instance.
+struct lost_work {
+  /// One-way messages from handles that it had not handled.
+  std::uint64_t messages = 0;
+  /// If it had not finished when it was asked to exit, it has lost more than its callers are told:
+  /// the work of its children, or a reply, lock or stream that it waited for.
+  bool own_work = false;
+};
+
 /// Decides what happens to the singletons that the cluster has placed on one node. A *singleton*
 /// is a name under one token. It has at most one *instance*, an actor, at a time.
 ///
@@ -71,8 +80,9 @@ struct alarm_reading {
 /// **Hand-over.** An order, an idle timeout or `on_retire` ends a singleton without loss:
 /// 1. Every peer that got its handle is asked to let go. A peer answers over the link that its
 ///    messages took, so they are all in the instance's mailbox by then.
-/// 2. The host waits until the instance has answered its requests.
+/// 2. The host waits until the instance and its children have no work left.
 /// 3. The instance is asked to exit, and is killed if it takes too long.
+/// If work is lost all the same, the reason of the end begins with `ended_with_loss`.
 ///
 /// **Room.** A host that is full shortens all idle timeouts until a tenth of its capacity is free.
 /// Otherwise alarms and callers would wait for instances that have nothing to do.
@@ -115,7 +125,9 @@ public:
   void on_initialized(time_point now, local_actor_id instance);
   /// The instance takes no more messages, and `on_exited` will follow. Optional.
   void on_terminating(local_actor_id instance);
-  void on_exited(time_point now, local_actor_id instance, bool failed, const std::string& reason);
+  /// F9: the instance and all its children have ended.
+  void on_exited(time_point now, local_actor_id instance, bool failed, const std::string& reason,
+                 const lost_work& lost = {});
   /// The instance wants to be passivated.
   void on_retire(time_point now, local_actor_id instance);
   /// An alarm that is due within the idle timeout counts as activity. Otherwise the cluster would
@@ -172,6 +184,8 @@ private:
     time_point active_at;
     /// A peer has got the handle of this instance.
     bool used = false;
+    /// The latest idle check was a last one.
+    bool may_passivate = false;
     bool retires = false;
     bool is_in_spare_room = false;
 
@@ -183,6 +197,10 @@ private:
     stop_reason reason = stop_reason::none;
     /// When its last peer let go.
     time_point released_at;
+    /// It had no work left when it was asked to exit.
+    bool is_finished = false;
+    /// It was killed at the move timeout.
+    bool is_overdue = false;
     /// F1: it is killed, and is not restarted.
     bool stopped = false;
     /// Its session has ended before its first instance was made.
@@ -211,6 +229,8 @@ private:
 
   /// Begins to make the singleton's next instance.
   void start_instance(singleton& hosted);
+  /// Empty unless a hand-over has lost something.
+  [[nodiscard]] static std::string describe_loss(const singleton& hosted, const lost_work& lost);
   /// Every failure passes here. Either the singleton backs off, or it ends.
   void fail(time_point now, singleton& hosted, const std::string& reason);
   /// Every end passes here. Destroys `hosted`.

@@ -27,6 +27,8 @@ inline constexpr std::string_view ended_idle = "it was idle";
 inline constexpr std::string_view ended_retired = "it retired";
 /// The reason of a *task*: an instance that has ended normally, and has never had a message.
 inline constexpr std::string_view ended_task = "it finished without taking a message";
+/// Begins the reason of an instance whose hand-over has lost work. A drain looks for it.
+inline constexpr std::string_view ended_with_loss = "its hand-over was cut short: ";
 
 namespace host_output {
 
@@ -50,10 +52,12 @@ struct load_state {
 /// The driver answers with `on_idle_checked`.
 struct check_idle {
   local_actor_id instance;
+  /// The idle timeout is over, so the instance is passivated unless this check finds work.
+  bool is_last = false;
 };
 
-/// Has the instance requests that it has not answered? The driver answers with
-/// `on_requests_checked`.
+/// Has the instance requests that it has not answered, or other work? The driver answers with
+/// `on_requests_checked`, and may answer again when it knows more.
 struct check_requests {
   local_actor_id instance;
 };

@@ -1,11 +1,13 @@
 #include "net/caf/runtime/instance_traffic.hpp"
 
+#include <utility>
+
 #include <caf/blocking_actor.hpp>
 #include <caf/scheduled_actor.hpp>
-#if CAF_VERSION_MAJOR >= 1
-#include <caf/action.hpp>
-#endif
 
+#include "net/caf/runtime/mailbox.hpp"
+#include "net/caf/runtime/mailbox_mark.hpp"
+#include "net/caf/runtime/streams.hpp"
 #include "net/caf/runtime/types.hpp"
 #include "net/caf/runtime/version.hpp"
 
@@ -38,62 +40,39 @@ std::function<bool()> mark_mailbox(const caf::strong_actor_ptr& instance) {
   auto* actor = dynamic_cast<caf::scheduled_actor*>(instance->get());
   if (actor == nullptr)
     return [instance] { return has_ended(instance.get()) || waits_for_message(instance); };
-#if CAF_VERSION_MAJOR < 1
-  // The actor drops a stale timeout without calling any handler.
-  auto mark = caf::make_message(caf::timeout_msg{caf::receive_atom::value, ~std::uint64_t{0}});
-  instance->enqueue(make_element(nullptr, caf::make_message_id(), mark), nullptr);
-  return [mark = std::move(mark)] { return mark.cvals()->unique(); };
-#else
-  // An actor runs an action also while it awaits an answer, so it may have to be asked again.
-  enum class step : std::uint8_t { due, asked, passed };
-  auto has_passed = [instance, actor, state = std::make_shared<std::atomic<step>>(step::due)] {
-    if (auto due = step::due; state->compare_exchange_strong(due, step::asked)) {
-      auto look = caf::make_action([actor, state] {
-        *state = (actor->*&response_access::awaited_responses_).empty() ? step::passed : step::due;
-      });
-      instance->enqueue(
-        make_element(nullptr, caf::make_message_id(), caf::make_message(std::move(look))), nullptr);
-    }
-    return *state == step::passed || has_ended(instance.get());
-  };
-  has_passed();
-  return has_passed;
-#endif
+  const auto mark = std::make_shared<bool>();
+  put_mark(*actor, [mark] {});
+  return [in_mailbox = std::weak_ptr{mark}] { return in_mailbox.expired(); };
 }
 
+void look_for_work(caf::scheduled_actor& actor, std::function<void(bool)> on_result) {
 #if CAF_VERSION_MAJOR < 1
+  // A mark that is dropped brings the skipped messages of its own priority back into the queue.
+  const auto has_skipped = std::make_shared<bool>();
+  put_mark(
+    actor, [&actor, has_skipped] { *has_skipped = !actor.get_normal_queue().cache().empty(); },
+    caf::message_priority::high);
+  const auto skips = [has_skipped] { return *has_skipped; };
+#else
+  const auto skips = [&actor] { return last_skipped_by(actor) != nullptr; };
+#endif
+  put_mark(actor, [&actor, skips, on_result = std::move(on_result)] {
+    on_result(skips() || awaits_replies(actor) || has_open_streams(actor));
+  });
+}
 
 bool instance_traffic::is_active(const caf::strong_actor_ptr& instance) {
-  return received_.exchange(false) || has_open_requests(instance) || !waits_for_message(instance);
+  return received_.exchange(false) || has_open_requests() || !waits_for_message(instance);
 }
 
-bool instance_traffic::has_open_requests(const caf::strong_actor_ptr& /*instance*/) {
+bool instance_traffic::has_open_requests() const {
+#if CAF_VERSION_MAJOR < 1
   // In this order, the answer to a later request cannot hide an open one.
   const auto answers = answers_.load();
   return requests_.load() != answers;
-}
-
 #else
-
-bool instance_traffic::is_active(const caf::strong_actor_ptr& instance) {
-  return received_.exchange(false) || !waits_for_message(instance);
-}
-
-bool instance_traffic::has_open_requests(const caf::strong_actor_ptr& instance) {
-  auto* actor = dynamic_cast<caf::scheduled_actor*>(instance->get());
-  if (actor == nullptr || requests_ == 0 || probe_ == probe::done)
-    return false;
-  if (auto expected = probe::waits; probe_.compare_exchange_strong(expected, probe::asked)) {
-    // Only the actor runs this, so it lives then.
-    auto look = caf::make_action([self = shared_from_this(), actor] {
-      self->probe_ = awaits_replies(*actor) ? probe::waits : probe::done;
-    });
-    instance->enqueue(
-      make_element(nullptr, caf::make_message_id(), caf::make_message(std::move(look))), nullptr);
-  }
-  return true;
-}
-
+  return false;
 #endif
+}
 
 } // namespace paxtor::net

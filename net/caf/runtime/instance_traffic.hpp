@@ -21,6 +21,10 @@ namespace paxtor::net {
 /// all messages before it, also those that an `.await` has put aside. Call it until it is true.
 [[nodiscard]] std::function<bool()> mark_mailbox(const caf::strong_actor_ptr& instance);
 
+/// Lets `actor` tell, behind the messages in its mailbox, whether it has work left: skipped
+/// messages, a request or lock that it waits for, or an open stream. It is called as in `put_mark`.
+void look_for_work(caf::scheduled_actor& actor, std::function<void(bool has_work)> on_result);
+
 /// Senders' threads write it, and the host reads it from time to time. A message costs one relaxed
 /// load. A request also costs an addition, or two with CAF 0.17.
 class instance_traffic : public std::enable_shared_from_this<instance_traffic> {
@@ -46,12 +50,14 @@ public:
   /// mailbox. With CAF 0.17 also if it has open requests.
   [[nodiscard]] bool is_active(const caf::strong_actor_ptr& instance);
 
-  /// Whether `instance` has requests that it has not answered. Call it until it says no.
-  /// REQUIRES: no more requests come.
-  ///
-  /// CAF 1.x shows nobody a promise or its answer. There, this asks the actor in its own turn
-  /// whether it waits for the answer to a request of its own, and says yes until it has told.
-  [[nodiscard]] bool has_open_requests(const caf::strong_actor_ptr& instance);
+  /// True if a message has come since `is_active` was last called.
+  [[nodiscard]] bool has_new_message() const {
+    return received_;
+  }
+
+  /// Whether the instance has requests that it has not answered. It is always false with CAF 1.x,
+  /// which shows nobody a promise or its answer.
+  [[nodiscard]] bool has_open_requests() const;
 
 private:
   std::atomic<bool> received_ = false;
@@ -61,9 +67,7 @@ private:
   alignas(CAF_CACHE_LINE_SIZE) std::atomic<std::uint64_t> requests_ = 0;
   alignas(CAF_CACHE_LINE_SIZE) std::atomic<std::uint64_t> answers_ = 0;
 #else
-  enum class probe : std::uint8_t { waits, asked, done };
   std::atomic<std::uint64_t> requests_ = 0;
-  std::atomic<probe> probe_ = probe::waits;
 #endif
 };
 

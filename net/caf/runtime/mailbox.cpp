@@ -40,6 +40,17 @@ void handle_next(caf::scheduled_actor& self, caf::message message) {
 
 namespace {
 
+using skipped_elements = caf::intrusive::stack<caf::mailbox_element>;
+
+skipped_elements& stash_of(caf::scheduled_actor& actor);
+
+/// The stash is private, and only an explicit instantiation may name it.
+template <auto Stash>
+struct stash_access {
+  friend skipped_elements& stash_of(caf::scheduled_actor& actor) { return actor.*Stash; }
+};
+template struct stash_access<&caf::scheduled_actor::stash_>;
+
 class overtaking_mailbox final : public caf::detail::default_mailbox {
 public:
   explicit overtaking_mailbox(const caf::actor_control_block* owner) : owner_(owner) {}
@@ -106,6 +117,13 @@ void handle_next(caf::scheduled_actor& self, caf::message message) {
   self.enqueue(
     make_element(nullptr, caf::make_message_id(caf::message_priority::high), std::move(message)),
     self.context());
+}
+
+const caf::mailbox_element* last_skipped_by(caf::scheduled_actor& actor) {
+  auto* last = stash_of(actor).pop();
+  if (last != nullptr)
+    stash_of(actor).push(last);
+  return last;
 }
 
 bool filter_mailbox(caf::scheduled_actor& actor, std::unique_ptr<mailbox_filter> filter) {

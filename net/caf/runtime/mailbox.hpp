@@ -18,6 +18,9 @@ void let_urgent_messages_overtake(caf::actor_system_config& cfg);
 void handle_next(caf::scheduled_actor& self, caf::message message);
 
 #if CAF_VERSION_MAJOR >= 1
+/// Null if the actor has put no message aside. Only its own thread may call it.
+[[nodiscard]] const caf::mailbox_element* last_skipped_by(caf::scheduled_actor& actor);
+
 /// Sees what an actor takes from its mailbox, on that actor's thread.
 class mailbox_filter {
 public:

@@ -5,11 +5,13 @@
 #include <unordered_map>
 #include <utility>
 
+#include <caf/blocking_actor.hpp>
 #include <caf/scheduled_actor.hpp>
 #include <caf/system_messages.hpp>
 
 #include <paxtor/error.hpp>
 
+#include "net/caf/runtime/atoms.hpp"
 #include "net/caf/runtime/mailbox.hpp"
 #include "net/caf/runtime/open_request.hpp"
 
@@ -31,6 +33,12 @@ bool steers_actor(const caf::mailbox_element& message) {
          || message.content().match_elements<caf::down_msg>();
 }
 
+/// True if its sender would not hear of its loss. A request gets an error.
+bool is_lost_silently(const caf::mailbox_element& message) {
+  return !wants_answer(message) && !steers_actor(message)
+         && !message.content().match_elements<forget_key_atom, std::string>();
+}
+
 } // namespace
 
 time_point deadline_now() {
@@ -41,12 +49,14 @@ time_point deadline_now() {
 /// Its message counts while it lives.
 class mailbox_limit::ticket {
 public:
-  ticket(mailbox_limit& limit, std::atomic<std::uint64_t>& total, const arrival& known)
+  ticket(mailbox_limit& limit, std::atomic<std::uint64_t>& total, const arrival& known,
+         bool counts_if_lost)
       : limit_(limit.shared_from_this()),
         total_(&total),
         bytes_(waiting_message_bytes + known.bytes.value_or(0)),
         deadline_(known.deadline),
-        arrived_(has_deadline() ? deadline_now() : time_point{}) {
+        arrived_(has_deadline() ? deadline_now() : time_point{}),
+        counts_if_lost_(counts_if_lost) {
     total_->fetch_add(bytes_, std::memory_order_relaxed);
   }
   ~ticket() { total_->fetch_sub(bytes_, std::memory_order_relaxed); }
@@ -55,6 +65,13 @@ public:
 
   [[nodiscard]] bool has_deadline() const { return deadline_ != session::no_deadline; }
   [[nodiscard]] caf::scheduled_actor* actor() const { return limit_->actor_; }
+  [[nodiscard]] mailbox_limit& limit() const { return *limit_; }
+
+  /// The instance has ended without handling the message.
+  void on_lost() const {
+    if (counts_if_lost_)
+      limit_->count_lost();
+  }
 
   /// The turn of `call` has come. True: it is answered, and must not run.
   [[nodiscard]] bool refuse_if_late(caf::mailbox_element& call) const {
@@ -75,6 +92,7 @@ private:
   std::uint64_t bytes_;
   time_point deadline_;
   time_point arrived_;
+  bool counts_if_lost_;
 };
 
 #if CAF_VERSION_MAJOR < 1
@@ -87,8 +105,18 @@ public:
                   std::atomic<std::uint64_t>& total, const arrival& known)
       : mailbox_element(std::move(inner->sender), inner->mid, std::move(inner->stages)),
         inner_(std::move(inner)),
-        ticket_(limit, total, known),
+        ticket_(limit, total, known, is_lost_silently(*this)),
         is_judged_(!ticket_.has_deadline() || ticket_.actor() == nullptr) {}
+
+  ~counted_element() override {
+    // The message whose handler has ended the actor is destroyed after the others.
+    const auto is_dropped_by = [this](auto* actor) {
+      return actor != nullptr && actor->mailbox().closed()
+             && (next == nullptr || actor->current_mailbox_element() != this);
+    };
+    if (is_dropped_by(ticket_.actor()) || is_dropped_by(ticket_.limit().blocking_))
+      ticket_.on_lost();
+  }
 
   caf::type_erased_tuple& content() override {
     // CAF's log also asks on the sender's thread, before the element is linked.
@@ -123,36 +151,17 @@ private:
 
 #else
 
-namespace {
-
-using skipped_elements = caf::intrusive::stack<caf::mailbox_element>;
-
-skipped_elements& stash_of(caf::scheduled_actor& actor);
-
-/// The stash is private, and only an explicit instantiation may name it.
-template <auto Stash>
-struct stash_access {
-  friend skipped_elements& stash_of(caf::scheduled_actor& actor) { return actor.*Stash; }
-};
-template struct stash_access<&caf::scheduled_actor::stash_>;
-
-const caf::mailbox_element* last_skipped_by(caf::scheduled_actor& actor) {
-  auto* last = stash_of(actor).pop();
-  if (last != nullptr)
-    stash_of(actor).push(last);
-  return last;
-}
-
-} // namespace
-
 /// An element of CAF 1.x has no room for a ticket, so they are kept beside the mailbox.
 class mailbox_limit::counted_elements final : public mailbox_filter {
 public:
   void add(const caf::mailbox_element& element, mailbox_limit& limit,
            std::atomic<std::uint64_t>& total, const arrival& known) {
+    const bool counts_if_lost = is_lost_silently(element);
     const std::lock_guard guard{mutex_};
     if (!is_closed_)
-      waiting_.try_emplace(&element, limit, total, known);
+      waiting_.try_emplace(&element, limit, total, known, counts_if_lost);
+    else if (counts_if_lost)
+      limit.count_lost();
     has_any_ = true;
   }
 
@@ -174,6 +183,8 @@ public:
   void on_closed() override {
     const std::lock_guard guard{mutex_};
     is_closed_ = true;
+    for (const auto& [element, waiting] : waiting_)
+      waiting.on_lost();
     waiting_.clear();
     current_ = {};
   }
@@ -196,7 +207,9 @@ mailbox_limit::mailbox_limit(const caf::strong_actor_ptr& instance, std::string 
     : key_(std::move(key)),
       settings_(std::move(settings)),
       actor_(dynamic_cast<caf::scheduled_actor*>(instance->get())) {
-#if CAF_VERSION_MAJOR >= 1
+#if CAF_VERSION_MAJOR < 1
+  blocking_ = dynamic_cast<caf::blocking_actor*>(instance->get());
+#else
   auto filter = std::make_unique<counted_elements>();
   if (auto* made = filter.get(); actor_ != nullptr && filter_mailbox(*actor_, std::move(filter)))
     elements_ = made;
@@ -205,14 +218,15 @@ mailbox_limit::mailbox_limit(const caf::strong_actor_ptr& instance, std::string 
 
 bool mailbox_limit::admit(caf::mailbox_element_ptr& message, const arrival& known,
                           executor* context) {
-  if (!known.bytes && known.deadline == session::no_deadline && waiting_bytes() == 0) {
+  const bool is_request = wants_answer(*message);
+  if (is_request && !known.bytes && known.deadline == session::no_deadline
+      && waiting_bytes() == 0) {
     // A race between senders only moves the sample.
     const auto number = uncounted_.load(std::memory_order_relaxed) + 1;
     uncounted_.store(number, std::memory_order_relaxed);
     if (number % sample_every != 0)
       return true;
   }
-  const bool is_request = wants_answer(*message);
   auto& total = is_request ? request_bytes_ : one_way_bytes_;
   const auto buffers = is_request ? buffers_for_requests : buffers_for_one_way;
   if (total.load(std::memory_order_relaxed) >= buffers * settings_->handle_buffer_bytes
@@ -229,11 +243,26 @@ bool mailbox_limit::admit(caf::mailbox_element_ptr& message, const arrival& know
   return true;
 }
 
+void mailbox_limit::count_lost() {
+  ++lost_;
+  // Either this sees the flag, or `report_lost` sees the message.
+  if (has_reported_)
+    report_lost();
+}
+
+std::uint64_t mailbox_limit::report_lost() {
+  has_reported_ = true;
+  const auto lost = lost_.exchange(0);
+  if (lost > 0)
+    settings_->on_dropped(key_, lost, "the instance ended before it handled them");
+  return lost;
+}
+
 void mailbox_limit::turn_away(caf::mailbox_element& message, executor* context) const {
   const auto why =
     "the mailbox of " + key_ + " is full: reduce the send rate, or raise handle_buffer on its host";
   if (!wants_answer(message))
-    return settings_->on_dropped(key_, why);
+    return settings_->on_dropped(key_, 1, why);
   auto sender = message.sender; // The answer takes it along, and this may be its last reference.
   refuse(message, make_error(errc::overloaded, why), context);
   message.sender = std::move(sender);

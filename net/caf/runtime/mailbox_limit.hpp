@@ -35,8 +35,9 @@ inline constexpr std::size_t waiting_message_bytes = 256;
 /// The same for all instances of a node.
 struct mailbox_settings {
   std::uint64_t handle_buffer_bytes = 0;
-  /// A one-way message to this key was dropped. Any thread calls it.
-  std::function<void(const std::string& key, const std::string& why)> on_dropped;
+  /// One-way messages to this key were dropped. Any thread calls it.
+  std::function<void(const std::string& key, std::uint64_t count, const std::string& why)>
+    on_dropped;
 };
 
 /// What is known of a message that comes to an instance.
@@ -64,12 +65,19 @@ public:
     return waiting_bytes() >= sample_every * waiting_message_bytes;
   }
 
+  /// True if a counted message is not handled yet, also one that the instance has skipped.
+  [[nodiscard]] bool has_unhandled() const { return waiting_bytes() > 0; }
+
+  /// Call it when the instance has ended. Reports the one-way messages that have ended with it as
+  /// dropped, and returns their number. Those that come later are reported at once.
+  std::uint64_t report_lost();
+
 private:
   class ticket;
   class counted_element;
   class counted_elements;
 
-  /// While nothing waits, only one of so many local messages is counted, which saves the others an
+  /// While nothing waits, only one of so many local requests is counted, which saves the others an
   /// allocation. If that one has to wait, all behind it are counted.
   static constexpr std::uint32_t sample_every = 16;
 
@@ -77,18 +85,23 @@ private:
     return request_bytes_.load(std::memory_order_relaxed)
            + one_way_bytes_.load(std::memory_order_relaxed);
   }
+  void count_lost();
   void turn_away(caf::mailbox_element& message, executor* context) const;
 
   std::string key_;
   std::shared_ptr<const mailbox_settings> settings_;
   /// Null for a blocking actor.
   caf::scheduled_actor* actor_;
-#if CAF_VERSION_MAJOR >= 1
+#if CAF_VERSION_MAJOR < 1
+  caf::blocking_actor* blocking_ = nullptr;
+#else
   /// The actor's mailbox owns it. Null if that is not one of ours.
   counted_elements* elements_ = nullptr;
 #endif
   std::atomic<std::uint64_t> request_bytes_ = 0;
   std::atomic<std::uint64_t> one_way_bytes_ = 0;
+  std::atomic<std::uint64_t> lost_ = 0;
+  std::atomic<bool> has_reported_ = false;
   std::atomic<std::uint32_t> uncounted_ = 0;
   /// Only the actor's thread uses it.
   session::late_calls late_;

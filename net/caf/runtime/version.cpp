@@ -6,10 +6,14 @@
 #include <caf/attachable.hpp>
 #include <caf/default_attachable.hpp>
 
+#include "net/caf/runtime/mailbox_mark.hpp"
 #include "net/caf/runtime/passive_actor.hpp"
+#include "net/caf/runtime/streams.hpp"
 
 #if CAF_VERSION_MAJOR < 1
 #include <caf/upstream_msg.hpp>
+#else
+#include <caf/action.hpp>
 #endif
 
 namespace paxtor::net {
@@ -29,18 +33,16 @@ struct end_watcher final : caf::attachable {
   std::function<void()> fn;
 };
 
-#if CAF_VERSION_MAJOR >= 1
-/// CAF calls what is attached, then `on_exit`, and then destroys what is attached.
-struct after_exit final : caf::attachable {
-  explicit after_exit(caf::attachable_ptr what) : inner(std::move(what)) {}
-  ~after_exit() override { inner->actor_exited(reason, nullptr); }
+/// CAF 1.x calls what is attached before `on_exit`. Both versions destroy it afterwards.
+struct exit_watcher final : caf::attachable {
+  explicit exit_watcher(std::function<void(const caf::error&)> fn) : on_exited(std::move(fn)) {}
+  ~exit_watcher() override { on_exited(reason); }
 
   void actor_exited(const caf::error& why, executor*) override { reason = why; }
 
-  caf::attachable_ptr inner;
+  std::function<void(const caf::error&)> on_exited;
   caf::error reason;
 };
-#endif
 
 caf::mailbox_element_ptr kill_message(const caf::actor_addr& target,
                                       caf::message_priority priority) {
@@ -93,6 +95,7 @@ bool run_past_await(const caf::strong_actor_ptr& who, past_await::action run) {
 }
 
 void handle_kill(caf::scheduled_actor& self) {
+  fail_streams(self);
   self.categorize(*kill_message(self.address(), caf::message_priority::high));
 }
 
@@ -131,6 +134,18 @@ bool has_skipped_kill(caf::scheduled_actor& self) {
   search(self.get_normal_queue());
   return found;
 }
+#else
+void run_past_await(const caf::strong_actor_ptr& who, void (*run)(caf::scheduled_actor&)) {
+  if (auto* target = dynamic_cast<caf::scheduled_actor*>(who->get()))
+    who->enqueue(make_element(nullptr, caf::make_message_id(caf::message_priority::high),
+                              caf::make_message(caf::make_action([target, run] { run(*target); }))),
+                 nullptr);
+}
+
+void handle_kill(caf::scheduled_actor& self) {
+  fail_streams(self);
+  self.quit(caf::exit_reason::kill);
+}
 #endif
 
 /// Names the two halves of a link, which CAF protects.
@@ -149,13 +164,28 @@ void thread_failed([[maybe_unused]] caf::actor_system& sys, [[maybe_unused]] boo
 #endif
 }
 
+void fail_streams_soon(const caf::strong_actor_ptr& who) {
+#if CAF_VERSION_MAJOR >= 1
+  run_past_await(who, fail_streams);
+#else
+  // An exit message could overtake `run_past_await`.
+  if (auto* actor = dynamic_cast<caf::scheduled_actor*>(who->get()))
+    put_mark(
+      *actor, [actor] { fail_streams(*actor); }, caf::message_priority::high);
+#endif
+}
+
 void kill(const caf::strong_actor_ptr& who) {
+  fail_streams_soon(who);
+  run_past_await(who, handle_kill);
   // Twice: an actor that has awaited an answer may look again only at messages of that priority.
   for (const auto priority : {caf::message_priority::high, caf::message_priority::normal})
     who->enqueue(kill_message(who->address(), priority), nullptr);
-#if CAF_VERSION_MAJOR < 1
-  run_past_await(who, handle_kill);
-#endif
+}
+
+void hide_from_shutdown(const caf::strong_actor_ptr& actor) {
+  // Only an actor itself may change its flags.
+  run_past_await(actor, [](caf::scheduled_actor& self) { self.unregister_from_system(); });
 }
 
 void look_for_kill([[maybe_unused]] const caf::strong_actor_ptr& who,
@@ -199,12 +229,8 @@ guest::~guest() {
   destroy_elsewhere(sys, std::make_shared<caf::strong_actor_ptr>(std::move(who_)));
 }
 
-void monitor_exit(const caf::actor_addr& watcher, const caf::strong_actor_ptr& who) {
-  auto monitor = caf::default_attachable::make_monitor(who->address(), watcher);
-#if CAF_VERSION_MAJOR >= 1
-  monitor = std::make_unique<after_exit>(std::move(monitor));
-#endif
-  who->get()->attach(std::move(monitor));
+void after_exit(caf::abstract_actor& actor, std::function<void(const caf::error&)> on_exited) {
+  actor.attach(std::make_unique<exit_watcher>(std::move(on_exited)));
 }
 
 void watch_end(const caf::strong_actor_ptr& who, const void* key, std::function<void()> fn) {

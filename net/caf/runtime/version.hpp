@@ -55,8 +55,14 @@ template <class Actor, class... Ts>
 }
 
 /// F1: ends an event-based actor before all that waits in its mailbox, also while it awaits an
-/// answer. It cannot be trapped. A blocking actor only gets the exit message.
+/// answer. It cannot be trapped, and fails its streams. A blocking actor only gets an exit_msg.
 void kill(const caf::strong_actor_ptr& who);
+
+/// Makes an event-based actor call `fail_streams` before any exit message that is sent later.
+void fail_streams_soon(const caf::strong_actor_ptr& who);
+
+/// The end of the actor system no longer waits for an event-based actor, as with `caf::hidden`.
+void hide_from_shutdown(const caf::strong_actor_ptr& actor);
 
 /// An actor of CAF 0.17 that awaits an answer skips the `kill` that a program has sent it.
 inline constexpr bool await_skips_kill = caf_version < 10000;
@@ -97,10 +103,10 @@ private:
   caf::strong_actor_ptr who_;
 };
 
-/// `watcher` gets a down_msg when `who`, an actor of this process, has ended and its `on_exit` has
-/// returned. A plain monitor of CAF 1.x tells before `on_exit`, while the actor's state lives.
-/// So does this one if `who` is ending already.
-void monitor_exit(const caf::actor_addr& watcher, const caf::strong_actor_ptr& who);
+/// Calls `on_exited` with the exit reason when the `on_exit` of a local actor has returned, or its
+/// constructor has thrown. A plain monitor of CAF 1.x tells before `on_exit`, while the actor's
+/// state lives. So does this if the actor is ending already.
+void after_exit(caf::abstract_actor& actor, std::function<void(const caf::error&)> on_exited);
 
 /// Calls `fn` when `who` ends, on any thread, or at once if it has. `key` says who wants to know.
 void watch_end(const caf::strong_actor_ptr& who, const void* key, std::function<void()> fn);

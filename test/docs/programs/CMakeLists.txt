@@ -13,7 +13,7 @@ foreach(name IN LISTS programs)
 endforeach()
 
 # The other examples need a cluster: the commands of the manual's pages run them.
-foreach(name IN LISTS programs ITEMS quickstart carts pool election account_test transfer ticket_shop_test)
+foreach(name IN LISTS programs ITEMS quickstart carts supervisor pool election account_test transfer ticket_shop_test)
   add_test(NAME "examples: ${name}" COMMAND example-${name})
 endforeach()
 add_test(NAME "examples: shop --help" COMMAND example-shop --help)

@@ -34,6 +34,7 @@ BEGIN {
   drives["voter_actor"] = " session/voter/new_cluster session/join/ttl_guard "
   drives["cell_repair"] = " session/voter/new_cluster "
   drives["agent_actor"] = " session/node/node_core "
+  drives["adoptions"] = " session/client/owner_groups "
   drives["answers"] = " session/client/agent session/durable/feed_changes "
   drives["call"] = " session/client/agent session/node/feed_followers "
   drives["feed_relay"] = " session/durable/feed_changes "

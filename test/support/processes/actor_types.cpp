@@ -1,11 +1,14 @@
 #include "test/support/processes/actor_types.hpp"
 
+#include <chrono>
 #include <memory>
 #include <stdexcept>
+#include <thread>
 
 #include <caf/actor.hpp>
 #include <caf/result.hpp>
 
+#include <paxtor/adopt.hpp>
 #include <paxtor/config.hpp>
 #include <paxtor/singleton_context.hpp>
 
@@ -58,6 +61,17 @@ void add_types(caf::actor_system_config& config, const std::string& node) {
   if (!node.starts_with("risky"))
     return;
   add_poison(config, node.substr(node.find('-') + 1));
+  // Its child does not end in time.
+  add_actor_type(config, "hung", [](caf::event_based_actor* self) {
+    const auto hang = [] { std::this_thread::sleep_for(std::chrono::hours{1}); };
+    adopt(self, self->spawn<caf::detached>(hang));
+    return echo(self);
+  });
+  // It ignores the exit message of a hand-over.
+  add_actor_type(config, "stubborn", [](caf::event_based_actor* self) {
+    self->set_exit_handler([](caf::exit_msg&) {});
+    return echo(self);
+  });
   if (node.ends_with("-bad"))
     add_actor_type<picky<true>>(config, "picky");
   else

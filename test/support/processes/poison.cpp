@@ -12,6 +12,7 @@
 #include <caf/blocking_actor.hpp>
 #include <caf/event_based_actor.hpp>
 
+#include <paxtor/adopt.hpp>
 #include <paxtor/config.hpp>
 
 namespace paxtor::tools {
@@ -69,6 +70,14 @@ void add_poison(caf::actor_system_config& config, const std::string& way) {
     add_actor_type<poison_constructor>(config, "poison");
   else if (way == "blocking")
     add_actor_type<blocking_poison>(config, "poison");
+  else if (way == "child")
+    add_actor_type(config, "poison", [](caf::event_based_actor* self) -> caf::behavior {
+      const auto child =
+        self->spawn([]() -> caf::behavior { return {[](int) { crash_process("abort"); }}; });
+      adopt(self, child);
+      self->send(child, 1);
+      return {[](int) {}};
+    });
   else
     add_actor_type(config, "poison", [way](caf::event_based_actor* self) -> caf::behavior {
       self->send(self, way);

@@ -84,7 +84,7 @@ TEST_CASE("supervision: each kind of crash names its singleton, and ends the pro
   constexpr int aborted = 128 + SIGABRT;
   const std::vector<std::pair<std::string, int>> ways {
     {"abort", aborted}, {"terminate", aborted}, {"constructor", aborted}, {"blocking", aborted},
-      {"handled", 42},
+      {"child", aborted}, {"handled", 42},
 #if !defined(__SANITIZE_ADDRESS__) && !defined(__SANITIZE_THREAD__)
       {"segfault", 128 + SIGSEGV}, {"overflow", 128 + SIGSEGV}, {"exit", 3}, {"heap", aborted},
 #endif
@@ -103,6 +103,19 @@ TEST_CASE("supervision: each kind of crash names its singleton, and ends the pro
     // After a lift, one more crash brings the quarantine back.
     CHECK((cluster.order({"lift", "bomb"}).status == 0) == (way != ways.front()));
   }
+}
+
+TEST_CASE("supervision: the watchdog ends a process for a child, and names only its singleton") {
+  service cluster;
+  cluster.add_host("risky");
+  cluster.start_singletons(1, "echo");
+  REQUIRE(cluster.order({"stop", "n0"}).status == 0);
+  REQUIRE(cluster.run("whereis", {"device", "--type", "hung"}).status == 0);
+  auto& host = *cluster.hosts["risky"];
+  for (const char* voter : {"a", "b"})
+    cluster.node(voter).kill_now();
+  CHECK(host.wait(in_time) == 70);
+  CHECK(contains(host.read_errors(in_time), "; keys: singleton \"device\"\n"));
 }
 
 TEST_CASE("supervision: a bad deploy halts the drain, and no singleton vanishes") {
@@ -138,6 +151,20 @@ TEST_CASE("supervision: a strict drain fails if a start has failed, even if all 
   CHECK(cluster.singletons_by_node()["risky-new"] == 12);
   CHECK(contains(cluster.run("history", {"n0"}).out, "asked to end: drain"));
   CHECK(cluster.run("drain", {"--strict", "risky-old"}).status == 0);
+}
+
+TEST_CASE("supervision: a drain tells of a killed instance, and a strict one fails") {
+  service cluster;
+  cluster.add_host("risky-1", {"PAXTOR_MOVE_TIMEOUT=300ms"});
+  cluster.start_singletons(2, "stubborn");
+  cluster.add_host("risky-2", {"PAXTOR_MOVE_TIMEOUT=300ms"});
+  const auto strict = cluster.run("drain", {"--strict", "risky-1"});
+  CHECK(strict.status == 1);
+  CHECK(contains(strict.err, "2 of the singletons did not finish their work"));
+  cluster.add_host("risky-3");
+  const auto plain = cluster.run("drain", {"risky-2"});
+  CHECK(plain.status == 0);
+  CHECK(contains(plain.err, "it was killed at move_timeout"));
 }
 
 TEST_CASE("supervision: an operator rebalances, and restarts, moves and stops a singleton") {

@@ -1,0 +1,202 @@
+#include "actors/common/adoptions.hpp"
+
+#include <map>
+#include <mutex>
+#include <utility>
+
+#include <caf/actor_cast.hpp>
+#include <caf/system_messages.hpp>
+
+#include "actors/common/instance_state.hpp"
+#include "net/caf/runtime/version.hpp"
+
+namespace paxtor::actors {
+
+namespace {
+
+/// The adoptions of one actor system.
+struct system_adoptions {
+  struct member {
+    /// Only a child has one. A parent may be in its constructor, and if that throws, CAF frees the
+    /// memory that a weak handle points to.
+    caf::weak_actor_ptr handle;
+    std::shared_ptr<detail::instance_state> instance;
+    std::vector<std::function<void()>> on_ended;
+  };
+
+  /// Release the result only when the mutex is free: an actor ends with its last handle.
+  [[nodiscard]] std::vector<caf::strong_actor_ptr>
+  handles_of(const std::vector<local_actor_id>& actors) const {
+    std::vector<caf::strong_actor_ptr> handles;
+    for (const auto actor : actors)
+      if (auto handle = members.at(actor).handle.lock())
+        handles.push_back(std::move(handle));
+    return handles;
+  }
+
+  [[nodiscard]] std::shared_ptr<detail::instance_state> instance_of(local_actor_id actor) const {
+    for (; groups.contains(actor); actor = groups.parent_of(actor))
+      if (const auto& instance = members.at(actor).instance)
+        return instance;
+    return nullptr;
+  }
+
+  session::owner_groups groups;
+  std::map<local_actor_id, member> members;
+};
+
+struct adoption_directory {
+  /// Null unless the actor is part of a group.
+  [[nodiscard]] system_adoptions* find(const caf::actor_system& system, local_actor_id actor) {
+    const auto known = systems.find(&system);
+    return known != systems.end() && known->second.groups.contains(actor) ? &known->second
+                                                                          : nullptr;
+  }
+
+  std::mutex mutex;
+  std::map<const caf::actor_system*, system_adoptions> systems;
+};
+
+/// Never destroyed: a program's actor system may be a global that ends after this would.
+adoption_directory& directory_of_adoptions() {
+  static auto& directory = *new adoption_directory;
+  return directory;
+}
+
+void on_member_exited(const caf::actor_system* system, local_actor_id actor) {
+  auto& directory = directory_of_adoptions();
+  std::unique_lock guard{directory.mutex};
+  auto& adoptions = directory.systems.at(system);
+  adoptions.groups.on_exited(actor);
+  const auto output = adoptions.groups.take_output();
+  const auto to_kill = adoptions.handles_of(output.kill);
+  std::vector<system_adoptions::member> ended;
+  ended.reserve(output.ended.size());
+  for (const auto root : output.ended)
+    ended.push_back(std::move(adoptions.members.extract(root).mapped()));
+  if (adoptions.groups.empty())
+    directory.systems.erase(system);
+  guard.unlock();
+  for (const auto& child : to_kill)
+    net::kill(child);
+  for (const auto& root : ended)
+    for (const auto& on_ended : root.on_ended)
+      on_ended();
+}
+
+void watch_member(caf::actor_control_block& actor) {
+  net::after_exit(*actor.get(), [system = actor.home_system, id = actor.id()](const caf::error&) {
+    on_member_exited(system, local_actor_id{id});
+  });
+}
+
+} // namespace
+
+session::owner_groups::refusal add_child(caf::actor_control_block& parent,
+                                         const caf::strong_actor_ptr& child,
+                                         std::shared_ptr<detail::instance_state> instance) {
+  const local_actor_id parent_id{parent.id()};
+  const local_actor_id child_id{child->id()};
+  auto& directory = directory_of_adoptions();
+  std::unique_lock guard{directory.mutex};
+  auto& adoptions = directory.systems[parent.home_system];
+  const bool is_new_parent = !adoptions.groups.contains(parent_id);
+  const bool is_new_child = !adoptions.groups.contains(child_id);
+  const auto refusal = adoptions.groups.adopt(parent_id, child_id);
+  if (refusal != session::owner_groups::refusal::none)
+    return refusal;
+  adoptions.members[child_id].handle.reset(child.get());
+  if (auto& adopter = adoptions.members[parent_id]; instance) {
+    instance->set_group(parent.id());
+    adopter.instance = std::move(instance);
+  }
+  const auto to_kill = adoptions.handles_of(adoptions.groups.take_output().kill);
+  // CAF does not wait for an instance, but its node does, and so for its children too.
+  const auto to_hide = adoptions.instance_of(parent_id)
+                         ? adoptions.handles_of(adoptions.groups.group_of(child_id))
+                         : std::vector<caf::strong_actor_ptr>{};
+  guard.unlock();
+  if (is_new_parent)
+    watch_member(parent);
+  if (is_new_child)
+    watch_member(*child);
+  for (const auto& member : to_kill)
+    net::kill(member);
+  for (const auto& member : to_hide)
+    net::hide_from_shutdown(member);
+  return refusal;
+}
+
+void fail_streams_of_children(const caf::abstract_actor& parent) {
+  for (auto& child : children_of(parent)) {
+    net::fail_streams_soon(child);
+    fail_streams_of_children(*child->get());
+    const net::guest last{std::move(child)};
+  }
+}
+
+net::actor_set kill_with_children(const caf::strong_actor_ptr& root) {
+  fail_streams_of_children(*root->get());
+  net::actor_set blocking;
+  const auto kill = [&blocking](const caf::strong_actor_ptr& member) {
+    net::kill(member);
+    if (net::blocks(member))
+      blocking.insert(member.get());
+  };
+  std::vector<caf::strong_actor_ptr> children;
+  auto& directory = directory_of_adoptions();
+  std::unique_lock guard{directory.mutex};
+  if (auto* adoptions = directory.find(*root->home_system, local_actor_id{root->id()})) {
+    adoptions->groups.stop(local_actor_id{root->id()});
+    children = adoptions->handles_of(adoptions->groups.take_output().kill);
+  }
+  guard.unlock();
+  kill(root);
+  for (auto& child : children) {
+    kill(child);
+    const net::guest last{std::move(child)};
+  }
+  return blocking;
+}
+
+void after_children(const caf::actor_system& system, caf::actor_id root,
+                    std::function<void()> on_ended) {
+  auto& directory = directory_of_adoptions();
+  std::unique_lock guard{directory.mutex};
+  if (auto* adoptions = directory.find(system, local_actor_id{root})) {
+    adoptions->members.at(local_actor_id{root}).on_ended.push_back(std::move(on_ended));
+    return;
+  }
+  guard.unlock();
+  on_ended();
+}
+
+void monitor_group(caf::actor_addr watcher, const caf::strong_actor_ptr& root) {
+  net::after_exit(*root->get(), [watcher = std::move(watcher),
+                                 source = root->address()](const caf::error& reason) {
+    after_children(source.home_system(), source.id(), [watcher, source, reason] {
+      if (const auto alive = caf::actor_cast<caf::strong_actor_ptr>(watcher))
+        alive->enqueue(net::make_anonymous_element(caf::down_msg{source, reason}), nullptr);
+    });
+  });
+}
+
+std::vector<caf::strong_actor_ptr> children_of(const caf::abstract_actor& parent) {
+  const local_actor_id id{parent.id()};
+  auto& directory = directory_of_adoptions();
+  const std::lock_guard guard{directory.mutex};
+  const auto* adoptions = directory.find(parent.home_system(), id);
+  if (adoptions == nullptr)
+    return {};
+  return adoptions->handles_of(adoptions->groups.children_of(id));
+}
+
+std::shared_ptr<detail::instance_state> instance_above(const caf::actor_system& system,
+                                                       caf::actor_id actor) {
+  auto& directory = directory_of_adoptions();
+  const std::lock_guard guard{directory.mutex};
+  const auto* adoptions = directory.find(system, local_actor_id{actor});
+  return adoptions != nullptr ? adoptions->instance_of(local_actor_id{actor}) : nullptr;
+}
+
+} // namespace paxtor::actors
