@@ -19,7 +19,8 @@ actor_model::actor_model(sim_context& all, process& home, node_side& node, gener
       host_(all, home, node, random_.fork()),
       names_(all, home, node, random_.fork()),
       keeper_(all, home, node),
-      observer_(all, home, node) {}
+      observer_(all, home, node),
+      children_(all, home, generator{random_}.fork().fork()) {}
 
 claimant actor_model::me(local_actor_id id) const {
   return {home_.number(), home_.life(), id};
@@ -53,6 +54,7 @@ void actor_model::spawn(generator own) {
   auto& who = actors_[id];
   who.plan = draw_script(own, all_.how);
   who.random = own;
+  children_.on_started(id);
   run(id);
 }
 
@@ -248,17 +250,21 @@ void actor_model::end(local_actor_id id, const char* why) {
   if (i == actors_.end())
     return;
   all_.note(id.value, home_.name() + " a" + to_string(id) + " ends: " + why);
-  for (const auto& key : i->second.owns)
-    all_.judge.hear(all_.exclusion.ended(all_.events.now(), "key " + key, me(id)));
+  auto end_claims = [this, owner = me(id), owns = std::move(i->second.owns)] {
+    for (const auto& key : owns)
+      all_.judge.hear(all_.exclusion.ended(all_.events.now(), "key " + key, owner));
+  };
   auto known = i->second.known_to_agent;
   auto& random = i->second.random;
   auto told = draw(random, 0us, random.chance(5) ? duration{20ms} : duration{300us});
   actors_.erase(i);
   keeper_.ended(id);
-  if (known)
-    home_.later(told, [this, id] {
-      node_.use([id](session::agent& a, time_point t) { a.owner_exited(t, id, "ended"); });
-    });
+  children_.on_exited(id, std::move(end_claims), [this, id, known, told] {
+    if (known)
+      home_.later(told, [this, id] {
+        node_.use([id](session::agent& a, time_point t) { a.owner_exited(t, id, "ended"); });
+      });
+  });
 }
 
 void actor_model::kill(local_actor_id id) {
@@ -266,6 +272,7 @@ void actor_model::kill(local_actor_id id) {
   if (i == actors_.end() || i->second.dying)
     return;
   i->second.dying = true;
+  children_.on_killed(id);
   home_.later(draw_dying(i->second.random, all_, home_), [this, id] { end(id, "killed"); });
 }
 
@@ -280,6 +287,7 @@ void actor_model::process_ended() {
     for (const auto& key : who.owns)
       all_.judge.hear(all_.exclusion.ended(all_.events.now(), "key " + key, me(id)));
   actors_.clear();
+  children_.process_ended();
   keeper_.process_ended();
   host_.process_ended();
   names_.process_ended();

@@ -7,6 +7,7 @@
 
 #include "libpaxtor/base/random.hpp"
 #include "libpaxtor/session/client/agent.hpp"
+#include "test/sim/adopted_actors.hpp"
 #include "test/sim/exclusion_checker.hpp"
 #include "test/sim/name_user.hpp"
 #include "test/sim/observer_model.hpp"
@@ -45,7 +46,7 @@ public:
   void process_ended();
 
   /// Actors that run (singletons not counted).
-  [[nodiscard]] std::size_t running() const { return actors_.size(); }
+  [[nodiscard]] std::size_t running() const { return actors_.size() + children_.stopping(); }
 
   /// Once all faults have ended: what must still happen to singletons and handles. Empty: nothing.
   [[nodiscard]] std::string unsettled_names() const;
@@ -101,6 +102,7 @@ private:
   name_user names_;
   state_keeper keeper_;
   observer_model observer_;
+  adopted_actors children_;
   std::uint64_t puts_ = 0;
   local_actor_id last_actor_;
   std::map<local_actor_id, actor> actors_;

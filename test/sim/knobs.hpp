@@ -141,6 +141,7 @@ struct knobs {
   duration remember{};
   unsigned keep_percent = 0;       ///< of lock holders load and save
   unsigned large_percent = 0;      ///< of values are too large for a start order
+  unsigned parent_percent = 0;     ///< of lock owners and singletons adopt children
   unsigned rows_percent = 0;       ///< of changes also use a map, named alarms and messages
   unsigned new_schema_percent = 0; ///< of the lives of processes run a build with schema 2
   /// Mean time between two of the following faults, and their weights.
@@ -293,6 +294,7 @@ void knobs::each(Self& self, F&& f) {
   f("remember_us", self.remember);
   f("keep_percent", self.keep_percent);
   f("large_percent", self.large_percent);
+  f("parent_percent", self.parent_percent);
   f("rows_percent", self.rows_percent);
   f("new_schema_percent", self.new_schema_percent);
   f("state_fault_every_us", self.state_fault_every);

@@ -47,7 +47,8 @@ singleton_host::singleton_host(sim_context& all, process& home, node_side& node,
       host_(limits_, durable_types(home.schema())),
       checker_(limits_),
       // From a copy, so that runs without saved state draw as if there were none.
-      states_(all, home, node, *this, generator{random_}.fork()) {}
+      states_(all, home, node, *this, generator{random_}.fork()),
+      children_(all, home, generator{random_}.fork().fork()) {}
 
 claimant singleton_host::me(local_actor_id id) const {
   return {home_.number(), home_.life(), id};
@@ -162,6 +163,8 @@ void singleton_host::carry_out(const session::host_output::any& output) {
       },
       [&](const out::load_state& x) { states_.load(x.name, x.grant, x.bytes); },
       [&](const out::check_idle& x) {
+        if (!instances_.contains(x.instance)) // Only its children are left.
+          return host_.on_idle_checked(node_.now(), x.instance, true);
         auto& running = instances_.at(x.instance);
         const bool active = std::exchange(running.received, false) || running.open_requests > 0;
         const session::alarm_reading alarm{states_.alarm_ms(x.instance), home_.wall_ms()};
@@ -170,7 +173,8 @@ void singleton_host::carry_out(const session::host_output::any& output) {
       },
       [&](const out::check_requests& x) {
         host_.on_requests_checked(node_.now(), x.instance,
-                                  instances_.at(x.instance).open_requests > 0);
+                                  !instances_.contains(x.instance)
+                                    || instances_.at(x.instance).open_requests > 0);
       },
       [&](const out::ask_to_exit& x) { exit(x.instance); },
       [&](const out::kill& x) { kill(x.instance); },
@@ -281,6 +285,7 @@ void singleton_host::spawn(const registry::start_singleton& order) {
       && random_.chance(all_.how.poison_percent))
     home_.later(draw(random_, 0us, all_.how.hold), [this, id] { crash_process(id); });
   instances_.emplace(id, instance{name, grant});
+  children_.on_started(id);
   all_.note(grant.value, home_.name() + " starts singleton " + name.text() + " as a" + to_string(id)
                            + " token " + to_string(grant));
   all_.judge.hear(
@@ -360,6 +365,8 @@ void singleton_host::finish_request(process_number from, const letter& what, err
 }
 
 void singleton_host::exit(local_actor_id id) {
+  if (!instances_.contains(id))
+    return;
   instances_.at(id).asked_to_exit = true;
   if (!all_.calm && random_.chance(5))
     return; // It traps the exit message, and goes on.
@@ -375,7 +382,8 @@ void singleton_host::quit(local_actor_id id, const char* why) {
 }
 
 void singleton_host::kill(local_actor_id id) {
-  if (!std::exchange(instances_.at(id).killed, true))
+  children_.on_killed(id);
+  if (instances_.contains(id) && !std::exchange(instances_.at(id).killed, true))
     home_.later(draw_dying(random_, all_, home_), [this, id] { end(id, true, "killed"); });
 }
 
@@ -388,14 +396,20 @@ void singleton_host::end(local_actor_id id, bool failed, const char* why) {
   all_.note(ended.grant.value, home_.name() + " singleton " + ended.name.text() + " a"
                                  + to_string(id) + " token " + to_string(ended.grant)
                                  + " ends: " + why);
-  all_.judge.hear(all_.exclusion.ended(all_.events.now(), "name " + ended.name.text(), me(id)));
   for (const auto peer : ended.known_to)
     send(peer, {letter::kind::instance_ended, ended.name, ended.grant, 0, id});
-  checker_.exited(node_.now(), id);
-  use([&](time_point now) { host_.on_exited(now, id, failed, why); });
+  host_.on_terminating(id);
+  const auto end_claim = [this, owner = me(id), name = ended.name] {
+    all_.judge.hear(all_.exclusion.ended(all_.events.now(), "name " + name.text(), owner));
+  };
+  children_.on_exited(id, end_claim, [this, id, failed, reason = std::string{why}] {
+    checker_.exited(node_.now(), id);
+    use([&](time_point now) { host_.on_exited(now, id, failed, reason); });
+  });
 }
 
 void singleton_host::process_ended() {
+  children_.process_ended();
   for (const auto& [id, running] : std::exchange(instances_, {}))
     all_.judge.hear(all_.exclusion.ended(all_.events.now(), "name " + running.name.text(), me(id)));
   states_.process_ended();

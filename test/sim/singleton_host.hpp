@@ -12,6 +12,7 @@
 #include "libpaxtor/base/random.hpp"
 #include "libpaxtor/session/client/agent.hpp"
 #include "libpaxtor/session/singleton/host.hpp"
+#include "test/sim/adopted_actors.hpp"
 #include "test/sim/durable_model.hpp"
 #include "test/sim/exclusion_checker.hpp"
 #include "test/sim/host_checker.hpp"
@@ -92,6 +93,7 @@ private:
   session::host host_;
   host_checker checker_;
   durable_model states_;
+  adopted_actors children_;
   /// Spawns that are under way, and whether each is to fail.
   std::map<singleton_key, bool> spawning_;
   std::set<singleton_key> always_on_;
