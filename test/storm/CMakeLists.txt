@@ -40,6 +40,7 @@ endfunction()
 paxtor_storm_test(storm.minutes 0 900 --seconds 180)
 # The harness finds what it is there for.
 paxtor_storm_test(storm.canary.outlive 1 300 --seed 3 --seconds 30 --plant outlive --quiet)
+paxtor_storm_test(storm.canary.linked 1 300 --seed 4 --seconds 5 --unrest 5 --plant linked --quiet)
 paxtor_storm_test(storm.canary.deaf 2 300 --seed 3 --seconds 5 --unrest 5 --patience 8 --plant deaf --quiet)
 # A seed whose --plan kills, restores and fills no voter: that would excuse the planted end.
 paxtor_storm_test(storm.canary.crash 3 300 --seed 4 --seconds 5 --unrest 5 --plant crash --quiet)

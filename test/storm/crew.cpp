@@ -46,6 +46,7 @@ setup setup_of(const storm_options& options, const test::authority* tls) {
   result.program = options.program;
   result.guardian = options.guardian;
   result.work = options.work;
+  result.adopts = options.planted != plant::linked;
   result.ttl = std::to_string(options.ttl.count()) + "ms";
   if (tls != nullptr) {
     const auto files = tls->files();

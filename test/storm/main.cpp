@@ -148,9 +148,10 @@ void add_options(CLI::App& app, arguments& args) {
   app.add_flag("--json", args.json, "Print the report as JSON");
   app.add_flag("--quiet", storm.quiet, "No progress on stderr");
   const std::map<std::string, plant> plants{
-    {"outlive", plant::outlive}, {"deaf", plant::deaf}, {"crash", plant::crash}};
+    {"outlive", plant::outlive}, {"deaf", plant::deaf}, {"crash", plant::crash},
+    {"linked", plant::linked}};
   app.add_option("--plant", storm.planted, "A fault of the harness itself, which must be found")
-    ->transform(CLI::CheckedTransformer(plants).description("outlive|deaf|crash"));
+    ->transform(CLI::CheckedTransformer(plants).description("outlive|deaf|crash|linked"));
 }
 
 } // namespace

@@ -132,6 +132,8 @@ tools::node_launch node::command() const {
                     "--names",        std::to_string(how_.names),
                     "--join-timeout", "20s",
                     "--listen",       at_.address + ":" + std::to_string(node_port)};
+    if (!how_.adopts)
+      result.flags.emplace_back("--no-adopt");
   }
   result.flags.insert(result.flags.end(), {"--ttl", how_.ttl, "--log-level", "warn",
                                            "--guardian-program", how_.guardian});

@@ -43,6 +43,7 @@ struct setup {
   std::vector<std::string> links{"--insecure"};
   int keys = 6;
   int names = 4;
+  bool adopts = true;
 };
 
 class node {

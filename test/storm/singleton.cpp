@@ -1,5 +1,7 @@
 #include "test/storm/singleton.hpp"
 
+#include <algorithm>
+
 #include <caf/all.hpp>
 
 #include <paxtor/admin.hpp>
@@ -18,15 +20,18 @@ std::int64_t now_ns() {
   return tools::boot_now().count();
 }
 
-caf::behavior singleton(caf::event_based_actor* self, std::string name, const line_writer& write) {
+caf::behavior singleton(caf::event_based_actor* self, std::string name, const line_writer& write,
+                        tools::child_kind children) {
   // What kills it may be told to the cluster before this actor's own hooks run: so its end is when
   // it last ran, not when somebody looks.
   const auto last = std::make_shared<std::int64_t>(now_ns());
   write("begin " + name + " 0 " + std::to_string(*last) + " 0");
-  self->attach_functor([=](const caf::error& why) {
-    write("end " + name + " 0 " + std::to_string(*last)
-          + (why == caf::exit_reason::kill ? " killed" : ""));
+  const auto killed = std::make_shared<bool>();
+  tools::spawn_busy_child(self, children, [=](std::chrono::nanoseconds last_job) {
+    write("end " + name + " 0 " + std::to_string(std::max<std::int64_t>(*last, last_job.count()))
+          + (*killed ? " killed" : ""));
   });
+  self->attach_functor([=](const caf::error& why) { *killed = why == caf::exit_reason::kill; });
   self->send(self, beat_atom::value);
   return {
     [=](beat_atom) {
@@ -60,11 +65,12 @@ void give_order(caf::event_based_actor* self, const cluster& api, std::uint64_t 
 
 } // namespace
 
-void add_singleton_type(caf::actor_system_config& config, const line_writer& write) {
+void add_singleton_type(caf::actor_system_config& config, const line_writer& write,
+                        tools::child_kind children) {
   paxtor::add_actor_type(config, singleton_type,
                          // By value: arguments from the wire are matched by their exact types.
-                         [write](caf::event_based_actor* self, std::string name) {
-                           return singleton(self, std::move(name), write);
+                         [write, children](caf::event_based_actor* self, std::string name) {
+                           return singleton(self, std::move(name), write, children);
                          });
 }
 

@@ -13,6 +13,7 @@
 
 #include <paxtor/message_type.hpp>
 
+#include "test/support/processes/busy_child.hpp"
 #include "tools/cli/client.hpp"
 
 namespace paxtor::storm {
@@ -21,10 +22,11 @@ namespace paxtor::storm {
 using line_writer = std::function<void(const std::string& line)>;
 
 /// The actor type: each life writes `begin NAME 0 NS 0` and `end NAME 0 NS` (history.hpp). NS of
-/// the end is when it last did something, at most `beat` before.
+/// the end is when it or its child last did something, at most `beat` before.
 inline constexpr const char* singleton_type = "storm";
 inline constexpr std::chrono::milliseconds beat{10};
-void add_singleton_type(caf::actor_system_config& config, const line_writer& write);
+void add_singleton_type(caf::actor_system_config& config, const line_writer& write,
+                        tools::child_kind children);
 
 /// The handle of the singleton `name`. What it is sent starts it.
 [[nodiscard]] caf::actor singleton_of(const cluster& api, const std::string& name);

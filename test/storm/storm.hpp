@@ -14,6 +14,7 @@ enum class plant : std::uint8_t {
   outlive, ///< owners that were stopped count as if they had gone on for three ttls
   deaf,    ///< a worker stays cut off in the calm
   crash,   ///< a voter aborts
+  linked,  ///< owners only link their children, and do not adopt them
 };
 
 struct storm_options {

@@ -41,6 +41,7 @@ struct worker_args {
   std::string author;
   int keys = 6;
   int names = 4;
+  tools::child_kind children = tools::child_kind::adopted;
 };
 
 void say(const json& what) {
@@ -147,6 +148,7 @@ private:
     how.deadline = std::chrono::milliseconds{1500};
     how.strict_percent = strict_ ? 30 : 0;
     how.shared_percent = 60;
+    how.children = args_.children;
     load_ = std::make_unique<tools::steady_load>(node_, how);
     callers_ = std::make_unique<callers>(node_, 2, args_.names, std::chrono::milliseconds{80});
     teller_ = std::make_unique<teller>(node_, args_.author, write_);
@@ -196,7 +198,7 @@ int run_worker(const worker_args& args) {
     return tools::complain(args.stamp + ": " + std::strerror(errno), tools::exit_unavailable);
   caf::error problem;
   const auto node = tools::client::join(options, problem, [&](auto& config) {
-    add_singleton_type(config, write);
+    add_singleton_type(config, write, args.children);
     add_trial_type(config);
     add_deadly_type(config, args.records);
     tools::add_bank(config);
@@ -223,6 +225,8 @@ void add_worker_command(CLI::App& app, int& status) {
   sub->add_option("--author", args->author, "what it puts")->required();
   sub->add_option("--keys", args->keys, "keys that all workers compete for");
   sub->add_option("--names", args->names, "singletons that they all call");
+  sub->add_flag_callback(
+    "--no-adopt", [args] { args->children = tools::child_kind::linked; }, "only link children");
   sub->callback([args, &status] { status = run_worker(*args); });
 }
 

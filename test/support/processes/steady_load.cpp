@@ -121,9 +121,10 @@ std::vector<std::string> slot_names(const grant& held, std::uint32_t holders) {
   return names;
 }
 
-void write_end(const load_ptr& load, const tenure& mine) {
+void write_end(const load_ptr& load, const tenure& mine, std::chrono::nanoseconds last_job) {
   // Killed by a fence, it ends here; what ends by itself has said when before the cluster knew.
-  const auto when = std::to_string(mine.ended.value_or(now_ns(load->how)));
+  const auto when = std::to_string(std::max<std::int64_t>(mine.ended.value_or(now_ns(load->how)),
+                                                          last_job.count()));
   for (const auto& key : mine.keys)
     load->write_line("end " + key + " " + std::to_string(mine.token) + " " + when
                      + (mine.ended ? "" : " killed"));
@@ -159,7 +160,8 @@ caf::behavior owner(caf::event_based_actor* self, const load_ptr& load, std::uin
                                + strict);
             // What is attached last is called first: the end is written before the node, which has
             // watched this actor since it asked, is told of it.
-            self->attach_functor([=](const caf::error&) { write_end(load, *mine); });
+            spawn_busy_child(self, number % 2 == 0 ? load->how.children : child_kind::none,
+                             [=](auto last_job) { write_end(load, *mine, last_job); });
             ++load->grants;
             const auto longest = static_cast<std::uint64_t>(load->how.longest_work.count());
             self->delayed_send(self, std::chrono::milliseconds{held.token() * 7 % longest},

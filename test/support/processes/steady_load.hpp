@@ -16,6 +16,7 @@
 
 #include <nlohmann/json.hpp>
 
+#include "test/support/processes/busy_child.hpp"
 #include "tools/cli/client.hpp"
 
 namespace paxtor::tools {
@@ -47,6 +48,8 @@ struct load_options {
   /// So many of 100 owners take their keys as a semaphore of 3. Each slot is recorded as a key of
   /// its own, and an exclusive owner records all of them.
   unsigned shared_percent = 0;
+  /// Every other owner has such a child, whose work counts as its own.
+  child_kind children = child_kind::none;
 };
 
 /// Runs until it is told to end. One per process.
