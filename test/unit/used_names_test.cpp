@@ -315,6 +315,14 @@ TEST_CASE("R18: a host's word counts only while the session waits for that very 
   }
   CHECK(n.names.runs_at(n.instance(5)) == counts);
   CHECK(n.requests.is_awaited(n.name) == !counts);
+  CHECK(n.names.is_ahead_of_log(&n.name, n.io.now) == counts);
+  CHECK(n.names.is_ahead_of_log(nullptr, n.io.now) == counts);
+  CHECK_FALSE(n.names.is_ahead_of_log(nullptr, n.io.now - duration{1}));
+  n.io.now += n.options.ttl / 2;
+  CHECK_FALSE(n.names.is_ahead_of_log(&n.name, n.io.now));
+  n.io.now -= n.options.ttl / 2;
+  n.names.located(n.instance(5));
+  CHECK_FALSE(n.names.is_ahead_of_log(&n.name, n.io.now));
 }
 
 } // namespace paxtor::session::used_names_test

@@ -199,6 +199,7 @@ bool agent::gathers() {
 }
 
 agent_output agent::take_output() {
+  requests_.release_behind_starts();
   const bool holds_commands = gathers();
   if (session_.at != session_phase::left && io_.finder.target().valid()) {
     const bool ready = session_.usable(io_.now) || session_.at == session_phase::leaving;

@@ -77,6 +77,12 @@ bool reads_stored_data(const registry::query& question) {
          || std::holds_alternative<registry::query_changes>(question);
 }
 
+/// Null unless it is an operator's order for a singleton.
+const registry::control* order_in(const request& asked) {
+  const auto* other = std::get_if<command_request>(&asked);
+  return other != nullptr ? std::get_if<registry::control>(other->command.get()) : nullptr;
+}
+
 } // namespace
 
 agent_requests::agent_requests(agent_io& io, const session_state& session, session_owners& owners,
@@ -108,8 +114,41 @@ request_id agent_requests::admit(request what, local_actor_id asker) {
   if (const auto* name = std::get_if<resolve_request>(&what);
       name != nullptr && names_.size() >= used_names::max_names && !names_.has(name->name))
     return refuse(errc::overloaded, "too many names are in use on this node");
-  queue(id, table_.add(id, std::move(what), asker));
+  release_behind_starts(); // A new request must not overtake one that waits no longer.
+  const auto& added = table_.add(id, std::move(what), asker);
+  // An operator's orders keep their order.
+  if (waits_for_start(added, io_.now) || (order_in(added) != nullptr && !behind_starts_.empty()))
+    behind_starts_.emplace(id, io_.now);
+  else
+    queue(id, added);
   return id;
+}
+
+bool agent_requests::waits_for_start(const request& asked, time_point asked_at) const {
+  if (const auto* order = order_in(asked))
+    return order->action == registry::control_action::move
+           && names_.is_ahead_of_log(&order->name, asked_at);
+  const auto* ask = std::get_if<ask_request>(&asked);
+  const auto* query = ask != nullptr ? std::get_if<registry::query>(&ask->what) : nullptr;
+  if (const auto* why = std::get_if<registry::query_why>(query))
+    return names_.is_ahead_of_log(&why->key, asked_at);
+  if (const auto* history = std::get_if<registry::query_history>(query))
+    return names_.is_ahead_of_log(&history->key, asked_at);
+  return std::get_if<registry::query_names>(query) != nullptr
+         && names_.is_ahead_of_log(nullptr, asked_at);
+}
+
+void agent_requests::release_behind_starts() {
+  while (!behind_starts_.empty()) {
+    const auto [id, asked_at] = *behind_starts_.begin();
+    const auto* asked = table_.find(id);
+    // They leave in their order, so that a turn does not look at all of them.
+    if (asked != nullptr && waits_for_start(*asked, asked_at))
+      return;
+    behind_starts_.erase(id);
+    if (asked != nullptr)
+      queue(id, *asked);
+  }
 }
 
 void agent_requests::queue(request_id id, const request& what) {
@@ -203,6 +242,7 @@ void agent_requests::session_lost() {
       io_.commands.push(std::move(x.what));
   }
   table_.unqueue_all();
+  behind_starts_.clear();
   for (const auto id : table_.ids()) {
     if (table_.is_held(id))
       continue;
@@ -469,7 +509,8 @@ void agent_requests::ask_unsent() {
 void agent_requests::flush_questions() {
   while (!io_.hold_until && !to_ask_.empty()) {
     const auto id = to_ask_.extract(to_ask_.begin()).value();
-    if (table_.asks().count(id) == 0 || table_.is_held(id) || waits_for_unsettled(id))
+    if (table_.asks().count(id) == 0 || table_.is_held(id) || waits_for_unsettled(id)
+        || behind_starts_.contains(id))
       continue;
     auto& asked = question(id);
     asked.sent_at = io_.now;

@@ -3,6 +3,7 @@
 #include <chrono>
 #include <cstddef>
 #include <cstdint>
+#include <map>
 #include <set>
 #include <string>
 #include <vector>
@@ -52,6 +53,9 @@ public:
   /// sent, or refused if the level is too low.
   void heard_level(std::uint64_t renewal);
 
+  /// R18: queues the requests that have waited for the log to know of a start.
+  void release_behind_starts();
+
   // Answers to an acquire, its withdrawal and any other command; and a lock that was waited for.
   void answered(request_id id, const registry::acquire& was, const registry::answer& what);
   void answered(request_id id, const registry::withdraw& was, const registry::answer& what);
@@ -83,6 +87,8 @@ private:
   void abandon(request_id id, errc code, std::string detail);
   /// R11: it reads data that an earlier command in `unsettled_` may still change.
   [[nodiscard]] bool waits_for_unsettled(request_id id);
+  /// R18: it could find a singleton `starting` that had answered this node by `asked_at`.
+  [[nodiscard]] bool waits_for_start(const request& asked, time_point asked_at) const;
   void ask_unsent();
   void grant(request_id id, token with, std::vector<std::uint32_t> slots);
   void withdraw_if_queued(request_id id, acquire_request& what);
@@ -103,6 +109,8 @@ private:
   std::set<local_actor_id> stopped_;
   /// Requests that have failed as unknown, and whose commands the log may still carry out.
   std::set<request_id> unsettled_;
+  /// R18: the requests that wait for a start, and when each was made.
+  std::map<request_id, time_point> behind_starts_;
   resend_rule rule_;
   time_point look_again_at_{};
 };

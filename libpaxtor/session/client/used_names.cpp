@@ -75,6 +75,7 @@ bool used_names::refresh(const term& name, use& one) {
 
 void used_names::session_lost() {
   ++losses_;
+  ahead_of_log_.clear();
   // The next session resolves every name anew.
   to_forget_.clear();
   forget_at_.reset();
@@ -161,6 +162,7 @@ bool used_names::forget(const term& name) {
     return true;
   const bool known_there = one->watched || one->asked || one->may_be_watched;
   look_no_more(name, *one);
+  ahead_of_log_.erase(name);
   all_.erase(name);
   if (!known_there)
     return true;
@@ -205,9 +207,22 @@ bool used_names::runs_at(const registry::location& where) {
   auto* one = find(where.name);
   if (one == nullptr || !session_.usable(io_.now))
     return false;
-  if (one->starts == where.grant || canary("HOST_OUTWEIGHS_LOG"))
+  if (one->starts == where.grant || canary("HOST_OUTWEIGHS_LOG")) {
     located(where);
+    ahead_of_log_.insert_or_assign(where.name, io_.now);
+  }
   return one->where && one->where->grant == where.grant;
+}
+
+bool used_names::is_ahead_of_log(const term* name, time_point by) const {
+  // A host that is cut off never reports, and an operator needs answers most then.
+  const auto counts = [&](const auto& start) {
+    return start.second <= by && io_.now - start.second < options_.ttl / 2;
+  };
+  if (name == nullptr)
+    return std::ranges::any_of(ahead_of_log_, counts);
+  const auto start = ahead_of_log_.find(*name);
+  return start != ahead_of_log_.end() && counts(*start);
 }
 
 // -- from the cluster -----------------------------------------------------------------------------
@@ -307,6 +322,7 @@ void used_names::is_at(use& one, const registry::location& where) {
   }
   // The same place again is news for whoever suspected it: it may try again.
   const bool news = std::exchange(one.suspect, false) || one.where != where;
+  ahead_of_log_.erase(where.name);
   one.where = where;
   one.starts = {};
   one.watched = true;
@@ -327,6 +343,7 @@ void used_names::is_nowhere(const term& name, use& one, std::optional<token> end
   const bool news = std::exchange(one.suspect, false) || one.where || failed;
   if (ended)
     one.gone = std::max(one.gone, *ended);
+  ahead_of_log_.erase(name);
   one.where.reset();
   one.starts = {};
   look_no_more(name, one);

@@ -54,6 +54,9 @@ public:
   void suspect(const term& name, token over);
   /// See agent::runs_at.
   [[nodiscard]] bool runs_at(const registry::location& where);
+  /// R18: true if this node has used a singleton on its host's word by the time `by`, and the log
+  /// has not told of that start yet. Null stands for any name.
+  [[nodiscard]] bool is_ahead_of_log(const term* name, time_point by) const;
   /// See agent::set_messages_wait.
   void set_messages_wait(const term& name, bool wait);
 
@@ -145,6 +148,9 @@ private:
   std::vector<std::string> idle_types_;
   std::map<term, use> all_;
   std::set<std::pair<time_point, term>> looks_; ///< when to look at a name again, soonest first
+
+  /// R18: since when only its host has said that a singleton runs.
+  std::map<term, time_point> ahead_of_log_;
 
   /// Forgotten here, and not yet by the cluster.
   std::set<term> to_forget_;
