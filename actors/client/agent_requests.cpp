@@ -163,7 +163,9 @@ caf::result<caf::message> agent_actor::on_call(time_point now, const detail::cal
   if (const auto* feed = std::get_if<session::follow_request>(&call.request)) {
     if (!keep_observer())
       return make_error(errc::not_joined, "the follower's node is not in the cluster");
-    node_->followers().next(now, asker.value, *feed);
+    auto wanted = *feed;
+    wanted.keeps_shortcuts = setup_.names->policies().feed_omits_values;
+    node_->followers().next(now, asker.value, wanted);
     return caf::delegated<caf::message>{};
   }
   return std::get<caf::error>(call.request);

@@ -101,6 +101,8 @@ struct durable_start {
   std::chrono::milliseconds reply_patience{};
   /// Whatever durable_options::verify_saves says.
   bool verifies_saves = false;
+  /// As in release_policies.
+  bool app_errors_refuse = true;
   /// The cluster's feature level, as far as the host has heard.
   std::shared_ptr<std::atomic<std::uint64_t>> level =
     std::make_shared<std::atomic<std::uint64_t>>();

@@ -206,6 +206,7 @@ private:
   std::shared_ptr<const std::atomic<std::uint64_t>> level_;
   std::chrono::milliseconds reply_patience_;
   bool verifies_saves_;
+  bool app_errors_refuse_;
   actors::mistake_reporter mistakes_;
   std::shared_ptr<actors::type_meter> meter_;
   session::turn_runner turns_;

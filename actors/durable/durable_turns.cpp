@@ -216,7 +216,7 @@ turn_failure durable_core::caught(std::string subject) {
   } catch (const caf::error& error) {
     failure.why = describe(error);
     // Other types end their instance at an exception, as programs of 0.3.0 expect.
-    if (app_code_of(error).empty() || !setup_.options->transactional)
+    if (app_code_of(error).empty() || !setup_.options->transactional || !app_errors_refuse_)
       return failure;
     failure.what = turn_failure::kind::refusal;
     failure.packed = packed(caf::make_message(refusal_ = error));

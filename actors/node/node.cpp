@@ -77,7 +77,7 @@ node::node(caf::actor_system& sys, plan what)
       plan_(std::move(what)),
       log_(plan_.options.name),
       peers_(std::make_shared<net::peer_table>()),
-      names_(std::make_shared<name_table>(sys, plan_.handle_buffer_bytes)),
+      names_(std::make_shared<name_table>(sys, plan_.handle_buffer_bytes, plan_.policies)),
       lease_(std::make_shared<detail::lease_view>()),
       meters_(std::make_shared<type_meters>(make_type_meters(sys))),
       progress_(std::make_shared<join_progress>()) {}
@@ -435,7 +435,8 @@ caf::error node::start(net::parking_unit* unit, const std::function<void()>& sta
   const session::host_limits limits{.move_timeout = plan_.options.move_timeout,
                                     .capacity = plan_.options.capacity};
   host_ = net::spawn_own_thread<host_actor>(*sys_, plan_.options.name, unit, limits, lease_, clock_,
-                                            names_->poster(), meters_, names_->mailbox_settings());
+                                            names_->poster(), meters_, names_->mailbox_settings(),
+                                            plan_.policies);
   names_->resolver(agent_);
   if (plan_.keeps_log())
     if (auto problem = start_voter(seal, can_be_replaced(plan_)))

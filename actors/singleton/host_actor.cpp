@@ -54,7 +54,8 @@ host_actor::host_actor(caf::actor_config& cfg, std::string node, net::parking_un
                        std::shared_ptr<const time_of_day> wall_clock,
                        std::shared_ptr<const message_post> post,
                        std::shared_ptr<const type_meters> meters,
-                       std::shared_ptr<const net::mailbox_settings> mailboxes)
+                       std::shared_ptr<const net::mailbox_settings> mailboxes,
+                       release_policies policies)
     : net::own_actor(cfg),
       log_(node),
       unit_(unit),
@@ -63,6 +64,7 @@ host_actor::host_actor(caf::actor_config& cfg, std::string node, net::parking_un
       host_(limits, names_of_types(durable_types_)),
       lease_(std::move(lease)),
       mailboxes_(std::move(mailboxes)) {
+  durable_start_.app_errors_refuse = policies.app_errors_refuse;
   durable_start_.post = std::move(post);
   durable_start_.meters =
     meters ? std::move(meters) : std::make_shared<type_meters>(make_type_meters(home_system()));

@@ -24,6 +24,7 @@
 
 #include "actors/common/instance_state.hpp"
 #include "actors/common/local_messages.hpp"
+#include "actors/config/written_for.hpp"
 #include "actors/durable/durable_types.hpp"
 #include "actors/durable/save_messages.hpp"
 #include "actors/singleton/activity_window.hpp"
@@ -104,7 +105,8 @@ public:
              std::shared_ptr<const time_of_day> wall_clock = std::make_shared<time_of_day>(),
              std::shared_ptr<const message_post> post = nullptr,
              std::shared_ptr<const type_meters> meters = nullptr,
-             std::shared_ptr<const net::mailbox_settings> mailboxes = nullptr);
+             std::shared_ptr<const net::mailbox_settings> mailboxes = nullptr,
+             release_policies policies = {});
 
   caf::behavior make_behavior() override;
   void on_exit() override;

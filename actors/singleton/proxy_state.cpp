@@ -54,7 +54,8 @@ proxy_state::proxy_state(term name, registry::singleton_spec spec, std::set<std:
     : name_(std::move(name)),
       spec_(std::move(spec)),
       interface_(std::move(interface)),
-      table_(std::move(table)) {}
+      table_(std::move(table)),
+      is_sender_of_replies_(table_->policies().handle_is_sender) {}
 
 proxy_state::~proxy_state() = default;
 

@@ -1,0 +1,45 @@
+#include "actors/config/written_for.hpp"
+
+#include <algorithm>
+#include <atomic>
+
+#include <paxtor/config.hpp>
+
+#include "libpaxtor/base/text.hpp"
+
+namespace paxtor {
+
+namespace {
+
+/// As in PAXTOR_REQUESTED_RELEASE. 0: the program has asked for no version.
+constinit std::atomic<int> requested_release = 0;
+
+constexpr int release_number(int major, int minor) {
+  return 1000 * major + minor;
+}
+
+} // namespace
+
+bool detail::request_release(int number) {
+  requested_release = std::max(requested_release.load(), number);
+  return true;
+}
+
+result<actors::release_policies> actors::policies_for(const std::string& written_for) {
+  int release = requested_release;
+  if (!written_for.empty()) {
+    const auto is_number = [](const std::string& part) {
+      return part.size() <= 3 && part.find_first_not_of("0123456789") == std::string::npos;
+    };
+    const auto parts = split(written_for, '.');
+    const bool is_version =
+      (parts.size() == 2 || parts.size() == 3) && std::ranges::all_of(parts, is_number);
+    release = is_version ? release_number(std::stoi(parts[0]), std::stoi(parts[1])) : 0;
+    if (release == 0)
+      return problem{"'" + written_for + "' is not a release of Paxtor: give one such as 0.4.0"};
+  }
+  const bool knows_0_5 = release == 0 || release >= release_number(0, 5);
+  return release_policies{knows_0_5, knows_0_5, knows_0_5};
+}
+
+} // namespace paxtor

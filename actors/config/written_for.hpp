@@ -1,0 +1,26 @@
+#pragma once
+
+/// \file
+/// Where two releases contradict each other, a program gets the behavior that it was written for.
+
+#include <string>
+
+#include "libpaxtor/base/result.hpp"
+
+namespace paxtor::actors {
+
+/// The defaults are today's behavior. docs/reference/compatibility.md describes both sides.
+struct release_policies {
+  /// A named handle is the sender of its singleton's replies, and not the instance.
+  bool handle_is_sender = true;
+  /// A thrown app error is the handler's answer, and no failure.
+  bool app_errors_refuse = true;
+  /// The feed leaves out a large value that a save has not changed.
+  bool feed_omits_values = true;
+};
+
+/// `written_for` is that node option. If it is empty, the version counts that the program has asked
+/// for in `find_package`. ERRORS: it is no version.
+[[nodiscard]] result<release_policies> policies_for(const std::string& written_for);
+
+} // namespace paxtor::actors
