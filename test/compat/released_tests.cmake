@@ -1,0 +1,23 @@
+# The latest release's own tests of the public interface, linked with this build. released_tests.sh runs them.
+set(PAXTOR_RELEASED_TESTS "" CACHE PATH "A folder with the test/ and docs/ of the latest release")
+if(NOT PAXTOR_RELEASED_TESTS OR NOT EXISTS "${PAXTOR_RELEASED_TESTS}/test/actors")
+  return()
+endif()
+
+set(folder "${PAXTOR_RELEASED_TESTS}/test/actors")
+set(sources "${folder}/main.cpp" "${folder}/nodes.cpp")
+file(GLOB candidates "${folder}/*_test.cpp")
+foreach(file IN LISTS candidates)
+  file(STRINGS "${file}" public REGEX "^#include .(test/actors/nodes|paxtor/testing)[.]hpp")
+  # No release has promised the private headers.
+  file(STRINGS "${file}" private REGEX "^#include \"(actors|net|libpaxtor)/")
+  if(public AND NOT private)
+    list(APPEND sources "${file}")
+  endif()
+endforeach()
+paxtor_program(paxtor-released-tests SOURCES ${sources} LINK paxtor_testing doctest::doctest)
+paxtor_unoptimized(paxtor-released-tests)
+set_target_properties(paxtor-released-tests PROPERTIES EXCLUDE_FROM_ALL ON EXPORT_COMPILE_COMMANDS OFF)
+set_property(SOURCE "${folder}/main.cpp" PROPERTY SKIP_UNITY_BUILD_INCLUSION ON)
+target_include_directories(paxtor-released-tests BEFORE PRIVATE "${PAXTOR_RELEASED_TESTS}")
+target_compile_definitions(paxtor-released-tests PRIVATE "PAXTOR_ROOT=\"${PAXTOR_RELEASED_TESTS}\"")
