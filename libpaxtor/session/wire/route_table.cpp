@@ -1,0 +1,221 @@
+#include "libpaxtor/session/wire/route_table.hpp"
+
+#include <algorithm>
+#include <iterator>
+
+#include "libpaxtor/base/canary.hpp"
+
+namespace paxtor::session {
+
+namespace {
+
+route_cost one_hop_more(route_cost cost) {
+  if (cost.hops < route_cost::unknown_hops)
+    ++cost.hops;
+  return cost;
+}
+
+auto find_way(auto& ways, const node_key& way) {
+  return std::ranges::find_if(ways, [&](const auto& offer) { return offer.way == way; });
+}
+
+void move_way_to_front(auto& ways, const node_key& way) {
+  const auto found = find_way(ways, way);
+  std::rotate(ways.begin(), found, std::next(found));
+}
+
+} // namespace
+
+// -- ways -----------------------------------------------------------------------------------------
+
+std::optional<node_key> route_table::way_to(const actor_key& actor, bool stays_inside) const {
+  if (peers_.contains(actor.node))
+    return actor.node;
+  const auto known = routes_.find(actor);
+  if (known == routes_.end() || known->second.ways.empty()
+      || (stays_inside && known->second.cost.is_outside))
+    return std::nullopt;
+  return known->second.ways.front().way;
+}
+
+std::optional<node_key> route_table::way_to_node(const node_key& node) const {
+  if (peers_.contains(node))
+    return node;
+  // The next node then has a cheaper route than any here, so the message does not come back.
+  const route* best = nullptr;
+  for (auto at = routes_.lower_bound({node, 0}); at != routes_.end() && at->first.node == node;
+       ++at)
+    if (best == nullptr || at->second.cost < best->cost)
+      best = &at->second;
+  if (best == nullptr || best->ways.empty() || best->ways.front().way == self_)
+    return std::nullopt;
+  return best->ways.front().way;
+}
+
+std::optional<route_cost> route_table::cost_of(const actor_key& actor) const {
+  const auto known = routes_.find(actor);
+  return known != routes_.end() ? std::optional{known->second.cost} : std::nullopt;
+}
+
+bool route_table::is_relayed(const actor_key& actor) const {
+  const auto cost =
+    actor.node == self_ || peers_.contains(actor.node) ? std::nullopt : cost_of(actor);
+  return cost && !cost->is_outside;
+}
+
+std::set<node_key> route_table::on_link_up(const node_key& peer) {
+  std::set<node_key> relays;
+  if (peer == self_ || !peers_.insert(peer).second)
+    return relays;
+  for (auto at = routes_.lower_bound({peer, 0}); at != routes_.end() && at->first.node == peer;
+       ++at) {
+    if (!at->second.cost.is_outside)
+      relays.insert(at->second.ways.front().way);
+    prefer_direct_way(*at);
+  }
+  return relays;
+}
+
+void route_table::on_link_down(const node_key& peer) {
+  if (peers_.erase(peer) == 0)
+    return;
+  for (auto next = routes_.begin(); next != routes_.end();) {
+    const auto known = next++;
+    std::erase_if(known->second.ways, [&](const auto& offer) { return offer.way == peer; });
+    std::erase_if(known->second.holders, [&](const auto& held) { return held.first.peer == peer; });
+    // Open requests learn of a lost wire by the end of its handles (R8), so no relay replaces it.
+    if (known->first.node == peer || is_spent(*known))
+      forget(known);
+  }
+  releases_.erase(peer);
+}
+
+void route_table::on_offer(const node_key& way, const route_offer& offer) {
+  if (offer.actor.node == self_ || (way != self_ && !peers_.contains(way)))
+    return;
+  const auto [known, is_new] = routes_.try_emplace(offer.actor);
+  auto& [cost, ways, holders] = known->second;
+  const bool is_measured = offer.cost.hops < route_cost::unknown_hops;
+  // A way outside yields to any better one. So a handle that has come by wires alone never takes a
+  // connection of the program. A way inside stays, because it may be all that keeps the actor.
+  if (is_new
+      || (is_measured && cost.is_outside && one_hop_more(offer.cost) < cost
+          && !canary("OUTSIDE_WAY_STAYS"))) {
+    release_ways(*known);
+    cost = one_hop_more(offer.cost);
+  }
+  const bool is_accepted = ways.empty() || (is_measured && offer.cost < cost);
+  if (is_accepted || find_way(ways, way) != ways.end())
+    add_way(*known, {way, offer.serial});
+  else if (offer.serial != 0)
+    releases_[way][offer.actor] = offer.serial;
+  // A client may have turned to this gateway because its other one has stalled.
+  if (is_accepted && cost.is_outside && offer.cost.is_outside && offer.is_sender)
+    move_way_to_front(ways, way);
+  if (peers_.contains(offer.actor.node))
+    prefer_direct_way(*known);
+}
+
+void route_table::add_way(entry& known, accepted_offer offer) {
+  auto& ways = known.second.ways;
+  if (const auto same = find_way(ways, offer.way); same != ways.end()) {
+    same->serial = std::max(same->serial, offer.serial);
+    return;
+  }
+  if (offer.serial == 0)
+    output_.monitors.emplace_back(offer.way, known.first);
+  if (const auto due = releases_.find(offer.way); due != releases_.end())
+    if (const auto unsent = due->second.extract(known.first))
+      offer.serial = std::max(offer.serial, unsent.mapped());
+  ways.push_back(offer);
+}
+
+void route_table::prefer_direct_way(entry& known) {
+  if (known.second.cost.is_outside) {
+    release_ways(known);
+    known.second.cost = one_hop_more({});
+  }
+  add_way(known, {known.first.node, 0});
+  move_way_to_front(known.second.ways, known.first.node);
+}
+
+void route_table::on_down(const node_key& way, const actor_key& actor, bool is_unreachable) {
+  const auto known = routes_.find(actor);
+  if (known == routes_.end() || (actor.node == self_ && way != self_))
+    return;
+  std::erase_if(known->second.ways, [&](const auto& offer) { return offer.way == way; });
+  // With a wire, the actor's own node reports its end, behind its last messages.
+  if (way == actor.node || known->second.ways.empty()
+      || (!is_unreachable && !peers_.contains(actor.node)))
+    forget(known);
+}
+
+// -- references -----------------------------------------------------------------------------------
+
+auto route_table::find_or_add_local(const actor_key& actor) -> route_map::iterator {
+  return actor.node == self_ ? routes_.try_emplace(actor).first : routes_.find(actor);
+}
+
+std::optional<route_cost> route_table::on_sent(const node_key& peer, const actor_key& actor,
+                                               std::uint64_t serial) {
+  if (actor.node == peer)
+    return route_cost{};
+  const auto known = find_or_add_local(actor);
+  if (known == routes_.end())
+    return std::nullopt;
+  auto& held = known->second.holders[{peer, peer}];
+  held = {serial, held.is_monitoring || serial != 0};
+  return known->second.cost;
+}
+
+bool route_table::on_monitor(const holder& asker, const actor_key& actor) {
+  const auto known = find_or_add_local(actor);
+  // Two nodes must not wait for each other's report.
+  if (known == routes_.end() || way_to(actor, false) == asker.peer)
+    return false;
+  known->second.holders[asker].is_monitoring = true;
+  return true;
+}
+
+void route_table::on_release(const node_key& peer, const actor_key& actor, std::uint64_t serial) {
+  const auto known = routes_.find(actor);
+  if (known == routes_.end())
+    return;
+  auto& holders = known->second.holders;
+  // The release may have crossed a later copy of the handle, which gets its own.
+  if (const auto held = holders.find({peer, peer});
+      held != holders.end() && (held->second.serial <= serial || canary("RELEASE_IGNORES_SERIAL")))
+    holders.erase(held);
+  if (is_spent(*known))
+    forget(known);
+}
+
+bool route_table::is_held(const actor_key& actor) const {
+  const auto known = routes_.find(actor);
+  return known != routes_.end() && !known->second.holders.empty();
+}
+
+void route_table::on_unused(const actor_key& actor) {
+  if (const auto known = routes_.find(actor); known != routes_.end())
+    forget(known);
+}
+
+void route_table::release_ways(entry& known) {
+  for (const auto& offer : std::exchange(known.second.ways, {}))
+    releases_[offer.way][known.first] = offer.serial;
+}
+
+bool route_table::is_spent(const entry& known) const {
+  return known.first.node == self_ ? known.second.holders.empty() : known.second.ways.empty();
+}
+
+void route_table::forget(route_map::iterator known) {
+  release_ways(*known);
+  for (const auto& [observer, held] : known->second.holders)
+    if (held.is_monitoring)
+      output_.downs.emplace_back(observer, known->first);
+  output_.forgotten.push_back(known->first);
+  routes_.erase(known);
+}
+
+} // namespace paxtor::session
