@@ -7,6 +7,7 @@
 #include <caf/send.hpp>
 
 #include "net/caf/remoting/broker.hpp"
+#include "net/caf/remoting/modules.hpp"
 #include "net/caf/runtime/version.hpp"
 #include "net/links/hub_actor.hpp"
 #include "net/telemetry/log.hpp"
@@ -31,8 +32,20 @@ caf::actor spawn_hub(caf::actor_system& sys, std::shared_ptr<peer_table> peers,
       return {};
     }
   }
-  return spawn_own_thread<hub_actor>(sys, std::move(peers), std::move(options), std::move(tls),
-                                     broker_of(sys));
+  const std::weak_ptr<peer_table> table = peers;
+  caf::actor hub = spawn_own_thread<hub_actor>(sys, std::move(peers), std::move(options),
+                                               std::move(tls), broker_of(sys));
+  const auto link_to = [address = hub.address()](std::uint64_t node, const std::string& where) {
+    if (const auto running = caf::actor_cast<caf::actor>(address))
+      caf::anon_send(running, link_to_atom::value, node, where);
+  };
+  if (auto* links = links_module::of(sys))
+    links->set_hub([table, link_to] {
+      const auto known = table.lock();
+      const auto self = known ? known->self() : session::hello_frame{};
+      return hub_contact{self.cluster.value, self.node.value, self.endpoint, link_to};
+    });
+  return hub;
 }
 
 void wait_for_port(const endpoint& where, std::chrono::milliseconds patience) {

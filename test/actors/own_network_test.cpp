@@ -61,6 +61,9 @@ caf::behavior clerk(caf::event_based_actor* self) {
       return made.address();
     },
     [self](caf::ping_atom, const caf::actor& other) { self->send(other, caf::pong_atom_v); },
+    [self](caf::put_atom, const caf::actor& other) {
+      caf::anon_send(self->system().registry().get<caf::actor>(known_name), other);
+    },
     [self](where_atom) { return self->node(); },
   };
 }
@@ -294,9 +297,12 @@ TEST_CASE_FIXTURE(two_programs, "own network: a client uses a published named ha
     const auto own = client.spawn();
     CHECK(client.ask(gateway, caf::forward_atom_v, handles{own}) == 2);
     CHECK(client.ask<caf::actor>(gateway, own) == own);
-    auto& wires = dynamic_cast<caf::io::basp_broker&>(
-      *caf::actor_cast<caf::abstract_actor*>(paxtor::net::broker_of(host.sys)));
-    const auto at_host = caf::actor_cast<caf::actor>(wires.proxies().get(own.node(), own.id()));
+    const caf::scoped_actor keeper{host.sys};
+    host.sys.registry().put(known_name, caf::actor_cast<caf::actor>(keeper));
+    caf::anon_send(gateway, caf::put_atom_v, own);
+    caf::actor at_host;
+    keeper->receive([&](const caf::actor& got) { at_host = got; }, caf::after(patience) >> [] {});
+    host.sys.registry().erase(known_name);
     REQUIRE(at_host);
     caf::anon_send_exit(own, caf::exit_reason::user_shutdown);
     CHECK(host.hears_end_of(at_host));
@@ -308,8 +314,8 @@ TEST_CASE_FIXTURE(two_programs, "own network: a client uses a published named ha
     caf::anon_send_exit(worker, caf::exit_reason::user_shutdown);
     CHECK(client.hears_end_of(worker));
   }
-  SUBCASE("any other actor of the host is out of its reach") {
-    CHECK(client.hears_end_of(client.ask<handles>(gateway, caf::spawn_atom_v, 1).at(0)));
+  SUBCASE("also one inside another value") {
+    CHECK(client.ask(client.ask<handles>(gateway, caf::spawn_atom_v, 1).at(0), 1) == 2);
   }
   SUBCASE("it uses a second gateway too") {
     program second{&cluster, "second"};
@@ -424,28 +430,51 @@ TEST_CASE("own network: our wires ignore the options of the middleman") {
 }
 
 TEST_CASE("own network: an earlier release sees another node id on a wire") {
-  const auto real = "node " + std::string{paxtor::net::node_id_mark};
-  const auto sent = [](const paxtor::net::node_alias& wire, std::string bytes) {
-    wire.on_sending(bytes);
-    return bytes;
+  namespace net = paxtor::net;
+  program plain;
+  node ours;
+  auto& sys = *ours.sys;
+  const auto bytes_of = [&sys](auto... values) {
+    net::byte_buffer bytes;
+    caf::binary_serializer sink{sys, bytes};
+    REQUIRE(net::inspects(sink, values...));
+    return std::string{net::text_view(bytes)};
   };
-  const auto received = [](paxtor::net::node_alias& wire, std::string bytes) {
-    wire.on_received(bytes);
-    return bytes;
+  const auto header_of = [&](net::frame_kind kind, const std::string& payload) {
+    return bytes_of(
+      net::frame_header{kind, 0, static_cast<std::uint32_t>(payload.size()), 0, 0, 1});
   };
-  paxtor::net::node_alias wire;
-  const auto alias = sent(wire, real);
+  net::node_alias wire{sys};
+  const auto sent = [&](net::frame_kind kind, const std::string& payload) {
+    auto frame = header_of(kind, payload) + payload;
+    wire.on_sending(frame);
+    return frame.substr(caf::io::basp::header_size);
+  };
+  const auto received = [&](net::frame_kind kind, std::string payload) {
+    auto header = header_of(kind, payload);
+    wire.on_received(header);
+    wire.on_received(payload);
+    return payload;
+  };
+  constexpr auto handshake = net::frame_kind::client_handshake;
+  constexpr auto direct = net::frame_kind::direct_message;
+  const auto real = bytes_of(sys.node());
+  const auto alias = sent(handshake, real);
   CHECK(alias != real);
-  received(wire, "header");
-  SUBCASE("an earlier release") {
-    received(wire, "its node id");
-    CHECK(received(wire, alias + real + alias) == real + alias + real);
-    CHECK(sent(wire, real + alias) == alias + real);
+  // A string with the bytes of both ids, and then a node id.
+  const auto message = std::string(net::caf_version < 10000 ? 1 : 0, '\0')
+                       + bytes_of(caf::make_message(real + alias, sys.node()));
+  const auto translated = message.substr(0, message.size() - real.size()) + alias;
+  SUBCASE("an earlier release, for which a string stays as it is") {
+    received(handshake, bytes_of(plain.sys.node()));
+    CHECK(sent(direct, message) == translated);
+    CHECK(received(direct, translated) == message);
+    CHECK(received(direct, message) == translated);
   }
   SUBCASE("this release") {
-    CHECK(received(wire, alias) == real);
-    CHECK(received(wire, alias) == alias);
-    CHECK(sent(wire, real) == real);
+    CHECK(received(handshake, alias) == real);
+    CHECK(received(direct, translated) == translated);
+    CHECK(sent(direct, message) == message);
   }
 }
 

@@ -67,8 +67,9 @@ caf::error pack_arguments(caf::actor_system& sys, const caf::message& args, blob
   byte_buffer bytes;
   bytes.reserve(128); // Each saved reply passes here.
   std::string trailer;
+  written_handles handles;
   try {
-    auto problem = write_message(sys, args, bytes, trailer);
+    auto problem = write_message(sys, args, bytes, trailer, &handles);
     if (code_of(problem) == errc::invalid)
       return problem;
     if (problem)
@@ -83,8 +84,7 @@ caf::error pack_arguments(caf::actor_system& sys, const caf::message& args, blob
     return make_error(errc::invalid, "the arguments cannot be sent to another node");
   }
   // Callers compare their arguments with those of the running singleton.
-  if (!trailer.empty())
-    blank_named_handles(sys, bytes);
+  blank_named_handles(sys, bytes, handles);
   if (times != packed_times{} || !trailer.empty()) {
     const auto behind = trailer.empty() ? encode(times) : encode(arguments_tail{times, trailer});
     const auto* const first = reinterpret_cast<const byte_buffer::value_type*>(behind.data());

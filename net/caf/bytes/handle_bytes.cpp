@@ -7,10 +7,18 @@
 #include <caf/actor_registry.hpp>
 #include <caf/actor_system.hpp>
 #include <caf/binary_serializer.hpp>
+#include <caf/proxy_registry.hpp>
+
+#if CAF_VERSION_MAJOR < 1
+#include <caf/scoped_execution_unit.hpp>
+#endif
 
 #include <paxtor/error.hpp>
 
+#include "net/caf/bytes/handle_spotter.hpp"
+#include "net/caf/bytes/message_bytes.hpp"
 #include "net/caf/remoting/modules.hpp"
+#include "net/caf/remoting/sent_actors.hpp"
 
 namespace paxtor::net {
 
@@ -22,10 +30,8 @@ constexpr std::size_t process_id_bytes = 4;
 constexpr std::size_t host_id_bytes = 20;
 #if CAF_VERSION_MAJOR < 1
 constexpr std::size_t node_kind_bytes = 8;
-constexpr auto usual_node_kind = static_cast<std::uint64_t>(caf::atom("default"));
 #else
 constexpr std::size_t node_kind_bytes = 1;
-constexpr std::uint64_t usual_node_kind = 1;
 #endif
 constexpr std::size_t process_id_offset = actor_id_bytes + node_kind_bytes;
 constexpr std::size_t whole_handle_bytes = process_id_offset + process_id_bytes + host_id_bytes;
@@ -49,65 +55,95 @@ std::uint64_t big_endian_number(std::string_view bytes) {
   return number;
 }
 
-/// Null unless it is a named handle of this node.
+/// CAF asks it for each handle of another node, right after it has read the node id.
+class handle_noter final : public caf::proxy_registry::backend {
+public:
+  explicit handle_noter(written_handles& found) : found_(&found) {}
+
+  caf::strong_actor_ptr make_proxy(caf::node_id node, caf::actor_id id) override {
+    if (!found_->empty() && found_->back().node == node)
+      found_->back().id = id;
+    return nullptr;
+  }
+
+  void set_last_hop(caf::node_id* /*hop*/) override {}
+
+private:
+  written_handles* found_;
+};
+
+} // namespace
+
 caf::strong_actor_ptr named_handle_at(caf::actor_system& sys, const written_handle& written) {
   // CAF has registered it when it wrote it.
   auto found = written.node == sys.node() ? sys.registry().get(written.id) : nullptr;
   return found && dynamic_cast<named_handle*>(found->get()) != nullptr ? found : nullptr;
 }
 
-} // namespace
-
-std::vector<written_handle> handles_in(std::string_view bytes) {
-  // Process ids are below 2^24.
-  static const auto& pattern =
-    *new std::string{big_endian_bytes(usual_node_kind, node_kind_bytes) + '\0'};
-  std::vector<written_handle> handles;
-  for (std::size_t at = 0; at + whole_handle_bytes <= bytes.size(); ++at) {
-    const auto rest = bytes.substr(at + actor_id_bytes);
-    const void* found = ::memmem(rest.data(), rest.size(), pattern.data(), pattern.size());
-    if (found == nullptr)
-      break;
-    at += static_cast<std::size_t>(static_cast<const char*>(found) - rest.data());
-    const auto handle = bytes.substr(at, whole_handle_bytes);
-    if (handle.size() < whole_handle_bytes)
-      break;
-    // A host id is a hash or random. An array of small numbers is not.
-    const auto host_bytes = handle.substr(whole_handle_bytes - host_id_bytes);
-    if (std::ranges::count_if(host_bytes, [](unsigned char byte) { return byte < 2; }) > 8)
-      continue;
-    caf::node_id::default_data::host_id_type host;
-    std::ranges::copy(host_bytes, host.begin());
-    const auto process = big_endian_number(handle.substr(process_id_offset, process_id_bytes));
-    handles.push_back({at, caf::make_node_id(static_cast<std::uint32_t>(process), host),
-                       big_endian_number(handle.substr(0, actor_id_bytes))});
+written_handles read_handles(caf::actor_system& sys, std::string_view bytes,
+                             std::initializer_list<payload_part> parts) {
+  written_handles found;
+  handle_noter noter{found};
+  caf::proxy_registry no_proxies{sys, noter};
+#if CAF_VERSION_MAJOR < 1
+  caf::scoped_execution_unit context{&sys};
+  context.proxy_registry_ptr(&no_proxies);
+  caf::binary_deserializer source{&context, bytes.data(), bytes.size()};
+#else
+  caf::binary_deserializer source{sys, bytes.data(), bytes.size()};
+  auto* const proxies = caf::proxy_registry::current();
+  caf::proxy_registry::current(&no_proxies);
+#endif
+  handle_spotter spotter{[&](const caf::node_id& node, caf::actor_id id) {
+    found.push_back({bytes.size() - source.remaining(), node, node == sys.node() ? id : 0});
+  }};
+  try {
+    for (const auto part : parts)
+      if (!skip_part(source, part, spotter))
+        break;
+  } catch (...) {
+    // The node that delivers the message reports it.
   }
-  return handles;
+#if CAF_VERSION_MAJOR >= 1
+  caf::proxy_registry::current(proxies);
+#endif
+  return found;
 }
 
-std::string named_handles_trailer(caf::actor_system& sys, std::string_view message) {
+std::string named_handles_trailer(caf::actor_system& sys, std::string_view message,
+                                  const written_handles& handles, bool is_needed) {
   std::string trailer;
-  for (const auto& written : handles_in(message)) {
+  for (const auto& written : handles) {
     if (const auto handle = named_handle_at(sys, written)) {
       const auto definition = static_cast<named_handle*>(handle->get())->definition();
-      trailer += big_endian_bytes(written.offset);
+      trailer += big_endian_bytes(written.end - whole_handle_bytes);
       trailer += big_endian_bytes(definition.size());
       trailer += definition;
     }
   }
-  // A user's text that looks like a trailer must not be the last one.
-  if (!trailer.empty() || message.find(named_handles_mark) != std::string_view::npos)
+  // A user's text that looks like a trailer must not be the last one. Nodes of all releases compare
+  // the bytes of arguments, so the mark counts wherever it is.
+  if (is_needed || !trailer.empty()
+      || ::memmem(message.data(), message.size(), named_handles_mark.data(),
+                  named_handles_mark.size())
+           != nullptr)
     trailer.append(big_endian_bytes(trailer.size())).append(named_handles_mark);
   return trailer;
 }
 
-void blank_named_handles(caf::actor_system& sys, byte_buffer& message) {
-  for (const auto& written : handles_in(text_view(message))) {
-    if (!named_handle_at(sys, written))
+void blank_named_handles(caf::actor_system& sys, byte_buffer& message,
+                         const written_handles& handles) {
+  for (const auto& written : handles) {
+    if (written.node != sys.node())
       continue;
+    if (!named_handle_at(sys, written)) {
+      sent_actors::keep(sys, written.id);
+      continue;
+    }
+    const auto offset = written.end - whole_handle_bytes;
     // An earlier release then refuses a handle of an unknown node. Zeros would be a null handle.
-    std::memset(&message[written.offset], 1, actor_id_bytes);
-    std::memset(&message[written.offset + process_id_offset], 1, process_id_bytes + host_id_bytes);
+    std::memset(&message[offset], 1, actor_id_bytes);
+    std::memset(&message[offset + process_id_offset], 1, process_id_bytes + host_id_bytes);
   }
 }
 
@@ -116,7 +152,8 @@ bool ends_with_named_handles(std::string_view bytes) {
          && bytes.ends_with(named_handles_mark);
 }
 
-caf::error resolve_named_handles(caf::actor_system& sys, std::string& message, std::size_t size) {
+caf::error resolve_named_handles(caf::actor_system& sys, std::string& message, std::size_t size,
+                                 std::vector<caf::strong_actor_ptr>& handles) {
   const auto damaged = [] { return make_error(errc::invalid, "a named handle in it is damaged"); };
   const auto end = size - named_handles_mark.size() - trailer_number_bytes;
   const auto length = big_endian_number(message.substr(end, trailer_number_bytes));
@@ -138,6 +175,8 @@ caf::error resolve_named_handles(caf::actor_system& sys, std::string& message, s
     if (!handle)
       return make_error(errc::invalid,
                         "this node cannot use a named handle in it: send the singleton's key");
+    handles.push_back(handle);
+    sent_actors::claim(sys, handle->id());
     byte_buffer written;
     caf::binary_serializer sink{sys, written};
     (void)sink.apply(handle);

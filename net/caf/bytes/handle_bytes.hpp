@@ -1,13 +1,14 @@
 #pragma once
 
 /// \file
-/// Actor handles in the bytes of a message. CAF 1.x has no hook for writing or reading a handle,
-/// and a handle can be anywhere inside a user's struct. So these functions work on CAF's bytes.
+/// Actor handles in the bytes of a message. A handle can be anywhere inside a user's struct, so
+/// inspectors find them (handle_spotter.hpp).
 ///
 /// A named handle travels with its definition, in the message's trailer. The reader puts its own
 /// handle of that singleton in its place. Releases before 0.5.0 ignore the definition.
 
 #include <cstddef>
+#include <initializer_list>
 #include <string>
 #include <string_view>
 #include <vector>
@@ -29,26 +30,46 @@ public:
   [[nodiscard]] virtual std::string definition() const = 0;
 };
 
+/// A handle, or only a node id.
 struct written_handle {
-  std::size_t offset;
+  /// The offset behind its last byte.
+  std::size_t end = 0;
   caf::node_id node;
-  caf::actor_id id;
+  /// 0 for a node id.
+  caf::actor_id id = 0;
 };
 
-/// Other bytes can look like a handle, so use only those whose actor you know.
-[[nodiscard]] std::vector<written_handle> handles_in(std::string_view bytes);
+using written_handles = std::vector<written_handle>;
+
+/// The values of which CAF's protocol builds a payload. `stage_list` has no bytes in CAF 1.x.
+enum class payload_part { node, stage_list, message, error };
+
+/// Reads these parts, up to the first value that this program cannot read. It makes no proxy.
+[[nodiscard]] written_handles read_handles(caf::actor_system& sys, std::string_view bytes,
+                                           std::initializer_list<payload_part> parts);
+
+/// Null unless it is a named handle of this node. REQUIRES: CAF has just written it.
+[[nodiscard]] caf::strong_actor_ptr named_handle_at(caf::actor_system& sys,
+                                                    const written_handle& written);
 
 /// The start of the trailer for a message that CAF has just written. Usually it is empty.
-[[nodiscard]] std::string named_handles_trailer(caf::actor_system& sys, std::string_view message);
+/// `is_needed`: the message itself ends like a trailer.
+[[nodiscard]] std::string named_handles_trailer(caf::actor_system& sys, std::string_view message,
+                                                const written_handles& handles,
+                                                bool is_needed = false);
 
-/// Makes the bytes of the named handles in `message` the same on all nodes.
-void blank_named_handles(caf::actor_system& sys, byte_buffer& message);
+/// Makes the bytes of the named handles in `message` the same on all nodes, for storing it. The
+/// other local actors in it then stay registered until they end.
+void blank_named_handles(caf::actor_system& sys, byte_buffer& message,
+                         const written_handles& handles);
 
 [[nodiscard]] bool ends_with_named_handles(std::string_view bytes);
 
 /// Writes this node's handles into `message`, whose first `size` bytes end with that trailer.
+/// Keep `handles` until the message is read.
 /// ERRORS: invalid: the trailer is damaged, or this node has not joined a cluster.
 [[nodiscard]] caf::error resolve_named_handles(caf::actor_system& sys, std::string& message,
-                                               std::size_t size);
+                                               std::size_t size,
+                                               std::vector<caf::strong_actor_ptr>& handles);
 
 } // namespace paxtor::net

@@ -1,5 +1,6 @@
 #include "net/caf/bytes/message_bytes.hpp"
 
+#include <algorithm>
 #include <bit>
 #include <cmath>
 #include <cstdint>
@@ -14,7 +15,9 @@
 #include <paxtor/error.hpp>
 
 #include "net/caf/bytes/handle_bytes.hpp"
+#include "net/caf/bytes/handle_spotter.hpp"
 #include "net/caf/bytes/message_layout.hpp"
+#include "net/caf/remoting/sent_actors.hpp"
 
 #if CAF_VERSION_MAJOR >= 1
 #include <caf/detail/ieee_754.hpp>
@@ -27,11 +30,6 @@ namespace paxtor::net {
 
 namespace {
 
-std::string_view unread_bytes(const caf::binary_deserializer& source) {
-  const auto rest = source.remainder();
-  return {reinterpret_cast<const char*>(rest.data()), rest.size()};
-}
-
 /// `message` was read from `bytes`, and has left `rest` of them.
 caf::error check_layout(const caf::message& message, std::string_view bytes, std::string_view rest,
                         tail_check is_tail, const auto& has_layout) {
@@ -42,6 +40,19 @@ caf::error check_layout(const caf::message& message, std::string_view bytes, std
   if (sent ? has_layout(*sent) : rest.empty() || (is_tail != nullptr && is_tail(rest)))
     return {};
   return make_error(errc::invalid, std::string{changed_type_text});
+}
+
+bool has_named_handle(caf::actor_system& sys, const written_handles& handles) {
+  return std::ranges::any_of(
+    handles, [&](const auto& written) { return named_handle_at(sys, written) != nullptr; });
+}
+
+void note_handle(caf::actor_system& sys, written_handles& handles, written_handle written) {
+  if (written.id == 0)
+    return;
+  if (written.node == sys.node())
+    sent_actors::claim(sys, written.id);
+  handles.push_back(std::move(written));
 }
 
 } // namespace
@@ -87,22 +98,23 @@ public:
   explicit layout_inspector(executor* context, Args&... args) : Base(context), caf_(args...) {}
 
   [[nodiscard]] std::uint32_t layout() const { return layout_.value(); }
+  void report_to(handle_spotter& spotter) { spotter_ = &spotter; }
 
   caf::error begin_object(std::uint16_t& number, std::string& name) override {
     return caf_.begin_object(number, name);
   }
   caf::error end_object() override { return caf_.end_object(); }
   caf::error begin_sequence(std::size_t& size) override {
-    layout_.add(layout_hash::sequence_begins);
+    note_mark(layout_hash::sequence_begins);
     return caf_.begin_sequence(size);
   }
   caf::error end_sequence() override {
-    layout_.add(layout_hash::sequence_ends);
+    note_mark(layout_hash::sequence_ends);
     return caf_.end_sequence();
   }
   caf::error apply_raw(std::size_t size, void* data) override {
     layout_.add(static_cast<std::uint32_t>(size));
-    layout_.add(layout_hash::raw);
+    note_mark(layout_hash::raw);
     return caf_.apply_raw(size, data);
   }
 
@@ -120,14 +132,28 @@ protected:
   caf::error apply_impl(std::u32string& value) override { return pass(value); }
 
   caf::error pass(auto& value) {
-    layout_.add_value(value);
-    return caf_.apply(value);
+    auto problem = caf_.apply(value);
+    if (!problem)
+      note(value);
+    return problem;
   }
 
   [[nodiscard]] Binary& binary() { return caf_; }
-  void note(const auto& value) { layout_.add_value(value); }
+
+  void note(const auto& value) {
+    layout_.add_value(value);
+    if (spotter_ != nullptr)
+      spotter_->on_value(value);
+  }
 
 private:
+  void note_mark(layout_hash::mark mark) {
+    layout_.add(mark);
+    if (spotter_ != nullptr)
+      spotter_->on_other();
+  }
+
+  handle_spotter* spotter_ = nullptr;
   Binary caf_;
   layout_hash layout_;
 };
@@ -138,6 +164,7 @@ public:
   float_writer(executor* context, byte_buffer& out) : layout_inspector(context, context, out) {}
 
   [[nodiscard]] bool needs_prefix() const { return needs_prefix_; }
+  [[nodiscard]] bool has_zeros() const { return zeros_ > 0; }
 
   [[nodiscard]] std::string trailer() const {
     if (signs_.empty())
@@ -240,19 +267,73 @@ private:
 } // namespace
 
 caf::error write_message(caf::actor_system& sys, const caf::message& message, byte_buffer& out,
-                         std::string& trailer) {
-  const auto start = static_cast<std::ptrdiff_t>(out.size());
+                         std::string& trailer, written_handles* handles) {
+  const auto start = out.size();
+  written_handles found;
+  const auto on_found = [&](const caf::node_id& node, caf::actor_id id) {
+    note_handle(sys, found, {out.size() - start, node, id});
+  };
+  handle_spotter spotter{std::cref(on_found)};
   float_writer sink{sys.dummy_execution_unit(), out};
+  sink.report_to(spotter);
   // Not sink(message), which loses the error.
   if (auto problem = message.save(sink))
     return problem;
-  if (sink.needs_prefix())
-    out.insert(out.begin() + start, float_prefix.begin(), float_prefix.end());
-  trailer = named_handles_trailer(sys, text_view(out).substr(static_cast<std::size_t>(start)));
+  if (sink.needs_prefix()) {
+    out.insert(out.begin() + static_cast<std::ptrdiff_t>(start), float_prefix.begin(),
+               float_prefix.end());
+    for (auto& written : found)
+      written.end += float_prefix.size();
+  }
+  const auto bytes = text_view(out).substr(start);
+  trailer =
+    named_handles_trailer(sys, bytes, found, sink.has_zeros() && !zero_signs_in(bytes).empty());
   trailer += sink.trailer();
   if (has_user_type(message))
     append_layout(trailer, sink.layout());
+  if (handles != nullptr)
+    *handles = std::move(found);
   return {};
+}
+
+static plain_message inspect_plain(caf::actor_system& sys, const caf::message& message) {
+  plain_message plain;
+  if (write_message(sys, message, plain.bytes, plain.trailer, &plain.handles))
+    return {};
+  // A peer could have a number and a node id echoed. Only CAF's reader tells those from a handle.
+  if (std::ranges::any_of(plain.handles,
+                          [&](const auto& written) { return written.node != sys.node(); })) {
+    const auto read = read_handles(sys, text_view(plain.bytes), {payload_part::message});
+    for (auto& written : plain.handles)
+      if (const auto same = std::ranges::lower_bound(read, written.end, {}, &written_handle::end);
+          written.node != sys.node() && (same == read.end() || same->id != written.id))
+        written.id = 0;
+  }
+  if (text_view(plain.bytes).starts_with(float_prefix)) {
+    plain.prefix = float_prefix;
+    plain.bytes.erase(plain.bytes.begin(), plain.bytes.begin() + float_prefix.size());
+  } else if (!has_named_handle(sys, plain.handles)) {
+    plain.bytes.clear();
+  }
+  return plain;
+}
+
+bool skip_part(caf::binary_deserializer& source, payload_part part, handle_spotter& spotter) {
+  float_reader reader{source};
+  reader.report_to(spotter);
+  spotter.on_other();
+  const auto skip = [&reader](auto value) { return !reader(value); };
+  switch (part) {
+    case payload_part::node:
+      return skip(caf::node_id{});
+    case payload_part::stage_list:
+      return skip(stages{});
+    case payload_part::message:
+      return skip(caf::message{});
+    case payload_part::error:
+      return skip(caf::error{});
+  }
+  return false;
 }
 
 static caf::error read_values(caf::binary_deserializer& source, caf::message& out,
@@ -298,21 +379,31 @@ bool write_element(const content& message, std::size_t index, byte_buffer& out) 
 
 namespace {
 
-/// Stops at the first value that CAF's binary form does not keep.
+/// Finds the handles, and the values that CAF's binary form does not keep.
 class float_checker final : public counting_serializer, public detail::ignores_strings {
 public:
-  using counting_serializer::counting_serializer;
+  float_checker(caf::actor_system& sys, handle_spotter& spotter)
+      : counting_serializer(sys), spotter_(&spotter) {}
+
   using counting_serializer::value;
 
   [[nodiscard]] const std::string& fault() const { return fault_; }
 
+  bool begin_object(caf::type_id_t type, std::string_view /*name*/) override {
+    spotter_->on_object(type);
+    return true;
+  }
+
+  bool value(std::uint8_t number) override { return spot(number); }
+  bool value(std::uint32_t number) override { return spot(number); }
+  bool value(std::uint64_t number) override { return spot(number); }
   bool value(float number) override { return check(number); }
   bool value(double number) override { return check(number); }
 
   bool value(long double number) override {
     if (!std::isfinite(number))
       fault_ = "CAF 1.x cannot send a long double that is infinite or NaN: send it as a double";
-    return fault_.empty();
+    return true;
   }
 
 private:
@@ -321,9 +412,15 @@ private:
     if (std::fpclassify(number) == FP_SUBNORMAL
         && caf::detail::unpack754(caf::detail::pack754(number)) != number)
       fault_ = "CAF 1.x cannot send a subnormal floating-point number: round it to zero";
-    return fault_.empty();
+    return true;
   }
 
+  bool spot(auto number) {
+    spotter_->on_value(number);
+    return true;
+  }
+
+  handle_spotter* spotter_;
   std::string fault_;
 };
 
@@ -332,9 +429,13 @@ caf::error error_of(const auto& inspector) {
   return inspector.get_error() ? inspector.get_error() : caf::make_error(caf::sec::runtime_error);
 }
 
-/// Describes the first value in `message` that CAF would change or lose. Empty: there is none.
-std::string float_fault(caf::actor_system& sys, const caf::message& message) {
-  float_checker checker{sys};
+/// Describes a value in `message` that CAF would change or lose. Empty: there is none.
+std::string float_fault(caf::actor_system& sys, const caf::message& message,
+                        written_handles& handles) {
+  handle_spotter spotter{[&](const caf::node_id& node, caf::actor_id id) {
+    note_handle(sys, handles, {0, node, id});
+  }};
+  float_checker checker{sys, spotter};
   try {
     (void)message.save(checker);
   } catch (...) {
@@ -346,19 +447,50 @@ std::string float_fault(caf::actor_system& sys, const caf::message& message) {
 } // namespace
 
 caf::error write_message(caf::actor_system& sys, const caf::message& message, byte_buffer& out,
-                         std::string& trailer) {
-  if (const auto fault = float_fault(sys, message); !fault.empty())
+                         std::string& trailer, written_handles* handles) {
+  written_handles found;
+  if (const auto fault = float_fault(sys, message, found); !fault.empty())
     return make_error(errc::invalid, fault);
   const auto start = out.size();
   caf::binary_serializer sink{sys, out};
   if (!message.save(sink))
     return error_of(sink);
+  // CAF's binary writer has no hook, so only a reader can tell where they are.
+  if (has_named_handle(sys, found))
+    found = read_handles(sys, text_view(out).substr(start), {payload_part::message});
   if (const auto prefix = release_prefix(sys.config()); !prefix.empty())
     convert_type_ids(prefix, out, start, type_numbers::portable);
-  trailer = named_handles_trailer(sys, text_view(out).substr(start));
+  trailer = named_handles_trailer(sys, text_view(out).substr(start), found);
   if (has_user_type(message))
     append_layout(trailer, written_layout(sys, message));
+  if (handles != nullptr)
+    *handles = std::move(found);
   return {};
+}
+
+static plain_message inspect_plain(caf::actor_system& sys, const caf::message& message) {
+  plain_message plain;
+  (void)float_fault(sys, message, plain.handles);
+  if (has_named_handle(sys, plain.handles)
+      && write_message(sys, message, plain.bytes, plain.trailer))
+    plain.bytes.clear();
+  return plain;
+}
+
+bool skip_part(caf::binary_deserializer& source, payload_part part, handle_spotter& spotter) {
+  const auto reader = make_spotting_reader(source, spotter);
+  const auto skip = [&reader](auto value) { return reader->apply(value); };
+  switch (part) {
+    case payload_part::node:
+      return skip(caf::node_id{});
+    case payload_part::stage_list:
+      return true;
+    case payload_part::message:
+      return skip(caf::message{});
+    case payload_part::error:
+      return skip(caf::error{});
+  }
+  return false;
 }
 
 static caf::error read_values(caf::binary_deserializer& source, caf::message& out,
@@ -384,6 +516,19 @@ static caf::error read_values(caf::binary_deserializer& source, caf::message& ou
 
 #endif
 
+plain_message write_plain_message(caf::actor_system& sys, const caf::message& message) {
+  plain_message plain;
+  try {
+    plain = inspect_plain(sys, message);
+  } catch (...) {
+    return {}; // CAF's own writer meets the same exception.
+  }
+  for (const auto& written : plain.handles)
+    if (written.node == sys.node())
+      sent_actors::keep(sys, written.id);
+  return plain;
+}
+
 caf::error read_message(caf::binary_deserializer& source, caf::message& out, tail_check is_tail) {
   const auto bytes = unread_bytes(source);
   auto head = bytes;
@@ -402,7 +547,8 @@ caf::error read_message(caf::binary_deserializer& source, caf::message& out, tai
   auto& sys = *source.context();
   caf::binary_deserializer reader{sys, resolved.data(), resolved.size()};
 #endif
-  if (auto problem = resolve_named_handles(sys, resolved, head.size()))
+  std::vector<caf::strong_actor_ptr> handles;
+  if (auto problem = resolve_named_handles(sys, resolved, head.size(), handles))
     return problem;
   auto problem = read_values(reader, out, is_tail);
   source.skip(bytes.size() - reader.remaining());

@@ -26,14 +26,42 @@
 #include <caf/error.hpp>
 #include <caf/message.hpp>
 
+#include "net/caf/bytes/handle_bytes.hpp"
 #include "net/caf/runtime/types.hpp"
 
 namespace paxtor::net {
 
+class handle_spotter;
+
+[[nodiscard]] inline std::string_view unread_bytes(const caf::binary_deserializer& source) {
+  const auto rest = source.remainder();
+  return {reinterpret_cast<const char*>(rest.data()), rest.size()};
+}
+
 /// Appends `message` to `out`. Unless `trailer` is empty afterwards, the caller must put it at the
 /// very end of what `read_message` will get. Throws what an `inspect` throws.
+/// `handles` gets those of the message. Their offsets are valid only if one is a named handle.
 [[nodiscard]] caf::error write_message(caf::actor_system& sys, const caf::message& message,
-                                       byte_buffer& out, std::string& trailer);
+                                       byte_buffer& out, std::string& trailer,
+                                       written_handles* handles = nullptr);
+
+/// A message for a connection of the program, whose peer may have no Paxtor.
+struct plain_message {
+  written_handles handles;
+  /// Any CAF can read these. They are empty if CAF's own writer does as well.
+  byte_buffer bytes;
+  /// `read_message` gets all values back if these two surround the bytes.
+  std::string prefix;
+  std::string trailer;
+};
+
+/// The local actors in it stay registered until they end, as they do with CAF's own writer.
+[[nodiscard]] plain_message write_plain_message(caf::actor_system& sys,
+                                                const caf::message& message);
+
+/// Reads one part, and drops it. False: it cannot be read. Throws what an `inspect` throws.
+[[nodiscard]] bool skip_part(caf::binary_deserializer& source, payload_part part,
+                             handle_spotter& spotter);
 
 inline constexpr std::string_view changed_type_text =
   "a type has other fields here than in the program that wrote it: add a struct with a new name, "

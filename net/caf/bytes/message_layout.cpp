@@ -10,6 +10,7 @@
 #include <paxtor/once.hpp>
 
 #include "net/caf/bytes/counting_serializer.hpp"
+#include "net/caf/bytes/handle_spotter.hpp"
 
 namespace paxtor::net {
 
@@ -148,11 +149,15 @@ class layout_reader final : public caf::deserializer, public layout_notes {
 public:
   using type_ids = caf::span<const caf::type_id_t>;
 
-  explicit layout_reader(caf::binary_deserializer& source)
-      : caf::deserializer(*source.context()), caf_(source) {}
+  explicit layout_reader(caf::binary_deserializer& source, handle_spotter* spotter = nullptr)
+      : caf::deserializer(*source.context()), caf_(source), spotter_(spotter) {}
 
   bool fetch_next_object_type(caf::type_id_t&) override { return false; }
-  bool begin_object(caf::type_id_t, std::string_view) override { return true; }
+  bool begin_object(caf::type_id_t type, std::string_view) override {
+    if (spotter_ != nullptr)
+      spotter_->on_object(type);
+    return true;
+  }
   bool end_object() override { return true; }
   bool begin_field(std::string_view name) override { return note_field(name, 0); }
   bool begin_field(std::string_view name, bool& is_present) override {
@@ -192,9 +197,16 @@ public:
   bool list(std::vector<bool>& bits) override { return caf_.value(bits) && note_raw(bits.size()); }
 
 private:
-  bool read(auto& item) { return note(item) && caf_.value(item); }
+  bool read(auto& item) {
+    if (!note(item) || !caf_.value(item))
+      return false;
+    if (spotter_ != nullptr)
+      spotter_->on_value(item);
+    return true;
+  }
 
   caf::binary_deserializer& caf_;
+  handle_spotter* spotter_;
 };
 
 } // namespace
@@ -203,6 +215,11 @@ std::uint32_t written_layout(caf::actor_system& sys, const caf::message& message
   layout_writer writer{sys};
   (void)message.save(writer);
   return writer.finish(message);
+}
+
+std::unique_ptr<caf::deserializer> make_spotting_reader(caf::binary_deserializer& source,
+                                                        handle_spotter& spotter) {
+  return std::make_unique<layout_reader>(source, &spotter);
 }
 
 std::uint32_t read_layout(caf::binary_deserializer& source) {

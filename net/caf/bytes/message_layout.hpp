@@ -8,6 +8,7 @@
 
 #include <cstddef>
 #include <cstdint>
+#include <memory>
 #include <optional>
 #include <string>
 #include <string_view>
@@ -15,6 +16,7 @@
 
 #include <caf/binary_deserializer.hpp>
 #include <caf/config.hpp>
+#include <caf/deserializer.hpp>
 #include <caf/message.hpp>
 
 #include "net/caf/runtime/types.hpp"
@@ -66,6 +68,12 @@ std::optional<std::uint32_t> take_layout(std::string_view& bytes);
 
 /// Reads a message, and returns the layout that its types have asked for. Throws likewise.
 [[nodiscard]] std::uint32_t read_layout(caf::binary_deserializer& source);
+
+class handle_spotter;
+
+/// The reader behind `read_layout`, which here also shows each value to `spotter`.
+[[nodiscard]] std::unique_ptr<caf::deserializer>
+make_spotting_reader(caf::binary_deserializer& source, handle_spotter& spotter);
 
 #endif
 

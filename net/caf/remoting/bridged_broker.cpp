@@ -2,17 +2,12 @@
 
 #include <cstdint>
 
-#include <caf/actor_cast.hpp>
-#include <caf/exit_reason.hpp>
-#include <caf/send.hpp>
-
-#include <paxtor/message_type.hpp>
+#include "net/caf/bytes/message_bytes.hpp"
+#include "net/caf/bytes/user_content.hpp"
 
 namespace paxtor::net {
 
 namespace {
-
-using loan_ended_atom = detail::atom<"pxLoanEnd">;
 
 bridged_broker& as_bridged(const caf::actor& broker) {
   return static_cast<bridged_broker&>(*caf::actor_cast<caf::abstract_actor*>(broker));
@@ -41,11 +36,28 @@ bool bridged_broker::other_knows(const caf::node_id& node) const {
   return !bridge_->is_closed && as_bridged(other_).proxies().count_proxies(node) > 0;
 }
 
+auto bridged_broker::make_proxy_of_other(const caf::node_id& node, caf::actor_id id) const
+  -> handle {
+  if (!other_is_connected_to(node))
+    return nullptr;
+  const std::lock_guard guard{bridge_->mutex};
+  return bridge_->is_closed ? nullptr : as_bridged(other_).proxies().get_or_put(node, id);
+}
+
+bool bridged_broker::other_is_connected_to(const caf::node_id& node) const {
+  const std::lock_guard guard{bridge_->mutex};
+  return !bridge_->is_closed && as_bridged(other_).instance.tbl().lookup_direct(node);
+}
+
+bool bridged_broker::other_serves_instance(caf::actor_id id) const {
+  const std::lock_guard guard{bridge_->mutex};
+  return !bridge_->is_closed && as_bridged(other_).serves_instance(id);
+}
+
 void bridged_broker::on_exit() {
   std::unique_lock guard{bridge_->mutex};
   bridge_->is_closed = true;
   guard.unlock();
-  loans_.clear();
   other_ = nullptr;
   basp_broker::on_exit();
 }
@@ -55,90 +67,53 @@ void bridged_broker::make_caf_behavior() {
 }
 
 caf::behavior bridged_broker::behavior_with(const caf::message_handler& overrides) {
-  const caf::message_handler loans{
-    [this](loan_ended_atom, const caf::node_id& node, caf::actor_id id, const caf::error& reason) {
-      on_loan_ended({node, id}, reason);
-    }};
-  return caf::behavior{overrides.or_else(loans).or_else(caf_behavior_)};
+  return caf::behavior{overrides.or_else(caf_behavior_)};
 }
 
 void bridged_broker::leave_to_caf() {
   (void)caf_behavior_(current_mailbox_element()->content());
 }
 
-void bridged_broker::borrow(const handle& actor) {
-  if (!actor || actor->node() == this_node() || proxy_of_other(actor->node(), actor->id()) != actor)
-    return;
-  const remote_actor key{actor->node(), actor->id()};
-  if (const std::lock_guard guard{bridge_->mutex}; !bridge_->on_loan.insert(key).second)
-    return;
-  loans_.emplace(key, loan{actor});
-  actor->get()->attach_functor([borrower = address(), key](const caf::error& reason) {
-    if (const auto running = caf::actor_cast<caf::actor>(borrower))
-      caf::anon_send(running, loan_ended_atom::value, key.first, key.second, reason);
-  });
+bool bridged_broker::is_payload(const caf::io::new_data_msg& data) const {
+  return this_context->cstate == caf::io::basp::await_payload
+         && this_context->hdr.payload_len == data.buf.size();
 }
 
-auto bridged_broker::borrowed(const caf::node_id& node, caf::actor_id id) const -> handle {
-  const auto found = loans_.empty() ? loans_.end() : loans_.find({node, id});
-  return found != loans_.end() ? found->second.proxy : nullptr;
+auto bridged_broker::read_ends(caf::io::connection_handle connection, const frame_header& header,
+                               caf::binary_deserializer& source) -> std::optional<frame_ends> {
+  if (is_handshake(header))
+    return std::nullopt;
+  const auto hop = instance.tbl().lookup_direct(connection);
+  if (header.operation == frame_kind::direct_message)
+    return frame_ends{hop, hop, this_node()};
+  // Into ids of their own: CAF 0.17 writes into what a copy shares.
+  frame_ends ends{hop, {}, {}};
+  return inspects(source, ends.origin, ends.goal) ? std::optional{ends} : std::nullopt;
 }
 
-auto bridged_broker::detour(const caf::node_id& node, caf::actor_id id) -> handle {
-  auto proxy = borrowed(node, id);
-  return proxy && !instance.tbl().lookup_direct(node) ? proxy : nullptr;
+caf::error bridged_broker::writable(caf::error reason) {
+#if CAF_VERSION_MAJOR < 1
+  if (reason && !is_safe_for_caf(system(), reason.context()))
+    reason.context() = caf::make_message("its details (" + names_of(system(), reason.context())
+                                         + ") cannot be sent");
+#endif
+  return reason;
 }
 
-void bridged_broker::on_loan_ended(const remote_actor& actor, const caf::error& reason) {
-  // This broker has a proxy too if the handle has come back in a message.
-  if (detour(actor.first, actor.second))
-    proxies().erase(actor.first, actor.second, reason);
-  if (const auto ended = loans_.extract(actor))
-    for (const auto& observer : ended.mapped().observers)
-      report_down(observer, actor, reason);
-  const std::lock_guard guard{bridge_->mutex};
-  bridge_->on_loan.erase(actor);
-}
-
-void bridged_broker::report_down(const caf::node_id& observer, const remote_actor& actor,
-                                 const caf::error& reason) {
-  const auto payload = bytes_of(actor.first, observer, reason);
-  if (const auto route = instance.tbl().lookup(observer); route && !payload.empty())
-    write_frame(route->hdl, {caf::io::basp::message_type::down_message, 0, 0, 0, actor.second, 0},
-                payload);
-}
-
-bool bridged_broker::take_transit(const caf::io::new_data_msg& data) {
-  using kind = caf::io::basp::message_type;
-  const auto header = this_context->hdr;
-  const bool is_monitor = header.operation == kind::monitor_message;
-  if (this_context->cstate != caf::io::basp::await_payload || header.payload_len != data.buf.size()
-      || (!is_monitor && header.operation != kind::routed_message
-          && header.operation != kind::down_message))
-    return false;
-  caf::node_id origin;
-  caf::node_id goal;
-  auto source = reader_of(data.buf);
-  if (!inspects(source, origin, goal) || goal == this_node())
-    return false;
-  const auto id = header.has(caf::io::basp::header::named_receiver_flag) ? 0 : header.dest_actor;
-  const auto receiver = transit_receiver(goal, id);
-  // A handle that comes back teaches CAF a route through the peer that has it from this node.
-  // CAF's protocol counts no hops, so a message on that route would go back and forth for ever.
-  if (const auto route = instance.tbl().lookup(goal);
-      !receiver && route && route->hdl != data.handle)
-    return false;
-  await_header(data.handle);
-  if (receiver && is_monitor) {
-    loans_.at({goal, id}).observers.insert(origin);
-  } else if (receiver) {
-    deliver_transit({header, instance.tbl().lookup_direct(data.handle), origin, receiver}, source);
-  } else if (is_monitor && proxy_of_other(goal, id)) {
-    dead_ends_.log(level::warn, "a peer cannot reach an actor of a third node through this node: "
-                                "send the handle as a caf::actor, and not inside another value");
-    report_down(origin, {goal, id}, caf::exit_reason::remote_link_unreachable);
-  }
-  return true;
+frame_header bridged_broker::begin_message(byte_buffer& out, const handle& from,
+                                           [[maybe_unused]] const stages& behind,
+                                           const caf::node_id& goal, bool is_peer,
+                                           caf::actor_id receiver, caf::message_id id) {
+  const auto& origin = from ? from->node() : this_node();
+  const bool is_direct = is_peer && origin == this_node();
+  caf::binary_serializer sink{system(), out};
+  if (!is_direct)
+    (void)inspects(sink, origin, goal);
+#if CAF_VERSION_MAJOR < 1
+  (void)inspects(sink, behind);
+#endif
+  const auto kind = is_direct ? frame_kind::direct_message : frame_kind::routed_message;
+  return {kind, 0, 0, id.integer_value(), from ? from->id() : caf::invalid_actor_id, receiver};
 }
 
 void bridged_broker::await_header(caf::io::connection_handle connection) {
@@ -146,11 +121,11 @@ void bridged_broker::await_header(caf::io::connection_handle connection) {
   configure_read(connection, caf::io::receive_policy::exactly(caf::io::basp::header_size));
 }
 
-caf::binary_deserializer bridged_broker::reader_of(const byte_buffer& bytes) {
+caf::binary_deserializer bridged_broker::reader_of(std::string_view bytes) {
 #if CAF_VERSION_MAJOR < 1
-  return {context(), bytes};
+  return {context(), bytes.data(), bytes.size()};
 #else
-  return {system(), bytes};
+  return {system(), bytes.data(), bytes.size()};
 #endif
 }
 

@@ -1,20 +1,19 @@
 #pragma once
 
 /// \file
-/// What our broker and the program's have in common. Each has its own connections and routes.
+/// What our broker and the program's have in common. Each has its own connections and proxies.
 ///
 /// A program may send a handle that came by one broker through the other, as when it delegates a
 /// client's request to a singleton. The peer then takes this node for the way to that actor. So the
-/// sending broker *borrows* the other's proxy, and passes on to it what comes back. No other
-/// message crosses from one broker to the other.
+/// sending broker *borrows* the other's proxy, and passes on to it what comes back.
 
-#include <map>
+#include <chrono>
 #include <memory>
 #include <mutex>
-#include <set>
-#include <utility>
+#include <optional>
 
 #include <caf/actor.hpp>
+#include <caf/actor_cast.hpp>
 #include <caf/behavior.hpp>
 #include <caf/binary_deserializer.hpp>
 #include <caf/binary_serializer.hpp>
@@ -22,24 +21,37 @@
 #include <caf/io/system_messages.hpp>
 #include <caf/message_handler.hpp>
 
+#include <paxtor/message_type.hpp>
+
+#include "net/caf/remoting/wire_frames.hpp"
 #include "net/caf/runtime/types.hpp"
-#include "net/telemetry/log.hpp"
 
 namespace paxtor::net {
 
-/// Reads or writes values with one of CAF's binary inspectors. False: it has failed.
-template <class Inspector, class... Values>
-bool inspects(Inspector& inspector, Values&... values) {
-#if CAF_VERSION_MAJOR < 1
-  return !inspector(values...);
-#else
-  return (inspector.apply(values) && ...);
-#endif
-}
+/// To our broker, with one of its proxies: the program has given that handle to a peer.
+using lent_atom = detail::atom<"pxLent">;
+
+/// A client's message can overtake the notice that it has got the handle, and waits this long.
+inline constexpr std::chrono::milliseconds lent_notice_timeout{2000};
+
+/// To our broker: send it with `frame_flag::unverified`.
+struct unverified_message {
+  caf::strong_actor_ptr from;
+  stages behind;
+  caf::strong_actor_ptr to;
+  caf::message_id id;
+  caf::message content;
+};
 
 class bridged_broker : public caf::io::basp_broker {
 public:
   using handle = caf::strong_actor_ptr;
+  /// How `remote_lookup` and `remote_spawn` address their servers.
+#if CAF_VERSION_MAJOR < 1
+  using server_name = caf::atom_value;
+#else
+  using server_name = std::uint64_t;
+#endif
 
   using basp_broker::basp_broker;
 
@@ -49,18 +61,12 @@ public:
   void on_exit() override;
 
 protected:
-  /// A message for an actor of a third node, whose proxy this broker has borrowed.
-  struct transit {
-    caf::io::basp::header header;
+  /// The ends of a frame. `hop` is the peer that it came from.
+  struct frame_ends {
     caf::node_id hop;
     caf::node_id origin;
-    handle receiver;
+    caf::node_id goal;
   };
-
-  /// `source` has the rest of the message.
-  virtual void deliver_transit(const transit& message, caf::binary_deserializer& source) = 0;
-  /// The borrowed proxy that takes a peer's messages for this actor, or null.
-  [[nodiscard]] virtual handle transit_receiver(const caf::node_id& node, caf::actor_id id) = 0;
 
   /// Reads the options of `middleman`. Call it once, before `behavior_with`.
   void make_caf_behavior();
@@ -70,21 +76,39 @@ protected:
 
   /// Passes the current message on to the other broker.
   void leave_to_other();
+  [[nodiscard]] handle other() const {
+    return caf::actor_cast<handle>(other_);
+  }
   [[nodiscard]] handle proxy_of_other(const caf::node_id& node, caf::actor_id id) const;
+  /// Null unless the other broker has a connection to that node.
+  [[nodiscard]] handle make_proxy_of_other(const caf::node_id& node, caf::actor_id id) const;
   [[nodiscard]] bool other_knows(const caf::node_id& node) const;
+  [[nodiscard]] bool other_is_connected_to(const caf::node_id& node) const;
+  [[nodiscard]] bool other_serves_instance(caf::actor_id id) const;
+  /// Whether this broker serves a singleton's instance with that id. Any thread.
+  [[nodiscard]] virtual bool serves_instance(caf::actor_id /*id*/) const {
+    return false;
+  }
+  /// While it is held, the other broker gets no proxy of this one.
+  [[nodiscard]] std::mutex& bridge_mutex() const {
+    return bridge_->mutex;
+  }
 
-  /// Does nothing unless `actor` is a proxy of the other broker.
-  void borrow(const handle& actor);
-  [[nodiscard]] handle borrowed(const caf::node_id& node, caf::actor_id id) const;
-  /// As `borrowed`, but null if this broker has a connection to that node itself.
-  [[nodiscard]] handle detour(const caf::node_id& node, caf::actor_id id);
-
-  /// Handles a payload for a third node that CAF cannot route. False: `data` is something else.
-  /// REQUIRES: `set_context` was called. Throws what `deliver_transit` throws.
-  [[nodiscard]] bool take_transit(const caf::io::new_data_msg& data);
+  /// Whether it is a whole payload, and no header. REQUIRES: `set_context` was called.
+  [[nodiscard]] bool is_payload(const caf::io::new_data_msg& data) const;
+  /// Moves `source` behind the ends. nullopt: it is a handshake, or damaged.
+  [[nodiscard]] std::optional<frame_ends> read_ends(caf::io::connection_handle connection,
+                                                    const frame_header& header,
+                                                    caf::binary_deserializer& source);
   void await_header(caf::io::connection_handle connection);
 
-  [[nodiscard]] caf::binary_deserializer reader_of(const byte_buffer& bytes);
+  /// An exit reason at which CAF's own writer does not hang or throw.
+  [[nodiscard]] caf::error writable(caf::error reason);
+
+  [[nodiscard]] caf::binary_deserializer reader_of(std::string_view bytes);
+  [[nodiscard]] caf::binary_deserializer reader_of(const byte_buffer& bytes) {
+    return reader_of(text_view(bytes));
+  }
   /// Empty if a value cannot be written.
   template <class... Values>
   [[nodiscard]] byte_buffer bytes_of(Values... values) {
@@ -92,35 +116,27 @@ protected:
     caf::binary_serializer sink{system(), bytes};
     return inspects(sink, values...) ? bytes : byte_buffer{};
   }
-  void write_frame(caf::io::connection_handle connection, caf::io::basp::header header,
+  /// Appends the part of a message's payload that precedes its content, and returns its header.
+  [[nodiscard]] frame_header begin_message(byte_buffer& out, const handle& from,
+                                           const stages& behind, const caf::node_id& goal,
+                                           bool is_peer, caf::actor_id receiver,
+                                           caf::message_id id);
+  void write_frame(caf::io::connection_handle connection, frame_header header,
                    const byte_buffer& payload);
 
 private:
-  using remote_actor = std::pair<caf::node_id, caf::actor_id>;
-  struct loan {
-    handle proxy;
-    /// The peers that monitor the actor.
-    std::set<caf::node_id> observers{};
-  };
-
   /// Both brokers use it, each on its own thread.
   struct bridge {
     std::mutex mutex;
-    /// Only one broker may borrow an actor, or they would pass its messages back and forth.
-    std::set<remote_actor> on_loan;
     /// A broker that ends clears its proxies without CAF's mutex.
     bool is_closed = false;
   };
 
-  void on_loan_ended(const remote_actor& actor, const caf::error& reason);
-  void report_down(const caf::node_id& observer, const remote_actor& actor,
-                   const caf::error& reason);
-
   caf::behavior caf_behavior_;
   caf::actor other_;
   std::shared_ptr<bridge> bridge_;
-  std::map<remote_actor, loan> loans_;
-  log_limiter dead_ends_;
 };
 
 } // namespace paxtor::net
+
+PAXTOR_MESSAGE_TYPE(paxtor::net::unverified_message)

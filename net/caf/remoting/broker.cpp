@@ -1,5 +1,6 @@
 #include "net/caf/remoting/broker.hpp"
 
+#include <algorithm>
 #include <atomic>
 #include <cstddef>
 #include <exception>
@@ -15,7 +16,6 @@
 #include <caf/actor_registry.hpp>
 #include <caf/binary_deserializer.hpp>
 #include <caf/binary_serializer.hpp>
-#include <caf/callback.hpp>
 #include <caf/detail/scope_guard.hpp>
 #include <caf/io/basp_broker.hpp>
 #include <caf/io/system_messages.hpp>
@@ -51,8 +51,7 @@ namespace basp = caf::io::basp;
 
 using io_ping_atom = detail::atom<"pxIoPing">;
 
-/// Of those that connections lead to, by way of others too.
-constexpr std::size_t max_known_nodes = 16384;
+constexpr std::size_t max_spare_payload = std::size_t{1} << 20U;
 
 /// CAF's broker, but that it says what it cannot send or read.
 class broker final : public call_links::broker_side {
@@ -74,11 +73,17 @@ public:
                                       calls_.carry_out(order);
                                     },
                                     [this](caf::io::new_data_msg& data) { receive(data); },
-                                    [this](const caf::io::connection_closed_msg&) {
-                                      leave_to_caf();
-                                      forget_nodes();
+                                    [this](const unverified_message& order) {
+                                      send(order.from, order.behind, order.to, order.id,
+                                           order.content, frame_flag::unverified);
                                     },
-                                    forward, [](io_ping_atom) {}};
+                                    [this](caf::forward_atom, const caf::node_id& node,
+                                           server_name server, const caf::message& what) {
+                                      send_to_server(node, server, what);
+                                      return caf::delegated<caf::message>{};
+                                    },
+                                    forward,
+                                    [](io_ping_atom) {}};
     return behavior_with(ours.or_else(wire_handlers()));
   }
 
@@ -87,14 +92,19 @@ public:
     constexpr std::size_t at_once = 64;
     note_progress();
     const auto result = caf::io::basp_broker::resume(by, at_once);
-    calls_.flush();
+    if (!has_ended(ctrl())) {
+      calls_.flush();
+      schedule_sweep();
+    }
     return result;
   }
 
   void purge_state(const caf::node_id& node) override {
     // First the proxies end, so that the next try of a call waits in its handle.
-    caf::io::basp_broker::purge_state(node);
+    wire_broker::purge_state(node);
     calls_.on_link_ended(node);
+    const std::lock_guard guard{names_mutex_};
+    names_.erase(node);
   }
 
   /// Any thread.
@@ -124,94 +134,96 @@ private:
     return known != names_.end() ? known->second : to_string(node);
   }
 
+  /// The receiver of a frame.
+  struct destination {
+    caf::node_id node;
+    caf::actor_id id = 0;
+    std::uint8_t flags = 0;
+  };
+
   void send(const handle& from, const stages& behind, const handle& to, caf::message_id id,
-            const caf::message& what) {
+            const caf::message& what, std::uint8_t flags = 0) {
     note_progress();
-    if (const auto proxy = to ? detour(to->node(), to->id()) : nullptr) {
-      proxy->enqueue(make_element(from, id, what, behind), context());
+    lost_message one{"sent", {}, {}, from, to, id};
+    const bool stays_inside = !is_outside(to);
+    const auto hop = to ? hop_to(route_key(*to), stays_inside) : next_hop{};
+    // Only the actor's own node can judge it, and an earlier release would not.
+    if (flags == frame_flag::unverified
+        && (hop.wire == nullptr || !hop.wire->reads_offers
+            || hop.wire->peer != route_key(to->node())))
+      return not_delivered(one);
+    if (hop.borrowed) {
+      hop.borrowed->enqueue(make_element(from, id, what, behind), context());
       return;
     }
-    if (to && !canary("MESSAGES_OVERTAKE_CALLS"))
-      calls_.flush_before_message_to(to->node());
-    lost_message one{"sent", unknown_type(system(), what), {}, from, to, id};
+    if (hop.wire == nullptr)
+      return not_delivered(one);
+    if (stays_inside)
+      flags |= frame_flag::stays_inside;
+    write(*hop.wire, {to->node(), to->id(), flags}, one, behind, what);
+  }
+
+  /// `remote_lookup` and `remote_spawn`.
+  void send_to_server(const caf::node_id& node, server_name server, const caf::message& what) {
+    lost_message one{"sent", {}, {}, current_sender(), nullptr, current_mailbox_element()->mid};
+    if (auto* wire = hop_to_node(node).wire)
+      write(*wire, {node, static_cast<caf::actor_id>(server), basp::header::named_receiver_flag},
+            one, {}, what);
+    else
+      not_delivered(one);
+  }
+
+  /// As CAF's own writer (basp::instance::dispatch), but with `write_message` and offers.
+  void write(peer_wire& wire, const destination& to, lost_message& one, const stages& behind,
+             const caf::message& what) {
+    if (!canary("MESSAGES_OVERTAKE_CALLS"))
+      calls_.flush_before_message_to(to.node);
+    passed_handles handles;
+    pass_handle(one.from, true, handles);
 #if CAF_VERSION_MAJOR < 1
+    for (const auto& stage : behind)
+      pass_handle(stage, false, handles);
     // A request that a handle passes on has a stage.
-    one.is_reply_to_stage = behind.empty() && from && from->node() != this_node();
+    one.is_reply_to_stage = behind.empty() && one.from && one.from->node() != this_node();
 #endif
+    // Not into the wire's buffer: a borrowed handle can cause another frame in between.
+    auto payload = std::exchange(spare_payload_, {});
+    auto header = begin_message(payload, one.from, behind, to.node, wire.peer == route_key(to.node),
+                                to.id, one.id);
+    header.flags = to.flags;
+    written_handles written;
+    write_content(what, payload, written, one);
+    if (!one.why.empty())
+      return one.refuse(refused_, context());
+    pass_handles(written, handles);
+    send_frame(&wire, header, text_view(payload), handles);
+    payload.clear();
+    if (payload.capacity() <= max_spare_payload)
+      spare_payload_ = std::move(payload);
+  }
+
+  /// If it cannot be written, `one` says why.
+  void write_content(const caf::message& what, byte_buffer& payload, written_handles& written,
+                     lost_message& one) {
+    one.types = unknown_type(system(), what);
     if (!one.types.empty()) {
       one.why = unknown_type_text;
-      return one.refuse(refused_, context());
+      return;
     }
-    // A direct route refers to the id that it was looked up by, which must outlive it.
-    const auto hop = to ? next_hop(to) : caf::node_id{};
-    const auto route = instance.tbl().lookup(hop);
-    // CAF keeps the way to a node for a while after its connection.
-    if (!route || !valid(route->hdl))
-      return not_delivered(one);
-    const auto unsent = get_buffer(route->hdl).size();
     try {
-      one.why = write(one, behind, is_own_actor(from) ? local_actors().hide_handles_in(what) : what,
-                      *route);
-      const auto& buffer = get_buffer(route->hdl);
-      if (one.why.empty() && buffer.size() - unsent > max_user_message)
-        one.why = too_long(buffer.size() - unsent);
-      if (one.why.empty()) {
-        borrow_handles_in(text_view(buffer).substr(unsent + basp::header_size));
-        return flush(route->hdl);
-      }
+      std::string trailer;
+      const auto content = is_own_actor(one.from) ? local_actors().hide_handles_in(what) : what;
+      if (const auto problem = write_message(system(), content, payload, trailer, &written))
+        one.why = text_of(problem);
+      append_text(payload, trailer);
     } catch (...) {
       one.why = text_of(std::current_exception());
     }
-    // What was written of it would be read as the beginning of the next message.
-    get_buffer(route->hdl).resize(unsent);
-    one.types = names_of(system(), what);
-    one.refuse(refused_, context());
-  }
-
-  /// Returns why it cannot be written. Nothing is sent yet: it can be taken back. As CAF's own
-  /// writer (basp::instance::dispatch), but with `write_message`.
-  std::string write(const lost_message& one, [[maybe_unused]] const stages& behind,
-                    const caf::message& what, const basp::routing_table::route& route) {
-    const auto& origin = one.from ? one.from->node() : this_node();
-    if (one.from && origin == this_node())
-      local_actors().add(one.from);
-    else if (!instance.tbl().lookup_direct(origin))
-      borrow(one.from);
-    const auto direct = origin == this_node() && one.to->node() == route.next_hop;
-    basp::header header{direct ? basp::message_type::direct_message
-                               : basp::message_type::routed_message,
-                        0,
-                        0,
-                        one.id.integer_value(),
-                        one.from ? one.from->id() : caf::invalid_actor_id,
-                        one.to->id()};
-    auto& buffer = get_buffer(route.hdl);
-    caf::error problem;
-    const auto write_content = [&] {
-      std::string trailer;
-      problem = write_message(system(), what, buffer, trailer);
-      const auto* const first = reinterpret_cast<const byte_buffer::value_type*>(trailer.data());
-      buffer.insert(buffer.end(), first, first + trailer.size());
-    };
-#if CAF_VERSION_MAJOR < 1
-    auto payload = caf::make_callback([&](caf::serializer& sink) {
-      problem = direct ? sink(behind) : sink(origin, one.to->node(), behind);
-      if (!problem)
-        write_content();
-      return caf::error{};
-    });
-    basp::instance::write(context(), buffer, header, &payload);
-#else
-    auto payload = caf::make_callback([&](caf::binary_serializer& sink) {
-      if (direct || (sink.apply(origin) && sink.apply(one.to->node())))
-        write_content();
-      else
-        problem = sink.get_error();
-      return true;
-    });
-    basp::instance::write(system(), context(), buffer, header, &payload);
-#endif
-    return problem ? text_of(problem) : std::string{};
+    if (const auto size = basp::header_size + payload.size();
+        one.why.empty() && size > max_user_message)
+      one.why = too_long(size);
+    if (!one.why.empty())
+      one.types = names_of(system(), what);
   }
 
   void receive(caf::io::new_data_msg& data) {
@@ -248,7 +260,8 @@ private:
     auto source = reader_of(data.buf);
     if (!inspects(source, next))
       return true; // CAF says what it cannot read.
-    return next.payload_len <= max_user_message
+    // An offer has less than twice the bytes of its handle.
+    return next.payload_len <= (next.has(frame_flag::offers) ? 3 : 1) * max_user_message
            && (next.payload_len > 0 || !basp::is_handshake(next));
   }
 
@@ -271,53 +284,76 @@ private:
     return said == this_node() || (before && before != said) || (known && *known != data.handle);
   }
 
-  /// A message for an actor of this node, or of the program's peers. False: it is CAF's.
+  /// False: it is a header or a handshake, which CAF reads.
   bool read(caf::io::new_data_msg& data) {
+    if (!is_payload(data))
+      return false;
+    auto handles = begin_payload(data);
     const auto header = this_context->hdr;
-    if (this_context->cstate != basp::await_payload || header.payload_len != data.buf.size())
-      return false;
-    const auto hop = begin_payload(data);
-    if (take_transit(data))
-      return true;
-    const auto routed = header.operation == basp::message_type::routed_message;
-    if (!routed && header.operation != basp::message_type::direct_message)
-      return false;
-    auto& table = instance.tbl();
-    auto origin = hop;
     auto source = reader_of(data.buf);
-    if (routed) {
-      // Into ids of their own: CAF 0.17 writes into what a copy shares, here with the table.
-      caf::node_id said;
-      caf::node_id goal;
-      if (!inspects(source, said, goal) || goal != this_node())
-        return false;
-      origin = said;
-      if (known_nodes() >= max_known_nodes && !table.lookup(origin))
-        throw std::runtime_error{"a message from more nodes than the limit allows"};
-      if (origin && origin != goal && origin != hop && !detour(origin, header.source_actor)
-          && table.add_indirect(hop, origin))
-        learned_new_node_indirectly(origin);
-    }
+    const auto ends = read_ends(data.handle, header, source);
+    if (!ends)
+      return false;
     await_header(data.handle);
-    local_actors().reveal_instances_in(text_view(data.buf));
-    if (header.dest_actor != batch_receiver || routed)
-      deliver(header, hop, origin, receiver_of(header), source);
-    else if (hop)
-      calls_.receive(hop, text_view(data.buf));
+    if (header.operation == frame_kind::monitor_message) {
+      on_monitor(*ends, header.dest_actor);
+    } else if (ends->goal != this_node()) {
+      relay(header, *ends, std::move(handles), text_view(data.buf), source);
+    } else if (header.operation == frame_kind::down_message) {
+      caf::error reason;
+      if (!inspects(source, reason))
+        reason = caf::exit_reason::unknown;
+      on_remote_down(*ends, header.source_actor, reason);
+    } else if (header.dest_actor == notice_receiver) {
+      on_notice(*ends, unread_bytes(source));
+    } else if (header.dest_actor == batch_receiver
+               && header.operation == frame_kind::direct_message) {
+      reveal(handles);
+      calls_.receive(ends->hop, text_view(data.buf));
+    } else if (header.has(frame_flag::unverified)) {
+      verify(header.dest_actor, data.buf.size(),
+             [this, header, ends, handles, rest = std::string{unread_bytes(source)}](bool is_lent) {
+               auto reader = reader_of(rest);
+               deliver(header, ends->hop, ends->origin, is_lent ? receiver_of(header) : nullptr,
+                       reader);
+             });
+    } else {
+      reveal(handles);
+      deliver(header, ends->hop, ends->origin, receiver_of(header), source);
+    }
     return true;
   }
 
-  void deliver_transit(const transit& message, caf::binary_deserializer& source) override {
-    deliver(message.header, message.hop, message.origin, message.receiver, source);
+  void reveal(const passed_handles& handles) {
+    for (const auto& [actor, is_sender] : handles)
+      if (!is_sender)
+        local_actors().reveal(actor);
+  }
+
+  /// A frame for another member goes on unread, so a relay need not know its types.
+  void relay(const basp::header& header, const frame_ends& ends, passed_handles handles,
+             std::string_view payload, caf::binary_deserializer& source) {
+    const auto hop = hop_for_transit(header, ends);
+    if (header.operation == frame_kind::down_message)
+      return send_frame(hop.wire, header, payload);
+    if (hop.wire == nullptr) {
+      if (hop.borrowed)
+        reveal(handles);
+      return deliver(header, ends.hop, ends.origin, hop.borrowed, source);
+    }
+    if (std::ranges::none_of(handles, &passed_handle::is_sender))
+      pass_handle(learn_handle(ends.origin, header.source_actor), true, handles);
+    if (id_of(header).is_response())
+      remote_requests::answered(proxies().get(ends.goal, header.dest_actor).get(), id_of(header));
+    send_frame(hop.wire, header, payload, handles);
   }
 
   [[nodiscard]] handle sender_of(const caf::node_id& origin, caf::actor_id id) {
-    if (id == caf::invalid_actor_id)
-      return nullptr;
-    if (origin == this_node())
-      return local_actors().find(id);
-    const auto proxy = detour(origin, id);
-    return proxy ? proxy : proxies().get_or_put(origin, id);
+    auto sender = learn_handle(origin, id);
+    // The program compares it with the handles that it has from its own connections.
+    if (auto borrowed = is_outside(sender) ? hop_to(route_key(*sender), false).borrowed : nullptr)
+      return borrowed;
+    return sender;
   }
 
   /// As CAF's own reader (basp::remote_message_handler), but for two things: that of 0.17 drops
@@ -369,8 +405,8 @@ private:
 #if CAF_VERSION_MAJOR < 1
     // CAF takes what has the number of a stream's message for one, without a look at it: any other
     // content, or none, would end the process.
-    return caf::message_id{header.operation_data}.with_category(
-      caf::message_id::normal_message_category);
+    const caf::message_id id{header.operation_data};
+    return id.is_urgent_message() ? id : id.with_category(caf::message_id::normal_message_category);
 #else
     return caf::message_id{header.operation_data};
 #endif
@@ -429,15 +465,8 @@ private:
       make_element(nullptr, one.id.response_id(), caf::make_message(std::move(why))), context());
   }
 
-  void forget_nodes() {
-    forget_unreachable_nodes();
-    const std::lock_guard guard{names_mutex_};
-    std::erase_if(names_, [this](const auto& named) {
-      return named.first != this_node() && !instance.tbl().lookup(named.first);
-    });
-  }
-
   call_links calls_{*this};
+  byte_buffer spare_payload_;
   caf::actor_id spawn_server_ = 0;
   std::mutex names_mutex_;
   std::map<caf::node_id, std::string> names_;
@@ -448,7 +477,7 @@ private:
 } // namespace
 
 caf::actor make_broker(caf::actor_system& sys, caf::actor_system_config& cfg,
-                       caf::io::network::multiplexer& loop) {
+                       caf::io::network::multiplexer& loop, sent_actors& sent) {
   // A broker reads its options from the system's config, where they are the program's.
   caf::settings options;
   // Else CAF cuts a wire on which a long message takes 30 s. Silence is the hubs' affair.
@@ -457,7 +486,7 @@ caf::actor make_broker(caf::actor_system& sys, caf::actor_system_config& cfg,
   cfg.content.swap(options);
   const caf::detail::scope_guard restore{[&]() noexcept { cfg.content.swap(options); }};
   caf::actor_config config{&loop};
-  return sys.spawn_class<broker, caf::hidden>(config, &loop);
+  return sys.spawn_class<broker, caf::hidden>(config, &loop, &sent);
 }
 
 caf::actor broker_of(caf::actor_system& sys) {

@@ -19,11 +19,13 @@
 
 namespace paxtor::net {
 
+class sent_actors;
+
 /// Makes the broker of our wires, which refuses such a message. Whoever waits for an answer gets an
 /// error, and a line names the types. Everything else goes on; so does the connection.
 /// REQUIRES: the system has its id, and no other thread reads `cfg`, which is the system's.
 [[nodiscard]] caf::actor make_broker(caf::actor_system& sys, caf::actor_system_config& cfg,
-                                     caf::io::network::multiplexer& loop);
+                                     caf::io::network::multiplexer& loop, sent_actors& sent);
 
 /// The broker of this system; null if it has no links.
 [[nodiscard]] caf::actor broker_of(caf::actor_system& sys);

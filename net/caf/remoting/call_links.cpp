@@ -78,13 +78,6 @@ time_point deadline_in(std::uint64_t microseconds) {
   return deadline_now() + duration{static_cast<duration::rep>(std::min(microseconds, most))};
 }
 
-template <class Bytes>
-void append_bytes(byte_buffer& out, const Bytes& bytes) {
-  // NOLINTNEXTLINE(*-reinterpret-cast): CAF 1.x has std::byte
-  const auto* const first = reinterpret_cast<const byte_buffer::value_type*>(bytes.data());
-  out.insert(out.end(), first, std::next(first, static_cast<std::ptrdiff_t>(bytes.size())));
-}
-
 } // namespace
 
 // -- links ----------------------------------------------------------------------------------------
@@ -99,7 +92,7 @@ auto call_links::link_to(const caf::node_id& node) -> link* {
     caf::actor_config cfg;
     auto caller = caf::make_actor<remote_caller, caf::strong_actor_ptr>(
       secret_actor_id(), sys.node(), &sys, cfg, broker_->address(), node);
-    known = links_.emplace(node, link{*connection, std::move(caller)}).first;
+    known = links_.emplace(node, link{*connection, route_key(node), std::move(caller)}).first;
   }
   return &known->second;
 }
@@ -159,7 +152,7 @@ void call_links::send(call_order::call& order) {
   auto* to = link_of(order.host);
   if (to == nullptr)
     return answer(sender, id, caf::make_error(caf::sec::request_receiver_down));
-  const auto bytes = write(content, {.from = sender, .id = id});
+  const auto bytes = write(*to, content, {.from = sender, .id = id});
   if (!bytes)
     return;
   const auto number = open(*to, {std::move(sender), id, order.front});
@@ -172,7 +165,7 @@ void call_links::send(call_order::first_call& order) {
   auto* to = link_of(order.host);
   if (to == nullptr)
     return order.settle(true);
-  if (const auto bytes = write(content, {.from = sender, .id = id})) {
+  if (const auto bytes = write(*to, content, {.from = sender, .id = id})) {
     const auto number = open(*to, {std::move(sender), id, nullptr, std::move(order.settle)});
     add_time_left(*to, deadline);
     add(*to, {item_kind::first_call, number, 0, *bytes});
@@ -215,7 +208,7 @@ void call_links::send(call_order::answer& order) {
   if (order.what != item_kind::reply)
     return add(to->second, {order.what, order.number});
   const auto id = caf::make_message_id(order.number).response_id();
-  if (const auto bytes = write(order.content, {.to = order.caller, .id = id}))
+  if (const auto bytes = write(to->second, order.content, {.to = order.caller, .id = id}))
     add(to->second, {item_kind::reply, order.number, 0, *bytes});
 }
 
@@ -233,7 +226,8 @@ void call_links::add_time_left(link& to, time_point deadline) {
   add(to, {item_kind::time_left, 0, static_cast<std::uint64_t>(left.count())});
 }
 
-std::optional<std::string_view> call_links::write(const caf::message& content, lost_message about) {
+std::optional<std::string_view> call_links::write(link& to, const caf::message& content,
+                                                  lost_message about) {
   auto& sys = broker_->system();
   about.how = "sent";
   about.types = unknown_type(sys, content);
@@ -248,11 +242,12 @@ std::optional<std::string_view> call_links::write(const caf::message& content, l
 #if CAF_VERSION_MAJOR < 1
   written_.push_back(0); // As in CAF's own messages: it has no stages.
 #endif
+  written_handles handles;
   try {
     std::string trailer;
-    if (const auto problem = write_message(sys, content, written_, trailer))
+    if (const auto problem = write_message(sys, content, written_, trailer, &handles))
       about.why = text_of(problem);
-    append_bytes(written_, trailer);
+    append_text(written_, trailer);
   } catch (...) {
     about.why = text_of(std::current_exception());
   }
@@ -260,7 +255,7 @@ std::optional<std::string_view> call_links::write(const caf::message& content, l
       about.why.empty() && size > max_user_message)
     about.why = too_long(size);
   if (about.why.empty()) {
-    broker_->borrow_handles_in(text_view(written_));
+    broker_->pass_handles(handles, to.handles);
     return text_view(written_);
   }
   about.types = names_of(sys, content);
@@ -276,26 +271,12 @@ void call_links::flush_before_message_to(const caf::node_id& node) {
 }
 
 void call_links::flush() {
-  namespace basp = caf::io::basp;
+  const frame_header header{frame_kind::direct_message, 0, 0, 0, 0, batch_receiver};
   for (auto* to : to_flush_) {
-    const auto batches = to->outgoing.take_batches();
-    if (!broker_->valid(to->connection))
-      continue;
-    auto& buffer = broker_->get_buffer(to->connection);
-    for (const auto& batch : batches) {
-      basp::header header{basp::message_type::direct_message,
-                          0,
-                          static_cast<std::uint32_t>(batch.size()),
-                          0,
-                          caf::invalid_actor_id,
-                          batch_receiver};
-#if CAF_VERSION_MAJOR < 1
-      basp::instance::write(broker_->context(), buffer, header);
-#else
-      basp::instance::write(broker_->system(), broker_->context(), buffer, header);
-#endif
-      append_bytes(buffer, batch);
-    }
+    // Each batch offers all of them, because the peer may release a handle between two batches.
+    const auto handles = std::exchange(to->handles, {});
+    for (const auto& batch : to->outgoing.take_batches())
+      broker_->append_frame(to->peer, header, batch, handles);
     broker_->flush_at_once(to->connection);
   }
   to_flush_.clear();

@@ -24,9 +24,6 @@
 
 namespace paxtor::net {
 
-/// A batch is a message of CAF's protocol to this actor id, which no actor has.
-inline constexpr caf::actor_id batch_receiver = ~caf::actor_id{0};
-
 /// Runs on the broker's thread only.
 ///
 /// For a plain request, both nodes keep proxies of each other's actors, and CAF writes and parses a
@@ -71,9 +68,12 @@ private:
 
   struct link {
     caf::io::connection_handle connection;
+    session::node_key peer;
     /// The sender of all calls that come by this link.
     caf::strong_actor_ptr caller;
     session::call_batcher outgoing{};
+    /// Those in `outgoing`.
+    wire_broker::passed_handles handles{};
     session::open_requests<std::uint64_t, open_call> open{};
     /// It belongs to the next question.
     offered_call offered{};
@@ -99,7 +99,7 @@ private:
   void add_time_left(link& to, time_point deadline);
   void release_hints(link& to);
   /// The result is valid until the next call. nullopt: whoever waits for `about` has got an error.
-  [[nodiscard]] std::optional<std::string_view> write(const caf::message& content,
+  [[nodiscard]] std::optional<std::string_view> write(link& to, const caf::message& content,
                                                       lost_message about);
 
   void on_call(link& from, const caf::node_id& node, const session::call_item& item);

@@ -9,7 +9,7 @@
 #include <caf/make_actor.hpp>
 
 #include "libpaxtor/base/canary.hpp"
-#include "net/caf/bytes/handle_bytes.hpp"
+#include "net/caf/remoting/sent_actors.hpp"
 #include "net/caf/runtime/actor_types.hpp"
 #include "net/caf/runtime/open_request.hpp"
 #include "net/caf/runtime/own_actor.hpp"
@@ -46,8 +46,10 @@ bool must_be_hidden(const caf::strong_actor_ptr& actor) {
 } // namespace
 
 void hidden_actors::add(const caf::strong_actor_ptr& actor) {
-  if (!must_be_hidden(actor))
+  if (!must_be_hidden(actor)) {
+    sent_actors::claim(*sys_, actor->id());
     return sys_->registry().put(actor->id(), actor);
+  }
   std::unique_lock guard{table_->mutex};
   if (!table_->actors.try_emplace(actor->id(), actor).second)
     return;
@@ -67,6 +69,12 @@ caf::strong_actor_ptr hidden_actors::find(caf::actor_id id) const {
   return sys_->registry().get(id);
 }
 
+bool hidden_actors::has_instance(caf::actor_id id) const {
+  const std::lock_guard guard{table_->mutex};
+  const auto found = table_->actors.find(id);
+  return found != table_->actors.end() && (is_instance(*found->second) || is_front(found->second));
+}
+
 caf::message hidden_actors::hide_handles_in(caf::message content) {
   for (std::size_t i = 0; i < content.size(); ++i) {
     if (!content.match_element<caf::strong_actor_ptr>(i))
@@ -80,11 +88,9 @@ caf::message hidden_actors::hide_handles_in(caf::message content) {
   return content;
 }
 
-void hidden_actors::reveal_instances_in(std::string_view bytes) const {
-  for (const auto& written : handles_in(bytes))
-    if (const auto actor = written.node == sys_->node() ? find(written.id) : nullptr;
-        actor && !is_own_actor(actor))
-      sys_->registry().put(written.id, actor);
+void hidden_actors::reveal(const caf::strong_actor_ptr& actor) const {
+  if (actor->node() == sys_->node() && !is_own_actor(actor))
+    sys_->registry().put(actor->id(), actor);
 }
 
 void hidden_actors::clear() {

@@ -6,7 +6,6 @@
 
 #include <memory>
 #include <mutex>
-#include <string_view>
 #include <unordered_map>
 
 #include <caf/actor_control_block.hpp>
@@ -19,20 +18,23 @@ class hidden_actors {
 public:
   explicit hidden_actors(caf::actor_system& sys) : sys_(&sys) {}
 
-  /// Lets peers reach a local actor until it ends. A program's ordinary actor goes to CAF's
-  /// registry, because a peer may pass its handle on by the program's own connections.
+  /// Lets peers reach a local actor. A program's ordinary actor goes to CAF's registry, because a
+  /// peer may pass its handle on by the program's own connections. `sent_actors` takes it out.
   void add(const caf::strong_actor_ptr& actor);
 
   /// Also finds the actors of CAF's registry.
   [[nodiscard]] caf::strong_actor_ptr find(caf::actor_id id) const;
 
+  /// Any thread.
+  [[nodiscard]] bool has_instance(caf::actor_id id) const;
+
   /// For a message of one of the protocol's actors. The result has the same bytes, but writing it
   /// leaves none of its handles in CAF's registry.
   [[nodiscard]] caf::message hide_handles_in(caf::message content);
 
-  /// Call it before a message is read. A program that sends an instance's own handle in a message
-  /// uses it as an ordinary actor, and CAF looks for those in its registry.
-  void reveal_instances_in(std::string_view bytes) const;
+  /// Call it for each handle in a message before that is read. A program that sends an instance's
+  /// own handle uses it as an ordinary actor, and CAF looks for those in its registry.
+  void reveal(const caf::strong_actor_ptr& actor) const;
 
   void clear();
 

@@ -20,8 +20,9 @@
 #include "net/caf/bytes/named_types.hpp"
 #include "net/caf/remoting/bridged_broker.hpp"
 #include "net/caf/remoting/broker.hpp"
-#include "net/caf/remoting/node_alias.hpp"
 #include "net/caf/remoting/program_broker.hpp"
+#include "net/caf/remoting/sent_actors.hpp"
+#include "net/caf/remoting/wire_frames.hpp"
 #include "net/caf/runtime/options.hpp"
 #include "net/transport/descriptors.hpp"
 
@@ -67,6 +68,9 @@ struct links_module::io_thread {
   std::promise<void> started;
   std::thread thread;
   caf::actor broker;
+  sent_actors sent;
+  /// The mutex of `modules()` guards it.
+  std::function<hub_contact()> hub;
 };
 
 links_module::links_module(caf::actor_system& sys, std::unique_ptr<system_module> wrapped)
@@ -90,6 +94,23 @@ caf::io::network::default_multiplexer& links_module::loop() const {
   return io_->loop;
 }
 
+sent_actors& links_module::sent() const {
+  return io_->sent;
+}
+
+void links_module::set_hub(std::function<hub_contact()> source) {
+  const std::lock_guard guard{modules().mutex};
+  io_->hub.swap(source);
+}
+
+hub_contact links_module::hub_of(const caf::actor_system& sys) {
+  std::unique_lock guard{modules().mutex};
+  const auto known = modules().all.find(&sys);
+  const auto source = known != modules().all.end() ? known->second->io_->hub : nullptr;
+  guard.unlock();
+  return source ? source() : hub_contact{};
+}
+
 void links_module::init(caf::actor_system_config& cfg) {
   middleman_->init(cfg);
   using caf_id = caf::node_id::default_data;
@@ -108,7 +129,7 @@ void links_module::init(caf::actor_system_config& cfg) {
   caf::detail::actor_system_access{sys_}.node(std::move(id));
 #endif
   io_ = std::make_unique<io_thread>(sys_);
-  io_->broker = make_broker(sys_, cfg, io_->loop);
+  io_->broker = make_broker(sys_, cfg, io_->loop, io_->sent);
   bridged_broker::connect(io_->broker, make_program_broker(sys_.middleman()));
   std::lock_guard guard{modules().mutex};
   modules().all[&sys_] = this;

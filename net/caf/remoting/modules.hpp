@@ -3,6 +3,8 @@
 /// \file
 /// What an actor system needs for links: our broker, beside CAF's middleman.
 
+#include <cstdint>
+#include <functional>
 #include <memory>
 #include <string>
 #include <string_view>
@@ -27,6 +29,18 @@ using system_module = caf::actor_system::module;
 using system_module = caf::actor_system::networking_module;
 #endif
 
+class sent_actors;
+
+/// What the brokers need of the node's hub. It is empty while there is none.
+struct hub_contact {
+  std::uint64_t cluster = 0;
+  std::uint64_t node = 0;
+  /// Empty if the node does not listen.
+  std::string endpoint{};
+  /// Asks the hub for a wire to that node.
+  std::function<void(std::uint64_t node, const std::string& endpoint)> link_to{};
+};
+
 /// Runs our broker on an I/O thread of its own. CAF has no free id for a module. So this one takes
 /// the middleman's, owns the middleman, and passes all calls on to it.
 ///
@@ -49,6 +63,11 @@ public:
 
   [[nodiscard]] const caf::actor& broker() const;
   [[nodiscard]] caf::io::network::default_multiplexer& loop() const;
+  [[nodiscard]] sent_actors& sent() const;
+
+  /// Any thread may call these two.
+  void set_hub(std::function<hub_contact()> source);
+  [[nodiscard]] static hub_contact hub_of(const caf::actor_system& sys);
 
   /// This node's handle for a `named_handle::definition`, or null. Any thread.
   [[nodiscard]] virtual caf::strong_actor_ptr named(std::string_view) { return nullptr; }

@@ -5,55 +5,40 @@
 ///
 /// An earlier release has one broker, which keeps one connection for each node id. It would close
 /// either our wire or the program's own connection as redundant. So it must see two nodes.
+///
+/// Only node ids and handles are translated. Each message on such a wire is read once more to find
+/// them, so a string with the same bytes stays as it is.
 
+#include <optional>
 #include <span>
-#include <string_view>
+
+#include "net/caf/remoting/wire_frames.hpp"
 
 namespace paxtor::net {
-
-/// The last bytes of the host id in our CAF node ids. The others are random.
-inline constexpr std::string_view node_id_mark = "\xb7\x1d\xe4\x92\x6c\xf3\x58\xa1";
 
 /// One for each wire. A handshake always has the alias, because the peer's release is not known
 /// yet. Between two nodes that both have an alias, nothing else is translated.
 class node_alias {
 public:
-  /// Call it once for each byte, with whole messages.
-  void on_sending(std::span<char> bytes) const {
-    if (!peer_has_alias_)
-      swap_ids(bytes);
-  }
+  explicit node_alias(caf::actor_system& sys) : sys_(&sys) {}
+
+  /// Call it once for each byte, with whole frames. It also sets `frame_flag::offers` in a
+  /// handshake, because CAF writes that of the calling side.
+  void on_sending(std::span<char> bytes) const;
 
   /// Call it for each header and each payload of CAF's protocol.
-  void on_received(std::span<char> bytes) {
-    if (peer_has_alias_)
-      return;
-    const bool has_alias = swap_ids(bytes);
-    if (handshake_parts_ > 0 && --handshake_parts_ == 0)
-      peer_has_alias_ = has_alias;
-  }
+  void on_received(std::span<char> bytes);
 
 private:
-  /// An alias has this in place of the mark's first byte.
-  static constexpr char alias_byte = '\xb6';
-
+  [[nodiscard]] std::optional<frame_header> header_in(std::span<char> bytes) const;
   /// The peer may know a node by both ids, and must get back the one that it has sent. So each
   /// becomes the other. True: there was one.
-  static bool swap_ids(std::span<char> bytes) {
-    const std::string_view text{bytes.data(), bytes.size()};
-    const auto rest = node_id_mark.substr(1);
-    bool found = false;
-    for (auto at = text.find(rest, 1); at != std::string_view::npos; at = text.find(rest, at + 1)) {
-      if (auto& first = bytes[at - 1]; first == alias_byte || first == node_id_mark.front()) {
-        first = first == alias_byte ? node_id_mark.front() : alias_byte;
-        found = true;
-      }
-    }
-    return found;
-  }
+  bool swap_ids(const frame_header& header, std::span<char> payload) const;
 
-  /// A peer begins with the header and the payload of its handshake.
-  int handshake_parts_ = 2;
+  caf::actor_system* sys_;
+  /// Set while its payload is awaited.
+  std::optional<frame_header> header_;
+  bool has_handshake_ = false;
   bool peer_has_alias_ = false;
 };
 

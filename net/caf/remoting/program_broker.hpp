@@ -2,7 +2,8 @@
 
 /// \file
 /// The broker behind `publish` and `remote_actor`. CAF's own code reads and writes its messages,
-/// with the program's options. It differs only for nodes that are reached by our wires.
+/// with the program's options. It differs for nodes that are reached by our wires, for named
+/// handles, and for values that would hang CAF's writer or abort a peer without Paxtor.
 
 #include <caf/actor.hpp>
 #include <caf/io/fwd.hpp>

@@ -16,6 +16,7 @@
 #include "libpaxtor/base/canary.hpp"
 #include "net/caf/remoting/broker.hpp"
 #include "net/caf/remoting/calls.hpp"
+#include "net/caf/remoting/proxies.hpp"
 #include "net/caf/runtime/atoms.hpp"
 #include "net/caf/runtime/open_request.hpp"
 #include "net/caf/runtime/version.hpp"
@@ -160,7 +161,8 @@ std::shared_ptr<remote_requests::open_requests> remote_requests::open_of_link() 
 bool remote_requests::remember(caf::mailbox_element& what, caf::actor_control_block* to,
                                requests& stale) {
   std::lock_guard guard{open_->mutex};
-  const request made{what.sender, to, what.mid, {}, clock::now(), this};
+  // The answer to a caller of a third node may not pass here, so the entry must not keep it (R19).
+  const request made{wire_proxy::without_hold(what.sender), to, what.mid, {}, clock::now(), this};
   if (!open_->all.add(key_of(what), made))
     return false;
   stale = take_stale(*open_);

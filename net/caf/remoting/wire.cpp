@@ -124,6 +124,7 @@ public:
   wire_scribe(nw::default_multiplexer& loop, int fd, std::shared_ptr<wire_table> table,
               node_id peer, Args... args)
       : eager_scribe(nw::conn_hdl_from_socket(fd)),
+        alias_(loop.system()),
         stream_(loop, fd, std::move(args)...),
         ticket_(std::move(table), fd, peer) {}
 

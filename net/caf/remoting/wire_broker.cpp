@@ -1,5 +1,6 @@
 #include "net/caf/remoting/wire_broker.hpp"
 
+#include <stdexcept>
 #include <string>
 #include <utility>
 #include <vector>
@@ -7,32 +8,28 @@
 #include <caf/actor_cast.hpp>
 #include <caf/actor_system_config.hpp>
 #include <caf/exit_reason.hpp>
-#include <caf/forwarding_actor_proxy.hpp>
 #include <caf/io/basp/version.hpp>
 #include <caf/make_actor.hpp>
-
-#include "net/caf/bytes/handle_bytes.hpp"
-#include "net/caf/bytes/message_bytes.hpp"
-#include "net/caf/bytes/user_content.hpp"
 
 namespace paxtor::net {
 
 namespace {
 
-/// Knows the peer that has sent its handle. CAF would choose any peer that has named that node,
-/// but only this one may have borrowed the actor's proxy.
-class routed_proxy final : public caf::forwarding_actor_proxy {
-public:
-  routed_proxy(caf::actor_config& cfg, caf::actor broker, caf::node_id peer)
-      : forwarding_actor_proxy(cfg, std::move(broker)), hop(std::move(peer)) {}
+using sweep_atom = detail::atom<"pxSweep">;
 
-  const caf::node_id hop;
-};
+/// The peer whose payload this thread is reading. The program's broker makes proxies too.
+thread_local session::node_key peer_being_read{};
 
 } // namespace
 
-wire_broker::wire_broker(caf::actor_config& cfg, caf::io::network::multiplexer* loop)
-    : bridged_broker(cfg), loop_(loop), local_actors_(system()) {
+wire_broker::wire_broker(caf::actor_config& cfg, caf::io::network::multiplexer* loop,
+                         sent_actors* sent)
+    : bridged_broker(cfg),
+      loop_(loop),
+      sent_(sent),
+      local_actors_(system()),
+      self_(route_key(system().node())),
+      routes_(self_) {
   make_caf_behavior();
 }
 
@@ -50,16 +47,48 @@ void wire_broker::enqueue(caf::mailbox_element_ptr element, executor* /*context*
 #endif
 
 void wire_broker::on_exit() {
+  unverified_.clear();
+  kept_.clear();
   local_actors_.clear();
   bridged_broker::on_exit();
 }
 
 caf::message_handler wire_broker::wire_handlers() {
   set_down_handler([this](caf::down_msg& down) { on_down(down); });
-  return {[this](caf::monitor_atom, const handle& proxy) { on_new_proxy(proxy); },
-          [this](caf::publish_atom, caf::io::scribe_ptr& wire, const handle& hub) {
-            on_accepted(std::move(wire), hub);
-          }};
+  return {
+    [this](caf::monitor_atom, const handle& proxy) {
+      // CAF's proxy says so when it is made. Most have their route by then.
+      const auto& node = proxy->node();
+      if (proxies().get(node, proxy->id()) == proxy
+          && !learn_handle(wire_proxy::of(proxy)->first_peer(), node, proxy->id()))
+        proxies().erase(node, proxy->id());
+    },
+      [this](sweep_atom) { sweep(); },
+      [this](lent_atom, const handle& proxy) {
+        const auto actor = route_key(*proxy);
+        send_notice(hop_to(actor, true).wire, actor.node,
+                    {route_notice::kind::lent, {{actor, {}}}});
+      },
+#if CAF_VERSION_MAJOR >= 1
+      // CAF knows only the direct wires.
+      [this](caf::monitor_atom, const caf::node_id& node, const caf::actor_addr& observer) {
+        if (observer && hop_to_node(node).wire != nullptr)
+          node_observers[node].push_back(observer);
+        else
+          leave_to_caf();
+      },
+#endif
+      [this](caf::publish_atom, caf::io::scribe_ptr& wire, const handle& hub) {
+        on_accepted(std::move(wire), hub);
+      }
+  };
+}
+
+void wire_broker::schedule_sweep() {
+  if (is_sweep_due_ || (wires_.empty() && routes_.empty() && unverified_.empty() && sent_->empty()))
+    return;
+  is_sweep_due_ = true;
+  sweep_timer_.send_after(*this, session::sweep_interval, caf::make_message(sweep_atom::value));
 }
 
 // -- handshakes -----------------------------------------------------------------------------------
@@ -84,7 +113,7 @@ void wire_broker::on_accepted(caf::io::scribe_ptr wire, const handle& hub) {
   await_header(connection);
 }
 
-caf::node_id wire_broker::begin_payload(caf::io::new_data_msg& data) {
+auto wire_broker::begin_payload(caf::io::new_data_msg& data) -> passed_handles {
   auto& header = this_context->hdr;
   if (header.operation == caf::io::basp::message_type::server_handshake) {
     // The hubs have admitted each other. So CAF gets to see app identifiers that it accepts.
@@ -96,7 +125,13 @@ caf::node_id wire_broker::begin_payload(caf::io::new_data_msg& data) {
       header.payload_len = static_cast<std::uint32_t>(data.buf.size());
     }
   }
-  return current_peer_ = instance.tbl().lookup_direct(data.handle);
+  peer_being_read = route_key(instance.tbl().lookup_direct(data.handle));
+  if (is_handshake(header))
+    return {};
+  const auto wire = wires_.find(peer_being_read);
+  if (wire == wires_.end())
+    throw std::runtime_error{"a message before the handshake"};
+  return take_offers(wire->second, data.buf);
 }
 
 // Only a release before 0.5.0 sends heartbeats on a wire, and it may cut one that is silent.
@@ -104,89 +139,18 @@ void wire_broker::handle_heartbeat() {
   write_frame(this_context->hdl, {caf::io::basp::message_type::heartbeat, 0, 0, 0, 0, 0}, {});
 }
 
-// -- routes and proxies ---------------------------------------------------------------------------
-
-void wire_broker::learned_new_node_directly(const caf::node_id& node, bool /*was_indirect*/) {
-  known_nodes_.insert(node);
-}
-
-void wire_broker::learned_new_node_indirectly(const caf::node_id& node) {
-  known_nodes_.insert(node);
-}
-
-void wire_broker::forget_unreachable_nodes() {
-  std::erase_if(known_nodes_, [this](const caf::node_id& node) {
-    if (instance.tbl().lookup(node))
-      return false;
-    proxies().erase(node);
-    return true;
-  });
-}
+// -- proxies --------------------------------------------------------------------------------------
 
 auto wire_broker::make_proxy(caf::node_id node, caf::actor_id id) -> handle {
   if (!node || id == caf::invalid_actor_id)
     return nullptr;
-  if (node != current_peer_ && instance.tbl().add_indirect(current_peer_, node))
-    learned_new_node_indirectly(node);
   caf::actor_config cfg;
-  return caf::make_actor<routed_proxy, handle>(id, std::move(node), &system(), cfg, this,
-                                               current_peer_);
+  return caf::make_actor<wire_proxy, handle>(id, std::move(node), &system(), cfg, this,
+                                             peer_being_read);
 }
 
-caf::node_id wire_broker::next_hop(const handle& proxy) {
-  auto& routes = instance.tbl();
-  const auto& node = proxy->node();
-  if (routes.lookup_direct(node))
-    return node;
-  if (const auto* routed = dynamic_cast<const routed_proxy*>(proxy->get());
-      routed != nullptr && routes.lookup_direct(routed->hop))
-    return routed->hop;
-  const auto route = routes.lookup(node);
-  return route ? route->next_hop : caf::node_id{};
-}
-
-void wire_broker::borrow_handles_in(std::string_view bytes) {
-  for (const auto& [offset, node, id] : handles_in(bytes))
-    if (!instance.tbl().lookup_direct(node) && !proxies().get(node, id))
-      borrow(proxy_of_other(node, id));
-}
-
-auto wire_broker::transit_receiver(const caf::node_id& node, caf::actor_id id) -> handle {
-  return detour(node, id);
-}
-
-// -- monitors -------------------------------------------------------------------------------------
-
-void wire_broker::on_new_proxy(const handle& proxy) {
-  if (!proxy || detour(proxy->node(), proxy->id()))
-    return;
-  const auto connection = instance.tbl().lookup_direct(next_hop(proxy));
-  if (!connection)
-    return proxies().erase(proxy->node(), proxy->id());
-  instance.write_monitor_message(context(), get_buffer(*connection), proxy->node(), proxy->id());
-  flush(*connection);
-}
-
-void wire_broker::proxy_announced(const caf::node_id& node, caf::actor_id id) {
-  const auto actor = local_actors_.find(id);
-  if (!actor)
-    return send_basp_down_message(node, id, caf::exit_reason::unknown);
-  const auto [observers, is_new] = monitored_actors.try_emplace(actor->address());
-  observers->second.insert(node);
-  if (is_new)
-    monitor(caf::actor_cast<caf::actor>(actor));
-}
-
-void wire_broker::on_down(caf::down_msg& down) {
-#if CAF_VERSION_MAJOR < 1
-  // CAF writes the reason for monitors on other nodes, and must not hang or throw at that.
-  if (down.reason && !is_safe_for_caf(system(), down.reason.context()))
-    down.reason.context() = caf::make_message(
-      "its details (" + names_of(system(), down.reason.context()) + ") cannot be sent");
-#endif
-  if (const auto observers = monitored_actors.extract(down.source))
-    for (const auto& node : observers.mapped())
-      send_basp_down_message(node, down.source.id(), down.reason);
+auto wire_broker::learn_handle(const caf::node_id& node, caf::actor_id id) -> handle {
+  return learn_handle(peer_being_read, node, id);
 }
 
 } // namespace paxtor::net

@@ -3,23 +3,41 @@
 /// \file
 /// CAF's broker, made independent of the middleman. It runs on our event loop, ignores the
 /// program's `middleman` options, and finds the actors that the program's ports must not serve.
+/// It drives `session::route_table` in place of CAF's routes and monitors (`wire_routes.cpp`).
 /// `broker.cpp` adds how messages are written and read.
 
+#include <cstddef>
 #include <cstdint>
+#include <functional>
+#include <map>
+#include <optional>
 #include <set>
 #include <string_view>
+#include <vector>
 
 #include <caf/io/network/multiplexer.hpp>
 
+#include "libpaxtor/session/wire/idle_sweep.hpp"
+#include "libpaxtor/session/wire/route_table.hpp"
 #include "net/caf/remoting/bridged_broker.hpp"
 #include "net/caf/remoting/hidden_actors.hpp"
+#include "net/caf/remoting/proxies.hpp"
+#include "net/caf/remoting/sent_actors.hpp"
+#include "net/caf/runtime/weak_timer.hpp"
 
 namespace paxtor::net {
 
 class wire_broker : public bridged_broker {
 public:
+  /// A handle that goes with a frame: of a local actor, or a proxy of this broker.
+  struct passed_handle {
+    handle actor;
+    bool is_sender = false;
+  };
+  using passed_handles = std::vector<passed_handle>;
+
   /// REQUIRES: the system's config has our `middleman` options meanwhile.
-  wire_broker(caf::actor_config& cfg, caf::io::network::multiplexer* loop);
+  wire_broker(caf::actor_config& cfg, caf::io::network::multiplexer* loop, sent_actors* sent);
 
 #if CAF_VERSION_MAJOR < 1
   void launch(executor* unit, bool lazy, bool hide) override;
@@ -29,47 +47,134 @@ public:
 
   void on_exit() override;
   handle make_proxy(caf::node_id node, caf::actor_id id) override;
-  void proxy_announced(const caf::node_id& node, caf::actor_id id) override;
+  void purge_state(const caf::node_id& node) override;
   void learned_new_node_directly(const caf::node_id& node, bool was_indirect) override;
-  void learned_new_node_indirectly(const caf::node_id& node) override;
+  void learned_new_node_indirectly(const caf::node_id& /*node*/) override {}
   void handle_heartbeat() override;
 
   [[nodiscard]] hidden_actors& local_actors() {
     return local_actors_;
   }
 
-  /// Call it for the bytes of each message that goes out.
-  void borrow_handles_in(std::string_view bytes);
+  /// Adds the handles of a message that was just written.
+  void pass_handles(const written_handles& written, passed_handles& handles);
+  /// Appends a frame to the wire, if that is up. The caller flushes it.
+  void append_frame(const session::node_key& peer, frame_header header, std::string_view payload,
+                    const passed_handles& handles);
 
 protected:
+  struct peer_wire {
+    session::node_key peer{};
+    caf::io::connection_handle connection;
+    /// False for a release before 0.6.0.
+    bool reads_offers = false;
+    /// While barriers are on their way through relays, frames wait in `held`.
+    std::size_t open_barriers = 0;
+    int sweeps_waited = 0;
+    byte_buffer held{};
+  };
+
+  /// At most one is set.
+  struct next_hop {
+    peer_wire* wire = nullptr;
+    /// The proxy of the program's broker.
+    handle borrowed{};
+  };
+
   /// Also sets the handler for down messages.
   [[nodiscard]] caf::message_handler wire_handlers();
+  /// Call it after each turn of the broker.
+  void schedule_sweep();
 
-  handle transit_receiver(const caf::node_id& node, caf::actor_id id) override;
+  // -- sending ------------------------------------------------------------------------------------
 
-  /// Call it for each payload before it is read. Returns the peer, if its handshake has come.
-  caf::node_id begin_payload(caf::io::new_data_msg& data);
+  [[nodiscard]] next_hop hop_to(const session::actor_key& actor, bool stays_inside);
+  [[nodiscard]] next_hop hop_to_node(const caf::node_id& node);
+  /// The same for a frame from a peer, which never goes back there.
+  [[nodiscard]] next_hop hop_for_transit(const frame_header& header, const frame_ends& ends);
+  [[nodiscard]] bool is_outside(const handle& actor) const;
 
-  /// The peer that gets the messages for this remote actor; invalid if there is none.
-  [[nodiscard]] caf::node_id next_hop(const handle& proxy);
+  /// Call it before CAF writes the handle.
+  void pass_handle(const handle& actor, bool is_sender, passed_handles& handles);
+  void send_frame(peer_wire* wire, const frame_header& header, std::string_view payload,
+                  const passed_handles& handles = {});
 
-  /// Ends the proxies of nodes that no connection leads to.
-  void forget_unreachable_nodes();
-  [[nodiscard]] std::size_t known_nodes() const {
-    return known_nodes_.size();
-  }
+  // -- receiving ----------------------------------------------------------------------------------
+
+  /// Call it for each payload before it is read. It takes the offers off, and returns their
+  /// handles. ERRORS: throws if they are malformed.
+  [[nodiscard]] passed_handles begin_payload(caf::io::new_data_msg& data);
+  /// For a handle that has come from the current peer without an offer. Null: there is no way.
+  handle learn_handle(const caf::node_id& node, caf::actor_id id);
+  void on_monitor(const frame_ends& ends, caf::actor_id id);
+  void on_remote_down(const frame_ends& ends, caf::actor_id id, const caf::error& reason);
+  void on_notice(const frame_ends& ends, std::string_view bytes);
+  /// For `frame_flag::unverified`. Tells `deliver` whether a client has got the handle of this
+  /// local actor, at once or when the notice of that comes.
+  void verify(caf::actor_id id, std::size_t bytes, std::function<void(bool)> deliver);
 
 private:
+  struct unverified_frame {
+    caf::actor_id receiver = 0;
+    std::size_t bytes = 0;
+    std::function<void(bool)> deliver;
+    int sweeps_waited = 0;
+  };
+
+  struct kept_actor {
+    handle actor;
+    bool is_lent = false;
+  };
+
+  [[nodiscard]] bool serves_instance(caf::actor_id id) const override {
+    return local_actors_.has_instance(id);
+  }
+  void on_lent(caf::actor_id id);
+  void deliver_unverified(bool is_lent, const std::function<bool(unverified_frame&)>& is_due);
   void on_accepted(caf::io::scribe_ptr wire, const handle& hub);
-  void on_new_proxy(const handle& proxy);
-  void on_down(caf::down_msg& down);
   [[nodiscard]] byte_buffer server_handshake(const caf::node_id& node, caf::actor_id hub);
+  /// Null unless it is up.
+  [[nodiscard]] peer_wire* wire_to(const std::optional<session::node_key>& peer);
+  [[nodiscard]] std::vector<session::route_offer> make_offers(const peer_wire& wire,
+                                                              const passed_handles& handles);
+  [[nodiscard]] passed_handles take_offers(const peer_wire& wire, byte_buffer& payload);
+
+  /// Returns the actor's proxy.
+  handle accept_offer(const session::node_key& way, const session::route_offer& offer);
+  handle learn_handle(const session::node_key& peer, const caf::node_id& node, caf::actor_id id);
+  /// Offers the program's connections as a way. Returns our proxy, or null.
+  handle borrow(const handle& proxy, bool is_sender);
+  void keep(const handle& actor);
+  void stop_keeping(const session::actor_key& actor);
+  void on_down(const caf::down_msg& down);
+  void carry_out(const caf::error& reason);
+  void send_down(const session::route_table::holder& holder, const session::actor_key& actor,
+                 const caf::error& reason);
+  [[nodiscard]] byte_buffer notice_bytes(const session::node_key& goal, const route_notice& notice);
+  void send_notice(peer_wire* wire, const session::node_key& goal, const route_notice& notice);
+  void send_held_frames(peer_wire& wire);
+  void invite(const session::node_key& node);
+  void sweep();
+  void sweep_proxies();
+  void send_releases();
 
   [[maybe_unused]] caf::io::network::multiplexer* loop_;
+  sent_actors* sent_;
   hidden_actors local_actors_;
-  std::set<caf::node_id> known_nodes_;
-  /// The peer whose payload is being read.
-  caf::node_id current_peer_;
+  session::node_key self_;
+  session::route_table routes_;
+  std::map<session::node_key, peer_wire> wires_;
+  /// The local actors that peers hold, and the borrowed proxies. This broker monitors them.
+  std::map<session::actor_key, kept_actor> kept_;
+  session::idle_sweep<session::actor_key> idle_proxies_;
+  /// Proxies of members' actors that have lost their way.
+  proxy_census cut_off_;
+  std::set<session::node_key> invited_;
+  std::vector<unverified_frame> unverified_;
+  std::size_t unverified_bytes_ = 0;
+  std::uint64_t last_serial_ = 0;
+  weak_timer sweep_timer_;
+  bool is_sweep_due_ = false;
 };
 
 } // namespace paxtor::net

@@ -76,6 +76,12 @@ public:
   /// The last who could answer is gone.
   void let_go();
 
+  /// The address of a proxy would keep its actor alive (R19).
+  void forget_remote_caller() {
+    if (caller_ && caller_.get()->nid != ctrl()->nid)
+      caller_.reset();
+  }
+
   void set_has_changed(bool changed) { has_changed_.store(changed, std::memory_order_relaxed); }
 
 private:
@@ -178,6 +184,7 @@ void request_block::unused(caf::actor_control_block* which) {
                 && CAF_CACHE_LINE_SIZE % alignof(open_request) == 0);
   auto* one = reinterpret_cast<request_block*>(which);
   PAXTOR_CHECK("I59", !one->request.open());
+  one->request.forget_remote_caller();
   if (request_block* none = nullptr;
       !free_here.closed && free_here.count == max_free_blocks
       && handed_over.compare_exchange_strong(none, free_here.first)) {

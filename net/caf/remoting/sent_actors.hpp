@@ -1,0 +1,36 @@
+#pragma once
+
+/// \file
+/// Takes actors out of CAF's registry again (R19). CAF registers each local actor whose handle it
+/// writes, and looks there when it reads one. That entry would keep the actor alive for ever.
+///
+/// An entry goes only when it is the actor's last reference. CAF attaches a callback to the actor
+/// for each new entry, so an actor that lives on must not be registered again and again.
+
+#include <mutex>
+
+#include <caf/fwd.hpp>
+
+#include "libpaxtor/session/wire/idle_sweep.hpp"
+
+namespace paxtor::net {
+
+/// The `links_module` owns it. Any thread.
+class sent_actors {
+public:
+  /// Call it before our code makes CAF register the actor, and hold a handle meanwhile. An entry
+  /// that the program or its broker has made is left alone.
+  static void claim(caf::actor_system& sys, caf::actor_id id);
+  /// The entry stays until the actor ends: its handle has gone where nobody releases it.
+  static void keep(caf::actor_system& sys, caf::actor_id id);
+
+  /// Our broker calls it for as long as this is not empty.
+  void sweep(caf::actor_system& sys);
+  [[nodiscard]] bool empty() const;
+
+private:
+  mutable std::mutex mutex_;
+  session::idle_sweep<caf::actor_id> claimed_;
+};
+
+} // namespace paxtor::net
