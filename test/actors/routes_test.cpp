@@ -203,6 +203,18 @@ TEST_CASE_FIXTURE(with_client,
   CHECK(arrives(back.named("back"), {"question", {"visitor"}}));
 }
 
+TEST_CASE_FIXTURE(three_members, "routes: a reply returns through a node that has only forwarded") {
+  site front_end{&cluster, "front"};
+  const auto door = front_end.spawn("door");
+  give(door, "desk", front_end.connect_to(desk->named("desk")));
+  site far;
+  const auto server = far.spawn("server");
+  give(server, "door", far.connect_to(door));
+  REQUIRE(arrives(server, {"offer", {"door", "desk"}, "server"}));
+  CHECK(arrives(actor, {"question", {"desk", "server"}}, manner::send));
+  CHECK(arrives(actor, {"request", {"desk", "server"}}));
+}
+
 TEST_CASE_FIXTURE(with_client, "R17: a client reaches no actor whose handle it has not got") {
   const auto hidden = back.spawn("hidden");
   give(hidden, "desk", back.named("desk"));

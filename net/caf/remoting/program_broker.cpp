@@ -1,5 +1,6 @@
 #include "net/caf/remoting/program_broker.hpp"
 
+#include <array>
 #include <chrono>
 #include <cstddef>
 #include <cstdint>
@@ -35,6 +36,7 @@ namespace {
 using read_again_atom = detail::atom<"pxReread">;
 
 constexpr std::size_t max_awaited_in_vain = 4096;
+constexpr std::size_t max_ways_back = 16384;
 
 /// Such a message needs no inspection.
 bool has_only_plain_values(const caf::message& content) {
@@ -346,7 +348,7 @@ private:
     return is_hidden(goal, header.dest_actor) || is_hidden(ends->origin, header.source_actor)
            || (was_introduced(ends->hop, goal) && has_paxtor(route_key(goal))
                && find_served(goal, header.dest_actor) == nullptr
-               && !has_other_route(goal, connection) && other_knows(goal)
+               && !onward_way(goal, header.dest_actor, connection) && other_knows(goal)
                && !other_is_connected_to(goal));
   }
 
@@ -385,13 +387,21 @@ private:
     const bool is_message = header.operation == frame_kind::direct_message
                             || header.operation == frame_kind::routed_message;
     const auto id = header.has(frame_header::named_receiver_flag) ? 0 : header.dest_actor;
+    if (is_message) {
+      note_way_back(ends->hop, {ends->origin, header.source_actor});
+      for (const auto& stage :
+           read_handles(system(), unread_bytes(source), {payload_part::stage_list}))
+        note_way_back(ends->hop, {stage.node, stage.id});
+    }
+    const auto* known = find_served(ends->goal, id);
+    const bool is_lent = known != nullptr && known->is_lent;
     if (ends->goal == this_node()) {
       if (!is_message || !header.has(frame_flag::sealed))
         return false;
       deliver(header, *ends, system().registry().get(id), true, source);
-    } else if (const auto* known = find_served(ends->goal, id);
-               (known == nullptr || !known->is_lent) && has_other_route(ends->goal, connection)) {
-      return false;
+    } else if (const auto onward =
+                 is_lent ? std::nullopt : onward_way(ends->goal, id, connection)) {
+      write_frame(*onward, header, payload);
     } else if (auto* loan = loan_for(*ends, id); is_message) {
       deliver(header, *ends, loan != nullptr ? loan->actor : nullptr,
               loan != nullptr && loan->is_lent, source);
@@ -403,14 +413,37 @@ private:
     return true;
   }
 
-  /// A handle that comes back teaches CAF a route through a peer that has it from this node. CAF's
-  /// protocol counts no hops, so a message on that route would go back and forth for ever.
-  bool has_other_route(const caf::node_id& goal, caf::io::connection_handle from) {
-    const auto route = instance.tbl().lookup(goal);
-    if (!route || route->hdl == from)
-      return false;
-    const auto hop = instance.tbl().lookup_direct(route->hdl);
-    return hop == goal || !was_introduced(hop, goal);
+  /// CAF learns no route from a message that it only forwards. But the sender may be behind the
+  /// wires of another gateway, and then the reply has no other way.
+  void note_way_back(const caf::node_id& hop, const actor_ids& sender) {
+    if (sender.first == this_node() || instance.tbl().lookup_direct(sender.first))
+      return;
+    if (ways_back_[0].size() >= max_ways_back)
+      ways_back_[1] = std::exchange(ways_back_[0], {});
+    // The first one stays, so that these ways form no ring.
+    if (!way_back(sender))
+      ways_back_[0][sender] = hop;
+  }
+
+  std::optional<caf::io::connection_handle> way_back(const actor_ids& actor) {
+    for (const auto& ways : ways_back_)
+      if (const auto known = ways.find(actor); known != ways.end())
+        if (const auto connection = instance.tbl().lookup_direct(known->second))
+          return *connection;
+    return std::nullopt;
+  }
+
+  /// The program's connection for a frame to a third node.
+  std::optional<caf::io::connection_handle> onward_way(const caf::node_id& goal, caf::actor_id id,
+                                                       caf::io::connection_handle from) {
+    // A handle that comes back teaches CAF a route through a peer that has it from this node. CAF's
+    // protocol counts no hops, so a message on that route would go back and forth for ever.
+    if (const auto route = instance.tbl().lookup(goal); route && route->hdl != from)
+      if (const auto hop = instance.tbl().lookup_direct(route->hdl);
+          hop == goal || !was_introduced(hop, goal) || proxies().get(goal, id))
+        return route->hdl;
+    const auto back = way_back({goal, id});
+    return back && *back != from ? back : std::nullopt;
   }
 
   [[nodiscard]] bool was_introduced(const caf::node_id& peer, const caf::node_id& node) const {
@@ -485,6 +518,8 @@ private:
   std::map<caf::io::connection_handle, std::deque<waiting_frame>> waiting_;
   /// A gateway of an earlier release sends no notice. That delays a connection only once.
   std::set<std::pair<caf::io::connection_handle, caf::actor_id>> awaited_in_vain_;
+  /// The peer from which a sender of a third node has come: the recent ones, and the older ones.
+  std::array<std::map<actor_ids, caf::node_id>, 2> ways_back_;
   weak_timer timer_;
   proxy_census own_proxies_;
 };
