@@ -18,8 +18,13 @@ enum class origin {
   inside,    ///< It has travelled on wires alone, and so must its messages and their replies.
   published, ///< A connection of the program leads straight to its node.
   gateway,   ///< Its node has given it to a gateway, so its monitors hear when that node goes.
-  outside,   ///< CAF has routed it.
+  outside,   ///< It has crossed one connection of the program.
+  far,       ///< It has crossed several, so a node on its way may only forward.
 };
+
+int crossings_of(origin way) {
+  return way == origin::far ? 2 : static_cast<int>(way != origin::inside);
+}
 
 struct model_actor {
   std::string site;
@@ -149,6 +154,8 @@ private:
     parcel sent{new_name("parcel")};
     auto receiver = name;
     auto way = origin::inside;
+    int crossings = 0;
+    bool is_forwarded = false;
     std::set<std::string> visited{name};
     for (auto hops = 1 + random_.below(3); hops > 0; --hops) {
       const auto& handles = actors_.at(receiver).handles;
@@ -157,13 +164,16 @@ private:
         break;
       if (const auto leg = handles.at(next); leg != origin::inside)
         way = leg == origin::published && sent.path.empty() ? origin::gateway : origin::outside;
+      crossings += crossings_of(handles.at(next));
+      is_forwarded |= handles.at(next) == origin::far;
       sent.path.push_back(receiver = next);
     }
-    if (sent.path.empty())
+    // Two limits of CAF's routes: a message between two clients may take a gateway that does not
+    // know its receiver, and a node that only forwards learns no route to the handles inside.
+    if (sent.path.empty() || (is_on_client(name) && is_on_client(receiver)))
       return;
-    if (random_.chance(75))
+    if (random_.chance(75) && !is_forwarded)
       sent.handle_name = !sender.is_singleton && random_.chance(60) ? name : pick(sender.handles);
-    // CAF may route a message between two clients past the gateway that has lent its handles.
     if (sent.handle_name == receiver || (is_on_client(receiver) && is_on_client(sent.handle_name)))
       sent.handle_name.clear();
     auto how = static_cast<manner>(random_.below(3));
@@ -174,9 +184,13 @@ private:
     deliver(name, sent, how, way);
     if (sent.handle_name.empty())
       return;
-    if (const auto had = sender.handles.find(sent.handle_name); had != sender.handles.end())
+    if (const auto had = sender.handles.find(sent.handle_name); had != sender.handles.end()) {
+      crossings += crossings_of(had->second);
       way =
         way == origin::inside && had->second != origin::published ? had->second : origin::outside;
+    }
+    if (crossings > 1)
+      way = origin::far;
     actors_.at(receiver).handles[sent.handle_name] = way;
     actors_.at(sent.handle_name).may_linger |= way != origin::inside;
   }
@@ -254,7 +268,7 @@ private:
     std::vector<std::string> due;
     for (const auto& open : watches_)
       if (actors_.at(open.watched).site == site && actors_.at(open.watcher).site != site
-          && open.way != origin::outside)
+          && open.way < origin::outside)
         due.push_back(open.event);
     for (const auto& [name, actor] : std::map{actors_})
       if (actor.site == site)
