@@ -321,6 +321,7 @@ void node::remove_damaged_store() const {
 caf::expected<std::uint16_t> node::start_hub(const session::hello_frame& hello) {
   net::hub_options options;
   options.self = hello;
+  options.member_secret = make_secret();
   for (const auto& one : plan_.voters)
     if (one.name != plan_.options.name)
       options.targets.push_back({one.name, one.address});

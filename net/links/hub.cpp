@@ -42,8 +42,10 @@ caf::actor spawn_hub(caf::actor_system& sys, std::shared_ptr<peer_table> peers,
   if (auto* links = links_module::of(sys))
     links->set_hub([table, link_to] {
       const auto known = table.lock();
-      const auto self = known ? known->self() : session::hello_frame{};
-      return hub_contact{self.cluster.value, self.node.value, self.endpoint, link_to};
+      if (!known)
+        return hub_contact{};
+      const auto self = known->self();
+      return hub_contact{known->member_secrets(), self.node.value, self.endpoint, link_to};
     });
   return hub;
 }

@@ -33,6 +33,8 @@ struct hub_options {
   /// What this node says of itself. `endpoint` (after `listen`), `cluster` and what `store` knows
   /// are filled in.
   session::hello_frame self;
+  /// For its hellos while it is a voter.
+  std::string member_secret;
   /// Other nodes to stay connected with: the initial voters (name and address), this node left out.
   /// Once it is known who votes, these take their place.
   struct target {

@@ -100,6 +100,7 @@ private:
   void refuse(const connection_ptr& whom, paxtor::node_id node,
               const session::link_refusal& refusal);
   void tell_refused(const std::string& what);
+  [[nodiscard]] session::hello_frame with_secret(session::hello_frame hello) const;
   void greet(const connection_ptr& whom);
   /// It has said hello, or has gone. False: it was no stranger.
   bool forget_stranger(const connection_ptr& whom);

@@ -24,10 +24,16 @@ constexpr std::size_t max_reason = 2000;
 
 } // namespace
 
+session::hello_frame hub_actor::with_secret(session::hello_frame hello) const {
+  if (hello.voter.valid())
+    hello.member_secret = options_.member_secret;
+  return hello;
+}
+
 void hub_actor::publish_self() {
   auto boxes = options_.boxes;
   boxes[mailbox::hub] = caf::strong_actor_ptr{ctrl()};
-  peers_->set_self(join_.self(), std::move(boxes));
+  peers_->set_self(with_secret(join_.self()), std::move(boxes));
 }
 
 void hub_actor::on_listening(const std::string& where) {
@@ -46,7 +52,9 @@ void hub_actor::tell(const caf::message& event) {
 }
 
 void hub_actor::greet(const connection_ptr& whom) {
-  whom->send(mailbox::hub, session::encode_frame(join_.greeting()));
+  const auto hello = join_.greeting();
+  whom->send(mailbox::hub,
+             session::encode_frame(is_readers_link(*whom) ? hello : with_secret(hello)));
 }
 
 void hub_actor::greet_all() {

@@ -214,6 +214,19 @@ std::vector<peer> peer_table::all() const {
   return result;
 }
 
+std::vector<std::string> peer_table::member_secrets() const {
+  std::lock_guard guard{mutex_};
+  std::vector<std::string> result;
+  const auto add = [&result](const peer* who) {
+    if (who != nullptr && !who->hello.member_secret.empty())
+      result.push_back(who->hello.member_secret);
+  };
+  add(&self_);
+  for (const auto& [voter, node] : voters_)
+    add(lookup(node));
+  return result;
+}
+
 session::hello_frame peer_table::self() const {
   std::lock_guard guard{mutex_};
   return self_.hello;

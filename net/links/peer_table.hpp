@@ -114,6 +114,9 @@ public:
   /// All linked nodes but this one.
   [[nodiscard]] std::vector<peer> all() const;
 
+  /// From the hellos of the linked voters, and of this node.
+  [[nodiscard]] std::vector<std::string> member_secrets() const;
+
   /// This node; empty before its hub runs.
   [[nodiscard]] session::hello_frame self() const;
   [[nodiscard]] mailboxes own() const;

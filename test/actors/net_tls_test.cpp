@@ -263,6 +263,7 @@ TEST_CASE("S9: a reader's frames reach only the proposer, and only those that ar
   linked_node a{hello, {}, ca.files(), [](net::hub_options& options) {
                   for (const auto role : {mailbox::acceptor, mailbox::learner})
                     options.boxes[role] = options.boxes[mailbox::proposer];
+                  options.member_secret = "for members";
                 }};
   // The authority's next certificate has these names.
   std::ofstream{std::filesystem::path{ca.files().ca}.replace_filename("names")}
@@ -270,6 +271,8 @@ TEST_CASE("S9: a reader's frames reach only the proposer, and only those that ar
   const auto own = hello_of("r@watcher", 2);
   linked_node reader{own, {{"a", at(a.listen())}}, ca.operator_files()};
   REQUIRE(eventually([&] { return a.linked_with(2) && reader.linked_with(1); }));
+  CHECK(a.peers->member_secrets().size() == 1);
+  CHECK(reader.peers->member_secrets().empty());
   const auto link = reader.peers->all().at(0).link;
   const auto question = [&](std::uint64_t id, const registry::query& what) {
     return session::encode_frame(

@@ -95,16 +95,21 @@ TEST_CASE_FIXTURE(three_members,
   CHECK(ask<double>(got, 1.0, 2.0).value == 0.5);
 }
 
-TEST_CASE("routes: a sealed trailer opens only for its cluster and its message") {
+TEST_CASE("routes: a sealed trailer opens only with a voter's secret, and for its message") {
   namespace net = paxtor::net;
-  const auto sealed = net::seal_trailer(7, {{}, {}, "prefix ", "definition"});
+  using secrets = std::vector<std::string>;
+  const secrets first{"a"};
+  const secrets overlapping{std::string{"c"}, "b"};
+  auto sealed = net::seal_trailer({std::string{"a"}, "b"}, {{}, {}, "prefix ", "definition"});
   CHECK(sealed.find("definition") == std::string::npos);
-  CHECK(net::unseal_message(7, "", sealed) == "prefix definition");
-  CHECK_FALSE(net::unseal_message(8, "", sealed));
-  CHECK_FALSE(net::unseal_message(7, "other", sealed));
-  CHECK_FALSE(net::unseal_message(7, "", sealed + "x"));
-  CHECK_FALSE(net::unseal_message(7, "", "short"));
-  CHECK(net::seal_trailer(0, {}).empty());
+  CHECK(net::unseal_message(first, "", sealed) == "prefix definition");
+  CHECK(net::unseal_message(overlapping, "", sealed) == "prefix definition");
+  CHECK_FALSE(net::unseal_message(secrets{"c"}, "", sealed));
+  CHECK_FALSE(net::unseal_message({}, "", net::seal_trailer({}, {})));
+  CHECK_FALSE(net::unseal_message(first, "other", sealed));
+  CHECK_FALSE(net::unseal_message(first, "", "short"));
+  sealed.back() ^= 1;
+  CHECK_FALSE(net::unseal_message(overlapping, "", sealed));
 }
 
 TEST_CASE_FIXTURE(three_members, "routes: a kept handle outlives the node that passed it on") {

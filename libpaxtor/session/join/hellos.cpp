@@ -106,6 +106,7 @@ void drop_voter_claims(hello_frame& hello) {
   hello.stored = {};
   hello.outdated = {};
   hello.warnings = {};
+  hello.member_secret = {};
 }
 
 } // namespace paxtor::session

@@ -54,6 +54,9 @@ struct hello_frame {
   std::uint64_t newest_level = 0;
   /// From a voter: the cluster's feature level, if it has learned one. The level never falls.
   std::optional<std::uint64_t> level{};
+  /// Random bytes of a voter's process, which readers do not get. With them, two nodes recognize
+  /// each other as members on a connection of their program.
+  std::string member_secret{};
   [[nodiscard]] const voters_now& latest_voters() const {
     return stored.newer_than(voters) ? stored : voters;
   }
@@ -64,7 +67,7 @@ struct hello_frame {
   void fields(auto& archive) {
     archive(cluster_name, cluster, node, node_name, voter, endpoint, ttl_us, initial_voters,
             versions, voters, openings, caf_version, stored, listed, outdated, warnings,
-            revoked_count, revoked_digest, newest_level, level);
+            revoked_count, revoked_digest, newest_level, level, member_secret);
   }
 };
 

@@ -7,6 +7,7 @@
 #include <functional>
 #include <memory>
 #include <string>
+#include <vector>
 #include <string_view>
 #include <utility>
 
@@ -33,7 +34,7 @@ class sent_actors;
 
 /// What the brokers need of the node's hub. It is empty while there is none.
 struct hub_contact {
-  std::uint64_t cluster = 0;
+  std::vector<std::string> member_secrets{};
   std::uint64_t node = 0;
   /// Empty if the node does not listen.
   std::string endpoint{};

@@ -292,7 +292,7 @@ private:
     append_text(payload, text_view(plain.bytes));
     if (has_paxtor(route_key(to->node())) && !is_about_link_or_end(content)) {
       header.flags = frame_flag::sealed;
-      add_appendix(payload, seal_trailer(links_module::hub_of(system()).cluster, plain));
+      add_appendix(payload, seal_trailer(links_module::hub_of(system()).member_secrets, plain));
     }
     write_frame(route->hdl, header, payload);
   }
@@ -498,7 +498,8 @@ private:
     if (header.has(frame_flag::sealed)) {
       auto bytes = unread_bytes(source);
       const auto sealed = take_appendix(bytes);
-      if (const auto whole = unseal_message(links_module::hub_of(system()).cluster, bytes, sealed))
+      if (const auto whole =
+            unseal_message(links_module::hub_of(system()).member_secrets, bytes, sealed))
         if (auto reader = reader_of(*whole); !read_message(reader, content))
           return content;
     }

@@ -27,10 +27,18 @@ struct sealed_parts {
   void fields(auto& archive) { archive(prefix, trailer); }
 };
 
-/// Runs AES-256-GCM over `text` in place. The key depends on the message, which binds the two.
-bool run_seal_cipher(bool encrypts, std::uint64_t cluster, std::string_view message,
+struct sealed_copies {
+  std::vector<std::string> all;
+  void fields(auto& archive) { archive(all); }
+};
+
+/// More than a cluster has voters. It bounds the work for a stranger's frame.
+constexpr std::size_t max_sealed_copies = 16;
+
+/// Runs AES-256-GCM over `text` in place. The message's digest in the key binds the two.
+bool run_seal_cipher(bool encrypts, const std::string& secret, const std::string& digest,
                      seal_head& head, std::string& text) {
-  const auto key = sha256("paxtor trailer " + std::to_string(cluster) + ' ' + sha256(message));
+  const auto key = sha256("paxtor trailer " + secret + digest);
   const std::unique_ptr<EVP_CIPHER_CTX, decltype(&EVP_CIPHER_CTX_free)> cipher{EVP_CIPHER_CTX_new(),
                                                                                EVP_CIPHER_CTX_free};
   const auto pass_tag = [&](int direction) {
@@ -40,7 +48,7 @@ bool run_seal_cipher(bool encrypts, std::uint64_t cluster, std::string_view mess
   };
   auto* const bytes = reinterpret_cast<unsigned char*>(text.data());
   int size = 0;
-  return cluster != 0 && cipher
+  return cipher
          && EVP_CipherInit(cipher.get(), EVP_aes_256_gcm(),
                            reinterpret_cast<const unsigned char*>(key.data()), head.nonce.data(),
                            encrypts ? 1 : 0)
@@ -53,26 +61,39 @@ bool run_seal_cipher(bool encrypts, std::uint64_t cluster, std::string_view mess
 
 } // namespace
 
-std::string seal_trailer(std::uint64_t cluster, const plain_message& message) {
-  seal_head head{};
-  auto text = encode(sealed_parts{message.prefix, message.trailer});
-  if (RAND_bytes(head.nonce.data(), static_cast<int>(head.nonce.size())) != 1
-      || !run_seal_cipher(true, cluster, text_view(message.bytes), head, text))
-    return {};
-  return std::string{reinterpret_cast<const char*>(&head), sizeof head} + text;
+std::string seal_trailer(const std::vector<std::string>& secrets, const plain_message& message) {
+  const auto digest = sha256(text_view(message.bytes));
+  sealed_copies copies;
+  for (const auto& secret : secrets) {
+    seal_head head{};
+    auto text = encode(sealed_parts{message.prefix, message.trailer});
+    if (copies.all.size() < max_sealed_copies
+        && RAND_bytes(head.nonce.data(), static_cast<int>(head.nonce.size())) == 1
+        && run_seal_cipher(true, secret, digest, head, text))
+      copies.all.push_back(std::string{reinterpret_cast<const char*>(&head), sizeof head} + text);
+  }
+  return encode(copies);
 }
 
-std::optional<std::string> unseal_message(std::uint64_t cluster, std::string_view bytes,
-                                          std::string_view sealed) {
-  seal_head head{};
-  if (sealed.size() < sizeof head)
+std::optional<std::string> unseal_message(const std::vector<std::string>& secrets,
+                                          std::string_view bytes, std::string_view sealed) {
+  sealed_copies copies;
+  if (!decode(sealed, copies) || copies.all.size() > max_sealed_copies)
     return std::nullopt;
-  std::memcpy(&head, sealed.data(), sizeof head);
-  std::string text{sealed.substr(sizeof head)};
-  sealed_parts parts;
-  if (!run_seal_cipher(false, cluster, bytes, head, text) || !decode(text, parts))
-    return std::nullopt;
-  return std::move(parts.prefix.append(bytes).append(parts.trailer));
+  const auto digest = sha256(bytes);
+  for (const auto& copy : copies.all) {
+    seal_head head{};
+    if (copy.size() < sizeof head)
+      return std::nullopt;
+    std::memcpy(&head, copy.data(), sizeof head);
+    for (const auto& secret : secrets) {
+      auto text = copy.substr(sizeof head);
+      sealed_parts parts;
+      if (run_seal_cipher(false, secret, digest, head, text) && decode(text, parts))
+        return std::move(parts.prefix.append(bytes).append(parts.trailer));
+    }
+  }
+  return std::nullopt;
 }
 
 } // namespace paxtor::net

@@ -5,24 +5,25 @@
 /// definitions of named handles, so the receiver gets its own handles, which use our wires.
 ///
 /// A definition has a singleton's key and arguments, and lets its reader start that singleton. So
-/// it is encrypted and authenticated with a key that is derived from the cluster's id. Any other
-/// node ignores it, and reaches the singleton through the sender. The id is no secret from the
-/// cluster's operators and readers.
+/// it is encrypted and authenticated, once with the `member_secret` of each linked voter. A node
+/// that has none of these ignores it, and reaches the singleton through the sender.
 
-#include <cstdint>
 #include <optional>
 #include <string>
 #include <string_view>
+#include <vector>
 
 #include "net/caf/bytes/message_bytes.hpp"
 
 namespace paxtor::net {
 
-/// Empty: `cluster` is 0, or OpenSSL has failed.
-[[nodiscard]] std::string seal_trailer(std::uint64_t cluster, const plain_message& message);
+/// Returns the frame's appendix.
+[[nodiscard]] std::string seal_trailer(const std::vector<std::string>& secrets,
+                                       const plain_message& message);
 
-/// Returns what `read_message` takes. nullopt: it was sealed for another cluster or other bytes.
-[[nodiscard]] std::optional<std::string>
-unseal_message(std::uint64_t cluster, std::string_view bytes, std::string_view sealed);
+/// Returns what `read_message` takes. nullopt: it was sealed with other secrets or bytes.
+[[nodiscard]] std::optional<std::string> unseal_message(const std::vector<std::string>& secrets,
+                                                        std::string_view bytes,
+                                                        std::string_view sealed);
 
 } // namespace paxtor::net
