@@ -322,6 +322,10 @@ caf::expected<std::uint16_t> node::start_hub(const session::hello_frame& hello) 
   net::hub_options options;
   options.self = hello;
   options.member_secret = make_secret();
+  options.on_late_message = [names = std::weak_ptr{names_}] {
+    if (const auto table = names.lock())
+      table->count_late();
+  };
   for (const auto& one : plan_.voters)
     if (one.name != plan_.options.name)
       options.targets.push_back({one.name, one.address});

@@ -320,7 +320,7 @@ void host_actor::carry_out(const session::host_output::load_state& output) {
 
 void host_actor::carry_out(const session::host_output::ask_to_exit& output) {
   if (output.requests_open)
-    log_.warn("asking a singleton to end with requests open: half of move_timeout has passed",
+    log_.warn("asking a singleton to end with work left: half of move_timeout has passed",
               {{"name", output.name.text()}, {"reason", to_string(output.reason)}});
   const auto& running = instances_.at(output.instance);
   running.state->set_reason(output.reason);

@@ -257,6 +257,13 @@ void name_table::count_dropped(const term& name, std::uint64_t messages, const s
                    {{"name", name.text()}, {"messages", messages}, {"total", total}, {"why", why}});
 }
 
+void name_table::count_late() {
+  const auto total = ++dropped_;
+  std::lock_guard guard{log_mutex_};
+  dropped_log_.log(net::level::warn, "dropped a message that arrived after its instance had ended",
+                   {{"total", total}});
+}
+
 std::shared_ptr<const net::mailbox_settings> name_table::mailbox_settings() {
   const auto on_dropped = [weak = weak_from_this()](const std::string& key, std::uint64_t count,
                                                     const std::string& why) {

@@ -116,6 +116,8 @@ public:
   void count_dropped(const term& name, std::uint64_t messages, const std::string& why);
   /// For this node's host. The messages that its instances have no room for count as dropped here.
   [[nodiscard]] std::shared_ptr<const net::mailbox_settings> mailbox_settings();
+  /// Counts a message from another node to an instance that has ended.
+  void count_late();
   [[nodiscard]] std::uint64_t dropped() const { return dropped_.load(std::memory_order_relaxed); }
   /// Messages that were on their way when a link ended.
   [[nodiscard]] std::uint64_t lost() const { return lost_.load(std::memory_order_relaxed); }

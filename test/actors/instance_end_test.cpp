@@ -4,6 +4,8 @@
 
 #include <paxtor/durable.hpp>
 
+#include "net/caf/remoting/broker.hpp"
+#include "net/caf/runtime/version.hpp"
 #include "test/actors/nodes.hpp"
 #include "test/actors/puppet.hpp"
 
@@ -164,6 +166,24 @@ TEST_CASE_FIXTURE(stage, "instance end: the host counts the one-way messages of 
     REQUIRE(eventually([&] { return ask(handle).ok(); }));
     CHECK(host.api.status().dropped_messages == (lost += 5));
   }
+}
+
+TEST_CASE_FIXTURE(stage, "instance end: the host counts a message that was still on the wire") {
+  namespace net = paxtor::net;
+  const auto handle = voter.api.name("k", "puppet");
+  const caf::scoped_actor self{*voter.sys};
+  const auto at = wait<paxtor::instance_whereabouts>(voter.api.whereis(self, handle, patience));
+  REQUIRE(at.ok());
+  tell(handle, [](self_ptr puppet) { puppet->quit(); });
+  self->wait_for(at.value.instance);
+  REQUIRE(eventually([&] { return ask(handle).ok(); }));
+  // Past the proxy, which knows of the end by now.
+  for (const auto& late : {caf::make_message(caf::exit_msg{}), caf::make_message(7)})
+    net::send_request(net::broker_of(*voter.sys),
+                      caf::actor_cast<caf::strong_actor_ptr>(at.value.instance),
+                      net::make_element(nullptr, caf::make_message_id(), late), nullptr);
+  REQUIRE(ask(handle).ok());
+  CHECK(host.api.status().dropped_messages == 1);
 }
 
 TEST_CASE("instance end: a drain that loses work says so") {

@@ -11,6 +11,7 @@
 
 #include <paxtor/admin.hpp>
 
+#include "libpaxtor/session/singleton/host_output.hpp"
 #include "tools/cli/exit_status.hpp"
 #include "tools/cli/progress.hpp"
 #include "tools/cli/query.hpp"
@@ -93,6 +94,18 @@ int tell_outcome(const singleton_args& args, const key& name, const control_repo
   return trouble.empty() ? exit_ok : complain("the " + about + " " + trouble, exit_failure);
 }
 
+void warn_of_lost_work(client& node, const key& name, std::uint64_t token,
+                       std::chrono::milliseconds patience) {
+  const auto history = ask_cluster<key_history>(node, patience, [&](caf::event_based_actor* self) {
+    return node.api().history(self, name, {.deadline = patience});
+  });
+  for (const auto& owner : history.owners)
+    if (owner.token == token && owner.detail.starts_with(session::ended_with_loss))
+      complain("warning: the old instance did not finish its work: "
+                 + printable(owner.detail.substr(session::ended_with_loss.size())),
+               exit_ok);
+}
+
 int run_singleton_order(const singleton_args& args, std::chrono::milliseconds patience) {
   const auto name = typed_key(args.name);
   const auto node = join_for_command(args.given, "singleton");
@@ -113,6 +126,8 @@ int run_singleton_order(const singleton_args& args, std::chrono::milliseconds pa
             return node->api().why(self, name, {.deadline = patience});
           }).singleton;
   }
+  if (ordered.singleton && ordered.singleton->state == singleton_state::stopping)
+    warn_of_lost_work(*node, name, ordered.singleton->token, patience);
   return tell_outcome(args, name, ordered, now);
 }
 

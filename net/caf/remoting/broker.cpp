@@ -36,7 +36,9 @@
 #include "net/caf/remoting/modules.hpp"
 #include "net/caf/remoting/remote_requests.hpp"
 #include "net/caf/remoting/wire.hpp"
+#include "net/caf/runtime/actor_ids.hpp"
 #include "net/caf/runtime/actor_types.hpp"
+#include "net/caf/runtime/mailbox_limit.hpp"
 #include "net/caf/runtime/open_request.hpp"
 #include "net/caf/runtime/own_actor.hpp"
 #include "net/caf/runtime/reply_sender.hpp"
@@ -366,8 +368,12 @@ private:
     // A handle of this node may be used by way of another; ours speak to each other at home.
     if (is_own_actor(one.from))
       return;
-    if (!one.to)
+    if (!one.to) {
+      if ((header.dest_actor & front_id_mark) != 0 && one.id.is_async()
+          && !header.has(basp::header::named_receiver_flag))
+        count_late(one, source);
       return not_delivered(one);
+    }
     if (one.id.is_response())
       remote_requests::answered(one.to.get(), one.id);
     else if (one.from && origin == this_node())
@@ -452,6 +458,17 @@ private:
   }
 
   /// There is no such actor any more, or no way to it. The request may be sent again.
+  void count_late(lost_message& one, caf::binary_deserializer& source) {
+    stages behind;
+    const auto content = read_content(source, behind, one);
+    if (content.match_elements<caf::link_atom, handle>()
+        || content.match_elements<caf::unlink_atom, handle>()
+        || !is_lost_silently(*make_element(one.from, one.id, content)))
+      return;
+    if (const auto hub = links_module::hub_of(system()); hub.on_late_message)
+      hub.on_late_message();
+  }
+
   void not_delivered(const lost_message& one) {
     answer_with(one, caf::make_error(caf::sec::request_receiver_down));
   }

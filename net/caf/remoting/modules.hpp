@@ -40,6 +40,8 @@ struct hub_contact {
   std::string endpoint{};
   /// Asks the hub for a wire to that node.
   std::function<void(std::uint64_t node, const std::string& endpoint)> link_to{};
+  /// A one-way message has arrived for an instance that has ended.
+  std::function<void()> on_late_message{};
 };
 
 /// Runs our broker on an I/O thread of its own. CAF has no free id for a module. So this one takes

@@ -33,13 +33,12 @@ bool steers_actor(const caf::mailbox_element& message) {
          || message.content().match_elements<caf::down_msg>();
 }
 
-/// True if its sender would not hear of its loss. A request gets an error.
+} // namespace
+
 bool is_lost_silently(const caf::mailbox_element& message) {
   return !wants_answer(message) && !steers_actor(message)
          && !message.content().match_elements<forget_key_atom, std::string>();
 }
-
-} // namespace
 
 time_point deadline_now() {
   return time_point{

@@ -24,6 +24,9 @@ namespace paxtor::net {
 /// The clock of deadlines. CAF measures a caller's timeout by it.
 [[nodiscard]] time_point deadline_now();
 
+/// True if its sender would not hear of its loss. A request gets an error.
+[[nodiscard]] bool is_lost_silently(const caf::mailbox_element& message);
+
 /// The limits, as multiples of the option `handle_buffer`: after a move, the handles of several
 /// nodes empty into one mailbox. Nobody sends a one-way message again, so those get far more.
 inline constexpr std::uint64_t buffers_for_requests = 4;

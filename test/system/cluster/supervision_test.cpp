@@ -161,6 +161,9 @@ TEST_CASE("supervision: a drain tells of a killed instance, and a strict one fai
   const auto strict = cluster.run("drain", {"--strict", "risky-1"});
   CHECK(strict.status == 1);
   CHECK(contains(strict.err, "2 of the singletons did not finish their work"));
+  const auto restart = cluster.order({"restart", "n0"});
+  CHECK(restart.status == 0);
+  CHECK(contains(restart.err, "did not finish its work"));
   cluster.add_host("risky-3");
   const auto plain = cluster.run("drain", {"risky-2"});
   CHECK(plain.status == 0);
