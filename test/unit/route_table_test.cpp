@@ -23,6 +23,7 @@ constexpr actor_key local{here, 8};
 constexpr route_cost by_relay{false, 1};
 constexpr route_cost by_port{true, 0};
 constexpr route_cost by_gateway{true, 1};
+constexpr route_cost unmeasured{false, route_cost::unknown_hops};
 
 struct two_peers {
   two_peers() {
@@ -81,6 +82,45 @@ TEST_CASE_FIXTURE(two_peers, "routes: an earlier release hears of an end only if
   CHECK(downs[0].first.observer == node_key{9});
 }
 
+TEST_CASE_FIXTURE(two_peers, "routes: a new copy of a handle keeps an earlier release's monitor") {
+  REQUIRE(routes.on_monitor({first, first}, local));
+  routes.on_sent(first, local, 0);
+  routes.on_down(here, local, false);
+  CHECK(routes.take_output().downs.size() == 1);
+}
+
+TEST_CASE_FIXTURE(two_peers, "routes: a way of unknown length is offered on as unknown") {
+  routes.on_offer(first, {remote, unmeasured, 0});
+  CHECK(routes.on_sent(second, remote, 1) == unmeasured);
+}
+
+TEST_CASE_FIXTURE(two_peers, "routes: a way of unknown length never replaces another") {
+  routes.on_offer(first, {remote, by_gateway, 1});
+  routes.on_offer(second, {remote, unmeasured, 0});
+  CHECK(routes.way_to(remote, false) == first);
+}
+
+TEST_CASE_FIXTURE(two_peers, "routes: a node is reached by wires, even if a gateway is nearer") {
+  routes.on_offer(first, {{owner, 1}, by_gateway, 1});
+  routes.on_offer(second, {{owner, 2}, {false, 3}, 1});
+  CHECK(routes.way_to_node(owner) == second);
+}
+
+TEST_CASE_FIXTURE(two_peers, "routes: a direct wire replaces a gateway, and does not wait for it") {
+  routes.on_offer(first, {remote, by_gateway, 1});
+  CHECK(routes.on_link_up(owner).empty());
+  CHECK(routes.take_releases() == route_table::releases{{first, {{remote, 1}}}});
+}
+
+TEST_CASE_FIXTURE(two_peers, "routes: with a direct wire, only the actor's node reports its end") {
+  routes.on_offer(first, {remote, by_relay, 1});
+  routes.on_link_up(owner);
+  routes.on_down(first, remote, false);
+  CHECK(routes.take_output().forgotten.empty());
+  routes.on_down(owner, remote, false);
+  CHECK(routes.take_output().forgotten.size() == 1);
+}
+
 TEST_CASE_FIXTURE(two_peers, "R19: a release that crosses a new copy of the handle frees nothing") {
   routes.on_sent(first, local, 1);
   routes.on_sent(first, local, 2);
@@ -88,6 +128,37 @@ TEST_CASE_FIXTURE(two_peers, "R19: a release that crosses a new copy of the hand
   CHECK(routes.is_held(local));
   routes.on_release(first, local, 2);
   CHECK(routes.empty());
+}
+
+TEST_CASE_FIXTURE(two_peers, "R19: a lost wire frees what the nodes behind it have held") {
+  REQUIRE(routes.on_monitor({first, node_key{9}}, local));
+  routes.on_link_down(first);
+  CHECK(routes.empty());
+}
+
+TEST_CASE_FIXTURE(two_peers, "R19: a lost wire drops the releases that wait for it") {
+  routes.on_offer(first, {remote, by_relay, 1});
+  routes.on_unused(remote);
+  routes.on_link_down(first);
+  CHECK(routes.take_releases().empty());
+}
+
+TEST_CASE_FIXTURE(two_peers, "R19: a way in use is not released when its next offer is no better") {
+  routes.on_offer(first, {remote, unmeasured, 1});
+  routes.on_offer(first, {remote, unmeasured, 2});
+  CHECK(routes.take_releases().empty());
+  routes.on_unused(remote);
+  CHECK(routes.take_releases() == route_table::releases{{first, {{remote, 2}}}});
+}
+
+TEST_CASE_FIXTURE(two_peers, "R19: a handle that comes back takes over its unsent release") {
+  routes.on_link_up(owner);
+  routes.on_offer(owner, {remote, {}, 5});
+  routes.on_unused(remote);
+  routes.on_offer(first, {remote, by_relay, 1});
+  CHECK(routes.take_releases()[owner].empty());
+  routes.on_unused(remote);
+  CHECK(routes.take_releases()[owner][remote] == 5);
 }
 
 /// Node 0 owns one actor. The nodes pass its handle around, and each wire delays at random.
@@ -218,6 +289,16 @@ TEST_CASE("idle sweep: it looks at a bounded share of the old keys, and at each 
     });
     CHECK(seen.size() == round * share);
   }
+}
+
+TEST_CASE("idle sweep: a key that was idle once does not wait for its turn") {
+  constexpr auto last = 3 * idle_sweep<std::size_t>::old_keys_per_sweep;
+  idle_sweep<std::size_t> keys;
+  for (std::size_t key = 0; key <= last; ++key)
+    keys.add(key);
+  const auto use = [](auto key) { return key == last ? handle_use::idle : handle_use::busy; };
+  CHECK(keys.sweep(use).empty());
+  CHECK(keys.sweep(use) == std::vector{last});
 }
 
 } // namespace route_table_test
