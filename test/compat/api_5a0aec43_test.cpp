@@ -24,9 +24,10 @@ caf::behavior make_till(paxtor::durable<int>* self) {
 }
 
 caf::behavior make_clerk(caf::event_based_actor* /*self*/, caf::actor till) {
-  return {
-    [till](caf::get_atom) { return till; },
-    [till = std::move(till)](caf::put_atom, const caf::actor& other) { return other == till; }};
+  const auto get = [till](caf::get_atom) { return till; };
+  return {get, [till = std::move(till)](caf::put_atom, const caf::actor& other) {
+            return other == till;
+          }};
 }
 
 void configure(caf::actor_system_config& config, paxtor::node_options& /*options*/) {
