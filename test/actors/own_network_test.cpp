@@ -431,8 +431,8 @@ TEST_CASE("own network: our wires ignore the options of the middleman") {
 
 TEST_CASE("own network: an earlier release sees another node id on a wire") {
   namespace net = paxtor::net;
+  node ours; // First, because it registers the types that CAF 1.x needs.
   program plain;
-  node ours;
   auto& sys = *ours.sys;
   const auto bytes_of = [&sys](auto... values) {
     net::byte_buffer bytes;
