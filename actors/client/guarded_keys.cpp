@@ -29,7 +29,7 @@ void guarded_keys::remove_singleton(const term& key, token grant) {
 }
 
 std::size_t guarded_keys::write(std::span<char> buffer) const noexcept {
-  constexpr std::size_t max_key_bytes = 200;
+  constexpr std::size_t max_shown_bytes = 200;
   const std::unique_lock guard{mutex_, std::try_to_lock};
   if (!guard)
     return 0;
@@ -42,7 +42,7 @@ std::size_t guarded_keys::write(std::span<char> buffer) const noexcept {
     for (auto next = keys.begin(); next != keys.end() && named < max_named; ++next) {
       append(named++ == 0 ? "; keys: " : ", ");
       append(kind);
-      append(std::string_view{next->second}.substr(0, max_key_bytes));
+      append(std::string_view{next->second}.substr(0, max_shown_bytes));
     }
   };
   append_keys("lock ", locks_);

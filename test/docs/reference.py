@@ -12,7 +12,7 @@ from collections.abc import Callable, Iterator
 from functools import cache
 from pathlib import Path
 
-PUBLIC_HEADERS = ("admin", "cluster", "config", "document", "durable", "durable_map",
+PUBLIC_HEADERS = ("admin", "adopt", "cluster", "config", "document", "durable", "durable_map",
                   "error", "grant", "key", "node_options", "once",
                   "options", "reports", "singleton_context")
 # Functions that only CAF and nlohmann-json call.
