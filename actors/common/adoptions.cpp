@@ -1,7 +1,10 @@
 #include "actors/common/adoptions.hpp"
 
+#include <array>
+#include <cstddef>
 #include <map>
 #include <mutex>
+#include <new>
 #include <utility>
 
 #include <caf/actor_cast.hpp>
@@ -59,7 +62,9 @@ struct adoption_directory {
 
 /// Never destroyed: a program's actor system may be a global that ends after this would.
 adoption_directory& directory_of_adoptions() {
-  static auto& directory = *new adoption_directory;
+  // Not on the heap: the first call may be for the report of a crash inside `malloc`.
+  alignas(adoption_directory) static std::array<std::byte, sizeof(adoption_directory)> storage;
+  static auto& directory = *new (storage.data()) adoption_directory;
   return directory;
 }
 
