@@ -109,7 +109,10 @@ hub_actor::hub_actor(caf::actor_config& cfg, std::shared_ptr<peer_table> peers, 
     if (what == guardian_preamble) {
       connector_->watch(guardians_->adopt(*transport_, std::move(socket), paxtor::node_id{caller}));
     } else if (what == users_preamble) {
-      auto made = make_wire(home_system(), wires_, std::move(socket), wires_->expected(caller));
+      const auto peer = wires_->expected(caller);
+      if (wires_->has_new(peer, options_.dial_timeout))
+        return;
+      auto made = make_wire(home_system(), wires_, std::move(socket), peer);
       // What CAF's own doorman does with a new connection.
       caf::anon_send(broker_, caf::publish_atom_v, std::move(made.scribe),
                      caf::actor_cast<caf::strong_actor_ptr>(me));
@@ -152,6 +155,8 @@ void hub_actor::dial_wire(paxtor::node_id node, std::uint64_t ticket, const endp
   connector_->dial(wanted, [this, me = address(), node](dial_result result) {
     if (result.socket.fd() < 0)
       return post_to(me, unwired_atom::value, node.value, std::move(result.why));
+    if (wires_->has_new(node, options_.dial_timeout))
+      return post_to(me, unwired_atom::value, node.value, std::string{"it is calling this node"});
     auto made = make_wire(home_system(), wires_, std::move(result.socket), node);
     post_to(me, wired_atom::value, node.value, std::move(made.scribe), made.id);
   });

@@ -58,7 +58,7 @@ public:
   void clear();
 
 private:
-  /// Both nodes may begin at once; CAF then closes both connections.
+  /// Both nodes may begin at once; each then closes the other's connection.
   static constexpr int max_tries = 6;
   static constexpr std::chrono::milliseconds first_wait{10};
 

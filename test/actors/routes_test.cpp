@@ -1,5 +1,6 @@
 // R17, R19: the way of a user's message, and how long a handle keeps its actor.
 
+#include <array>
 #include <cmath>
 #include <future>
 #include <limits>
@@ -93,6 +94,31 @@ TEST_CASE_FIXTURE(three_members,
   const auto got = ask<caf::actor>(stranger.connect_to(list), caf::get_atom_v, "back").value;
   CHECK(got.node() == desk->system().node());
   CHECK(ask<double>(got, 1.0, 2.0).value == 0.5);
+}
+
+TEST_CASE("R17: relayed handles live on when their nodes call each other at once") {
+  test::nodes cluster{1};
+  site desk{&cluster, "desk"};
+  for (int round = 0; round < 8; ++round) {
+    journal::clear();
+    const std::array names{"left" + std::to_string(round), "right" + std::to_string(round)};
+    std::array sides{site{&cluster, names[0]}, site{&cluster, names[1]}};
+    const std::array actors{sides[0].spawn(names[0]), sides[1].spawn(names[1])};
+    std::array<caf::actor, 2> relayed;
+    for (const int i : {0, 1}) {
+      REQUIRE(ask<double>(sides[i].named(names[i]), 1.0, 2.0).ok());
+      give(actors[i], "desk", sides[i].named("desk"));
+      REQUIRE(arrives(actors[i], {.name = names[i], .path = {"desk"}, .handle_name = names[i]}));
+    }
+    for (const int i : {0, 1})
+      relayed[i] = ask<caf::actor>(sides[i].named("desk"), caf::get_atom_v, names[1 - i]).value;
+    for (const int i : {0, 1})
+      caf::anon_send(sides[i].named(names[1 - i]), 1.0, 2.0);
+    for (const int i : {0, 1}) {
+      REQUIRE(ask<double>(sides[i].named(names[1 - i]), 1.0, 2.0).ok());
+      REQUIRE(ask<double>(relayed[i], 1.0, 2.0).ok());
+    }
+  }
 }
 
 TEST_CASE("routes: a sealed trailer opens only with a voter's secret, and for its message") {

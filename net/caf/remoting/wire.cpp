@@ -219,6 +219,14 @@ void wire_table::remove(std::uint64_t id) {
   entries_.erase(id);
 }
 
+bool wire_table::has_new(node_id peer, std::chrono::milliseconds age) const {
+  const auto oldest = std::chrono::steady_clock::now() - age;
+  const std::lock_guard guard{mutex_};
+  return std::ranges::any_of(entries_, [&](const auto& known) {
+    return known.second.peer == peer && known.second.since > oldest;
+  });
+}
+
 void wire_table::cut(std::uint64_t id) {
   std::lock_guard guard{mutex_};
   if (auto i = entries_.find(id); i != entries_.end())

@@ -5,6 +5,7 @@
 /// table in which a node finds those that are open, to cut them. CAF has no call for that, and
 /// closes a connection to a silent peer late or never.
 
+#include <chrono>
 #include <cstddef>
 #include <cstdint>
 #include <map>
@@ -31,6 +32,10 @@ class wire_table {
 public:
   std::uint64_t add(int fd, node_id peer);
   void remove(std::uint64_t id);
+  /// Whether a wire to that node is open, and younger than `age`. The broker must not get a second
+  /// one then. If two nodes call at once, each would take up one wire and close the other, which
+  /// ends all handles between them, also those that went through a relay.
+  [[nodiscard]] bool has_new(node_id peer, std::chrono::milliseconds age) const;
 
   /// A wire of this node's will come with this ticket. The newest counts.
   void expect(node_id peer, std::uint64_t ticket);
@@ -51,6 +56,7 @@ private:
   struct entry {
     int fd = -1;
     node_id peer;
+    std::chrono::steady_clock::time_point since = std::chrono::steady_clock::now();
   };
   mutable std::mutex mutex_;
   std::map<std::uint64_t, entry> entries_;
