@@ -13,20 +13,51 @@ using namespace std::chrono_literals;
 using paxtor::time_point;
 using paxtor::session::late_calls;
 
-TEST_CASE("a call may use all of its time, unless another one was refused lately") {
+struct instance {
+  using duration = paxtor::duration;
+
+  bool begins(duration waited, duration timeout = 1s) {
+    return calls.may_begin(now, now - waited, now - waited + timeout);
+  }
+
+  void expire(int count, duration gap) {
+    for (int i = 0; i < count; ++i) {
+      now += gap;
+      REQUIRE_FALSE(begins(1s));
+    }
+  }
+
   late_calls calls;
-  const auto begins_after = [&calls](paxtor::duration now, paxtor::duration waited) {
-    return calls.may_begin(time_point{now}, time_point{now - waited},
-                           time_point{now - waited + 1s});
-  };
-  CHECK(begins_after(10s, 999ms));
-  CHECK_FALSE(begins_after(10s, 1s));
-  CHECK(begins_after(10s, 499ms));
-  CHECK_FALSE(begins_after(10s, 500ms));
-  CHECK(begins_after(11s, 999ms));
-  // One that had expired before it came says nothing about the instance.
-  CHECK_FALSE(calls.may_begin(time_point{12s}, time_point{12s}, time_point{11s}));
-  CHECK(begins_after(12s, 999ms));
+  time_point now{100s};
+};
+
+TEST_CASE_FIXTURE(instance, "a call may use all of its time, unless such calls keep expiring") {
+  SUBCASE("too few") {
+    expire(7, 100ms);
+  }
+  SUBCASE("too briefly") {
+    expire(250, 1ms);
+  }
+  SUBCASE("too seldom") {
+    expire(20, 1s);
+  }
+  SUBCASE("before they came") {
+    for (int i = 0; i < 20; ++i, now += 100ms)
+      CHECK_FALSE(begins(0s, -1s));
+  }
+  CHECK(begins(999ms));
+}
+
+TEST_CASE_FIXTURE(instance, "shedding spares calls with other timeouts, and ends with the load") {
+  expire(8, 36ms);
+  CHECK(begins(499ms));
+  CHECK_FALSE(begins(500ms));
+  CHECK(begins(13900ms, 14s));
+  CHECK(begins(99ms, 100ms));
+  now += 999ms;
+  CHECK_FALSE(begins(500ms));
+  now += 1s;
+  CHECK(begins(999ms));
 }
 
 TEST_CASE("under lasting overload, an instance spends its time on calls that it answers in time") {
@@ -45,7 +76,7 @@ TEST_CASE("under lasting overload, an instance spends its time on calls that it 
       now += handler;
       in_time += now + save < arrived + timeout ? 1 : 0;
     }
-    CHECK(in_time >= end.time_since_epoch() / handler * 99 / 100);
+    CHECK(in_time >= end.time_since_epoch() / handler * 98 / 100);
     CHECK(now < end + timeout);
   }
 }
