@@ -16,6 +16,7 @@ void add_bench_shell(CLI::App& app, command_line& line);
 void add_bench_recovery(CLI::App& app, command_line& line);
 void add_bench_scale(CLI::App& app, command_line& line);
 void add_bench_overload(CLI::App& app, command_line& line);
+void add_bench_handles(CLI::App& app, command_line& line);
 void add_bench_follow(CLI::App& app, command_line& line);
 
 } // namespace paxtor::tools

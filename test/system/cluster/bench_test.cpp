@@ -152,6 +152,16 @@ TEST_CASE("bench: shell times whole commands in turn, and stops at one that fail
   CHECK(contains(failed.err, "'false' ended with status 1"));
 }
 
+TEST_CASE("bench: handles compares name with spawn, and loses no message") {
+  const marked mark;
+  const auto result = mark.run(
+    {"bench", "handles", "--rounds", "1", "--seconds", "0.05", "--idle", "50", "--json"},
+    {}, in_time);
+  REQUIRE_MESSAGE(result.status == 0, result.err);
+  CHECK(result.json()["rows"].size() == 8);
+  CHECK(result.json()["idle_bytes"].contains("name"));
+}
+
 TEST_CASE("bench: Ctrl-C leaves neither processes nor directories") {
   const marked mark;
   const scratch files;
