@@ -158,7 +158,7 @@ auto durable_core::run_handler(net::handler_call& call, bool has_key)
 caf::error durable_core::error_of(session::call_refusal refusal, const std::string& key) const {
   switch (refusal) {
     case session::call_refusal::closing:
-      return make_error(errc::not_delivered, "the singleton was ending: resend the request");
+      return net::instance_is_ending();
     case session::call_refusal::backlogged:
       return make_error(errc::overloaded, "the singleton changes its state faster than the cluster "
                                           "saves it: send fewer requests at once");

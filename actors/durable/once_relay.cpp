@@ -100,6 +100,7 @@ bool once_relay::on_post_reply(std::uint64_t id, caf::message& reply) {
 }
 
 void once_relay::take(caf::mailbox_element_ptr element, net::executor* context) {
+  net::correct_reply(element->sender, element->mid, element->content());
   if (element->mid.is_response())
     on_reply(*element, context);
   else if (element->mid.is_request() && element->sender)

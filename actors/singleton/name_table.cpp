@@ -8,6 +8,7 @@
 
 #include <paxtor/error.hpp>
 
+#include "actors/common/usable_memory.hpp"
 #include "actors/durable/once_relay.hpp"
 #include "actors/singleton/singleton_proxy.hpp"
 #include "libpaxtor/base/codec.hpp"
@@ -162,7 +163,7 @@ caf::strong_actor_ptr name_table::requests_to(const caf::strong_actor_ptr& host,
       return known;
     caf::actor_config cfg;
     known = made = caf::make_actor<net::remote_requests, caf::strong_actor_ptr>(
-      net::secret_actor_id(), sys_.node(), &sys_, cfg, host, takes_calls);
+      net::secret_actor_id(), sys_.node(), &sys_, cfg, host, takes_calls, mailbox_settings());
   }
   // Called at once if the link has ended already.
   host->get()->attach_functor([weak = weak_from_this(), raw = host.get()] {
@@ -270,7 +271,9 @@ std::shared_ptr<const net::mailbox_settings> name_table::mailbox_settings() {
     if (const auto table = weak.lock())
       table->count_dropped(term::from_canonical(key), count, why);
   };
-  return std::make_shared<net::mailbox_settings>(net::mailbox_settings{buffer_bytes(), on_dropped});
+  static const auto memory = usable_memory();
+  return std::make_shared<net::mailbox_settings>(
+    net::mailbox_settings{{memory, buffer_bytes()}, on_dropped});
 }
 
 void name_table::close(const caf::error& why) {

@@ -106,17 +106,12 @@ bool proxy_state::answer_whereis(const caf::mailbox_element& request, net::execu
   return true;
 }
 
-bool proxy_state::admit(caf::mailbox_element_ptr& message, std::optional<std::size_t> bytes,
-                        net::executor* context) {
-  if (const bool wanted = limit_->wants_sizes();
-      wanted != measures_.load(std::memory_order_relaxed))
-    measures_.store(wanted, std::memory_order_relaxed);
-  return limit_->admit(message, {bytes, net::deadline_of(*message)}, context);
-}
-
 bool proxy_state::pass_by_link(caf::actor_control_block* to, caf::mailbox_element_ptr& what,
-                               net::executor* context) {
-  return static_cast<net::remote_requests*>(by_->get())->pass_on(what, to, context);
+                               net::executor* context, std::size_t bytes) {
+  auto& link = static_cast<net::remote_requests&>(*by_->get());
+  if (const bool wanted = link.wants_sizes(); wanted != measures_.load(std::memory_order_relaxed))
+    measures_.store(wanted, std::memory_order_relaxed);
+  return link.pass_on(what, to, context, bytes);
 }
 
 bool proxy_state::pass_waiting(caf::actor_control_block* to, caf::mailbox_element_ptr& what,
@@ -187,6 +182,7 @@ void proxy_state::connect(const caf::strong_actor_ptr& target, caf::strong_actor
       return;
     auto behind = net::behind_front(target);
     held_ = std::move(behind.actor);
+    set_target(weak_from_this(), *held_);
     traffic_ = std::move(behind.counted);
     limit_ = std::move(behind.limit);
     measures_ = false;

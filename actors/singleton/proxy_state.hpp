@@ -64,9 +64,7 @@ public:
   /// waits tells the resolver.
   void deliver(caf::mailbox_element_ptr what, net::executor* context) {
     // Not inside: this runs the user's `inspect`.
-    std::optional<std::size_t> bytes;
-    if (measures_.load(std::memory_order_relaxed))
-      bytes = net::content_bytes(*what);
+    const auto bytes = measures_.load(std::memory_order_relaxed) ? net::content_bytes(*what) : 0;
     if (!what->mid.is_request() && !took_plain_.load(std::memory_order_relaxed)
         && !what->content().match_elements<net::forget_key_atom, std::string>())
       took_plain_ = true;
@@ -155,30 +153,27 @@ private:
   void bounce_all(messages refused, const caf::error& why);
   /// False: it has ended, or the link to its node is down, and `what` is as it was.
   [[nodiscard]] bool pass_to(caf::actor_control_block* to, caf::mailbox_element_ptr& what,
-                             net::executor* context, std::optional<std::size_t> bytes = {}) {
-    if (what->content().match_elements<detail::whereis_atom>())
+                             net::executor* context, std::size_t bytes = 0) {
+    if (what->mid.is_request() && what->content().match_elements<detail::whereis_atom>())
       return answer_whereis(*what, context);
     if (!missing_.empty() && refuse_missing(*what, context))
       return true;
     if (!by_ && net::has_ended(to))
       return false; // The news of it is on its way.
     if (is_sender_of_replies_ && !net::is_call(*what))
-      expect_reply(weak_from_this(), *what, *to);
+      expect_reply(*what, *to);
     if (by_)
-      return pass_by_link(to, what, context);
-    if (!limit_ || admit(what, bytes, context))
+      return pass_by_link(to, what, context, bytes);
+    if (!limit_ || limit_->admit(what, {bytes, net::deadline_of(*what)}, context))
       net::pass_on(std::move(what), to, context, traffic_.get());
     return true;
   }
   /// False: the instance has ended, and the request must wait for the next one.
   [[nodiscard]] bool answer_whereis(const caf::mailbox_element& request, net::executor* context);
-  /// False: the mailbox of this node's instance is full, and `message` is refused.
-  [[nodiscard]] bool admit(caf::mailbox_element_ptr& message, std::optional<std::size_t> bytes,
-                           net::executor* context);
   /// I35. True: the target's interface lacks this message, and its sender has been told.
   [[nodiscard]] bool refuse_missing(caf::mailbox_element& message, net::executor* context);
   [[nodiscard]] bool pass_by_link(caf::actor_control_block* to, caf::mailbox_element_ptr& what,
-                                  net::executor* context);
+                                  net::executor* context, std::size_t bytes);
   /// The same for what has waited. A request whose sender has ended meanwhile counts as
   /// passed, and stays in `what`.
   [[nodiscard]] bool pass_waiting(caf::actor_control_block* to, caf::mailbox_element_ptr& what,
@@ -209,7 +204,7 @@ private:
   caf::weak_actor_ptr front_;
   std::shared_ptr<net::instance_traffic> traffic_;
   std::shared_ptr<net::mailbox_limit> limit_;
-  /// What `limit_->wants_sizes` has said last, for senders that are not inside yet.
+  /// What the link's `wants_sizes` has said last, for senders that are not inside yet.
   std::atomic<bool> measures_ = false;
   /// The signatures of this handle that the target does not have. Changed like `by_`.
   std::vector<std::string> missing_;

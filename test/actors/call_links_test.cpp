@@ -3,13 +3,17 @@
 #include <atomic>
 #include <cstdint>
 #include <deque>
+#include <future>
 #include <memory>
 #include <mutex>
 #include <string>
 #include <utility>
 
+#include <caf/io/network/default_multiplexer.hpp>
+
 #include "net/caf/remoting/broker.hpp"
 #include "net/caf/remoting/calls.hpp"
+#include "net/caf/remoting/modules.hpp"
 #include "net/caf/remoting/remote_requests.hpp"
 #include "net/caf/runtime/atoms.hpp"
 #include "net/caf/runtime/open_request.hpp"
@@ -199,6 +203,75 @@ TEST_CASE("R15: calls and other messages keep one order, and each reply finds it
     if (i % 3 != 0)
       REQUIRE(value_of<std::string>(x.answer(i)) == text_of(i));
   (void)handle.end();
+}
+
+TEST_CASE("a full link refuses requests, counts dropped messages, and then recovers") {
+  const two_nodes x;
+  x.call(1, 0);
+  reply_to(in(x.instance).next(), caf::make_message(x.front));
+  const auto front_proxy = value_of<caf::strong_actor_ptr>(x.answer(1));
+  constexpr std::size_t size = 1 << 20;
+  const auto dropped = std::make_shared<std::atomic<std::uint64_t>>();
+  const auto settings = std::make_shared<const net::mailbox_settings>(net::mailbox_settings{
+    {64 * size, session::default_handle_buffer},
+    [dropped](const auto&, std::uint64_t count, const auto&) { *dropped += count; }});
+  const auto link =
+    make_passive<net::remote_requests>(*x.relay->home_system, x.host_proxy, true, settings);
+  auto& handle = dynamic_cast<net::remote_requests&>(*link->get());
+  const auto text = caf::make_message(std::string(size, 'x'));
+  const auto pass = [&](caf::message_id id, std::size_t known_bytes) {
+    auto element = net::make_element(x.relay, id, text);
+    REQUIRE(handle.pass_on(element, front_proxy.get(), nullptr, known_bytes));
+  };
+  constexpr std::uint64_t count = 80;
+  // The messages wait for this node's broker, or else in the wire.
+  for (const bool own_broker_stalls : {true, false}) {
+    *dropped = 0;
+    std::promise<void> go_on;
+    net::links_module::of(*(own_broker_stalls ? x.relay : x.host)->home_system)
+      ->loop()
+      .post([stalled = go_on.get_future().share()] { stalled.wait(); });
+    const auto known_bytes = own_broker_stalls ? size : 0;
+    for (std::uint64_t i = 0; i < count; ++i)
+      pass({}, known_bytes);
+    CHECK(handle.wants_sizes() == own_broker_stalls);
+    for (const auto id : {caf::make_message_id(2), x.id_of(3)})
+      pass(id, known_bytes);
+    for (int i = 0; i < 2; ++i)
+      CHECK(code_of(value_of<caf::error>(in(x.relay).next())) == errc::overloaded);
+    CHECK(*dropped > 0);
+    go_on.set_value();
+    REQUIRE(eventually([&] { return in(x.instance).size() + *dropped == count; }));
+    while (in(x.instance).size() > 0)
+      (void)in(x.instance).next();
+    pass({}, 0);
+    (void)in(x.instance).next();
+    x.round_trip();
+  }
+  (void)handle.end();
+}
+
+TEST_CASE("R15: an actor's last messages arrive before the report of its end") {
+  const two_nodes x;
+  x.call(1, 0);
+  reply_to(in(x.instance).next(), caf::make_message(x.front));
+  const auto front_proxy = value_of<caf::strong_actor_ptr>(x.answer(1));
+  const auto send = [&] {
+    front_proxy->enqueue(net::make_element(x.asker, {}, caf::make_message(1)), nullptr);
+  };
+  send();
+  const auto sender = in(x.instance).next()->sender;
+  const auto arrived = std::make_shared<std::atomic<int>>(-1);
+  sender->get()->attach_functor(
+    [arrived, instance = x.instance] { *arrived = static_cast<int>(in(instance).size()); });
+  // On the broker's thread, so that it finds both in one turn.
+  net::links_module::of(*x.asker->home_system)->loop().post([&] {
+    send();
+    in(x.asker).cleanup({}, nullptr);
+  });
+  REQUIRE(eventually([&] { return *arrived >= 0; }));
+  CHECK(*arrived == 1);
+  (void)in(x.instance).next();
 }
 
 TEST_CASE("R15: a first call comes with the question for the handle, and is taken or returned") {

@@ -2,16 +2,47 @@
 
 #include <algorithm>
 #include <atomic>
+#include <filesystem>
+#include <fstream>
+#include <future>
 #include <mutex>
 #include <numeric>
 #include <string>
 #include <thread>
 #include <vector>
 
+#include <unistd.h>
+
 #include <paxtor/durable.hpp>
 
+#include "actors/common/usable_memory.hpp"
+#include "net/caf/runtime/error_marks.hpp"
 #include "net/caf/runtime/mailbox_limit.hpp"
 #include "test/actors/nodes.hpp"
+
+namespace overload_test {
+
+std::atomic<int> inspections = 0;
+
+struct watched {
+  int number = 0;
+};
+
+template <class Inspector>
+auto inspect(Inspector& inspector, watched& value) {
+  ++inspections;
+#if CAF_VERSION_MAJOR < 1
+  return inspector(value.number);
+#else
+  return inspector.apply(value.number);
+#endif
+}
+
+} // namespace overload_test
+
+#if CAF_VERSION_MAJOR >= 1
+PAXTOR_TYPE_NUMBER(overload_test::watched)
+#endif
 
 namespace overload_test {
 
@@ -21,8 +52,6 @@ using paxtor::errc;
 namespace {
 
 constexpr std::size_t mebibyte = 1 << 20;
-/// So many local messages may count without their size.
-constexpr int unmeasured = 33;
 
 std::atomic<bool> is_held = false;
 std::atomic<bool> is_slow = false;
@@ -67,6 +96,18 @@ caf::behavior handlers(caf::event_based_actor* self, const std::function<void()>
   return {
     [self](hang_atom, bool awaits) { awaits ? await_helper(self, true) : hold(); },
     [](caf::get_atom) { return 0; },
+    [](const watched&) {},
+    [self](stop_atom) {
+      self->set_default_handler(caf::skip);
+      self->become(caf::keep_behavior, caf::behavior{[self](caf::open_atom) { self->unbecome(); },
+                                                     [](caf::get_atom) { return 0; }});
+    },
+    [self](where_atom) {
+      auto promise = self->make_response_promise();
+      self->request(self->spawn([] {}), patience, 0)
+        .then([](int) {}, [promise](caf::error& why) mutable { promise.deliver(std::move(why)); });
+      return caf::delegated<int>{};
+    },
     [self, edit](int number, const std::string& text) {
       edit();
       if (is_slow)
@@ -163,9 +204,12 @@ struct world {
 } // namespace
 
 TEST_CASE_FIXTURE(world, "a full mailbox refuses requests at once, and runs the others in order") {
-  in_each_way([](held_singleton& held) {
+  in_each_way([this](held_singleton& held) {
+    // The host's own messages count only by their number.
+    if (held.self->node() == host.sys->node())
+      return;
     constexpr int room = 64;
-    const std::string text(paxtor::net::buffers_for_requests * mebibyte / room, 'x');
+    const std::string text(paxtor::session::buffers_for_requests * mebibyte / room, 'x');
     auto requests = held.request_many(2 * room, text);
     CHECK(held.read().code == errc::overloaded);
     CHECK(wait<int>(held.api.request_once(held.self, held.handle, patience, -2, text)).code
@@ -178,8 +222,7 @@ TEST_CASE_FIXTURE(world, "a full mailbox refuses requests at once, and runs the 
       CHECK((answer.ok() || answer.code == errc::overloaded));
       answered += answer.ok() ? 1 : 0;
     }
-    CHECK(answered >= room);
-    CHECK(answered <= room + unmeasured);
+    CHECK(answered == room);
     REQUIRE(held.read().ok());
     auto expected = first(answered);
     expected.push_back(-1);
@@ -189,27 +232,26 @@ TEST_CASE_FIXTURE(world, "a full mailbox refuses requests at once, and runs the 
 
 TEST_CASE_FIXTURE(world, "small requests fill a mailbox by their number") {
   constexpr int room =
-    paxtor::net::buffers_for_requests * mebibyte / paxtor::net::waiting_message_bytes;
+    paxtor::session::buffers_for_requests * mebibyte / paxtor::net::waiting_message_bytes;
   held_singleton held{host, "busy-plain", false};
   const caf::scoped_actor other{*host.sys};
-  for (int number = 0; number < room + unmeasured; ++number)
+  for (int number = 0; number < room; ++number)
     (void)other->request(held.handle, caf::infinite, caf::get_atom_v);
   CHECK(held.read().code == errc::overloaded);
 }
 
 TEST_CASE_FIXTURE(world, "one-way messages have their own limit, and each drop is counted") {
-  constexpr int room = paxtor::net::buffers_for_one_way;
-  constexpr int sent = room + unmeasured + 10;
-  for (auto* from : {&host, &caller}) {
+  constexpr int room = paxtor::session::buffers_for_one_way;
+  constexpr int sent = room + 10;
+  for (const auto* type : {"busy-plain", "busy-durable"}) {
     const auto before = host.api.status().dropped_messages;
-    held_singleton held{*from, from == &host ? "busy-plain" : "busy-durable", false};
+    held_singleton held{caller, type, false};
     for (int number = 0; number < sent; ++number)
       caf::anon_send(held.handle, number, std::string(mebibyte, 'x'));
     auto last = held.self->request(held.handle, patience, caf::get_atom_v);
     held.flush_link();
     const auto dropped = static_cast<int>(host.api.status().dropped_messages - before);
-    CHECK(dropped >= 10);
-    CHECK(dropped <= sent - room);
+    CHECK(dropped == sent - room);
     // An order to end is never dropped.
     caf::anon_send(held.handle, caf::exit_msg{{}, caf::exit_reason::user_shutdown});
     held.flush_link();
@@ -260,13 +302,84 @@ TEST_CASE_FIXTURE(world, "a first call whose deadline passes during the start is
 }
 
 TEST_CASE_FIXTURE(world, "a full mailbox drops no down message") {
-  const held_singleton held{host, "busy-plain", false};
-  for (std::size_t i = 0; i <= paxtor::net::buffers_for_one_way + unmeasured; ++i)
+  held_singleton held{caller, "busy-plain", false};
+  for (std::size_t i = 0; i <= paxtor::session::buffers_for_one_way; ++i)
     caf::anon_send(held.handle, 0, std::string(mebibyte, 'x'));
-  const auto dropped = host.api.status().dropped_messages;
-  REQUIRE(dropped > 0);
   caf::anon_send(held.handle, caf::down_msg{{}, caf::exit_reason::user_shutdown});
-  CHECK(host.api.status().dropped_messages == dropped);
+  held.flush_link();
+  CHECK(host.api.status().dropped_messages == 1);
+}
+
+TEST_CASE_FIXTURE(world, "a message to a running singleton of this process is never serialized") {
+  held_singleton held{host, "busy-plain", false};
+  for (int number = 0; number < 1000; ++number)
+    held.self->send(held.handle, watched{number});
+  release();
+  CHECK(held.read().ok());
+  CHECK(inspections == 0);
+}
+
+TEST_CASE_FIXTURE(world, "a call that the singleton has skipped keeps its deadline") {
+  constexpr auto timeout = 300ms;
+  const std::string text;
+  held_singleton held{host, "busy-plain", false};
+  release();
+  caf::anon_send(held.handle, stop_atom::value);
+  auto before = held.api.request_retrying(held.self, held.handle, patience, 0, text);
+  CHECK_FALSE(wait<int>(held.api.request_retrying(held.self, held.handle, timeout, -1, text)).ok());
+  caf::anon_send(held.handle, caf::open_atom_v);
+  CHECK(answer_of<int>(before).ok());
+  CHECK(held.read().ok());
+  CHECK(ran() == first(1));
+}
+
+TEST_CASE_FIXTURE(world, "not_delivered from a later step reaches the caller as outcome_unknown") {
+  for (auto* from : {&host, &caller})
+    for (const std::string type : {"busy-plain", "busy-durable"}) {
+      const auto code = std::make_shared<std::promise<errc>>();
+      auto got = code->get_future();
+      from->sys->spawn([code, to = from->api.name(type, type)](caf::event_based_actor* self) {
+        self->request(to, patience, where_atom::value)
+          .then([](int) {}, [code](caf::error& why) { code->set_value(paxtor::code_of(why)); });
+      });
+      CHECK(got.get() == errc::outcome_unknown);
+    }
+  namespace net = paxtor::net;
+  const auto refusal = net::corrected_reply(net::instance_is_ending());
+  CHECK(paxtor::code_of(refusal) == errc::not_delivered);
+  CHECK(paxtor::code_of(net::corrected_reply(refusal)) == errc::outcome_unknown);
+}
+
+TEST_CASE("all backlogs of a process share one bound, and give their room back") {
+  namespace net = paxtor::net;
+  const auto settings = std::make_shared<net::mailbox_settings>(
+    net::mailbox_settings{{16 * mebibyte, paxtor::session::default_handle_buffer}, {}});
+  const net::backlog::share small{new net::backlog{"1", settings}, mebibyte};
+  net::backlog::share large{new net::backlog{"2", settings}, 3 * mebibyte};
+  CHECK(large.get()->has_room());
+  auto copy = large;
+  CHECK_FALSE(small.get()->has_room());
+  copy = {};
+  large = {};
+  CHECK(small.get()->has_room());
+}
+
+TEST_CASE("the usable memory is the least limit of the control groups") {
+  namespace fs = std::filesystem;
+  const auto root = fs::temp_directory_path() / ("paxtor-memory-" + std::to_string(getpid()));
+  const auto write = [&root](const char* path, const char* text) {
+    fs::create_directories((root / path).parent_path());
+    std::ofstream{root / path} << text;
+  };
+  CHECK(paxtor::actors::usable_memory(root) > 100 * mebibyte);
+  write("proc/self/cgroup", "4:memory:/docker/1\n0::/a/b/c\n");
+  write("sys/fs/cgroup/a/b/c/memory.max", "max\n");
+  write("sys/fs/cgroup/a/b/memory.max", "5000\n");
+  write("sys/fs/cgroup/a/memory.max", "7000\n");
+  CHECK(paxtor::actors::usable_memory(root) == 5000);
+  write("sys/fs/cgroup/memory/memory.limit_in_bytes", "4000\n");
+  CHECK(paxtor::actors::usable_memory(root) == 4000);
+  fs::remove_all(root);
 }
 
 TEST_CASE_FIXTURE(world, "a reply waits for its save, and not for the requests behind it") {

@@ -1,7 +1,7 @@
 #pragma once
 
 /// \file
-/// The form in which calls and their replies cross a link, many in one message (R15).
+/// The form in which calls, messages and replies cross a link, many in one message (R15).
 ///
 /// A *call* is a request whose handler never sees the real sender: one of `request_once` or
 /// `request_retrying`, a JSON call, or the delivery of a durable message.
@@ -34,6 +34,10 @@ struct call_item {
     returned = 7, ///< No instance has seen the first call, and none will.
     // To a host, since 0.5.0.
     time_left = 8, ///< The call that follows has its deadline in `target` microseconds.
+    // Any other message, since 0.6.0. `number` is CAF's message id, and `target` the receiver.
+    message = 9,
+    stage_reply = 10, ///< The same with a sender of the reader's node: a reply of CAF 0.17.
+    envelope = 11,    ///< The next of those has the sender `number` and the stage `target`, or 0.
   };
 
   static constexpr std::size_t head_bytes = 21;

@@ -249,8 +249,8 @@ private:
       return problem;
     if (bits == 0)
       value = next_zero_is_negative() ? -Float{0} : Float{0};
-    else
-      value = has_prefix_ ? std::bit_cast<Float>(bits) : caf::detail::unpack754(bits);
+    else if (value = std::bit_cast<Float>(bits); !has_prefix_ && !std::isnormal(value))
+      value = caf::detail::unpack754(bits);
     return {};
   }
 

@@ -6,6 +6,7 @@
 #include <exception>
 #include <map>
 #include <mutex>
+#include <optional>
 #include <stdexcept>
 #include <string>
 #include <string_view>
@@ -38,6 +39,7 @@
 #include "net/caf/remoting/wire.hpp"
 #include "net/caf/runtime/actor_ids.hpp"
 #include "net/caf/runtime/actor_types.hpp"
+#include "net/caf/runtime/error_marks.hpp"
 #include "net/caf/runtime/mailbox_limit.hpp"
 #include "net/caf/runtime/open_request.hpp"
 #include "net/caf/runtime/own_actor.hpp"
@@ -53,6 +55,10 @@ namespace basp = caf::io::basp;
 
 using io_ping_atom = detail::atom<"pxIoPing">;
 
+using item_type = session::call_item::kind;
+
+/// They precede the content of a batch's item, and are zeros.
+constexpr std::size_t empty_stage_list_bytes = caf_version < 10000 ? 1 : 0;
 constexpr std::size_t max_spare_payload = std::size_t{1} << 20U;
 
 /// CAF's broker, but that it says what it cannot send or read.
@@ -67,8 +73,10 @@ public:
                                 const caf::message& what) { send(from, behind, to, id, what); };
 #else
     const auto forward = [this](caf::forward_atom, const handle& from, const handle& to,
-                                caf::message_id id,
-                                const caf::message& what) { send(from, {}, to, id, what); };
+                                caf::message_id id, caf::message& what) {
+      correct_reply(from, id, what);
+      send(from, {}, to, id, what);
+    };
 #endif
     const caf::message_handler ours{[this](call_order::any& order) {
                                       note_progress();
@@ -143,8 +151,17 @@ private:
     std::uint8_t flags = 0;
   };
 
+  void flush_batches() override {
+    if (!canary("MESSAGES_OVERTAKE_CALLS"))
+      calls_.flush();
+  }
+
+  void send_message(call_order::message& order, const backlog* queue) override {
+    send(order.from, order.behind, order.to, order.id, order.content, 0, queue);
+  }
+
   void send(const handle& from, const stages& behind, const handle& to, caf::message_id id,
-            const caf::message& what, std::uint8_t flags = 0) {
+            const caf::message& what, std::uint8_t flags = 0, const backlog* queue = nullptr) {
     note_progress();
     lost_message one{"sent", {}, {}, from, to, id};
     const bool stays_inside = !is_outside(to);
@@ -160,6 +177,10 @@ private:
     }
     if (hop.wire == nullptr)
       return not_delivered(one);
+    if (is_full(hop.wire->connection, queue)) {
+      remote_requests::answered(from.get(), id);
+      return queue->turn_away(*make_element(from, id, what, behind), context());
+    }
     if (stays_inside)
       flags |= frame_flag::stays_inside;
     write(*hop.wire, {to->node(), to->id(), flags}, one, behind, what);
@@ -178,10 +199,15 @@ private:
   /// As CAF's own writer (basp::instance::dispatch), but with `write_message` and offers.
   void write(peer_wire& wire, const destination& to, lost_message& one, const stages& behind,
              const caf::message& what) {
-    if (!canary("MESSAGES_OVERTAKE_CALLS"))
-      calls_.flush_before_message_to(to.node);
+    calls_.release_hints_for(to.node);
+    const bool is_peer = wire.peer == route_key(to.node);
+    const bool returns = is_peer && one.from && one.from->node() == to.node;
+    const auto envelope = is_peer && wire.reads_offers && to.flags == frame_flag::stays_inside
+                            ? envelope_for(one.from, behind, returns)
+                            : std::nullopt;
     passed_handles handles;
-    pass_handle(one.from, true, handles);
+    if (!envelope || !returns)
+      pass_handle(one.from, true, handles);
 #if CAF_VERSION_MAJOR < 1
     for (const auto& stage : behind)
       pass_handle(stage, false, handles);
@@ -190,18 +216,49 @@ private:
 #endif
     // Not into the wire's buffer: a borrowed handle can cause another frame in between.
     auto payload = std::exchange(spare_payload_, {});
-    auto header = begin_message(payload, one.from, behind, to.node, wire.peer == route_key(to.node),
-                                to.id, one.id);
-    header.flags = to.flags;
+    payload.resize(empty_stage_list_bytes);
     written_handles written;
     write_content(what, payload, written, one);
     if (!one.why.empty())
       return one.refuse(refused_, context());
     pass_handles(written, handles);
-    send_frame(&wire, header, text_view(payload), handles);
+    if (envelope && payload.size() < session::call_batcher::batch_bytes) {
+      const auto kind = returns ? item_type::stage_reply : item_type::message;
+      calls_.add_message(to.node, *envelope,
+                         {kind, one.id.integer_value(), to.id, text_view(payload)}, handles);
+    } else {
+      byte_buffer head;
+      auto header = begin_message(head, one.from, behind, to.node, is_peer, to.id, one.id);
+      header.flags = to.flags;
+      payload.insert(payload.begin(), head.size() - empty_stage_list_bytes, {});
+      std::ranges::copy(head, payload.begin());
+      if (const auto size = basp::header_size + payload.size(); size > max_user_message) {
+        one.why = too_long(size);
+        one.types = names_of(system(), what);
+        return one.refuse(refused_, context());
+      }
+      send_frame(&wire, header, text_view(payload), handles);
+    }
     payload.clear();
     if (payload.capacity() <= max_spare_payload)
       spare_payload_ = std::move(payload);
+  }
+
+  /// nullopt: it needs a frame of its own, because a batch has no room for the ids of other nodes.
+  [[nodiscard]] std::optional<session::call_item>
+  envelope_for(const handle& from, [[maybe_unused]] const stages& behind, bool returns) {
+    if (canary("MESSAGES_OVERTAKE_CALLS") || canary("MIDDLEMAN_HAS_WORKERS")
+        || (from && !returns && from->node() != this_node()))
+      return std::nullopt;
+    session::call_item envelope{item_type::envelope, from ? from->id() : 0};
+#if CAF_VERSION_MAJOR < 1
+    for (const auto& stage : behind) {
+      if (behind.size() > 1 || !stage || stage->node() != this_node())
+        return std::nullopt;
+      envelope.target = stage->id();
+    }
+#endif
+    return envelope;
   }
 
   /// If it cannot be written, `one` says why.
@@ -221,9 +278,6 @@ private:
     } catch (...) {
       one.why = text_of(std::current_exception());
     }
-    if (const auto size = basp::header_size + payload.size();
-        one.why.empty() && size > max_user_message)
-      one.why = too_long(size);
     if (!one.why.empty())
       one.types = names_of(system(), what);
   }
@@ -311,7 +365,7 @@ private:
     } else if (header.dest_actor == batch_receiver
                && header.operation == frame_kind::direct_message) {
       reveal(handles);
-      calls_.receive(ends->hop, text_view(data.buf));
+      calls_.receive(ends->hop, text_view(data.buf), handles);
     } else if (header.has(frame_flag::unverified)) {
       verify(header.dest_actor, data.buf.size(),
              [this, header, ends, handles, rest = std::string{unread_bytes(source)}](bool is_lent) {
@@ -358,15 +412,39 @@ private:
     return sender;
   }
 
+  void deliver_item(const caf::node_id& peer, const session::call_item& envelope,
+                    const session::call_item& item, const passed_handles& offered) override {
+    note_progress();
+    const auto actor_of_peer = [&](caf::actor_id id) {
+      for (const auto& [actor, is_sender] : offered)
+        if (actor->id() == id && actor->node() == peer)
+          return actor;
+      return learn_handle(peer, id);
+    };
+    const bool returns = item.what == item_type::stage_reply;
+    const auto size = static_cast<std::uint32_t>(item.content.size());
+    const frame_header header{frame_kind::direct_message, 0, size, item.number, 0, item.target};
+    auto source = reader_of(item.content);
+    deliver_from(returns ? local_actors().find(envelope.number) : actor_of_peer(envelope.number),
+                 envelope.target != 0 ? actor_of_peer(envelope.target) : nullptr, header, peer,
+                 returns ? this_node() : peer, receiver_of(header), source);
+  }
+
+  void deliver(const basp::header& header, const caf::node_id& hop, const caf::node_id& origin,
+               handle receiver, caf::binary_deserializer& source) {
+    deliver_from(sender_of(origin, header.source_actor), nullptr, header, hop, origin,
+                 std::move(receiver), source);
+  }
+
   /// As CAF's own reader (basp::remote_message_handler), but for two things: that of 0.17 drops
   /// what it cannot read without a word, and both link any two actors of this node if a peer says
   /// so; one that is linked with itself stops the I/O thread for ever.
-  void deliver(const basp::header& header, const caf::node_id& hop, const caf::node_id& origin,
-               handle receiver, caf::binary_deserializer& source) {
-    lost_message one{"read", "?", {}, {}, std::move(receiver), id_of(header)};
-    one.from = sender_of(origin, header.source_actor);
+  void deliver_from(handle sender, [[maybe_unused]] const handle& stage, const basp::header& header,
+                    const caf::node_id& hop, const caf::node_id& origin, handle receiver,
+                    caf::binary_deserializer& source) {
+    lost_message one{"read", "?", {}, std::move(sender), std::move(receiver), id_of(header)};
     // A handle of this node may be used by way of another; ours speak to each other at home.
-    if (is_own_actor(one.from))
+    if (origin == this_node() && is_own_actor(one.from))
       return;
     if (!one.to) {
       if ((header.dest_actor & front_id_mark) != 0 && one.id.is_async()
@@ -394,6 +472,8 @@ private:
                                                  "that node: use the middleman's connect"));
     } else if (one.to->node() != this_node() || !is_link(content, one.to)) {
 #if CAF_VERSION_MAJOR < 1
+      if (stage)
+        behind.push_back(stage);
       // CAF gives these a stream's number, which an answer would keep: so they are no requests.
       if (content.match_elements<caf::downstream_msg>()
           || content.match_elements<caf::upstream_msg>())
@@ -457,7 +537,6 @@ private:
     return true;
   }
 
-  /// There is no such actor any more, or no way to it. The request may be sent again.
   void count_late(lost_message& one, caf::binary_deserializer& source) {
     stages behind;
     const auto content = read_content(source, behind, one);
@@ -469,6 +548,7 @@ private:
       hub.on_late_message();
   }
 
+  /// There is no such actor any more, or no way to it. The request may be sent again.
   void not_delivered(const lost_message& one) {
     answer_with(one, caf::make_error(caf::sec::request_receiver_down));
   }
@@ -525,18 +605,13 @@ void ping(const caf::actor& io_broker) {
 }
 
 void send_request(const caf::actor& broker, caf::strong_actor_ptr to,
-                  caf::mailbox_element_ptr request, executor* context) {
+                  caf::mailbox_element_ptr request, executor* context, backlog::share queued) {
+  call_order::message order{
+    std::move(request->sender), {}, std::move(to), request->mid, take_content(*request)};
 #if CAF_VERSION_MAJOR < 1
-  auto what = request->move_content_to_message();
-  auto order =
-    caf::make_message(caf::forward_atom::value, std::move(request->sender),
-                      std::move(request->stages), std::move(to), request->mid, std::move(what));
-#else
-  auto order = caf::make_message(caf::forward_atom_v, std::move(request->sender), std::move(to),
-                                 request->mid, std::move(request->payload));
+  order.behind = std::move(request->stages);
 #endif
-  caf::actor_cast<caf::abstract_actor*>(broker)->enqueue(
-    make_element(nullptr, caf::make_message_id(), std::move(order)), context);
+  send_order(broker, {std::move(order), std::move(queued)}, context);
 }
 
 } // namespace paxtor::net

@@ -15,6 +15,7 @@
 #include <caf/io/fwd.hpp>
 #include <caf/mailbox_element.hpp>
 
+#include "net/caf/runtime/backlog.hpp"
 #include "net/caf/runtime/types.hpp"
 
 namespace paxtor::net {
@@ -39,10 +40,10 @@ void name_node(const caf::actor& io_broker, const caf::node_id& node, const std:
 /// Sends the broker a message that does nothing but count as progress.
 void ping(const caf::actor& io_broker);
 
-/// Sends a request to `to`, an actor of another node, as its proxy would. But a proxy whose actor
+/// Sends a message to `to`, an actor of another node, as its proxy would. But a proxy whose actor
 /// has just ended drops what it gets without a word; the broker sends it, and the other node
-/// answers that nobody is there.
+/// answers that nobody is there, or counts it as dropped.
 void send_request(const caf::actor& broker, caf::strong_actor_ptr to,
-                  caf::mailbox_element_ptr request, executor* context);
+                  caf::mailbox_element_ptr request, executor* context, backlog::share queued = {});
 
 } // namespace paxtor::net

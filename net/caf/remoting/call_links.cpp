@@ -1,6 +1,7 @@
 #include "net/caf/remoting/call_links.hpp"
 
 #include <algorithm>
+#include <span>
 #include <stdexcept>
 #include <utility>
 #include <variant>
@@ -15,10 +16,12 @@
 #include <paxtor/error.hpp>
 
 #include "libpaxtor/base/canary.hpp"
+#include "libpaxtor/paxos/visit.hpp"
 #include "net/caf/bytes/message_bytes.hpp"
 #include "net/caf/remoting/wire.hpp"
 #include "net/caf/runtime/actor_ids.hpp"
 #include "net/caf/runtime/atoms.hpp"
+#include "net/caf/runtime/error_marks.hpp"
 #include "net/caf/runtime/open_request.hpp"
 #include "net/caf/runtime/own_actor.hpp"
 #include "net/caf/runtime/passive_actor.hpp"
@@ -47,6 +50,7 @@ public:
     const auto broker = caf::actor_cast<caf::actor>(broker_);
     if (!broker || !element->mid.is_response())
       return;
+    correct_reply(element->sender, element->mid, element->content());
     const auto number = element->mid.request_id().integer_value();
     send_order(broker,
                {call_order::answer{ctrl(), item_kind::reply, number, take_content(*element)}},
@@ -144,14 +148,22 @@ void call_links::answer(const caf::strong_actor_ptr& sender, caf::message_id id,
 // -- sending --------------------------------------------------------------------------------------
 
 void call_links::carry_out(call_order::any& order) {
-  std::visit([this](auto& what) { send(what); }, order.what);
+  const auto* queue = order.queued.get();
+  std::visit(paxos::overloaded{
+               [&](call_order::message& what) { broker_->send_message(what, queue); },
+               [&](call_order::call& what) { send(what, queue); },
+               [this](auto& what) { send(what); },
+             },
+             order.what);
 }
 
-void call_links::send(call_order::call& order) {
+void call_links::send(call_order::call& order, const backlog* queue) {
   auto& [sender, id, content, deadline] = order.what;
   auto* to = link_of(order.host);
   if (to == nullptr)
     return answer(sender, id, caf::make_error(caf::sec::request_receiver_down));
+  if (broker_->is_full(to->connection, queue))
+    return queue->turn_away(*make_element(sender, id, content), broker_->context());
   const auto bytes = write(*to, content, {.from = sender, .id = id});
   if (!bytes)
     return;
@@ -219,6 +231,26 @@ void call_links::add(link& to, const session::call_item& item) {
     to_flush_.push_back(&to);
 }
 
+void call_links::add_message(const caf::node_id& node, const session::call_item& envelope,
+                             const session::call_item& item,
+                             const wire_broker::passed_handles& handles) {
+  if (auto* to = link_to(node)) {
+    add_handles(*to, handles);
+    add(*to, envelope);
+    add(*to, item);
+  }
+}
+
+void call_links::add_handles(link& to, const wire_broker::passed_handles& handles) {
+  // The stage of all requests and the sender of a burst are among the first, and need one offer.
+  constexpr std::size_t compared = 4;
+  for (const auto& passed : handles) {
+    const auto first = std::span{to.handles}.first(std::min(to.handles.size(), compared));
+    if (std::ranges::find(first, passed) == first.end())
+      to.handles.push_back(passed);
+  }
+}
+
 void call_links::add_time_left(link& to, time_point deadline) {
   if (deadline == session::no_deadline)
     return;
@@ -255,7 +287,10 @@ std::optional<std::string_view> call_links::write(link& to, const caf::message& 
       about.why.empty() && size > max_user_message)
     about.why = too_long(size);
   if (about.why.empty()) {
-    broker_->pass_handles(handles, to.handles);
+    // Not straight into the link's, because a borrowed handle can cause a flush.
+    wire_broker::passed_handles passed;
+    broker_->pass_handles(handles, passed);
+    add_handles(to, passed);
     return text_view(written_);
   }
   about.types = names_of(sys, content);
@@ -263,11 +298,9 @@ std::optional<std::string_view> call_links::write(link& to, const caf::message& 
   return std::nullopt;
 }
 
-void call_links::flush_before_message_to(const caf::node_id& node) {
-  // It may end an instance, whose last save should erase the receipts.
+void call_links::release_hints_for(const caf::node_id& node) {
   if (const auto to = is_timer_set_ ? links_.find(node) : links_.end(); to != links_.end())
     release_hints(to->second);
-  flush();
 }
 
 void call_links::flush() {
@@ -284,7 +317,8 @@ void call_links::flush() {
 
 // -- receiving ------------------------------------------------------------------------------------
 
-void call_links::receive(const caf::node_id& from, std::string_view batch) {
+void call_links::receive(const caf::node_id& from, std::string_view batch,
+                         const wire_broker::passed_handles& offered) {
   auto* by = link_to(from);
   while (by != nullptr && !batch.empty()) {
     const auto item = session::take_call_item(batch);
@@ -293,6 +327,13 @@ void call_links::receive(const caf::node_id& from, std::string_view batch) {
     switch (item->what) {
       case item_kind::time_left:
         by->deadline = deadline_in(item->target);
+        break;
+      case item_kind::envelope:
+        by->envelope = {item->what, item->number, item->target};
+        break;
+      case item_kind::message:
+      case item_kind::stage_reply:
+        broker_->deliver_item(from, std::exchange(by->envelope, {}), *item, offered);
         break;
       case item_kind::call:
         on_call(*by, from, *item);

@@ -1,7 +1,7 @@
 #pragma once
 
 /// \file
-/// The part of the broker that sends and receives batches of calls (R15).
+/// The part of the broker that sends and receives batches of calls and other messages (R15).
 
 #include <chrono>
 #include <cstdint>
@@ -26,9 +26,9 @@ namespace paxtor::net {
 
 /// Runs on the broker's thread only.
 ///
-/// For a plain request, both nodes keep proxies of each other's actors, and CAF writes and parses a
-/// message with their addresses. A call has only a number. The caller's node remembers its sender.
-/// On the host's node, one actor stands for all senders of a link.
+/// A plain message names its sender by an id, and the other node makes a proxy for that. A call has
+/// only a number. The caller's node remembers its sender, and on the host's node, one actor stands
+/// for all callers of a link.
 class call_links {
 public:
   /// What it needs of its broker.
@@ -40,6 +40,17 @@ public:
     [[nodiscard]] virtual std::string name_of_node(const caf::node_id& node) = 0;
     /// Like `flush`, but without a turn of the event loop if the socket has room.
     virtual void flush_at_once(caf::io::connection_handle connection) = 0;
+    /// Chooses its way. It comes back to `add_message` if that is a batch.
+    virtual void send_message(call_order::message& order, const backlog* queue) = 0;
+    /// For a `message` or `stage_reply` from `peer`. `offered`: the handles of its batch.
+    virtual void deliver_item(const caf::node_id& peer, const session::call_item& envelope,
+                              const session::call_item& item, const passed_handles& offered) = 0;
+
+    /// `queue` is null for a message that must not be refused.
+    [[nodiscard]] bool is_full(caf::io::connection_handle connection, const backlog* queue) {
+      return queue != nullptr
+             && !queue->settings().bound.wire_has_room(get_buffer(connection).size());
+    }
   };
 
   explicit call_links(broker_side& broker) : broker_(&broker) {}
@@ -47,11 +58,16 @@ public:
   void carry_out(call_order::any& order);
   /// Sends what has been gathered. Call it when the mailbox has no more orders.
   void flush();
-  /// The same, and the hints for that node too. Call it before any other message is written.
-  void flush_before_message_to(const caf::node_id& node);
+  /// Call it before any other message to that node. That may end an instance, whose last save
+  /// should erase the receipts.
+  void release_hints_for(const caf::node_id& node);
+  /// REQUIRES: `node` has a direct wire, and runs 0.6.0 or later.
+  void add_message(const caf::node_id& node, const session::call_item& envelope,
+                   const session::call_item& item, const wire_broker::passed_handles& handles);
 
   /// REQUIRES: `from` is linked directly. ERRORS: throws if the batch is malformed.
-  void receive(const caf::node_id& from, std::string_view batch);
+  void receive(const caf::node_id& from, std::string_view batch,
+               const wire_broker::passed_handles& offered);
   /// R8: answers the calls that are open there.
   void on_link_ended(const caf::node_id& node);
 
@@ -79,6 +95,8 @@ private:
     offered_call offered{};
     /// It belongs to the next call.
     time_point deadline = session::no_deadline;
+    /// It belongs to the next message.
+    session::call_item envelope{};
   };
 
   /// Null: there is no connection.
@@ -91,11 +109,12 @@ private:
   void give_up(const std::vector<open_call>& calls, const char* cause) const;
 
   void send(call_order::release_hints order);
-  void send(call_order::call& order);
+  void send(call_order::call& order, const backlog* queue);
   void send(call_order::hint& order);
   void send(call_order::first_call& order);
   void send(call_order::answer& order);
   void add(link& to, const session::call_item& item);
+  static void add_handles(link& to, const wire_broker::passed_handles& handles);
   void add_time_left(link& to, time_point deadline);
   void release_hints(link& to);
   /// The result is valid until the next call. nullopt: whoever waits for `about` has got an error.

@@ -93,10 +93,21 @@ struct answer {
   caf::message content{};
 };
 
+/// Any other message to an actor of another node.
+struct message {
+  caf::strong_actor_ptr from;
+  stages behind;
+  caf::strong_actor_ptr to;
+  caf::message_id id;
+  caf::message content;
+};
+
 struct release_hints {};
 
 struct any {
-  std::variant<release_hints, call, hint, first_call, answer> what;
+  std::variant<release_hints, call, hint, first_call, answer, message> what;
+  /// Set for what comes from a named handle. That is refused if its wire is full.
+  backlog::share queued{};
 };
 
 } // namespace call_order

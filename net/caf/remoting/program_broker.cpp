@@ -25,6 +25,7 @@
 #include "net/caf/remoting/sealed_trailer.hpp"
 #include "net/caf/remoting/sent_actors.hpp"
 #include "net/caf/runtime/actor_types.hpp"
+#include "net/caf/runtime/error_marks.hpp"
 #include "net/caf/runtime/reply_sender.hpp"
 #include "net/caf/runtime/version.hpp"
 #include "net/caf/runtime/weak_timer.hpp"
@@ -263,6 +264,7 @@ private:
                   caf::message& content) {
     if (!to)
       return;
+    correct_reply(from, id, content);
     if (const auto* loan = find_served(to->node(), to->id());
         loan != nullptr && loan->has_returned && !instance.tbl().lookup_direct(to->node())) {
       loan->actor->enqueue(make_element(from, id, content, behind), context());

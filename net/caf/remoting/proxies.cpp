@@ -1,6 +1,7 @@
 #include "net/caf/remoting/proxies.hpp"
 
 #include <algorithm>
+#include <typeinfo>
 #include <utility>
 
 #include <caf/exit_reason.hpp>
@@ -33,7 +34,9 @@ wire_proxy::wire_proxy(caf::actor_config& cfg, caf::actor broker, const session:
     : forwarding_actor_proxy(cfg, std::move(broker)), first_peer_(peer) {}
 
 wire_proxy* wire_proxy::of(const caf::strong_actor_ptr& actor) {
-  return actor ? dynamic_cast<wire_proxy*>(actor->get()) : nullptr;
+  auto* const found = actor ? actor->get() : nullptr;
+  return found != nullptr && typeid(*found) == typeid(wire_proxy) ? static_cast<wire_proxy*>(found)
+                                                                  : nullptr;
 }
 
 caf::strong_actor_ptr wire_proxy::without_hold(const caf::strong_actor_ptr& actor) {

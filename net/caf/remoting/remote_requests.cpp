@@ -55,17 +55,25 @@ caf::error outcome_unknown(const std::string& cause) {
 } // namespace
 
 remote_requests::remote_requests(caf::actor_config& cfg, caf::strong_actor_ptr host,
-                                 bool takes_calls)
+                                 bool takes_calls, std::shared_ptr<const mailbox_settings> settings)
     : passive_actor(cfg),
       host_(std::move(host)),
       takes_calls_(takes_calls),
+      queue_(settings ? new backlog{{}, std::move(settings)} : nullptr),
       broker_(broker_of(*host_->home_system)),
       open_(open_of_link()) {}
 
 bool remote_requests::pass_on(caf::mailbox_element_ptr& what, caf::actor_control_block* to,
-                              executor* context) {
+                              executor* context, std::size_t bytes) {
+  const bool steers = steers_actor(*what);
+  auto* const queue = steers || is_hint(*what) ? nullptr : queue_.get();
+  if (queue != nullptr && !queue->has_room() && !has_ended(ctrl())) {
+    queue->turn_away(*what, context);
+    return true;
+  }
+  backlog::share queued{queue, waiting_message_bytes + bytes};
   if (takes_calls_ && (is_call(*what) || is_hint(*what)))
-    return pass_in_batch(what, to, context);
+    return pass_in_batch(what, to, context, std::move(queued));
   requests stale;
   caf::actor broker;
   {
@@ -78,6 +86,9 @@ bool remote_requests::pass_on(caf::mailbox_element_ptr& what, caf::actor_control
       ++sent_;
       if (!std::exchange(asking_, true))
         ask_host();
+      // The proxy must see an exit message, which ends a link.
+      if (!steers && to->node() != node())
+        broker = broker_;
     } else if (remember(*what, to, stale)) {
       broker = broker_;
     }
@@ -85,7 +96,7 @@ bool remote_requests::pass_on(caf::mailbox_element_ptr& what, caf::actor_control
   }
   // R8: not by the proxy, which may be dying.
   if (broker)
-    send_request(broker, caf::strong_actor_ptr{to}, std::move(what), context);
+    send_request(broker, caf::strong_actor_ptr{to}, std::move(what), context, std::move(queued));
   else
     to->get()->enqueue(std::move(what), context);
   give_up(std::move(stale), link_closed);
@@ -93,7 +104,7 @@ bool remote_requests::pass_on(caf::mailbox_element_ptr& what, caf::actor_control
 }
 
 bool remote_requests::pass_in_batch(caf::mailbox_element_ptr& what, caf::actor_control_block* to,
-                                    executor* context) {
+                                    executor* context, backlog::share queued) {
   std::unique_lock guard{mutex_};
   if (ended_)
     return false;
@@ -101,7 +112,7 @@ bool remote_requests::pass_in_batch(caf::mailbox_element_ptr& what, caf::actor_c
   guard.unlock();
   const auto passed = std::move(what);
   if (is_call(*passed))
-    send_order(broker, {call_order::call{host_, to, call_of(*passed)}}, context);
+    send_order(broker, {call_order::call{host_, to, call_of(*passed)}, std::move(queued)}, context);
   else
     send_order(broker, {call_order::hint{host_, to, passed->content().get_as<std::string>(1)}},
                context);

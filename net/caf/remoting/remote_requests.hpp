@@ -17,6 +17,7 @@
 #include <caf/mailbox_element.hpp>
 
 #include "libpaxtor/session/singleton/open_requests.hpp"
+#include "net/caf/runtime/backlog.hpp"
 #include "net/caf/runtime/passive_actor.hpp"
 
 namespace paxtor::net {
@@ -34,12 +35,19 @@ class remote_requests : public passive_actor {
 public:
   /// `host`: the other node's host actor, whose proxy CAF ends with the link. `takes_calls`: that
   /// node reads batches of calls. Then `call_links` remembers those, and not this actor.
-  remote_requests(caf::actor_config& cfg, caf::strong_actor_ptr host, bool takes_calls = false);
+  remote_requests(caf::actor_config& cfg, caf::strong_actor_ptr host, bool takes_calls = false,
+                  std::shared_ptr<const mailbox_settings> settings = nullptr);
 
   /// Passes `what` on to `to`, an actor of that node. False: the link is down, and `what` is as it
-  /// was.
+  /// was. If the link is full, it refuses `what`. `bytes`: the size of its content, or 0.
   [[nodiscard]] bool pass_on(caf::mailbox_element_ptr& what, caf::actor_control_block* to,
-                             executor* context);
+                             executor* context, std::size_t bytes = 0);
+
+  /// True if so much waits for the broker that a sender should measure its next message.
+  [[nodiscard]] bool wants_sizes() const {
+    return queue_.get() != nullptr
+           && queue_.get()->bytes() >= max_unmeasured_messages * waiting_message_bytes;
+  }
 
   /// An answer to `caller` has come from another node: in 0.17 it comes by here. Any thread.
   static void answered(const caf::actor_control_block* caller, caf::message_id id);
@@ -65,6 +73,8 @@ public:
   const char* name() const override { return "paxtor.requests"; }
 
 private:
+  static constexpr std::size_t max_unmeasured_messages = 256;
+
   using clock = std::chrono::steady_clock;
   struct request {
     caf::strong_actor_ptr caller;
@@ -103,12 +113,14 @@ private:
   void give_up(requests which, const char* cause);
   static void answer_unknown(request one, const char* cause, executor* context);
   [[nodiscard]] bool pass_in_batch(caf::mailbox_element_ptr& what, caf::actor_control_block* to,
-                                   executor* context);
+                                   executor* context, backlog::share queued);
   void host_answered(const caf::mailbox_element& answer);
   void ask_host();
 
   const caf::strong_actor_ptr host_;
   const bool takes_calls_;
+  /// Counts what waits in the broker's mailbox. Empty: there is no limit.
+  const backlog::share queue_;
   mutable std::mutex mutex_;
   /// CAF's, until the link ends.
   caf::actor broker_;

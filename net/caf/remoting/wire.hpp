@@ -23,8 +23,8 @@ namespace paxtor::net {
 /// The most that one message of a user's may have as it is written; a longer one is refused.
 inline constexpr std::size_t max_user_message = std::size_t{64} << 20;
 
-/// Bytes that wait for one slow peer. More: the wire is cut.
-inline constexpr std::size_t max_unsent_messages = 4 * max_user_message;
+/// Bytes that wait for one slow peer. More: the wire is cut. Named handles are refused before.
+inline constexpr std::size_t max_unsent_messages = 6 * max_user_message;
 
 /// All open wires of a node. Thread-safe. An entry lives exactly as long as its socket is open, so
 /// a cut never hits another file's descriptor.

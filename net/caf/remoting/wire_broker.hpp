@@ -33,6 +33,8 @@ public:
   struct passed_handle {
     handle actor;
     bool is_sender = false;
+
+    bool operator==(const passed_handle&) const = default;
   };
   using passed_handles = std::vector<passed_handle>;
 
@@ -93,6 +95,9 @@ protected:
   /// The same for a frame from a peer, which never goes back there.
   [[nodiscard]] next_hop hop_for_transit(const frame_header& header, const frame_ends& ends);
   [[nodiscard]] bool is_outside(const handle& actor) const;
+
+  /// No frame, and no report of an actor's end, may overtake the messages that wait in a batch.
+  virtual void flush_batches() = 0;
 
   /// Call it before CAF writes the handle.
   void pass_handle(const handle& actor, bool is_sender, passed_handles& handles);

@@ -124,10 +124,12 @@ void wire_broker::pass_handle(const handle& actor, bool is_sender, passed_handle
   if (!actor)
     return;
   auto passed = actor;
-  if (actor->node() == this_node())
+  if (actor->node() != this_node()) {
+    if (wire_proxy::of(actor) == nullptr)
+      passed = borrow(actor, is_sender);
+  } else if (!kept_.contains({self_, actor->id()})) {
     local_actors_.add(actor);
-  else if (wire_proxy::of(actor) == nullptr)
-    passed = borrow(actor, is_sender);
+  }
   if (passed)
     handles.push_back({std::move(passed), is_sender});
 }
@@ -198,6 +200,7 @@ void wire_broker::send_frame(peer_wire* wire, const frame_header& header, std::s
                              const passed_handles& handles) {
   if (wire == nullptr)
     return;
+  flush_batches();
   append_frame(wire->peer, header, payload, handles);
   flush(wire->connection);
 }
@@ -324,6 +327,7 @@ void wire_broker::on_monitor(const frame_ends& ends, caf::actor_id id) {
 }
 
 void wire_broker::on_down(const caf::down_msg& down) {
+  flush_batches();
   const actor_key actor{route_key(down.source.node()), down.source.id()};
   const auto kept = kept_.find(actor);
   if (kept == kept_.end() || kept->second.actor->address() != down.source)
@@ -440,6 +444,7 @@ void wire_broker::invite(const node_key& node) {
 
 void wire_broker::sweep() {
   is_sweep_due_ = false;
+  flush_batches();
   for (auto& [peer, wire] : wires_)
     if (wire.open_barriers > 0 && ++wire.sweeps_waited >= max_sweeps_for_barrier)
       send_held_frames(wire);

@@ -1,6 +1,10 @@
 #include "net/caf/runtime/error_marks.hpp"
 
+#include <utility>
+
 #include <paxtor/error.hpp>
+
+#include "net/caf/runtime/actor_types.hpp"
 
 namespace paxtor::net {
 
@@ -10,6 +14,7 @@ constexpr const char* lost_reply_mark = "the request was handled, but its reply 
 constexpr const char* no_room_mark =
   "the singleton has no room for another idempotency key: try again later, shorten "
   "durable_options::remember, or use more singletons";
+constexpr const char* ending_mark = "the instance was ending: resend the request";
 
 } // namespace
 
@@ -32,6 +37,30 @@ caf::error lost_reply(const std::string& why) {
 
 caf::error no_room_for_key() {
   return make_error(errc::overloaded, no_room_mark);
+}
+
+caf::error instance_is_ending() {
+  return make_error(errc::not_delivered, ending_mark);
+}
+
+caf::error corrected_reply(const caf::error& reply) {
+  if (code_of(reply) != errc::not_delivered)
+    return {};
+  // It loses its mark, because the caller may be an instance that passes it on.
+  if (describe(reply).ends_with(ending_mark))
+    return make_error(errc::not_delivered, "the singleton was ending: resend the request");
+  return make_error(errc::outcome_unknown,
+                    "the singleton got the request, and says that a later step was not delivered: "
+                    "check before you resend it");
+}
+
+void correct_reply([[maybe_unused]] const caf::strong_actor_ptr& sender,
+                   [[maybe_unused]] caf::message_id id, [[maybe_unused]] content& values) {
+#if CAF_VERSION_MAJOR >= 1
+  if (id.is_response() && sender && values.match_elements<caf::error>() && is_instance(*sender))
+    if (auto error = corrected_reply(values.get_as<caf::error>(0)))
+      values = caf::make_message(std::move(error));
+#endif
 }
 
 } // namespace paxtor::net

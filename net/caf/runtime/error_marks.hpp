@@ -1,7 +1,7 @@
 #pragma once
 
 /// \file
-/// The two errors that `request_once` must tell from others with the same code.
+/// The errors that a caller's node must tell from others with the same code.
 ///
 /// Each is marked by fixed words, which are a part of the wire format. An error has no other place
 /// for a mark: 0.3.0 compares these words, and reads only an error that has exactly one string.
@@ -10,6 +10,8 @@
 #include <string>
 
 #include <caf/error.hpp>
+
+#include "net/caf/runtime/types.hpp"
 
 namespace paxtor::net {
 
@@ -33,5 +35,16 @@ enum class error_mark : std::uint8_t {
 
 /// A singleton's error for an idempotency key that it has no room for. The code is overloaded.
 [[nodiscard]] caf::error no_room_for_key();
+
+/// A durable instance's error for a request that no handler has seen. The code is not_delivered.
+[[nodiscard]] caf::error instance_is_ending();
+
+/// For an error that an instance answers with. `not_delivered` is then about a later step, and must
+/// not tell the caller that nothing has run. Returns the error to send in its place, or none.
+[[nodiscard]] caf::error corrected_reply(const caf::error& reply);
+
+/// Applies that to a message, if it is such a reply. It does nothing with CAF 0.17, where
+/// `pass_on` sees every reply.
+void correct_reply(const caf::strong_actor_ptr& sender, caf::message_id id, content& values);
 
 } // namespace paxtor::net

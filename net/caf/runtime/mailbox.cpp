@@ -18,6 +18,7 @@
 #include <caf/scheduled_actor.hpp>
 
 #include "net/caf/runtime/actor_types.hpp"
+#include "net/caf/runtime/error_marks.hpp"
 #include "net/caf/runtime/reply_sender.hpp"
 #endif
 
@@ -57,8 +58,10 @@ public:
 
   caf::intrusive::inbox_result push_back(caf::mailbox_element_ptr element) override {
     // The reply of a local instance passes no other code of ours.
-    if (element->sender && element->sender.get() != owner_ && is_instance(*element->sender))
+    if (element->sender && element->sender.get() != owner_ && is_instance(*element->sender)) {
+      correct_reply(element->sender, element->mid, element->payload);
       show_handle_as_sender(element->sender, *owner_, element->mid);
+    }
     const auto is_urgent = element->mid.is_urgent_message();
     const auto result = default_mailbox::push_back(std::move(element));
     if (is_urgent)

@@ -1,5 +1,7 @@
 #include "net/caf/runtime/mailbox_limit.hpp"
 
+#include <algorithm>
+#include <atomic>
 #include <chrono>
 #include <mutex>
 #include <unordered_map>
@@ -11,87 +13,101 @@
 
 #include <paxtor/error.hpp>
 
-#include "net/caf/runtime/atoms.hpp"
 #include "net/caf/runtime/mailbox.hpp"
 #include "net/caf/runtime/open_request.hpp"
 
 namespace paxtor::net {
-
-namespace {
-
-bool wants_answer(const caf::mailbox_element& message) {
-  return message.mid.is_request() && message.sender;
-}
-
-/// True for the messages of CAF itself, which a full mailbox takes too.
-bool steers_actor(const caf::mailbox_element& message) {
-#if CAF_VERSION_MAJOR < 1
-  if (message.mid.is_stream_message())
-    return true;
-#endif
-  return message.mid.is_response() || message.content().match_elements<caf::exit_msg>()
-         || message.content().match_elements<caf::down_msg>();
-}
-
-} // namespace
-
-bool is_lost_silently(const caf::mailbox_element& message) {
-  return !wants_answer(message) && !steers_actor(message)
-         && !message.content().match_elements<forget_key_atom, std::string>();
-}
 
 time_point deadline_now() {
   return time_point{
     std::chrono::duration_cast<duration>(std::chrono::steady_clock::now().time_since_epoch())};
 }
 
+struct mailbox_limit::state final : backlog {
+  using backlog::backlog;
+
+  static state& of(const share& part) { return static_cast<state&>(*part.get()); }
+
+  [[nodiscard]] bool has_room_for(const caf::mailbox_element& message) const {
+    const auto& bound = settings().bound;
+    if (!bound.limits_each_mailbox())
+      return has_room();
+    const auto requests = request_bytes.load(std::memory_order_relaxed);
+    const auto others = std::max(bytes(), requests) - requests;
+    const bool is_request = wants_answer(message);
+    return has_room() && bound.mailbox_has_room(is_request, is_request ? requests : others);
+  }
+
+  void count_lost(std::uint64_t count) {
+    lost += count;
+    // Either this sees the flag, or `report_lost` sees the messages.
+    if (has_reported)
+      report_lost();
+  }
+
+  std::uint64_t report_lost() {
+    has_reported = true;
+    const auto count = lost.exchange(0);
+    if (count > 0)
+      settings().on_dropped(key(), count, "the instance ended before it handled them");
+    return count;
+  }
+
+  /// Null for a blocking actor.
+  caf::scheduled_actor* actor = nullptr;
+#if CAF_VERSION_MAJOR < 1
+  caf::blocking_actor* blocking = nullptr;
+#else
+  /// The actor's mailbox owns it. Null if that is not one of ours.
+  counted_elements* elements = nullptr;
+#endif
+  std::atomic<std::uint64_t> request_bytes = 0;
+  std::atomic<std::uint64_t> lost = 0;
+  std::atomic<bool> has_reported = false;
+  /// Only the actor's thread uses it.
+  session::late_calls late;
+};
+
 /// Its message counts while it lives.
 class mailbox_limit::ticket {
 public:
-  ticket(mailbox_limit& limit, std::atomic<std::uint64_t>& total, const arrival& known,
-         bool counts_if_lost)
-      : limit_(limit.shared_from_this()),
-        total_(&total),
-        bytes_(waiting_message_bytes + known.bytes.value_or(0)),
+  ticket(state& limit, const caf::mailbox_element& message, const arrival& known)
+      : share_(&limit, waiting_message_bytes + known.bytes),
         deadline_(known.deadline),
         arrived_(has_deadline() ? deadline_now() : time_point{}),
-        counts_if_lost_(counts_if_lost) {
-    total_->fetch_add(bytes_, std::memory_order_relaxed);
+        is_request_(wants_answer(message)) {
+    if (is_request_)
+      limit.request_bytes.fetch_add(share_.bytes(), std::memory_order_relaxed);
   }
-  ~ticket() { total_->fetch_sub(bytes_, std::memory_order_relaxed); }
+  ~ticket() {
+    if (is_request_)
+      limit().request_bytes.fetch_sub(share_.bytes(), std::memory_order_relaxed);
+  }
   ticket(const ticket&) = delete;
   ticket& operator=(const ticket&) = delete;
 
   [[nodiscard]] bool has_deadline() const { return deadline_ != session::no_deadline; }
-  [[nodiscard]] caf::scheduled_actor* actor() const { return limit_->actor_; }
-  [[nodiscard]] mailbox_limit& limit() const { return *limit_; }
-
-  /// The instance has ended without handling the message.
-  void on_lost() const {
-    if (counts_if_lost_)
-      limit_->count_lost();
-  }
+  [[nodiscard]] bool is_request() const { return is_request_; }
+  [[nodiscard]] state& limit() const { return state::of(share_); }
 
   /// The turn of `call` has come. True: it is answered, and must not run.
   [[nodiscard]] bool refuse_if_late(caf::mailbox_element& call) const {
     if (!has_deadline() || !wants_answer(call)
-        || limit_->late_.may_begin(deadline_now(), arrived_, deadline_))
+        || limit().late.may_begin(deadline_now(), arrived_, deadline_))
       return false;
     // Without a context, because this worker stays busy with the backlog.
     refuse(call,
-           make_error(errc::overloaded, "the request has waited too long for " + limit_->key_
+           make_error(errc::overloaded, "the request has waited too long for " + limit().key()
                                           + ", and has not run: reduce the send rate"),
            nullptr);
     return true;
   }
 
 private:
-  std::shared_ptr<mailbox_limit> limit_;
-  std::atomic<std::uint64_t>* total_;
-  std::uint64_t bytes_;
+  backlog::share share_;
   time_point deadline_;
   time_point arrived_;
-  bool counts_if_lost_;
+  bool is_request_;
 };
 
 #if CAF_VERSION_MAJOR < 1
@@ -100,12 +116,11 @@ private:
 /// when it begins to handle one, and destroys it afterwards.
 class mailbox_limit::counted_element final : public caf::mailbox_element {
 public:
-  counted_element(caf::mailbox_element_ptr inner, mailbox_limit& limit,
-                  std::atomic<std::uint64_t>& total, const arrival& known)
+  counted_element(caf::mailbox_element_ptr inner, state& limit, const arrival& known)
       : mailbox_element(std::move(inner->sender), inner->mid, std::move(inner->stages)),
         inner_(std::move(inner)),
-        ticket_(limit, total, known, is_lost_silently(*this)),
-        is_judged_(!ticket_.has_deadline() || ticket_.actor() == nullptr) {}
+        content_(&inner_->content()),
+        ticket_(limit, *this, known) {}
 
   ~counted_element() override {
     // The message whose handler has ended the actor is destroyed after the others.
@@ -113,18 +128,16 @@ public:
       return actor != nullptr && actor->mailbox().closed()
              && (next == nullptr || actor->current_mailbox_element() != this);
     };
-    if (is_dropped_by(ticket_.actor()) || is_dropped_by(ticket_.limit().blocking_))
-      ticket_.on_lost();
+    auto& limit = ticket_.limit();
+    if (!ticket_.is_request() && (is_dropped_by(limit.actor) || is_dropped_by(limit.blocking))
+        && (content_->empty() || is_lost_silently(*inner_)))
+      limit.count_lost(1);
   }
 
   caf::type_erased_tuple& content() override {
-    // CAF's log also asks on the sender's thread, before the element is linked.
-    if (!is_judged_ && next != nullptr && ticket_.actor()->current_mailbox_element() == this) {
-      is_judged_ = true;
-      if (ticket_.refuse_if_late(*this))
-        become_stale_timeout();
-    }
-    return inner_->content();
+    if (ticket_.has_deadline())
+      check_deadline();
+    return *content_;
   }
 
   const caf::type_erased_tuple& content() const override {
@@ -136,42 +149,63 @@ public:
   }
 
 private:
-  /// An event-based actor drops that without calling any handler.
-  void become_stale_timeout() {
+  /// True once for each turn. The element is in no list during its turn, so `next` can be its mark.
+  /// If the actor skips it, the list of skipped messages overwrites the mark.
+  [[nodiscard]] bool turn_begins() {
+    auto* actor = ticket_.limit().actor;
+    // CAF's log also asks on the sender's thread, before the element is linked.
+    return actor != nullptr && next != nullptr && actor->current_mailbox_element() == this
+           && std::exchange(next, this) != this;
+  }
+
+  /// Not inlined, because CAF calls `content` several times for each message.
+  [[gnu::noinline]] void check_deadline() {
+    if (!turn_begins() || !ticket_.refuse_if_late(*this))
+      return;
+    // An event-based actor drops a stale timeout without calling any handler.
     mid = caf::make_message_id();
     inner_ = caf::make_mailbox_element(
       nullptr, mid, {}, caf::timeout_msg{caf::receive_atom::value, ~std::uint64_t{0}});
+    content_ = &inner_->content();
   }
 
   caf::mailbox_element_ptr inner_;
+  caf::type_erased_tuple* content_;
   ticket ticket_;
-  bool is_judged_;
 };
 
 #else
 
-/// An element of CAF 1.x has no room for a ticket, so they are kept beside the mailbox.
+/// An element of CAF 1.x has no room for a ticket, so they are kept beside the mailbox. That would
+/// double the cost of a local one-way message. It needs only a tag, and gets that in its
+/// `enqueue_time`, which CAF leaves alone unless the actor collects metrics.
 class mailbox_limit::counted_elements final : public mailbox_filter {
 public:
-  void add(const caf::mailbox_element& element, mailbox_limit& limit,
-           std::atomic<std::uint64_t>& total, const arrival& known) {
+  explicit counted_elements(state& limit)
+      : share_(&limit),
+        limit_(&limit),
+        may_tag_(!limit.actor->getf(caf::abstract_actor::collects_metrics_flag)) {}
+
+  /// The mailbox may have closed before it got this filter.
+  ~counted_elements() override { on_closed(); }
+
+  void add(caf::mailbox_element& element, const arrival& known) {
     const bool counts_if_lost = is_lost_silently(element);
+    if (may_tag_ && counts_if_lost && known.bytes == 0)
+      return add_tagged(element);
     const std::lock_guard guard{mutex_};
-    if (!is_closed_)
-      waiting_.try_emplace(&element, limit, total, known, counts_if_lost);
+    if ((tagged_ & closed_bit) == 0)
+      waiting_.try_emplace(&element, *limit_, element, known, counts_if_lost);
     else if (counts_if_lost)
-      limit.count_lost();
+      limit_->count_lost(1);
     has_any_ = true;
   }
 
   bool lets_pass(caf::mailbox_element* next) override {
-    if (auto last = std::exchange(current_, {});
-        last && last.key() == last_skipped_by(*last.mapped().actor())) {
-      const std::lock_guard guard{mutex_};
-      waiting_.insert(std::move(last));
-      has_any_ = true;
-    }
-    if (next != nullptr && has_any_) {
+    end_turn();
+    if (next != nullptr && next->enqueue_time == tag) {
+      current_tagged_ = next;
+    } else if (next != nullptr && has_any_) {
       const std::lock_guard guard{mutex_};
       current_ = waiting_.extract(next);
       has_any_ = !waiting_.empty();
@@ -180,91 +214,103 @@ public:
   }
 
   void on_closed() override {
+    end_turn();
     const std::lock_guard guard{mutex_};
-    is_closed_ = true;
+    const auto tagged = tagged_.fetch_or(closed_bit);
+    auto lost = (tagged & closed_bit) == 0 ? tagged - handled_tagged_ : 0;
+    limit_->remove(lost * waiting_message_bytes);
     for (const auto& [element, waiting] : waiting_)
-      waiting.on_lost();
+      lost += waiting.counts_if_lost ? 1 : 0;
     waiting_.clear();
-    current_ = {};
+    limit_->count_lost(lost);
   }
 
 private:
-  using tickets = std::unordered_map<const caf::mailbox_element*, ticket>;
+  struct entry : ticket {
+    entry(state& limit, const caf::mailbox_element& message, const arrival& known, bool counts)
+        : ticket(limit, message, known), counts_if_lost(counts) {}
 
+    bool counts_if_lost;
+  };
+  using tickets = std::unordered_map<const caf::mailbox_element*, entry>;
+
+  static constexpr auto tag = std::chrono::steady_clock::time_point::min();
+  static constexpr auto closed_bit = std::uint64_t{1} << 63U;
+
+  void add_tagged(caf::mailbox_element& element) {
+    element.enqueue_time = tag;
+    limit_->add(waiting_message_bytes);
+    if ((tagged_++ & closed_bit) == 0)
+      return;
+    limit_->remove(waiting_message_bytes);
+    limit_->count_lost(1);
+  }
+
+  /// The last message still counts if the actor has skipped it.
+  void end_turn() {
+    if (const auto* last = std::exchange(current_tagged_, nullptr);
+        last != nullptr && last != last_skipped_by(*limit_->actor)) {
+      ++handled_tagged_;
+      limit_->remove(waiting_message_bytes);
+    }
+    if (auto last = std::exchange(current_, {});
+        last && last.key() == last_skipped_by(*limit_->actor)) {
+      const std::lock_guard guard{mutex_};
+      waiting_.insert(std::move(last));
+      has_any_ = true;
+    }
+  }
+
+  backlog::share share_;
+  state* limit_;
+  bool may_tag_;
+  /// How many have got the tag, and `closed_bit`.
+  std::atomic<std::uint64_t> tagged_ = 0;
   std::mutex mutex_;
   tickets waiting_;
-  bool is_closed_ = false;
   std::atomic<bool> has_any_ = false;
-  /// Of the element that the actor has taken last. A new element may have that address by now.
+  /// The element that the actor has taken last. A new element may have that address by now.
   tickets::node_type current_;
+  const caf::mailbox_element* current_tagged_ = nullptr;
+  std::uint64_t handled_tagged_ = 0;
 };
 
 #endif
 
 mailbox_limit::mailbox_limit(const caf::strong_actor_ptr& instance, std::string key,
                              std::shared_ptr<const mailbox_settings> settings)
-    : key_(std::move(key)),
-      settings_(std::move(settings)),
-      actor_(dynamic_cast<caf::scheduled_actor*>(instance->get())) {
+    : state_(new state{std::move(key), std::move(settings)}) {
+  auto& limit = state::of(state_);
+  limit.actor = dynamic_cast<caf::scheduled_actor*>(instance->get());
 #if CAF_VERSION_MAJOR < 1
-  blocking_ = dynamic_cast<caf::blocking_actor*>(instance->get());
+  limit.blocking = dynamic_cast<caf::blocking_actor*>(instance->get());
 #else
-  auto filter = std::make_unique<counted_elements>();
-  if (auto* made = filter.get(); actor_ != nullptr && filter_mailbox(*actor_, std::move(filter)))
-    elements_ = made;
+  if (limit.actor == nullptr)
+    return;
+  auto filter = std::make_unique<counted_elements>(limit);
+  if (auto* made = filter.get(); filter_mailbox(*limit.actor, std::move(filter)))
+    limit.elements = made;
 #endif
 }
 
 bool mailbox_limit::admit(caf::mailbox_element_ptr& message, const arrival& known,
                           executor* context) {
-  const bool is_request = wants_answer(*message);
-  if (is_request && !known.bytes && known.deadline == session::no_deadline
-      && waiting_bytes() == 0) {
-    // A race between senders only moves the sample.
-    const auto number = uncounted_.load(std::memory_order_relaxed) + 1;
-    uncounted_.store(number, std::memory_order_relaxed);
-    if (number % sample_every != 0)
-      return true;
-  }
-  auto& total = is_request ? request_bytes_ : one_way_bytes_;
-  const auto buffers = is_request ? buffers_for_requests : buffers_for_one_way;
-  if (total.load(std::memory_order_relaxed) >= buffers * settings_->handle_buffer_bytes
-      && !steers_actor(*message)) {
-    turn_away(*message, context);
+  auto& limit = state::of(state_);
+  if (!limit.has_room_for(*message) && !steers_actor(*message)) {
+    limit.turn_away(*message, context);
     return false;
   }
 #if CAF_VERSION_MAJOR < 1
-  message = caf::mailbox_element_ptr{new counted_element{std::move(message), *this, total, known}};
+  message = caf::mailbox_element_ptr{new counted_element{std::move(message), limit, known}};
 #else
-  if (elements_ != nullptr)
-    elements_->add(*message, *this, total, known);
+  if (limit.elements != nullptr)
+    limit.elements->add(*message, known);
 #endif
   return true;
 }
 
-void mailbox_limit::count_lost() {
-  ++lost_;
-  // Either this sees the flag, or `report_lost` sees the message.
-  if (has_reported_)
-    report_lost();
-}
-
 std::uint64_t mailbox_limit::report_lost() {
-  has_reported_ = true;
-  const auto lost = lost_.exchange(0);
-  if (lost > 0)
-    settings_->on_dropped(key_, lost, "the instance ended before it handled them");
-  return lost;
-}
-
-void mailbox_limit::turn_away(caf::mailbox_element& message, executor* context) const {
-  const auto why =
-    "the mailbox of " + key_ + " is full: reduce the send rate, or raise handle_buffer on its host";
-  if (!wants_answer(message))
-    return settings_->on_dropped(key_, 1, why);
-  auto sender = message.sender; // The answer takes it along, and this may be its last reference.
-  refuse(message, make_error(errc::overloaded, why), context);
-  message.sender = std::move(sender);
+  return state::of(state_).report_lost();
 }
 
 } // namespace paxtor::net

@@ -239,6 +239,9 @@ void open_request::take(caf::mailbox_element_ptr answer, executor* context) {
       answer = caf::make_mailbox_element(
         std::move(answer->sender), id_, {},
         lost_reply("is the error of a later step (" + describe(error) + "): read the state"));
+  if (answer->content().match_elements<caf::error>())
+    if (auto error = corrected_reply(answer->content().get_as<caf::error>(0)))
+      answer = caf::make_mailbox_element(std::move(answer->sender), id_, {}, std::move(error));
   spare_.swap(answer->stages);
   if (!behind_.empty())
     answer->stages.swap(behind_);

@@ -3,6 +3,9 @@
 #include <array>
 #include <atomic>
 #include <cstddef>
+#include <cstdint>
+#include <optional>
+#include <tuple>
 #include <unordered_map>
 #include <utility>
 
@@ -25,11 +28,11 @@ constexpr std::size_t reply_pair_shards = 16;
 
 /// It keeps neither actor in memory.
 struct caller_and_instance {
-  caller_and_instance(const caf::actor_control_block& from, const caf::actor_control_block& to)
+  caller_and_instance(const caf::actor_control_block& from, caf::actor_id to, std::size_t node_hash)
       : caller(&from),
         caller_id(from.id()),
-        instance_id(to.id() & ~front_id_mark),
-        instance_node(std::hash<caf::node_id>{}(to.node())) {}
+        instance_id(to & ~front_id_mark),
+        instance_node(node_hash) {}
 
   bool operator==(const caller_and_instance&) const = default;
 
@@ -56,11 +59,18 @@ public:
     return shards[caller_and_instance::hash{}(pair) % shards.size()];
   }
 
-  void put(const caller_and_instance& pair, std::weak_ptr<reply_source> source) {
+  void put(const caller_and_instance& pair, const reply_source* source,
+           const std::weak_ptr<reply_source>& weak) {
+    // A burst of messages takes the mutex once.
+    using change = std::tuple<caller_and_instance, const reply_source*, std::uint64_t>;
+    thread_local std::optional<change> last;
+    if (last == change{pair, source, changes_.load(std::memory_order_relaxed)})
+      return;
     const std::lock_guard guard{mutex_};
     if (recent_.size() >= remembered_reply_pairs / reply_pair_shards)
       older_ = std::exchange(recent_, {});
-    recent_.insert_or_assign(pair, std::move(source));
+    recent_.insert_or_assign(pair, weak);
+    last.emplace(pair, source, ++changes_);
   }
 
   [[nodiscard]] std::shared_ptr<reply_source> find(const caller_and_instance& pair) {
@@ -76,6 +86,7 @@ private:
     std::unordered_map<caller_and_instance, std::weak_ptr<reply_source>, caller_and_instance::hash>;
 
   std::mutex mutex_;
+  std::atomic<std::uint64_t> changes_ = 0;
   generation recent_;
   generation older_;
 };
@@ -128,33 +139,41 @@ reply_source::~reply_source() { // NOLINT(modernize-use-equals-default): not wit
 #endif
 }
 
-void reply_source::expect_reply(std::weak_ptr<reply_source> self, caf::mailbox_element& message,
-                                caf::actor_control_block& target) {
+void reply_source::set_target(std::weak_ptr<reply_source> self,
+                              const caf::actor_control_block& target) {
+  self_ = std::move(self);
+  target_node_hash_ = std::hash<caf::node_id>{}(target.node());
+}
+
+void reply_source::expect_reply(caf::mailbox_element& message, caf::actor_control_block& target) {
   if (!message.sender || message.sender.get() == &target || message.mid.is_response())
     return;
 #if CAF_VERSION_MAJOR < 1
   if (message.mid.is_async() && is_instance(target) && message.sender->node() == target.node()) {
     // The stages of a stream's handshake are its pipeline.
-    if (!message.stages.empty() || message.content().match_elements<caf::open_stream_msg>())
+    if (!message.stages.empty()
+        || message.content().type_token() == caf::make_type_token<caf::open_stream_msg>())
       return;
-    std::call_once(has_stage_, [&] {
-      caf::actor_config cfg;
-      stage_ = caf::make_actor<reply_stage, caf::strong_actor_ptr>(secret_actor_id(), target.node(),
-                                                                   target.home_system, cfg, self);
-    });
+    if (!has_stage_)
+      std::call_once(makes_stage_, [&] {
+        caf::actor_config cfg;
+        stage_ = caf::make_actor<reply_stage, caf::strong_actor_ptr>(
+          secret_actor_id(), target.node(), target.home_system, cfg, self_);
+        has_stage_ = true;
+      });
     static_cast<reply_stage*>(stage_->get())->on_message_to(target);
     return message.stages.push_back(stage_);
   }
 #endif
-  const caller_and_instance pair{*message.sender, target};
-  used_handles::of(pair).put(pair, std::move(self));
+  const caller_and_instance pair{*message.sender, target.id(), target_node_hash_};
+  used_handles::of(pair).put(pair, this, self_);
 }
 
 void show_handle_as_sender(caf::strong_actor_ptr& sender, const caf::actor_control_block& receiver,
                            caf::message_id id) {
   if (!sender || id.is_request())
     return;
-  const caller_and_instance pair{receiver, *sender};
+  const caller_and_instance pair{receiver, sender->id(), std::hash<caf::node_id>{}(sender->node())};
   const auto source = used_handles::of(pair).find(pair);
   auto handle = source ? source->current_handle() : nullptr;
   // CAF keeps each sender that another node has seen. A client that was never given the handle

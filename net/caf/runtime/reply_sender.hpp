@@ -7,6 +7,8 @@
 /// Only an actor that has used the handle sees it as the sender. The singleton's own workers see
 /// the instance, because their answers must not wait in a handle while the singleton moves.
 
+#include <atomic>
+#include <cstddef>
 #include <memory>
 #include <mutex>
 
@@ -29,14 +31,20 @@ public:
   [[nodiscard]] virtual caf::strong_actor_ptr current_handle() = 0;
 
 protected:
-  /// Call it before `message` goes to `target`, a local instance or a remote front. `self` is this
-  /// object. The process remembers about the latest 65,000 pairs of a sender and an instance.
-  void expect_reply(std::weak_ptr<reply_source> self, caf::mailbox_element& message,
-                    caf::actor_control_block& target);
+  /// `target` is a local instance or a remote front, and `self` is this object.
+  /// REQUIRES: no thread is in `expect_reply`.
+  void set_target(std::weak_ptr<reply_source> self, const caf::actor_control_block& target);
+
+  /// Call it before `message` goes to that target. The process remembers about the latest 65,000
+  /// pairs of a sender and an instance.
+  void expect_reply(caf::mailbox_element& message, caf::actor_control_block& target);
 
 private:
+  std::weak_ptr<reply_source> self_;
+  std::size_t target_node_hash_ = 0;
 #if CAF_VERSION_MAJOR < 1
-  std::once_flag has_stage_;
+  std::once_flag makes_stage_;
+  std::atomic<bool> has_stage_ = false;
   caf::strong_actor_ptr stage_;
 #endif
 };
