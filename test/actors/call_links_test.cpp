@@ -1,5 +1,6 @@
 // R15: calls between two linked nodes. The test plays the relay, the host and the instance.
 
+#include <array>
 #include <atomic>
 #include <cstdint>
 #include <deque>
@@ -7,6 +8,7 @@
 #include <memory>
 #include <mutex>
 #include <string>
+#include <thread>
 #include <utility>
 
 #include <caf/io/network/default_multiplexer.hpp>
@@ -15,9 +17,11 @@
 #include "net/caf/remoting/calls.hpp"
 #include "net/caf/remoting/modules.hpp"
 #include "net/caf/remoting/remote_requests.hpp"
+#include "net/caf/remoting/wire.hpp"
 #include "net/caf/runtime/atoms.hpp"
 #include "net/caf/runtime/open_request.hpp"
 #include "net/caf/runtime/passive_actor.hpp"
+#include "net/caf/runtime/reply_sender.hpp"
 #include "net/caf/runtime/version.hpp"
 #include "test/actors/net_help.hpp"
 
@@ -213,7 +217,7 @@ TEST_CASE("a full link refuses requests, counts dropped messages, and then recov
   constexpr std::size_t size = 1 << 20;
   const auto dropped = std::make_shared<std::atomic<std::uint64_t>>();
   const auto settings = std::make_shared<const net::mailbox_settings>(net::mailbox_settings{
-    {64 * size, session::default_handle_buffer},
+    {16 * size, session::default_handle_buffer},
     [dropped](const auto&, std::uint64_t count, const auto&) { *dropped += count; }});
   const auto link =
     make_passive<net::remote_requests>(*x.relay->home_system, x.host_proxy, true, settings);
@@ -240,8 +244,10 @@ TEST_CASE("a full link refuses requests, counts dropped messages, and then recov
     for (int i = 0; i < 2; ++i)
       CHECK(code_of(value_of<caf::error>(in(x.relay).next())) == errc::overloaded);
     CHECK(*dropped > 0);
+    auto down = net::make_anonymous_element(caf::down_msg{{}, caf::exit_reason::user_shutdown});
+    CHECK(handle.pass_on(down, front_proxy.get(), nullptr));
     go_on.set_value();
-    REQUIRE(eventually([&] { return in(x.instance).size() + *dropped == count; }));
+    REQUIRE(eventually([&] { return in(x.instance).size() + *dropped == count + 1; }));
     while (in(x.instance).size() > 0)
       (void)in(x.instance).next();
     pass({}, 0);
@@ -272,6 +278,58 @@ TEST_CASE("R15: an actor's last messages arrive before the report of its end") {
   REQUIRE(eventually([&] { return *arrived >= 0; }));
   CHECK(*arrived == 1);
   (void)in(x.instance).next();
+}
+
+#if CAF_VERSION_MAJOR < 1
+TEST_CASE("R15: a message keeps all of its stages") {
+  const two_nodes x;
+  x.call(1, 0);
+  reply_to(in(x.instance).next(), caf::make_message(x.front));
+  const auto front_proxy = value_of<caf::strong_actor_ptr>(x.answer(1));
+  net::stages behind;
+  for (const auto& stage : {x.asker, x.relay}) {
+    behind.push_back(stage);
+    front_proxy->enqueue(net::make_element(nullptr, {}, caf::make_message(1), behind), nullptr);
+    const auto arrived = in(x.instance).next();
+    REQUIRE(arrived->stages.size() == behind.size());
+    CHECK(arrived->stages.back()->id() == stage->id());
+  }
+}
+#endif
+
+TEST_CASE("only a young wire to the same node keeps a second one out") {
+  using namespace std::chrono_literals;
+  net::wire_table table;
+  const auto wire = table.add(-1, node_id{1});
+  CHECK(table.has_new(node_id{1}, 1h));
+  CHECK_FALSE(table.has_new(node_id{1}, 0s));
+  CHECK_FALSE(table.has_new(node_id{2}, 1h));
+  table.remove(wire);
+  CHECK_FALSE(table.has_new(node_id{1}, 1h));
+}
+
+TEST_CASE("a reply's sender is the handle that its caller has used last, on any thread") {
+  struct source : net::reply_source {
+    using reply_source::expect_reply;
+    using reply_source::set_target;
+    caf::strong_actor_ptr current_handle() override { return handle; }
+    caf::strong_actor_ptr handle;
+  };
+  const two_nodes x;
+  const auto request = net::make_element(x.asker, caf::make_message_id(1), caf::make_message(0));
+  const std::array sources{std::make_shared<source>(), std::make_shared<source>()};
+  for (const auto& used : sources) {
+    used->handle = make_passive<tray>(*x.asker->home_system);
+    used->set_target(used, *x.front);
+  }
+  sources[0]->expect_reply(*request, *x.front);
+  std::thread{[&] { sources[1]->expect_reply(*request, *x.front); }}.join();
+  for (const auto& used : sources) {
+    used->expect_reply(*request, *x.front);
+    auto sender = x.instance;
+    net::show_handle_as_sender(sender, *x.asker, request->mid.response_id());
+    CHECK((sender == used->handle));
+  }
 }
 
 TEST_CASE("R15: a first call comes with the question for the handle, and is taken or returned") {

@@ -13,9 +13,12 @@
 
 #include <unistd.h>
 
+#include <caf/io/network/default_multiplexer.hpp>
+
 #include <paxtor/durable.hpp>
 
 #include "actors/common/usable_memory.hpp"
+#include "net/caf/remoting/modules.hpp"
 #include "net/caf/runtime/error_marks.hpp"
 #include "net/caf/runtime/mailbox_limit.hpp"
 #include "test/actors/nodes.hpp"
@@ -55,6 +58,7 @@ constexpr std::size_t mebibyte = 1 << 20;
 
 std::atomic<bool> is_held = false;
 std::atomic<bool> is_slow = false;
+std::atomic<bool> kept_its_message = true;
 std::mutex ran_mutex;
 std::vector<int> ran_numbers;
 
@@ -97,6 +101,12 @@ caf::behavior handlers(caf::event_based_actor* self, const std::function<void()>
     [self](hang_atom, bool awaits) { awaits ? await_helper(self, true) : hold(); },
     [](caf::get_atom) { return 0; },
     [](const watched&) {},
+    [self](caf::tick_atom) {
+      hold();
+      kept_its_message =
+        self->current_mailbox_element()->content().match_elements<caf::tick_atom>();
+      return 0;
+    },
     [self](stop_atom) {
       self->set_default_handler(caf::skip);
       self->become(caf::keep_behavior, caf::behavior{[self](caf::open_atom) { self->unbecome(); },
@@ -208,7 +218,8 @@ TEST_CASE_FIXTURE(world, "a full mailbox refuses requests at once, and runs the 
     // The host's own messages count only by their number.
     if (held.self->node() == host.sys->node())
       return;
-    constexpr int room = 64;
+    // Each is small enough for a batch.
+    constexpr int room = 80;
     const std::string text(paxtor::session::buffers_for_requests * mebibyte / room, 'x');
     auto requests = held.request_many(2 * room, text);
     CHECK(held.read().code == errc::overloaded);
@@ -331,6 +342,34 @@ TEST_CASE_FIXTURE(world, "a call that the singleton has skipped keeps its deadli
   CHECK(answer_of<int>(before).ok());
   CHECK(held.read().ok());
   CHECK(ran() == first(1));
+}
+
+TEST_CASE_FIXTURE(world, "a call whose deadline passes in its handler runs on") {
+  held_singleton held{host, "busy-plain", false};
+  release();
+  REQUIRE(held.read().ok());
+  while (!is_held)
+    CHECK_FALSE(
+      wait<int>(held.api.request_retrying(held.self, held.handle, 200ms, caf::tick_atom_v)).ok());
+  release();
+  CHECK(held.read().ok());
+  CHECK(kept_its_message);
+}
+
+TEST_CASE_FIXTURE(world, "messages that wait for a stalled broker count with their size") {
+  held_singleton held{caller, "busy-plain", false};
+  std::promise<void> go_on;
+  paxtor::net::links_module::of(*caller.sys)->loop().post([stalled = go_on.get_future().share()] {
+    stalled.wait();
+  });
+  for (int number = 0; number < 1000; ++number)
+    caf::anon_send(held.handle, number, std::string(10'000, 'x'));
+  CHECK(paxtor::net::backlog::all_bytes() > 6 * mebibyte);
+  go_on.set_value();
+  release();
+  CHECK(held.read().ok());
+  CHECK(ran() == first(1000));
+  CHECK(eventually([] { return paxtor::net::backlog::all_bytes() == 0; }));
 }
 
 TEST_CASE_FIXTURE(world, "not_delivered from a later step reaches the caller as outcome_unknown") {

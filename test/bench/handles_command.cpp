@@ -27,13 +27,13 @@
 namespace paxtor::tools {
 
 /// As a program without Paxtor declares it.
-struct sensor_reading {
+struct sensor_sample {
   std::string sensor;
   std::vector<double> values;
 };
 
 template <class Inspector>
-auto inspect(Inspector& inspector, sensor_reading& reading) {
+auto inspect(Inspector& inspector, sensor_sample& reading) {
 #if CAF_VERSION_MAJOR < 1
   return inspector(reading.sensor, reading.values);
 #else
@@ -45,7 +45,7 @@ auto inspect(Inspector& inspector, sensor_reading& reading) {
 } // namespace paxtor::tools
 
 #if CAF_VERSION_MAJOR >= 1
-PAXTOR_TYPE_NUMBER(paxtor::tools::sensor_reading)
+PAXTOR_TYPE_NUMBER(paxtor::tools::sensor_sample)
 #endif
 
 namespace paxtor::tools {
@@ -87,8 +87,8 @@ caf::behavior reading_counter(caf::event_based_actor* self) {
   const auto count = std::make_shared<std::int64_t>();
   return {
     [count](caf::add_atom) { return ++*count; },
-    [count](caf::tick_atom, const sensor_reading&) { ++*count; },
-    [count](const sensor_reading&) { return ++*count; },
+    [count](caf::tick_atom, const sensor_sample&) { ++*count; },
+    [count](const sensor_sample&) { return ++*count; },
     [self](caf::spawn_atom) { return self->spawn(reading_counter); },
   };
 }
@@ -101,7 +101,7 @@ std::unique_ptr<client> join_with_counter(const std::string& voters, const std::
   caf::error problem;
   auto node = client::join(options, problem, [&type](caf::actor_system_config& config) {
 #if CAF_VERSION_MAJOR < 1
-    config.add_message_type<sensor_reading>("sensor_reading");
+    config.add_message_type<sensor_sample>("sensor_sample");
 #endif
     add_actor_type(config, type, reading_counter);
   });
@@ -174,7 +174,7 @@ struct counter_caller {
 
 double rate_through(const std::vector<caf::actor>& targets, const handle_load& load,
                     double seconds) {
-  const sensor_reading reading{"boiler-7", std::vector<double>(load.values, 20.3)};
+  const sensor_sample reading{"boiler-7", std::vector<double>(load.values, 20.3)};
   message_tally tally;
   std::vector<counter_caller> callers;
   std::vector<caf::actor> actors;

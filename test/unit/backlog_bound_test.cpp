@@ -35,20 +35,21 @@ TEST_CASE("backlogs share half of the memory, and one key gets half of that") {
   CHECK(bound.has_room(mib, 400 * mib));
   CHECK(bound.has_room(0, 900 * mib));
   CHECK_FALSE(bound.limits_each_mailbox());
-  CHECK(bound.wire_has_room(51 * mib));
-  CHECK_FALSE(bound.wire_has_room(52 * mib));
+  CHECK(bound.wire_has_room(204 * mib));
+  CHECK_FALSE(bound.wire_has_room(205 * mib));
 }
 
-TEST_CASE("a handle_buffer that is set limits each mailbox, whatever the memory") {
-  const backlog_bound lowered{100 * mib, mib};
+TEST_CASE("a lowered handle_buffer limits each mailbox, and a raised one makes room") {
+  const backlog_bound lowered{400 * mib, mib};
   CHECK(lowered.limits_each_mailbox());
-  CHECK(lowered.mailbox_has_room(true, 4 * mib - 1));
-  CHECK_FALSE(lowered.mailbox_has_room(true, 4 * mib));
-  CHECK(lowered.mailbox_has_room(false, 64 * mib - 1));
-  CHECK_FALSE(lowered.mailbox_has_room(false, 64 * mib));
-  CHECK(flooded(lowered, 1) == 25);
+  CHECK(lowered.mailbox_has_room(true, 4 * mib - 1, 0));
+  CHECK_FALSE(lowered.mailbox_has_room(true, 4 * mib, 0));
+  CHECK(lowered.mailbox_has_room(false, 64 * mib - 1, 0));
+  CHECK_FALSE(lowered.mailbox_has_room(false, 64 * mib, 0));
+  CHECK(flooded(lowered, 1) == 100);
   const backlog_bound raised{100 * mib, 32 * mib};
-  CHECK(raised.limits_each_mailbox());
+  CHECK(raised.mailbox_has_room(true, 1000 * mib, 1000 * mib));
+  CHECK_FALSE(raised.mailbox_has_room(true, 1000 * mib, 4000 * mib));
   CHECK(flooded(raised, 1) == (4 + 64) * 32);
   CHECK(raised.wire_has_room(255 * mib));
   CHECK_FALSE(raised.wire_has_room(256 * mib));

@@ -100,8 +100,8 @@ struct node_options {
   std::vector<std::string> http_hosts{};
   /// How much may wait in one handle while its singleton starts, moves or backs off. A message
   /// counts as its serialized size plus 256 bytes. Beyond it, requests fail with errc::overloaded,
-  /// and other messages are dropped. The mailbox of a singleton that this node hosts takes 4 times
-  /// as much of requests, and 64 times as much of other messages.
+  /// and other messages are dropped. If you change it, a mailbox on this node takes 4 times as much
+  /// of requests and 64 times as much of other messages: at most if it is lower, else at least.
   std::string handle_buffer = "16MiB";
   /// How long a singleton of this node may take to end for a move or a passivation. Its host waits
   /// at most half of that for open requests, then sends an exit message, and kills it at the end.

@@ -9,7 +9,8 @@
 namespace paxtor::session {
 
 inline constexpr std::uint64_t default_handle_buffer = std::uint64_t{16} << 20U;
-/// A program that changes the option `handle_buffer` also limits each mailbox, to these multiples.
+/// A mailbox takes at most these multiples of a lowered `handle_buffer`, and at least these of a
+/// raised one.
 inline constexpr std::uint64_t buffers_for_requests = 4;
 inline constexpr std::uint64_t buffers_for_one_way = 64;
 
@@ -29,16 +30,18 @@ public:
     return queue == 0 || queue + all < total_;
   }
 
-  [[nodiscard]] bool limits_each_mailbox() const { return buffer_ != default_handle_buffer; }
+  [[nodiscard]] bool limits_each_mailbox() const { return buffer_ < default_handle_buffer; }
 
-  /// `bytes` counts the messages of that kind. REQUIRES: `limits_each_mailbox`.
-  [[nodiscard]] bool mailbox_has_room(bool is_request, std::uint64_t bytes) const {
-    return bytes < (is_request ? buffers_for_requests : buffers_for_one_way) * buffer_;
+  /// A mailbox is two queues, so that a request can follow a flood of one-way messages.
+  [[nodiscard]] bool mailbox_has_room(bool is_request, std::uint64_t queue,
+                                      std::uint64_t all) const {
+    const auto most = (is_request ? buffers_for_requests : buffers_for_one_way) * buffer_;
+    return has_room(queue, all) && (!limits_each_mailbox() || queue < most);
   }
 
-  /// A wire has two buffers, and each doubles when it grows. So it takes only a small part.
+  /// For the bytes that the broker has written, and the socket has not taken.
   [[nodiscard]] bool wire_has_room(std::uint64_t unsent) const {
-    return unsent < std::min(total_ / 8, max_wire_backlog);
+    return unsent < std::min(total_ / 2, max_wire_backlog);
   }
 
   static constexpr std::uint64_t max_wire_backlog = std::uint64_t{256} << 20U;

@@ -229,6 +229,9 @@ void call_links::add(link& to, const session::call_item& item) {
   to.outgoing.add(item);
   if (!is_listed && to.outgoing.has_batches())
     to_flush_.push_back(&to);
+  // Only bytes in the wire count for `is_full`.
+  if (item.content.size() >= session::call_batcher::batch_bytes)
+    flush();
 }
 
 void call_links::add_message(const caf::node_id& node, const session::call_item& envelope,

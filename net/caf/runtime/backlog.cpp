@@ -51,9 +51,9 @@ void backlog::remove(std::uint64_t bytes) {
     delete this;
 }
 
-bool backlog::has_room() const {
+std::uint64_t backlog::all_bytes() {
   const auto pages = std::max<std::int64_t>(backlog_pages.load(std::memory_order_relaxed), 0);
-  return settings_->bound.has_room(bytes(), static_cast<std::uint64_t>(pages) * backlog_page_bytes);
+  return static_cast<std::uint64_t>(pages) * backlog_page_bytes;
 }
 
 void backlog::turn_away(caf::mailbox_element& message, executor* context) const {

@@ -87,7 +87,9 @@ public:
     const auto counted = bytes_.load(std::memory_order_relaxed);
     return counted < waiting_message_bytes ? 0 : counted;
   }
-  [[nodiscard]] bool has_room() const;
+  /// Of all backlogs of this process.
+  [[nodiscard]] static std::uint64_t all_bytes();
+  [[nodiscard]] bool has_room() const { return settings_->bound.has_room(bytes(), all_bytes()); }
   /// Answers a request with `overloaded`, or reports a one-way message as dropped.
   void turn_away(caf::mailbox_element& message, executor* context) const;
 

@@ -13,6 +13,7 @@
 
 #include <paxtor/error.hpp>
 
+#include "net/caf/runtime/error_marks.hpp"
 #include "net/caf/runtime/mailbox.hpp"
 #include "net/caf/runtime/open_request.hpp"
 
@@ -29,13 +30,11 @@ struct mailbox_limit::state final : backlog {
   static state& of(const share& part) { return static_cast<state&>(*part.get()); }
 
   [[nodiscard]] bool has_room_for(const caf::mailbox_element& message) const {
-    const auto& bound = settings().bound;
-    if (!bound.limits_each_mailbox())
-      return has_room();
     const auto requests = request_bytes.load(std::memory_order_relaxed);
     const auto others = std::max(bytes(), requests) - requests;
     const bool is_request = wants_answer(message);
-    return has_room() && bound.mailbox_has_room(is_request, is_request ? requests : others);
+    return settings().bound.mailbox_has_room(is_request, is_request ? requests : others,
+                                             all_bytes());
   }
 
   void count_lost(std::uint64_t count) {
@@ -92,8 +91,15 @@ public:
 
   /// The turn of `call` has come. True: it is answered, and must not run.
   [[nodiscard]] bool refuse_if_late(caf::mailbox_element& call) const {
-    if (!has_deadline() || !wants_answer(call)
-        || limit().late.may_begin(deadline_now(), arrived_, deadline_))
+    if (!wants_answer(call))
+      return false;
+    // CAF answers in the name of an actor that has quit, which would look like a handler's reply.
+    if (limit().actor->getf(caf::abstract_actor::is_shutting_down_flag)) {
+      const auto why = instance_is_ending();
+      refuse(call, caf_version < 10000 ? why : corrected_reply(why), nullptr);
+      return true;
+    }
+    if (!has_deadline() || limit().late.may_begin(deadline_now(), arrived_, deadline_))
       return false;
     // Without a context, because this worker stays busy with the backlog.
     refuse(call,
@@ -135,8 +141,8 @@ public:
   }
 
   caf::type_erased_tuple& content() override {
-    if (ticket_.has_deadline())
-      check_deadline();
+    if (ticket_.is_request())
+      check_turn();
     return *content_;
   }
 
@@ -159,7 +165,7 @@ private:
   }
 
   /// Not inlined, because CAF calls `content` several times for each message.
-  [[gnu::noinline]] void check_deadline() {
+  [[gnu::noinline]] void check_turn() {
     if (!turn_begins() || !ticket_.refuse_if_late(*this))
       return;
     // An event-based actor drops a stale timeout without calling any handler.

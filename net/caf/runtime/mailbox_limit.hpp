@@ -24,7 +24,7 @@ namespace paxtor::net {
 
 /// What is known of a message that comes to an instance.
 struct arrival {
-  /// The size of its content. 0 for a message of this process, which is never measured.
+  /// The size of its content. 0 for a message of this process that has not waited in a handle.
   std::size_t bytes = 0;
   time_point deadline = session::no_deadline;
 };

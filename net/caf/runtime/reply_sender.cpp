@@ -59,10 +59,10 @@ public:
     return shards[caller_and_instance::hash{}(pair) % shards.size()];
   }
 
-  void put(const caller_and_instance& pair, const reply_source* source,
+  void put(const caller_and_instance& pair, std::uint64_t source,
            const std::weak_ptr<reply_source>& weak) {
     // A burst of messages takes the mutex once.
-    using change = std::tuple<caller_and_instance, const reply_source*, std::uint64_t>;
+    using change = std::tuple<caller_and_instance, std::uint64_t, std::uint64_t>;
     thread_local std::optional<change> last;
     if (last == change{pair, source, changes_.load(std::memory_order_relaxed)})
       return;
@@ -141,6 +141,8 @@ reply_source::~reply_source() { // NOLINT(modernize-use-equals-default): not wit
 
 void reply_source::set_target(std::weak_ptr<reply_source> self,
                               const caf::actor_control_block& target) {
+  static constinit std::atomic<std::uint64_t> last_serial = 0;
+  serial_ = ++last_serial;
   self_ = std::move(self);
   target_node_hash_ = std::hash<caf::node_id>{}(target.node());
 }
@@ -166,7 +168,7 @@ void reply_source::expect_reply(caf::mailbox_element& message, caf::actor_contro
   }
 #endif
   const caller_and_instance pair{*message.sender, target.id(), target_node_hash_};
-  used_handles::of(pair).put(pair, this, self_);
+  used_handles::of(pair).put(pair, serial_, self_);
 }
 
 void show_handle_as_sender(caf::strong_actor_ptr& sender, const caf::actor_control_block& receiver,

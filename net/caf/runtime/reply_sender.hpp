@@ -9,6 +9,7 @@
 
 #include <atomic>
 #include <cstddef>
+#include <cstdint>
 #include <memory>
 #include <mutex>
 
@@ -41,6 +42,8 @@ protected:
 
 private:
   std::weak_ptr<reply_source> self_;
+  /// Tells sources apart, also one that has the address of an earlier one.
+  std::uint64_t serial_ = 0;
   std::size_t target_node_hash_ = 0;
 #if CAF_VERSION_MAJOR < 1
   std::once_flag makes_stage_;
