@@ -166,6 +166,9 @@ private:
         way = leg == origin::published && sent.path.empty() ? origin::gateway : origin::outside;
       crossings += crossings_of(handles.at(next));
       is_forwarded |= handles.at(next) == origin::far;
+      // A client that only forwards has no route to another client, so it would drop the reply.
+      if (handles.at(next) == origin::far && !sent.path.empty() && is_on_client(name))
+        return;
       sent.path.push_back(receiver = next);
     }
     // Two limits of CAF's routes: a message between two clients may take a gateway that does not
