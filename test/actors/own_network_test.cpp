@@ -250,6 +250,9 @@ TEST_CASE_FIXTURE(two_programs, "R17: the ports of a program serve none of our a
   for (auto* sys : {&host.sys, &caller.sys}) {
     for (caf::actor_id id = 1; id <= sys->latest_actor_id(); ++id) {
       CHECK_FALSE(sys->registry().get(id | paxtor::net::front_id_mark));
+      const auto instance = paxtor::net::instance_id_base + id;
+      CHECK_FALSE(sys->registry().get(instance));
+      CHECK_FALSE(sys->registry().get(instance | paxtor::net::front_id_mark));
       if (const auto actor = sys->registry().get(id)) {
         CHECK(dynamic_cast<caf::local_actor*>(actor->get()) != nullptr);
         CHECK_FALSE(paxtor::net::is_own_actor(actor));

@@ -14,11 +14,8 @@
 #include <caf/actor_system_config.hpp>
 #include <caf/expected.hpp>
 
+#include <paxtor/detail/factories.hpp>
 #include <paxtor/node_options.hpp>
-
-#ifdef CAF_VERSION_MAJOR
-#include <caf/actor_from_state.hpp>
-#endif
 
 namespace paxtor {
 
@@ -60,67 +57,21 @@ std::set<std::string> interface_of_function(caf::actor_system& sys) {
 #endif
 }
 
-/// As `cfg.add_actor_factory`, for the type of a singleton.
-void add_actor_factory(caf::actor_system_config& cfg, const std::string& name,
-                       caf::actor_factory factory);
-
-#ifdef CAF_VERSION_MAJOR
-template <class Actor, class... Args>
-caf::actor_factory factory_of_class(caf::type_list<Args...> /*arguments*/) {
-  return caf::make_actor_factory<Actor, Args...>();
-}
-
-template <class Function, class... Lists>
-caf::actor_factory factory_of(Function function, Lists... lists) {
-  if constexpr (sizeof...(Lists) == 0 && requires { typename Function::handle_type; })
-    return factory_of(std::move(function), caf::type_list<>{});
-  else
-    return caf::make_actor_factory(std::move(function), lists...);
-}
-
-/// CAF's own factory for a state class ignores the actor_config, by which a host knows an instance.
-/// Each list has the arguments of one constructor.
-template <class State, class... Lists>
-caf::actor_factory factory_of(caf::actor_from_state_t<State> tag, Lists... lists) {
-  using actor = caf::stateful_actor<State, typename decltype(tag)::base_type>;
-  if constexpr (sizeof...(Lists) == 0)
-    return caf::make_actor_factory<actor>();
-  else
-    return [lists...](caf::actor_system& sys, caf::actor_config& config, caf::message& args) {
-      caf::actor_factory_result made;
-      (void)(... || (made = factory_of_class<actor>(lists)(sys, config, args)).first);
-      return made;
-    };
-}
-#endif
-
 } // namespace detail
 
 /// As `cfg.add_actor_type`. Needed with CAF 1.x, which tells nobody what types there are.
-/// `remote_spawn` cannot start such a type.
+/// It takes a function, or `caf::actor_from_state<State>` and a `caf::type_list_v` with the
+/// arguments of each constructor. `remote_spawn` cannot start such a type.
 template <class... Ts>
 void add_actor_type(caf::actor_system_config& cfg, const std::string& name, Ts&&... xs) {
-#ifdef CAF_VERSION_MAJOR
-  // For a function, CAF asks for a type ID of the typed handle, which a singleton does not need.
-  detail::add_actor_factory(cfg, name, detail::factory_of(std::forward<Ts>(xs)...));
-#else
-  cfg.add_actor_type(name, std::forward<Ts>(xs)...);
-  detail::add_actor_factory(cfg, name, cfg.actor_factories.extract(name).mapped());
-#endif
+  detail::add_function_type(cfg, name, std::forward<Ts>(xs)...);
   detail::note_interface(cfg, name, detail::interface_of_function<std::decay_t<Ts>...>);
 }
 
 /// As `cfg.add_actor_type<Actor>`, for a class whose constructor takes `Args` behind the config.
 template <class Actor, class... Args>
 void add_actor_type(caf::actor_system_config& cfg, const std::string& name) {
-#ifdef CAF_VERSION_MAJOR
-  // As above: a typed class needs no type ID for its handle.
-  detail::add_actor_factory(cfg, name,
-                            caf::make_actor_factory<Actor, const std::remove_cvref_t<Args>&...>());
-#else
-  cfg.add_actor_type<Actor, const std::remove_cvref_t<Args>&...>(name);
-  detail::add_actor_factory(cfg, name, cfg.actor_factories.extract(name).mapped());
-#endif
+  detail::add_class_type<Actor, std::remove_cvref_t<Args>...>(cfg, name);
   using handle = typename caf::infer_handle_from_class<Actor>::type;
   detail::note_interface(cfg, name, detail::interface_of_handle<handle>);
 }

@@ -450,8 +450,7 @@ durable_spawner spawner_of(std::function<Behavior(durable<T>*, Args...)> functio
     if (!setup.make_behavior)
       return nullptr;
     setup.interface = interface_of_behavior(sys, static_cast<const Behavior*>(nullptr));
-    return caf::actor_cast<caf::strong_actor_ptr>(
-      sys.spawn_class<durable<T>, caf::no_spawn_options>(cfg, std::move(setup)));
+    return detail::spawn_instance<durable<T>>(sys, cfg, std::move(setup));
   };
 }
 
@@ -478,7 +477,10 @@ void add_durable_type(caf::actor_system_config& cfg, const std::string& name, Fu
                       durable_options options = {}) {
   detail::durable_spawner spawner = detail::spawner_of(std::function{std::move(function)});
   detail::register_durable_type(cfg, name, std::move(options), std::move(spawner));
-  using behavior = typename decltype(std::function{std::declval<Function>()})::result_type;
+  using signature = decltype(std::function{std::declval<Function>()});
+  using behavior = typename signature::result_type;
+  detail::note_parameters(cfg, name,
+                          {detail::parameters_of_function(static_cast<const signature*>(nullptr))});
   detail::note_interface(cfg, name, [](caf::actor_system& sys) {
     return detail::interface_of_behavior(sys, static_cast<const behavior*>(nullptr));
   });

@@ -11,6 +11,7 @@
 #include <paxtor/config.hpp>
 
 #include "net/caf/bytes/named_types.hpp"
+#include "net/caf/runtime/actor_ids.hpp"
 #include "net/caf/runtime/parking_unit.hpp"
 #include "net/caf/runtime/running_actor.hpp"
 #include "net/caf/runtime/type_facts.hpp"
@@ -106,7 +107,12 @@ caf::strong_actor_ptr make_by_name(caf::actor_system& sys, const std::string& ty
 }
 
 bool is_instance(const caf::actor_control_block& actor) {
+#if CAF_VERSION_MAJOR < 1
   return const_cast<caf::actor_control_block&>(actor).get()->getf(made_by_name_flag);
+#else
+  // A proxy has the id of its actor.
+  return actor.id() / instance_id_base == 1 && actor.node() == actor.home_system->node();
+#endif
 }
 
 bool has_own_thread(const caf::abstract_actor& actor) {
@@ -114,6 +120,12 @@ bool has_own_thread(const caf::abstract_actor& actor) {
 }
 
 } // namespace paxtor::net
+
+#if CAF_VERSION_MAJOR >= 1
+caf::actor_id paxtor::detail::next_instance_id(caf::actor_system& sys) {
+  return net::instance_id_base + sys.next_actor_id();
+}
+#endif
 
 void paxtor::detail::add_actor_factory(caf::actor_system_config& cfg, const std::string& name,
                                        caf::actor_factory factory) {
@@ -132,7 +144,6 @@ void paxtor::detail::add_actor_factory(caf::actor_system_config& cfg, const std:
       return caf::actor_factory_result{};
     // CAF forgets the config's mailbox factory when it spawns an actor by the name of its type.
     config.mbox_factory = caf::detail::actor_system_access{sys}.mailbox_factory();
-    config.flags |= net::made_by_name_flag;
     return factory(sys, config, args);
   });
   net::add_type_fact(cfg, name, net::has_factory{});

@@ -13,8 +13,10 @@
 
 namespace paxtor::net {
 
-/// Of an actor; none of CAF's.
+#if CAF_VERSION_MAJOR < 1
+/// Of an actor; none of CAF's. Later versions may take any bit, so they use `instance_id_base`.
 inline constexpr int made_by_name_flag = 0x10000;
+#endif
 
 /// Keeps new actors from running until their flags are changed and their monitor is attached: a
 /// singleton must not keep its system from ending (CAF waits for every actor that is not hidden,
