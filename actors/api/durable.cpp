@@ -13,7 +13,7 @@
 #include "actors/durable/durable_types.hpp"
 #include "actors/durable/job_pool.hpp"
 #include "actors/singleton/singleton_proxy.hpp"
-#include "net/caf/bytes/user_content.hpp"
+#include "net/caf/bytes/parameters.hpp"
 #include "net/caf/runtime/actor_types.hpp"
 
 namespace paxtor {
@@ -195,7 +195,8 @@ void detail::register_durable_type(caf::actor_system_config& cfg, const std::str
   type.call_key_prefix = options.call_key_prefix;
   actors::note_durable_type(cfg, name, type);
   net::add_factory(cfg, name,
-                   [jobs, shared = std::make_shared<const durable_options>(std::move(options)),
+                   [name, jobs,
+                    shared = std::make_shared<const durable_options>(std::move(options)),
                     spawn = std::move(spawner)](caf::actor_system& sys, caf::actor_config& config,
                                                 caf::message& args) {
                      auto instance = spawn(sys, config, args, {shared, {}, {}, jobs});
@@ -205,8 +206,8 @@ void detail::register_durable_type(caf::actor_system_config& cfg, const std::str
                      }
                      if (!instance)
                        throw actors::unreadable_state{
-                         "its function does not take these arguments (" + net::names_of(sys, args)
-                         + "): correct the caller, or convert those of another release with "
+                         "its function " + net::argument_mismatch(sys, name, args)
+                         + ": correct the caller, or convert those of another release with "
                            "durable_options::upgrade_arguments"};
                      return instance;
                    });

@@ -13,6 +13,7 @@
 #include <caf/send.hpp>
 
 #include "actors/common/adoptions.hpp"
+#include "net/caf/runtime/actor_ids.hpp"
 #include "net/caf/runtime/actor_types.hpp"
 
 namespace paxtor::detail {
@@ -130,7 +131,8 @@ std::shared_ptr<detail::instance_state> find_instance(caf::actor_control_block* 
   auto& directory = directory_of_instances();
   const instance_directory::actor_key key{actor->home_system, actor->id()};
   const auto may_be_making_it = [&key](const auto& making) {
-    return making.second->system_ == key.first && making.second->id_before_ < key.second;
+    return making.second->system_ == key.first
+           && making.second->id_before_ < net::spawn_number(key.second);
   };
   std::unique_lock guard{directory.mutex};
   if (const auto here = directory.making.find(std::this_thread::get_id());

@@ -17,6 +17,7 @@
 #include "actors/common/boot_clock.hpp"
 #include "actors/common/mistakes.hpp"
 #include "actors/singleton/host_actor.hpp"
+#include "net/caf/bytes/parameters.hpp"
 #include "net/caf/runtime/actor_types.hpp"
 #include "net/caf/runtime/version.hpp"
 
@@ -156,10 +157,9 @@ caf::error starter::make(const registry::singleton_spec& spec, made_singleton& o
     out.actor->get()->unregister_from_system();
   if (!out.actor)
     return make_error(errc::start_failed,
-                      "actor type '" + spec.type
-                        + "' does not take these arguments: the function or class registered with "
-                          "add_actor_type must take the same number and types of arguments, each "
-                          "by value (CAF finds no match for a const T&)");
+                      "actor type '" + spec.type + "' "
+                        + net::argument_mismatch(system(), spec.type, args)
+                        + ": give caf::make_message exactly those types");
   return {};
 }
 
