@@ -1,5 +1,6 @@
 #include <paxtor/cluster.hpp>
 
+#include <thread>
 #include <utility>
 
 #include <caf/actor_clock.hpp>
@@ -17,6 +18,7 @@
 #include "actors/node/self_drain.hpp"
 #include "net/caf/runtime/types.hpp"
 #include "net/caf/runtime/version.hpp"
+#include "net/telemetry/log.hpp"
 
 namespace paxtor {
 
@@ -126,7 +128,17 @@ caf::actor_system* cluster::system() const {
 caf::strong_actor_ptr cluster::named(const key& k, const std::string& type, caf::message args,
                                      const name_options& options,
                                      detail::interface_source source) const {
-  return impl_ ? impl_->named(k, type, args, options, source) : nullptr;
+  if (auto handle = impl_ ? impl_->named(k, type, args, options, source) : nullptr)
+    return handle;
+  // A handle that answers with an error would need an actor system.
+  thread_local net::log_limiter mistakes;
+  mistakes.log(net::level::error,
+               "name() returns a null handle, because this node has not joined: call paxtor::join "
+               "first, and use the cluster that it returns",
+               {{"type", type}});
+  if (mistakes.count() == 1) // The program may be about to end.
+    net::flush_log(std::chrono::milliseconds{100});
+  return nullptr;
 }
 
 std::string cluster::node_name() const {
@@ -147,12 +159,19 @@ nlohmann::json cluster::counters() const {
   return impl_ ? impl_->counters() : nlohmann::json::object();
 }
 
-void cluster::leave() {
+void cluster::serve() const {
+  constexpr std::chrono::milliseconds look_interval{100};
+  while (impl_ && !impl_->leaving())
+    std::this_thread::sleep_for(look_interval);
+  leave(); // It waits for the thread that has begun to leave.
+}
+
+void cluster::leave() const {
   if (impl_)
     impl_->leave();
 }
 
-caf::error cluster::drain_and_leave(std::chrono::milliseconds grace) {
+caf::error cluster::drain_and_leave(std::chrono::milliseconds grace) const {
   if (!impl_)
     return make_error(errc::not_joined, "this node has not joined the cluster");
   return actors::drain_and_leave(*impl_, grace);

@@ -155,6 +155,17 @@ TEST_CASE("drain_and_leave: messages that wait in the node's handles are deliver
   CHECK(wait<int>(self->request(sink(cluster[0]), patience, inc_atom::value, 0)).value == 2000);
 }
 
+TEST_CASE("serve: it returns when the node has left, and not before") {
+  nodes cluster{1};
+  const auto api = cluster[0].api;
+  const auto served = std::async(std::launch::async, [api] { api.serve(); });
+  const caf::scoped_actor self{*cluster[0].sys};
+  CHECK(wait<int>(self->request(api.name("it", "counter"), patience, inc_atom::value, 1)).ok());
+  CHECK(served.wait_for(0s) == std::future_status::timeout);
+  api.leave();
+  CHECK(served.wait_for(patience) == std::future_status::ready);
+}
+
 TEST_CASE("drain_on_sigterm: only the option changes the action of SIGTERM, and not for good") {
   const auto before = sigterm_handler();
   nodes cluster{1};

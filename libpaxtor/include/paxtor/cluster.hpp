@@ -137,6 +137,7 @@ public:
   /// be sent again), outcome_unknown (the singleton, its node or the link to it ended before the
   /// answer came), or why no singleton can be started. One that timed out may still be carried out.
   /// Sent to another node of the cluster, it is the handle that `name` would return there.
+  /// Before `join`, it logs an error and returns a null handle.
   [[nodiscard]] caf::actor name(const key& k, const std::string& type, caf::message args = {},
                                 const name_options& options = {}) const {
     return caf::actor_cast<caf::actor>(named(k, type, std::move(args), options, nullptr));
@@ -349,17 +350,22 @@ public:
   PAXTOR_JSON_ABI
   [[nodiscard]] nlohmann::json counters() const;
 
+  /// Blocks until this node has left, by `drain_on_sigterm` or by a call on another thread. A
+  /// singleton keeps no program alive, so a host ends its `main` with this. Signals keep their
+  /// actions. Do not call it from an actor.
+  void serve() const;
+
   /// Leaves in good order: waits up to 3 s for plain messages that this node has sent to
   /// singletons, stops what it owns, and closes its session within about a second. Also done when
   /// the actor system ends. Further requests fail with not_joined.
-  void leave();
+  void leave() const;
 
   /// Moves this node's singletons to other nodes when their work is done (see `admin::drain`),
   /// delivers what waits in its handles, then leaves. Blocks until then or for `grace`, and then as
   /// `leave` does. Call it from an ordinary thread, not from an actor or a signal handler.
   /// ERRORS, after which the node has left all the same: timed_out: singletons or messages were
   /// left or lost; ownership_lost: the node lost its lease first; not_joined: it had left before.
-  caf::error drain_and_leave(std::chrono::milliseconds grace);
+  caf::error drain_and_leave(std::chrono::milliseconds grace) const;
 
   explicit operator bool() const { return impl_ != nullptr; }
 
