@@ -9,6 +9,7 @@
 #include "libpaxtor/registry/interface_codes.hpp"
 #include "net/caf/bytes/arguments.hpp"
 #include "net/caf/bytes/interfaces.hpp"
+#include "net/telemetry/log.hpp"
 
 namespace paxtor::actors {
 
@@ -66,7 +67,17 @@ caf::error make_spec(caf::actor_system& sys, const std::string& type, const caf:
                                          + " ms: choose at least 1 ms, or leave it unset");
     times.idle_ms = packed(*idle);
   }
-  return net::pack_arguments(sys, args, out.args, times);
+  bool has_spawned_actor = false;
+  auto problem = net::pack_arguments(sys, args, out.args, times, &has_spawned_actor);
+  if (has_spawned_actor) {
+    thread_local net::log_limiter warnings;
+    warnings.log(net::level::warn,
+                 std::string{"an argument has an actor handle, so no other node can start the "
+                             "singleton: "}
+                   + net::handle_argument_advice,
+                 {{"type", type}});
+  }
+  return problem;
 }
 
 void add_interface_tags(caf::actor_system& sys, std::vector<std::string>& types) {

@@ -49,10 +49,17 @@ bool has_unnamed_handle(const caf::message& args, std::size_t at) {
   return args.match_element<caf::actor_addr>(at) || args.match_element<caf::weak_actor_ptr>(at);
 }
 
+caf::error unsendable_arguments(const std::string& why) {
+  return make_error(errc::invalid, "the arguments cannot be sent to another node (" + why
+                                     + "): declare their types with PAXTOR_MESSAGE, or with "
+                                       "inspect and "
+                                     + caf_type_call + " on all nodes");
+}
+
 } // namespace
 
 caf::error pack_arguments(caf::actor_system& sys, const caf::message& args, blob& out,
-                          const packed_times& times) {
+                          const packed_times& times, bool* has_spawned_actor) {
   if (args.empty() && times == packed_times{}) {
     out = {};
     return {};
@@ -62,8 +69,7 @@ caf::error pack_arguments(caf::actor_system& sys, const caf::message& args, blob
     if (has_unnamed_handle(args, i))
       return make_error(errc::invalid, "argument " + std::to_string(i + 1)
                                          + " is an actor handle, which other nodes cannot use: "
-                                           "send it to the singleton in a message, or pass a "
-                                           "handle from name()");
+                                         + handle_argument_advice);
   byte_buffer bytes;
   bytes.reserve(128); // Each saved reply passes here.
   std::string trailer;
@@ -73,16 +79,16 @@ caf::error pack_arguments(caf::actor_system& sys, const caf::message& args, blob
     if (code_of(problem) == errc::invalid)
       return problem;
     if (problem)
-      return make_error(errc::invalid,
-                        "the arguments cannot be sent to another node (" + describe(problem)
-                          + "): register their types with add_message_type on all nodes");
+      return unsendable_arguments(describe(problem));
   } catch (const std::exception& ex) {
-    return make_error(errc::invalid,
-                      std::string{"the arguments cannot be sent to another node ("} + ex.what()
-                        + "): register their types with add_message_type on all nodes");
+    return unsendable_arguments(ex.what());
   } catch (...) {
     return make_error(errc::invalid, "the arguments cannot be sent to another node");
   }
+  if (has_spawned_actor != nullptr)
+    *has_spawned_actor = std::ranges::any_of(handles, [&sys](const written_handle& handle) {
+      return handle.id != 0 && !named_handle_at(sys, handle);
+    });
   // Callers compare their arguments with those of the running singleton.
   blank_named_handles(sys, bytes, handles);
   if (times != packed_times{} || !trailer.empty()) {
@@ -114,12 +120,19 @@ caf::error unpack_arguments(caf::actor_system& sys, const blob& bytes, caf::mess
   caf::binary_deserializer source{sys, view.data(), view.size()};
   try {
     auto problem = read_message(source, out, are_times);
+    if (problem == caf::sec::no_proxy_registry)
+      return make_error(errc::invalid, std::string{"they have an actor handle of another node: "}
+                                         + handle_argument_advice);
     if (problem && !out.empty())
       return make_error(errc::invalid, "(" + names_of(sys, out) + "): " + text_of(problem));
     if (problem == caf::sec::unknown_type && problem.context().match_elements<std::string>())
       return make_error(errc::invalid, "this node has no message type '"
                                          + problem.context().get_as<std::string>(0)
-                                         + "': register it with add_message_type");
+                                         + "': register it with " + caf_type_call);
+    if (problem == caf::sec::unknown_type)
+      return make_error(errc::invalid,
+                        std::string{"this node lacks a type: give it the PAXTOR_MESSAGE or "}
+                          + caf_type_call);
     if (problem)
       return problem;
   } catch (const std::exception& ex) {

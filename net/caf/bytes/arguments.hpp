@@ -29,10 +29,16 @@ struct packed_times {
   void fields(auto& archive) { archive(min_ms, max_ms, unless_default{idle_ms}); }
 };
 
+inline constexpr const char* handle_argument_advice =
+  "send it to the singleton in a message, or pass a handle from name()";
+
+/// `has_spawned_actor`: a typed handle or a struct has an actor that only this process can read.
+/// That is no error, because it works for a program that hosts its own singletons.
 /// ERRORS: invalid: too large, a type that was not given to add_message_type, or a
 /// floating-point value that CAF 1.x cannot send.
 [[nodiscard]] caf::error pack_arguments(caf::actor_system& sys, const caf::message& args, blob& out,
-                                        const packed_times& times = {});
+                                        const packed_times& times = {},
+                                        bool* has_spawned_actor = nullptr);
 
 /// ERRORS: invalid or CAF's own: a type that this node does not know, or that has changed.
 [[nodiscard]] caf::error unpack_arguments(caf::actor_system& sys, const blob& bytes,

@@ -149,7 +149,8 @@ std::string problem_in(caf::binary_deserializer& source, caf::message& content) 
     return {};
   if (problem == caf::sec::unknown_type)
     return "that node does not know a type: deploy a release there that has its "
-           "PAXTOR_MESSAGE or add_message_type";
+           "PAXTOR_MESSAGE or "
+           + std::string{caf_type_call};
   if (code_of(problem) == errc::invalid)
     return text_of(problem);
   return text_of(problem) + "; perhaps " + std::string{changed_type_text};

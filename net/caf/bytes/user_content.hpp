@@ -45,6 +45,10 @@ struct lost_message {
 /// Of a message of so many bytes, more than `max_user_message`.
 [[nodiscard]] std::string too_long(std::size_t bytes);
 
+/// CAF's own way to register a type, for error texts.
+inline constexpr const char* caf_type_call =
+  caf_version < 10000 ? "add_message_type" : "CAF_ADD_TYPE_ID";
+
 inline constexpr const char* unknown_type_text =
   "CAF does not know this type: declare it with PAXTOR_MESSAGE, or register it with "
   "add_message_type on all nodes";
