@@ -74,12 +74,27 @@ void write_as_json(nlohmann::json& json, const void* field) {
   }
 }
 
+template <class T>
+constexpr bool is_plain_char() {
+  if constexpr (std::is_enum_v<T>)
+    return std::is_same_v<std::underlying_type_t<T>, char>;
+  else
+    return std::is_same_v<T, char>;
+}
+
 /// nlohmann::json cuts off an integer that does not fit, and reads an unknown name of an enum as
 /// the first one. This throws for both, also inside of containers.
 template <class T>
 void require_exact(const nlohmann::json& json) {
   if constexpr (std::is_integral_v<T> || std::is_enum_v<T>) {
     const auto value = json.get<T>();
+    // A char has a sign on x86-64 and none on arm64, so one byte was saved as -61 or as 195.
+    if constexpr (is_plain_char<T>()) {
+      if (json.is_number_integer()
+          && (json.get<double>() == static_cast<signed char>(value)
+              || json.get<double>() == static_cast<unsigned char>(value)))
+        return;
+    }
     require_same(json, &value, write_as_json<T>);
   } else if constexpr (
     named_message<T> || std::is_same_v<T, nlohmann::json> || std::is_same_v<T, std::string>) {
