@@ -11,6 +11,8 @@ import sys
 from pathlib import Path
 
 SOURCE = Path(__file__).with_name("mistakes.cpp.txt")
+# The compiler's own errors follow this one.
+IN_NAMESPACE = "#include <paxtor/message.hpp>\nnamespace shop { struct sale {}; PAXTOR_MESSAGE(sale) }"
 
 
 def main(compiler: str, *folders: str) -> int:
@@ -27,6 +29,10 @@ def main(compiler: str, *folders: str) -> int:
             else:
                 errors.remove(error)
     faults += [f"one error too many: {error}" for error in errors]
+    first = subprocess.run([*command, "-Wfatal-errors", "-x", "c++", "-"], input=IN_NAMESPACE, capture_output=True,
+                           text=True, check=False).stderr
+    if "outside of all namespaces" not in first:
+        faults.append(f"the first error about a namespace does not say what to do: {first}")
     print(output, *faults, sep="\n")
     return 1 if faults else 0
 

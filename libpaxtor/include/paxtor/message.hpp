@@ -5,6 +5,7 @@
 
 #include <cstddef>
 #include <string_view>
+#include <type_traits>
 
 #include <paxtor/detail/named_fields.hpp>
 
@@ -21,11 +22,31 @@
 /// identifies the type on other nodes. The struct must have a default constructor, and may have up
 /// to 63 fields. Each is a type that nlohmann::json converts, a paxtor::wall_time, or a
 /// std::optional of one. A time is its milliseconds since 1970.
+///
+/// A field that is not listed is neither sent nor saved, and `join` warns of that.
+#define PAXTOR_MESSAGE(type, ...) PAXTOR_NAMED_FIELDS(type, #type, true __VA_OPT__(, ) __VA_ARGS__)
+
+/// The same without that warning, for a struct that leaves out a field on purpose, such as a cache.
+#define PAXTOR_PARTIAL_MESSAGE(type, ...)                                                          \
+  PAXTOR_NAMED_FIELDS(type, #type, false __VA_OPT__(, ) __VA_ARGS__)
+
+/// Inside a namespace, the same declaration makes another type.
+struct paxtor_global_scope;
+
 // NOLINTBEGIN(bugprone-macro-parentheses): `type` names a type, and `field` a member.
-#define PAXTOR_MESSAGE(type, ...)                                                                  \
+#define PAXTOR_NAMED_FIELDS(type, type_text, wants_all, ...)                                       \
+  struct paxtor_global_scope;                                                                      \
+  static_assert(std::is_same_v<paxtor_global_scope, ::paxtor_global_scope>,                        \
+                "write PAXTOR_MESSAGE outside of all namespaces, with the qualified name");        \
   template <>                                                                                      \
   struct paxtor::detail::named_fields<::type> {                                                    \
-    static constexpr std::string_view name = #type;                                                \
+    static constexpr std::string_view name = type_text;                                            \
+    template <class PaxtorStruct>                                                                  \
+    static constexpr bool takes_more_values() {                                                    \
+      return wants_all && requires {                                                               \
+        PaxtorStruct{__VA_OPT__(NLOHMANN_JSON_PASTE(PAXTOR_EMPTY_FIELD, __VA_ARGS__)){}};          \
+      };                                                                                           \
+    }                                                                                              \
     static constexpr std::size_t count =                                                           \
       0 __VA_OPT__(NLOHMANN_JSON_PASTE(PAXTOR_COUNT_FIELD, __VA_ARGS__));                          \
     static void each([[maybe_unused]] auto& value, [[maybe_unused]] auto visit) {                  \
@@ -39,5 +60,6 @@
     paxtor::detail::register_named<::type>();
 
 #define PAXTOR_COUNT_FIELD(field) +1
+#define PAXTOR_EMPTY_FIELD(field) {},
 #define PAXTOR_VISIT_FIELD(field) visit(#field, value.field);
 // NOLINTEND(bugprone-macro-parentheses)

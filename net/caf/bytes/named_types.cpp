@@ -10,6 +10,8 @@
 
 #include <paxtor/detail/named_fields.hpp>
 
+#include "net/telemetry/log.hpp"
+
 namespace paxtor::net {
 
 namespace {
@@ -40,6 +42,15 @@ private:
 };
 
 } // namespace
+
+void warn_of_unlisted_fields() {
+  for (const auto& type : named_type_list::instance().all())
+    if (type.has_unlisted_field)
+      log(level::warn,
+          "PAXTOR_MESSAGE does not list all fields of a struct, and the others are neither sent "
+          "nor saved: list them, or write PAXTOR_PARTIAL_MESSAGE if you mean that",
+          {{"struct", type.name}});
+}
 
 void set_release(caf::actor_system_config& cfg, const std::string& name_space) {
   cfg.content.insert_or_assign(std::string{release_key}, caf::config_value{name_space + "::"});

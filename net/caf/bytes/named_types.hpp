@@ -16,6 +16,9 @@
 
 namespace paxtor::net {
 
+/// Logs each struct that has more fields than its PAXTOR_MESSAGE lists.
+void warn_of_unlisted_fields();
+
 void set_release(caf::actor_system_config& cfg, const std::string& name_space);
 
 /// The node's namespace with "::". Empty outside of tests.

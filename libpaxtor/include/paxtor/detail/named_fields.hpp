@@ -45,8 +45,34 @@ caf::error unpack_named(const std::string& bytes, T& value) {
   return unpack_fields(bytes, &value, take_from_cbor<T>, named_json<T>::read);
 }
 
+template <class T>
+struct empty_base_of {
+  template <class Base, class = std::enable_if_t<
+                          std::conjunction_v<std::is_base_of<Base, T>, std::is_empty<Base>>>>
+  operator Base() const {
+    return {};
+  }
+};
+
+template <class T>
+concept has_empty_base = requires {
+  T{empty_base_of<T>{}};
+};
+
+/// The braces of an aggregate take one value for each base and each field. C++20 has no way to
+/// count the fields of other classes.
+template <class T>
+constexpr bool has_unlisted_field() {
+  if constexpr (std::is_aggregate_v<T> && !std::is_empty_v<T>) {
+    if constexpr (named_fields<T>::template takes_more_values<T>())
+      return !has_empty_base<T>;
+  }
+  return false;
+}
+
 struct named_type {
   std::string_view name;
+  bool has_unlisted_field;
 #ifndef CAF_VERSION_MAJOR
   const std::type_info* info;
   caf::type_erased_value_ptr (*make)();
@@ -61,9 +87,10 @@ bool register_named() {
   // Instantiated from here, the error about a field names the user's line and none of CAF's.
   (void)&named_json<T>::to_json;
 #ifdef CAF_VERSION_MAJOR
-  return tell_caf<T>() && add_named_type({named_fields<T>::name});
+  return tell_caf<T>() && add_named_type({named_fields<T>::name, has_unlisted_field<T>()});
 #else
-  return add_named_type({named_fields<T>::name, &typeid(T), &caf::make_type_erased_value<T>});
+  return add_named_type(
+    {named_fields<T>::name, has_unlisted_field<T>(), &typeid(T), &caf::make_type_erased_value<T>});
 #endif
 }
 
