@@ -315,6 +315,25 @@ bool data_dir::proves_ends() const {
   return !is_remote(lock_);
 }
 
+bool data_dir::may_renumber_inodes() const {
+  struct statfs about {};
+  if (::fstatfs(lock_, &about) != 0)
+    return true;
+  switch (static_cast<std::uint32_t>(about.f_type)) {
+    case 0x01021997: // 9p, and the volumes of gVisor
+    case 0x65735546: // FUSE, and virtiofs
+    case 0x786F4256: // VirtualBox's shared folders
+    case 0x517B:     // SMB
+    case 0xFE534D42: // SMB2
+    case 0xFF534D42: // CIFS
+    case 0x4D44:     // FAT
+    case 0x2011BAB0: // exFAT
+      return true;
+    default:
+      return false;
+  }
+}
+
 std::vector<node_life> data_dir::ended() const {
   std::lock_guard guard{mutex_};
   return ended_;

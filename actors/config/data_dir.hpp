@@ -63,6 +63,10 @@ public:
   /// Its lock is this machine's word: whoever has it next can prove the end of this process.
   [[nodiscard]] bool proves_ends() const;
 
+  /// Its file system may number the inodes anew at each mount. A voter would then take its own
+  /// store for a copy, and refuse it (L5).
+  [[nodiscard]] bool may_renumber_inodes() const;
+
   /// Why lives in it were forgotten, one line; empty: none was.
   [[nodiscard]] const std::string& forgotten() const { return forgotten_; }
 

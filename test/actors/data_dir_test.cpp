@@ -339,6 +339,14 @@ TEST_CASE("I41: a lock proves nothing unless its file system is known to be loca
   CHECK(dir->forgotten().find("network file system") != std::string::npos);
 }
 
+TEST_CASE("a file system that does not tell its kind may renumber inodes") {
+  const folder f;
+  const auto dir = open(data_of(f));
+  CHECK_FALSE(dir->may_renumber_inodes());
+  const paxtor::test::call_hook hook{[](std::string_view call) { return call == "fstatfs"; }};
+  CHECK(dir->may_renumber_inodes());
+}
+
 TEST_CASE("a disk that fills while the lives are written keeps the earlier ones") {
   const folder f;
   CHECK_FALSE(open(data_of(f))->begin(life(1)));
