@@ -215,6 +215,10 @@ caf::error node::open_data(agent_setup& setup) {
       if (const auto open = data.lock())
         open->save_revocations(std::move(pem));
     });
+  if (plan_.keeps_log() && data_->may_renumber_inodes())
+    log_.warn("this file system may renumber inodes at the next mount, and the voter then refuses "
+              "its store as a copy: put the data directory on a block device, with ext4 or XFS",
+              {{"path", path}});
   if (!data_->forgotten().empty())
     log_.warn("the data directory does not prove that the previous process has ended",
               {{"path", path}, {"why", data_->forgotten()}});
