@@ -26,7 +26,11 @@ public:
     blob result;
     if (bytes.empty())
       return result;
+#ifdef __cpp_lib_smart_ptr_for_overwrite
     const auto owner = std::make_shared_for_overwrite<char[]>(bytes.size());
+#else // GCC 11 takes two.
+    const std::shared_ptr<char[]> owner{new char[bytes.size()]};
+#endif
     result.size_ = bytes.copy(owner.get(), bytes.size());
     result.bytes_ = {owner, owner.get()};
     return result;
