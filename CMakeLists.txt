@@ -18,6 +18,7 @@ if(BUILD_SHARED_LIBS)
   set(CMAKE_POSITION_INDEPENDENT_CODE ON) # the precompiled headers too
   set(CMAKE_INSTALL_RPATH "$ORIGIN" "$ORIGIN/../${CMAKE_INSTALL_LIBDIR}") # libraries find each other, programs them
 endif()
+include(PaxtorPlatform)
 include(PaxtorMemory)
 include(PaxtorCompiler)
 
@@ -37,6 +38,14 @@ endif()
 if(CAF_VERSION VERSION_GREATER_EQUAL 1)
   # It has new names for sending, which 0.17 does not have.
   target_compile_options(paxtor_options INTERFACE -Wno-deprecated-declarations)
+endif()
+get_target_property(paxtor_caf_type CAF::core TYPE)
+if(paxtor_caf_type STREQUAL "SHARED_LIBRARY" AND NOT VCPKG_TOOLCHAIN)
+  # An installed program looks for CAF in its own prefix, and then where the build has found it.
+  list(APPEND CMAKE_INSTALL_RPATH "$ORIGIN/../${CMAKE_INSTALL_LIBDIR}")
+  if(NOT DEFINED CMAKE_INSTALL_RPATH_USE_LINK_PATH)
+    set(CMAKE_INSTALL_RPATH_USE_LINK_PATH ON)
+  endif()
 endif()
 include_directories(SYSTEM "${PAXTOR_MSGPACK_FOLDER}")
 find_file(PAXTOR_D3 d3.min.js PATH_SUFFIXES share/javascript/d3 share/nodejs/d3/dist)

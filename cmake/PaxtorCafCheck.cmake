@@ -23,6 +23,7 @@ function(paxtor_check_caf problem)
   set(advice "CMAKE_PREFIX_PATH selects the CAF; configure with --fresh after you change it.")
 
   set(text "")
+  # In CAF 1.0, a request that an ended actor has not handled gets the exit reason, which a handler could return too.
   if(NOT series MATCHES "^(0[.]17|1[.][1-9][0-9]*)$")
     set(text "Paxtor needs CAF 0.17.6, 1.1 or a later 1.x, but found ${found}. Install one of these. ${advice}")
   elseif(unreleased)

@@ -46,6 +46,9 @@ expect "no way to become root" 'as root: apt-get install libspdlog-dev libcli11-
 rm "$work/bin/apt-get"
 expect "no apt" 'in Debian: libspdlog-dev libcli11-dev\. Install.*status 1$'
 
+mock cmake 'echo cmake version 3.22.1'
+expect "an old CMake" '^demo: Paxtor needs CMake 3.25, but this is 3.22\..*status 1$'
+
 rm "$work/bin/cmake" "$work/bin/ninja"
 expect "no apt and no CMake" 'in Debian: cmake ninja-build libcaf-dev .* You may have some.*status 1$'
 

@@ -12,6 +12,13 @@ is_installed() { [ "$(dpkg-query -W -f '${Status}' "$1" 2>/dev/null)" = 'install
 # is_offered PACKAGE: by the lists that apt has fetched.
 is_offered() { [[ $(LC_ALL=C apt-cache policy "$1" 2>/dev/null) =~ Candidate:\ [0-9] ]]; }
 
+# An older CMake cannot read the presets, so it would not reach the checks in cmake/PaxtorPlatform.cmake.
+refuse_old_cmake() {
+  [[ $(cmake --version 2>/dev/null) =~ ([0-9]+)\.([0-9]+) ]] || return 0
+  [ $((BASH_REMATCH[1] * 1000 + BASH_REMATCH[2])) -ge 3025 ] ||
+    die "Paxtor needs CMake 3.25, but this is ${BASH_REMATCH[0]}. Put a newer one first in PATH: pipx install cmake"
+}
+
 # listed LIST...: the entries of packages/LIST.txt.
 listed() {
   local list
@@ -73,6 +80,7 @@ install_missing() {
 # install_packages LIST...: installs what is missing. If it cannot, it names all of that, and ends the script.
 install_packages() {
   local libraries missing unchecked=
+  refuse_old_cmake
   libraries=$(missing_libraries "$@") ||
     unchecked=" You may have some of these libraries: it takes CMake 3.25, Ninja and a compiler to look for them."
   missing=$({ missing_tools "$@"; echo "$libraries"; } | xargs)
@@ -82,7 +90,7 @@ install_packages() {
     [ "$(id -u)" -eq 0 ] || has_command sudo ||
       die "packages are missing.$unchecked Install them as root: apt-get install $missing"
     # Tools first: only then can CMake look for the libraries.
-    { run_apt update && install_missing tools "$@" && install_missing libraries "$@"; } ||
+    { run_apt update && install_missing tools "$@" && refuse_old_cmake && install_missing libraries "$@"; } ||
       die "apt-get could not install all of: $missing. Its last lines are above"
   elif has_apt && [ "$(id -u)" -eq 0 ] && [ -n "$(missing_tools optional)" ]; then
     run_apt update || true

@@ -87,6 +87,16 @@ elseif(NOT command MATCHES "PUBLIC_HEADERS" OR command MATCHES "MSGPACK" OR NOT 
   message(FATAL_ERROR "part: the user's flags should name Paxtor's public headers and nothing private: ${command}")
 endif()
 
+foreach(compiler IN ITEMS GNU Clang)
+  configure_project(part "needs GCC 11 or Clang 16, but .* is ${compiler} 10.5" "set(CMAKE_CXX_COMPILER_ID ${compiler})
+    set(CMAKE_CXX_COMPILER_VERSION 10.5)\ninclude(\"${paxtor}/cmake/PaxtorPlatform.cmake\")")
+endforeach()
+file(WRITE "${WORK}/old/features.h" "#define __GLIBC_PREREQ(major, minor) (minor <= 31)\n")
+configure_project(old_glibc "needs glibc 2.34" "${fetch}" "-DCMAKE_CXX_FLAGS=-I${WORK}/old")
+file(WRITE "${WORK}/old/openssl/opensslv.h" "# define OPENSSL_VERSION_NUMBER 0x1010117fL\n")
+configure_project(old_openssl "too old: OpenSSL 3.0" "${fetch}" "-DCAF_DIR=${CAF_DIR}"
+                  "-DOPENSSL_INCLUDE_DIR=${WORK}/old")
+
 configure_project(missing "missing or too old: spdlog, libuv[.].* apt-get install libspdlog-dev libuv1-dev" "${fetch}"
                   "-DCAF_DIR=${CAF_DIR}" -DCMAKE_DISABLE_FIND_PACKAGE_spdlog=ON -DCMAKE_DISABLE_FIND_PACKAGE_libuv=ON)
 configure_project(part "" "${fetch}" "-DCAF_DIR=${CAF_DIR}" -DPAXTOR_D3=OFF)

@@ -40,7 +40,7 @@ step("install" "${CMAKE_COMMAND}" --install "${BUILD}" ${prefix} --component lib
 # The public API and nothing behind it.
 file(GLOB_RECURSE headers RELATIVE "${WORK}/prefix/include" "${WORK}/prefix/include/*")
 list(FILTER headers EXCLUDE REGEX
-     "^paxtor/(detail/(field_(cbor|json)|json_abi|named_fields|request(s|_checks)|legacy(_status)?)|[a-z_]+)\\.hpp$")
+     "^paxtor/(detail/(factories|[a-z_]*field[a-z_]*|json_abi|request(s|_checks)|legacy(_status)?)|[a-z_]+)\\.hpp$")
 if(headers)
   message(FATAL_ERROR "installed, but not public: ${headers}")
 endif()
@@ -63,6 +63,11 @@ step("look for the guardian's folder" grep -qF "${WORK}/prefix/bin" "${WORK}/bui
 
 step("configure a project of an earlier release" "${CMAKE_COMMAND}" -S "${SOURCE}/../../compat/project"
      -B "${WORK}/earlier" -G Ninja "-DCMAKE_CXX_COMPILER=${COMPILER}" "-DCMAKE_PREFIX_PATH=${WORK}/prefix")
+
+if(EXISTS "${BUILD}/tools/paxtor")
+  step("install the program" "${CMAKE_COMMAND}" --install "${BUILD}" ${prefix} --component program)
+  step("start the program" "${CMAKE_COMMAND}" -E env --unset=LD_LIBRARY_PATH "${WORK}/prefix/bin/paxtor" --version)
+endif()
 
 if(NOT SHARED)
   include("${CMAKE_CURRENT_LIST_DIR}/configure.cmake")
