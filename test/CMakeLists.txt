@@ -140,6 +140,11 @@ if(PAXTOR_BUILD_EXAMPLES)
   add_subdirectory(docs/programs)
 endif()
 
+# For ./tools/check --deep arm64.
+add_executable(paxtor-char-state EXCLUDE_FROM_ALL packaging/arm64/char_state.cpp)
+target_link_libraries(paxtor-char-state PRIVATE paxtor::paxtor paxtor_options)
+paxtor_unoptimized(paxtor-char-state)
+
 # paxtor_consumer(NAME FOLDER LABELS TIMEOUT OPTIONS...)
 function(paxtor_consumer name folder labels timeout)
   add_test(NAME "${name}"

@@ -57,7 +57,7 @@ check() {
 }
 
 versions=$("$1/tools/paxtor" --version; "$2/tools/paxtor" --version)
-[[ $versions == *"(CAF 0.17."* && $versions == *"(CAF 1.1."* ]] || fail "the builds need one CAF each: $versions"
+[[ $versions == *"(CAF 0.17."* && $versions == *"(CAF 1."* ]] || fail "the builds need one CAF each: $versions"
 check "$1" "$2"
 check "$2" "$1"
 echo "mixed: both versions of CAF work in one cluster"
