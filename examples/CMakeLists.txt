@@ -19,6 +19,13 @@ endfunction()
 foreach(name IN ITEMS quickstart counter tickets carts supervisor pool election account ticket_shop)
   paxtor_example(${name})
 endforeach()
+if(CAF_VERSION VERSION_GREATER_EQUAL 1)
+  paxtor_example(service_caf1)
+  if(PAXTOR_BUILD_TESTS)
+    # Users copy these first.
+    set_source_files_properties(counter.cpp service_caf1.cpp PROPERTIES COMPILE_OPTIONS -Werror=deprecated-declarations)
+  endif()
+endif()
 
 # These test a service with doctest, which Paxtor's test kit does not need.
 find_package(doctest QUIET)

@@ -67,7 +67,11 @@ int run(caf::actor_system& system, const config& cfg) {
   const caf::scoped_actor self{system};
   for (;; std::this_thread::sleep_for(1s)) {
     if (cfg.kind == "plain") {
+#ifdef CAF_VERSION_MAJOR
+      self->mail(caf::add_atom_v).request(visits, 30s).receive(print_count, print_error);
+#else // CAF 0.17
       self->request(visits, 30s, caf::add_atom_v).receive(print_count, print_error);
+#endif
     } else {
       const auto saved = cluster->name("saved-visits", "durable-counter");
       cluster->request_once(self, saved, 30s, caf::add_atom_v).receive(print_count, print_error);

@@ -18,6 +18,11 @@ foreach(name IN LISTS programs ITEMS quickstart carts supervisor pool election a
 endforeach()
 add_test(NAME "examples: shop --help" COMMAND example-shop --help)
 add_test(NAME "examples: tickets" COMMAND example-tickets --paxtor.alone)
+if(TARGET example-service_caf1)
+  add_test(NAME "examples: service_caf1"
+           COMMAND bash -c [[grep -q 'reading 2 with fencing token [1-9]' <(exec "$0" --paxtor.alone) && kill $!]]
+                   $<TARGET_FILE:example-service_caf1>)
+endif()
 
 add_executable(example-http_counter_test http_counter_test.cpp)
 target_link_libraries(example-http_counter_test PRIVATE httplib::httplib nlohmann_json::nlohmann_json

@@ -18,8 +18,8 @@ class PaxtorRecipe(ConanFile):
     default_options = {"shared": False, "msgpack-cxx/*:use_boost": False}
 
     def requirements(self):
-        # Paxtor's own headers include these. CAF 1.1 would do as well, but was not tried here.
-        self.requires("caf/0.17.6", transitive_headers=True)
+        # Paxtor's own headers include these. The range gives the latest 1.x, unless a profile has 0.17.6.
+        self.requires("caf/[>=1.1 <2 || 0.17.6]", transitive_headers=True)
         self.requires("nlohmann_json/[>=3.11 <4]", transitive_headers=True)
         self.requires("cli11/[>=2.1 <3]")
         self.requires("msgpack-cxx/[>=4.1 <7]")
