@@ -22,15 +22,15 @@ signals::signals(bool holds_lock) {
     if (!inherited::at_start().ignored(number))
       sigaddset(&wanted, number);
   }
-  if (holds_lock)
+  if (holds_lock) {
     sigaddset(&wanted, SIGCONT);
+    sigaddset(&wanted, SIGTSTP);
+  }
   fd_ = signalfd(-1, &wanted, SFD_CLOEXEC | SFD_NONBLOCK);
   sigaddset(&wanted, SIGPIPE);
   sigaddset(&wanted, SIGTTOU);
-  if (holds_lock) {
-    sigaddset(&wanted, SIGTSTP);
+  if (holds_lock)
     sigaddset(&wanted, SIGTTIN);
-  }
   sigprocmask(SIG_BLOCK, &wanted, nullptr);
 }
 
@@ -42,6 +42,14 @@ signals::arrival signals::next() {
   signalfd_siginfo info;
   if (read(fd_, &info, sizeof info) != static_cast<ssize_t>(sizeof info))
     return {};
+  if (info.ssi_signo == SIGTSTP) {
+    // A shell takes over only when its whole job has stopped, which this process never does. The
+    // rest of the pipeline must go on too. A script above it stops, and so brings the prompt back.
+    if (getpgid(getppid()) == getpgrp())
+      return next();
+    kill(0, SIGCONT);
+    return {.number = SIGCONT, .undoes_suspend = true};
+  }
   return {static_cast<int>(info.ssi_signo), info.ssi_code == SI_KERNEL};
 }
 

@@ -31,6 +31,8 @@ public:
   struct arrival {
     int number = 0;         ///< 0: there is none
     bool by_kernel = false; ///< as of a key at the terminal, which the whole group gets
+    /// A SIGCONT that this process has sent to its job, in answer to Ctrl-Z.
+    bool undoes_suspend = false;
   };
   [[nodiscard]] arrival next();
 

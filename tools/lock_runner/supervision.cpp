@@ -3,6 +3,7 @@
 #include <cerrno>
 #include <csignal>
 #include <cstring>
+#include <utility>
 
 #include <poll.h>
 #include <sys/wait.h>
@@ -114,6 +115,8 @@ void supervision::note_signal(int number) {
 void supervision::pass_signals_on() {
   for (auto signal = incoming_.next(); signal.number != 0; signal = incoming_.next()) {
     note_signal(signal.number);
+    if (signal.undoes_suspend)
+      on_stop(SIGTSTP);
     // A key at the terminal: the kernel gave it to the whole group, and the command is in it.
     const bool key = signal.by_kernel && (signal.number == SIGINT || signal.number == SIGQUIT);
     if (!key || !has_keys())
@@ -137,7 +140,9 @@ void supervision::look_at_terminal() {
 
 void supervision::on_stop(int number) {
   if (number == SIGTSTP) {
-    mention("the command holds a lock and cannot be suspended; it continues");
+    // The guard may tell of the same key.
+    if (boot_now() - std::exchange(suspended_at_, boot_now()) > std::chrono::seconds{1})
+      mention("the command holds a lock and cannot be suspended; it continues");
     return;
   }
   const bool wants_terminal = number == SIGTTIN || number == SIGTTOU;

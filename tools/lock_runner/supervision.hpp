@@ -61,6 +61,7 @@ private:
   std::string refused_;   ///< the first process that may not be killed
   verdict result_;
   boot_time told_{0};
+  boot_time suspended_at_{0};
 
   bool stopped_ = false;        ///< until it is continued by us
   bool was_foreground_ = false; ///< when it was looked at last, while the command is stopped

@@ -107,6 +107,22 @@ TEST_CASE("terminal: Ctrl-Z suspends neither the holder nor its command") {
   CHECK(at.shows("status 6"));
 }
 
+TEST_CASE("terminal: Ctrl-Z does not leave the rest of a pipeline stopped") {
+  const three_nodes nodes;
+  // timeout leaves the job's group, so the command does not get the key.
+  for (const std::string wrapper : {"", "timeout 600 "}) {
+    const scratch dir;
+    session at{nodes, "-m",
+               "\"$@\" -- " + wrapper + "sh -c 'touch " + dir.file("up") + "; "
+                 + until_there(dir.file("go")) + "; seq 200000' | tail -1"};
+    REQUIRE(exists(dir.file("up")));
+    at.type("\032");
+    CHECK(at.shows("cannot be suspended"));
+    (void)dir.write("go", "");
+    CHECK(at.shows("200000\r\n"));
+  }
+}
+
 TEST_CASE("terminal: fg continues a command that wanted the terminal in the background") {
   three_nodes nodes;
   const scratch dir;
