@@ -108,6 +108,9 @@ bool supervision::has_keys() const {
 }
 
 void supervision::note_signal(int number) {
+  // A later signal ends only what the command has left behind.
+  if (command_ < 0)
+    return;
   if (number == SIGHUP || number == SIGINT || number == SIGQUIT || number == SIGTERM)
     interrupted_ = true;
 }
@@ -165,6 +168,7 @@ void supervision::on_event(const guard_event& event, const std::string& command)
       return;
     }
     case guard_event::kind::ended: {
+      pass_signals_on(); // One for the whole group may have ended the command.
       command_ = -1;
       const auto status = static_cast<int>(event.value);
       stopped_ = false;

@@ -168,6 +168,17 @@ TEST_CASE("lock --once: a job that was asked to end is not marked, though it exi
     == words{"failed 'mon' (the command got a signal)", "ran 'mon'", "ran 'tue'", "skipped 'tue'"});
 }
 
+TEST_CASE("lock --once: a signal that ends only a daemon of the job does not cost the mark") {
+  one_voter cluster;
+  const auto host = cluster.mark.start_under(
+    {"env", cluster.variables().front(), "sh", "-c", R"(exec "$@" 2>&1)", "sh"},
+    one_voter::job({"--once", "mon"}, "sleep 600 &"));
+  REQUIRE(contains(host->read_line(in_time).value_or(""), "the command has ended"));
+  host->signal(SIGTERM);
+  CHECK(host->wait(in_time) == 0);
+  CHECK(cluster.must(one_voter::job({"--once", "mon"}, "echo again")).empty());
+}
+
 TEST_CASE("lock --state: the file is saved with the mark, and only after a success") {
   one_voter cluster;
   const auto run = [&](const std::string& script, words flags = {}) {
