@@ -123,6 +123,8 @@ private:
   bool job_got_sigterm_ = false;
   /// The pidfds of the nodes that got SIGTERM and still run.
   std::vector<net::channel> nodes_;
+  /// Such nodes that are children of this process. They need no pidfd, which a sandbox may lack.
+  std::vector<pid_t> child_nodes_;
   bool only_unkillable_ = false;
 };
 
@@ -137,7 +139,7 @@ int init_process::run(const std::vector<std::string>& command) {
     std::erase_if(nodes_, [](const net::channel& node) { return node.has(POLLIN); });
     const bool has_children = reap();
     const init_view view{.program_runs = !status_,
-                         .nodes_run = !nodes_.empty(),
+                         .nodes_run = !nodes_.empty() || !child_nodes_.empty(),
                          .has_children = has_children,
                          .only_unkillable = only_unkillable_};
     switch (rule_.next(view, std::chrono::steady_clock::now())) {
@@ -175,9 +177,12 @@ void init_process::pass_on_signals() {
     }
     signal_program(number, sent_to_job);
     // No shell would continue a node that stops in its drain.
-    if (number != SIGTSTP && number != SIGTTIN && number != SIGTTOU)
-      for (const auto& node : nodes_)
-        signal_by_pidfd(node, number);
+    if (number == SIGTSTP || number == SIGTTIN || number == SIGTTOU)
+      continue;
+    for (const auto& node : nodes_)
+      signal_by_pidfd(node, number);
+    for (const auto node : child_nodes_)
+      ::kill(node, number);
   }
 }
 
@@ -204,6 +209,8 @@ bool init_process::reap() {
     const auto child = ::waitpid(-1, &status, WNOHANG | WUNTRACED);
     if (child <= 0)
       return child == 0;
+    if (!WIFSTOPPED(status))
+      std::erase(child_nodes_, child);
     if (job_ && child == job_->relay() && WIFSIGNALED(status))
       signal_program(SIGKILL, true);
     if (child != program_ || status_)
@@ -225,26 +232,27 @@ void init_process::stop_nodes() {
   const auto seen = below_.send(0);
   if (!seen)
     return;
-  // A node is the parent of a guardian. A process that has joined two clusters has two.
-  std::map<pid_t, pid_t> guardian_by_node;
-  for (const auto& helper : seen->guardians)
-    guardian_by_node[helper.parent] = helper.pid;
-  guardian_by_node.erase(::getpid());
-  for (const auto guard_pid : seen->guards)
-    guardian_by_node.erase(guard_pid);
+  std::map<pid_t, pid_t> parent_by_node;
+  for (const auto& process : seen->others)
+    if (below_.runs_node(process.pid))
+      parent_by_node[process.pid] = process.parent;
   // `paxtor lock` passes the signal on to the nodes in its command.
   const auto is_nested = [&](pid_t node) {
     for (auto at = below_.look(node); at && at->parent != ::getpid(); at = below_.look(at->parent))
-      if (guardian_by_node.contains(at->parent))
+      if (parent_by_node.contains(at->parent))
         return true;
     return false;
   };
-  for (const auto& [node, guardian_pid] : guardian_by_node) {
-    // I110: first the pidfd, then the proof that its number still means the guardian's parent.
+  for (const auto& [node, parent] : parent_by_node) {
+    // I110: first the pidfd, then the proof that its number still means a node below this process.
     net::channel pidfd{guardian::open_pidfd(node)};
-    const auto helper = below_.look(guardian_pid);
+    const auto facts = below_.look(node);
+    if (!facts || !below_.runs_node(node) || is_nested(node))
+      continue;
     const int number = job_got_sigterm_ && job_->contains(node) ? 0 : SIGTERM;
-    if (helper && helper->parent == node && !is_nested(node) && signal_by_pidfd(pidfd, number))
+    if (facts->parent == ::getpid() && ::kill(node, number) == 0)
+      child_nodes_.push_back(node);
+    else if (facts->parent == parent && signal_by_pidfd(pidfd, number))
       nodes_.push_back(std::move(pidfd));
   }
 }

@@ -159,6 +159,14 @@ std::optional<std::vector<pid_t>> descendants::numbers_in(const char* folder) co
   return result;
 }
 
+bool descendants::runs_node(pid_t pid) const {
+  const auto folder = std::to_string(pid) + "/task/";
+  const auto threads = numbers_in(folder.c_str());
+  return threads && std::ranges::any_of(*threads, [&](pid_t thread) {
+           return read((folder + std::to_string(thread) + "/comm").c_str()) == "px.watchdog\n";
+         });
+}
+
 std::optional<descendants::children> descendants::all() const {
   const auto pids = numbers_in(".");
   if (!pids)
@@ -237,6 +245,7 @@ descendants::sweep descendants::send(int number, pid_t group, const std::vector<
           close(pidfd);
         continue;
       }
+      result.others.push_back(*now);
       if (i == 0)
         result.children.push_back(now->pid);
       if (group == 0 || now->group == group) {

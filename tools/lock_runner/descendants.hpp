@@ -50,10 +50,14 @@ public:
     std::vector<process_facts> refused;   ///< live ones that this user may not signal
     std::vector<pid_t> guards;            ///< of nested `paxtor lock` commands
     std::vector<process_facts> guardians; ///< they got no signal
+    std::vector<process_facts> others;    ///< all but the guardians, at any depth
   };
 
   /// Nothing: there is no such process, or no /proc.
   [[nodiscard]] std::optional<process_facts> look(pid_t pid) const;
+
+  /// Whether the process has the thread of a node's watchdog.
+  [[nodiscard]] bool runs_node(pid_t pid) const;
 
   /// Sends `number` (0: only tries whether it may) to all but `spared` and what is below those;
   /// with a `group` only to members of that process group. A process that lives through the call is

@@ -423,6 +423,18 @@ TEST_CASE("run: SIGTERM to a job lets the nodes of its script end in order") {
   CHECK(at.shell().wait(in_time) == 0);
 }
 
+TEST_CASE("run: a script's node without a guardian also gets SIGTERM") {
+  const three_nodes nodes;
+  const auto init = nodes.mark().start(
+    words{"run", "--"} + behind(plain_script)
+    + words{PAXTOR_PROGRAM, "lock", "--voters", nodes.voters(), "--guardian", "off", "k", "--",
+            "sh", "-c", "trap 'echo asked; exit' TERM; echo up; while :; do sleep 0.1; done"});
+  REQUIRE(init->read_line(in_time) == "up");
+  init->signal(SIGTERM);
+  CHECK(init->read_line(in_time) == "asked");
+  CHECK(init->wait(in_time) == 128 + SIGTERM);
+}
+
 TEST_CASE("run: the death of a node in a container is reported") {
   if (!has_namespaces())
     return;
