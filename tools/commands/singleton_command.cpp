@@ -1,5 +1,6 @@
 /// `paxtor singleton stop|restart|move|lift NAME`: an operator's order for one singleton.
 
+#include <algorithm>
 #include <chrono>
 #include <iostream>
 #include <memory>
@@ -95,11 +96,22 @@ int tell_outcome(const singleton_args& args, const key& name, const control_repo
 }
 
 void warn_of_lost_work(client& node, const key& name, std::uint64_t token,
-                       std::chrono::milliseconds patience) {
-  const auto history = ask_cluster<key_history>(node, patience, [&](caf::event_based_actor* self) {
-    return node.api().history(self, name, {.deadline = patience});
-  });
-  for (const auto& owner : history.owners)
+                       std::chrono::steady_clock::time_point deadline) {
+  using std::chrono::milliseconds;
+  const auto left = std::max(
+    std::chrono::ceil<milliseconds>(deadline - std::chrono::steady_clock::now()), milliseconds{1});
+  const auto history =
+    await<key_history>(node.system(), left, [api = node.api(), name, left](auto* self) {
+      return api.history(self, name, {.deadline = left});
+    });
+  if (!history) {
+    complain("warning: paxtor history shows whether the old instance has finished its work, and "
+             "did not answer: "
+               + describe(history.error()),
+             exit_ok);
+    return;
+  }
+  for (const auto& owner : history->owners)
     if (owner.token == token && owner.detail.starts_with(session::ended_with_loss))
       complain("warning: the old instance did not finish its work: "
                  + printable(owner.detail.substr(session::ended_with_loss.size())),
@@ -127,7 +139,7 @@ int run_singleton_order(const singleton_args& args, std::chrono::milliseconds pa
           }).singleton;
   }
   if (ordered.singleton && ordered.singleton->state == singleton_state::stopping)
-    warn_of_lost_work(*node, name, ordered.singleton->token, patience);
+    warn_of_lost_work(*node, name, ordered.singleton->token, deadline);
   return tell_outcome(args, name, ordered, now);
 }
 
