@@ -62,6 +62,7 @@ host_actor::host_actor(caf::actor_config& cfg, std::string node, net::parking_un
       durable_types_(durable_types(home_system())),
       durable_start_{std::move(node), {}, std::move(wall_clock)},
       host_(limits, names_of_types(durable_types_)),
+      own_messages_patience_(limits.move_timeout / 10),
       lease_(std::move(lease)),
       mailboxes_(std::move(mailboxes)) {
   durable_start_.app_errors_refuse = policies.app_errors_refuse;

@@ -132,6 +132,8 @@ private:
     std::shared_ptr<net::mailbox_limit> limit{};
     /// A survey for its hand-over is under way.
     bool is_surveyed = false;
+    /// Until then, the messages that it sends itself hold up its hand-over.
+    std::optional<time_point> own_messages_until{};
     bool durable = false;
     type_meter* meter = nullptr;
     /// The requests in `traffic` that `meter` has counted. A durable instance counts by itself.
@@ -205,6 +207,7 @@ private:
   /// What all durable instances start with, beside their cells.
   durable_start durable_start_;
   session::host host_;
+  duration own_messages_patience_;
   std::shared_ptr<const detail::lease_view> lease_;
   /// Null: the mailboxes of instances have no limit.
   std::shared_ptr<const net::mailbox_settings> mailboxes_;

@@ -40,16 +40,17 @@ public:
 
   /// A parent answers before its children, so they have got all jobs that it passes on. A blocking
   /// actor cannot be asked, and may loop until its exit message, so it holds up no hand-over.
-  static void ask(const std::shared_ptr<work_survey>& survey, caf::abstract_actor& member) {
+  static void ask(const std::shared_ptr<work_survey>& survey, caf::abstract_actor& member,
+                  bool counts_new_messages) {
     const auto on_result = [survey, &member](bool has_work) {
       if (has_work)
         survey->has_work_ = true;
       else
         for (const auto& child : children_of(member))
-          ask(survey, *child->get());
+          ask(survey, *child->get(), !survey->is_for_hand_over_);
     };
     if (auto* scheduled = dynamic_cast<caf::scheduled_actor*>(&member))
-      net::look_for_work(*scheduled, on_result);
+      (counts_new_messages ? net::look_for_any_work : net::look_for_work)(*scheduled, on_result);
     else if (auto* blocking = dynamic_cast<caf::blocking_actor*>(&member))
       on_result(!survey->is_for_hand_over_ && !blocking->mailbox().blocked());
   }
@@ -65,9 +66,13 @@ private:
 } // namespace
 
 void host_actor::survey(const instance& running, bool is_for_hand_over, int pass) {
+  // An instance may send itself messages for ever. The next one goes on with an alarm that is due.
+  const auto alarm_ms = running.state->alarm_ms();
+  const bool is_patient = boot_now() < running.own_messages_until.value_or(time_point::min())
+                          && (alarm_ms == 0 || alarm_ms > durable_start_.clock->now_ms());
   work_survey::ask(
     std::make_shared<work_survey>(address(), running.actor->id(), is_for_hand_over, pass),
-    *running.actor->get());
+    *running.actor->get(), !is_for_hand_over || is_patient);
 }
 
 void host_actor::carry_out(const session::host_output::check_idle& output) {
@@ -88,6 +93,8 @@ void host_actor::report_activity(const instance& running, bool active) {
 
 void host_actor::carry_out(const session::host_output::check_requests& output) {
   auto& running = instances_.at(output.instance);
+  if (!running.own_messages_until)
+    running.own_messages_until = boot_now() + own_messages_patience_;
   if (!std::exchange(running.is_surveyed, true))
     survey(running, true);
   // The survey may never end, so the host's timer must run meanwhile.

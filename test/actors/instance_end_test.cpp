@@ -118,10 +118,13 @@ TEST_CASE_FIXTURE(stage, "instance end: work that is left holds up a passivation
       };
       caf::actor worker;
       paxtor::singleton_context context;
-      REQUIRE(ask(handle, [&](self_ptr self) {
-                context = paxtor::singleton_context::of(self);
-                tell(worker = in_child ? adopt_puppet(self) : caf::actor{self}, begin);
-              }).ok());
+      // On a busy machine, an instance may be passivated before its first message arrives.
+      while (!worker)
+        REQUIRE(ask(handle, [&](self_ptr self) {
+                  context = paxtor::singleton_context::of(self);
+                  if (context.reason() == paxtor::stop_reason::none)
+                    tell(worker = in_child ? adopt_puppet(self) : caf::actor{self}, begin);
+                }).ok());
       let_time_pass();
       CHECK(context.reason() == paxtor::stop_reason::none);
       context.retire();
@@ -136,6 +139,24 @@ TEST_CASE_FIXTURE(stage, "instance end: work that is left holds up a passivation
     }
   }
   CHECK(host.api.status().dropped_messages == 0);
+}
+
+TEST_CASE(
+  "instance end: a move waits for steps that the instance sends itself, but not for a timer") {
+  stage s{1h};
+  const auto handle = s.voter.api.name("k", "puppet");
+  const auto context = stage::context_of(handle);
+  const auto go_on = [&s](const auto& again, self_ptr self) -> void {
+    std::this_thread::sleep_for(2ms);
+    const auto next = message_for([again](self_ptr same) { again(again, same); });
+    if (++s.jobs < 100)
+      self->send(self, next);
+    else
+      self->delayed_send(self, 5ms, next);
+  };
+  tell(handle, [&](self_ptr self) { context.retire(), go_on(go_on, self); });
+  REQUIRE(eventually([&] { return !context.valid(); }));
+  CHECK(s.jobs >= 100);
 }
 
 TEST_CASE_FIXTURE(stage, "instance end: the host's checks restart no timeout of the actor") {

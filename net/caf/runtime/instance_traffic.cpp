@@ -61,6 +61,22 @@ void look_for_work(caf::scheduled_actor& actor, std::function<void(bool)> on_res
   });
 }
 
+void look_for_any_work(caf::scheduled_actor& actor, std::function<void(bool)> on_result) {
+  auto look = [&actor, on_result = std::move(on_result)](bool has_work) {
+    on_result(has_work || !actor.mailbox().empty());
+  };
+#if CAF_VERSION_MAJOR < 1
+  // CAF takes the next message out of the mailbox before it drops a mark, so that must be a second
+  // mark. The actor puts both itself, and no message of its own can come between them.
+  put_mark(actor, [&actor, look = std::move(look)] {
+    put_mark(actor, [&actor, look] { look(awaits_replies(actor) || has_open_streams(actor)); });
+    put_mark(actor, [] {});
+  });
+#else
+  look_for_work(actor, std::move(look));
+#endif
+}
+
 bool instance_traffic::is_active(const caf::strong_actor_ptr& instance) {
   return received_.exchange(false) || has_open_requests() || !waits_for_message(instance);
 }

@@ -25,6 +25,10 @@ namespace paxtor::net {
 /// messages, a request or lock that it waits for, or an open stream. It is called as in `put_mark`.
 void look_for_work(caf::scheduled_actor& actor, std::function<void(bool has_work)> on_result);
 
+/// The same, and a message that has come meanwhile is work too: the actor may have sent it itself.
+/// It errs towards true while the actor is busy.
+void look_for_any_work(caf::scheduled_actor& actor, std::function<void(bool has_work)> on_result);
+
 /// Senders' threads write it, and the host reads it from time to time. A message costs one relaxed
 /// load. A request also costs an addition, or two with CAF 0.17.
 class instance_traffic : public std::enable_shared_from_this<instance_traffic> {
