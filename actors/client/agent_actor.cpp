@@ -191,6 +191,8 @@ caf::message_handler agent_actor::local() {
       for (const auto& [what, proxy] : setup_.names->take_news()) {
         if (what == proxy_news::kind::wanted)
           node_->names().wanted(turn.now, proxy);
+        else if (what == proxy_news::kind::turned_on)
+          node_->names().turn_on(turn.now, proxy);
         else if (what == proxy_news::kind::lost)
           node_->names().lost(turn.now, proxy);
         else if (what == proxy_news::kind::more)

@@ -528,8 +528,13 @@ caf::strong_actor_ptr node::named(const key& k, const std::string& type, const c
     k.ok() ? make_spec(*sys, type, args, options, spec) : make_error(errc::invalid, k.problem());
   const auto& interface = names_->interface_of(source);
   spec.interface = interface.codes;
-  if (!problem)
-    return names_->handle(term::from_canonical(k.text()), spec, interface.signatures);
+  if (!problem) {
+    const auto name = term::from_canonical(k.text());
+    auto handle = names_->handle(name, spec, interface.signatures);
+    if (options.always_on)
+      names_->turn_on(name, spec, interface.signatures);
+    return handle;
+  }
   // Its program may never send it a message, and so never get the error.
   if (options.always_on)
     log_.error("an always-on singleton cannot start", {{"type", type}, {"why", describe(problem)}});

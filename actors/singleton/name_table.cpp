@@ -41,7 +41,6 @@ caf::strong_actor_ptr name_table::handle(const term& name, const registry::singl
   caf::strong_actor_ptr known;
   caf::strong_actor_ptr result;
   std::shared_ptr<proxy_state> proxy;
-  bool starts_now = false;
   std::unique_lock guard{mutex_};
   auto& entry = proxies_[key_of(name, spec, interface)];
   if (!entry) {
@@ -49,8 +48,6 @@ caf::strong_actor_ptr name_table::handle(const term& name, const registry::singl
     entry = std::make_unique<proxy_state>(name, spec, interface, shared_from_this());
     if (closed_)
       entry->close(closed_);
-    else
-      starts_now = spec.activate == registry::activation::always;
   }
   proxy = entry;
   if (closed_)
@@ -66,11 +63,22 @@ caf::strong_actor_ptr name_table::handle(const term& name, const registry::singl
   if (auto why = closed_) {
     guard.unlock();
     static_cast<singleton_proxy*>(result->get())->cleanup(std::move(why), nullptr);
-  } else if (starts_now) {
-    guard.unlock();
-    tell({proxy_news::kind::wanted, proxy});
   }
   return result;
+}
+
+void name_table::turn_on(const term& name, const registry::singleton_spec& spec,
+                         const std::set<std::string>& interface) {
+  // A stop disconnects all handles first. So a program that calls `name` for each request costs
+  // the cluster nothing.
+  if (auto proxy = find(key_of(name, spec, interface)); proxy && !proxy->connected())
+    tell({proxy_news::kind::turned_on, std::move(proxy)});
+}
+
+std::shared_ptr<proxy_state> name_table::find(const proxy_key& wanted) const {
+  const std::lock_guard guard{mutex_};
+  const auto known = proxies_.find(wanted);
+  return known != proxies_.end() ? known->second : nullptr;
 }
 
 caf::strong_actor_ptr name_table::handle_of(const proxy_state& proxy) {
@@ -113,11 +121,14 @@ void name_table::resolver(caf::actor who) {
   std::lock_guard guard{resolver_mutex_};
   resolver_ = std::move(who);
   unheard.swap(news_);
+  turned_on_.clear();
 }
 
 void name_table::tell(proxy_news what) {
   std::unique_lock guard{resolver_mutex_};
   if (!resolver_)
+    return;
+  if (what.what == proxy_news::kind::turned_on && !turned_on_.insert(what.proxy.get()).second)
     return;
   const auto to_wake = news_.empty() ? resolver_ : caf::actor{};
   news_.push_back(std::move(what));
@@ -133,7 +144,7 @@ std::vector<proxy_news> name_table::take_news() {
   std::vector<proxy_news> result;
   std::unique_lock guard{resolver_mutex_};
   for (; !news_.empty() && result.size() < most; news_.pop_front())
-    result.push_back(std::move(news_.front()));
+    turned_on_.erase(result.emplace_back(std::move(news_.front())).proxy.get());
   const auto to_wake = news_.empty() ? caf::actor{} : resolver_;
   guard.unlock();
   if (to_wake)
@@ -202,13 +213,7 @@ std::shared_ptr<const message_post> name_table::poster() {
 
 bool name_table::post_to_instance(const term& name, const registry::singleton_spec& spec,
                                   caf::message request, message_post::reply_handler done) {
-  // Not by `handle`: a new proxy starts an always-on singleton.
-  std::shared_ptr<proxy_state> proxy;
-  {
-    const std::lock_guard guard{mutex_};
-    if (const auto known = proxies_.find(key_of(name, spec, {})); known != proxies_.end())
-      proxy = known->second;
-  }
+  const auto proxy = find(key_of(name, spec, {}));
   const auto sender = proxy && proxy->connected() ? relay() : nullptr;
   if (!sender)
     return false;

@@ -32,10 +32,11 @@ namespace paxtor::actors {
 /// For the name resolver: what became of a proxy.
 struct proxy_news {
   enum class kind : std::uint8_t {
-    wanted, ///< messages wait
-    lost,   ///< its target ended, or cannot be reached
-    idle,   ///< its last handle is gone
-    more,   ///< call proxy_state::pass_more
+    wanted,    ///< messages wait
+    lost,      ///< its target ended, or cannot be reached
+    idle,      ///< its last handle is gone
+    more,      ///< call proxy_state::pass_more
+    turned_on, ///< see name_table::turn_on
   } what;
   std::shared_ptr<proxy_state> proxy;
 };
@@ -71,6 +72,10 @@ public:
   /// The same for the result of `definition_of` on any node. Null: it is damaged.
   [[nodiscard]] caf::strong_actor_ptr handle_of(std::string_view definition);
   [[nodiscard]] static std::string definition_of(const proxy_state& proxy);
+
+  /// Starts an always-on singleton, also after a stop. REQUIRES: the caller keeps its handle.
+  void turn_on(const term& name, const registry::singleton_spec& spec,
+               const std::set<std::string>& interface);
 
   /// Computed once for each source, because callers may ask for a handle at every request. The
   /// result lives as long as this table. A null source gives an empty interface.
@@ -129,6 +134,7 @@ private:
 
   [[nodiscard]] static proxy_key key_of(const term& name, const registry::singleton_spec& spec,
                                         const std::set<std::string>& interface);
+  [[nodiscard]] std::shared_ptr<proxy_state> find(const proxy_key& wanted) const;
   /// As message_post::to_instance.
   [[nodiscard]] bool post_to_instance(const term& name, const registry::singleton_spec& spec,
                                       caf::message request, message_post::reply_handler done);
@@ -155,6 +161,8 @@ private:
   mutable std::mutex resolver_mutex_;
   caf::actor resolver_;
   std::deque<proxy_news> news_;
+  /// These have a `turned_on` among the news already.
+  std::set<const proxy_state*> turned_on_;
 };
 
 } // namespace paxtor::actors

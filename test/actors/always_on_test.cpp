@@ -37,6 +37,17 @@ int increment(node& on, const caf::actor& counter) {
   return wait<int>(self->request(counter, patience, inc_atom::value, 1)).value;
 }
 
+caf::behavior handle_keeper(caf::event_based_actor*) {
+  return {[](const caf::actor&) { return true; }};
+}
+
+[[maybe_unused]] const bool types_known = [] {
+  more_types().push_back([](caf::actor_system_config& cfg) {
+    paxtor::add_actor_type(cfg, "handle-keeper", handle_keeper);
+  });
+  return true;
+}();
+
 /// Only nodes that were added with this label host what asks for it.
 const std::map<std::string, std::string> worker{{"role", "worker"}};
 
@@ -81,6 +92,28 @@ TEST_CASE("always on: a node that already uses the singleton can turn it on") {
   caf::anon_send(plain, stop_atom::value);
   REQUIRE(reaches(voter, "cron", singleton_state::backing_off));
   REQUIRE(reaches(voter, "cron", singleton_state::running));
+}
+
+TEST_CASE(
+  "always on: after a stop, a call of name turns it on, and a handle that arrives does not") {
+  nodes cluster{1};
+  auto& voter = cluster[0];
+  add_worker(cluster, "worker");
+  const auto name = [&] { return voter.api.name("cron", "counter", {}, {.always_on = true}); };
+  const auto kept = name();
+  REQUIRE(increment(voter, kept) == 1);
+  const caf::scoped_actor self{*voter.sys};
+  REQUIRE(wait<paxtor::control_report>(paxtor::admin{voter.api}.stop_singleton(self, "cron")).ok());
+  REQUIRE(eventually([&] { return !listed(voter, "cron"); }));
+
+  const auto keeper = voter.api.name("keeper", "handle-keeper", {}, {.labels = worker});
+  REQUIRE(wait<bool>(self->request(keeper, patience, kept)).ok());
+  // The worker's resolves are in order, so one for the handle would be in the log by now.
+  REQUIRE(increment(cluster[1], cluster[1].api.name("later", "counter")) == 1);
+  CHECK_FALSE(listed(voter, "cron"));
+
+  (void)name();
+  CHECK(reaches(voter, "cron", singleton_state::running));
 }
 
 TEST_CASE("always on: invalid options are logged, because no message may hear of them") {

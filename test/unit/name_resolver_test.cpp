@@ -646,7 +646,7 @@ TEST_CASE("a refused resolve reaches the waiting messages, or else the log") {
   CHECK(f.warnings.empty());
   // This cluster's feature level has no always-on singletons.
   f.one->how.activate = registry::activation::always;
-  f.names->wanted(f.x.now, f.one);
+  f.names->turn_on(f.x.now, f.one);
   f.run(2s);
   CHECK(f.warnings.size() == 1);
 }

@@ -353,10 +353,13 @@ void used_names::is_nowhere(const term& name, use& one, std::optional<token> end
   if (failed)
     for (const auto id : requests_.of_name(name))
       requests_.fail(id, errc::start_failed, reason);
-  if (requests_.is_awaited(name))
-    ask(name, one);
-  else
-    one.asked = false;
+  one.asked = false;
+  if (!requests_.is_awaited(name))
+    return;
+  // R10: an earlier caller's `always_on` must not undo a stop.
+  if (one.spec.activate == registry::activation::always)
+    one.spec = wanted_by(requests_.find(*requests_.of_name(name).begin()));
+  ask(name, one);
 }
 
 void used_names::located(const registry::location& where) {

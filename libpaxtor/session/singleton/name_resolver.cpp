@@ -45,15 +45,24 @@ auto name_resolver::find(const proxy_ptr& proxy) -> use* {
 
 // -- from proxies ---------------------------------------------------------------------------------
 
+auto name_resolver::find_or_add(const proxy_ptr& proxy) -> use* {
+  auto* known = find(proxy);
+  return known != nullptr ? known : &names_[proxy->name()].emplace_back(use{proxy, ++last_use_});
+}
+
+void name_resolver::turn_on(time_point now, const proxy_ptr& proxy) {
+  // A proxy that has let go may have done so for a stop, after which nothing else would ask.
+  if (auto* one = find_or_add(proxy); one->at == step::idle || one->at == step::suspect)
+    resolve(now, *one);
+}
+
 void name_resolver::wanted(time_point now, const proxy_ptr& proxy) {
-  auto* one = find(proxy);
-  if (one == nullptr)
-    one = &names_[proxy->name()].emplace_back(use{proxy, ++last_use_});
+  auto* one = find_or_add(proxy);
   report_waiting(*one);
   switch (one->at) {
     case step::idle:
       // Old news must not start a singleton that has served what waited, and has ended.
-      if (proxy->waiting() > 0 || proxy->spec().activate == registry::activation::always)
+      if (proxy->waiting() > 0)
         resolve(now, *one);
       return;
     case step::direct:

@@ -112,6 +112,8 @@ public:
   // -- from proxies -------------------------------------------------------------------------------
   /// Messages wait.
   void wanted(time_point now, const proxy_ptr& proxy);
+  /// R10: the program has called `name` with `always_on`.
+  void turn_on(time_point now, const proxy_ptr& proxy);
   /// Its target has ended, or cannot be reached.
   void lost(time_point now, const proxy_ptr& proxy);
   /// Its last handle is gone.
@@ -210,6 +212,7 @@ private:
   void pass_on_news(time_point now);
   void hear(time_point now, use& one, link_news::kind what);
   [[nodiscard]] use* find(const proxy_ptr& proxy);
+  [[nodiscard]] use* find_or_add(const proxy_ptr& proxy);
   /// Whose question this is; null: nobody's any more.
   [[nodiscard]] use* answered(std::uint64_t question);
   void resolve(time_point now, use& one);
