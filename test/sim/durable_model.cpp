@@ -75,4 +75,13 @@ std::uint64_t durable_model::alarm_ms(local_actor_id id) const {
   return has(id) ? instances_.at(id)->alarm_ms() : 0;
 }
 
+bool durable_model::is_busy(local_actor_id id) const {
+  return all_.how.mends && has(id) && instances_.at(id)->is_busy();
+}
+
+void durable_model::on_passivated(local_actor_id id) {
+  if (has(id))
+    instances_.at(id)->on_passivated();
+}
+
 } // namespace paxtor::sim

@@ -45,6 +45,8 @@ public:
   [[nodiscard]] bool has(local_actor_id id) const { return instances_.contains(id); }
   /// 0 if the instance has no alarm, or is not durable.
   [[nodiscard]] std::uint64_t alarm_ms(local_actor_id id) const;
+  [[nodiscard]] bool is_busy(local_actor_id id) const;
+  void on_passivated(local_actor_id id);
   void handle(local_actor_id id, const state_call& call, const reply& answer);
   /// The instance ends when it has saved everything.
   void quit(local_actor_id id, const char* why);

@@ -32,6 +32,7 @@ session::durable_settings durable_settings_of(const knobs& how, const process& h
   if (how.rows_percent == 0)
     return settings;
   settings.nonce = random.next() | 1U;
+  settings.challenge_patience_ms = how.mends ? whole_ms(how.ttl) : 0;
   settings.full_save_bytes = random.between(1, 5000);
   settings.max_queued_bytes = random.between(1, 50'000);
   settings.sweep_bytes = random.between(1, 40);
@@ -119,6 +120,15 @@ void instance_model::quit(const char* why) {
   patient_until_ = std::max(patient_until_, now + patience);
   turns_.close(now, patience, random_.chance(70));
   settle_after(0us);
+}
+
+void instance_model::on_passivated() {
+  // A sender needs this long at most, unless something fails. A jump of the clock ends the wait.
+  const auto recent = all_.events.now() - all_.how.ttl / 2;
+  for (const auto& [sender, since] : challenged_)
+    wrong_if(all_.how.mends && since.at > recent && since.clock_jumps == all_.counts.clock_jumps
+               && !all_.calm,
+             "a message arrives", "is passivated before " + sender + " can meet its challenge");
 }
 
 void instance_model::on_ended() {

@@ -39,6 +39,9 @@ public:
   void handle(const state_call& call, durable_model::reply answer);
   void on_save_result(const session::save_result& outcome);
   void quit(const char* why);
+  /// Its host has found it idle.
+  void on_passivated();
+  [[nodiscard]] bool is_busy() const { return turns_.is_busy(); }
   /// Answers all callers that wait.
   void on_ended();
 
@@ -172,6 +175,12 @@ private:
   std::set<std::string> queued_jobs_;
   /// By the id of a message: the outcome that its handler has heard last, and how often it has run.
   std::map<std::string, std::pair<row_checker::deed::kind, unsigned>> outcomes_told_;
+  struct open_challenge {
+    moment at;
+    std::uint64_t clock_jumps = 0;
+  };
+  /// By the sender.
+  std::map<std::string, open_challenge> challenged_;
   const char* quits_because_ = "";
   time_point patient_until_{};
   moment wake_at_ = moment::max();

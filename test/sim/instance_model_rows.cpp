@@ -150,6 +150,10 @@ void instance_model::receive(const session::delivery& arrived, const delivery_an
   const auto asked = all_.states.now();
   const auto [outcome, number] = turns_.on_delivery(arrived);
   if (const auto* reply = std::get_if<session::delivery_reply>(&outcome)) {
+    if (reply->challenge != 0)
+      challenged_[arrived.sender] = {all_.events.now(), all_.counts.clock_jumps};
+    else
+      challenged_.erase(arrived.sender);
     held_reply held{[answer, answers = *reply](errc code) {
                       if (code == errc::none)
                         answer(answers);

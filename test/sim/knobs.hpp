@@ -137,6 +137,8 @@ struct knobs {
   /// True: the types t0 and t1 are durable, and lock holders save. It follows from the seed's
   /// number: see knobs_of.
   bool state = false;
+  /// Receivers wait for their challenges (C15), and operators hold keys and erase in steps (C20).
+  bool mends = false;
   /// How long an idempotency key is remembered.
   duration remember{};
   unsigned keep_percent = 0;       ///< of lock holders load and save
@@ -291,6 +293,7 @@ void knobs::each(Self& self, F&& f) {
   f("order_every_us", self.order_every);
   f("poison_percent", self.poison_percent);
   f("state", self.state);
+  f("mends", self.mends);
   f("remember_us", self.remember);
   f("keep_percent", self.keep_percent);
   f("large_percent", self.large_percent);

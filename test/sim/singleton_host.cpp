@@ -166,7 +166,8 @@ void singleton_host::carry_out(const session::host_output::any& output) {
         if (!instances_.contains(x.instance)) // Only its children are left.
           return host_.on_idle_checked(node_.now(), x.instance, true);
         auto& running = instances_.at(x.instance);
-        const bool active = std::exchange(running.received, false) || running.open_requests > 0;
+        const bool active = std::exchange(running.received, false) || running.open_requests > 0
+                            || states_.is_busy(x.instance);
         const session::alarm_reading alarm{states_.alarm_ms(x.instance), home_.wall_ms()};
         checker_.alarm_read(x.instance, alarm);
         host_.on_idle_checked(node_.now(), x.instance, active, alarm);
@@ -214,7 +215,11 @@ void singleton_host::carry_out(const session::host_output::any& output) {
           to.backing_off(now, {{}, x.name, x.grant, false, x.failures, x.reason}, x.pause * 10);
         });
       },
-      [&](const out::handing_over& x) { note(x, "is handed over"); },
+      [&](const out::handing_over& x) {
+        note(x, "is handed over");
+        if (x.reason == stop_reason::idle)
+          states_.on_passivated(x.instance);
+      },
       [&](const out::peer_timed_out& x) { note(x, "is not let go of in time"); },
     },
     output);

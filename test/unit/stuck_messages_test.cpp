@@ -309,6 +309,25 @@ struct warm_world : pair_world {
 
 // -- C17 ------------------------------------------------------------------------------------------
 
+TEST_CASE_FIXTURE(pair_world,
+                  "C15: a receiver stays until its challenge is met, but not for ever") {
+  a.send("1");
+  a.save();
+  finish(a.next_try());
+  REQUIRE(b.value.empty());
+  CHECK(b.turns->is_busy());
+  SUBCASE("the sender comes again") {
+    exchange();
+    CHECK(b.value == "1 ");
+  }
+  SUBCASE("it is gone") {
+    now_ms += session::durable_settings{}.challenge_patience_ms;
+    CHECK(b.turns->next_wake_ms() == now_ms);
+    b.save();
+  }
+  CHECK_FALSE(b.turns->is_busy());
+}
+
 TEST_CASE_FIXTURE(pair_world, "C17: a message that no try has delivered has not run") {
   a.send("1", 1000);
   a.send("2");

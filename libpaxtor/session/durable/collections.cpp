@@ -398,13 +398,16 @@ void collections::tick(std::uint64_t now_ms, std::uint64_t ahead_ms) {
   alarms_.follow_clock(now_ms);
   deferred_.tick(now_ms, settings_.messages.tidies_after_ms);
   outbox_.tick(now_ms, ahead_ms);
+  inbox_.tick(now_ms, settings_.challenge_patience_ms);
   sweep_ms_ = rows_.has_hidden() ? now_ms - ahead_ms + settings_.messages.wake_every_ms : 0;
 }
 
 std::uint64_t collections::next_wake_ms() const {
   const auto work_ms = registry::wake_time(
     alarms_.next_run_ms(), registry::wake_time(outbox_.next_try_ms(), outbox_.next_give_up_ms()));
-  const auto tidy_ms = canary("TIDYING_HAS_NO_TIMER") ? 0 : deferred_.due_ms();
+  const auto tidy_ms = registry::wake_time(
+    canary("TIDYING_HAS_NO_TIMER") ? 0 : deferred_.due_ms(),
+    awaits_sender() ? inbox_.challenged_ms() + settings_.challenge_patience_ms : 0);
   return registry::wake_time(work_ms != 0 ? std::max(work_ms, pause_.until_ms()) : 0,
                              registry::wake_time(outbox_.next_tick_ms(), tidy_ms));
 }

@@ -94,6 +94,7 @@ public:
                                        const inbox::handler& run);
   [[nodiscard]] bool runs_jobs() const { return outbox_.runs_jobs(); }
   [[nodiscard]] bool is_sending() const { return outbox_.is_sending(); }
+  [[nodiscard]] bool awaits_sender() const { return inbox_.challenged_ms() != 0; }
   [[nodiscard]] bool has_withdrawn() const { return outbox_.has_withdrawn(); }
   [[nodiscard]] bool has_deliveries() const { return outbox_.has_deliveries(); }
   [[nodiscard]] bool needs_job_result(const std::string& lane) const {

@@ -41,6 +41,8 @@ struct durable_settings {
   std::size_t sweep_bytes = std::size_t{64} << 10U;
   std::size_t max_forgotten = 8192;
   outbox_limits messages{};
+  /// C15: so long a receiver waits for a sender that it has challenged. 0: not at all.
+  std::uint64_t challenge_patience_ms = 30'000;
 };
 
 } // namespace paxtor::session

@@ -10,6 +10,8 @@ namespace paxtor::session {
 namespace {
 
 constexpr std::size_t max_message_id_bytes = 64;
+/// Further senders get their turn when these have delivered.
+constexpr std::size_t max_challenged_senders = 1024;
 /// Otherwise a singleton that never sleeps would fill its list, however few messages it gets.
 constexpr std::uint64_t remembers_erased_ms = 60'000;
 /// The sender asks again for the answers that a reply has no room for.
@@ -50,7 +52,20 @@ delivery_reply inbox::receive(row_table& rows, std::uint64_t now_ms, const deliv
     rows.put_answer(name_of_answer(id), *answer, arrived.sender);
     reply.answers.push_back(*answer);
   }
+  if (reply.challenge != 0) {
+    challenged_ms_ = now_ms;
+    if (challenged_.size() < max_challenged_senders)
+      challenged_.insert(arrived.sender.substr(0, max_term_bytes));
+  } else if (!arrived.messages.empty()) {
+    challenged_.erase(arrived.sender);
+  }
   return reply;
+}
+
+void inbox::tick(std::uint64_t now_ms, std::uint64_t patience_ms) {
+  challenged_ms_ = std::min(challenged_ms_, now_ms);
+  if (now_ms - challenged_ms_ >= patience_ms)
+    challenged_.clear();
 }
 
 void inbox::on_saved(index version) {

@@ -8,6 +8,7 @@
 #include <functional>
 #include <list>
 #include <map>
+#include <set>
 #include <string>
 #include <utility>
 
@@ -40,6 +41,14 @@ public:
   void on_saved(index version);
   [[nodiscard]] std::size_t remembered() const { return forgotten_.size(); }
 
+  /// When it has last set a challenge, if a sender has yet to meet one. Otherwise 0. The instance
+  /// should stay meanwhile: the next one would set another challenge, and so on for ever.
+  [[nodiscard]] std::uint64_t challenged_ms() const {
+    return challenged_.empty() ? 0 : challenged_ms_;
+  }
+  /// Gives up on those senders after `patience_ms`, because they may be gone.
+  void tick(std::uint64_t now_ms, std::uint64_t patience_ms);
+
   [[nodiscard]] static std::string name_of_answer(const std::string& id) {
     return std::string{inbox_prefix} + id;
   }
@@ -59,6 +68,9 @@ private:
   std::list<std::pair<std::uint64_t, std::string>> forgotten_in_order_;
   /// The highest index that has left that list.
   index floor_;
+  /// The keys of the senders.
+  std::set<std::string> challenged_;
+  std::uint64_t challenged_ms_ = 0;
 };
 
 } // namespace paxtor::session

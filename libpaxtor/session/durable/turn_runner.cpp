@@ -499,6 +499,7 @@ bool turn_runner::awaits_results() const {
 bool turn_runner::is_busy() const {
   const auto& messages = instance_.rows();
   return awaits_results() || messages.has_withdrawn()
+         || (messages.awaits_sender() && !canary("RECEIVER_SLEEPS_AFTER_CHALLENGE"))
          || (messages.is_sending() && !canary("SENDER_SLEEPS_DURING_TRY"));
 }
 
