@@ -27,8 +27,13 @@ constexpr std::int64_t never = std::numeric_limits<std::int64_t>::max();
 
 } // namespace
 
-watchdog::watchdog(std::string node, std::function<void()> on_expiry)
-    : node_(std::move(node)), on_expiry_(std::move(on_expiry)), due_ns_(never), wake_ns_(never) {
+watchdog::watchdog(std::string node, std::function<void()> on_expiry,
+                   std::shared_ptr<const own_promise> promise)
+    : node_(std::move(node)),
+      on_expiry_(std::move(on_expiry)),
+      promise_(std::move(promise)),
+      due_ns_(never),
+      wake_ns_(never) {
   timer_ = net::above_standard(::timerfd_create(CLOCK_BOOTTIME, TFD_CLOEXEC | TFD_NONBLOCK));
   wakeup_ = net::above_standard(::eventfd(0, EFD_CLOEXEC | EFD_NONBLOCK));
   speaking_ = net::above_standard(::eventfd(0, EFD_CLOEXEC | EFD_NONBLOCK));
@@ -99,9 +104,12 @@ void watchdog::run() noexcept {
     }
     // One look at one value: whoever disarms it has it disarmed before another end can be read.
     if (const auto end = due_ns_.load(), now = boot_ns(); end <= now) {
-      if (on_expiry_)
-        return on_expiry_();
-      bite(now - end);
+      due = promise_ ? promise_->lease_end_ns() : end;
+      if (due <= now) {
+        if (on_expiry_)
+          return on_expiry_();
+        bite(now - end);
+      }
     }
     itimerspec spec{};
     if (due != never) {

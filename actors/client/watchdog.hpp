@@ -7,10 +7,12 @@
 #include <chrono>
 #include <cstdint>
 #include <functional>
+#include <memory>
 #include <string>
 #include <thread>
 
 #include "actors/client/guarded_keys.hpp"
+#include "actors/common/own_promise.hpp"
 #include "libpaxtor/base/time.hpp"
 
 namespace paxtor::actors {
@@ -35,7 +37,8 @@ public:
   /// `node` is named in the last words. ERRORS: throws std::system_error if the kernel has no timer
   /// left to give. The test kit gives `on_expiry`: the thread calls it in place of the exit, and
   /// ends.
-  explicit watchdog(std::string node, std::function<void()> on_expiry = {});
+  explicit watchdog(std::string node, std::function<void()> on_expiry = {},
+                    std::shared_ptr<const own_promise> promise = nullptr);
   ~watchdog();
 
   watchdog(const watchdog&) = delete;
@@ -61,6 +64,8 @@ private:
   std::string node_;
   guarded_keys keys_;
   std::function<void()> on_expiry_;
+  /// S11: null unless the node is alone.
+  std::shared_ptr<const own_promise> promise_;
   int timer_ = -1;
   int wakeup_ = -1;
   int speaking_ = -1;

@@ -4,10 +4,14 @@
 /// The node's lease as everybody may read it: `grant::valid()` without a lock and without a
 /// message.
 
+#include <algorithm>
 #include <atomic>
 #include <cstdint>
+#include <memory>
+#include <utility>
 
 #include "actors/common/boot_clock.hpp"
+#include "actors/common/own_promise.hpp"
 #include "libpaxtor/base/ids.hpp"
 #include "libpaxtor/base/time.hpp"
 
@@ -19,6 +23,11 @@ namespace paxtor::detail {
 /// I30 a reader never sees the fence time of one session together with the id of another.
 class lease_view {
 public:
+  /// S11. REQUIRES: nobody reads yet.
+  void rely_on(std::shared_ptr<const actors::own_promise> promise) {
+    promise_ = std::move(promise);
+  }
+
   /// The session is open; bounded owners are stopped at `fence_at` (F1: lease_end - margin).
   void publish(session_id session, time_point fence_at) noexcept {
     const auto now = session_.load(std::memory_order_relaxed);
@@ -49,7 +58,7 @@ public:
       return false;
     const auto fence = fence_ns_.load();
     // I30: read again, as the fence may be that of a newer session.
-    return session_.load() == session && actors::boot_ns() < fence;
+    return session_.load() == session && ns_until(fence) > 0;
   }
 
   /// Nanoseconds until a bounded owner of `session` is stopped; 0 if it is not valid.
@@ -58,7 +67,7 @@ public:
     // I30: `valid` reads the session after the fence.
     if (!valid(session))
       return 0;
-    const auto left = fence - actors::boot_ns();
+    const auto left = ns_until(fence);
     return left > 0 ? left : 0;
   }
 
@@ -79,6 +88,12 @@ public:
   }
 
 private:
+  [[nodiscard]] std::int64_t ns_until(std::int64_t fence) const noexcept {
+    const auto now = actors::boot_ns();
+    return (promise_ ? std::max(fence, promise_->fence_ns()) : fence) - now;
+  }
+
+  std::shared_ptr<const actors::own_promise> promise_;
   std::atomic<std::uint64_t> cluster_ms_at_boot_{0};
   std::atomic<std::uint64_t> session_{0};
   std::atomic<std::int64_t> fence_ns_{0};

@@ -276,6 +276,7 @@ caf::error node::start_voter(const std::string& seal, bool may_set_aside) {
     log_.warn("the store has dropped its last commit", {{"why", why}});
   setup.times = plan_.times;
   setup.leases = plan_.leases;
+  setup.leases.alone = promise_;
   setup.leases.shared_clock = static_cast<bool>(plan_.simulated);
   setup.seed = random.next();
   setup.listener = agent_;
@@ -373,14 +374,17 @@ caf::error node::start(net::parking_unit* unit, const std::function<void()>& sta
     log_.warn(warning);
   if (plan_.listen)
     net::wait_for_port(*plan_.listen, plan_.options.join_timeout);
+  id_ = net::make_node_id(plan_.options.name, random_number());
+  if (plan_.options.alone)
+    promise_ = std::make_shared<own_promise>(id_, plan_.leases.ttl, plan_.leases.margin());
+  lease_->rely_on(promise_);
   try {
-    dog_ = std::make_shared<watchdog>(plan_.options.name,
-                                      plan_.simulated ? plan_.simulated->on_watchdog : nullptr);
+    dog_ = std::make_shared<watchdog>(
+      plan_.options.name, plan_.simulated ? plan_.simulated->on_watchdog : nullptr, promise_);
   } catch (const std::exception& ex) {
     return make_error(errc::cannot_open,
                       std::string{"the watchdog cannot be started: "} + ex.what());
   }
-  id_ = net::make_node_id(plan_.options.name, random_number());
   agent_setup setup;
   setup.info = {id_, plan_.options.name, {}, {}, plan_.labels, plan_.options.capacity, {}, {}};
   setup.info.types = net::actor_types(*sys_);
@@ -425,6 +429,7 @@ caf::error node::start(net::parking_unit* unit, const std::function<void()>& sta
       keeper->has_strict_owners();
   };
   setup.leases = plan_.leases;
+  setup.leases.alone = promise_;
   setup.seed = random_number();
   setup.peers = peers_;
   setup.names = names_;
@@ -482,6 +487,11 @@ caf::error node::start(net::parking_unit* unit, const std::function<void()>& sta
   const begin first{endpoint, agent_, hub_, host_, voter_ ? voter_->supervisor : caf::actor{}};
   caf::anon_send(host_, first);
   caf::anon_send(agent_, first);
+  // Nobody can guess a port that the system has picked, so that line must show by default.
+  if (plan_.options.alone)
+    net::log(plan_.voters.front().address.port == 0 ? net::level::warn : net::level::info,
+             "this is a cluster of one; commands reach it with",
+             {{"PAXTOR_VOTERS", plan_.options.name + "=" + endpoint}});
   log_.info("node started", {{"listen", endpoint.empty() ? std::string{"-"} : endpoint},
                              {"role", plan_.is_voter      ? "voter"
                                       : plan_.keeps_log() ? "standby"

@@ -151,6 +151,7 @@ private:
   std::shared_ptr<detail::lease_view> lease_;
   std::shared_ptr<const type_meters> meters_;
   std::shared_ptr<watchdog> dog_;
+  std::shared_ptr<own_promise> promise_;
   std::shared_ptr<join_progress> progress_;
   /// Shared with the agent, which tells it who votes.
   std::shared_ptr<guardian_keeper> guardian_;

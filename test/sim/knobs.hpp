@@ -133,6 +133,9 @@ struct knobs {
   unsigned refound_weight = 0;  ///< all stores are lost, and blank voters found a cluster
   unsigned restore_weight = 0;  ///< all stores are lost, and a backup is restored
 
+  /// S11: a single first voter has the option `alone`.
+  bool alone = false;
+
   // Saved state (C). The knobs after `state` count only with it.
   /// True: the types t0 and t1 are durable, and lock holders save. It follows from the seed's
   /// number: see knobs_of.
@@ -292,6 +295,7 @@ void knobs::each(Self& self, F&& f) {
   f("restore_weight", self.restore_weight);
   f("order_every_us", self.order_every);
   f("poison_percent", self.poison_percent);
+  f("alone", self.alone);
   f("state", self.state);
   f("mends", self.mends);
   f("remember_us", self.remember);

@@ -9,6 +9,7 @@
 #include "test/sim/cases.hpp"
 #include "test/sim/describe.hpp"
 #include "test/sim/guardian.hpp"
+#include "test/sim/model_promise.hpp"
 #include "test/sim/process.hpp"
 
 namespace paxtor::sim {
@@ -49,6 +50,8 @@ node_side::node_side(sim_context& all, process& home, generator random)
       id_(random_.make_id<node_id>()),
       secret_(make_secret(random_)) {
   all_.where.nodes[id_] = home_.number();
+  if (const auto promise = std::static_pointer_cast<model_promise>(home_.leases().alone))
+    promise->self = id_;
   session::node_setup setup{describe_node(random_, id_, secret_, home_), home_.leases()};
   capacity_ = setup.info.capacity;
   // Few at once, so that saves and loads wait for each other.
@@ -166,6 +169,12 @@ void node_side::on_notice(session::node_notice news) {
                [this](const registry::hand_over& x) { actors_->hand_over(x); },
                [this](const session::fence& x) {
                  ++all_.counts.fences;
+                 if (const auto& alone = home_.leases().alone;
+                     alone && alone->has_promised() && !leaving()
+                     && now() - alone->renewed_at(now()) < home_.leases().ttl / 2
+                     && x.reason.starts_with("no majority"))
+                   all_.judge.hear(
+                     wrong("alone", home_.name() + " is the only voter, and loses its lease"));
                  all_.note(x.owners.size(), home_.name() + " is fenced: " + x.reason + ", owners "
                                               + std::to_string(x.owners.size()) + ", singletons "
                                               + std::to_string(x.singletons.size()));
@@ -231,10 +240,17 @@ void node_side::on_lease(time_point) {
   if (!lease.armed || lease.lease_end == watched_)
     return;
   watched_ = lease.lease_end;
-  home_.at(home_.clock().when(lease.lease_end), [this] {
+  watch_until(lease.lease_end);
+}
+
+void node_side::watch_until(time_point end) {
+  home_.at(home_.clock().when(end), [this] {
     auto current = get_agent().lease();
     if (!current.armed || now() < current.lease_end)
       return;
+    if (const auto& leases = home_.leases(); leases.alone)
+      if (const auto promised = leases.alone->renewed_at(now()) + leases.ttl; now() < promised)
+        return watch_until(promised);
     ++all_.counts.watchdog_deaths;
     home_.crash("watchdog: an owner lives at the end of the lease");
   });

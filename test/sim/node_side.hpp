@@ -85,6 +85,7 @@ private:
   void after_leaving();
   void end_program();
   void wake();
+  void watch_until(time_point end);
 
   sim_context& all_;
   process& home_;

@@ -3,6 +3,7 @@
 #include "libpaxtor/base/canary.hpp"
 #include "libpaxtor/session/join/ttl_guard.hpp"
 #include "test/sim/describe.hpp"
+#include "test/sim/model_promise.hpp"
 #include "test/sim/supervision_checker.hpp"
 
 #include <algorithm>
@@ -122,6 +123,8 @@ void process::choose_options() {
   auto own = generator{random_}.fork().fork();
   const bool anew = own.chance(all_.how.new_options_percent);
   leases_ = all_.leases;
+  if (all_.how.alone && all_.how.voters == 1 && number_ == 0)
+    leases_.alone = std::make_shared<model_promise>();
   leases_.ttl = choose_ttl(own, anew);
   leases_.max_session_ttl = site.max_ttl;
   leases_.founding = {level_, site.first_start, site.token_floor};

@@ -35,6 +35,7 @@ std::string knobs_of(const run_options& options, knobs& out) {
   out.require_operator = options.seed > 1000 && options.seed % 11 == 7;
   out.level_2_percent = options.seed > 100'000 && options.seed % 17 < 3 ? 50 : 0;
   out.parent_percent = options.seed > 1000 && options.seed % 19 / 3 == 2 ? 50 : 0;
+  out.alone = options.seed > 1000;
   out.mends = options.seed > 1000 && options.seed % 23 < 16;
   out.load = options.seed % 13 == 6;
   bool with_state = options.seed > 1000 && options.seed % 5 == 4;

@@ -39,7 +39,15 @@ agent::agent(node_info info, lease_options options, std::vector<voter_id> voters
 
 void agent::begin(time_point now) {
   io_.now = std::max(io_.now, now);
+  follow_promise(io_.now, false);
   cycle_.fence_if_due();
+}
+
+void agent::follow_promise(time_point now, bool waives) {
+  if (waives)
+    session_.lease.waive_promise(now);
+  if (session_.up())
+    session_.lease.follow_promise(now);
 }
 
 // -- the node's actors ----------------------------------------------------------------------------

@@ -111,6 +111,8 @@ public:
   /// The voters changed (or became known).
   void voters_are(time_point now, std::vector<voter_id> voters);
   void tick(time_point now);
+  /// S11: brings the lease up to date, as each input does. `waives`: the node wants to lose it.
+  void follow_promise(time_point now, bool waives);
   /// Tells the time of day, in ms since 1970. Renewals carry it to the leader.
   void time_of_day_is(time_point now, std::uint64_t unix_ms) { io_.wall = {now, unix_ms}; }
   /// How far this node's time of day is ahead of the leader's, if the leader has told it.

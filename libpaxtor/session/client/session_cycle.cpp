@@ -224,6 +224,8 @@ void session_cycle::stop_all(const std::string& reason, bool strict_too) {
 
 void session_cycle::lose(const std::string& reason, bool over) {
   const bool was_up = session_.up();
+  if (was_up)
+    session_.lease.waive_promise(io_.now);
   session_.lease.lose(io_.now);
   // F1: stop them first, then talk.
   stop_all(reason, false);
@@ -321,6 +323,7 @@ void session_cycle::leave() {
   if (session_.leave_by)
     return;
   session_.leave_by = io_.now + options_.ttl;
+  session_.lease.waive_promise(io_.now); // F2 must end an owner that does not stop.
   all_.requests.fail_all(errc::not_joined, "this node is leaving the cluster");
   const std::string why = "this node leaves the cluster";
   const bool was_up = session_.up();

@@ -49,6 +49,16 @@ std::optional<duration> session_lease::answered(time_point now, std::uint64_t nu
   return now - sent;
 }
 
+void session_lease::follow_promise(time_point now) {
+  if (options_.alone && ends_at_ && *ends_at_ - now < options_.ttl / 2)
+    ends_at_ = std::max(*ends_at_, options_.alone->renewed_at(now) + options_.ttl);
+}
+
+void session_lease::waive_promise(time_point now) const {
+  if (options_.alone)
+    options_.alone->withdraw(now);
+}
+
 void session_lease::note_left(time_point now) {
   if (ends_at_)
     least_left_ = std::min(least_left_, *ends_at_ - now);

@@ -39,6 +39,9 @@ public:
   [[nodiscard]] std::optional<duration> answered(time_point now, std::uint64_t number);
   /// The last renewal reached nobody who leads.
   void unheard() { renewed_at_.reset(); }
+  /// S11: takes the promise of the own voter in place of renewals that are overdue.
+  void follow_promise(time_point now);
+  void waive_promise(time_point now) const;
   [[nodiscard]] std::optional<time_point> renewed_at() const { return renewed_at_; }
   /// The number of the last renewal that was sent, in any session.
   [[nodiscard]] std::uint64_t last_renewal() const { return last_renewal_; }

@@ -174,6 +174,7 @@ std::optional<time_point> node_core::valid_until(time_point now) const {
 }
 
 void node_core::flush(time_point now, node_driver& driver) {
+  agent_.follow_promise(now, is_silent());
   for (int round = 0; round < max_flush_rounds; ++round) {
     if (is_orphaned() && !canary("REPLACED_CLUSTER_IS_AWAITED"))
       agent_.cancel_all(now, replaced_);

@@ -263,9 +263,21 @@ bool leader_side::pump_service() {
   return !wanted.proposals.empty() || !wanted.confirms.empty();
 }
 
+void leader_side::keep_promise(const paxos::configuration& next_voters) {
+  // Another voter could become the leader, and knows of no promise.
+  if (next_voters.members.size() != 1 || !next_voters.contains(self_)) {
+    if (!canary("PROMISE_OUTLASTS_GROWTH"))
+      leases_.alone->withdraw(now_);
+  } else if (service_.barrier_passed() && voters_are_settled()) {
+    leases_.alone->promise();
+  }
+}
+
 bool leader_side::pump_membership() {
   membership_.progress(proposer_.decided_upto(), stored_upto_, voters_are_settled());
   auto wanted = membership_.take_output();
+  if (leases_.alone)
+    keep_promise(wanted.proposal ? *wanted.proposal : proposer_.voters());
   if (wanted.proposal && !propose({paxos::entry_kind::configure, encode(*wanted.proposal)})) {
     ++refused_;
     membership_.refused();

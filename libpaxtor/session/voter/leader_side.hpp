@@ -110,6 +110,8 @@ private:
   [[nodiscard]] bool pump_proposer();
   [[nodiscard]] bool pump_service();
   [[nodiscard]] bool pump_membership();
+  /// S11: call it before `next_voters` are proposed.
+  void keep_promise(const paxos::configuration& next_voters);
   [[nodiscard]] bool pump_founding();
   [[nodiscard]] bool voters_are_settled() const;
   /// The news of this turn that goes on being gathered.

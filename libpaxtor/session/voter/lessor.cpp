@@ -183,8 +183,15 @@ void lessor::settle(confirmed_renew&& what) {
 // -- silence -----------------------------------------------------------------------------------
 
 void lessor::expire_silent(time_point now) {
+  const auto& alone = io_.options.alone;
+  const bool spares_own =
+    alone && alone->has_promised() && spared_ticks_ > 0 && !canary("SOLE_VOTER_EXPIRES_ITSELF");
+  if (spares_own && !alone->still_promises())
+    --spared_ticks_;
   std::size_t count = 0;
   for (auto& [id, session] : sessions_) {
+    if (spares_own && session.node == alone->node())
+      session.heard = now;
     auto silent = now - session.heard;
     if (canary("EXPIRES_TOO_EARLY"))
       silent += io_.options.ttl / 2;
@@ -198,6 +205,8 @@ void lessor::expire_silent(time_point now) {
     if (++count > max_expires_per_tick)
       return;
     PAXTOR_CHECK("I17", silent > allowed);
+    if (alone && !alone->has_promised() && session.node == alone->node())
+      alone->withdraw(now);
     session.expiring = true;
     proposals_.propose(registry::expire_session{id, io_.leadership.at});
   }

@@ -137,6 +137,9 @@ private:
   wall_reading cluster_time_;
   std::map<session_id, open> sessions_;
   std::uint64_t last_round_ = 0;
+  /// S11: the ticks that still count as renewals of the own node when its promise has ended. The
+  /// first one may have read its time before that end.
+  int spared_ticks_ = 2;
   round gathering_;
   std::map<std::uint64_t, round> rounds_;
   std::size_t waiting_ = 0;

@@ -8,11 +8,13 @@
 #include <chrono>
 #include <cstddef>
 #include <cstdint>
+#include <memory>
 #include <string>
 
 #include "libpaxtor/base/time.hpp"
 #include "libpaxtor/paxos/config.hpp"
 #include "libpaxtor/registry/commands.hpp"
+#include "libpaxtor/session/wire/sole_voter.hpp"
 
 namespace paxtor::session {
 
@@ -70,6 +72,8 @@ struct lease_options {
   duration max_session_ttl{0};
   /// C8: all nodes read one time of day, as in the test kit, so they need not compare theirs.
   bool shared_clock = false;
+  /// S11: null unless the node has the option `alone`.
+  std::shared_ptr<sole_voter> alone{};
 
   /// S8: as the leader, this voter admits client nodes with a ttl in this range.
   [[nodiscard]] duration shortest_ttl() const {

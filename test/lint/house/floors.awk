@@ -35,6 +35,7 @@ BEGIN {
   drives["cell_repair"] = " session/voter/new_cluster "
   drives["agent_actor"] = " session/node/node_core "
   drives["adoptions"] = " session/client/owner_groups "
+  drives["own_promise"] = " session/wire/sole_voter "
   drives["answers"] = " session/client/agent session/durable/feed_changes "
   drives["call"] = " session/client/agent session/node/feed_followers "
   drives["feed_relay"] = " session/durable/feed_changes "
