@@ -410,7 +410,8 @@ void joining::tick(time_point now) {
     admission_->tick(now);
   check_rivals(now);
   if (lists_.take_warning(now))
-    out_.emplace_back(join_warning{outdated_warning("this node", self_.voters.voters)});
+    out_.emplace_back(
+      join_warning{outdated_warning("this node", self_.voters.voters, self_.listed)});
   if (log_obstacle_at_ && now > *log_obstacle_at_) {
     log_obstacle_at_.reset();
     if (!obstacle_.empty())
@@ -468,10 +469,10 @@ join_warnings joining::warnings() const {
   names.assign(outdated.begin(), outdated.end());
   const auto& voters = self_.voters.voters;
   if (!names.empty())
-    result.lines.push_back(
-      outdated_warning((names.size() == 1 ? "node " : "nodes ") + quoted_names(names), voters));
+    result.lines.push_back(outdated_warning(
+      (names.size() == 1 ? "node " : "nodes ") + quoted_names(names), voters, self_.listed));
   if (lists_.contains(self_.node))
-    result.lines.push_back(outdated_warning("this process", voters));
+    result.lines.push_back(outdated_warning("this process", voters, self_.listed));
   return result;
 }
 

@@ -21,8 +21,18 @@ bool is_outdated(const paxos::configuration& listed, const paxos::configuration&
          || !std::all_of(voters.members.begin(), voters.members.end(), is_listed);
 }
 
-std::string outdated_warning(const std::string& owner, const paxos::configuration& voters) {
-  return "the --voters list of " + owner + " is out of date: change it to " + as_voter_list(voters)
+std::string outdated_warning(const std::string& owner, const paxos::configuration& voters,
+                             const paxos::configuration& own_list) {
+  const auto is_listed = [&](const paxos::member& voter) { return own_list.contains(voter.name); };
+  const auto newcomer = std::ranges::find_if(
+    own_list.members, [&](const auto& listed) { return !voters.contains(listed.name); });
+  std::string growth;
+  if (newcomer != own_list.members.end() && std::ranges::all_of(voters.members, is_listed))
+    growth = "node " + newcomer->name
+             + " is listed, but has no vote: to grow the cluster, run paxtor members add "
+             + newcomer->name + ". Otherwise ";
+  return growth + "the --voters list of " + owner + " is out of date: change it to "
+         + as_voter_list(voters)
          + ". With an old list, a node may not find the cluster after a restart, and a voter that "
            "has lost its data may found a second one";
 }

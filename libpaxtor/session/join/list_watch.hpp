@@ -28,7 +28,8 @@ using address_match = bool (*)(const std::string& listed, const std::string& act
 
 /// The warning for the log and the commands. `owner` says whose list it is: "this node", "a, b".
 [[nodiscard]] std::string outdated_warning(const std::string& owner,
-                                           const paxos::configuration& voters);
+                                           const paxos::configuration& voters,
+                                           const paxos::configuration& own_list);
 
 /// Keeps the names of the linked nodes, and of this one, whose list is out of date.
 class list_watch {
