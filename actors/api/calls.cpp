@@ -233,6 +233,15 @@ call erase_singleton_call(const key& name, const ask_options& options) {
                       options.deadline);
 }
 
+call redefine_singleton_call(caf::actor_system& sys, const key& name, const std::string& type,
+                             const caf::message& args, const name_options& options,
+                             const ask_options& wait) {
+  registry::control order{{}, term_of(name), registry::control_action::redefine, {}};
+  if (auto problem = actors::make_spec(sys, type, args, options, order.spec.emplace()))
+    return make_call(std::move(problem), {});
+  return call_about(name, registry::command{std::move(order)}, wait.deadline);
+}
+
 call restart_singleton_call(const key& name, const ask_options& options) {
   return control_call(name, registry::control_action::restart, {}, options);
 }

@@ -8,6 +8,7 @@
 #include <nlohmann/json.hpp>
 
 #include "actors/client/call.hpp"
+#include "actors/common/report_text.hpp"
 #include "actors/config/plan.hpp"
 #include "actors/node/cluster_warnings.hpp"
 #include "actors/node/node.hpp"
@@ -108,6 +109,19 @@ std::vector<std::string> ask_key_warnings(caf::scoped_actor& self, const cluster
   return found.lines(counts, is_complete);
 }
 
+/// C20: the leader names a key that is held before any other that waits.
+std::vector<std::string> ask_hold_warnings(caf::scoped_actor& self, const cluster& asker,
+                                           const cluster_counts& counts,
+                                           const report_options& options) {
+  const auto name = term::parse(counts.waiting_key);
+  lock_report found;
+  if (!name || counts.level < registry::hold_level
+      || receive_into(found, asker.why(self, name->to_json(), {.deadline = options.patience}))
+      || !found.singleton || found.singleton->problem != registry::held_problem)
+    return {};
+  return {"singleton " + shortened(found.key) + ": " + found.singleton->problem};
+}
+
 /// One line about the one-way durable messages that their receivers have refused lately.
 std::vector<std::string> ask_refusal_warnings(caf::scoped_actor& self, const cluster& asker,
                                               const cluster_counts& counts,
@@ -189,6 +203,7 @@ caf::expected<status_report> ask_status(caf::actor_system& sys, const cluster& a
           + ": while such a voter leads, anybody can make operators' calls"});
   warn(members->warnings);
   warn(count_warnings(report.counts));
+  warn(ask_hold_warnings(self, asker, report.counts, options));
   warn(restart_warnings(report.counts, members->nodes));
   warn(ask_key_warnings(self, asker, report.counts, options));
   warn(ask_refusal_warnings(self, asker, report.counts, options));

@@ -322,8 +322,11 @@ struct validator {
   bool operator()(const control& x) const {
     if (x.action == control_action::move && x.node.empty())
       return refuse(why, "no node to move to");
+    if (x.action == control_action::redefine && !x.spec)
+      return refuse(why, "no definition");
     return check_origin(x.from, why) && check_term(x.name, why) && check_text(x.node, why)
-           && check_enum(x.action, control_action::erase, why);
+           && check_enum(x.action, control_action::redefine, why)
+           && (!x.spec || check_spec(*x.spec, why));
   }
 
   bool operator()(const rebalance& x) const {
@@ -391,6 +394,12 @@ std::string control::summary() const {
       return "move " + singleton + " to node " + brief(node);
     case control_action::erase:
       return "stop " + singleton + " and erase its state";
+    case control_action::hold:
+      return "hold " + singleton;
+    case control_action::release:
+      return "release " + singleton;
+    case control_action::redefine:
+      return "redefine " + singleton;
     case control_action::lift_quarantine:
       break;
   }

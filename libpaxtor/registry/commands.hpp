@@ -400,7 +400,26 @@ struct backing_off {
 };
 
 /// `erase` is a stop that also erases the singleton's cell, in the entry of its end.
-enum class control_action : std::uint8_t { stop, restart, move, lift_quarantine, erase };
+/// C20: `hold` ends the instance, and lets callers and alarms wait until a `release`, another
+/// order, or the end of `hold_ms`. `redefine` replaces the definition, and restarts an instance
+/// that needs it.
+enum class control_action : std::uint8_t {
+  stop,
+  restart,
+  move,
+  lift_quarantine,
+  erase,
+  hold,
+  release,
+  redefine,
+};
+
+/// Counted from the end of the instance, or from the latest `hold` after that.
+inline constexpr std::uint64_t hold_ms = 30'000;
+/// The `singleton_report::problem` of a singleton that is held.
+inline constexpr std::string_view held_problem =
+  "an operator holds it to change its state; if that command has died, run it again, or let the "
+  "singleton go on as it is with paxtor singleton lift";
 
 /// An operator's order for one singleton. The reply is the singleton as the order has left it.
 struct control {
@@ -410,12 +429,22 @@ struct control {
   term name;
   control_action action = control_action::stop;
   std::string node; ///< where it moves to
-
-  [[nodiscard]] bool repeatable() const { return action == control_action::move; }
-  [[nodiscard]] static std::uint64_t level() { return 1; }
+  /// Only for `erase`. It is then refused as `busy` while the singleton has a host, and as
+  /// `conflict` if the cell has another version. 0: there must be no cell.
+  std::optional<std::uint64_t> if_version{};
+  /// For `redefine`. A `hold` needs its type, if the key may have neither a record nor a cell.
+  std::optional<singleton_spec> spec{};
+  [[nodiscard]] bool repeatable() const {
+    return action == control_action::move || action >= control_action::hold;
+  }
+  [[nodiscard]] std::uint64_t level() const {
+    return action >= control_action::hold || if_version || spec ? hold_level : 1;
+  }
   [[nodiscard]] static bool needs_operator() { return true; }
   [[nodiscard]] std::string summary() const;
-  void fields(auto& archive) { archive(from, name, action, node); }
+  void fields(auto& archive) {
+    archive(from, name, action, node, unless_default{if_version}, unless_default{spec});
+  }
 };
 
 /// One step of a pass over all singletons that moves them from fuller hosts to emptier ones.

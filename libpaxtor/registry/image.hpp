@@ -15,9 +15,12 @@
 namespace paxtor::registry {
 
 /// Raised whenever the bytes change their meaning. It is part of each image. This one is written
-/// at feature level 3. It has the layout of the next, and tells Paxtor 0.3.0 that it is too old.
+/// at feature level 4. It has the layout of the next, and may have singletons that are held.
+inline constexpr std::uint64_t level_4_image = 12;
+inline constexpr std::uint64_t image_version = level_4_image;
+/// Written at feature level 3. It has the layout of the next, and tells Paxtor 0.3.0 that it is too
+/// old.
 inline constexpr std::uint64_t level_3_image = 11;
-inline constexpr std::uint64_t image_version = level_3_image;
 /// Written at feature level 2, so that Paxtor 0.3.0 can still read it (V1).
 inline constexpr std::uint64_t level_2_image = 10;
 /// Written at feature level 1, so that Paxtor 0.2.0 can still read it (V1).

@@ -16,7 +16,8 @@ namespace paxtor::registry {
 /// - Level 2 adds image 10, a ttl of its own for each session (S8), and crash reports (R9).
 /// - Level 3 adds image 11, the command `record_order`, the rules that keep durable messages
 ///   moving (C18), the feed of changes (D9), and reports about several singletons (R16).
-inline constexpr std::uint64_t newest_level = 3;
+/// - Level 4 adds image 12, and the orders that hold a singleton or redefine it (C20).
+inline constexpr std::uint64_t newest_level = 4;
 /// S8: from this level on, the log knows the ttl of each session.
 inline constexpr std::uint64_t own_ttl_level = 2;
 /// R12 to R14: from this level on, locks can be shared, observed and delayed.
@@ -60,6 +61,9 @@ inline constexpr std::uint64_t message_orders_level = 3;
 inline constexpr std::uint64_t feed_level = 3;
 /// R16: from this level on, one `started` or `forget` may concern several singletons.
 inline constexpr std::uint64_t bundled_reports_level = 3;
+
+/// C20: from this level on, an operator can hold a singleton, and redefine it.
+inline constexpr std::uint64_t hold_level = 4;
 
 /// The number of each phase is stored in images.
 enum class cluster_phase : std::uint8_t {

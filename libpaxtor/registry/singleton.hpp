@@ -24,6 +24,7 @@ enum class stop_order : std::uint8_t {
   restart,
   stop,
   erase, ///< a stop that also erases the saved state
+  hold,  ///< a stop after which it is `held`
 };
 
 enum class move_cause : std::uint8_t {
@@ -44,6 +45,7 @@ enum class unhosted_reason : std::uint8_t {
   backing_off, ///< It is wanted, and has ended or could not be started.
   quarantined, ///< R9
   dormant,     ///< Users see it as absent. The record only remembers its deaths for a while.
+  held,        ///< C20: an operator changes its state. Its watchers wait.
 };
 
 /// The states of a singleton. They are those of the diagram in docs/guide/singletons.md:
@@ -96,7 +98,8 @@ struct ending {
   std::variant<move_order, stop_order> reason;
 };
 
-/// It has no host and no watchers. Next: `starting`, `unhosted` for another reason, or no record.
+/// It has no host, and no watchers unless it is held. Next: `starting`, `unhosted` for another
+/// reason, or no record.
 struct unhosted {
   unhosted_reason why = unhosted_reason::dormant;
   /// When its pause ends, by the registry's clock. For `waiting`: the last round that tried it.

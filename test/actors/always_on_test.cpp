@@ -116,6 +116,23 @@ TEST_CASE(
   CHECK(reaches(voter, "cron", singleton_state::running));
 }
 
+TEST_CASE("always on: it outlasts a new definition") {
+  nodes cluster{1};
+  auto& voter = cluster[0];
+  const auto handle = voter.api.name("cron", "counter", {}, {.always_on = true});
+  REQUIRE(increment(voter, handle) == 1);
+  add_worker(cluster, "worker");
+  const caf::scoped_actor self{*voter.sys};
+  REQUIRE(wait<paxtor::control_report>(paxtor::admin{voter.api}.redefine_singleton(
+                                         self, "cron", "counter", {}, {.labels = worker}))
+            .ok());
+  REQUIRE(reaches(voter, "cron", singleton_state::running));
+  const auto found = listed(voter, "cron").value_or(paxtor::singleton_report{});
+  CHECK(found.node == "worker");
+  CHECK(found.settings == paxtor::singleton_settings{.labels = worker, .always_on = true});
+  CHECK(increment(voter, handle) == 1);
+}
+
 TEST_CASE("always on: invalid options are logged, because no message may hear of them") {
   nodes cluster{1};
   std::array<int, 2> ends{};

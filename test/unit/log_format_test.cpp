@@ -216,6 +216,10 @@ std::vector<sample> samples() {
      "92119693cd012cce0001117007a75b2261222c315d0bc202a4626f6f6d"},
     {control{from, name, control_action::move, "n1"},
      "92129493cd012cce0001117007a75b2261222c315d02a26e31"},
+    {control{from, name, control_action::erase, "", 9},
+     "92129593cd012cce0001117007a75b2261222c315d04a009"},
+    {control{from, name, control_action::redefine, "", {}, singleton_spec{"t", blob{""}, {}}},
+     "92129693cd012cce0001117007a75b2261222c315d07a0c095a174c400800000"},
     {rebalance{from, 3, "1"}, "92139393cd012cce000111700703a131"},
     {save{from, state_kind::lock, name, token{11}, local_actor_id{8}, true, 2, true,
           cell_parts{{"value", blob{"v"}}}, 3, 4, 5, "t", blob{"s"}},
@@ -329,7 +333,8 @@ TEST_CASE("the numbers of what commands name are the ones that they always were"
   CHECK(in_order({restart_policy::never, restart_policy::on_failure, reserved_restart_policy}));
   CHECK(in_order({activation::usual, activation::on_demand, activation::always}));
   CHECK(in_order({control_action::stop, control_action::restart, control_action::move,
-                  control_action::lift_quarantine, control_action::erase}));
+                  control_action::lift_quarantine, control_action::erase, control_action::hold,
+                  control_action::release, control_action::redefine}));
   CHECK(in_order({state_kind::singleton, state_kind::lock}));
 }
 

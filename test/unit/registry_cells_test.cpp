@@ -775,4 +775,107 @@ TEST_CASE("D5: a disk that runs low refuses new keys, and then all growth") {
   CHECK(older.ask(cmd).code == status::ok);
 }
 
+TEST_CASE("C20: callers wait while a key is held, and it stays always on") {
+  state_world w{2, hold_level};
+  w.run("a", job(activation::always));
+  w.order(control_action::hold, "a");
+  w.check_image();
+  CHECK(w.ask(w.by_host("a", "last")).code == status::ok);
+  w.settle();
+  CHECK(w.use("a").code == status::starting);
+  w.pass(hold_ms - 1000);
+  w.order(control_action::hold, "a");
+  w.pass(hold_ms - 1000);
+  CHECK(w.report("a").problem == held_problem);
+  CHECK(w.query(query_counts{}).waiting_key == key("a").text());
+  CHECK(w.ask(w.by_operator(state_kind::singleton, "a", "mended")).code == status::ok);
+  const auto held_as = w.report("a").token;
+  SUBCASE("until its release") {
+    w.order(control_action::release, "a");
+  }
+  SUBCASE("until it is lifted") {
+    w.order(control_action::lift_quarantine, "a");
+  }
+  SUBCASE("until its time is over") {
+    w.pass(1000);
+  }
+  CHECK(w.told_of<name_gone>(w.caller).back().grant.value == held_as);
+  CHECK(w.last_order("a").spec == job(activation::always));
+  CHECK(w.last_order("a").state.parts == value_of("mended"));
+}
+
+TEST_CASE("C20: the alarm of a sleeper waits for the end of a hold") {
+  state_world w{1, hold_level};
+  w.put_to_sleep("a", noon);
+  w.order(control_action::hold, "a");
+  w.tick(noon);
+  CHECK(w.report("a").session == 0);
+  w.order(control_action::restart, "a");
+  CHECK(w.state("a") == "absent");
+  w.tick(noon);
+  CHECK(w.last_order("a").spec == job());
+}
+
+TEST_CASE("C20: a hold takes back no stop, and turns nothing off") {
+  using enum control_action;
+  const auto after = [](const std::vector<control_action>& orders,
+                        std::uint64_t level = hold_level) {
+    state_world w{1, level};
+    w.run("a", job(activation::always));
+    for (const auto action : orders)
+      w.order(action, "a");
+    w.settle();
+    w.reap_all();
+    w.settle();
+    return w.state("a");
+  };
+  CHECK(after({hold}) == "backing_off");
+  CHECK(after({hold}, hold_level - 1) == "running");
+  CHECK(after({stop, hold, release}) == "absent");
+  CHECK(after({hold, stop, release}) == "absent");
+  CHECK(after({hold, release}) == "running");
+  CHECK(after({hold, erase}) == "running");
+}
+
+TEST_CASE("C20: an erase with a version takes nothing that its operator has not read") {
+  state_world w{1, hold_level};
+  const auto erase = [&w](std::uint64_t version) {
+    return w.ask(control{w.from(w.caller), key("a"), control_action::erase, {}, version}).code;
+  };
+  w.run("a");
+  REQUIRE(erase(0) == status::busy);
+  w.ask(w.by_host("a", "an answer"));
+  w.quit("a");
+  CHECK(erase(0) == status::conflict);
+  CHECK(erase(w.stored("a").version) == status::ok);
+  CHECK(w.query(query_counts{}).states == 0);
+}
+
+TEST_CASE("C20: one order redefines a singleton that runs, and one that sleeps") {
+  state_world w{1, hold_level};
+  auto wanted = job();
+  wanted.args = blob{"new"};
+  const auto redefine = [&](const char* name) {
+    return w.ask(control{w.from(w.caller), key(name), control_action::redefine, {}, {}, wanted})
+      .code;
+  };
+  w.put_to_sleep("sleeps", noon);
+  CHECK(redefine("sleeps") == status::ok);
+  CHECK(w.state("sleeps") == "absent");
+  w.tick(noon);
+  CHECK(w.last_order("sleeps").spec == wanted);
+
+  w.run("runs", job(activation::always));
+  CHECK(redefine("runs") == status::ok);
+  w.settle();
+  CHECK(w.last_order("runs").spec.args == wanted.args);
+  CHECK(w.last_order("runs").spec.activate == activation::always);
+  CHECK(redefine("runs") == status::ok);
+  wanted.labels["disk"] = "none";
+  CHECK(redefine("runs") == status::no_host);
+  wanted.type = "task";
+  CHECK(redefine("runs") == status::type_mismatch);
+  CHECK(w.state("runs") == "running");
+}
+
 } // namespace registry_cells_test

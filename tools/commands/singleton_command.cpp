@@ -77,7 +77,7 @@ int tell_outcome(const singleton_args& args, const key& name, const control_repo
           "always on"
         : "does not run";
   else if (!now && args.order == singleton_order::lift)
-    outcome = "is no longer quarantined. The next message starts it";
+    outcome = "is no longer quarantined or held. The next message starts it";
   else if (!now)
     trouble = "has ended, and did not start again: see paxtor history";
   else if (now->state != singleton_state::running)
@@ -186,7 +186,8 @@ The move does not pin it: a drain, a rebalance or a fail-over can move it again.
 
 Example:
   paxtor singleton move billing shop-2)");
-  add_order(*sub, line, singleton_order::lift, "lift", "End a singleton's quarantine",
+  add_order(*sub, line, singleton_order::lift, "lift",
+            "End a singleton's quarantine, or the hold of a command that has died",
             R"(If it crashes its next host too, the singleton is quarantined again.
 
 Example:

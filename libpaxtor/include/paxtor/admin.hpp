@@ -35,7 +35,7 @@ public:
 
   /// Ends a singleton as a drain would, and forgets it, even if it is always on. The next message
   /// to it starts it again. Answers a `control_report` at once, before the instance has ended.
-  /// This and the next four calls need feature level 1.
+  /// This and the next five calls need feature level 1.
   /// ERRORS: outcome_unknown.
   template <class Self>
   auto stop_singleton(Self&& self, const key& name, const ask_options& options = {}) const {
@@ -47,6 +47,16 @@ public:
   template <class Self>
   auto restart_singleton(Self&& self, const key& name, const ask_options& options = {}) const {
     return of_.submit(self, detail::restart_singleton_call(name, options));
+  }
+
+  /// Gives a singleton these arguments and options, also for its alarms. An instance that has others is replaced while its callers wait. One that does not run is not started, and `always_on` stays as it is. As stop_singleton, but it needs feature level 4.
+  /// ERRORS: no_host: no node has the type and the labels; type_mismatch.
+  template <class Self>
+  auto redefine_singleton(Self&& self, const key& name, const std::string& type,
+                          const caf::message& args = {}, const name_options& options = {},
+                          const ask_options& wait = {}) const {
+    auto& sys = detail::self_pointer(self)->home_system();
+    return of_.submit(self, detail::redefine_singleton_call(sys, name, type, args, options, wait));
   }
 
   /// Moves it to the node named `node`. If that node cannot start it, it starts again where it was.

@@ -270,12 +270,14 @@ cluster_counts machine::impl::ask(const query_counts&, const silences&) const {
   const auto& unhosted = singletons.records().timers();
   result.names = singletons.records().all().size() - unhosted.count(unhosted_reason::dormant);
   result.quarantined = unhosted.count(unhosted_reason::quarantined);
-  result.waiting_for_host =
-    unhosted.count(unhosted_reason::waiting) + unhosted.count(unhosted_reason::backing_off);
+  result.waiting_for_host = unhosted.count(unhosted_reason::waiting)
+                            + unhosted.count(unhosted_reason::backing_off)
+                            + unhosted.count(unhosted_reason::held);
   result.quarantined_key = unhosted.example_of(unhosted_reason::quarantined);
-  result.waiting_key = unhosted.example_of(unhosted_reason::waiting);
-  if (result.waiting_key.empty())
-    result.waiting_key = unhosted.example_of(unhosted_reason::backing_off);
+  for (const auto why :
+       {unhosted_reason::held, unhosted_reason::waiting, unhosted_reason::backing_off})
+    if (result.waiting_key.empty())
+      result.waiting_key = unhosted.example_of(why);
   result.entries = entries.size();
   states.count(result);
   count_unreadable_states(result);

@@ -212,6 +212,20 @@ void names::pause(name_it entry, unhosted_reason why, std::uint64_t duration_ms,
   }
 }
 
+void names::hold(index at, name_it entry, effect_list& out) {
+  if (!entry->second.is_unhosted(unhosted_reason::held)) {
+    tell_gone(entry, false, "an operator changes its state", out);
+    // Nodes wait only for a token whose end they have not heard of.
+    set_grant(entry, token{at.value});
+  }
+  vacate(entry);
+  set_state(entry, lifecycle::unhosted{unhosted_reason::held,
+                                       timers_.due_after(unhosted_reason::held, hold_ms),
+                                       std::string{held_problem}});
+  edit(entry).reported.reason.clear();
+  set_woken(entry, false); // Its cell wakes it again afterwards.
+}
+
 void names::erase(name_it entry) {
   PAXTOR_CHECK("I13", entry->second.watchers.empty());
   vacate(entry);
@@ -280,18 +294,18 @@ void names::unlink(name_it entry) {
 
 const char* names::audit_record(name_it entry) const {
   const auto& record = entry->second;
-  if (record.as<lifecycle::unhosted>() != nullptr)
-    return record.watchers.empty() ? nullptr : "I68";
-  const auto* host = sessions_.find(record.host());
-  if (host == nullptr || !host->hosted.contains(entry) || !record.grant.valid())
-    return "I13";
-  if (host->open == to_reap_.contains(host->id))
-    return "I65";
   for (auto id : record.watchers) {
     const auto* watcher = sessions_.find_open(id);
     if (watcher == nullptr || !watcher->watching.contains(entry))
       return "I13";
   }
+  if (record.as<lifecycle::unhosted>() != nullptr)
+    return record.watchers.empty() || record.is_unhosted(unhosted_reason::held) ? nullptr : "I68";
+  const auto* host = sessions_.find(record.host());
+  if (host == nullptr || !host->hosted.contains(entry) || !record.grant.valid())
+    return "I13";
+  if (host->open == to_reap_.contains(host->id))
+    return "I65";
   if ((record.asked_at().valid() && record.asked_at().value <= record.grant.value)
       || (can_be_told(record) && record.order()))
     return "I55";

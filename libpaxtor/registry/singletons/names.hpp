@@ -42,7 +42,8 @@ inline constexpr std::size_t max_names_bytes = std::size_t{256} << 20;
 /// A transition sends the orders that its new state implies. It also updates all that is derived
 /// from states: the sets and counts in `session`, the timers, and which cells are awake.
 ///
-/// I68 a singleton without a host has no watchers, and stands in exactly one queue of timers.
+/// I68 a singleton without a host has watchers only while it is held, and stands in exactly one
+/// queue of timers.
 /// I55 what moves runs, and its next host, if it has one, is open, not drained, and keeps room for
 /// it. No node keeps room for anything else, and only open sessions are drained.
 class names {
@@ -110,6 +111,8 @@ public:
   void stop(index at, name_it entry, stop_order order, effect_list& out);
   /// Any state -> `unhosted`. REQUIRES: it has no watchers.
   void pause(name_it entry, unhosted_reason why, std::uint64_t duration_ms, std::string problem);
+  /// Any state without an instance -> `unhosted` as `held`. If it is held, its time begins anew.
+  void hold(index at, name_it entry, effect_list& out);
   /// Any state -> no record (R6). REQUIRES: it has no watchers.
   void erase(name_it entry);
 

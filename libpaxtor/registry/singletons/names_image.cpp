@@ -27,6 +27,7 @@ struct stored_lifecycle {
   std::uint64_t due = 0;
   /// `none` for a drain.
   stop_reason intent = stop_reason::none;
+  /// With `stop_reason::restart`, it stands for a hold.
   bool erases = false;
   session_id origin;
   std::vector<session_id> failed_on;
@@ -41,8 +42,10 @@ stored_lifecycle flatten(const singleton& record) {
   stored.asked_at = record.asked_at();
   stored.next = record.next_host();
   if (const auto order = record.order()) {
-    stored.intent = order == stop_order::restart ? stop_reason::restart : stop_reason::stop;
-    stored.erases = order == stop_order::erase;
+    const bool holds = order == stop_order::hold;
+    stored.intent =
+      holds || order == stop_order::restart ? stop_reason::restart : stop_reason::stop;
+    stored.erases = holds || order == stop_order::erase;
   }
   if (const auto* starting = record.as<lifecycle::starting>()) {
     stored.origin = starting->origin;
@@ -65,7 +68,7 @@ lifecycle::state unflatten(const stored_lifecycle& stored, const std::string& pr
     return lifecycle::placing{};
   std::optional<stop_order> order;
   if (stored.intent == stop_reason::restart)
-    order = stop_order::restart;
+    order = stored.erases ? stop_order::hold : stop_order::restart;
   else if (stored.intent == stop_reason::stop)
     order = stored.erases ? stop_order::erase : stop_order::stop;
   if (!stored.actor.valid())
@@ -226,7 +229,8 @@ bool names::load_supervision(image_reader& in) {
     auto stored = flatten(record);
     record.spec.activate = load_enum(in, activation::always);
     record.spec.provisional = load_enum(in, true);
-    stored.unhosted_why = in.number_upto(static_cast<std::uint64_t>(unhosted_reason::dormant));
+    stored.unhosted_why = in.number_upto(static_cast<std::uint64_t>(
+      in.has(level_4_image) ? unhosted_reason::held : unhosted_reason::dormant));
     stored.due = in.number_upto(max_clock_ms);
     record.failures.probation_from_ms = in.number_upto(max_clock_ms);
     record.failures.proven = load_enum(in, true);
@@ -250,7 +254,8 @@ bool names::load_supervision(image_reader& in) {
     if (stored.unhosted_why == 0)
       record.reported.reason = problem;
     set_state(entry, unflatten(stored, problem));
-    if (!in.ok() || flatten(record) != stored)
+    if (!in.ok() || flatten(record) != stored
+        || (record.order() == stop_order::hold && !in.has(level_4_image)))
       return false;
   }
   return true;

@@ -41,6 +41,7 @@ struct state_for_users {
   singleton_state operator()(const lifecycle::unhosted& state) const {
     switch (state.why) {
       case unhosted_reason::backing_off:
+      case unhosted_reason::held:
         return singleton_state::backing_off;
       case unhosted_reason::quarantined:
         return singleton_state::quarantined;

@@ -76,6 +76,8 @@ next_step::any singleton_table::decide(name_it entry, const trigger::any& event)
 }
 
 void singleton_table::carry_out(index at, name_it entry, next_step::any step, effect_list& out) {
+  if (std::holds_alternative<next_step::forget>(step) && entry->second.order() == stop_order::hold)
+    return names_.hold(at, entry, out);
   // C2: its instance could still save until now.
   if (const auto* last = std::get_if<next_step::forget>(&step); last && entry->second.is_stopped())
     step = complete_stop(entry, *entry->second.order(), last->notice);
@@ -225,7 +227,7 @@ const char* singleton_table::audit() const {
     return broken;
   for (const auto& [name, record] : names_.all()) {
     const auto* state = record.as<lifecycle::unhosted>();
-    if (state == nullptr)
+    if (state == nullptr || state->why == unhosted_reason::held)
       continue;
     const bool kept_for_a_reason =
       state->why == unhosted_reason::quarantined

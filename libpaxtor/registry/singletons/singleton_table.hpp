@@ -140,6 +140,16 @@ private:
   /// R9: keeps the record, because a waiting message would otherwise crash the next hosts at once.
   void stop_quarantined(name_it entry, stop_order order);
 
+  // -- singleton_table_holds.cpp -----------------------------------------------------------------
+  [[nodiscard]] refusal check_conditions(const control& order) const;
+  [[nodiscard]] refusal obey_hold(index at, const control& order, effect_list& out);
+  /// `restarts`: it starts even if nobody wants it now. False: it is neither held nor about to be.
+  bool end_hold(index at, const term& name, bool restarts, effect_list& out);
+  [[nodiscard]] refusal obey_redefine(index at, const term& name, singleton_spec spec,
+                                      effect_list& out);
+  /// Of its record, or else of its cell. Empty: it has neither.
+  [[nodiscard]] std::string type_of(const term& name) const;
+
   // -- singleton_table_cells.cpp -----------------------------------------------------------------
 
   [[nodiscard]] refusal check_cell_type(const resolve& cmd) const;

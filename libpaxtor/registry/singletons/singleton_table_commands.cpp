@@ -66,7 +66,7 @@ void singleton_table::apply(const resolve& cmd, const command_context& context) 
   const auto& record = (*entry)->second;
   if (record.is_unhosted(unhosted_reason::quarantined))
     return refuse_with(context.reply, status::quarantined, record.problem());
-  if (!record.host().valid()) {
+  if (!record.host().valid() && !record.is_unhosted(unhosted_reason::held)) {
     auto step =
       decide(*entry, trigger::requested{cmd.spec.for_message && level_ >= spare_room_level});
     const bool starts = std::holds_alternative<next_step::start>(step);
@@ -89,6 +89,9 @@ std::optional<name_it> singleton_table::define_or_adopt(const resolve& cmd,
   if (const auto known = names_.find(cmd.name)) {
     if (!check_type(cmd, (*known)->second, context.reply))
       return std::nullopt;
+    // C20: the caller resolves it again when the hold ends.
+    if ((*known)->second.is_unhosted(unhosted_reason::held))
+      return known;
     adopt(context.at, *known, spec, context.effects);
     // A program has turned it on again after a stop in quarantine, so its alarms must ring.
     if (level_ >= lasting_quarantine_level && (*known)->second.is_wanted())
@@ -164,7 +167,8 @@ void singleton_table::locate(const session& from, const resolve& cmd, answer& re
   if (!check_type(cmd, record, reply))
     return;
   reply.grant = record.grant;
-  reply.value = ignored_settings(record.spec, cmd.spec);
+  if (!record.is_unhosted(unhosted_reason::held))
+    reply.value = ignored_settings(record.spec, cmd.spec);
   // One that moves takes no new senders where it still runs.
   reply.code = names_.can_be_told(record) ? status::located : status::starting;
   // R18: one that is to stop as soon as it runs takes none either.
@@ -322,11 +326,21 @@ void singleton_table::apply(const control& cmd, const command_context& context) 
 
 // An instance always ends by a hand-over (R5), so no message is lost.
 refusal singleton_table::obey(index at, const control& order, effect_list& out) {
+  if (auto refused = check_conditions(order); refused.code != status::ok)
+    return refused;
+  if (order.action == control_action::hold)
+    return obey_hold(at, order, out);
+  if (order.action == control_action::redefine && order.spec)
+    return obey_redefine(at, order.name, *order.spec, out);
   if (order.action == control_action::stop || order.action == control_action::erase) {
     const bool erases = order.action == control_action::erase;
     obey_stop(at, order.name, erases ? stop_order::erase : stop_order::stop, out);
     return {};
   }
+  const bool releases = order.action == control_action::release;
+  if ((order.action != control_action::move && end_hold(at, order.name, !releases, out))
+      || releases)
+    return {};
   const auto entry = names_.find(order.name);
   if (!entry)
     return refuse_order(order.name, "does not run; paxtor names lists those that do");
@@ -362,8 +376,8 @@ void singleton_table::obey_stop(index at, const term& name, stop_order order, ef
   if (!record.host().valid())
     return carry_out(at, *entry, complete_stop(*entry, order, {}), out);
   // A stop and an erase count as one erase, which must still turn the singleton off.
-  if (record.is_stopped() && record.order() != order && record.spec.activate == activation::always
-      && level_ >= erase_keeps_on_level) {
+  if (record.is_stopped() && record.order() != order && record.order() != stop_order::hold
+      && record.spec.activate == activation::always && level_ >= erase_keeps_on_level) {
     auto spec = record.spec;
     spec.activate = activation::usual;
     names_.set_spec(*entry, std::move(spec));

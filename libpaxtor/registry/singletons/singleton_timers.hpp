@@ -68,7 +68,7 @@ private:
   std::uint64_t round_ = 0;
   queue paused_;  ///< by the end of their pause
   queue waiting_; ///< by the round that tried them last
-  std::array<std::size_t, static_cast<std::size_t>(unhosted_reason::dormant) + 1> counts_{};
+  std::array<std::size_t, static_cast<std::size_t>(unhosted_reason::held) + 1> counts_{};
 };
 
 } // namespace paxtor::registry

@@ -69,6 +69,9 @@ PAXTOR_JSON_ABI
                                       std::string node = {});
 [[nodiscard]] call drain_call(std::string node, const drain_options& options);
 [[nodiscard]] call stop_singleton_call(const key& name, const ask_options& options);
+[[nodiscard]] call redefine_singleton_call(caf::actor_system& sys, const key& name,
+                                           const std::string& type, const caf::message& args,
+                                           const name_options& options, const ask_options& wait);
 [[nodiscard]] call restart_singleton_call(const key& name, const ask_options& options);
 [[nodiscard]] call move_singleton_call(const key& name, std::string node,
                                        const ask_options& options);
