@@ -4,6 +4,7 @@
 /// The content of a `detail::call`: what the public functions build, and the agent carries.
 
 #include <chrono>
+#include <functional>
 #include <memory>
 #include <optional>
 #include <string>
@@ -55,6 +56,9 @@ struct call_body {
   caf::actor_addr waiter{};
   /// C17: the command erases this singleton, whose answers first go to their senders.
   std::optional<term> erases{};
+  /// If set, such an erase waits longer for the instance. Before the reply, this hears in place of
+  /// the log why a message may run again.
+  std::function<void(const std::string&)> on_risk{};
 };
 
 [[nodiscard]] inline call make_call(call_body::content request,

@@ -17,27 +17,41 @@
 
 #include <paxtor/error.hpp>
 
+#include "actors/common/boot_clock.hpp"
 #include "actors/durable/save_messages.hpp"
 #include "actors/singleton/specs.hpp"
-#include "libpaxtor/session/durable/message_order.hpp"
+#include "libpaxtor/session/durable/erasure.hpp"
 
 namespace paxtor::actors {
 
 namespace {
 
+session::erasure::limits limits_of_erase(const detail::call_body& call, std::uint64_t level,
+                                         std::optional<duration> patience) {
+  using std::chrono::seconds;
+  const auto now = boot_now();
+  const auto half = patience.value_or(seconds{60}) / 2;
+  if (call.on_risk)
+    return {level, now + half, now + half};
+  // A program expects its answer before the instance has ended, and may itself be that instance.
+  return {level, now + std::min<duration>(half, seconds{2}),
+          now + std::min<duration>(half, seconds{10})};
+}
+
 class erase_errand : public caf::event_based_actor {
 public:
   erase_errand(caf::actor_config& cfg, caf::actor agent, std::shared_ptr<name_table> names,
-               net::logger log, detail::call_body call, std::optional<duration> patience)
+               net::logger log, const detail::call_body& call, std::uint64_t level,
+               std::optional<duration> patience)
       : caf::event_based_actor(cfg),
         agent_(std::move(agent)),
         names_(std::move(names)),
         log_(std::move(log)),
-        call_(std::move(call)),
-        receiver_(std::exchange(call_.erases, std::nullopt).value_or(term{})),
-        patience_(patience),
-        hand_over_time_(patience ? std::min(*patience / 2, longest_hand_over) : longest_hand_over) {
-  }
+        on_risk_(call.on_risk),
+        receiver_(call.erases.value_or(term{})),
+        deadline_(patience ? std::optional{boot_now() + *patience} : std::nullopt),
+        erasure_(receiver_, std::get<registry::command>(call.request),
+                 limits_of_erase(call, level, patience)) {}
 
   const char* name() const override { return "paxtor.erase"; }
 
@@ -45,15 +59,10 @@ public:
     return {
       [this](erase_atom) -> caf::result<caf::message> {
         promise_ = make_response_promise();
-        // This page has no value, which may be large, and most singletons have no rows.
-        read_page(receiver_, std::string{registry::inbox_prefix}, 1, [this](const auto& outline) {
-          if (!outline || !outline->extended)
-            return erase();
-          read_answers();
-        });
+        plan(erasure_.begin(boot_now()));
         return caf::delegated<caf::message>{};
       },
-      [this](retry_atom) { serve_next_sender(); },
+      [this](step_atom) { take_step(); },
     };
   }
 
@@ -64,143 +73,75 @@ public:
 
 private:
   using milliseconds = std::chrono::milliseconds;
-  using retry_atom = detail::atom<"pxEraseTry">;
-  using page_handler = std::function<void(const std::optional<stored_state>&)>;
+  using step_atom = detail::atom<"pxEraseTry">;
 
-  static constexpr duration longest_hand_over = std::chrono::seconds{10};
-  /// After a sender has changed, or was found running.
-  static constexpr milliseconds retry_pause{50};
-  /// The pages share a link with this node's lease renewals.
-  static constexpr std::uint64_t page_bytes = std::uint64_t{64} << 10U;
-
-  [[nodiscard]] milliseconds time_left(duration of) const {
-    const auto spent = std::chrono::steady_clock::now() - began_;
-    return std::max(std::chrono::ceil<milliseconds>(of - spent), milliseconds{1});
-  }
-  [[nodiscard]] bool is_late() const { return time_left(hand_over_time_) == milliseconds{1}; }
-
-  auto ask(detail::call_body::content question) {
-    return detail::request(this, agent_,
-                           detail::make_call(std::move(question), time_left(hand_over_time_)));
+  /// False: it has finished.
+  bool plan(session::erasure::step next) {
+    step_ = std::move(next);
+    if (std::holds_alternative<session::erasure::finished>(step_.request))
+      return false;
+    if (step_.delay > duration::zero())
+      delayed_send(this, step_.delay, step_atom::value);
+    else
+      send(this, step_atom::value);
+    return true;
   }
 
-  void read_page(const term& name, std::string from, std::uint64_t bytes, page_handler next) {
-    const registry::query_state query{state_kind::singleton, name, std::move(from), bytes};
-    ask(registry::query{query})
-      .then([next = std::move(next)](const std::optional<stored_state>& page) { next(page); },
+  [[nodiscard]] std::optional<milliseconds> time_left() const {
+    const auto left = step_.timeout || !deadline_ ? step_.timeout : *deadline_ - boot_now();
+    return left ? std::optional{std::max(std::chrono::ceil<milliseconds>(*left), milliseconds{1})}
+                : std::nullopt;
+  }
+
+  void take_step() {
+    if (const auto* query = std::get_if<registry::query>(&step_.request))
+      return std::holds_alternative<registry::query_name>(*query)
+               ? ask<std::optional<singleton_report>>(*query)
+               : ask<std::optional<stored_state>>(*query);
+    if (const auto* command = std::get_if<registry::command>(&step_.request))
+      return std::holds_alternative<registry::save>(*command) ? ask<save_report>(*command)
+                                                              : ask<control_report>(*command);
+    send_order(std::get<session::erasure::sender_order>(step_.request));
+  }
+
+  template <class Report>
+  void ask(detail::call_body::content question) {
+    detail::request(this, agent_, detail::make_call(std::move(question), time_left()))
+      .then([this](const Report& reply) { on_reply(reply); },
             [this](const caf::error& why) { on_failed(why); });
   }
 
-  /// Passes on the first page, and each later one with rows of this prefix. Then it passes none.
-  void read_rows(const term& name, std::string_view prefix, const std::string& from,
-                 const page_handler& take) {
-    read_page(name, from, from.empty() ? 1 : page_bytes, [=, this](const auto& page) {
-      if (page)
-        take(page);
-      const auto next = page && !page->next_part.empty()
-                          ? std::max(page->next_part, std::string{prefix})
-                          : std::string{};
-      if (next.starts_with(prefix))
-        read_rows(name, prefix, next, take);
-      else
-        take(std::nullopt);
-    });
-  }
-
-  void read_answers() {
-    read_rows(receiver_, registry::inbox_prefix, {}, [this](const auto& page) {
-      if (page)
-        return session::collect_answers(*page, answers_);
-      answers_.erase(receiver_.text());
-      serve_next_sender();
-    });
-  }
-
-  void serve_next_sender() {
-    if (answers_.empty())
-      return erase();
-    sender_.reset();
-    messages_.clear();
-    const auto name = term::from_canonical(answers_.begin()->first);
-    read_rows(name, registry::outbox_prefix, {}, [this](const auto& page) {
-      if (!page)
-        return hand_over();
-      // The version of the first page makes the save fail if a later one has another.
-      if (!sender_)
-        sender_ = page;
-      for (auto& [row, message] : session::messages_of(*page))
-        if (answers_.begin()->second.contains(message.id))
-          messages_.emplace(row, std::move(message));
-    });
-  }
-
-  void hand_over() {
-    const auto order = session::order_to_keep(answers_.begin()->second, messages_);
-    if (!sender_ || order.ids.empty())
-      return on_sender_served();
-    // A save needs no host, and starts no singleton.
-    ask(registry::command{session::save_of_order(*sender_, messages_, order)})
-      .then([this](const save_report&) { on_sender_served(); },
-            [this, order, type = sender_->type](const caf::error& why) {
-              // A sender that runs has mostly saved the answer by itself after one pause.
-              if (code_of(why) == errc::busy && std::exchange(was_busy_, true))
-                return send_order(type, order);
-              on_failed(why);
-            });
-  }
-
-  void send_order(const std::string& type, const session::message_order& order) {
+  void send_order(const session::erasure::sender_order& next) {
     registry::singleton_spec spec;
-    if (const auto why = make_spec(home_system(), type, {}, {.provisional = true}, spec))
+    if (const auto why = make_spec(home_system(), next.type, {}, {.provisional = true}, spec))
       return on_failed(why);
-    const auto instance = caf::actor_cast<caf::actor>(
-      names_->handle(term::from_canonical(answers_.begin()->first), spec, {}));
-    detail::request_within(this, instance, time_left(hand_over_time_), message_order_atom::value,
-                           session::encode_order(order))
-      .then([this](message_order_atom, std::uint64_t) { on_sender_served(); },
+    const auto instance = caf::actor_cast<caf::actor>(names_->handle(next.sender, spec, {}));
+    detail::request_within(this, instance, time_left().value_or(milliseconds{1}),
+                           message_order_atom::value, session::encode_order(next.order))
+      .then([this](message_order_atom, std::uint64_t) { on_reply(save_report{}); },
             [this](const caf::error& why) { on_failed(why); });
   }
 
-  void on_sender_served() {
-    answers_.erase(answers_.begin());
-    was_busy_ = false;
-    serve_next_sender();
+  void on_reply(const registry::report& reply) {
+    if (plan(erasure_.on_reply(boot_now(), reply)))
+      return;
+    if (const auto& risk = erasure_.risk(); !risk.empty() && on_risk_)
+      on_risk_(risk);
+    else if (!risk.empty())
+      log_.warn("an erased singleton's latest messages may run again: see paxtor messages --to",
+                {{"name", receiver_.text()}, {"why", risk}});
+    const auto* told = std::get_if<control_report>(&reply);
+    if (told == nullptr)
+      return finish(std::get<save_report>(reply));
+    const bool still_runs = told->singleton && told->singleton->session != 0;
+    finish(erasure_.stopped() && !still_runs ? control_report{erasure_.stopped()} : *told);
   }
 
-  /// No failure may keep anybody from erasing data.
   void on_failed(const caf::error& why) {
-    const auto code = code_of(why);
-    const bool may_pass = code == errc::busy || code == errc::conflict
-                          || code == errc::not_delivered || code == errc::outcome_unknown
-                          || code == errc::overloaded;
-    if (may_pass && sender_ && !is_late())
-      return (void)delayed_send(this, retry_pause, retry_atom::value);
-    problem_ = describe(why);
-    if (answers_.empty() || is_late())
-      return erase();
-    on_sender_served();
-  }
-
-  void erase() {
-    if (patience_)
-      call_.deadline = time_left(*patience_);
-    const auto on_erased = [this](auto report) {
-      if (!problem_.empty())
-        log_.warn("an erased singleton's latest messages may run again: see paxtor messages --to",
-                  {{"name", receiver_.text()}, {"why", problem_}});
-      finish(std::move(report));
-    };
-    const auto on_error = [this](const caf::error& why) {
+    if (!plan(erasure_.on_error(boot_now(), code_of(why), describe(why))))
       finish(why == caf::sec::request_receiver_down
                ? make_error(errc::not_joined, "this node has left the cluster")
                : why);
-    };
-    auto answer =
-      detail::request(this, agent_, detail::call{std::make_shared<const detail::call_body>(call_)});
-    if (std::holds_alternative<registry::save>(std::get<registry::command>(call_.request)))
-      answer.then([on_erased](const save_report& report) { on_erased(report); }, on_error);
-    else
-      answer.then([on_erased](const control_report& report) { on_erased(report); }, on_error);
   }
 
   void finish(auto answer) {
@@ -211,29 +152,22 @@ private:
   caf::actor agent_;
   std::shared_ptr<name_table> names_;
   net::logger log_;
-  detail::call_body call_;
+  std::function<void(const std::string&)> on_risk_;
   caf::response_promise promise_;
   term receiver_;
-  std::optional<duration> patience_;
-  duration hand_over_time_;
-  std::chrono::steady_clock::time_point began_ = std::chrono::steady_clock::now();
-  /// By the senders that are left. The next three are of the first.
-  std::map<std::string, session::saved_answers> answers_;
-  std::optional<stored_state> sender_;
-  std::map<std::string, session::outgoing_message> messages_;
-  bool was_busy_ = false;
-  /// Not empty: some answers could not be handed over.
-  std::string problem_;
+  std::optional<time_point> deadline_;
+  session::erasure erasure_;
+  session::erasure::step step_;
 };
 
 } // namespace
 
 caf::actor spawn_erase_errand(const caf::actor& agent, std::shared_ptr<name_table> names,
                               const net::logger& log, const detail::call_body& erase,
-                              std::optional<duration> patience) {
+                              std::uint64_t level, std::optional<duration> patience) {
   // Hidden, so that the actor system does not wait for it.
   return agent->home_system().spawn<erase_errand, caf::hidden>(agent, std::move(names), log, erase,
-                                                               patience);
+                                                               level, patience);
 }
 
 } // namespace paxtor::actors

@@ -18,13 +18,11 @@ namespace paxtor::actors {
 /// The agent delegates the caller's request to the errand as this.
 using erase_atom = detail::atom<"pxErase">;
 
-/// A receiver recognises a repeat by the answer that it has saved, and an erase takes that along.
-/// So this actor moves each answer of `*erase.erases` to its sender, unless that has saved it
-/// already. It then makes the call, whatever has become of the answers, and ends with its reply.
+/// This actor drives a session::erasure of `*erase.erases`, and ends with the reply to the erase.
 /// `patience` is for all steps together. None: the call waits for ever.
 [[nodiscard]] caf::actor spawn_erase_errand(const caf::actor& agent,
                                             std::shared_ptr<name_table> names,
                                             const net::logger& log, const detail::call_body& erase,
-                                            std::optional<duration> patience);
+                                            std::uint64_t level, std::optional<duration> patience);
 
 } // namespace paxtor::actors

@@ -143,6 +143,10 @@ verdict cell_model::saved(index at, const registry::save& command, const ownersh
   touched_.insert(key);
   if (command.by_operator && (owner.has_owner || (!owner.certain && reply.code == status::busy)))
     return check_answer(fenced_state, at, key, reply.code, status::busy);
+  // A singleton without a host, such as one that is held, may have another type than an import.
+  if (!command.type.empty() && command.type != find(key).type
+      && reply.code == status::type_mismatch)
+    return {};
   if (!command.by_operator && !owner.writer_owns)
     return check_answer(fenced_state, at, key, reply.code, status::not_owner);
 
@@ -179,6 +183,10 @@ verdict cell_model::saved(index at, const registry::save& command, const ownersh
 }
 
 void cell_model::ordered(const registry::control& order) {
+  if (order.if_version && !to_erase_.contains(order.name))
+    exact_erases_.insert(order.name);
+  else if (!order.if_version && order.action == registry::control_action::erase)
+    exact_erases_.erase(order.name);
   if (order.action == registry::control_action::erase)
     to_erase_.insert(order.name);
   else if (order.action == registry::control_action::stop)
@@ -249,6 +257,7 @@ void cell_model::erase_if_ordered(index at, const cell_key& key) {
     return;
   all_.erase(key);
   changes_.push_back({at, key, {}, 0, true});
+  changes_.back().keeps_answers = exact_erases_.erase(key.second) != 0;
 }
 
 void cell_model::stop_if_ordered(const cell_key& key) {

@@ -42,6 +42,8 @@ struct cell_change {
   std::string type{};
   /// C19: a sender has only erased answers. It counts as an operator.
   bool is_ack = false;
+  /// C20: it is an erase whose operator has handed all answers to their senders.
+  bool keeps_answers = false;
 };
 
 /// Judges the registry's cells entry by entry. It is naive, and shares no code with the registry.
@@ -118,6 +120,8 @@ private:
   index reaped_at_;
   std::uint64_t reaped_ms_ = 0;
   std::set<term> to_erase_;
+  /// Of these, the ones whose orders all had a version.
+  std::set<term> exact_erases_;
   std::set<term> to_stop_;
   std::set<term> stopped_;
   /// As of the entry before. Another stop changes nothing in these, even if they have no mark, as

@@ -147,6 +147,10 @@ void instance_model::open_inbox() {
 void instance_model::receive(const session::delivery& arrived, const delivery_answer& answer) {
   if (all_.calm)
     return;
+  // The erase begins while the handlers of this delivery are at work, or their save is.
+  if (all_.how.mends && all_.how.erase_weight != 0 && !arrived.messages.empty()
+      && random_.chance(10))
+    owner_.node_.erase(where_.key.second);
   const auto asked = all_.states.now();
   const auto [outcome, number] = turns_.on_delivery(arrived);
   if (const auto* reply = std::get_if<session::delivery_reply>(&outcome)) {
@@ -280,6 +284,16 @@ void instance_model::send_delivery(const std::string& lane,
   const auto arrive = [&all = all_, to, content = messages.content, end] {
     std::erase_if(all.inboxes[to], [&](const auto& inbox) { return !inbox(content, end); });
   };
+  // As in production, it starts its receiver, and waits for that.
+  if (const auto& log = owner_.home_.record().log;
+      all_.how.mends && !messages.content.messages.empty()
+      && log.judged().names().find(to.key.second) == nullptr) {
+    const auto state = log.state_of(to.key.second);
+    owner_.node_.actors().names().use(to.key.second, {state ? state->type : "t0", {}, {}},
+                                      random_.fork());
+    for (const int quarters : {1, 2, 3})
+      all_.events.after(all_.how.delay_max * 8 + all_.how.hold * quarters / 4, arrive);
+  }
   if (random_.chance(90))
     all_.events.after(draw(random_, 0us, all_.how.delay_max), arrive);
   // The first of these copies mostly meets the same instance, and the second a later one.

@@ -151,6 +151,7 @@ void node_side::completed(const session::completion& outcome) {
   if (error != nullptr && error->code == errc::wrong_cluster && !(told_replaced_ && lost_session_))
     all_.judge.hear(wrong("replaced cluster", home_.name() + " gives up request " + to_string(id)
                                                 + " although its cluster may answer"));
+  erases_.completed(id, outcome);
   actors_->completed(id, outcome);
 }
 

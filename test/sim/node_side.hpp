@@ -7,6 +7,7 @@
 #include "libpaxtor/base/random.hpp"
 #include "libpaxtor/session/node/node_core.hpp"
 #include "test/sim/actor_model.hpp"
+#include "test/sim/erase_model.hpp"
 #include "test/sim/sim_context.hpp"
 
 namespace paxtor::sim {
@@ -31,6 +32,7 @@ public:
   void drain(const std::string& name, bool on, duration patience);
   /// Another command of an operator.
   void order(const registry::command& command, duration patience);
+  void erase(const term& name) { erases_.begin(name); }
 
   /// The process dies at this instant.
   void process_ended();
@@ -95,6 +97,7 @@ private:
   std::uint64_t capacity_ = 0;
   std::unique_ptr<actor_model> actors_;
   std::unique_ptr<session::node_core> core_;
+  erase_model erases_{all_, home_, *this};
   bool draining_ = false;
   /// What the checks of L5 know, apart from the node's own memory.
   bool told_replaced_ = false;

@@ -62,7 +62,7 @@ verdict registry_checker::placed_at_once(const registry::command& command,
   const auto* use = std::get_if<registry::resolve>(&command);
   if (use == nullptr || !took_effect_ || locks_.paused()
       || out.answers.front().what.code != status::starting || names_.find(use->name) != nullptr
-      || sessions_.is_overtaken(use->from))
+      || sessions_.is_overtaken(use->from) || ever_held_.contains(use->name))
     return {};
   return wrong("asked first", use->name.text() + " is resolved, and waits for `reap`");
 }
@@ -170,6 +170,8 @@ verdict registry_checker::carried_out(index at, const registry::command& what,
   } else if (const auto* order = std::get_if<registry::control>(&what)) {
     if (ok)
       cells_.ordered(*order);
+    if (ok && order->action == registry::control_action::hold)
+      ever_held_.insert(order->name);
   }
   return {};
 }

@@ -98,6 +98,8 @@ private:
   bool begins_ = false;
   /// C18: the entry resolves this name for a durable message.
   std::optional<term> resolved_for_message_;
+  /// C20: a resolve of these may have to wait.
+  std::set<term> ever_held_;
   std::uint64_t level_ = 0;
   versions reads_;
   std::uint64_t applied_ = 0;

@@ -31,7 +31,9 @@ verdict row_checker::saved(cluster_id cluster, const cell_change& change) {
   if (change.is_ack)
     return {};
   if (change.by_operator) {
-    cells_.erase(where);
+    auto before = std::exchange(cells_[where], {});
+    if (change.keeps_answers)
+      cells_[where].taken = std::move(before.taken);
     on_imported(where, change.written);
   }
   std::set<deed_id> added;

@@ -31,6 +31,7 @@ using deed_id = std::uint64_t;
 /// - An imported message gets another outcome, and may run again and out of order. But it "has not
 ///   run" only if that holds for the time before the import too.
 /// - C19: a one-way message may leave the outbox with any save after its answer.
+/// - C20: an erase that does not warn lets no message take effect a second time.
 class row_checker {
 public:
   using map_content = std::map<std::string, std::string>;

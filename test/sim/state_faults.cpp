@@ -114,7 +114,13 @@ void state_faults::restore_messages(process& at, generator& own) {
   all_.note(all_.plan.faults(), "fault " + std::to_string(all_.plan.faults()) + ": an operator at "
                                   + at.name() + " exports the messages of " + name.text());
   const auto stop_after = draw(own, duration{0}, all_.how.ttl);
-  order_after(stop_after, registry::control{{}, name, registry::control_action::stop, {}});
+  const bool holds = all_.how.mends && own.chance(70);
+  using enum registry::control_action;
+  order_after(stop_after, registry::control{{}, name, holds ? hold : stop, {}});
+  // Otherwise the command has died.
+  if (holds && own.chance(80))
+    order_after(stop_after + draw(own, duration{0}, all_.how.ttl),
+                registry::control{{}, name, own.chance(50) ? release : restart, {}});
   // It is refused while the singleton still runs, or runs again.
   for (int tries = 0; tries < 3; ++tries)
     order_after(stop_after + draw(own, duration{0}, all_.how.hold + all_.how.delay_max * 8),

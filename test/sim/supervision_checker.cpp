@@ -116,6 +116,7 @@ void supervision_checker::on_command(const registry::command& command, bool stop
     if (!stops || !stop_keeps_quarantine || known.crashes < 2)
       known.crashes = 0;
     known.leaves = {};
+    known.stopping = known.stopping || order->action == registry::control_action::hold;
     if (stops) {
       known.stopping = true;
       always_on_.erase(order->name);

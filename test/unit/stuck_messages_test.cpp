@@ -15,7 +15,9 @@
 #include <nlohmann/json.hpp>
 
 #include "libpaxtor/base/random.hpp"
+#include "libpaxtor/registry/replies.hpp"
 #include "libpaxtor/registry/stuck_text.hpp"
+#include "libpaxtor/session/durable/erasure.hpp"
 #include "libpaxtor/session/durable/row_names.hpp"
 #include "libpaxtor/session/durable/sleeping_inbox.hpp"
 #include "libpaxtor/session/durable/turn_runner.hpp"
@@ -653,6 +655,60 @@ TEST_CASE_FIXTURE(pair_world, "C17: a sender that has taken over an answer does 
   exchange();
   CHECK(a.value == "0:done 1:done ");
   CHECK(b.value.empty());
+}
+
+TEST_CASE("C20: an erase during a handler hands over its answer, or else warns") {
+  using session::erasure;
+  auto level = registry::hold_level;
+  bool instance_ends = true;
+  std::string risk;
+  SUBCASE("the instance ends") {}
+  SUBCASE("it does not") {
+    instance_ends = false;
+    risk = "its instance was still at work";
+  }
+  SUBCASE("the cluster has no holds") {
+    --level;
+    risk = "it was running, and the feature level is below 4 (paxtor members raise-level)";
+  }
+  pair_world w{level};
+  w.a.send("0");
+  w.exchange();
+  w.a.send("1");
+  w.a.save();
+  std::optional at_work = w.a.next_try();
+  w.quit("a");
+
+  time_point now;
+  const auto until = now + std::chrono::seconds{1};
+  erasure erase{key("b"),
+                registry::control{{}, key("b"), registry::control_action::erase, {}},
+                {level, until, until}};
+  for (auto next = erase.begin(now); !std::holds_alternative<erasure::finished>(next.request);
+       now += next.delay) {
+    if (instance_ends && at_work && w.state("b") == "stopping") {
+      (void)w.b.receive(*at_work);
+      at_work.reset();
+      w.settle();
+    }
+    if (const auto* query = std::get_if<registry::query>(&next.request)) {
+      const auto* page = std::get_if<registry::query_state>(query);
+      next =
+        page != nullptr ? erase.on_reply(now, w.reg.ask(*page)) : erase.on_reply(now, w.find("b"));
+      continue;
+    }
+    auto command = std::get<registry::command>(next.request);
+    *registry::origin_of(command) = w.from(w.caller);
+    const auto answer = w.ask(command);
+    registry::report reply;
+    next = registry::decode(answer.value, reply)
+             ? erase.on_reply(now, reply)
+             : erase.on_error(now, registry::errc_of(answer.code), answer.detail);
+  }
+  w.settle();
+  CHECK(w.stored("b").version == 0);
+  CHECK(erase.risk() == risk);
+  CHECK(w.a.saved_messages().rbegin()->second.answer.has_value() == risk.empty());
 }
 
 TEST_CASE_FIXTURE(warm_world, "C17: the reply to an order waits for a mark that was deferred") {

@@ -16,6 +16,7 @@
 
 #include <paxtor/admin.hpp>
 
+#include "actors/client/call.hpp"
 #include "libpaxtor/base/json.hpp"
 #include "libpaxtor/registry/cell.hpp"
 #include "tools/cli/batch.hpp"
@@ -189,11 +190,23 @@ int run_state_list(const state_args& args, std::chrono::milliseconds patience) {
 
 // -- erase ----------------------------------------------------------------------------------------
 
+/// Makes an erasing call. Its warning goes to stderr, because the log of a command is off.
+auto erase_aloud(client& node, auto&& self, const detail::call& erase) {
+  auto body = *erase.body;
+  body.on_risk = [name = body.erases.value_or(term{})](const std::string& why) {
+    complain("warning: the latest durable messages to " + name.text() + " may run again, because "
+               + why + "; see paxtor messages --to",
+             exit_ok);
+  };
+  return detail::call_sender::send(node.api(), self,
+                                   {std::make_shared<const detail::call_body>(std::move(body))});
+}
+
 /// Stops the singleton, and waits until its instance has ended: that erases the state.
 void stop_and_erase(client& node, const key& name, std::chrono::milliseconds patience) {
   const auto deadline = std::chrono::steady_clock::now() + patience;
   const auto ordered = ask_cluster<control_report>(node, patience, [&](auto* self) {
-    return admin{node.api()}.erase_singleton(self, name, {.deadline = patience});
+    return erase_aloud(node, self, detail::erase_singleton_call(name, {.deadline = patience}));
   });
   progress_reporter progress;
   progress.step("waiting for the instance to end");
@@ -219,8 +232,10 @@ int erase_one_state(const state_args& args, std::chrono::milliseconds patience) 
     stop_and_erase(node, name, patience);
   else
     (void)ask_cluster<save_report>(node, patience, [&](auto* self) {
-      return admin{node.api()}.erase_state(self, state.kind, name,
-                                           {.if_version = args.if_version, .deadline = patience});
+      return erase_aloud(
+        node, self,
+        detail::erase_state_call(state.kind, name,
+                                 {.if_version = args.if_version, .deadline = patience}));
     });
   if (args.given.json)
     print_json({{"erased", 1}, {"kept", 0}});
@@ -233,9 +248,10 @@ int erase_one_state(const state_args& args, std::chrono::milliseconds patience) 
 int erase_states_by_prefix(const state_args& args, std::chrono::milliseconds patience) {
   auto source = open_source(args, patience);
   const auto erase = [&](caf::scoped_actor& self, const stored_state& state) {
-    return admin{source.node().api()}.erase_state(
-      self, state.kind, nlohmann::json::parse(state.key),
-      {.if_version = state.version, .deadline = patience});
+    return erase_aloud(
+      source.node(), self,
+      detail::erase_state_call(state.kind, nlohmann::json::parse(state.key),
+                               {.if_version = state.version, .deadline = patience}));
   };
   std::uint64_t erased = 0;
   std::uint64_t kept = 0;

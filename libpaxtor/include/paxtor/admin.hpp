@@ -49,7 +49,9 @@ public:
     return of_.submit(self, detail::restart_singleton_call(name, options));
   }
 
-  /// Gives a singleton these arguments and options, also for its alarms. An instance that has others is replaced while its callers wait. One that does not run is not started, and `always_on` stays as it is. As stop_singleton, but it needs feature level 4.
+  /// Gives a singleton these arguments and options, also for its alarms. An instance that has
+  /// others is replaced while its callers wait. One that does not run is not started, and
+  /// `always_on` stays as it is. As stop_singleton, but it needs feature level 4.
   /// ERRORS: no_host: no node has the type and the labels; type_mismatch.
   template <class Self>
   auto redefine_singleton(Self&& self, const key& name, const std::string& type,
@@ -123,7 +125,8 @@ public:
   }
 
   /// As stop_singleton, and erases the singleton's state when its instance has ended. From feature
-  /// level 2 on, an always-on singleton then starts again.
+  /// level 2 on, an always-on singleton then starts again. The answer waits up to 2 s for that end.
+  /// After that, the log warns that a durable message may run again.
   template <class Self>
   auto erase_singleton(Self&& self, const key& name, const ask_options& options = {}) const {
     return of_.submit(self, detail::erase_singleton_call(name, options));

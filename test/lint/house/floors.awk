@@ -49,7 +49,7 @@ BEGIN {
                             "session/durable/message_order "
   drives["durable_turns"] = drives["json_map"] = " session/durable/row_names "
   drives["ack_errand"] = " session/durable/delivery session/durable/sleeping_inbox "
-  drives["erase_errand"] = " session/durable/message_order "
+  drives["erase_errand"] = " session/durable/erasure "
   drives["state_calls"] = " session/durable/outgoing_message "
   drives["courier"] = " session/durable/turn session/durable/row_names "
   drives["state_view"] = " session/durable/named_alarms session/durable/row_names session/durable/row_table "
