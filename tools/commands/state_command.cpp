@@ -26,6 +26,7 @@
 #include "tools/cli/query.hpp"
 #include "tools/cli/text.hpp"
 #include "tools/commands/commands.hpp"
+#include "tools/state/key_holds.hpp"
 #include "tools/state/state_census.hpp"
 #include "tools/state/state_digests.hpp"
 #include "tools/state/state_file.hpp"
@@ -63,6 +64,7 @@ struct state_args : query_args {
   bool force = false;
   bool skip_existing = false;
   bool dry_run = false;
+  bool restart = false;
   // quota
   std::optional<std::string> size;
 };
@@ -388,7 +390,12 @@ int run_state_import(const state_args& args, std::chrono::milliseconds patience)
     choice = on_difference::force;
   if (args.skip_existing)
     choice = on_difference::skip;
-  const auto plan = plan_import(target, spool, digests, choice, patience, progress);
+  key_holds holds{target.node(), patience};
+  if (args.restart && !args.dry_run) {
+    progress.step("waiting for the instances to end");
+    holds.take(spool);
+  }
+  const auto plan = plan_import(target, spool, digests, choice, args.restart, patience, progress);
   if (plan.was_saved)
     mention("an earlier run has saved all states of this file, so this one only releases those "
             "that are still hidden");
@@ -519,6 +526,8 @@ void add_state_writers(CLI::App& group, command_line& line) {
       ->add_flag("--force", args->force,
                  "replace them even if the file was edited and they have changed since")
       ->needs(overwrite);
+    sub->add_flag("--restart", args->restart,
+                  "end the file's singletons, and let their callers wait until it is imported");
     sub->add_flag("--skip-existing", args->skip_existing, "keep states that differ from the file's")
       ->excludes(overwrite);
     sub->add_flag("--dry-run", args->dry_run, "check everything, and change nothing");
@@ -531,7 +540,7 @@ all states are saved. Finish an import that was interrupted by running it again.
 A large import needs about as much room in TMPDIR (default: /var/tmp) as the file has.
 
 Example:
-  paxtor state export --key alice --from nightly.snap | paxtor state import - --overwrite)");
+  paxtor state export --key bob --from old.snap | paxtor state import - --overwrite --restart)");
   }
   {
     const auto [sub, args] = add_query(

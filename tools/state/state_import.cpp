@@ -88,7 +88,8 @@ void in_batches(state_spool& spool, void (state_spool::*walk)(const state_spool:
     take(batch);
 }
 
-void check_no_owners(client& node, state_spool& spool, std::chrono::milliseconds patience) {
+void check_no_owners(client& node, state_spool& spool, bool restarts,
+                     std::chrono::milliseconds patience) {
   blocking_keys busy;
   list_options which{.limit = registry::max_listed, .deadline = patience};
   do {
@@ -99,17 +100,16 @@ void check_no_owners(client& node, state_spool& spool, std::chrono::milliseconds
         busy.add(state_kind::lock, lock.key);
     which.after = page.next;
   } while (!which.after.empty());
-  do {
+  for (bool more = !restarts; more; more = !which.after.empty()) {
     const auto page = ask_cluster<name_list>(
       node, patience, [&](auto* self) { return node.api().list_names(self, which); });
     for (const auto& singleton : page.names)
       if (singleton.session != 0 && spool.is_planned(state_kind::singleton, singleton.name))
         busy.add(state_kind::singleton, singleton.name);
     which.after = page.next;
-  } while (!which.after.empty());
+  }
   busy.throw_if_any("only the owner can change the state of",
-                    "stop these singletons with 'paxtor singleton stop', or wait for these locks",
-                    exit_busy);
+                    "add --restart for these singletons, or wait for these locks", exit_busy);
 }
 
 void check_room(const cluster_counts& counts, const import_plan& plan) {
@@ -304,7 +304,7 @@ void release_hidden(client& node, state_spool& spool, const import_plan& plan, s
 } // namespace
 
 import_plan plan_import(state_source& cluster_state, state_spool& spool,
-                        const digest_checker& digests, on_difference choice,
+                        const digest_checker& digests, on_difference choice, bool restarts,
                         std::chrono::milliseconds patience, progress_reporter& progress) {
   auto& node = cluster_state.node();
   const auto counts = cluster_state.counts();
@@ -364,7 +364,7 @@ import_plan plan_import(state_source& cluster_state, state_spool& spool,
     "the file was edited, and these states have changed since its export",
     "export them again and repeat the edit, or add --force to lose their changes", exit_failure);
   progress.step("looking for owners");
-  check_no_owners(node, spool, patience);
+  check_no_owners(node, spool, restarts, patience);
   check_room(counts, plan);
   return plan;
 }

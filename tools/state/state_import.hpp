@@ -44,10 +44,10 @@ struct import_plan {
 
 /// Plans the saves in `spool`, and changes nothing in the cluster. THROWS: a `failure` if a state
 /// differs and `choice` refuses that, if a key that must change has an owner, or if the quota has
-/// no room.
+/// no room. `restarts`: the caller ends the singletons that run.
 [[nodiscard]] import_plan plan_import(state_source& cluster_state, state_spool& spool,
                                       const digest_checker& digests, on_difference choice,
-                                      std::chrono::milliseconds patience,
+                                      bool restarts, std::chrono::milliseconds patience,
                                       progress_reporter& progress);
 
 /// THROWS: a `failure` that says how far it came. The same import can then be run again.

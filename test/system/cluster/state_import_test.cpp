@@ -232,4 +232,28 @@ TEST_CASE("state import: an edited export overwrites a later change only with --
   }
 }
 
+TEST_CASE("state import: --restart brings a state back while a client calls") {
+  const import_cluster cluster;
+  const auto host = cluster.mark.client("host", cluster.voters, {"--listen", "127.0.0.1:0"});
+  int calls = 0;
+  const auto increment = [&] {
+    const nlohmann::json order{
+      {"op", "increment"}, {"id", ++calls}, {"name", "k"}, {"durable", true}};
+    host->write_line(order.dump());
+    return answer(*host, calls, in_time).at("value").get<int>();
+  };
+  REQUIRE(increment() == 1);
+  const auto file = cluster.files.write("good.jsonl", cluster.must({"state", "export"}));
+  REQUIRE(increment() == 2);
+  CHECK(contains(cluster.run({"state", "import", file, "--overwrite"}).err, "add --restart"));
+  (void)cluster.must({"state", "import", file, "--overwrite", "--restart", "--dry-run"});
+  // An import that is refused lets the key go on as it was.
+  CHECK(cluster.run({"state", "import", file, "--restart"}).status == 1);
+  REQUIRE(increment() == 3);
+  const auto importer =
+    cluster.mark.start({"state", "import", file, "--overwrite", "--restart"}, cluster.variables);
+  CHECK(eventually(in_time, [&] { return increment() == 2; }));
+  CHECK(importer->wait(in_time) == 0);
+}
+
 } // namespace state_import_test
