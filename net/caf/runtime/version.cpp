@@ -135,7 +135,8 @@ bool has_skipped_kill(caf::scheduled_actor& self) {
   return found;
 }
 #else
-void run_past_await(const caf::strong_actor_ptr& who, void (*run)(caf::scheduled_actor&)) {
+void run_past_await(const caf::strong_actor_ptr& who,
+                    const std::function<void(caf::scheduled_actor&)>& run) {
   if (auto* target = dynamic_cast<caf::scheduled_actor*>(who->get()))
     who->enqueue(make_element(nullptr, caf::make_message_id(caf::message_priority::high),
                               caf::make_message(caf::make_action([target, run] { run(*target); }))),
@@ -186,6 +187,11 @@ void kill(const caf::strong_actor_ptr& who) {
 void hide_from_shutdown(const caf::strong_actor_ptr& actor) {
   // Only an actor itself may change its flags.
   run_past_await(actor, [](caf::scheduled_actor& self) { self.unregister_from_system(); });
+}
+
+void look_past_await(const caf::strong_actor_ptr& actor,
+                     const std::function<void(caf::scheduled_actor&)>& look) {
+  run_past_await(actor, look);
 }
 
 void look_for_kill([[maybe_unused]] const caf::strong_actor_ptr& who,

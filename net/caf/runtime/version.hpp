@@ -64,6 +64,11 @@ void fail_streams_soon(const caf::strong_actor_ptr& who);
 /// The end of the actor system no longer waits for an event-based actor, as with `caf::hidden`.
 void hide_from_shutdown(const caf::strong_actor_ptr& actor);
 
+/// An event-based actor calls `look` between two handlers, also while it awaits an answer. Like any
+/// message, this restarts the timeout of its behavior.
+void look_past_await(const caf::strong_actor_ptr& actor,
+                     const std::function<void(caf::scheduled_actor&)>& look);
+
 /// An actor of CAF 0.17 that awaits an answer skips the `kill` that a program has sent it.
 inline constexpr bool await_skips_kill = caf_version < 10000;
 
