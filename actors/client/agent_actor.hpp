@@ -106,6 +106,8 @@ private:
     /// its kill again.
     caf::actor_addr waiter{};
     std::shared_ptr<std::atomic<bool>> may_await{};
+    /// The caller of with_lock, for whom `owner` asks.
+    caf::actor_id caller = 0;
   };
 
   /// Somebody who asked for something that ends with them.
@@ -171,6 +173,8 @@ private:
   /// queue, and their other locks. Each call takes the next few of `waiting_`.
   void look_for_kills();
   void look_for_kills_later();
+  /// The first few keys that this actor waits for, as a text for people.
+  [[nodiscard]] std::string locks_awaited_by(caf::actor_id actor);
   void complete(const session::failed& what);
   void complete(const session::granted& what);
   void complete(const session::located& what);

@@ -17,6 +17,8 @@
 #include "actors/durable/save_messages.hpp"
 #include "actors/durable/type_tags.hpp"
 #include "actors/singleton/host_actor.hpp"
+#include "libpaxtor/base/text.hpp"
+#include "libpaxtor/registry/instance_diagnosis.hpp"
 #include "net/caf/runtime/version.hpp"
 #include "net/links/hub.hpp"
 
@@ -82,6 +84,7 @@ caf::message_handler agent_actor::requests() {
       return on_call(turn.now, {content_of_request(request), cluster_request_patience});
     },
     [this](kill_look_atom) { look_for_kills(); },
+    [this](awaited_locks_atom, std::uint64_t actor) { return locks_awaited_by(actor); },
     // Of another node's host: what was sent there must be on its way before the answer is.
     [this](let_go_atom, const std::string& name, std::uint64_t grant) {
       input turn{this};
@@ -189,6 +192,8 @@ caf::result<caf::message> agent_actor::submit(time_point now, registry::command 
   const auto id = node_->submit(now, std::move(command), deadline, asker);
   const auto sender = caf::actor_cast<caf::actor_addr>(current_sender());
   auto result = wait_for(id, owning.value);
+  if (call.waiter)
+    waiting_.at(id).caller = call.waiter.id();
   if (may_skip_kill) {
     auto& request = waiting_.at(id);
     request.waiter = call.waiter ? call.waiter : sender;
@@ -196,6 +201,17 @@ caf::result<caf::message> agent_actor::submit(time_point now, registry::command 
     look_for_kills_later();
   }
   return result;
+}
+
+std::string agent_actor::locks_awaited_by(caf::actor_id actor) {
+  constexpr std::size_t max_named = 8;
+  std::vector<std::string> names;
+  for (const auto& [id, open] : waiting_)
+    if (open.owner == actor || open.caller == actor)
+      for (const auto& wanted : agent().keys_wanted_by(id))
+        if (names.size() < max_named)
+          names.push_back(registry::brief(wanted.text()));
+  return join_text(names, ", ");
 }
 
 void agent_actor::look_for_kills_later() {
@@ -330,37 +346,39 @@ void agent_actor::complete(const session::replied& what) {
 }
 
 void agent_actor::explain(session::request_id id, const lock_report& why, bool may_link) {
-  constexpr std::chrono::seconds patience{3};
   // Only the host knows when a back-off ends, and the log does not hear of a short one.
   if (!why.singleton || why.singleton->session == 0
-      || (why.singleton->state != singleton_state::running
-          && why.singleton->state != singleton_state::backing_off)) {
+      || why.singleton->state == singleton_state::starting) {
     explained(id, why);
     return;
   }
   const auto& name = *why.singleton;
+  // A stalled instance does not end either. But commands ask in a loop meanwhile.
+  const bool is_ending =
+    name.state == singleton_state::stopping || name.state == singleton_state::moving;
+  const std::chrono::milliseconds patience{is_ending ? 300 : 3000};
   const auto host = setup_.peers->find(node_id{name.node_id});
   if (host && host->host) {
-    const auto told = [this, id, why](const std::string& encoded) {
+    const auto told = [this, id, why, is_ending](const std::string& encoded) {
       auto answer = why;
-      registry::report failures;
-      if (registry::decode(encoded, failures))
-        if (auto* known = std::get_if<singleton_failures>(&failures)) {
-          auto& singleton = *answer.singleton;
-          const bool waits = known->restart_in.has_value();
+      if (registry::instance_diagnosis diagnosis; registry::decode(encoded, diagnosis)) {
+        const singleton_failures& known = diagnosis.found;
+        auto& singleton = *answer.singleton;
+        const bool waits = known.restart_in.has_value();
+        if (!is_ending)
           singleton.state = waits ? singleton_state::backing_off : singleton_state::running;
-          singleton.problem = waits ? known->last : std::string{};
-          singleton.failures = std::move(*known);
-        }
+        singleton.problem = waits ? known.last : diagnosis.found.problem;
+        singleton.failures = known;
+      }
       explained(id, std::move(answer));
     };
     request(caf::actor_cast<caf::actor>(host->host), patience, failures_atom::value, why.key,
             name.token)
       .then(told, [told](const caf::error&) { told({}); });
   } else if (may_link) {
-    const auto linked = [this, id, why](const std::string& problem) {
+    const auto linked = [this, id, why, is_ending](const std::string& problem) {
       auto answer = why;
-      answer.singleton->unreachable = problem;
+      answer.singleton->unreachable = is_ending ? std::string{} : problem;
       if (problem.empty())
         explain(id, answer, false);
       else

@@ -10,6 +10,7 @@
 #include <iterator>
 #include <map>
 #include <memory>
+#include <mutex>
 #include <string>
 #include <utility>
 #include <vector>
@@ -60,7 +61,14 @@ struct type_counts {
   }
 };
 
-/// Counts for one type. No call takes a lock, and only `read` allocates.
+/// An instance that has work, and makes no progress.
+struct stalled_key {
+  std::string key; ///< canonical
+  std::uint64_t seconds = 0;
+  void fields(auto& archive) { archive(key, seconds); }
+};
+
+/// Counts for one type. No call of an instance takes a lock, or allocates.
 class type_meter {
 public:
   using clock = std::chrono::steady_clock;
@@ -83,9 +91,17 @@ public:
   void count_start();
   void count_end(bool passivated);
   void count_plain_requests(std::uint64_t requests) { plain_requests_.add(requests); }
+  void set_stalled(std::vector<stalled_key> keys) {
+    const std::lock_guard guard{stalled_mutex_};
+    stalled_ = std::move(keys);
+  }
 
   // -- for readers, on any thread -----------------------------------------------------------------
   [[nodiscard]] type_counts read() const;
+  [[nodiscard]] std::vector<stalled_key> stalled() const {
+    const std::lock_guard guard{stalled_mutex_};
+    return stalled_;
+  }
   [[nodiscard]] bool has_started() const { return starts_.value() > 0; }
   [[nodiscard]] std::uint64_t running() const {
     return static_cast<std::uint64_t>(running_.value());
@@ -121,6 +137,8 @@ private:
   net::counter starts_;
   net::counter passivations_;
   net::gauge running_;
+  mutable std::mutex stalled_mutex_;
+  std::vector<stalled_key> stalled_;
 };
 
 /// One meter for each actor type of a program, by name.

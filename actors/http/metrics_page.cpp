@@ -195,6 +195,17 @@ void add_type_metrics(page& to, const actors::type_meters& meters) {
     if (meter->durable())
       durable[type] = all[type];
   }
+  to.show("paxtor_type_stalled_seconds",
+          "For each stalled key, how long it has made no progress; 0 with an empty key", 0);
+  for (const auto& [type, meter] : meters) {
+    auto stalls = meter->stalled();
+    stalls.emplace_back(); // So that the series exists before the first stall.
+    for (const auto& stall : stalls) {
+      auto& series = to.label("type", type);
+      series.label.push_back({"key", stall.key});
+      series.gauge.value = static_cast<double>(stall.seconds);
+    }
+  }
   to.count("paxtor_type_starts_total", "Instances started, including restarts", all,
            &type_counts::starts);
   to.count("paxtor_type_passivations_total", "Instances that ended because they idled or retired",

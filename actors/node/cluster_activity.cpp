@@ -47,6 +47,10 @@ nlohmann::json type_json(const std::string& name, const type_summary& type) {
                        {"node", busy.node},
                        {"requests_per_second", to_thousandths(busy.requests)}});
   }
+  auto stalled = json::array();
+  for (const auto& [node, stall] : type.stalled)
+    if (const auto key = term::parse(stall.key))
+      stalled.push_back({{"key", key->to_json()}, {"node", node}, {"seconds", stall.seconds}});
   auto hosts = json::array();
   for (const auto& host : type.hosts)
     hosts.push_back({{"node", host.node},
@@ -66,6 +70,7 @@ nlohmann::json type_json(const std::string& name, const type_summary& type) {
           {"reply_ms", percentiles_json(type.reply)},
           {"alarm_late_ms", percentiles_json(type.alarm_late)},
           {"busiest", std::move(busiest)},
+          {"stalled", std::move(stalled)},
           {"hosts", std::move(hosts)}};
 }
 
@@ -126,6 +131,8 @@ void cluster_activity::add(const std::string& node, const host_activity& answer)
     sum.handler += counts.handler;
     sum.reply += counts.reply;
     sum.alarm_late += counts.alarm_late;
+    for (const auto& stall : type.stalled)
+      sum.stalled.emplace(node, stall);
     sum.hosts.push_back({node, type.running, rate(counts.requests), rate(counts.errors)});
     for (const auto& busy : type.busiest)
       sum.busiest.push_back({busy.key, node, rate(busy.requests)});

@@ -56,6 +56,8 @@ struct type_summary {
   /// The busiest comes first.
   std::vector<busy_key> busiest;
   std::vector<host_share> hosts;
+  /// By the name of the host.
+  std::multimap<std::string, stalled_key> stalled;
 };
 
 struct cluster_activity {

@@ -10,6 +10,7 @@
 #include "actors/client/call.hpp"
 #include "actors/common/report_text.hpp"
 #include "actors/config/plan.hpp"
+#include "actors/node/cluster_activity.hpp"
 #include "actors/node/cluster_warnings.hpp"
 #include "actors/node/node.hpp"
 #include "libpaxtor/base/text.hpp"
@@ -109,6 +110,20 @@ std::vector<std::string> ask_key_warnings(caf::scoped_actor& self, const cluster
   return found.lines(counts, is_complete);
 }
 
+/// Only the hosts know. One that cannot be reached costs a second.
+std::vector<std::string> ask_stall_warnings(const cluster& asker, member_list nodes) {
+  constexpr std::size_t max_named = 10;
+  std::erase_if(nodes.members, [](const node_report& member) { return member.singletons == 0; });
+  std::vector<std::string> lines;
+  for (const auto& [name, type] : gather_activity(asker, nodes).types)
+    for (const auto& [node, stall] : type.stalled)
+      if (lines.size() < max_named)
+        lines.push_back("singleton " + shortened(stall.key) + " on node " + node
+                        + " is stalled for " + std::to_string(stall.seconds)
+                        + " s: see paxtor why");
+  return lines;
+}
+
 /// C20: the leader names a key that is held before any other that waits.
 std::vector<std::string> ask_hold_warnings(caf::scoped_actor& self, const cluster& asker,
                                            const cluster_counts& counts,
@@ -202,6 +217,9 @@ caf::expected<status_report> ask_status(caf::actor_system& sys, const cluster& a
     warn({"require_operator is off on " + join_text(unguarded, ", ")
           + ": while such a voter leads, anybody can make operators' calls"});
   warn(members->warnings);
+  // A route must not wait for a dead host. The dashboard has these keys from /api/v1/types.
+  if (options.is_command)
+    warn(ask_stall_warnings(asker, members->nodes));
   warn(count_warnings(report.counts));
   warn(ask_hold_warnings(self, asker, report.counts, options));
   warn(restart_warnings(report.counts, members->nodes));

@@ -35,7 +35,9 @@ struct type_activity {
   /// Among the instances that run. The busiest comes first.
   std::vector<key_activity> busiest{};
 
-  void fields(auto& archive) { archive(type, durable, running, counts, busiest); }
+  /// As many at most. The longest stall comes first.
+  std::vector<stalled_key> stalled{};
+  void fields(auto& archive) { archive(type, durable, running, counts, busiest, stalled); }
 };
 
 /// A host's answer to activity_atom. All its counts are those of the window.

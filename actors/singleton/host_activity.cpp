@@ -54,6 +54,7 @@ void host_actor::count_slice(local_actor_id first) {
   auto next = instances_.lower_bound(first);
   for (int done = 0; next != instances_.end() && done < instances_per_slice; ++next, ++done) {
     auto& running = next->second;
+    look_for_stall(running);
     activity_->visit(running.meter->type(), running.state->key(), collect_requests(running),
                      running.marks);
   }
@@ -62,9 +63,12 @@ void host_actor::count_slice(local_actor_id first) {
     return;
   }
   std::vector<type_activity> totals;
-  for (const auto& [type, meter] : *durable_start_.meters)
+  for (const auto& [type, meter] : *durable_start_.meters) {
+    meter->set_stalled(std::exchange(stalled_[type], {}));
     if (meter->has_started())
-      totals.push_back({type, meter->durable(), meter->running(), meter->read()});
+      totals.push_back(
+        {type, meter->durable(), meter->running(), meter->read(), {}, meter->stalled()});
+  }
   activity_->end_pass(boot_now(), std::move(totals));
   delayed_send(this, pause_between_passes, count_atom::value, std::uint64_t{0});
 }

@@ -137,7 +137,7 @@ caf::behavior host_actor::make_behavior() {
     [this](made_atom) { adopt_made(); },
     [](caf::get_atom) {},
     [this](failures_atom, const std::string& name, std::uint64_t grant) {
-      return failures_of(term::from_canonical(name), token{grant});
+      return diagnose(term::from_canonical(name), token{grant});
     },
     [this](activity_atom) { return encoded_activity(); },
     [this](count_atom, std::uint64_t first) { count_slice(local_actor_id{first}); },
@@ -281,16 +281,6 @@ void host_actor::check_io() {
   if (io_watch_->check())
     send(agent_, io_stalled_atom::value, io_watch_->stalled());
   delayed_send(this, net::io_watch::interval, check_io_atom::value);
-}
-
-caf::result<std::string> host_actor::failures_of(const term& name, token grant) {
-  auto failures = host_.failures_of(boot_now(), name, grant);
-  if (!failures)
-    return make_error(errc::not_delivered, "it does not run here");
-  if (const auto running = instances_.find(host_.instance_of(name, grant));
-      running != instances_.end())
-    failures->handlers = running->second.state->failed_handlers();
-  return registry::encode(registry::report{std::move(*failures)});
 }
 
 host_counters host_actor::status() const {

@@ -67,8 +67,11 @@ struct handle_question {
 using let_go_atom = detail::atom<"pxLetGo">;
 
 /// Agent of any node -> host: (failures_atom, name, token). How often the singleton has failed in a
-/// row, and when it is started again: an encoded report, singleton_failures.
+/// row, and when it is started again: an encoded `instance_diagnosis`.
 using failures_atom = detail::atom<"pxFailures">;
+
+/// Host -> its own agent: (awaited_locks_atom, actor id). The answer is a text with their keys.
+using awaited_locks_atom = detail::atom<"pxLocksOf">;
 
 /// Any node -> host: (activity_atom). The answer is an encoded host_activity.
 using activity_atom = detail::atom<"pxActivity">;
@@ -139,6 +142,10 @@ private:
     /// The requests in `traffic` that `meter` has counted. A durable instance counts by itself.
     std::uint64_t collected = 0;
     activity_window::marks marks{};
+    /// The passes in a row that have found it with work, and without a sign of life, and the first
+    /// of them.
+    std::uint32_t silent_passes = 0;
+    time_point silent_since{};
   };
 
   struct first_call {
@@ -151,7 +158,6 @@ private:
   void on_stop(const stop_singletons& order);
   /// Tells the agent when CAF's I/O thread stalls or recovers, and sets the next check.
   void check_io();
-  caf::result<std::string> failures_of(const term& name, token grant);
   [[nodiscard]] host_counters status() const;
 
   /// Carries out the outputs of `host_`, and sets the timer.
@@ -191,6 +197,13 @@ private:
   void count_slice(local_actor_id first);
   [[nodiscard]] std::string encoded_activity() const;
 
+  // -- host_stalls.cpp ---------------------------------------------------------------------------
+  /// Call it once in each pass.
+  void look_for_stall(instance& running);
+  /// Empty if it makes progress.
+  [[nodiscard]] static std::string describe_stall(const instance& running);
+  caf::result<std::string> diagnose(const term& name, token grant);
+
   // -- host_starts.cpp ---------------------------------------------------------------------------
   void employ(registry::start_singleton order);
   /// One more starter, if a thread is left.
@@ -225,6 +238,8 @@ private:
   std::set<time_point> timers_;
   /// From the first start on.
   std::optional<activity_window> activity_;
+  /// Of the pass under way, by type.
+  std::map<std::string, std::vector<stalled_key>> stalled_;
 
   std::shared_ptr<start_queue> starts_ = std::make_shared<start_queue>();
   net::log_limiter no_thread_;

@@ -1,6 +1,7 @@
 #include "libpaxtor/registry/reports.hpp"
 
 #include "libpaxtor/base/codec.hpp"
+#include "libpaxtor/registry/instance_diagnosis.hpp"
 
 namespace msgpack {
 MSGPACK_API_VERSION_NAMESPACE(MSGPACK_DEFAULT_API_NS) {
@@ -52,6 +53,16 @@ std::string encode(const std::vector<told_event>& what) {
 }
 
 bool decode(std::string_view bytes, std::vector<told_event>& out) {
+  return paxtor::decode(bytes, out);
+}
+
+static_assert(std::is_same_v<std::variant_alternative_t<9, registry::report>, singleton_failures>);
+
+std::string encode(const instance_diagnosis& diagnosis) {
+  return paxtor::encode(diagnosis);
+}
+
+bool decode(std::string_view bytes, instance_diagnosis& out) {
   return paxtor::decode(bytes, out);
 }
 

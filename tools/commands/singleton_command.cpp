@@ -55,7 +55,8 @@ control_report give_order(client& node, const singleton_args& args, const key& n
 /// Whether the order has had its effect, good or bad. `ordered` is the singleton just after it.
 bool has_settled(singleton_order order, const singleton_now& ordered, const singleton_now& now) {
   if (!ordered || !now || !now->problem.empty())
-    return !now || now->state != singleton_state::stopping;
+    return !now
+           || (now->state != singleton_state::stopping && now->state != singleton_state::moving);
   if (order == singleton_order::stop)
     return now->token != ordered->token;
   return now->state == singleton_state::running;

@@ -124,7 +124,7 @@ void print_singleton(const singleton_report& name) {
               << show_since(name.at) << ", token " << name.token << ".\n";
   else
     std::cout << ", a " << printable(name.type) << note << ", and runs on no node.\n";
-  if (name.session == 0 && !name.problem.empty())
+  if ((name.session == 0 || !paused) && !name.problem.empty())
     std::cout << "  Why: " << printable(name.problem) << ".\n";
   if (name.retry_in)
     std::cout << "  It may start again in " << show(name.retry_in) << ".\n";

@@ -156,6 +156,14 @@ groups:
           action: >-
             'paxtor names' shows which one, and 'paxtor why NAME' names the node. Read that node's log, mend the cause, and
             run 'paxtor singleton lift NAME'.
+      - alert: PaxtorSingletonStalled
+        expr: paxtor_type_stalled_seconds > 60
+        labels: {severity: critical}
+        annotations:
+          summary: The singleton {{ $labels.key }} has work, and has made no progress for a minute.
+          action: >-
+            'paxtor why KEY' says what it waits for. If a handler does not return, take a stack trace of its
+            host, and restart that process.
       - alert: PaxtorSingletonWaits
         expr: max by (job) (paxtor_cluster_singletons_waiting) > 0
         for: 2m

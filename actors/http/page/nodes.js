@@ -1,7 +1,7 @@
 // Whether there is a cluster at all, in a sentence or an alarm; and its nodes: who leads, who votes, who
 // is silent and for how long.
 
-import {el, fill, find, since, typeLink} from './dom.js';
+import {el, fill, find, keyLink, since, typeLink} from './dom.js';
 import {locksAddress} from './locks.js';
 import {
   count,
@@ -78,13 +78,24 @@ function failures(failing) {
   ];
 }
 
+function stalls(stalled) {
+  return [
+    stalled
+      .slice(0, mostFailingNamed)
+      .map(({key, seconds}, at) => [keyLink(key, `stalled/${at}`), ` is stalled for ${seconds} s. `]),
+    stalled.length > mostFailingNamed && 'More keys are stalled. ',
+  ];
+}
+
 function showHeadline() {
   const leader = latest.voters.find(voter => voter.leads)?.node;
   const {level, text} = summary(latest.voters, leader);
   const failing = activity?.failing ?? [];
-  find('#summary').dataset.level = level === 'good' && failing.length > 0 ? 'warn' : level;
+  const stalled = activity?.stalled ?? [];
+  find('#summary').dataset.level = level === 'good' && failing.length + stalled.length > 0 ? 'warn' : level;
   fill(
     find('#verdict'),
+    stalls(stalled),
     failures(failing),
     leader && [el('bdi', {class: 'strong'}, visible(leader)), ' leads. '],
     text,
@@ -103,7 +114,7 @@ function showHeadline() {
   );
 }
 
-/// `news`: {failing, running}, see types.js; null while the hosts' numbers are not known.
+/// `news`: {failing, stalled, running}, see types.js; null while the hosts' numbers are not known.
 export function showActivity(news) {
   activity = news;
   if (!latest) return;

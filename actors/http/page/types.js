@@ -51,6 +51,10 @@ export function failingTypes({types, window_seconds: seconds}) {
     }));
 }
 
+/// The keys that make no progress, the longest stall first: [{key, node, seconds}].
+export const stalledKeys = ({types}) =>
+  types.flatMap(type => type.stalled ?? []).sort((a, b) => b.seconds - a.seconds);
+
 /// The running singletons of all types, for each host that has answered.
 export function runningByHost({hosts, types}) {
   const sums = new Map(hosts.map(node => [node, 0]));
@@ -275,6 +279,6 @@ export async function refreshTypes() {
   while (samples[0].at < at - kept) samples.shift();
   showTypes();
   showBusiest();
-  showActivity({failing: failingTypes(latest), running: runningByHost(latest)});
+  showActivity({failing: failingTypes(latest), stalled: stalledKeys(latest), running: runningByHost(latest)});
   listener();
 }

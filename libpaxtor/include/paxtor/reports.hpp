@@ -177,7 +177,8 @@ struct singleton_report {
   std::optional<wall_time> at{}; ///< when it was placed on this node
   /// None: the leader is of version 0.1.0.
   std::optional<singleton_settings> settings{};
-  /// Why it is backing off, waiting or quarantined, for people.
+  /// Why it is backing off, waiting or quarantined, for people. `why` also tells here that an
+  /// instance makes no progress, and which locks it waits for.
   std::string problem{};
   /// Until a back-off or a quarantine without a host ends.
   std::optional<std::chrono::milliseconds> retry_in{};

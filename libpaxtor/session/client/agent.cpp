@@ -247,6 +247,11 @@ lease_state agent::lease() const {
   return {session_.lease.ends_at().value_or(time_point{}), guarded > 0, guarded};
 }
 
+std::vector<term> agent::keys_wanted_by(request_id id) {
+  const auto* lock = std::get_if<acquire_request>(table_.find(id));
+  return lock != nullptr ? lock->command.keys : std::vector<term>{};
+}
+
 bool agent::all_ended() const {
   return cycle_.all_ended({});
 }

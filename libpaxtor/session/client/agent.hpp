@@ -111,6 +111,8 @@ public:
   /// The voters changed (or became known).
   void voters_are(time_point now, std::vector<voter_id> voters);
   void tick(time_point now);
+  /// Empty unless the request is an open acquire.
+  [[nodiscard]] std::vector<term> keys_wanted_by(request_id id);
   /// S11: brings the lease up to date, as each input does. `waives`: the node wants to lose it.
   void follow_promise(time_point now, bool waives);
   /// Tells the time of day, in ms since 1970. Renewals carry it to the leader.

@@ -15,14 +15,6 @@ namespace paxtor::net {
 
 namespace {
 
-/// A mailbox is blocked while its actor waits for a message. Any thread may read that.
-bool waits_for_message(const caf::strong_actor_ptr& instance) {
-  if (auto* scheduled = dynamic_cast<caf::scheduled_actor*>(instance->get()))
-    return scheduled->mailbox().blocked();
-  auto* blocking = dynamic_cast<caf::blocking_actor*>(instance->get());
-  return blocking == nullptr || blocking->mailbox().blocked();
-}
-
 /// Names an actor's open requests, which CAF protects.
 struct response_access : caf::scheduled_actor {
   using caf::scheduled_actor::awaited_responses_;
@@ -30,6 +22,13 @@ struct response_access : caf::scheduled_actor {
 };
 
 } // namespace
+
+bool waits_for_message(const caf::strong_actor_ptr& instance) {
+  if (auto* scheduled = dynamic_cast<caf::scheduled_actor*>(instance->get()))
+    return scheduled->mailbox().blocked();
+  auto* blocking = dynamic_cast<caf::blocking_actor*>(instance->get());
+  return blocking == nullptr || blocking->mailbox().blocked();
+}
 
 bool awaits_replies(const caf::scheduled_actor& self) {
   return !(self.*&response_access::awaited_responses_).empty()
@@ -78,16 +77,41 @@ void look_for_any_work(caf::scheduled_actor& actor, std::function<void(bool)> on
 }
 
 bool instance_traffic::is_active(const caf::strong_actor_ptr& instance) {
-  return received_.exchange(false) || has_open_requests() || !waits_for_message(instance);
+  return (flags_.fetch_and(~received) & received) != 0 || has_open_requests()
+         || !waits_for_message(instance);
 }
 
-bool instance_traffic::has_open_requests() const {
+void instance_traffic::probe(const caf::strong_actor_ptr& instance) {
+  auto* actor = dynamic_cast<caf::scheduled_actor*>(instance->get());
+  if (actor == nullptr)
+    return;
+  const auto self = shared_from_this();
+  if (!is_probing()) {
+    arrivals_ = 0;
+    flags_ |= counting;
+    // The first overtakes a backlog. But CAF 0.17 leaves it aside once an `.await` has skipped it.
+    for (const auto priority : {caf::message_priority::high, caf::message_priority::normal})
+      put_mark(
+        *actor, [self] { self->flags_ &= ~counting; }, priority);
+  } else if (!is_looking_.exchange(true)) {
+    look_past_await(instance, [self](caf::scheduled_actor& inside) {
+      const auto& awaited = inside.*&response_access::awaited_responses_;
+      const auto request = awaited.empty() ? 0 : std::get<0>(awaited.front()).integer_value();
+      const auto before = std::exchange(self->awaited_, request);
+      if (request == 0 || (before != 0 && before != request))
+        self->flags_ &= ~counting;
+      self->is_looking_ = false;
+    });
+  }
+}
+
+std::uint64_t instance_traffic::open_requests() const {
 #if CAF_VERSION_MAJOR < 1
   // In this order, the answer to a later request cannot hide an open one.
   const auto answers = answers_.load();
-  return requests_.load() != answers;
+  return requests_.load() - answers;
 #else
-  return false;
+  return 0;
 #endif
 }
 

@@ -17,6 +17,9 @@ namespace paxtor::net {
 /// Whether `self` has sent a request that is not answered yet. Only `self` may call it.
 [[nodiscard]] bool awaits_replies(const caf::scheduled_actor& self);
 
+/// False while the actor runs, or waits for a thread. Any thread may call it.
+[[nodiscard]] bool waits_for_message(const caf::strong_actor_ptr& instance);
+
 /// Puts a mark into the mailbox of a local actor. The result tells whether the actor has handled
 /// all messages before it, also those that an `.await` has put aside. Call it until it is true.
 [[nodiscard]] std::function<bool()> mark_mailbox(const caf::strong_actor_ptr& instance);
@@ -34,12 +37,14 @@ void look_for_any_work(caf::scheduled_actor& actor, std::function<void(bool has_
 class instance_traffic : public std::enable_shared_from_this<instance_traffic> {
 public:
   void on_message() {
-    if (!received_.load(std::memory_order_relaxed)) {
-      received_.store(true, std::memory_order_relaxed);
+    if (const auto seen = flags_.load(std::memory_order_relaxed); seen != received) {
+      flags_.fetch_or(received, std::memory_order_relaxed);
       ever_received_.store(true, std::memory_order_relaxed);
+      if ((seen & counting) != 0)
+        arrivals_.fetch_add(1, std::memory_order_relaxed);
     }
   }
-  [[nodiscard]] bool has_had_message() const { return ever_received_ || received_; }
+  [[nodiscard]] bool has_had_message() const { return ever_received_ || has_new_message(); }
 
   void on_request() { requests_.fetch_add(1, std::memory_order_relaxed); }
   [[nodiscard]] std::uint64_t requests() const { return requests_.load(std::memory_order_relaxed); }
@@ -56,15 +61,37 @@ public:
 
   /// True if a message has come since `is_active` was last called.
   [[nodiscard]] bool has_new_message() const {
-    return received_;
+    return (flags_ & received) != 0;
   }
 
   /// Whether the instance has requests that it has not answered. It is always false with CAF 1.x,
   /// which shows nobody a promise or its answer.
-  [[nodiscard]] bool has_open_requests() const;
+  [[nodiscard]] bool has_open_requests() const {
+    return open_requests() != 0;
+  }
+  [[nodiscard]] std::uint64_t open_requests() const;
+
+  /// Asks an event-based instance for a sign of life. `is_probing` until it gets to its next
+  /// message, or awaits another reply. Messages are counted only meanwhile. Call it again while
+  /// that lasts.
+  void probe(const caf::strong_actor_ptr& instance);
+  [[nodiscard]] bool is_probing() const {
+    return (flags_ & counting) != 0;
+  }
+  /// Since the probe began.
+  [[nodiscard]] std::uint64_t arrivals() const {
+    return arrivals_;
+  }
 
 private:
-  std::atomic<bool> received_ = false;
+  static constexpr unsigned received = 1;
+  static constexpr unsigned counting = 2;
+
+  std::atomic<unsigned> flags_ = 0;
+  std::atomic<std::uint32_t> arrivals_ = 0;
+  /// The request that the instance awaited at the last look. Only its thread uses it.
+  std::uint64_t awaited_ = 0;
+  std::atomic<bool> is_looking_ = false;
   std::atomic<bool> ever_received_ = false;
 #if CAF_VERSION_MAJOR < 1
   /// A cache line each: one thread asks, and another one answers.

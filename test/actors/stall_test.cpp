@@ -1,0 +1,81 @@
+// What operators see of an instance that makes no progress.
+
+#include <algorithm>
+#include <string>
+#include <vector>
+
+#include <paxtor/durable.hpp>
+
+#include "actors/node/cluster_report.hpp"
+#include "test/actors/nodes.hpp"
+#include "test/actors/puppet.hpp"
+
+namespace stall_test {
+
+using namespace test;
+using namespace test::puppets;
+
+namespace {
+
+[[maybe_unused]] const bool types_known = [] {
+  more_types().push_back([](caf::actor_system_config& cfg) {
+    paxtor::add_durable_type(cfg, "stalling",
+                             [](paxtor::durable<int>* self) { return puppet(self); });
+  });
+  return true;
+}();
+
+} // namespace
+
+// All kinds at once, because a stall takes ten seconds.
+TEST_CASE_FIXTURE(stage,
+                  "stall: why and status name the keys that hang, and no key that is only slow") {
+  const caf::scoped_actor self{*voter.sys};
+  const auto why = [&](const char* key) {
+    return wait<paxtor::lock_report>(voter.api.why(self, key))
+      .value.singleton.value_or(paxtor::singleton_report{})
+      .problem;
+  };
+  const auto stalled = [&] {
+    const auto report = paxtor::actors::ask_status(*voter.sys, voter.api, "", {patience, true});
+    REQUIRE(report);
+    std::vector<std::string> keys;
+    for (const auto& line : report->warnings)
+      if (line.find("is stalled") != std::string::npos)
+        keys.push_back(line.substr(0, line.find(" on node host")));
+    std::ranges::sort(keys);
+    return keys;
+  };
+  // A long backlog, and each of its messages awaits a reply.
+  const auto slow = voter.api.name("slow", "puppet");
+  const auto helper = child_of(slow);
+  const auto nap = [](self_ptr) { std::this_thread::sleep_for(200ms); };
+  const auto await_nap = [&](self_ptr actor) {
+    actor->request(helper, caf::infinite, caf::get_atom_v, message_for(nap)).await([](bool) {});
+  };
+  tell(slow, await_nap, 200);
+
+  owner blocker{voter, "door"};
+  REQUIRE(blocker.result().ok());
+  const auto locked = voter.api.name("locked", "puppet");
+  tell(locked,
+       [&](self_ptr actor) { host.api.lock(actor, "door").await([](const paxtor::grant&) {}); });
+  tell(locked, job);
+  const gate busy;
+  const auto hung = voter.api.name("hung", "stalling");
+  busy.hold(hung);
+  REQUIRE(eventually([&] { return why("hung").find("does not return") != std::string::npos; }));
+  tell(hung, job, 3);
+
+  REQUIRE(eventually([&] { return stalled().size() >= 2; }));
+  CHECK(stalled() == std::vector<std::string>{R"(singleton "hung")", R"(singleton "locked")"});
+  CHECK(why("hung").ends_with("messages that wait: at least 3"));
+  CHECK(why("locked").ends_with(R"(it waits for the lock "door")"));
+  busy.open();
+  blocker.end();
+  CHECK(eventually([&] { return stalled().empty() && jobs == 4; }));
+  CHECK(why("hung").empty());
+  host.api.leave(); // The backlog refers to variables of this test.
+}
+
+} // namespace stall_test
