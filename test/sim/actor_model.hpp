@@ -30,6 +30,7 @@ public:
   void start();
 
   [[nodiscard]] session::name_links& links() { return names_; }
+  [[nodiscard]] name_user& names() { return names_; }
   [[nodiscard]] durable_model& states() { return host_.states(); }
 
   // -- notices of the agent ---------------------------------------------------------------------

@@ -26,10 +26,10 @@
 #include "tools/cli/query.hpp"
 #include "tools/cli/text.hpp"
 #include "tools/commands/commands.hpp"
-#include "tools/state/key_holds.hpp"
 #include "tools/state/state_census.hpp"
 #include "tools/state/state_digests.hpp"
 #include "tools/state/state_file.hpp"
+#include "tools/state/state_holds.hpp"
 #include "tools/state/state_import.hpp"
 #include "tools/state/state_rows.hpp"
 #include "tools/state/state_source.hpp"
@@ -390,7 +390,7 @@ int run_state_import(const state_args& args, std::chrono::milliseconds patience)
     choice = on_difference::force;
   if (args.skip_existing)
     choice = on_difference::skip;
-  key_holds holds{target.node(), patience};
+  state_holds holds{target.node(), patience};
   if (args.restart && !args.dry_run) {
     progress.step("waiting for the instances to end");
     holds.take(spool);

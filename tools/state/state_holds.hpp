@@ -13,15 +13,16 @@
 
 namespace paxtor::tools {
 
-class key_holds {
+class state_holds {
 public:
   /// REQUIRES: `node` outlives this.
-  key_holds(client& node, std::chrono::milliseconds patience) : node_(&node), patience_(patience) {}
+  state_holds(client& node, std::chrono::milliseconds patience)
+      : node_(&node), patience_(patience) {}
   /// Lets all go on, and starts those again that were running.
-  ~key_holds();
+  ~state_holds();
 
-  key_holds(const key_holds&) = delete;
-  key_holds& operator=(const key_holds&) = delete;
+  state_holds(const state_holds&) = delete;
+  state_holds& operator=(const state_holds&) = delete;
 
   /// Returns when none of the spool's singletons has an instance. Call it once. THROWS: a
   /// `failure`.

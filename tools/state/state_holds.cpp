@@ -1,4 +1,4 @@
-#include "tools/state/key_holds.hpp"
+#include "tools/state/state_holds.hpp"
 
 #include <algorithm>
 #include <string>
@@ -43,7 +43,7 @@ bool has_host_still(const std::optional<singleton_report>& singleton) {
 } // namespace
 
 std::vector<caf::expected<control_report>>
-key_holds::send(const std::vector<registry::control>& orders) const {
+state_holds::send(const std::vector<registry::control>& orders) const {
   return ask_all<control_report>(
     *node_, orders, [this](caf::scoped_actor& self, const registry::control& order) {
       return detail::call_sender::send(node_->api(), self,
@@ -51,7 +51,7 @@ key_holds::send(const std::vector<registry::control>& orders) const {
     });
 }
 
-void key_holds::take(state_spool& spool) {
+void state_holds::take(state_spool& spool) {
   using enum registry::control_action;
   using std::chrono::milliseconds;
   const auto deadline = std::chrono::steady_clock::now() + patience_;
@@ -88,7 +88,7 @@ void key_holds::take(state_spool& spool) {
   }
 }
 
-key_holds::~key_holds() {
+state_holds::~state_holds() {
   try {
     ended_.set_value();
     repeater_ = {};
