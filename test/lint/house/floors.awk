@@ -23,7 +23,7 @@ BEGIN {
          "session/wire/lease_options session/join/join_messages session/voter/voter_news " \
          "session/voter/cell_jobs registry/cell_store " \
          "registry/cell registry/commands registry/effects registry/interface_codes registry/level registry/reports " \
-         "registry/key_prefix registry/stuck_text "
+         "registry/instance_diagnosis registry/key_prefix registry/stuck_text "
   drives["acceptor_actor"] = " paxos/acceptor "
   drives["proposer_actor"] = " session/voter/leader_side "
   drives["learner_actor"] = " session/voter/applier "
