@@ -16,6 +16,7 @@
 
 #include <paxtor/admin.hpp>
 
+#include "actors/client/call.hpp"
 #include "libpaxtor/base/json.hpp"
 #include "libpaxtor/registry/cell.hpp"
 #include "tools/cli/batch.hpp"
@@ -28,6 +29,7 @@
 #include "tools/state/state_census.hpp"
 #include "tools/state/state_digests.hpp"
 #include "tools/state/state_file.hpp"
+#include "tools/state/state_holds.hpp"
 #include "tools/state/state_import.hpp"
 #include "tools/state/state_rows.hpp"
 #include "tools/state/state_source.hpp"
@@ -62,6 +64,7 @@ struct state_args : query_args {
   bool force = false;
   bool skip_existing = false;
   bool dry_run = false;
+  bool restart = false;
   // quota
   std::optional<std::string> size;
 };
@@ -189,11 +192,23 @@ int run_state_list(const state_args& args, std::chrono::milliseconds patience) {
 
 // -- erase ----------------------------------------------------------------------------------------
 
+/// Makes an erasing call. Its warning goes to stderr, because the log of a command is off.
+auto erase_aloud(client& node, auto&& self, const detail::call& erase) {
+  auto body = *erase.body;
+  body.on_risk = [name = body.erases.value_or(term{})](const std::string& why) {
+    complain("warning: the latest durable messages to " + name.text() + " may run again, because "
+               + why + "; see paxtor messages --to",
+             exit_ok);
+  };
+  return detail::call_sender::send(node.api(), self,
+                                   {std::make_shared<const detail::call_body>(std::move(body))});
+}
+
 /// Stops the singleton, and waits until its instance has ended: that erases the state.
 void stop_and_erase(client& node, const key& name, std::chrono::milliseconds patience) {
   const auto deadline = std::chrono::steady_clock::now() + patience;
   const auto ordered = ask_cluster<control_report>(node, patience, [&](auto* self) {
-    return admin{node.api()}.erase_singleton(self, name, {.deadline = patience});
+    return erase_aloud(node, self, detail::erase_singleton_call(name, {.deadline = patience}));
   });
   progress_reporter progress;
   progress.step("waiting for the instance to end");
@@ -219,8 +234,10 @@ int erase_one_state(const state_args& args, std::chrono::milliseconds patience) 
     stop_and_erase(node, name, patience);
   else
     (void)ask_cluster<save_report>(node, patience, [&](auto* self) {
-      return admin{node.api()}.erase_state(self, state.kind, name,
-                                           {.if_version = args.if_version, .deadline = patience});
+      return erase_aloud(
+        node, self,
+        detail::erase_state_call(state.kind, name,
+                                 {.if_version = args.if_version, .deadline = patience}));
     });
   if (args.given.json)
     print_json({{"erased", 1}, {"kept", 0}});
@@ -233,9 +250,10 @@ int erase_one_state(const state_args& args, std::chrono::milliseconds patience) 
 int erase_states_by_prefix(const state_args& args, std::chrono::milliseconds patience) {
   auto source = open_source(args, patience);
   const auto erase = [&](caf::scoped_actor& self, const stored_state& state) {
-    return admin{source.node().api()}.erase_state(
-      self, state.kind, nlohmann::json::parse(state.key),
-      {.if_version = state.version, .deadline = patience});
+    return erase_aloud(
+      source.node(), self,
+      detail::erase_state_call(state.kind, nlohmann::json::parse(state.key),
+                               {.if_version = state.version, .deadline = patience}));
   };
   std::uint64_t erased = 0;
   std::uint64_t kept = 0;
@@ -372,7 +390,12 @@ int run_state_import(const state_args& args, std::chrono::milliseconds patience)
     choice = on_difference::force;
   if (args.skip_existing)
     choice = on_difference::skip;
-  const auto plan = plan_import(target, spool, digests, choice, patience, progress);
+  state_holds holds{target.node(), patience};
+  if (args.restart && !args.dry_run) {
+    progress.step("waiting for the instances to end");
+    holds.take(spool);
+  }
+  const auto plan = plan_import(target, spool, digests, choice, args.restart, patience, progress);
   if (plan.was_saved)
     mention("an earlier run has saved all states of this file, so this one only releases those "
             "that are still hidden");
@@ -503,6 +526,8 @@ void add_state_writers(CLI::App& group, command_line& line) {
       ->add_flag("--force", args->force,
                  "replace them even if the file was edited and they have changed since")
       ->needs(overwrite);
+    sub->add_flag("--restart", args->restart,
+                  "end the file's singletons, and let their callers wait until it is imported");
     sub->add_flag("--skip-existing", args->skip_existing, "keep states that differ from the file's")
       ->excludes(overwrite);
     sub->add_flag("--dry-run", args->dry_run, "check everything, and change nothing");
@@ -515,7 +540,7 @@ all states are saved. Finish an import that was interrupted by running it again.
 A large import needs about as much room in TMPDIR (default: /var/tmp) as the file has.
 
 Example:
-  paxtor state export --key alice --from nightly.snap | paxtor state import - --overwrite)");
+  paxtor state export --key bob --from old.snap | paxtor state import - --overwrite --restart)");
   }
   {
     const auto [sub, args] = add_query(

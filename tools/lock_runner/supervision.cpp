@@ -3,6 +3,7 @@
 #include <cerrno>
 #include <csignal>
 #include <cstring>
+#include <utility>
 
 #include <poll.h>
 #include <sys/wait.h>
@@ -107,6 +108,9 @@ bool supervision::has_keys() const {
 }
 
 void supervision::note_signal(int number) {
+  // A later signal ends only what the command has left behind.
+  if (command_ < 0)
+    return;
   if (number == SIGHUP || number == SIGINT || number == SIGQUIT || number == SIGTERM)
     interrupted_ = true;
 }
@@ -114,6 +118,8 @@ void supervision::note_signal(int number) {
 void supervision::pass_signals_on() {
   for (auto signal = incoming_.next(); signal.number != 0; signal = incoming_.next()) {
     note_signal(signal.number);
+    if (signal.undoes_suspend)
+      on_stop(SIGTSTP);
     // A key at the terminal: the kernel gave it to the whole group, and the command is in it.
     const bool key = signal.by_kernel && (signal.number == SIGINT || signal.number == SIGQUIT);
     if (!key || !has_keys())
@@ -137,7 +143,9 @@ void supervision::look_at_terminal() {
 
 void supervision::on_stop(int number) {
   if (number == SIGTSTP) {
-    mention("the command holds a lock and cannot be suspended; it continues");
+    // The guard may tell of the same key.
+    if (boot_now() - std::exchange(suspended_at_, boot_now()) > std::chrono::seconds{1})
+      mention("the command holds a lock and cannot be suspended; it continues");
     return;
   }
   const bool wants_terminal = number == SIGTTIN || number == SIGTTOU;
@@ -160,6 +168,7 @@ void supervision::on_event(const guard_event& event, const std::string& command)
       return;
     }
     case guard_event::kind::ended: {
+      pass_signals_on(); // One for the whole group may have ended the command.
       command_ = -1;
       const auto status = static_cast<int>(event.value);
       stopped_ = false;

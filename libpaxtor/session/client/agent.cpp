@@ -39,7 +39,15 @@ agent::agent(node_info info, lease_options options, std::vector<voter_id> voters
 
 void agent::begin(time_point now) {
   io_.now = std::max(io_.now, now);
+  follow_promise(io_.now, false);
   cycle_.fence_if_due();
+}
+
+void agent::follow_promise(time_point now, bool waives) {
+  if (waives)
+    session_.lease.waive_promise(now);
+  if (session_.up())
+    session_.lease.follow_promise(now);
 }
 
 // -- the node's actors ----------------------------------------------------------------------------
@@ -237,6 +245,11 @@ time_point agent::next_wake() const {
 lease_state agent::lease() const {
   const auto guarded = cycle_.guarded();
   return {session_.lease.ends_at().value_or(time_point{}), guarded > 0, guarded};
+}
+
+std::vector<term> agent::keys_wanted_by(request_id id) {
+  const auto* lock = std::get_if<acquire_request>(table_.find(id));
+  return lock != nullptr ? lock->command.keys : std::vector<term>{};
 }
 
 bool agent::all_ended() const {

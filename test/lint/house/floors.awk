@@ -23,7 +23,7 @@ BEGIN {
          "session/wire/lease_options session/join/join_messages session/voter/voter_news " \
          "session/voter/cell_jobs registry/cell_store " \
          "registry/cell registry/commands registry/effects registry/interface_codes registry/level registry/reports " \
-         "registry/key_prefix registry/stuck_text "
+         "registry/instance_diagnosis registry/key_prefix registry/stuck_text "
   drives["acceptor_actor"] = " paxos/acceptor "
   drives["proposer_actor"] = " session/voter/leader_side "
   drives["learner_actor"] = " session/voter/applier "
@@ -35,6 +35,7 @@ BEGIN {
   drives["cell_repair"] = " session/voter/new_cluster "
   drives["agent_actor"] = " session/node/node_core "
   drives["adoptions"] = " session/client/owner_groups "
+  drives["own_promise"] = " session/wire/sole_voter "
   drives["answers"] = " session/client/agent session/durable/feed_changes "
   drives["call"] = " session/client/agent session/node/feed_followers "
   drives["feed_relay"] = " session/durable/feed_changes "
@@ -48,7 +49,7 @@ BEGIN {
                             "session/durable/message_order "
   drives["durable_turns"] = drives["json_map"] = " session/durable/row_names "
   drives["ack_errand"] = " session/durable/delivery session/durable/sleeping_inbox "
-  drives["erase_errand"] = " session/durable/message_order "
+  drives["erase_errand"] = " session/durable/erasure "
   drives["state_calls"] = " session/durable/outgoing_message "
   drives["courier"] = " session/durable/turn session/durable/row_names "
   drives["state_view"] = " session/durable/named_alarms session/durable/row_names session/durable/row_table "
