@@ -37,6 +37,10 @@ caf::message unpack_saved_message(caf::actor_system& sys, const blob& bytes) {
 
 /// The handler's reply, which is missing if it has made a promise.
 caf::message answer_or_error(std::optional<caf::message> reply) {
+  // The handler or job has run, so its sender must not hear that it can safely refund.
+  if (reply && reply->match_elements<caf::error>())
+    if (auto error = net::corrected_reply(reply->get_as<caf::error>(0)))
+      return caf::make_message(std::move(error));
   // Another try would delegate it again.
   return reply ? std::move(*reply)
                : caf::make_message(net::lost_reply(

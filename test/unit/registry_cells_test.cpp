@@ -816,6 +816,17 @@ TEST_CASE("C20: the alarm of a sleeper waits for the end of a hold") {
   CHECK(w.last_order("a").spec == job());
 }
 
+TEST_CASE("C20: a state that is imported as stopped stays so after the hold") {
+  state_world w{1, hold_level};
+  w.put_to_sleep("a", noon);
+  w.order(control_action::hold, "a");
+  auto import = w.by_operator(state_kind::singleton, "a", "mended");
+  import.stopped = true;
+  REQUIRE(w.ask(import).code == status::ok);
+  w.order(control_action::release, "a");
+  CHECK(w.stored("a").stopped);
+}
+
 TEST_CASE("C20: a hold takes back no stop, and turns nothing off") {
   using enum control_action;
   const auto after = [](const std::vector<control_action>& orders,

@@ -109,7 +109,9 @@ void check_no_owners(client& node, state_spool& spool, bool restarts,
     which.after = page.next;
   }
   busy.throw_if_any("only the owner can change the state of",
-                    "add --restart for these singletons, or wait for these locks", exit_busy);
+                    "add --restart for these singletons (below feature level 4, run paxtor "
+                    "singleton stop), or wait for these locks",
+                    exit_busy);
 }
 
 void check_room(const cluster_counts& counts, const import_plan& plan) {

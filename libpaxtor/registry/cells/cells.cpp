@@ -29,7 +29,8 @@ kept_cell outline_after(const kept_cell& before, const save& cmd, const cell_sou
   kept_cell after;
   after.content = {{}, cmd.schema, cmd.alarm_ms, cmd.tidy_ms, {}, cmd.extension};
   after.awake = source.awake;
-  after.stopped = cmd.stopped ? *cmd.stopped && !source.awake : before.stopped;
+  const bool sleeps = !source.awake || source.is_stand_in;
+  after.stopped = cmd.stopped ? *cmd.stopped && sleeps : before.stopped;
   const auto& given_type = source.spec != nullptr ? source.spec->type : cmd.type;
   after.type = given_type.empty() ? before.type : given_type;
   if (after.wake_ms() != 0) {

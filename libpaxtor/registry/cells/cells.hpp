@@ -36,6 +36,8 @@ struct cell_source {
   const singleton_spec* spec = nullptr;
   token grant{};
   bool awake = false;
+  /// C20: its record only stands in during a hold, and will not start it.
+  bool is_stand_in = false;
 };
 
 /// I69 the sizes are the sums of what is kept. No cell is empty. A cell with a wake time is awake,

@@ -28,6 +28,8 @@ refusal singleton_table::check_writer(const session& from, const registry::save&
   const auto entry = names_.find(cmd.key);
   const auto* record = entry ? &(*entry)->second : nullptr;
   source.awake = record != nullptr;
+  source.is_stand_in = record != nullptr && record->is_unhosted(unhosted_reason::held)
+                       && record->spec.provisional && !record->is_wanted();
   if (cmd.by_operator) {
     if (record != nullptr && record->host().valid())
       return {status::busy, "the singleton runs, so only it can change its state; run paxtor "

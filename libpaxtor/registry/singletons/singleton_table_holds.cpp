@@ -81,13 +81,20 @@ bool singleton_table::end_hold(index at, const term& name, bool restarts, effect
 
 refusal singleton_table::obey_redefine(index at, const term& name, singleton_spec spec,
                                        effect_list& out) {
-  const auto fits = [&spec](const auto& known) {
+  const auto entry = names_.find(name);
+  const auto* kept = cells_.find(state_kind::singleton, name);
+  const host_needs needs{spec, kept != nullptr ? kept->format() : cell_format{}};
+  const auto runs_on = entry ? (*entry)->second.host() : session_id{};
+  const auto fits = [&](const auto& known) {
     const auto& host = known.second;
-    return host.open && host.hosts_type(spec.type)
+    // An instance that runs needs room at once, and has that on its own host.
+    if (runs_on.valid() && host.id != runs_on)
+      return can_host(host, needs);
+    return host.open && host.hosts_type(spec.type) && reads_schema(host, needs)
            && std::ranges::includes(host.labels, spec.labels);
   };
   if (std::ranges::none_of(sessions_.all(), fits))
-    return {status::no_host, describe_no_host(sessions_, {spec})};
+    return {status::no_host, describe_no_host(sessions_, needs)};
   if (names_.bytes() >= max_names_bytes)
     return refuse_order(
       name, "cannot be redefined, because the limit on the total size of all arguments is reached");
@@ -95,7 +102,6 @@ refusal singleton_table::obey_redefine(index at, const term& name, singleton_spe
   // Only a call of `name` turns a singleton on, and only a stop turns it off.
   if (spec.activate == activation::always)
     spec.activate = activation::usual;
-  const auto entry = names_.find(name);
   const auto old = entry ? (*entry)->second.spec : cells_.spec_of(name).value_or(spec);
   if (old.activate == activation::always)
     spec.activate = activation::always;

@@ -27,7 +27,9 @@ std::string outdated_warning(const std::string& owner, const paxos::configuratio
   const auto newcomer = std::ranges::find_if(
     own_list.members, [&](const auto& listed) { return !voters.contains(listed.name); });
   std::string growth;
-  if (newcomer != own_list.members.end() && std::ranges::all_of(voters.members, is_listed))
+  // With more voters, it is more likely that this one was removed.
+  if (voters.members.size() < 3 && newcomer != own_list.members.end()
+      && std::ranges::all_of(voters.members, is_listed))
     growth = "node " + newcomer->name
              + " is listed, but has no vote: to grow the cluster, run paxtor members add "
              + newcomer->name + ". Otherwise ";

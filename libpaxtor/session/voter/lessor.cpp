@@ -203,7 +203,7 @@ void lessor::expire_silent(time_point now) {
     if (session.expiring)
       continue;
     if (++count > max_expires_per_tick)
-      return;
+      continue;
     PAXTOR_CHECK("I17", silent > allowed);
     if (alone && !alone->has_promised() && session.node == alone->node())
       alone->withdraw(now);
