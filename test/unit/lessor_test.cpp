@@ -6,6 +6,7 @@
 #include <variant>
 #include <vector>
 
+#include "test/sim/model_promise.hpp"
 #include "test/unit/lessor_fixture.hpp"
 
 namespace paxtor::session::lessor_test {
@@ -115,6 +116,24 @@ TEST_CASE("I17: expire comes after ttl * (1 + rho) + tick of silence and not bef
   CHECK(expires(x.tick_after(3s)).empty());
   const auto out = x.renew_once(1);
   CHECK(out.confirms.empty());
+}
+
+TEST_CASE("S11: the own node gets a whole lease after the end of its promise") {
+  const auto promise = std::make_shared<paxtor::sim::model_promise>();
+  promise->self = node;
+  promise->promise();
+  lease_options options;
+  options.alone = promise;
+  leading_lessor x{leader_service{self, options}};
+  x.lead();
+  x.open();
+  CHECK(expires(x.tick_after(1h)).empty());
+  // The next tick has read its time before a pause, and the promise ends after that pause.
+  promise->withdraw(x.now + 1h);
+  CHECK(expires(x.tick_after(0s)).empty());
+  CHECK(expires(x.tick_after(1h)).empty());
+  CHECK(expires(x.tick_after(options.expire_after())).empty());
+  CHECK(expires(x.tick_after(1us)).size() == 1);
 }
 
 TEST_CASE("S1: each renewal starts the clock anew from its arrival") {
