@@ -260,7 +260,7 @@ nlohmann::json compare_in_turn(const char* title, const handles_args& args,
 }
 
 nlohmann::json measure_handles(const handles_args& args) {
-  const test_cluster voters{{"a", "b", "c"}};
+  const test_cluster voters({"a", "b", "c"}, {});
   process_options options;
   options.pipe_stdin = true;
   process host{{own_program(), "handles", "--host-for", voters.voters()}, options};
