@@ -133,7 +133,8 @@ private:
 
   template <class Atom>
   [[nodiscard]] caf::expected<std::int64_t> ask(const caf::actor& account, Atom order) const {
-    static constexpr std::chrono::minutes patience{2};
+    // Plain requests leave a backlog of up to nine times --seconds.
+    static constexpr std::chrono::minutes patience{120};
     return await<std::int64_t>(node_->system(), patience, [=, api = node_->api()](auto* self) {
       return api.request_once(self, account, patience, order);
     });
