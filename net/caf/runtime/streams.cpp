@@ -50,14 +50,20 @@ namespace {
 std::vector<std::uint64_t> streams_read_by(const caf::scheduled_actor& actor);
 bool has_readers(const caf::scheduled_actor& actor);
 
+/// GCC 12 refuses local variables in the friend that calls it.
+std::vector<std::uint64_t> stream_ids(const auto& streams) {
+  std::vector<std::uint64_t> ids;
+  ids.reserve(streams.size());
+  for (const auto& [id, stream] : streams)
+    ids.push_back(id);
+  return ids;
+}
+
 /// Both members are private, and only an explicit instantiation may name them.
 template <auto Inbound, auto Outbound>
 struct streams_access {
   friend std::vector<std::uint64_t> streams_read_by(const caf::scheduled_actor& actor) {
-    std::vector<std::uint64_t> ids;
-    for (const auto& [id, stream] : actor.*Inbound)
-      ids.push_back(id);
-    return ids;
+    return stream_ids(actor.*Inbound);
   }
   friend bool has_readers(const caf::scheduled_actor& actor) { return !(actor.*Outbound).empty(); }
 };
