@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <bit>
 #include <cmath>
+#include <concepts>
 #include <cstdint>
 #include <limits>
 #include <sstream>
@@ -20,9 +21,6 @@
 #include "net/caf/remoting/sent_actors.hpp"
 
 #if CAF_VERSION_MAJOR >= 1
-#include <caf/detail/ieee_754.hpp>
-
-#include "net/caf/bytes/counting_serializer.hpp"
 #include "net/caf/bytes/named_types.hpp"
 #endif
 
@@ -89,6 +87,36 @@ std::string_view zero_signs_in(std::string_view bytes) {
   return size <= end ? bytes.substr(end - size, size) : std::string_view{};
 }
 
+/// In CAF's form, highest byte first. CAF's own functions take four calls for each number.
+template <std::integral Integer>
+caf::error transfer(caf::binary_serializer& sink, Integer& value) {
+  auto& out = sink.buf();
+  const auto bits = static_cast<std::make_unsigned_t<Integer>>(value);
+#pragma GCC unroll 8
+  for (auto left = sizeof(Integer); left > 0; --left)
+    out.push_back(static_cast<char>(bits >> (8 * (left - 1))));
+  sink.seek(out.size());
+  return {};
+}
+
+template <std::integral Integer>
+caf::error transfer(caf::binary_deserializer& source, Integer& value) {
+  const auto bytes = unread_bytes(source);
+  if (bytes.size() < sizeof(Integer))
+    return caf::sec::end_of_stream;
+  std::uint64_t bits = 0;
+#pragma GCC unroll 8
+  for (std::size_t i = 0; i < sizeof(Integer); ++i)
+    bits = bits << 8U | static_cast<unsigned char>(bytes[i]);
+  value = static_cast<Integer>(bits);
+  source.skip(sizeof(Integer));
+  return {};
+}
+
+caf::error transfer(auto& binary, auto& value) {
+  return binary.apply(value);
+}
+
 /// Passes all but floating-point values on to CAF's `Binary` inspector, and notes their layout.
 /// Writer and reader share it, because both must arrive at the same hash.
 template <class Base, class Binary>
@@ -132,7 +160,7 @@ protected:
   caf::error apply_impl(std::u32string& value) override { return pass(value); }
 
   caf::error pass(auto& value) {
-    auto problem = caf_.apply(value);
+    auto problem = transfer(caf_, value);
     if (!problem)
       note(value);
     return problem;
@@ -202,7 +230,7 @@ private:
     } else if (!std::isnormal(value)) {
       needs_prefix_ = true;
     }
-    return binary().apply(bits);
+    return transfer(binary(), bits);
   }
 
   std::string signs_;
@@ -245,13 +273,12 @@ private:
   caf::error read_float(Float& value) {
     note(value);
     float_bits<Float> bits = 0;
-    if (auto problem = binary().apply(bits))
-      return problem;
+    auto problem = transfer(binary(), bits);
     if (bits == 0)
       value = next_zero_is_negative() ? -Float{0} : Float{0};
     else if (value = std::bit_cast<Float>(bits); !has_prefix_ && !std::isnormal(value))
       value = caf::detail::unpack754(bits);
-    return {};
+    return problem;
   }
 
   bool next_zero_is_negative() {
@@ -379,69 +406,17 @@ bool write_element(const content& message, std::size_t index, byte_buffer& out) 
 
 namespace {
 
-/// Finds the handles, and the values that CAF's binary form does not keep.
-class float_checker final : public counting_serializer, public detail::ignores_strings {
-public:
-  float_checker(caf::actor_system& sys, handle_spotter& spotter)
-      : counting_serializer(sys), spotter_(&spotter) {}
-
-  using counting_serializer::value;
-
-  [[nodiscard]] const std::string& fault() const { return fault_; }
-
-  bool begin_object(caf::type_id_t type, std::string_view /*name*/) override {
-    spotter_->on_object(type);
-    return true;
-  }
-
-  bool value(std::uint8_t number) override { return spot(number); }
-  bool value(std::uint32_t number) override { return spot(number); }
-  bool value(std::uint64_t number) override { return spot(number); }
-  bool value(float number) override { return check(number); }
-  bool value(double number) override { return check(number); }
-
-  bool value(long double number) override {
-    if (!std::isfinite(number))
-      fault_ = "CAF 1.x cannot send a long double that is infinite or NaN: send it as a double";
-    return true;
-  }
-
-private:
-  template <class Float>
-  bool check(Float number) {
-    if (std::fpclassify(number) == FP_SUBNORMAL
-        && caf::detail::unpack754(caf::detail::pack754(number)) != number)
-      fault_ = "CAF 1.x cannot send a subnormal floating-point number: round it to zero";
-    return true;
-  }
-
-  bool spot(auto number) {
-    spotter_->on_value(number);
-    return true;
-  }
-
-  handle_spotter* spotter_;
-  std::string fault_;
-};
-
 /// An `inspect` may fail and set no error.
 caf::error error_of(const auto& inspector) {
   return inspector.get_error() ? inspector.get_error() : caf::make_error(caf::sec::runtime_error);
 }
 
-/// Describes a value in `message` that CAF would change or lose. Empty: there is none.
-std::string float_fault(caf::actor_system& sys, const caf::message& message,
-                        written_handles& handles) {
+message_survey survey_with_handles(caf::actor_system& sys, const caf::message& message,
+                                   written_handles& handles) {
   handle_spotter spotter{[&](const caf::node_id& node, caf::actor_id id) {
     note_handle(sys, handles, {0, node, id});
   }};
-  float_checker checker{sys, spotter};
-  try {
-    (void)message.save(checker);
-  } catch (...) {
-    return {}; // The serializer that writes the message reports it.
-  }
-  return checker.fault();
+  return survey(sys, message, &spotter);
 }
 
 } // namespace
@@ -449,7 +424,8 @@ std::string float_fault(caf::actor_system& sys, const caf::message& message,
 caf::error write_message(caf::actor_system& sys, const caf::message& message, byte_buffer& out,
                          std::string& trailer, written_handles* handles) {
   written_handles found;
-  if (const auto fault = float_fault(sys, message, found); !fault.empty())
+  const auto [layout, fault] = survey_with_handles(sys, message, found);
+  if (fault != nullptr)
     return make_error(errc::invalid, fault);
   const auto start = out.size();
   caf::binary_serializer sink{sys, out};
@@ -462,7 +438,7 @@ caf::error write_message(caf::actor_system& sys, const caf::message& message, by
     convert_type_ids(prefix, out, start, type_numbers::portable);
   trailer = named_handles_trailer(sys, text_view(out).substr(start), found);
   if (has_user_type(message))
-    append_layout(trailer, written_layout(sys, message));
+    append_layout(trailer, layout);
   if (handles != nullptr)
     *handles = std::move(found);
   return {};
@@ -470,7 +446,7 @@ caf::error write_message(caf::actor_system& sys, const caf::message& message, by
 
 static plain_message inspect_plain(caf::actor_system& sys, const caf::message& message) {
   plain_message plain;
-  (void)float_fault(sys, message, plain.handles);
+  (void)survey_with_handles(sys, message, plain.handles);
   if (has_named_handle(sys, plain.handles)
       && write_message(sys, message, plain.bytes, plain.trailer))
     plain.bytes.clear();
@@ -510,7 +486,7 @@ static caf::error read_values(caf::binary_deserializer& source, caf::message& ou
   return check_layout(out, bytes, unread_bytes(source), is_tail, [&](std::uint32_t sent) {
     // A value may differ from the one that was sent, as by the order of an unordered map.
     caf::binary_deserializer again{sys, bytes.data(), bytes.size()};
-    return sent == written_layout(sys, out) || sent == read_layout(again);
+    return sent == survey(sys, out).layout || sent == read_layout(again);
   });
 }
 

@@ -1,9 +1,11 @@
 #include "net/caf/bytes/message_layout.hpp"
 
+#include <cmath>
 #include <cstddef>
 #include <vector>
 
 #include <caf/deserializer.hpp>
+#include <caf/detail/ieee_754.hpp>
 #include <caf/error.hpp>
 
 #include <paxtor/detail/named_fields.hpp>
@@ -113,8 +115,16 @@ class layout_writer final : public counting_serializer,
                             public layout_notes,
                             public detail::ignores_strings {
 public:
-  using counting_serializer::counting_serializer;
+  layout_writer(caf::actor_system& sys, handle_spotter* spotter)
+      : counting_serializer(sys), spotter_(spotter) {}
 
+  [[nodiscard]] const char* fault() const { return fault_; }
+
+  bool begin_object(caf::type_id_t type, std::string_view /*name*/) override {
+    if (spotter_ != nullptr)
+      spotter_->on_object(type);
+    return true;
+  }
   bool begin_field(std::string_view name) override { return note_field(name, 0); }
   bool begin_field(std::string_view name, bool) override { return note_field(name, 1); }
   bool begin_field(std::string_view name, type_ids, std::size_t) override {
@@ -128,21 +138,44 @@ public:
   bool value(std::byte item) override { return note(item); }
   bool value(bool item) override { return note(item); }
   bool value(std::int8_t item) override { return note(item); }
-  bool value(std::uint8_t item) override { return note(item); }
+  bool value(std::uint8_t item) override { return spot(item); }
   bool value(std::int16_t item) override { return note(item); }
   bool value(std::uint16_t item) override { return note(item); }
   bool value(std::int32_t item) override { return note(item); }
-  bool value(std::uint32_t item) override { return note(item); }
+  bool value(std::uint32_t item) override { return spot(item); }
   bool value(std::int64_t item) override { return note(item); }
-  bool value(std::uint64_t item) override { return note(item); }
-  bool value(float item) override { return note(item); }
-  bool value(double item) override { return note(item); }
-  bool value(long double item) override { return note(item); }
+  bool value(std::uint64_t item) override { return spot(item); }
+  bool value(float item) override { return check(item); }
+  bool value(double item) override { return check(item); }
+  bool value(long double item) override { return check(item); }
   bool value(std::string_view item) override { return note(item); }
   bool value(const std::u16string& item) override { return note(item); }
   bool value(const std::u32string& item) override { return note(item); }
   bool value(caf::span<const std::byte> raw) override { return note_raw(raw.size()); }
   bool list(const std::vector<bool>& bits) override { return note_raw(bits.size()); }
+
+private:
+  bool spot(auto number) {
+    if (spotter_ != nullptr)
+      spotter_->on_value(number);
+    return note(number);
+  }
+
+  bool check(auto number) {
+    if (std::fpclassify(number) == FP_SUBNORMAL
+        && caf::detail::unpack754(caf::detail::pack754(number)) != number)
+      fault_ = "CAF 1.x cannot send a subnormal floating-point number: round it to zero";
+    return note(number);
+  }
+
+  bool check(long double number) {
+    if (!std::isfinite(number))
+      fault_ = "CAF 1.x cannot send a long double that is infinite or NaN: send it as a double";
+    return note(number);
+  }
+
+  handle_spotter* spotter_;
+  const char* fault_ = nullptr;
 };
 
 class layout_reader final : public caf::deserializer, public layout_notes {
@@ -211,10 +244,11 @@ private:
 
 } // namespace
 
-std::uint32_t written_layout(caf::actor_system& sys, const caf::message& message) {
-  layout_writer writer{sys};
+message_survey survey(caf::actor_system& sys, const caf::message& message,
+                      handle_spotter* spotter) {
+  layout_writer writer{sys, spotter};
   (void)message.save(writer);
-  return writer.finish(message);
+  return {writer.finish(message), writer.fault()};
 }
 
 std::unique_ptr<caf::deserializer> make_spotting_reader(caf::binary_deserializer& source,

@@ -63,13 +63,21 @@ std::optional<std::uint32_t> take_layout(std::string_view& bytes);
 
 #if CAF_VERSION_MAJOR >= 1
 
-/// The layout with which this program writes `message`. Throws what an `inspect` throws.
-[[nodiscard]] std::uint32_t written_layout(caf::actor_system& sys, const caf::message& message);
+class handle_spotter;
+
+struct message_survey {
+  /// The layout with which this program writes the message.
+  std::uint32_t layout;
+  /// Describes a value that CAF's binary form would change or lose. Null if there is none.
+  const char* fault;
+};
+
+/// Visits each value once, and shows `spotter` the handles. Throws what an `inspect` throws.
+[[nodiscard]] message_survey survey(caf::actor_system& sys, const caf::message& message,
+                                    handle_spotter* spotter = nullptr);
 
 /// Reads a message, and returns the layout that its types have asked for. Throws likewise.
 [[nodiscard]] std::uint32_t read_layout(caf::binary_deserializer& source);
-
-class handle_spotter;
 
 /// The reader behind `read_layout`, which here also shows each value to `spotter`.
 [[nodiscard]] std::unique_ptr<caf::deserializer>
