@@ -93,6 +93,20 @@ caf::behavior reading_counter(caf::event_based_actor* self) {
   };
 }
 
+void add_sample_type([[maybe_unused]] caf::actor_system_config& config) {
+#if CAF_VERSION_MAJOR < 1
+  config.add_message_type<sensor_sample>("sensor_sample");
+#endif
+}
+
+/// For the spawned actors. After `paxtor::load`, their messages would pass code of ours too.
+struct config_without_paxtor : caf::actor_system_config {
+  config_without_paxtor() {
+    add_sample_type(*this);
+    load<caf::io::middleman>();
+  }
+};
+
 std::unique_ptr<client> join_with_counter(const std::string& voters, const std::string& type) {
   node_options options;
   options.voters = split(voters, ',');
@@ -100,9 +114,7 @@ std::unique_ptr<client> join_with_counter(const std::string& voters, const std::
   options.log_level = "error";
   caf::error problem;
   auto node = client::join(options, problem, [&type](caf::actor_system_config& config) {
-#if CAF_VERSION_MAJOR < 1
-    config.add_message_type<sensor_sample>("sensor_sample");
-#endif
+    add_sample_type(config);
     add_actor_type(config, type, reading_counter);
   });
   if (!node)
@@ -119,7 +131,10 @@ T value_or_throw(caf::expected<T> result) {
 
 int host_counters(const std::string& voters) {
   const auto node = join_with_counter(voters, "far");
-  auto& sys = node->system();
+  config_without_paxtor config;
+  caf::actor_system sys{config};
+  // CAF keeps each actor that another node has seen.
+  sys.await_actors_before_shutdown(false);
   const auto port = sys.middleman().publish(sys.spawn(reading_counter), 0, "127.0.0.1");
   std::cout << nlohmann::json{{"port", value_or_throw(port)}} << std::endl;
   std::cin.ignore(std::numeric_limits<std::streamsize>::max());
@@ -268,11 +283,12 @@ nlohmann::json measure_handles(const handles_args& args) {
   if (!ready)
     throw std::runtime_error{"the host has not started"};
   const auto node = join_with_counter(voters.voters(), "near");
-  auto& sys = node->system();
+  config_without_paxtor config;
+  caf::actor_system sys{config};
   const auto spawner = value_or_throw(
     sys.middleman().remote_actor("127.0.0.1", ready->at("port").get<std::uint16_t>()));
   const auto start = [&](const char* key, int count, bool is_named, bool is_remote) {
-    return started_counters(sys, count, [&](int i) {
+    return started_counters(is_named ? node->system() : sys, count, [&](int i) {
       if (is_named)
         return node->api().name(nlohmann::json{key, i}, is_remote ? "far" : "near");
       if (!is_remote)
