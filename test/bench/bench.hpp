@@ -139,6 +139,7 @@ struct recovery_options {
   int runs = 5;
   /// Slots that the locks of the chain fill, one by one, before all voters are killed.
   std::uint64_t slots = 0;
+  std::string ttl = "3s";
   /// Where the data directories are made.
   std::string store_under;
 };

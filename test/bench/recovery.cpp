@@ -15,7 +15,6 @@ namespace {
 
 using nlohmann::json;
 
-constexpr const char* ttl = "3s";
 constexpr std::chrono::minutes recovery_time{5};
 
 /// Polls `done`; throws after `recovery_time`.
@@ -52,12 +51,12 @@ public:
   recovery_run(const recovery_options& how, const progress_text& say)
       : how_(how),
         say_(say),
-        nodes_{{"a", "b", "c"}, {"--ttl", ttl}, -1, how.store_under},
-        here_(join_test_cluster(nodes_, ttl)),
+        nodes_{{"a", "b", "c"}, {"--ttl", how.ttl}, -1, how.store_under},
+        here_(join_test_cluster(nodes_, how.ttl)),
         probe_(*here_, json{"bench", "probe"}) {}
 
   json measure() {
-    json result{{"locks", how_.locks}, {"ttl", ttl}};
+    json result{{"locks", how_.locks}, {"ttl", how_.ttl}};
     result["taking"] = take_locks();
     for (int run = 0; run < how_.runs; ++run)
       result["follower_again"].push_back(follower_again(run));

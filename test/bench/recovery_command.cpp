@@ -92,6 +92,9 @@ void add_bench_recovery(CLI::App& bench, command_line& line) {
                  "log slots to fill, one lock each, before all voters are killed")
     ->check(CLI::Range(std::uint64_t{0}, std::uint64_t{1'000'000}))
     ->capture_default_str();
+  sub->add_option("--ttl", args->how.ttl, "the session ttl")
+    ->type_name("TIME")
+    ->capture_default_str();
   args->store.add_dir_to(*sub, "a directory on a local disk; files created there are removed");
   sub->add_flag("--json", args->as_json, "print JSON");
   sub->footer(

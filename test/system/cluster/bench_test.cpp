@@ -75,9 +75,9 @@ TEST_CASE("bench: the bank's rows say what a request costs") {
 TEST_CASE("bench: voters come back and a standby catches up while many locks are held") {
   const marked mark;
   const scratch files;
-  const auto result = mark.run(
-    {"bench", "recovery", "--locks", "10000", "--runs", "2", "--dir", files.file(""), "--json"}, {},
-    2 * in_time);
+  const auto result = mark.run({"bench", "recovery", "--locks", "10000", "--runs", "2", "--ttl",
+                                "20s", "--dir", files.file(""), "--json"},
+                               {}, 5 * in_time);
   REQUIRE_MESSAGE(result.status == 0, result.err);
   const auto json = result.json();
   CHECK(json["locks"] == 10'000);

@@ -205,7 +205,18 @@ std::string lasting_states(const marked& mark, const std::string& directory) {
   CHECK(contains(exported.out, R"("cents":970)"));
   const auto carol = exported.out.find(R"("key":"carol")");
   REQUIRE(exported.out.find(R"("key":"alice")") < carol);
-  return exported.out.substr(carol, exported.out.rfind(R"({"end":)") - carol);
+  const auto end = std::min(exported.out.find(R"({"kind":"lock","key":"zz-filler)"),
+                            exported.out.rfind(R"({"end":)"));
+  return exported.out.substr(carol, end - carol);
+}
+
+/// An export with enough new bytes to make each voter write to its state.db.
+std::string filler_states(int round) {
+  std::string lines;
+  for (int key = 0; key < 10; ++key)
+    lines += R"({"kind":"lock","key":"zz-filler-)" + std::to_string(key) + R"(","value":")"
+             + std::to_string(round) + std::string(900'000, 'x') + "\"}\n";
+  return lines;
 }
 
 /// Raises the level. Each voter is killed at its own sync, given as "N:FILE", and started again.
@@ -229,14 +240,21 @@ void kill_during_raise(const std::string& kind, std::map<std::string, std::strin
     CHECK(lasting_states(nodes.mark, nodes.dir(name)) == expected);
   };
   (void)nodes.files.write("armed", "");
-  std::unique_ptr<process> raising;
-  REQUIRE(eventually(in_time, [&] {
-    const auto raised = raising ? raising->wait(0ms) : 1;
-    if (raised == 0 && fatal_syncs.empty())
+  std::unique_ptr<process> command;
+  int successes = 0;
+  // The raise, and then imports until each voter has come to its sync.
+  const auto next_command = [&] {
+    if (successes == 0)
+      return nodes.args("members", {"raise-level"});
+    return words{"state",       "import",   nodes.files.write("filler", filler_states(successes)),
+                 "--overwrite", "--voters", nodes.voters};
+  };
+  REQUIRE(eventually(3 * in_time, [&] {
+    const auto ended = command ? command->wait(0ms) : 1;
+    if (ended == 0 && ++successes > 1 && fatal_syncs.empty())
       return true;
-    // Also after a success: a voter that has batched its syncs needs more of them.
-    if (raised)
-      raising = nodes.mark.start(nodes.args("members", {"raise-level"}));
+    if (ended)
+      command = nodes.mark.start(next_command());
     for (const auto& name : nodes.names) {
       if (const auto status = nodes.running[name]->wait(0ms)) {
         REQUIRE(status == 128 + SIGKILL);

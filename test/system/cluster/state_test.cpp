@@ -285,9 +285,8 @@ TEST_CASE("state import: a pipe may bring more than the command keeps in memory"
     export TMPDIR=$1
     exec 3> >(exec "$0" state import - --voters "$2")
     importer=$!
-    value=$(printf %0500000d 0)
-    send() { echo '{"kind":"lock","key":'$1',"value":"'$value'"}' >&3; }
-    for key in {1..320}; do send $key; done
+    send() { printf '{"kind":"lock","key":%d,"value":"%0500000d"}\n' $1 0 >&3; }
+    for key in {1..320}; do send $key && echo sent; done
     awk '/VmHWM/ { print $2 }' /proc/$importer/status
     send 1
     exec 3>&-
@@ -295,6 +294,8 @@ TEST_CASE("state import: a pipe may bring more than the command keeps in memory"
   const scratch spool;
   const auto shell =
     cluster.mark.start_under({"/bin/bash", "-c", script}, {spool.file(""), cluster.voters});
+  for (int key = 1; key <= 320; ++key)
+    REQUIRE(shell->read_line(in_time) == "sent");
   const auto peak_kib = shell->read_line(in_time);
   REQUIRE(peak_kib);
   CHECK(std::stoi(*peak_kib) < 100 << 10);
