@@ -4,6 +4,8 @@
 #include <string>
 #include <thread>
 
+#include <paxtor/durable.hpp>
+
 #include "test/actors/logged_by.hpp"
 #include "test/actors/nodes.hpp"
 
@@ -45,7 +47,7 @@ caf::behavior joining(caf::event_based_actor* /*self*/, const int& number, std::
 struct greeting_state {
   greeting_state(caf::event_based_actor* self, const std::string& greeting)
       : text(greeting + paxtor::singleton_context::of(self).key()) {}
-  explicit greeting_state(bool /*fails*/) {}
+  explicit greeting_state(bool&& /*fails*/) {}
 
   [[nodiscard]] caf::behavior make_behavior() const {
     if (text.empty())
@@ -62,6 +64,9 @@ struct two_nodes {
     more_types().push_back([](caf::actor_system_config& cfg) {
       paxtor::add_actor_type(cfg, "answering", answering);
       paxtor::add_actor_type(cfg, "joining", joining);
+      paxtor::add_durable_type(cfg, "saving", [](paxtor::durable<int>*, const std::string& text) {
+        return answering(text);
+      });
       paxtor::add_actor_type(cfg, "typed-boss", [](const typed_counter& boss) {
         return answering(boss ? "has one" : "null");
       });
@@ -104,6 +109,11 @@ TEST_CASE_FIXTURE(two_nodes, "arguments: a function takes references, and a mism
   check_says(ask(other, "joining", make_message(1.5)),
              paxtor::net::caf_version < 10000 ? "(double). It takes (@i32+@str)"
                                               : "(double). It takes (int32_t+std::string)");
+}
+
+TEST_CASE_FIXTURE(two_nodes, "arguments: the mismatch of a durable type, or one that takes none") {
+  check_says(ask(other, "saving", make_message(1.5)), "(double). It takes (");
+  check_says(ask(other, "counter", make_message(1.5)), "(double). It takes ()");
 }
 
 #if CAF_VERSION_MAJOR >= 1

@@ -107,13 +107,25 @@ caf::strong_actor_ptr spawn_instance(caf::actor_system& sys, caf::actor_config& 
   return made;
 }
 
+template <class Actor, class... Args>
+inline constexpr bool is_made_from = std::is_constructible_v<Actor, caf::actor_config&, Args...>;
+
+template <class State, class Base, class... Args>
+inline constexpr bool is_made_from<caf::stateful_actor<State, Base>, Args...> =
+  std::disjunction_v<std::is_constructible<State, Args...>,
+                     std::is_constructible<State, caf::stateful_actor<State, Base>*, Args...>>;
+
 /// Null if the message has other types.
 template <class Actor, class... Args>
 caf::strong_actor_ptr construct_instance(caf::actor_system& sys, caf::actor_config& config,
                                          caf::message& args, caf::type_list<Args...> /*types*/) {
   caf::strong_actor_ptr made;
-  caf::message_handler construct{
-    [&](Args... values) { made = detail::spawn_instance<Actor>(sys, config, values...); }};
+  caf::message_handler construct{[&](Args... values) {
+    if constexpr (is_made_from<Actor, Args&...>)
+      made = detail::spawn_instance<Actor>(sys, config, values...);
+    else
+      made = detail::spawn_instance<Actor>(sys, config, std::decay_t<Args>(values)...);
+  }};
   construct(args);
   return made;
 }
