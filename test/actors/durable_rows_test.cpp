@@ -597,6 +597,19 @@ TEST_CASE_FIXTURE(world,
   CHECK(runs == 2);
 }
 
+TEST_CASE_FIXTURE(world, "jobs: one that has run never ends as not_delivered") {
+  options.jobs.emplace("pay", [](const once&, int) -> caf::result<int> {
+    return paxtor::make_error(paxtor::errc::not_delivered);
+  });
+  on_start = [](actor self) {
+    self->on_answer(
+      "pay", [](int) {},
+      [self](const caf::error& error) { self->edit() += to_string(paxtor::code_of(error)); });
+  };
+  run([](actor self) { self->run_job("pay", 7); });
+  await_text("a", "outcome_unknown");
+}
+
 /// Notes the id of each answer "told" and "slow", and the code of its error.
 void note_outcomes(actor self) {
   for (const char* name : {"told", "slow"})

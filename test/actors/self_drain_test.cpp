@@ -166,6 +166,17 @@ TEST_CASE("serve: it returns when the node has left, and not before") {
   CHECK(served.wait_for(patience) == std::future_status::ready);
 }
 
+TEST_CASE("serve: it outlasts the lease") {
+  nodes cluster{1, 2s};
+  const auto api = cluster.add("host").api;
+  const auto served = std::async(std::launch::async, [api] { api.serve(); });
+  cluster[0].stop();
+  CHECK(eventually([&] { return !api.status().lease.valid; }));
+  // Time is what is tested.
+  CHECK(served.wait_for(500ms) == std::future_status::timeout);
+  api.leave();
+}
+
 TEST_CASE("drain_on_sigterm: only the option changes the action of SIGTERM, and not for good") {
   const auto before = sigterm_handler();
   nodes cluster{1};
