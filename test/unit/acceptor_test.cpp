@@ -252,4 +252,41 @@ TEST_CASE("D7: without its snapshot, a voter promises nothing to whom it cannot 
   CHECK(sent<promise>(settle(x), b).at(0).truncated_upto == slot{5});
 }
 
+TEST_CASE("an absurd ballot in an accept or a heartbeat is not followed") {
+  acceptor x{blank(a)};
+  const auto absurd = at(max_round_jump + 1, b);
+  x.step(b, paxos::accept{absurd, slot{1}, value("x"), slot{}});
+  x.step(b, heartbeat{absurd, 1, slot{}});
+  CHECK(settle(x).empty());
+}
+
+TEST_CASE("an acceptor takes the slots between its truncation and the leader's widest window") {
+  acceptor x{blank(a)};
+  x.step(a, paxos::truncate{slot{4}});
+  const auto accepts = [&x](std::uint64_t where) {
+    x.step(b, paxos::accept{at(1, b), slot{where}, value("x"), slot{}});
+    return !sent<accepted>(settle(x), b).empty();
+  };
+  CHECK_FALSE(accepts(4));
+  CHECK(accepts(5));
+  CHECK(accepts(max_slots_ahead));
+  CHECK_FALSE(accepts(max_slots_ahead + 1));
+}
+
+TEST_CASE("a truncation reaches the store") {
+  acceptor x{blank(a)};
+  x.step(a, paxos::truncate{slot{4}});
+  CHECK(std::get<write_truncate>(x.take_output().writes.at(0).ops.at(0)).upto == slot{4});
+}
+
+TEST_CASE("what one leader says is decided is not told in the name of another") {
+  acceptor x{blank(a)};
+  x.step(b, heartbeat{at(1, b), 1, slot{1}});
+  x.step(c, heartbeat{at(2, c), 1, slot{5}});
+  std::map<ballot, slot> told;
+  for (const auto& one : sent<observed>(settle(x), a))
+    told[one.at] = one.decided_upto;
+  CHECK(told == std::map<ballot, slot>{{at(1, b), slot{1}}, {at(2, c), slot{5}}});
+}
+
 } // namespace acceptor_test

@@ -97,4 +97,32 @@ TEST_CASE("R11: a read waits for the end of the lost session that has sent a com
   CHECK_FALSE(put.cluster.machine.is_open(lost));
 }
 
+TEST_CASE("R11: a refusal in a later session does not say that the first try has failed") {
+  sent_put put;
+  auto& cluster = put.cluster;
+  const auto lost = put.node().session();
+  cluster.expire(lost);
+  cluster.members[0].cut = false;
+  put.node().step(cluster.now, cluster.leader, session_over{lost});
+  cluster.latency = 20ms;
+  cluster.join_all();
+  registry::answer refusal;
+  refusal.number = seq{1};
+  refusal.code = registry::status::invalid;
+  put.node().step(cluster.now, cluster.leader, answers{put.node().session(), {refusal}});
+  CHECK(put.error() == errc::outcome_unknown);
+}
+
+TEST_CASE("R11: lists and the feed also wait for a command whose outcome is unknown") {
+  sent_put put{10ms};
+  put.cluster.run(20ms);
+  for (const auto& list :
+       std::vector<registry::query>{registry::query_entries{}, registry::query_buckets{},
+                                    registry::query_states{}, registry::query_changes{}}) {
+    const auto id = put.node().ask(put.cluster.now, list, {});
+    put.cluster.settle();
+    CHECK_FALSE(put.was_sent(id));
+  }
+}
+
 } // namespace paxtor::session::agent_test::agent_errors_test

@@ -408,4 +408,63 @@ TEST_CASE("what concerns all names is told for a few of them an input, lest the 
   CHECK(in_all == names);
 }
 
+TEST_CASE("a start that fails after the loss of its session lets the next session begin") {
+  world x{1, {}, {"counter"}};
+  x.join_all();
+  (void)x.at(0).resolve(x.now, key("apple"), counter());
+  x.settle();
+  const auto order = x.notices<registry::start_singleton>(0).at(0);
+  x.expire(x.at(0).session());
+  x.run(lease_options{}.ttl);
+  REQUIRE_FALSE(x.at(0).session().valid());
+  x.at(0).start_failed(x.now, order.name, order.grant, "no database");
+  x.settle();
+  CHECK(x.at(0).session().valid());
+}
+
+TEST_CASE("R18: questions and orders wait until the log knows of a start that the node has seen") {
+  world x{1, {}, {"counter"}};
+  x.join_all();
+  x.apply(registry::set_level{1, x.machine.epoch()});
+  x.run(lease_options{}.ttl);
+  auto& node = x.at(0);
+  const auto name = key("apple");
+  (void)node.resolve(x.now, name, counter());
+  x.settle();
+  REQUIRE(node.runs_at(x.now, x.notices<name_starts>(0).at(0).where));
+  node.ask(x.now, registry::query_why{name}, {});
+  node.ask(x.now, registry::query_history{name}, {});
+  node.ask(x.now, registry::query_names{}, {});
+  node.cancel(x.now, node.ask(x.now, registry::query_names{}, {}));
+  node.submit(x.now, registry::control{{}, name, registry::control_action::move, "n0"}, {});
+  node.submit(x.now, registry::control{{}, name, registry::control_action::stop, {}}, {});
+  x.run(500ms);
+  CHECK(x.notices<replied>(0).empty());
+  SUBCASE("the host reports") {
+    start_all(x);
+  }
+  SUBCASE("it never does") {
+    x.run(lease_options{}.ttl / 2);
+  }
+  CHECK(x.notices<replied>(0).size() == 5);
+}
+
+TEST_CASE("the end of a singleton counts, however long its reason is") {
+  world x{1, {}, {"counter"}};
+  x.join_all();
+  (void)x.at(0).resolve(x.now, key("apple"), counter());
+  x.settle();
+  const auto order = x.notices<registry::start_singleton>(0).at(0);
+  const std::string reason(registry::max_text_bytes + 1, 'x');
+  SUBCASE("its start fails") {
+    x.at(0).start_failed(x.now, order.name, order.grant, reason);
+  }
+  SUBCASE("it exits") {
+    start_all(x);
+    x.at(0).singleton_exited(x.now, order.name, order.grant, true, reason);
+  }
+  x.settle();
+  CHECK_FALSE(x.machine.ask(registry::query_name{order.name}));
+}
+
 } // namespace paxtor::session::agent_test::agent_names_test

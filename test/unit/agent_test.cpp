@@ -573,4 +573,239 @@ TEST_CASE("the first acquire of an owner that has time may rest with the leader,
     CHECK(sent[i].patient.empty());
 }
 
+TEST_CASE("a node pauses for an overloaded leader, and then sends everything") {
+  world x{1};
+  x.join_all();
+  x.members[0].cut = true;
+  const auto refused = x.lock(0, 1, "a");
+  x.settle();
+  x.members[0].cut = false;
+  x.at(0).step(x.now, x.leader, overloaded{});
+  const auto later = x.lock(0, 2, "b");
+  const auto question = x.at(0).ask(x.now, registry::query_counts{}, {});
+  x.run(5ms);
+  CHECK(x.logged<registry::acquire>() == 0);
+  CHECK_FALSE(x.ended<replied>(0, question));
+  REQUIRE(x.until([&] { return x.ended<granted>(0, later).has_value(); }, 1s));
+  CHECK(x.ended<granted>(0, refused));
+  CHECK(x.ended<replied>(0, question));
+}
+
+TEST_CASE("commands that are too large for one message leave in several") {
+  world x{1};
+  x.join_all();
+  x.members[0].sent.clear();
+  const auto large = '"' + std::string(agent_requests::max_submit_bytes / 20, 'x') + '"';
+  for (int i = 0; i < 30; ++i)
+    x.at(0).submit(x.now, registry::put{{}, "b", key(std::to_string(i)), large, {}}, {});
+  x.settle();
+  CHECK(x.notices<replied>(0).size() == 30);
+  std::vector<std::size_t> sizes;
+  for (const auto& [voter, message] : x.members[0].sent)
+    if (const auto* batch = std::get_if<submit>(&message))
+      sizes.push_back(batch->commands.size());
+  CHECK(sizes == std::vector<std::size_t>{19, 11});
+}
+
+TEST_CASE("an owner that is being stopped gets no further lock") {
+  world x{1};
+  x.join_all();
+  x.lock(0, 1, "a");
+  x.settle();
+  x.at(0).step(x.now, x.leader, session_over{x.at(0).session()});
+  const auto id =
+    x.at(0).submit(x.now, registry::acquire{{}, local_actor_id{1}, {key("b")}, {}, {}}, {});
+  x.settle();
+  CHECK(x.ended<failed>(0, id).value().code == errc::ownership_lost);
+}
+
+TEST_CASE("F4: a strict owner of the open session has not ended") {
+  world x{1};
+  x.join_all();
+  x.lock(0, 1, "a", strictly());
+  x.settle();
+  CHECK_FALSE(x.at(0).all_ended());
+  x.exit(0, 1);
+  CHECK(x.at(0).all_ended());
+}
+
+TEST_CASE("a late answer to an earlier opening brings no lost session back") {
+  world x{1};
+  x.join_all();
+  registry::answer late;
+  late.opened = x.at(0).session();
+  x.at(0).step(x.now, x.leader, session_over{late.opened});
+  (void)x.at(0).take_output();
+  x.at(0).step(x.now, x.leader, answers{{}, {late}});
+  CHECK(x.at(0).take_output().send.empty());
+}
+
+TEST_CASE("a node hears why it gets no session, or no answer") {
+  world x{1};
+  x.members[0].cut = true;
+  const auto id = x.at(0).ask(x.now, registry::query_counts{}, {});
+  x.run(5ms);
+  registry::answer refusal;
+  refusal.code = registry::status::invalid;
+  refusal.detail = "too many sessions";
+  x.at(0).step(x.now, x.leader, answers{{}, {refusal}});
+  x.at(0).step(x.now, x.leader, read_answer{id.value, {}, "no right"});
+  x.settle();
+  CHECK(x.notices<session_down>(0).at(0).reason == refusal.detail);
+  CHECK(x.ended<failed>(0, id).value().code == errc::forbidden);
+}
+
+TEST_CASE("F4: the answer to a proof settles no other") {
+  world x{1};
+  x.members[0].cut = true;
+  const auto prove = [&x](node_id node, session_id of) {
+    return x.at(0).prove_end(
+      x.now, {node, of, registry::end_reason::process_died, std::string(32, 's'), {}}, {});
+  };
+  const auto id = prove(node_id{7}, {});
+  prove(node_id{8}, {});
+  prove(node_id{7}, session_id{5});
+  x.at(0).ask(x.now, registry::query_counts{}, {});
+  x.at(0).step(x.now, x.leader, certified{node_id{7}, {}, 1, {}});
+  x.settle();
+  CHECK(x.ended<replied>(0, id));
+  CHECK(x.notices<replied>(0).size() == 1);
+}
+
+TEST_CASE("a grant names its keys in order, and each once") {
+  world x{1};
+  x.join_all();
+  const auto id =
+    ground::acquire(x.at(0), x.now, local_actor_id{1}, {key("b"), key("a"), key("b")});
+  x.settle();
+  CHECK(x.ended<granted>(0, id).value().keys == std::vector{key("a"), key("b")});
+}
+
+TEST_CASE("an owner whose exit reason is very long still frees its key") {
+  world x{1};
+  x.join_all();
+  x.lock(0, 1, "a");
+  x.settle();
+  x.at(0).owner_exited(x.now, local_actor_id{1}, std::string(registry::max_text_bytes + 1, 'x'));
+  x.settle();
+  CHECK_FALSE(x.holder("a"));
+}
+
+TEST_CASE("R11: a command that has failed before it was sent is never sent") {
+  world x{1};
+  x.members[0].cut = true;
+  x.at(0).submit(x.now, registry::put{{}, "b", key("k"), "1", {}}, x.now + 10ms);
+  x.lock(0, 1, "a");
+  x.exit(0, 1);
+  x.run(20ms);
+  REQUIRE(x.notices<failed>(0).size() == 2);
+  x.members[0].cut = false;
+  x.join_all();
+  CHECK(x.logged<registry::put>() == 0);
+  CHECK(x.logged<registry::acquire>() == 0);
+}
+
+TEST_CASE("a wait that is cancelled before its first answer is withdrawn after it") {
+  world x{1};
+  x.join_all();
+  x.lock(0, 1, "a");
+  x.latency = 10ms;
+  const auto id = x.lock(0, 2, "a");
+  x.settle();
+  x.at(0).cancel(x.now, id);
+  x.run(50ms);
+  CHECK(x.ended<failed>(0, id).value().code == errc::timed_out);
+  x.exit(0, 1);
+  x.run(50ms);
+  CHECK_FALSE(x.holder("a"));
+}
+
+TEST_CASE("a driver that sleeps until next_wake misses no renewal, deadline, repeat or fence") {
+  world x{1};
+  x.join_all();
+  auto& node = x.at(0);
+  const auto sleep_until = [&](const std::function<bool()>& done) {
+    for (x.settle(); !done(); x.settle()) {
+      REQUIRE(node.next_wake() < time_point{1h + 1min});
+      node.tick(x.now = node.next_wake());
+    }
+  };
+  const auto first = node.session();
+  sleep_until([&] { return x.now > time_point{1h + 10s}; });
+  REQUIRE(node.session() == first);
+  CHECK(x.notices<session_up>(0).size() == 1);
+  x.members[0].cut = true;
+  const auto cut_at = x.now;
+  SUBCASE("a deadline") {
+    const auto id = node.ask(x.now, registry::query_counts{}, cut_at + 7ms);
+    sleep_until([&] { return x.ended<failed>(0, id).has_value(); });
+    CHECK(x.now == cut_at + 7ms);
+  }
+  SUBCASE("a lost command") {
+    x.lock(0, 1, "a");
+    x.settle();
+    x.members[0].cut = false;
+    sleep_until([&] { return x.holder("a").has_value(); });
+    CHECK(x.now < cut_at + lease_options{}.renew_every());
+  }
+  SUBCASE("the fence") {
+    const auto due = node.lease().lease_end - lease_options{}.margin();
+    sleep_until([&] { return !node.session().valid(); });
+    CHECK(x.now == due);
+  }
+}
+
+TEST_CASE("S8: a node tells its ttl when it opens a session") {
+  lease_options leases;
+  leases.ttl = 9s;
+  world x{1, leases};
+  x.join_all();
+  CHECK(std::get<registry::open_session>(x.log.at(0)).ttl_ms == 9000);
+}
+
+TEST_CASE("a node that leaves stops the strict owner of a lost session, and takes no request") {
+  world x{1};
+  x.join_all();
+  x.lock(0, 1, "a", strictly());
+  x.settle();
+  const auto lost = x.at(0).session();
+  x.members[0].cut = true;
+  x.run(lease_options{}.ttl);
+  SUBCASE("that session is not over yet") {}
+  SUBCASE("the next one is being opened") {
+    x.at(0).step(x.now, x.leader, session_over{lost});
+  }
+  x.at(0).leave(x.now);
+  const auto id = x.lock(0, 2, "b");
+  x.settle();
+  CHECK(x.notices<fence>(0).at(0).owners == std::vector{local_actor_id{1}});
+  CHECK(x.ended<failed>(0, id).value().code == errc::not_joined);
+}
+
+TEST_CASE("I18: an answer to the lost session grants nothing in the next") {
+  world x{1};
+  x.join_all();
+  const auto lost = x.at(0).session();
+  x.expire(lost);
+  REQUIRE(x.until([&] { return x.at(0).session() > lost; }));
+  x.members[0].cut = true;
+  const auto id = x.lock(0, 1, "a");
+  x.settle();
+  registry::answer late;
+  late.number = seq{1};
+  late.code = registry::status::granted;
+  late.grant = token{3};
+  x.at(0).step(x.now, x.leader, answers{lost, {late}});
+  x.settle();
+  CHECK_FALSE(x.ended<granted>(0, id));
+}
+
+TEST_CASE("a node that has left wakes its driver no more") {
+  world x{1};
+  x.join_all();
+  x.at(0).leave(x.now);
+  REQUIRE(x.until([&] { return !x.notices<session_left>(0).empty(); }));
+  CHECK(x.at(0).next_wake() == time_point::max());
+}
+
 } // namespace paxtor::session::agent_test::agent_test

@@ -554,4 +554,152 @@ TEST_CASE("absurd, foreign and local messages from peers are dropped") {
   CHECK(x.last_index() == paxtor::index{1});
 }
 
+namespace {
+
+/// Two of the four bytes of a snapshot.
+snapshot_chunk half_image(std::uint64_t upto, std::uint64_t offset, const std::string& bytes) {
+  return {slot{upto}, paxtor::index{upto}, three(), offset, 4, blob{bytes}};
+}
+
+} // namespace
+
+TEST_CASE("chunks of two snapshots, or of two peers, are not mixed") {
+  auto x = make(a);
+  x.resume_fetching(start, b);
+  x.resume_fetching(start, c);
+  x.step(start, c, half_image(50, 0, "ab"));
+  x.step(start, b, half_image(50, 2, "??"));
+  x.step(start, b, half_image(60, 0, "??"));
+  x.step(start, c, half_image(40, 0, "??"));
+  x.step(start, c, half_image(60, 2, "??"));
+  REQUIRE_FALSE(x.take_output().install);
+  SUBCASE("the rest comes") {
+    x.step(start, c, half_image(50, 2, "cd"));
+    CHECK(x.take_output().install.value().image.view() == "abcd");
+  }
+  SUBCASE("the peer has moved on to a newer one") {
+    x.step(start, c, half_image(60, 0, "ef"));
+    x.step(start, c, half_image(60, 2, "gh"));
+    CHECK(x.take_output().install.value().image.view() == "efgh");
+  }
+}
+
+TEST_CASE("a snapshot whose source falls silent is taken from another peer") {
+  auto x = make(a);
+  x.resume_fetching(start, c);
+  x.step(start, c, half_image(50, 0, "ab"));
+  auto now = start;
+  while (sent<learn>(x.take_output().send, b).empty()) {
+    REQUIRE(now < start + std::chrono::minutes{2});
+    x.tick(now += timing{}.heartbeat);
+  }
+  x.step(now, b, half_image(50, 0, "ef"));
+  x.step(now, b, half_image(50, 2, "gh"));
+  CHECK(x.take_output().install.value().image.view() == "efgh");
+}
+
+TEST_CASE("a snapshot is fetched up to its limit in bytes") {
+  for (const auto total : {max_snapshot_bytes, max_snapshot_bytes + 1}) {
+    auto x = make(a);
+    x.resume_fetching(start, c);
+    auto first = half_image(50, 0, "ab");
+    first.total = total;
+    x.step(start, c, first);
+    CHECK(sent<learn_snapshot>(x.take_output().send, c).empty() == (total > max_snapshot_bytes));
+  }
+}
+
+TEST_CASE("L4: of two snapshots that are being written, only the durable one cuts the log") {
+  limits bounds;
+  bounds.slots_kept = 0;
+  auto x = make(a, bounds);
+  x.resume_fetching(start, c);
+  for (const std::uint64_t upto : {50, 60}) {
+    x.step(start, c, half_image(upto, 0, "ab"));
+    x.step(start, c, half_image(upto, 2, "cd"));
+  }
+  x.persisted(x.take_output().writes.at(0).id);
+  const auto cuts = sent<paxos::truncate>(x.take_output().send, a);
+  REQUIRE(cuts.size() == 1);
+  CHECK(cuts[0].upto == slot{50});
+}
+
+TEST_CASE("the bytes of a few entries make a snapshot due") {
+  limits bounds;
+  bounds.snapshot_bytes = 3 * value("v").size();
+  auto x = make(a, bounds);
+  for (int snapshots = 0; snapshots < 2; ++snapshots) {
+    teach(x, 2);
+    CHECK_FALSE(x.take_output().want_snapshot);
+    teach(x, 1);
+    x.snapshot_made(x.take_output().want_snapshot.value().upto, blob{"image"});
+    x.persisted(x.take_output().writes.at(0).id);
+  }
+}
+
+TEST_CASE("the late value of an older ballot does not replace a newer one") {
+  auto x = make(a);
+  x.step(start, a, proposed{at(2, a), slot{1}, value("new")});
+  x.step(start, a, accepted_here{at(1, b), slot{1}, value("old")});
+  x.step(start, b, accepted{at(2, a), slot{1}});
+  x.step(start, c, accepted{at(2, a), slot{1}});
+  CHECK(decided(x) == strings{"new"});
+}
+
+TEST_CASE("phase 1 may find a slot decided that the learner has handed out meanwhile") {
+  auto x = make(a);
+  teach(x, 1);
+  x.step(start, a, already_decided{{{slot{1}, value("v")}, {slot{2}, value("w")}}});
+  CHECK(decided(x) == strings{"v", "w"});
+}
+
+TEST_CASE("an installed snapshot brings its voters, and keeps the slots behind it") {
+  auto x = make(a);
+  x.step(start, b, learned_values{slot{50}, {value("covered"), value("behind")}, slot{}});
+  x.step(start, a, proposed{at(1, a), slot{52}, value("by the old voters")});
+  x.step(start, a, accepted{at(1, a), slot{52}});
+  x.step(start, b, accepted{at(1, a), slot{52}});
+  const configuration others{{{a, "a"}, {c, "c"}, {d, "d"}}};
+  x.resume_fetching(start, c);
+  x.step(start, c, snapshot_chunk{slot{50}, paxtor::index{50}, others, 0, 2, blob{"ab"}, slot{50}});
+  CHECK(x.voters() == others);
+  CHECK(decided(x) == strings{"behind"});
+}
+
+TEST_CASE("the own proposer hears that a peer's snapshot has decided its slots") {
+  auto x = make(a);
+  x.resume_fetching(start, c);
+  x.step(start, c, half_image(50, 0, "ab"));
+  x.step(start, c, half_image(50, 2, "cd"));
+  const auto out = x.take_output();
+  const auto news = sent<advanced>(out.send, a).at(0);
+  CHECK(news.told_upto == slot{50});
+  CHECK(news.taught_upto == slot{50});
+  CHECK(sent<learn>(out.send, c).back().from == slot{51});
+}
+
+TEST_CASE("who asks for the rest of a snapshot that is gone gets the newest from its start") {
+  auto state = blank(a);
+  state.snapshot = write_snapshot{slot{60}, paxtor::index{60}, three(), blob{"efgh"}};
+  learner x{a, state, three(), {}, {}, start};
+  x.step(start, b, learn_snapshot{slot{60}, 5});
+  x.step(start, b, learn_snapshot{slot{50}, 2});
+  CHECK(sent<snapshot_chunk>(x.take_output().send, b).at(0).bytes.view() == "efgh");
+}
+
+TEST_CASE("a leader's word does not decide the late value of another ballot") {
+  auto x = make(a);
+  x.step(start, a, observed{at(2, c), slot{1}});
+  x.step(start, a, accepted_here{at(1, b), slot{1}, value("old")});
+  CHECK(decided(x).empty());
+}
+
+TEST_CASE("a source that still keeps an older snapshot serves the one that is asked for") {
+  snapshot_source source;
+  source.publish({slot{50}, paxtor::index{50}, three(), blob{"abcd"}});
+  source.publish({slot{60}, paxtor::index{60}, three(), blob{"efgh"}});
+  CHECK(source.chunk({slot{50}, 2}, 2).value().bytes.view() == "cd");
+  CHECK(source.chunk({slot{60}, 2}, 2).value().bytes.view() == "gh");
+}
+
 } // namespace learner_test

@@ -436,4 +436,87 @@ TEST_CASE("S5: an end that is not done is gone on with, one entry at a time, by 
   CHECK(reaps(x.keeper.take_output(), 1) == 0);
 }
 
+TEST_CASE("S11: a voter that has begun to expire its own node promises nothing") {
+  for (const bool is_own : {true, false}) {
+    const auto promise = std::make_shared<paxtor::sim::model_promise>();
+    promise->self = is_own ? node : node_id{11};
+    lease_options options;
+    options.alone = promise;
+    leading_lessor x{leader_service{self, options}};
+    x.lead();
+    x.open();
+    CHECK(expires(x.tick_after(1h)).size() == 1);
+    promise->promise();
+    CHECK(promise->has_promised() == !is_own);
+  }
+}
+
+TEST_CASE("S1: a renewal from another node keeps no session alive") {
+  leading_lessor x;
+  x.lead();
+  x.open();
+  x.tick_after(lease_options{}.expire_after());
+  CHECK(x.renew_once(1, session, node_id{11}).confirms.empty());
+  CHECK(expires(x.tick_after(1us)).size() == 1);
+}
+
+TEST_CASE("S2: the refusal of an older epoch's expire lets no renewal pass") {
+  leading_lessor x;
+  x.lead();
+  x.open();
+  const auto old = x.tick_after(4s).proposals.at(0);
+  x.lead();
+  REQUIRE(expires(x.tick_after(4s)).size() == 1);
+  x.keeper.refused(old);
+  CHECK(x.renew_once(1).confirms.empty());
+}
+
+TEST_CASE("sessions that are too many for one tick expire in the next") {
+  leading_lessor x;
+  x.lead();
+  for (std::uint64_t i = 0; i <= lessor::max_expires_per_tick; ++i)
+    x.open(session_id{100 + i}, node_id{100 + i});
+  CHECK(expires(x.tick_after(4s)).size() == lessor::max_expires_per_tick);
+  CHECK(expires(x.tick_after(25ms)).size() == 1);
+}
+
+TEST_CASE("renewals and reads beyond the bound hear overloaded, until a round is confirmed") {
+  leading_lessor x;
+  x.lead();
+  x.open();
+  for (std::uint64_t n = 1; n <= lessor::max_waiting; ++n)
+    x.keeper.step(x.now, node, renew{session, n, index{}});
+  const auto full = x.keeper.take_output();
+  CHECK(all<overloaded>(full).empty());
+  CHECK(all<overloaded>(x.renew_once(lessor::max_waiting + 1)).size() == 1);
+  x.keeper.step(x.now, node, read{1, registry::query_counts{}});
+  CHECK(all<overloaded>(x.keeper.take_output()).size() == 1);
+  x.confirm(full.confirms.at(0));
+  CHECK(x.renew_once(lessor::max_waiting + 2).confirms.size() == 1);
+}
+
+TEST_CASE("S11: the promise keeps no other node's session alive") {
+  lease_options options;
+  options.alone = std::make_shared<paxtor::sim::model_promise>();
+  options.alone->promise();
+  leading_lessor x{leader_service{self, options}};
+  x.lead();
+  x.open();
+  CHECK(expires(x.tick_after(4s)).size() == 1);
+}
+
+TEST_CASE("a leader that steps down tells all who wait, and answers none of them later") {
+  leading_lessor x;
+  x.open();
+  x.lead(false);
+  x.confirm(x.renew_once(1).confirms.at(0));
+  x.keeper.step(x.now, node_id{11}, read{1, registry::query_counts{}});
+  x.keeper.leadership_changed(x.now, {false, x.at, {}});
+  CHECK(all<not_leading>(x.keeper.take_output()).size() == 2);
+  x.lead();
+  const auto out = x.keeper.take_output();
+  CHECK(all<renewed>(out).empty());
+  CHECK(out.confirms.empty());
+}
+
 } // namespace paxtor::session::lessor_test

@@ -1,5 +1,6 @@
 // Membership (L6): standbys that become voters, voters that go, stores that are lost.
 
+#include "test/sim/model_promise.hpp"
 #include "test/unit/membership_world.hpp"
 
 namespace paxtor::session::test::membership_test {
@@ -348,6 +349,25 @@ TEST_CASE("reports that cannot be true are dropped, and none fills the memory") 
   const auto out = x.take_output();
   REQUIRE(out.send.size() == 1);
   CHECK(std::holds_alternative<not_leading>(out.send[0].what));
+}
+
+TEST_CASE("S11: the only voter ends its promise before a second voter is decided") {
+  membership_world x{1, 0};
+  const auto promise = x.promises[voter_id{1}] = std::make_shared<paxtor::sim::model_promise>();
+  x.start(voter_id{1}, "a");
+  REQUIRE(x.commit());
+  x.start(voter_id{2}, "b");
+  x.run(2s);
+  REQUIRE(promise->still_promises());
+  x.hold_disk(voter_id{1});
+  REQUIRE(says(x.ask(add("b")), "is alive"));
+  x.run(500ms);
+  REQUIRE(says(x.ask(add("b")), "is being decided"));
+  REQUIRE(x.at(voter_id{1}).get_learner().voters().members.size() == 1);
+  CHECK_FALSE(promise->still_promises());
+  x.release_disk(voter_id{1});
+  CHECK(done(x.change(add("b"))));
+  CHECK_FALSE(promise->still_promises());
 }
 
 } // namespace paxtor::session::test::membership_test

@@ -55,7 +55,9 @@ public:
     if (!one.store)
       one.store = std::make_unique<storage::memory_store>(id);
     auto state = one.store->load().state;
-    one.x.emplace(state, initial_, timing_for(3s), bounds, lease_options{.founding = builds[id]},
+    lease_options leases{.founding = builds[id]};
+    leases.alone = promises[id];
+    one.x.emplace(state, initial_, timing_for(3s), bounds, leases,
                   generator{id.value * 7 + ++starts_}, now);
     one.x->introduce(name, at.empty() ? address(id) : at);
     // What its links' hellos tell in production.
@@ -194,6 +196,8 @@ public:
   paxos::limits bounds;
   /// What each voter runs from its next start on; by default a build of level 0.
   std::map<voter_id, founding_options> builds;
+  /// S11: what each voter shares with its node from its next start on.
+  std::map<voter_id, std::shared_ptr<sole_voter>> promises;
   /// The time of day; 0: not known.
   std::uint64_t unix_ms = 0;
   /// Agents that reach nobody.

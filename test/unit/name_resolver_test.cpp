@@ -665,4 +665,22 @@ TEST_CASE("a name whose last handle goes while a caller waits for it is forgotte
   CHECK(f.x.logged<registry::forget>() == 1);
 }
 
+TEST_CASE("R10: a handle that has let go for a stop turns its singleton on again") {
+  fixture f;
+  f.x.apply(registry::set_level{1, f.x.machine.epoch()});
+  f.run(lease_options{}.ttl);
+  f.one->how.activate = registry::activation::always;
+  f.send();
+  f.give(f.one);
+  const auto first = f.asked_for.grant;
+  f.x.at(1).submit(f.x.now, registry::control{{}, apple, registry::control_action::stop, {}}, {});
+  f.run(10ms);
+  f.names->let_go(f.x.now, apple, first);
+  f.run(10ms);
+  f.names->turn_on(f.x.now, f.one);
+  f.x.at(1).singleton_exited(f.x.now, apple, first, false, "stopped");
+  f.run(1s);
+  CHECK(f.x.notices<registry::start_singleton>(1).size() == 2);
+}
+
 } // namespace paxtor::session::agent_test::name_resolver_test

@@ -2,6 +2,7 @@
 
 #include "libpaxtor/session/node/node_core.hpp"
 
+#include "test/sim/model_promise.hpp"
 #include "test/unit/node_world.hpp"
 
 namespace paxtor::session::agent_test::node_core_test {
@@ -233,6 +234,31 @@ TEST_CASE("node: a link that ends takes its voter out of use") {
   cluster.run(100ms);
   REQUIRE_FALSE(cluster.members[0].sent.empty());
   CHECK(cluster.members[0].sent.front().first != cluster.leader);
+}
+
+TEST_CASE("S11: the only voter keeps its lease through a pause, until it waives the promise") {
+  lease_options leases;
+  leases.alone = std::make_shared<paxtor::sim::model_promise>();
+  leases.alone->promise();
+  node_world cluster{1, leases, {"counter"}};
+  cluster.join_all();
+  auto& node = cluster.members[0].core;
+  cluster.now += 1h;
+  cluster.run(10ms);
+  REQUIRE(node.valid_until(cluster.now));
+  REQUIRE(cluster.notices<session_down>(0).empty());
+  SUBCASE("its messages are stuck") {
+    node.on_io_stalled(true);
+    cluster.run(leases.ttl);
+    CHECK_FALSE(node.valid_until(cluster.now));
+  }
+  SUBCASE("it leaves") {
+    node.leave(cluster.now);
+  }
+  SUBCASE("its session is over") {
+    cluster.at(0).step(cluster.now, cluster.leader, session_over{cluster.at(0).session()});
+  }
+  CHECK_FALSE(leases.alone->still_promises());
 }
 
 } // namespace paxtor::session::agent_test::node_core_test

@@ -5,6 +5,7 @@
 #include <map>
 #include <string>
 
+#include "libpaxtor/paxos/bounds.hpp"
 #include "libpaxtor/paxos/pipeline.hpp"
 #include "test/unit/paxos_help.hpp"
 
@@ -47,6 +48,50 @@ TEST_CASE("what phase 1 recovered is proposed many slots at a time, up to a batc
   CHECK(x.cut(start).size() == 1);
   x.decided(start, slot{42});
   CHECK(x.idle());
+}
+
+TEST_CASE("recovered slots that late votes have decided are not proposed again") {
+  limits bounds;
+  bounds.slots_in_flight = bounds.slots_recovering = 1;
+  std::map<slot, recovered_value> recovered;
+  for (std::uint64_t i = 1; i <= 3; ++i)
+    recovered[slot{i}] = {at(1, a), value(std::to_string(i)), {}};
+  pipeline x{at(2, a), bounds, slot{}, recovered};
+  REQUIRE(x.cut(start).size() == 1);
+  x.decided(start, slot{2});
+  const auto next = x.cut(start).at(0);
+  CHECK(next.where == slot{3});
+  CHECK(next.value == value("3"));
+  x.decided(start, slot{3});
+  CHECK(x.cut(start).at(0).where == x.epoch_slot());
+  x.decided(start, x.epoch_slot());
+  CHECK(x.idle());
+}
+
+TEST_CASE("no entry is proposed that is too long, or names too many voters") {
+  batch_queue queue{limits{}};
+  CHECK(queue.add({entry_kind::command, std::string(max_entry_bytes, 'x')}));
+  CHECK_FALSE(queue.add({entry_kind::command, std::string(max_entry_bytes + 1, 'x')}));
+  configuration voters;
+  for (std::uint64_t count = 1; count <= max_voters + 1; ++count) {
+    voters.members.push_back({voter_id{count}, std::to_string(count)});
+    CHECK(queue.add({entry_kind::configure, encode(voters)}) == (count <= max_voters));
+  }
+}
+
+TEST_CASE("I7: the decision of an earlier slot lets nothing pass a configure") {
+  pipeline x{at(1, a), limits{}, slot{}, {}};
+  REQUIRE(x.cut(start).size() == 1);
+  REQUIRE(x.add({entry_kind::configure, encode(three())}));
+  REQUIRE(x.add({entry_kind::command, "behind"}));
+  CHECK_FALSE(x.idle());
+  REQUIRE(x.cut(start).size() == 1);
+  x.decided(start, slot{1});
+  CHECK(x.cut(start).empty());
+  x.decided(start, slot{2});
+  CHECK_FALSE(x.idle());
+  CHECK(x.cut(start).size() == 1);
+  CHECK_FALSE(x.idle());
 }
 
 } // namespace paxtor::paxos::test::pipeline_test

@@ -498,4 +498,82 @@ TEST_CASE("malformed messages to a proposer are dropped") {
   CHECK(f.x.decided_upto() == slot{});
 }
 
+TEST_CASE("S1: a reply of another ballot, or to a round that has not begun, confirms nothing") {
+  fixture f;
+  f.x.epoch_in_force(f.now, at(1, a));
+  const auto own = f.lead();
+  f.reply(own, 1);
+  f.x.confirm(f.now, 7);
+  f.take();
+  const auto round = sent<heartbeat>(f.last, b).at(0).round;
+  f.reply(at(1, a), round);
+  f.reply(own, round + 1);
+  f.take();
+  CHECK(f.confirmed.empty());
+  f.reply(own, round);
+  f.take();
+  CHECK(f.confirmed.size() == 1);
+}
+
+TEST_CASE("a candidate goes on when it hears an older leader") {
+  fixture f;
+  f.x.epoch_in_force(f.now, at(1, c));
+  const auto asked = f.ask();
+  f.x.step(f.now, a, observed{at(1, c), slot{}});
+  f.x.step(f.now, a, f.answer(asked));
+  f.x.step(f.now, b, f.answer(asked));
+  CHECK(f.x.state().leading);
+}
+
+TEST_CASE("L6: who is no voter cannot reject a leader") {
+  fixture f;
+  const auto own = f.lead();
+  f.x.step(f.now, d, rejected{own, at(own.round + 1, d)});
+  CHECK(f.x.state().leading);
+}
+
+TEST_CASE("L7: a candidate that retires gives up, or offers its place at once") {
+  fixture f;
+  SUBCASE("before its pre-vote is won") {
+    const auto asked = f.wait_for<prevote_request>(b).at(0);
+    f.x.retire(f.now);
+    f.x.step(f.now, b, prevote_reply{asked.next, true, {}});
+    CHECK(f.wait_for<prepare>(b).empty());
+  }
+  SUBCASE("in phase 1") {
+    const auto asked = f.ask();
+    f.x.retire(f.now);
+    f.x.step(f.now, a, f.answer(asked));
+    f.x.step(f.now, b, f.answer(asked));
+    f.take();
+    CHECK(sent<heartbeat>(f.last, b).at(0).offered_to == std::vector{b, c});
+  }
+}
+
+TEST_CASE("answers to an earlier ballot count neither for nor against a candidate") {
+  fixture f;
+  f.x.epoch_in_force(f.now, at(1, c));
+  const auto asked = f.ask();
+  f.x.step(f.now, a, f.answer(asked));
+  f.x.step(f.now, b, f.answer(prepare{at(1, a), asked.from}));
+  CHECK_FALSE(f.x.state().leading);
+  f.x.step(f.now, c, rejected{at(1, a), at(1, c)});
+  f.x.step(f.now, b, f.answer(asked));
+  CHECK(f.x.state().leading);
+}
+
+TEST_CASE("L6: a leader is settled only when its epoch and its configure are decided") {
+  fixture f;
+  CHECK_FALSE(f.x.settled());
+  f.lead();
+  CHECK_FALSE(f.x.settled());
+  f.advance(1);
+  CHECK(f.x.settled());
+  REQUIRE(f.x.propose({entry_kind::configure, encode(three())}));
+  f.take();
+  CHECK_FALSE(f.x.settled());
+  f.advance(2);
+  CHECK(f.x.settled());
+}
+
 } // namespace proposer_test

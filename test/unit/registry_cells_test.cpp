@@ -4,6 +4,7 @@
 #include <string>
 
 #include "libpaxtor/base/random.hpp"
+#include "libpaxtor/registry/interface_codes.hpp"
 #include "test/unit/cluster_world.hpp"
 #include "test/unit/lessor_fixture.hpp"
 
@@ -76,6 +77,10 @@ struct state_world : cluster_world {
     REQUIRE(ask(by_host(name, "v", alarm_ms)).code == status::ok);
     quit(name);
     REQUIRE(state(name) == "absent");
+  }
+
+  status redefine(const std::string& name, const singleton_spec& spec) {
+    return ask(control{from(caller), key(name), control_action::redefine, {}, {}, spec}).code;
   }
 
   /// As a leader does it whose clock says `unix_ms`.
@@ -866,10 +871,7 @@ TEST_CASE("C20: one order redefines a singleton that runs, and one that sleeps")
   state_world w{1, hold_level};
   auto wanted = job();
   wanted.args = blob{"new"};
-  const auto redefine = [&](const char* name) {
-    return w.ask(control{w.from(w.caller), key(name), control_action::redefine, {}, {}, wanted})
-      .code;
-  };
+  const auto redefine = [&](const char* name) { return w.redefine(name, wanted); };
   w.put_to_sleep("sleeps", noon);
   CHECK(redefine("sleeps") == status::ok);
   CHECK(w.state("sleeps") == "absent");
@@ -887,6 +889,171 @@ TEST_CASE("C20: one order redefines a singleton that runs, and one that sleeps")
   wanted.type = "task";
   CHECK(redefine("runs") == status::type_mismatch);
   CHECK(w.state("runs") == "running");
+}
+
+TEST_CASE("C20: a caller of a held key waits for a token whose end it has not heard of") {
+  state_world w{1, hold_level};
+  w.run("a");
+  w.order(control_action::hold, "a");
+  w.settle();
+  const auto ended = w.told_of<name_gone>(w.caller).at(0).grant;
+  CHECK(w.use("a").grant > ended);
+}
+
+TEST_CASE("C20: a hold that waits for the end of the instance survives a snapshot") {
+  state_world w{1, hold_level};
+  w.run("a");
+  w.ask(w.by_host("a", "kept"));
+  w.order(control_action::hold, "a");
+  REQUIRE(w.reg.restore(w.reg.image()));
+  w.settle();
+  CHECK(w.report("a").problem == held_problem);
+  CHECK(w.value("a") == "kept");
+}
+
+TEST_CASE("C20: a hold and its release end no quarantine") {
+  state_world w{3};
+  w.run("a");
+  w.quarantine("a");
+  w.apply(set_level{hold_level, w.reg.epoch()});
+  CHECK(w.order(control_action::hold, "a").code == status::ok);
+  CHECK(w.order(control_action::release, "a").code == status::ok);
+  CHECK(w.state("a") == "quarantined");
+}
+
+TEST_CASE("C20: an unknown key is held only with a type, and takes no state of another") {
+  state_world w{1, hold_level};
+  CHECK(w.order(control_action::hold, "a").code == status::ok);
+  CHECK(w.state("a") == "absent");
+  w.ask(control{w.from(w.caller), key("a"), control_action::hold, {}, {}, job()});
+  CHECK(w.report("a").problem == held_problem);
+  auto foreign = w.by_operator(state_kind::singleton, "a", "v");
+  foreign.type = "task";
+  CHECK(w.ask(foreign).code == status::type_mismatch);
+}
+
+TEST_CASE("C20: a new definition keeps the interface, and turns nothing on") {
+  state_world w{1, hold_level};
+  auto typed = job();
+  typed.interface = interface_codes({"get"});
+  w.run("a", typed);
+  auto wanted = job(activation::always);
+  wanted.args = typed.args = blob{"new"};
+  SUBCASE("it runs") {
+    CHECK(w.redefine("a", wanted) == status::ok);
+    w.settle();
+    CHECK(w.last_order("a").spec == typed);
+  }
+  SUBCASE("it is being stopped") {
+    w.order(control_action::stop, "a");
+    CHECK(w.redefine("a", wanted) == status::ok);
+    w.settle();
+    CHECK(w.state("a") == "absent");
+  }
+}
+
+TEST_CASE("C20: a singleton that could not start tries its new definition at once") {
+  state_world w{1, hold_level};
+  auto old = job(activation::always);
+  SUBCASE("its start has failed") {
+    w.broken = {"h1"};
+    w.run("a", old);
+    REQUIRE(w.state("a") == "backing_off");
+  }
+  SUBCASE("no host has its label") {
+    old.labels["disk"] = "none";
+    w.use("a", old);
+    REQUIRE(w.state("a") == "waiting");
+  }
+  auto wanted = job();
+  wanted.args = blob{"new"};
+  CHECK(w.redefine("a", wanted) == status::ok);
+  CHECK(w.state("a") == "starting");
+}
+
+TEST_CASE("C20: a new definition does not end a hold") {
+  state_world w{1, hold_level};
+  w.run("a", job(activation::always));
+  w.order(control_action::hold, "a");
+  w.settle();
+  auto wanted = job();
+  wanted.args = blob{"new"};
+  CHECK(w.redefine("a", wanted) == status::ok);
+  CHECK(w.report("a").problem == held_problem);
+}
+
+TEST_CASE("at the limit in bytes, no order, caller or alarm adds to the definitions") {
+  state_world w{1, hold_level};
+  w.put_to_sleep("sleeps", noon);
+  // Without the fixture's audit after each command.
+  const auto code_of = [&w](const command& what) {
+    outcome out;
+    w.reg.apply(w.at = w.at.next(), what, out);
+    return out.answers.at(0).what.code;
+  };
+  constexpr std::size_t bytes_each = std::size_t{1} << 16;
+  auto large = job();
+  large.args = blob{std::string(bytes_each - large.type.size() - key("1000").text().size(), 'x')};
+  for (std::size_t i = 0; i < max_names_bytes / bytes_each; ++i)
+    REQUIRE(code_of(resolve{w.from(w.caller), key(std::to_string(1000 + i)), large})
+            == status::starting);
+  CHECK(w.use("more").code == status::invalid);
+  CHECK(w.order(control_action::hold, "sleeps").code == status::invalid);
+  large.args = blob{std::string(bytes_each, 'x')};
+  CHECK(w.redefine("1000", large) == status::invalid);
+  w.apply(reap{reaped_at_first, noon});
+  CHECK(w.state("sleeps") == "absent");
+}
+
+TEST_CASE("C20: a restart of a held key starts it without a caller, and a release does not") {
+  for (const auto action : {control_action::restart, control_action::release}) {
+    state_world w{1, hold_level};
+    w.run("a");
+    w.order(control_action::hold, "a");
+    w.settle();
+    w.order(action, "a");
+    CHECK(w.state("a") == (action == control_action::restart ? "starting" : "absent"));
+  }
+}
+
+TEST_CASE("C20: a new definition ends an instance only if the next one has room") {
+  state_world w{0, hold_level};
+  auto on_disk = job();
+  on_disk.labels["disk"] = "ssd";
+  w.hosts["ssd"] =
+    w.ask(open_session{node_id{1}, 1, "ssd", {}, {"job"}, on_disk.labels, 1, {}}).opened;
+  w.run("a");
+  w.add_reader("plain", 1);
+  w.run("b");
+  CHECK(w.redefine("b", on_disk) == status::no_host);
+  CHECK(w.state("b") == "running");
+  CHECK(w.redefine("a", on_disk) == status::ok);
+}
+
+TEST_CASE("C5: an alarm waits while its only host has too many open starts") {
+  state_world w{1};
+  w.put_to_sleep("a", noon);
+  outcome unused;
+  for (int i = 0; i < 1000; ++i)
+    w.reg.apply(w.at = w.at.next(), resolve{w.from(w.caller), key(std::to_string(i)), job()},
+                unused);
+  w.tick(noon);
+  CHECK(w.state("a") == "backing_off");
+}
+
+TEST_CASE("R5: a move that fails does not return to a host that has become full") {
+  state_world w{0};
+  w.add_reader("small", 1, 1);
+  w.run("a");
+  w.add_reader("broken", 1, 1);
+  w.broken = {"broken"};
+  w.order(control_action::move, "a", "broken");
+  w.quit("a");
+  w.use("b");
+  REQUIRE(w.host("b") == "small");
+  w.add_reader("free", 1);
+  w.settle();
+  CHECK(w.host("a") == "free");
 }
 
 } // namespace registry_cells_test

@@ -1,3 +1,5 @@
+#include "libpaxtor/registry/locks/locks.hpp"
+#include "libpaxtor/registry/sessions.hpp"
 #include "test/unit/registry_fixture.hpp"
 
 namespace registry_locks_test {
@@ -227,6 +229,118 @@ TEST_CASE("no owner waits for more than its bound") {
   CHECK(reply.detail.find("its limit of pending lock requests") != std::string::npos);
   w.exit(a, 1);
   CHECK(w.told_of<lock_granted>(a).size() == 256);
+}
+
+namespace {
+
+/// The table alone, which fills much faster than a `world` with its audits.
+struct bare_locks {
+  status lock(std::uint64_t session, std::uint64_t actor, const std::vector<term>& keys) {
+    at = at.next();
+    const owner_id who{session_id{session}, local_actor_id{actor}};
+    return table.acquire(at, who, seq{at.value}, keys, acquire_mode::wait, {}, grants).code;
+  }
+
+  void exit(std::uint64_t session, std::uint64_t actor) {
+    std::vector<seq> dropped;
+    at = at.next();
+    table.end_owner(at, {session_id{session}, local_actor_id{actor}}, false, dropped, grants);
+  }
+
+  sessions nodes;
+  event_recorder events{nodes};
+  locks table{events};
+  paxtor::index at;
+  std::vector<grant_note> grants;
+};
+
+} // namespace
+
+TEST_CASE("no node waits for more than its bound") {
+  bare_locks w;
+  const std::vector wanted{key("k")};
+  w.lock(1, 1, wanted);
+  for (std::uint64_t i = 0; i < max_waits_per_session; ++i)
+    w.lock(2, 2 + i / max_waits_per_owner, wanted);
+  REQUIRE(w.table.waiting() == max_waits_per_session);
+  CHECK(w.lock(2, 1, wanted) == status::invalid);
+  CHECK(w.lock(2, 1, {key("free")}) == status::granted);
+  CHECK(w.lock(3, 1, wanted) == status::queued);
+  w.exit(2, 2);
+  CHECK(w.lock(2, 1, wanted) == status::queued);
+}
+
+TEST_CASE("no node holds more keys than its bound") {
+  bare_locks w;
+  w.lock(1, 1, {key("held")});
+  // One request stands for many, because so many locks would take seconds and a gigabyte.
+  std::vector<term> keys;
+  keys.reserve(max_keys_per_session);
+  for (std::uint64_t i = 0; i < max_keys_per_session; ++i)
+    keys.push_back(term::from_canonical(std::to_string(1'000'000 + i)));
+  CHECK(w.lock(1, 2, keys) == status::invalid);
+  CHECK(w.table.held() == 1);
+}
+
+TEST_CASE("the keys of all locks may fill their limit in bytes, and no more") {
+  bare_locks w;
+  const auto longest = [](std::size_t number) {
+    auto text = '"' + std::to_string(number);
+    text.resize(max_term_bytes, 'x');
+    text.back() = '"';
+    return term::from_canonical(std::move(text));
+  };
+  constexpr auto count = max_key_bytes / max_term_bytes;
+  for (std::size_t i = 1; i <= count; ++i)
+    w.lock(1, i, {longest(i)});
+  REQUIRE(w.table.held() == count);
+  CHECK(w.lock(2, 1, {longest(0)}) == status::invalid);
+  CHECK(w.lock(2, 1, {longest(0), longest(1)}) == status::invalid);
+  CHECK(w.lock(2, 1, {longest(1)}) == status::queued);
+  w.exit(1, 2);
+  CHECK(w.lock(2, 2, {longest(0)}) == status::granted);
+}
+
+TEST_CASE("R3: a cycle is found behind a long queue that has no part in it") {
+  world w;
+  auto a = w.join("a");
+  for (std::uint64_t actor = 10; actor < 40; ++actor)
+    w.lock(a, actor, {"crowded"});
+  w.lock(a, 1, {"own"});
+  w.lock(a, 1, {"unwanted"});
+  w.lock(a, 2, {"wanted"});
+  SUBCASE("the holder waits for the caller's key") {
+    w.lock(a, 3, {"own"});
+    w.lock(a, 2, {"own"});
+  }
+  SUBCASE("the holder stands behind the caller") {
+    w.lock(a, 3, {"third"});
+    w.lock(a, 1, {"third"});
+    w.lock(a, 2, {"third"});
+  }
+  SUBCASE("a waiter also waits for the caller's key") {
+    w.lock(a, 3, {"own", "wanted"});
+  }
+  CHECK(w.lock(a, 1, {"crowded", "wanted"}).code == status::deadlock);
+}
+
+TEST_CASE("R13: the grant to a waiter counts as a change of each of its keys") {
+  world w;
+  auto a = w.join("a");
+  w.lock(a, 1, {"x"});
+  w.lock(a, 2, {"x", "y"});
+  w.reg.track_holders(true);
+  w.exit(a, 1);
+  CHECK(std::ranges::count(w.reg.take_changed_locks(), key_number(key("y"))) == 1);
+}
+
+TEST_CASE("an owner holds the tokens of all its grants, and no other") {
+  bare_locks w;
+  w.lock(1, 1, {key("x")});
+  w.lock(1, 2, {key("y")});
+  w.lock(1, 1, {key("z")});
+  for (const std::uint64_t grant : {1, 2, 3})
+    CHECK(w.table.holds({session_id{1}, local_actor_id{1}}, token{grant}) == (grant != 2));
 }
 
 } // namespace registry_locks_test

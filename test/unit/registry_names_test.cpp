@@ -456,4 +456,20 @@ TEST_CASE("names, types, arguments and labels count towards the limit in bytes")
   w.reg.check_all();
 }
 
+TEST_CASE("a required label must have the same value on the host") {
+  names_world w;
+  w.ask(open_session{node_id{1}, 1, "host", {}, {"counter"}, {{"zone", "east"}}, 0, {}});
+  const auto caller = w.join("caller");
+  auto spec = counter();
+  spec.labels["zone"] = "west";
+  CHECK(w.resolve(caller, "apple", spec).code == status::no_host);
+  spec.labels["zone"] = "east";
+  CHECK(w.resolve(caller, "apple", spec).code == status::starting);
+}
+
+TEST_CASE("the score of a host never changes, because voters of all releases must place alike") {
+  // The first output of splitmix64 for the seed 0.
+  CHECK(rendezvous_score(0, 1) == 0xe220a8397b1dcdafULL);
+}
+
 } // namespace registry_names_test

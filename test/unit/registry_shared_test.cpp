@@ -394,4 +394,79 @@ TEST_CASE("R12: random commands keep the invariants, and a restored copy decides
   }
 }
 
+TEST_CASE("R12: try_once waits for the reaping only if that frees a seat") {
+  sharing_world w;
+  w.apply(reap{1});
+  w.take(w.a, 1, 1, {"a", "b", "c"});
+  auto expected = status::busy;
+  w.take(w.b, 1, 2);
+  SUBCASE("the other holder has ended") {
+    w.take(w.a, 2, 2);
+    expected = status::queued;
+  }
+  SUBCASE("so has a waiter") {
+    w.take(w.a, 2, 2);
+    w.take(w.a, 3, 2);
+    expected = status::queued;
+  }
+  SUBCASE("it has ended with a delay") {
+    w.take_delayed(2, 2);
+  }
+  SUBCASE("it lives") {
+    w.take(w.b, 2, 2);
+  }
+  SUBCASE("it lives, and the caller waits already") {
+    w.take(w.b, 2, 2);
+    w.take(w.b, 9, 3);
+  }
+  w.apply(expire_session{w.a, w.reg.epoch()});
+  CHECK(w.try_once(w.b, 9, 3) == expected);
+  w.reap_all();
+  CHECK((w.seated() == "1@0 9@1") == (expected == status::queued));
+}
+
+TEST_CASE("R12: a withdrawal that comes too late hears the slots of old and new keys") {
+  sharing_world w;
+  w.take(w.b, 1, 2, {"k"});
+  w.take(w.a, 1, 2, {"k"});
+  const auto both = w.make(w.a, 1, 2, {"k", "l"});
+  CHECK(w.ask(both).slots == slot_list{1, 0});
+  CHECK(w.ask(withdraw{w.from(w.a), both.actor, both.from.number}).slots == slot_list{1, 0});
+}
+
+TEST_CASE("R14: a delay that has begun ends at the same time after a snapshot") {
+  sharing_world w;
+  w.take_delayed(1, 1);
+  w.take(w.b, 2, 1);
+  w.die("h1", killed);
+  w.pass(1000);
+  REQUIRE(w.reg.restore(w.reg.image()));
+  CHECK(w.seated().empty());
+  w.pass(500);
+  CHECK(w.seated() == "2@0");
+}
+
+TEST_CASE("R12: a waiter that takes its seat by a second request lets the next one in") {
+  sharing_world w;
+  w.take(w.a, 1, 1, {"x"});
+  w.take(w.a, 2, 2, {"k", "x"});
+  REQUIRE(w.take(w.a, 3, 2) == status::queued);
+  CHECK(w.take(w.a, 2, 2) == status::granted);
+  CHECK(w.seated() == "2@0 3@1");
+}
+
+TEST_CASE("R12: a reader whose session has ended gets no seat before it is reaped") {
+  sharing_world w;
+  w.apply(reap{2});
+  w.take(w.a, 9, 1, {"a", "b", "c"});
+  w.take(w.b, 1, 1);
+  w.take(w.b, 2, shared);
+  w.take(w.a, 10, shared);
+  w.take(w.b, 3, shared);
+  w.apply(expire_session{w.a, w.reg.epoch()});
+  w.exit(w.b, 1);
+  w.reap_all();
+  CHECK(w.seated() == "2@0 3@1");
+}
+
 } // namespace paxtor::registry::test::shared_locks

@@ -330,6 +330,17 @@ TEST_CASE_FIXTURE(pair_world,
   CHECK_FALSE(b.turns->is_busy());
 }
 
+TEST_CASE_FIXTURE(pair_world, "C15: a delivery without messages does not meet a challenge") {
+  a.send("1");
+  a.save();
+  auto sent = a.next_try();
+  REQUIRE(b.receive(sent).challenge != 0);
+  // Hosts of 0.4.0 tell no sender, so theirs is the same with and without messages.
+  std::get<outbox::message_try>(sent.what).content.messages.clear();
+  (void)b.receive(sent);
+  CHECK(b.turns->is_busy());
+}
+
 TEST_CASE_FIXTURE(pair_world, "C17: a message that no try has delivered has not run") {
   a.send("1", 1000);
   a.send("2");
@@ -661,22 +672,34 @@ TEST_CASE("C20: an erase during a handler hands over its answer, or else warns")
   using session::erasure;
   auto level = registry::hold_level;
   bool instance_ends = true;
+  bool sender_has_map = false;
+  bool save_fails = false;
   std::string risk;
   SUBCASE("the instance ends") {}
   SUBCASE("it does not") {
     instance_ends = false;
     risk = "its instance was still at work";
   }
+  SUBCASE("the sender's messages are not on its first page") {
+    sender_has_map = true;
+  }
+  SUBCASE("the sender does not take an answer in the first pass") {
+    save_fails = true;
+  }
   SUBCASE("the cluster has no holds") {
     --level;
     risk = "it was running, and the feature level is below 4 (paxtor members raise-level)";
   }
   pair_world w{level};
+  if (sender_has_map)
+    REQUIRE(w.a.put("row", 100'000).why.empty());
   w.a.send("0");
   w.exchange();
   w.a.send("1");
   w.a.save();
   std::optional at_work = w.a.next_try();
+  if (save_fails)
+    (void)w.b.receive(*at_work);
   w.quit("a");
 
   time_point now;
@@ -698,6 +721,10 @@ TEST_CASE("C20: an erase during a handler hands over its answer, or else warns")
       continue;
     }
     auto command = std::get<registry::command>(next.request);
+    if (std::holds_alternative<registry::save>(command) && std::exchange(save_fails, false)) {
+      next = erase.on_error(now, errc::timed_out, "no answer");
+      continue;
+    }
     *registry::origin_of(command) = w.from(w.caller);
     const auto answer = w.ask(command);
     registry::report reply;
