@@ -6,6 +6,7 @@
 #include <vector>
 
 #include "libpaxtor/base/cbor.hpp"
+#include "test/actors/folder.hpp"
 #include "test/actors/logged_by.hpp"
 #include "test/actors/nodes.hpp"
 
@@ -61,11 +62,18 @@ TEST_CASE("message fields: join names a struct with an unlisted field, and no ot
   type.make = &caf::make_type_erased_value<forgetful>;
 #endif
   detail::add_named_type(type);
-  node alone{false};
-  const auto log = logged_by([&] {
-    REQUIRE(paxtor::join(*alone.sys, paxtor::node_options{.guardian = false, .alone = true}));
-  });
+  const auto log_of_join = [](const char* level) {
+    const folder data;
+    node alone{false};
+    paxtor::node_options options{.guardian = false, .alone = true};
+    options.log_level = level;
+    options.data_dir = data.path;
+    return logged_by([&] { REQUIRE(paxtor::join(*alone.sys, options)); });
+  };
+  CHECK(log_of_join("error").find("forgetful") == std::string::npos);
+  const auto log = log_of_join("warn");
   CAPTURE(log);
+  CHECK(log.find("inodes") == std::string::npos);
   CHECK(log.find("message_fields_test::forgetful") != std::string::npos);
   CHECK(log.find("message_fields_test::") == log.rfind("message_fields_test::"));
 }

@@ -168,12 +168,14 @@ TEST_CASE("serve: it returns when the node has left, and not before") {
 
 TEST_CASE("serve: it outlasts the lease") {
   nodes cluster{1, 2s};
-  const auto api = cluster.add("host").api;
+  auto& host = cluster.add("host");
+  const auto api = host.api;
   const auto served = std::async(std::launch::async, [api] { api.serve(); });
   cluster[0].stop();
   CHECK(eventually([&] { return !api.status().lease.valid; }));
-  // Time is what is tested.
-  CHECK(served.wait_for(500ms) == std::future_status::timeout);
+  // A node that leaves would say not_joined.
+  CHECK(owner{host, "k", {.deadline = 500ms}}.result().code == errc::timed_out);
+  CHECK(served.wait_for(0s) == std::future_status::timeout);
   api.leave();
 }
 
