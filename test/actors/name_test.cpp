@@ -135,7 +135,7 @@ TEST_CASE("a singleton whose node leaves is started elsewhere by the next messag
     return after.ok();
   }));
   CHECK(after.value == 1);
-  CHECK(home(cluster[0], name) != "x");
+  CHECK(home(cluster[1], name) != "x");
 }
 
 TEST_CASE("a client node that hosts nothing uses names as any other") {

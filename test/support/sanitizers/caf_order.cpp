@@ -55,9 +55,6 @@ PAXTOR_UNSEEN void return_late() {
     ::usleep(time);
 }
 
-/// The blocking actor whose thread this is, while it receives.
-thread_local void* receiving = nullptr;
-
 /// The actor that ends in this thread, while it does.
 thread_local void* ending = nullptr;
 
@@ -196,28 +193,13 @@ PAXTOR_UNSEEN bool activate(void* self, void* unit) {
   return result;
 }
 
-// caf::blocking_actor::receive_impl(receive_cond&, message_id, blocking_behavior&)
-#define PAXTOR_RECEIVE                                                                             \
-  "_ZN3caf14blocking_actor12receive_implERNS0_12receive_condENS_10message_idERNS_6detail17"        \
-  "blocking_behaviorE"
-void receive(void* self, void* condition, std::uint64_t id, void* behavior) __asm__(PAXTOR_RECEIVE);
-PAXTOR_UNSEEN void receive(void* self, void* condition, std::uint64_t id, void* behavior) {
+// caf::blocking_actor::mailbox_visitor::operator()(mailbox_element&). It begins with its actor too.
+#define PAXTOR_RECEIVE "_ZN3caf14blocking_actor15mailbox_visitorclERNS_15mailbox_elementE"
+int receive(void** visitor, void* element) __asm__(PAXTOR_RECEIVE);
+PAXTOR_UNSEEN int receive(void** visitor, void* element) {
   static auto* const go_on = next(&receive, PAXTOR_RECEIVE);
-  auto* const outer = receiving;
-  receiving = self;
-  go_on(self, condition, id, behavior);
-  receiving = outer;
-}
-
-// caf::type_erased_tuple::matches(size_t, uint16_t, const std::type_info*) const: the first look
-// into a message. That is where a blocking actor gets it: the mailbox itself is all inside libcaf.
-#define PAXTOR_MATCHES "_ZNK3caf17type_erased_tuple7matchesEmtPKSt9type_info"
-bool matches(void* tuple, std::size_t at, std::uint16_t number, void* type) __asm__(PAXTOR_MATCHES);
-PAXTOR_UNSEEN bool matches(void* tuple, std::size_t at, std::uint16_t number, void* type) {
-  static auto* const go_on = next(&matches, PAXTOR_MATCHES);
-  if (receiving != nullptr)
-    __tsan_acquire(receiving);
-  return go_on(tuple, at, number, type);
+  __tsan_acquire(*visitor);
+  return go_on(visitor, element);
 }
 
 namespace caf {
