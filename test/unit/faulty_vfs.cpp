@@ -4,6 +4,7 @@
 #include <filesystem>
 #include <fstream>
 #include <new>
+#include <sstream>
 #include <utility>
 
 namespace paxtor::test {
@@ -180,7 +181,7 @@ std::shared_ptr<faulty_vfs::disk_file> faulty_vfs::disk(const std::string& path)
   if (!result) {
     result = std::make_shared<disk_file>();
     std::ifstream in{path, std::ios::binary};
-    result->synced.assign(std::istreambuf_iterator<char>{in}, {});
+    result->synced = (std::ostringstream{} << in.rdbuf()).str();
   }
   return result;
 }

@@ -93,8 +93,16 @@ void storm(std::uint64_t seed, std::size_t voters) {
 
 TEST_CASE("voters agree under loss, repetition, reordering, cuts and crashes, and any interleaving "
           "of roles") {
-  for (std::uint64_t seed = 1; seed <= 120; ++seed)
+  for (std::uint64_t seed = 1; seed <= 60; ++seed)
     storm(seed, 3);
+}
+
+TEST_CASE("voters agree under the same faults with other seeds") {
+  for (std::uint64_t seed = 61; seed <= 120; ++seed)
+    storm(seed, 3);
+}
+
+TEST_CASE("five voters agree under the same faults") {
   for (std::uint64_t seed = 1; seed <= 20; ++seed)
     storm(1000 + seed, 5);
 }
