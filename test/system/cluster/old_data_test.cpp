@@ -200,14 +200,15 @@ void open_020fd0a6(const std::string& kind) {
 /// The export of a directory, without its first line, which has the time, and without alice and her
 /// digests in the last line, because her idempotency key expires at level 2.
 std::string lasting_states(const marked& mark, const std::string& directory) {
-  const auto exported = mark.run({"state", "export", "--from", directory});
-  REQUIRE_MESSAGE(exported.status == 0, exported.err);
-  CHECK(contains(exported.out, R"("cents":970)"));
-  const auto carol = exported.out.find(R"("key":"carol")");
-  REQUIRE(exported.out.find(R"("key":"alice")") < carol);
-  const auto end = std::min(exported.out.find(R"({"kind":"lock","key":"zz-filler)"),
-                            exported.out.rfind(R"({"end":)"));
-  return exported.out.substr(carol, end - carol);
+  const auto command = mark.start({"state", "export", "--from", directory});
+  const auto lines = command->read_all(in_time);
+  REQUIRE_MESSAGE(command->wait(in_time) == 0, command->read_errors(1s));
+  CHECK(contains(lines, R"("cents":970)"));
+  const auto carol = lines.find(R"("key":"carol")");
+  REQUIRE(lines.find(R"("key":"alice")") < carol);
+  const auto end =
+    std::min(lines.find(R"({"kind":"lock","key":"zz-filler)"), lines.rfind(R"({"end":)"));
+  return lines.substr(carol, end - carol);
 }
 
 /// An export with enough new bytes to make each voter write to its state.db.
