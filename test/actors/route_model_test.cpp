@@ -234,7 +234,7 @@ private:
       if (is_link)
         self->link_to(handles[other]);
       else
-        self->monitor(handles[other]);
+        self->monitor(handles.at(other));
     });
     watches_.push_back(
       {name, other, event_of(name, is_link ? "exit" : "down", other), watcher.handles.at(other)});
@@ -295,7 +295,7 @@ private:
     const parcel sent{new_name("parcel"), {other}};
     log(name + " tries " + other);
     const auto& actor = actors_.at(name).handle;
-    run_in(actor, [&](auto* self, auto& handles) { self->monitor(handles[other]); });
+    run_in(actor, [&](auto* self, auto& handles) { self->monitor(handles.at(other)); });
     REQUIRE(test::eventually([&] {
       post(actor, sent, manner::send);
       return journal::has(sent.name + " reached " + other)

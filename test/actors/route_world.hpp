@@ -128,7 +128,7 @@ inline caf::behavior puppet(caf::event_based_actor* self, std::string name) {
         return caf::delegated<parcel>{};
       }
       if (!got.path.empty()) {
-        const auto next = (*handles)[got.path.front()];
+        const auto next = handles->at(got.path.front());
         got.path.erase(got.path.begin());
         self->delegate(next, got);
         return caf::delegated<parcel>{};
