@@ -258,7 +258,7 @@ constexpr option table[] = {
 };
 
 /// A member that node_options gets does not compile here: give it a row above, then name it.
-auto members_of(node_options& x) {
+[[maybe_unused]] auto members_of(node_options& x) {
   auto& [cluster, name, listen, advertise, http, voters, standby, labels, capacity, ttl,
          join_timeout, data_dir, memory, history, tls_certificate, tls_key, tls_ca, tls_names,
          insecure, guardian, guardian_program, guardian_awaits, log_level, first_start, token_floor,

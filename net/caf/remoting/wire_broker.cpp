@@ -22,10 +22,12 @@ thread_local session::node_key peer_being_read{};
 
 } // namespace
 
-wire_broker::wire_broker(caf::actor_config& cfg, caf::io::network::multiplexer* loop,
-                         sent_actors* sent)
+wire_broker::wire_broker(caf::actor_config& cfg,
+                         [[maybe_unused]] caf::io::network::multiplexer* loop, sent_actors* sent)
     : bridged_broker(cfg),
+#if CAF_VERSION_MAJOR < 1
       loop_(loop),
+#endif
       sent_(sent),
       local_actors_(system()),
       self_(route_key(system().node())),

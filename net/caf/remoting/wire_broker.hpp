@@ -163,7 +163,9 @@ private:
   void sweep_proxies();
   void send_releases();
 
-  [[maybe_unused]] caf::io::network::multiplexer* loop_;
+#if CAF_VERSION_MAJOR < 1
+  caf::io::network::multiplexer* loop_;
+#endif
   sent_actors* sent_;
   hidden_actors local_actors_;
   session::node_key self_;

@@ -30,7 +30,8 @@ thread_local const caf::actor_control_block* reached = nullptr;
 bool was_read_from_a_wire([[maybe_unused]] const caf::actor_control_block* by,
                           [[maybe_unused]] const caf::mailbox_element& what) {
 #if CAF_VERSION_MAJOR < 1
-  return typeid(what.content()) == typeid(caf::detail::dynamic_message_data);
+  const auto& content = what.content();
+  return typeid(content) == typeid(caf::detail::dynamic_message_data);
 #else
   return reached == by;
 #endif
