@@ -49,7 +49,7 @@ void configure(caf::actor_system_config& config, paxtor::node_options& options) 
 }
 
 template <class... Args>
-std::int64_t ask(const test_node& node, const std::string& who, Args... args) {
+std::int64_t ask(const test_node& node, const std::string& who, const Args&... args) {
   const auto cents = node.request<std::int64_t>(node.cluster().name(who, "account"), args...);
   REQUIRE_MESSAGE(cents, paxtor::describe(cents.error()));
   return *cents;

@@ -66,7 +66,7 @@ template <class Passive, class... Args>
 caf::strong_actor_ptr make_passive(caf::actor_system& sys, Args... args) {
   caf::actor_config cfg;
   return caf::make_actor<Passive, caf::strong_actor_ptr>(sys.next_actor_id(), sys.node(), &sys, cfg,
-                                                         args...);
+                                                         std::move(args)...);
 }
 
 tray& in(const caf::strong_actor_ptr& actor) {

@@ -71,7 +71,7 @@ struct world {
   }
   caf::actor handle(const paxtor::key& name) { return caller().cluster().name(name, "thing"); }
 
-  int add(auto code) {
+  int add(const auto& code) {
     const std::lock_guard guard{mutex};
     scripts.emplace_back([code](actor self) -> json {
       if constexpr (std::is_void_v<decltype(code(self))>)
@@ -93,7 +93,7 @@ struct world {
                [&](const caf::error& error) { result = to_string(paxtor::code_of(error)); });
     return result;
   }
-  json run(auto code, const paxtor::key& name = "a") { return run_script(name, add(code)); }
+  json run(const auto& code, const paxtor::key& name = "a") { return run_script(name, add(code)); }
   json text(const paxtor::key& name = "a") {
     return run([](actor self) { return self->state(); }, name);
   }

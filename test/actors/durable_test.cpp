@@ -270,7 +270,7 @@ struct bank_world {
 class reply_log {
 public:
   template <class Send>
-  void record(test_node& node, Send send) {
+  void record(test_node& node, const Send& send) {
     node.spawn([send, state = state_](caf::event_based_actor* self) {
       send(self, [state](auto request) {
         const auto add = [state](int reply) {
@@ -355,7 +355,7 @@ TEST_CASE("durable: replies wait for the save, in order, while the actor goes on
 
   constexpr int deposits = 200;
   reply_log log;
-  log.record(world.caller, [alice = world.alice](auto* self, auto note) {
+  log.record(world.caller, [alice = world.alice](auto* self, const auto& note) {
     for (int i = 0; i < deposits; ++i)
       note(self->request(alice, patience, inc_atom::value, 1));
     note(self->request(alice, patience, where_atom::value));
@@ -393,7 +393,7 @@ TEST_CASE("durable: a typed request counts once although its host dies before th
 
   seen->stalls_after_save = true;
   reply_log log;
-  log.record(world.caller, [bob, api = world.caller.cluster()](auto* self, auto note) {
+  log.record(world.caller, [bob, api = world.caller.cluster()](auto* self, const auto& note) {
     note(api.request_once(self, bob, patience, inc_atom::value, 5));
   });
   world.cluster.wait_until("the change is saved", [] { return seen->stalled.load(); });
@@ -521,7 +521,7 @@ TEST_CASE("durable: request_once waits for room for its key") {
   REQUIRE(world.order("grow", 1'046'000)); // That leaves room for about ten.
   constexpr int deposits = 30;
   reply_log log;
-  log.record(world.caller, [&world](auto* self, auto note) {
+  log.record(world.caller, [&world](auto* self, const auto& note) {
     for (int i = 0; i < deposits; ++i)
       note(world.caller.cluster().request_once(self, world.alice, patience, inc_atom::value, 0));
   });

@@ -76,7 +76,7 @@ caf::behavior subject(actor_self self) {
 #endif
   const auto basic = with_basic_handlers(
     self, digits, [self] { self->quit(caf::exit_reason::user_shutdown); },
-    [](auto... handlers) { return caf::message_handler{handlers...}; });
+    [](auto... handlers) { return caf::message_handler{std::move(handlers)...}; });
   const caf::message_handler others{
     [](int first, int second) { return caf::make_message(second, first); },
     [=](caf::publish_atom) {
@@ -138,7 +138,7 @@ constexpr auto from_state = caf::actor_from_state<subject_state>;
 typed_subject::behavior_type typed_function(typed_subject::pointer self) {
   return with_basic_handlers(
     self, std::make_shared<int>(0), [self] { self->quit(caf::exit_reason::user_shutdown); },
-    [](auto... handlers) { return typed_subject::behavior_type{handlers...}; });
+    [](auto... handlers) { return typed_subject::behavior_type{std::move(handlers)...}; });
 }
 
 void blocking_function(caf::blocking_actor* self) {

@@ -118,7 +118,7 @@ TEST_CASE("test kit: a crash gives no hand-over, no answer and no overlap") {
   auto open = self->request(handle, patience, hang_atom::value, 100'000);
   cluster.wait_until("the probe blocks", [] { return seen->blocked > 0; });
   // The handler returns only after the links have closed.
-  auto releaser = std::async(std::launch::async, [api = host.cluster()] {
+  [[maybe_unused]] auto releaser = std::async(std::launch::async, [api = host.cluster()] {
     (void)eventually([&api] { return !api.status().joined; });
     std::this_thread::sleep_for(200ms); // A proof that came too early would start the next probe.
     seen->released = true;
@@ -224,7 +224,7 @@ TEST_CASE("test kit: the watchdog is reported, and does not end the process") {
     seen->released = true;
   }
   SUBCASE("a handler outlasts the lease of a crashed node") {
-    auto releaser = std::async(std::launch::async, [&host] {
+    [[maybe_unused]] auto releaser = std::async(std::launch::async, [&host] {
       (void)eventually([&host] { return host.watchdog_fired(); });
       seen->released = true;
     });

@@ -124,7 +124,7 @@ void join_allocation_count() {
   const char* number = std::getenv(allocation_table_variable);
   if (number == nullptr)
     return;
-  if (const int fd = std::atoi(number); count_allocations_in(fd))
+  if (const auto fd = static_cast<int>(std::strtol(number, nullptr, 10)); count_allocations_in(fd))
     close(fd);
   unsetenv(allocation_table_variable);
 }

@@ -66,6 +66,7 @@ void fill_with_sleepers(scale_run& run) {
   const auto bytes = run.options().state_bytes;
   const auto value =
     json::to_cbor({{"count", 1}, {"padding", std::string(static_cast<std::size_t>(bytes), 'x')}});
+  // NOLINTNEXTLINE(modernize-make-shared): an aggregate that cannot be moved.
   const std::shared_ptr<sleeper_import> all{new sleeper_import{run.here().api(), run.size()}};
   all->sorted = run.options().sorted;
   all->state.type = "durable-counter";

@@ -153,6 +153,7 @@ TEST_CASE("C3: a save that the agent has no room for is sent later") {
   durable_world cluster;
   const auto alice = cluster.start("alice");
   std::vector<request_id> locks;
+  locks.reserve(command_queue::max_backlog);
   for (std::size_t i = 0; i < command_queue::max_backlog; ++i)
     locks.push_back(cluster.lock(0, 9, "busy"));
   cluster.save(alice, "a");

@@ -20,7 +20,7 @@ namespace paxtor::session {
 /// their proposals. `leader_side` owns it, and connects it with the proposer.
 class leader_service {
 public:
-  leader_service(voter_id self, lease_options options) : io_{self, options} {}
+  leader_service(voter_id self, const lease_options& options) : io_{self, options} {}
 
   /// The parts refer to each other.
   leader_service(const leader_service&) = delete;

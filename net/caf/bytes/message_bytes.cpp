@@ -349,7 +349,7 @@ bool skip_part(caf::binary_deserializer& source, payload_part part, handle_spott
   float_reader reader{source};
   reader.report_to(spotter);
   spotter.on_other();
-  const auto skip = [&reader](auto value) { return !reader(value); };
+  const auto skip = [&reader](auto&& value) { return !reader(value); };
   switch (part) {
     case payload_part::node:
       return skip(caf::node_id{});

@@ -93,7 +93,7 @@ public:
 
 private:
   template <class Answer, class... Args>
-  void ask(const caf::actor& receiver, Args... args) {
+  void ask(const caf::actor& receiver, const Args&... args) {
     cluster_.request_retrying(self_, receiver, 10s, args...)
       .receive([](const Answer&) {}, [](const caf::error&) {});
     std::this_thread::sleep_for(pause_ * below(100) / 100);
