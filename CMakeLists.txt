@@ -80,6 +80,11 @@ paxtor_library(transport DIR net/transport net/guardian LINK paxtor_core OpenSSL
                PRIVATE_LINK libuv::uv)
 # The test kit: a library of its own, so that a program that does not use it need not wait for it.
 paxtor_library(testing DIR actors/testing CAF LINK paxtor_actors)
+if(PAXTOR_SANITIZE MATCHES "address")
+  # Clang takes longer to optimize them with these checks than their tests take to run.
+  paxtor_unoptimized(paxtor_actors)
+  paxtor_unoptimized(paxtor_testing)
+endif()
 
 # What users link: the public API and everything behind it.
 add_library(paxtor_api INTERFACE)

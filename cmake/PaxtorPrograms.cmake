@@ -7,11 +7,11 @@ function(paxtor_quickly_compiled target)
   target_compile_definitions(${target} PRIVATE DOCTEST_CONFIG_SUPER_FAST_ASSERTS)
 endfunction()
 
-# paxtor_unoptimized(TARGET): the same with -O0 in a release build, for code that only calls the product and checks its
-# results. The precompiled headers are optimized, so it cannot use them.
+# paxtor_unoptimized(TARGET): the same with -O0 in a release or sanitized build, for code that only calls the product
+# and checks its results. The precompiled headers are optimized, so it cannot use them.
 function(paxtor_unoptimized target)
   paxtor_quickly_compiled(${target})
-  if(CMAKE_BUILD_TYPE STREQUAL "Release")
+  if(CMAKE_BUILD_TYPE STREQUAL "Release" OR PAXTOR_SANITIZE)
     target_compile_options(${target} PRIVATE -O0)
     set_target_properties(${target} PROPERTIES DISABLE_PRECOMPILE_HEADERS ON)
   endif()
@@ -60,7 +60,7 @@ function(paxtor_tests name)
   paxtor_unoptimized(${name})
   # For what hangs. The slowest takes 35 s on an idle machine, and should hold on one that is ten times slower.
   set(timeout 600)
-  if(PAXTOR_SANITIZE)
+  if(PAXTOR_SANITIZE OR CMAKE_CROSSCOMPILING)
     set(timeout 3000)
   endif()
   # A name that doctest's filter does not match would run nothing and pass: that is a failure here.
