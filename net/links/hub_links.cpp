@@ -98,6 +98,16 @@ void hub_actor::on_hello(const connection_ptr& from, session::hello_frame hello)
   }
   const auto known = links_.find(hello.node);
   const auto second = known != links_.end() && known->second.by != from;
+  // Of two crossed calls, the peer may still use ours as its link. If it saw that end before the
+  // answer to its own call, it would cut the wire too. So it closes ours itself, or a timer does.
+  const auto leave_to_peer = [&](const connection_ptr& spare, const connection_ptr& kept) {
+    if (spare->peer() != 0 || kept->peer() == 0 || join_.self().node < hello.node
+        || clock::now() - known->second.since >= options_.dial_timeout)
+      return false;
+    if (ungreeted_.emplace(spare, clock::now() + hello_timeout).second)
+      ++strangers_at_door_;
+    return true;
+  };
   if (second && !join_.replaces_link(as_second(from, known->second))) {
     const auto& name = known->second.hello.node_name;
     // Both may have called at once: nothing is wrong with that.
@@ -108,7 +118,11 @@ void hub_actor::on_hello(const connection_ptr& from, session::hello_frame hello)
                       {{"node", join_.self().node_name}, {"for", name}});
     if (is_another(from, hello))
       return;
-    from->cut("it is linked already");
+    if (hello.node_name == name && hello.voter == known->second.hello.voter
+        && leave_to_peer(from, known->second.by))
+      from->admit(hello.node, hello.voter);
+    else
+      from->cut("it is linked already");
     for (auto& [id, one] : targets_)
       if (one.link == from)
         linked(one, hello.node, known->second.by);
@@ -127,7 +141,7 @@ void hub_actor::on_hello(const connection_ptr& from, session::hello_frame hello)
   }
   if (is_another(from, hello))
     return;
-  if (second)
+  if (second && !leave_to_peer(known->second.by, from))
     // Both have called at once, or the first is dead. `adopt` tells everybody of the new one.
     known->second.by->cut("another connection takes its place");
   if (links_.size() >= options_.max_links && known == links_.end()
