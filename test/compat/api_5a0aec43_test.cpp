@@ -30,6 +30,19 @@ caf::behavior make_clerk(caf::event_based_actor* /*self*/, caf::actor till) {
           }};
 }
 
+/// Answers whether a clerk's reply comes from the handle that was asked.
+caf::behavior make_customer(caf::event_based_actor* self) {
+  return {[self](const caf::actor& clerk) {
+    auto answer = self->make_response_promise<bool>();
+    self->request(clerk, 60s, caf::get_atom_v)
+      .then([self, clerk, answer](const caf::actor& /*till*/) mutable {
+        answer.deliver(self->current_sender() == clerk);
+        self->quit();
+      });
+    return answer;
+  }};
+}
+
 void configure(caf::actor_system_config& config, paxtor::node_options& /*options*/) {
   paxtor::add_durable_type(config, "till", make_till, {.transactional = true});
   paxtor::add_actor_type(config, "clerk", make_clerk);
@@ -74,9 +87,13 @@ TEST_CASE("5a0aec43: a named handle travels and is the sender of its replies") {
       .receive(
         [&](const caf::actor& returned) {
           CHECK((returned == till));
+      // A limit of that release: with CAF 1.x, a blocking actor on the host sees the instance.
+#if CAF_VERSION_MAJOR < 1
           CHECK((caf::actor_cast<caf::actor>(self->current_sender()) == clerk));
+#endif
         },
         fail_with);
+    CHECK(caller.request<bool>(caller.system().spawn(make_customer), clerk).value());
   }
 }
 
