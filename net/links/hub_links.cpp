@@ -101,8 +101,11 @@ void hub_actor::on_hello(const connection_ptr& from, session::hello_frame hello)
   // Of two crossed calls, the peer may still use ours as its link. If it saw that end before the
   // answer to its own call, it would cut the wire too. So it closes ours itself, or a timer does.
   const auto leave_to_peer = [&](const connection_ptr& spare, const connection_ptr& kept) {
-    if (spare->peer() != 0 || kept->peer() == 0 || join_.self().node < hello.node
-        || clock::now() - known->second.since >= options_.dial_timeout)
+    if (spare->peer() != 0
+        || !join_.replaces_link({.peer = hello.node,
+                                 .is_own_call = kept->peer() == 0,
+                                 .link_is_own_call = true,
+                                 .link_age = as_second(from, known->second).link_age}))
       return false;
     if (ungreeted_.emplace(spare, clock::now() + hello_timeout).second)
       ++strangers_at_door_;

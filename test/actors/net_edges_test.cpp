@@ -436,6 +436,57 @@ TEST_CASE("edges: linked nodes that both say a wrong address do not call each ot
   ::close(wrong);
 }
 
+TEST_CASE("edges: the loser of two crossed calls carries frames until the peer has changed over") {
+  const auto door = new_socket();
+  auto here = loopback(0);
+  socklen_t size = sizeof(here);
+  REQUIRE(::bind(door, reinterpret_cast<sockaddr*>(&here), size) == 0);
+  REQUIRE(::getsockname(door, reinterpret_cast<sockaddr*>(&here), &size) == 0);
+  REQUIRE(::listen(door, 1) == 0);
+  // The test plays node a. Its id is smaller, so its call wins.
+  linked_node b{hello_of("b", 2), {{"a", at(ntohs(here.sin_port))}}, {}, [](auto& options) {
+                  options.dial_timeout = 60s;
+                  options.ping_every = 2s;
+                }};
+  const auto port = b.listen();
+  const auto loser = ::accept(door, nullptr, nullptr);
+  const timeval patience{30, 0};
+  REQUIRE(::setsockopt(loser, SOL_SOCKET, SO_RCVTIMEO, &patience, sizeof(patience)) == 0);
+  char heard[net::words_bytes];
+  REQUIRE(::recv(loser, heard, sizeof(heard), MSG_WAITALL) == ssize_t{sizeof(heard)});
+  REQUIRE(::send(loser, &net::welcome, 1, MSG_NOSIGNAL) == 1);
+  // The hello of b has begun, so it waits for ours.
+  REQUIRE(::recv(loser, heard, 1, 0) == 1);
+  const auto winner = silent_caller(port, 1);
+
+  const auto hello = net::framed(net::mailbox::hub, session::encode_frame(hello_of("a", 1)));
+  const auto frame =
+    net::framed(net::mailbox::agent, session::encode_frame(session::refuse_frame{"any frame"}));
+  const auto arrives = [&b](int fd, const std::string& bytes) {
+    const auto before = b.frames->count("frame");
+    return ::send(fd, bytes.data(), bytes.size(), MSG_NOSIGNAL) == std::ssize(bytes)
+           && eventually([&] { return b.frames->count("frame") > before; });
+  };
+  SUBCASE("the loser's hello comes first") {
+    CHECK(arrives(loser, hello + frame));
+    CHECK(arrives(winner, hello + frame));
+    CHECK(arrives(loser, frame));
+  }
+  SUBCASE("the winner's hello comes first") {
+    CHECK(arrives(winner, hello + frame));
+    CHECK(arrives(loser, hello + frame));
+  }
+  // A peer that never closes the loser does not keep it for ever.
+  ssize_t got = 1;
+  while (got > 0)
+    got = ::recv(loser, heard, sizeof(heard), 0);
+  CHECK((got == 0 || errno == ECONNRESET));
+  CHECK(arrives(winner, frame));
+  CHECK(b.notes->count("down") == 0);
+  for (const auto fd : {winner, loser, door})
+    ::close(fd);
+}
+
 TEST_CASE("edges: a stray error holds no role's output") {
   node_config config;
   caf::actor_system sys{config};
