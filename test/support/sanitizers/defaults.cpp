@@ -34,11 +34,7 @@ PAXTOR_NOT_SANITIZED const char* __tsan_default_suppressions() {
          "race:^caf::scheduler::coordinator<\n"
          "race:^caf::detail::double_ended_queue<caf::resumable>::\n"
          "race:closedir$\n"
-         "race:write_unordered\n"
-         // libuv closes what it made with these unseen, by a bare system call.
-         "race:interceptor_epoll_create1$\n"
-         "race:interceptor_eventfd$\n"
-         "race:interceptor_pipe2$\n";
+         "race:write_unordered\n";
 }
 
 } // extern "C"
@@ -49,6 +45,18 @@ PAXTOR_NOT_SANITIZED const char* __tsan_default_suppressions() {
 #include <thread>
 
 #include <dlfcn.h>
+#include <sys/syscall.h>
+
+extern "C" void __sanitizer_syscall_pre_impl_close(long fd);
+
+/// Stands in for `syscall`, by which libuv closes descriptors, and shows that to ThreadSanitizer.
+long seen_syscall(long number, long a, long b, long c, long d, long e, long f) __asm__("syscall");
+long seen_syscall(long number, long a, long b, long c, long d, long e, long f) {
+  static auto* const go_on = reinterpret_cast<long (*)(long, ...)>(::dlsym(RTLD_NEXT, "syscall"));
+  if (number == SYS_close)
+    __sanitizer_syscall_pre_impl_close(a);
+  return go_on(number, a, b, c, d, e, f);
+}
 
 [[gnu::noinline]] static void write_unordered(volatile int& value) {
   value = 1;
