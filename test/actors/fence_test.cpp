@@ -24,11 +24,15 @@ namespace {
 /// the process otherwise.
 constexpr auto ttl = 4000ms;
 
-/// Each takes a moment to make, and none so long that another starter would help.
+std::atomic<int> dawdlers_begun{0};
+std::atomic<bool> dawdlers_may_finish{false};
+
+/// Its constructor keeps a starter busy until the test lets it return.
 class dawdler : public caf::event_based_actor {
 public:
   explicit dawdler(caf::actor_config& cfg) : caf::event_based_actor(cfg) {
-    std::this_thread::sleep_for(15ms);
+    ++dawdlers_begun;
+    dawdlers_may_finish.wait(false);
   }
 
   caf::behavior make_behavior() override {
@@ -82,20 +86,29 @@ TEST_CASE(
 }
 
 TEST_CASE("orders that wait to be started when the lease is lost cost nobody the process") {
-  nodes cluster{1, ttl};
+#ifdef PAXTOR_SANITIZED
+  nodes cluster{1, 6 * ttl};
+#else
+  nodes cluster{1, 2 * ttl};
+#endif
   auto& x = cluster.add("x");
+  // More than a host has starters, so some wait however fast the machine is.
+  constexpr int orders = 200;
   std::vector<caf::actor> all;
-  for (int i = 0; i < 1000; ++i) {
+  for (int i = 0; i < orders; ++i) {
     all.push_back(x.api.name("n" + std::to_string(i), "dawdler"));
     caf::anon_send(all.back(), inc_atom::value, 1);
   }
-  // One after the other they would take 15 s.
-  REQUIRE(eventually([&] { return x.api.counters()["host"]["starts_waiting"] > 800; }));
+  const auto waiting = [&] { return x.api.counters()["host"]["starts_waiting"]; };
+  CHECK(eventually([&] { return waiting() == orders - dawdlers_begun; }));
   cluster[0].stop();
+  CHECK(eventually([&] { return waiting() == 0; }));
+  dawdlers_may_finish = true;
+  dawdlers_may_finish.notify_all();
   // Else the watchdog had ended this test.
   CHECK(eventually(
     [&] { return !x.api.status().lease.valid && x.api.counters()["agent"]["guarded"] == false; }));
-  CHECK(x.api.counters()["host"]["starts_waiting"] == 0);
+  CHECK(dawdlers_begun < orders);
 }
 
 TEST_CASE("lesson: an owner that does not end takes its process with it at the end of the lease") {

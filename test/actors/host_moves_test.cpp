@@ -279,7 +279,12 @@ TEST_CASE("host: a user that never answers is waited for so long, and no longer"
 
 TEST_CASE("host: a singleton that does not end when it is asked to is killed in the end") {
   // Time to read the request: the kill would overtake it.
+#ifdef __SANITIZE_THREAD__
+  // A worker stands still while ThreadSanitizer matches its first suppressions.
+  fixture f{"stubborn", {.move_timeout = 15s}};
+#else
   fixture f{"stubborn", {.move_timeout = 2s}};
+#endif
   f.hand_over();
   REQUIRE(f.until("asked"));
   REQUIRE(f.until("ended badly"));
