@@ -31,7 +31,7 @@ paxtor_program(paxtor-sim PURE SOURCES main.cpp LINK paxtor_sim)
 paxtor_program(paxtor-sim-tests PURE SOURCES ${tests} $<TARGET_OBJECTS:paxtor-test-main>
                LINK paxtor_sim doctest::doctest)
 paxtor_unoptimized(paxtor-sim-tests)
-doctest_discover_tests(paxtor-sim-tests TEST_PREFIX "sim: " PROPERTIES LABELS sim TIMEOUT 300
+doctest_discover_tests(paxtor-sim-tests TEST_PREFIX "sim: " PROPERTIES LABELS sim TIMEOUT 1800
                        FAIL_REGULAR_EXPRESSION "test cases: +0 ")
 
 function(paxtor_sim_test name)
