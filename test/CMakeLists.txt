@@ -172,6 +172,9 @@ if(PAXTOR_BUILD_TOOLS AND NOT PAXTOR_SANITIZE AND NOT CMAKE_BUILD_TYPE STREQUAL 
   add_test(NAME "${name}" COMMAND "${CMAKE_CURRENT_SOURCE_DIR}/packaging/results_test.sh" "${PROJECT_SOURCE_DIR}"
                                   "${paxtor_skip_pattern}")
   set_tests_properties("${name}" PROPERTIES LABELS package TIMEOUT 120)
+  set(name "package: a part of tools/check stays passed until its inputs change")
+  add_test(NAME "${name}" COMMAND "${CMAKE_CURRENT_SOURCE_DIR}/packaging/inputs_test.sh" "${PROJECT_SOURCE_DIR}")
+  set_tests_properties("${name}" PROPERTIES LABELS package TIMEOUT 120)
   # Compiles the library once more.
   paxtor_consumer("package: fetched, with shared libraries, and installed" shared "package;shared" 3600 -DSHARED=ON)
 endif()

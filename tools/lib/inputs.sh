@@ -1,0 +1,32 @@
+# Sourced by tools/check: the files that each of its parts depends on. Call it from the project's folder.
+# shellcheck shell=bash
+
+# hash_files PATHSPEC...: of the files that git would commit, with those that are deleted.
+hash_files() {
+  git ls-files -co --exclude-standard -z -- "$@" | sort -z | { xargs -0r sha256sum 2>&1 || true; }
+}
+
+# The lines of the manual that tests may run: test/docs/README.md.
+commands_of_pages() {
+  # shellcheck disable=SC2016 # The backquotes are Markdown's.
+  git ls-files -co --exclude-standard -z -- '*.md' | sort -z |
+    { xargs -0r sed -sn '/<!-- test: run/,/^```$/p; /<!-- test: hidden/,/-->/p' 2>&1 || true; }
+}
+
+# fingerprint PART: its inputs as one word. Empty without git: then the part always runs.
+# The lists say what a part does not read, so a new file counts for all parts.
+fingerprint() {
+  git rev-parse --git-dir >/dev/null 2>&1 || return 0
+  # Some tests compare a page with the code. `quick` and `rest` run them, and other builds would find the same.
+  local pages=(':!*.md' ':!docs')
+  local programs=(':!examples' ':!test/'{bench,compat,docs,packaging,rehearsal,storm,system})
+  case $1 in
+    lint | storm | upgrade | shared | arm64) hash_files "${pages[@]}" ;;
+    asan | tsan) hash_files "${pages[@]}" "${programs[@]}" ;;
+    fuzz) hash_files "${pages[@]}" "${programs[@]}" ':!test/'{actors,unit} ;;
+    campaign) hash_files "${pages[@]}" "${programs[@]}" ':!test/'{actors,unit} ':!actors' ':!net/caf' ;;
+    canaries) hash_files "${pages[@]}" && hash_files test/sim/canaries ;;
+    caf1*) hash_files "${pages[@]}" && commands_of_pages ;;
+    *) hash_files ;;
+  esac | sha256sum | cut -d' ' -f1
+}
