@@ -17,6 +17,16 @@ function(paxtor_unoptimized target)
   endif()
 endfunction()
 
+# paxtor_link_first(TARGET LIBRARIES...): the linker keeps the first copy of each template. If that is an unoptimized
+# test's, the libraries use it too, and take twice as long.
+function(paxtor_link_first target)
+  if(CMAKE_BUILD_TYPE STREQUAL "Release" AND NOT BUILD_SHARED_LIBS)
+    foreach(library IN LISTS ARGN)
+      target_link_options(${target} PRIVATE "-Wl,--whole-archive,$<TARGET_FILE:${library}>,--no-whole-archive")
+    endforeach()
+  endif()
+endfunction()
+
 # paxtor_program(NAME SOURCES files... LINK targets... [PURE]): an executable with the project's options. PURE: includes
 # no CAF.
 function(paxtor_program name)

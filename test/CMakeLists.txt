@@ -13,8 +13,13 @@ endif()
 
 include(doctest)
 
+# Ninja starts the targets of this folder before those of its subfolders, and this one compiles for minutes.
+include(sim/library.cmake)
+
 paxtor_tests(paxtor-unit-tests DIR unit LINK paxtor_ground paxtor_storage paxtor::sqlite ${CMAKE_DL_LIBS})
 paxtor_tests(paxtor-actor-tests DIR actors CAF LINK paxtor_testing ${CMAKE_DL_LIBS})
+paxtor_link_first(paxtor-unit-tests paxtor_core paxtor_storage paxtor_ground)
+paxtor_link_first(paxtor-actor-tests paxtor_core paxtor_actors)
 target_sources(paxtor-actor-tests PRIVATE unit/failing_calls.cpp)
 target_compile_definitions(paxtor-actor-tests PRIVATE "PAXTOR_ROOT=\"${PROJECT_SOURCE_DIR}\"")
 # The modules that a program may load beside Paxtor, if this CAF has them.

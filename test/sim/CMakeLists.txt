@@ -1,4 +1,4 @@
-# The simulator: see README.md. One library for the program and its own tests.
+# The simulator: see README.md.
 
 # Sanitizers look for other faults than the checkers do, and a seed takes them ten times as long.
 if(PAXTOR_SANITIZE)
@@ -16,21 +16,13 @@ if(PAXTOR_SIM_REPEATED LESS 2)
   set(PAXTOR_SIM_REPEATED 2)
 endif()
 
-file(GLOB sources CONFIGURE_DEPENDS *.cpp)
-set(tests ${sources})
-list(FILTER tests INCLUDE REGEX "_test\\.cpp$")
-list(FILTER sources EXCLUDE REGEX "(_test|/main)\\.cpp$")
-
-add_library(paxtor_sim STATIC ${sources})
-target_link_libraries(paxtor_sim PUBLIC paxtor_ground PRIVATE paxtor_canary CLI11::CLI11 paxtor_options)
-paxtor_precompiled(paxtor_sim PURE)
-paxtor_unity(paxtor_sim)
-
 paxtor_program(paxtor-sim PURE SOURCES main.cpp LINK paxtor_sim)
 
+file(GLOB tests CONFIGURE_DEPENDS *_test.cpp)
 paxtor_program(paxtor-sim-tests PURE SOURCES ${tests} $<TARGET_OBJECTS:paxtor-test-main>
                LINK paxtor_sim doctest::doctest)
 paxtor_unoptimized(paxtor-sim-tests)
+paxtor_link_first(paxtor-sim-tests paxtor_core paxtor_sim)
 doctest_discover_tests(paxtor-sim-tests TEST_PREFIX "sim: " PROPERTIES LABELS sim TIMEOUT 1800
                        FAIL_REGULAR_EXPRESSION "test cases: +0 ")
 
