@@ -224,6 +224,9 @@ private:
   [[nodiscard]] singleton* find(const term& name, token grant);
   [[nodiscard]] const singleton* find(const term& name, token grant) const;
   [[nodiscard]] singleton* find(local_actor_id instance);
+  /// The time until the next check of an instance: a quarter of `span`, so that the host is late by
+  /// at most that much.
+  [[nodiscard]] static duration check_interval(duration span);
   void set_timer(singleton& hosted, std::optional<time_point> due);
   void on_timer(time_point now, singleton& hosted);
 
