@@ -86,6 +86,8 @@ bool agent_actor::takes_from_afar(const caf::mailbox_element& what) const {
   return content.match_elements<let_go_atom, std::string, std::uint64_t>()
          || content.match_elements<given_atom, std::uint64_t, caf::strong_actor_ptr,
                                    std::set<std::string>>()
+         || content.match_elements<passage_atom, std::string, std::uint64_t, bool,
+                                   caf::strong_actor_ptr, std::set<std::string>>()
          || content.match_elements<not_given_atom, std::uint64_t>();
 }
 
@@ -128,6 +130,11 @@ caf::message_handler agent_actor::network() {
       host_links_->given(question, actor, interface);
     },
     [this](not_given_atom, std::uint64_t question) { host_links_->not_given(question); },
+    [this](passage_atom, const std::string& name, std::uint64_t grant, bool is_for_all,
+           const caf::strong_actor_ptr& actor, const std::set<std::string>& interface) {
+      host_links_->open_passage(term::from_canonical(name), token{grant}, is_for_all, actor,
+                                interface);
+    },
     [this](net::refused_atom, const std::string& why) { setup_.progress->turned_away(why); },
     [this](net::no_link_atom, const std::string& voter, const std::string& why) {
       if (setup_.progress->no_link(voter, why))

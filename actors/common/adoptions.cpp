@@ -72,6 +72,8 @@ void on_member_exited(const caf::actor_system* system, local_actor_id actor) {
   auto& directory = directory_of_adoptions();
   std::unique_lock guard{directory.mutex};
   auto& adoptions = directory.systems.at(system);
+  // A child that ends by itself takes its own children along, which is no loss of the hand-over.
+  const auto instance = adoptions.members.at(actor).instance;
   adoptions.groups.on_exited(actor);
   const auto output = adoptions.groups.take_output();
   const auto to_kill = adoptions.handles_of(output.kill);
@@ -82,8 +84,11 @@ void on_member_exited(const caf::actor_system* system, local_actor_id actor) {
   if (adoptions.groups.empty())
     directory.systems.erase(system);
   guard.unlock();
-  for (const auto& child : to_kill)
+  for (const auto& child : to_kill) {
+    if (instance && instance->reason() != stop_reason::none)
+      net::count_unhandled(child, [instance](auto count) { instance->count_lost_by_child(count); });
     net::kill(child);
+  }
   for (const auto& root : ended)
     for (const auto& on_ended : root.on_ended)
       on_ended();

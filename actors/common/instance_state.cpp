@@ -148,6 +148,16 @@ std::shared_ptr<detail::instance_state> find_instance(caf::actor_control_block* 
   return found != directory.running.end() ? found->second : nullptr;
 }
 
+std::shared_ptr<detail::instance_state> instance_around(const caf::actor_system& system,
+                                                        caf::actor_id actor) {
+  if (actor == 0)
+    return nullptr;
+  auto& directory = directory_of_instances();
+  const std::lock_guard guard{directory.mutex};
+  const auto found = directory.running.find({&system, actor});
+  return found != directory.running.end() ? found->second : instance_above(system, actor);
+}
+
 std::shared_ptr<detail::instance_state> find_crashed_instance(const caf::actor_system& system,
                                                               std::thread::id thread,
                                                               caf::actor_id actor) {

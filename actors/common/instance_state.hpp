@@ -172,11 +172,25 @@ public:
   /// trace of it.
   void set_group(caf::actor_id root) { group_ = root; }
   [[nodiscard]] caf::actor_id group() const { return group_; }
+  /// Messages that its children had not handled when its hand-over ended them.
+  void count_lost_by_child(std::uint64_t messages) { lost_by_children_ += messages; }
+  [[nodiscard]] std::uint64_t lost_by_children() const { return lost_by_children_; }
+
+  // -- for handles (R21) --------------------------------------------------------------------------
+  /// The requests of the instance and its children that wait in a handle.
+  void count_held_requests(int more) { held_requests_ += more; }
+  [[nodiscard]] bool has_held_requests() const { return held_requests_ > 0; }
 
   // -- for the host -------------------------------------------------------------------------------
   /// From now on `retire` tells the host. Returns true if it was called before.
   [[nodiscard]] bool adopt(caf::actor_id id);
   void set_reason(stop_reason reason) { reason_ = reason; }
+  /// As in actor_type_options. It is set before any hand-over.
+  void set_quits_when_ready() { quits_when_ready_ = true; }
+  [[nodiscard]] bool quits_when_ready() const { return quits_when_ready_; }
+  /// Shortens durable_start::reply_patience, when the node leaves sooner.
+  void set_exit_patience(std::chrono::milliseconds time) { exit_patience_ = time; }
+  [[nodiscard]] std::chrono::milliseconds exit_patience() const { return exit_patience_; }
   /// It had work of its own when it got to its exit message.
   void set_had_work(bool had_work) { had_work_ = had_work; }
   [[nodiscard]] bool had_work() const { return had_work_; }
@@ -198,6 +212,10 @@ private:
   std::unique_ptr<handler_failures> failures_;
   std::atomic<caf::actor_id> adopted_as_ = 0;
   std::atomic<caf::actor_id> group_ = 0;
+  std::atomic<std::uint64_t> lost_by_children_ = 0;
+  std::atomic<std::chrono::milliseconds> exit_patience_ = std::chrono::milliseconds::max();
+  std::atomic<int> held_requests_ = 0;
+  std::atomic<bool> quits_when_ready_ = false;
   std::atomic<stop_reason> reason_ = stop_reason::none;
   std::atomic<bool> awaits_replies_ = false;
   std::atomic<bool> retires_ = false;
@@ -251,6 +269,10 @@ public:
 /// Null if `actor` is no instance of a singleton. Any thread.
 [[nodiscard]] std::shared_ptr<detail::instance_state>
 find_instance(caf::actor_control_block* actor);
+
+/// The running instance that is this actor, or has adopted it. Null if there is none. Any thread.
+[[nodiscard]] std::shared_ptr<detail::instance_state>
+instance_around(const caf::actor_system& system, caf::actor_id actor);
 
 /// The instance that `thread` constructs or works for, or else the one that this actor is part of.
 /// Null if there is none. It allocates nothing.

@@ -39,7 +39,8 @@ result<actors::release_policies> actors::policies_for(const std::string& written
       return problem{"'" + written_for + "' is not a release of Paxtor: give one such as 0.4.0"};
   }
   const bool knows_0_5 = release == 0 || release >= release_number(0, 5);
-  return release_policies{knows_0_5, knows_0_5, knows_0_5};
+  const bool knows_0_6 = release == 0 || release >= release_number(0, 6);
+  return release_policies{knows_0_5, knows_0_5, knows_0_5, knows_0_6};
 }
 
 } // namespace paxtor

@@ -17,6 +17,9 @@ struct release_policies {
   bool app_errors_refuse = true;
   /// The feed leaves out a large value that a save has not changed.
   bool feed_omits_values = true;
+  /// Moves and passivation wait for all that an instance and its children wait for, and not only
+  /// for the replies that it owes.
+  bool waits_for_all_work = true;
 };
 
 /// `written_for` is that node option. If it is empty, the version counts that the program has asked

@@ -204,7 +204,8 @@ void durable_core::quit(caf::error reason) {
   if (turns_.instance().closing())
     return;
   exit_reason_ = std::move(reason);
-  turns_.close(actors::boot_now(), reply_patience_, instance_->reason() != stop_reason::none);
+  turns_.close(actors::boot_now(), std::min(reply_patience_, instance_->exit_patience()),
+               instance_->reason() != stop_reason::none && !instance_->quits_when_ready());
   settle_soon();
 }
 

@@ -117,6 +117,14 @@ time_point once_relay::deadline_of(caf::message_id id) {
   return open != calls_.end() ? open->second.rules.deadline() : session::no_deadline;
 }
 
+caf::actor_id once_relay::caller_of(caf::message_id id) {
+  if ((id.integer_value() & post_id_mark) != 0)
+    return 0;
+  const std::lock_guard guard{mutex_};
+  const auto open = calls_.find(id.integer_value() & call_number_mask);
+  return open != calls_.end() && open->second.caller ? open->second.caller->id() : 0;
+}
+
 void once_relay::on_request(caf::mailbox_element& element, net::executor* context) {
   // A singleton sees this actor as its sender, and may send it anything.
   std::uint64_t number = 0;

@@ -50,6 +50,8 @@ public:
 
   void take(caf::mailbox_element_ptr element, net::executor* context) override;
   [[nodiscard]] time_point deadline_of(caf::message_id id) override;
+  /// The actor that waits for the reply to this try. 0: none does, as for a `post`.
+  [[nodiscard]] caf::actor_id caller_of(caf::message_id id);
 
   /// F1: answers the open requests of these actors.
   void refuse_requests_of(const net::actor_set& callers);

@@ -463,6 +463,7 @@ caf::error node::start(net::parking_unit* unit, const std::function<void()>& sta
   hello.caf_version = net::caf_version;
   hello.ttl_us = static_cast<std::uint64_t>(plan_.leases.ttl.count());
   hello.newest_level = registry::newest_level;
+  hello.opens_passages = true;
   if (const auto where = plan_.reached_at())
     hello.endpoint = to_string(*where);
   for (const auto& one : plan_.voters)
@@ -509,6 +510,11 @@ caf::error node::start(net::parking_unit* unit, const std::function<void()>& sta
 caf::actor node::hub() const {
   std::lock_guard guard{mutex_};
   return leaving_ ? caf::actor{} : hub_;
+}
+
+caf::actor node::host() const {
+  std::lock_guard guard{mutex_};
+  return leaving_ ? caf::actor{} : host_;
 }
 
 caf::actor node::agent() const {

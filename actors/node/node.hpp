@@ -65,6 +65,8 @@ public:
   [[nodiscard]] caf::actor agent() const;
   /// Null once the node is leaving.
   [[nodiscard]] caf::actor hub() const;
+  /// The singleton host. Null once the node is leaving.
+  [[nodiscard]] caf::actor host() const;
   /// Null once it has stopped.
   [[nodiscard]] caf::actor_system* system() const;
   [[nodiscard]] caf::strong_actor_ptr named(const key& k, const std::string& type,

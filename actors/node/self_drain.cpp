@@ -13,6 +13,7 @@
 #include <paxtor/error.hpp>
 
 #include "actors/client/call.hpp"
+#include "actors/node/late_overflow.hpp"
 #include "libpaxtor/base/canary.hpp"
 #include "libpaxtor/base/text.hpp"
 #include "net/caf/remoting/remote_requests.hpp"
@@ -144,6 +145,8 @@ caf::error drain_and_leave(node& leaver, std::chrono::milliseconds grace) {
   log.info("draining the node before it leaves", {{"grace_ms", grace.count()}});
   const auto end = std::chrono::steady_clock::now() + grace;
   const auto losses_before = leaver.hand_overs_with_loss();
+  if (const auto host = leaver.host())
+    caf::anon_send(host, leaving_atom::value, std::int64_t{grace.count()});
   auto problem = drain_node(leaver, grace);
   if (!problem && !canary("DRAIN_IGNORES_HANDLES"))
     problem = flush_handles(leaver, end, [](const auto& proxy) { return proxy.waiting() > 0; });
@@ -151,7 +154,10 @@ caf::error drain_and_leave(node& leaver, std::chrono::milliseconds grace) {
     problem = make_error(errc::timed_out,
                          std::to_string(losses)
                            + " of the singletons have moved without finishing their work: see the "
-                             "log, and raise move_timeout");
+                             "log, or paxtor history");
+  if (const auto loss = problem ? "" : late_overflow(leaver, leaver.id(), {}, end - grace);
+      !loss.empty())
+    problem = make_error(errc::timed_out, "a move has lost messages to " + loss);
   if (problem && code_of(problem) != errc::not_joined)
     log.warn("leaving without a complete drain", {{"why", describe(problem)}});
   leaver.leave_now();

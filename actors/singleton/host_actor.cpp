@@ -18,10 +18,12 @@
 #include "actors/common/adoptions.hpp"
 #include "actors/common/boot_clock.hpp"
 #include "libpaxtor/base/codec.hpp"
+#include "libpaxtor/base/json.hpp"
 #include "libpaxtor/registry/reports.hpp"
 #include "net/caf/remoting/broker.hpp"
 #include "net/caf/runtime/open_request.hpp"
 #include "net/caf/runtime/streams.hpp"
+#include "net/caf/runtime/type_facts.hpp"
 #include "net/caf/runtime/types.hpp"
 #include "net/caf/runtime/version.hpp"
 #include "net/links/hub.hpp"
@@ -63,6 +65,8 @@ host_actor::host_actor(caf::actor_config& cfg, std::string node, net::parking_un
       durable_start_{std::move(node), {}, std::move(wall_clock)},
       host_(limits, names_of_types(durable_types_)),
       own_messages_patience_(limits.move_timeout / 10),
+      waits_for_all_work_(policies.waits_for_all_work),
+      type_options_(net::type_facts<actor_type_options>(home_system())),
       lease_(std::move(lease)),
       mailboxes_(std::move(mailboxes)) {
   durable_start_.app_errors_refuse = policies.app_errors_refuse;
@@ -134,6 +138,29 @@ caf::behavior host_actor::make_behavior() {
         on_handle_request(std::move(question), std::move(call));
       flush();
     },
+    [this](passage_atom, const std::string& name, std::uint64_t grant) {
+      if (const auto peer = sending_peer())
+        host_.on_passage_request(boot_now(), *peer, term::from_canonical(name), token{grant});
+      flush();
+    },
+    [this](overflow_atom, const std::string& name, std::uint64_t grant, const std::string& node) {
+      const auto caller = registry::brief(node);
+      if (!is_utf8(caller)
+          || host_.on_handle_overflow(term::from_canonical(name), token{grant}, caller))
+        return;
+      late_overflow_ =
+        registry::brief(name) + ": node " + caller + std::string{session::dropped_in_handle};
+      late_overflow_at_ = boot_now();
+    },
+    [this](overflow_atom, std::int64_t ms) {
+      const auto age =
+        std::chrono::floor<std::chrono::milliseconds>(boot_now() - late_overflow_at_);
+      return age.count() <= ms ? late_overflow_ : std::string{};
+    },
+    [this](leaving_atom, std::int64_t grace_ms) {
+      host_.on_leaving(boot_now(), std::chrono::milliseconds{grace_ms});
+      flush();
+    },
     [this](made_atom) { adopt_made(); },
     [](caf::get_atom) {},
     [this](failures_atom, const std::string& name, std::uint64_t grant) {
@@ -147,8 +174,8 @@ caf::behavior host_actor::make_behavior() {
         host_.on_initialized(boot_now(), known->first);
       flush();
     },
-    [this](surveyed_atom, caf::actor_id id, bool is_for_hand_over, int pass, bool has_work) {
-      on_surveyed(local_actor_id{id}, is_for_hand_over, pass, has_work);
+    [this](surveyed_atom, caf::actor_id id, bool is_for_hand_over, int pass, net::work_kinds work) {
+      on_surveyed(local_actor_id{id}, is_for_hand_over, pass, work);
       flush();
     },
     [this](retire_instance_atom, caf::actor_id id) {
@@ -177,6 +204,9 @@ bool host_actor::takes_from_afar(const caf::mailbox_element& what) const {
            ? content.match_elements<let_go_atom>() || content.match_elements<caf::error>()
            : content.match_elements<ask_atom, std::uint64_t, std::string, std::uint64_t>()
                || content.match_elements<net::first_call_atom, std::string, net::offered_call>()
+               || content.match_elements<passage_atom, std::string, std::uint64_t>()
+               || content.match_elements<overflow_atom, std::string, std::uint64_t, std::string>()
+               || content.match_elements<overflow_atom, std::int64_t>()
                || content.match_elements<caf::get_atom>() || content.match_elements<activity_atom>()
                || content.match_elements<failures_atom, std::string, std::uint64_t>();
 }
@@ -234,40 +264,52 @@ void host_actor::on_down(const caf::down_msg& down) {
     !failed && !known->second.durable && !known->second.traffic->has_had_message();
   const auto own_reason = was_task ? std::string{session::ended_task} : describe(down.reason);
   const auto& state = *known->second.state;
-  const session::lost_work lost{known->second.limit ? known->second.limit->report_lost() : 0,
-                                state.had_work() || state.group() != 0};
+  const auto unhandled = known->second.limit ? known->second.limit->report_lost() : 0;
+  const session::lost_work lost{unhandled + state.lost_by_children(),
+                                waits_for_all_work(known->second)
+                                  && (state.had_work() || state.group() != 0)};
+  if (mailboxes_ && state.lost_by_children() > 0)
+    mailboxes_->on_dropped(
+      state.key(), state.lost_by_children(),
+      "the instance ended before its children had handled them: quit only when they have answered");
   if (mailboxes_ && state.refused() > 0)
     mailboxes_->on_dropped(state.key(), state.refused(), "the instance was ending");
   const net::guest last{std::move(known->second.actor)};
   instances_.erase(known); // The front has the actor, too.
   // The history should say who wanted this end, and not only that it was orderly.
-  host_.on_exited(boot_now(), id, failed,
-                  failed || asked == stop_reason::none ? own_reason
-                                                       : "asked to end: " + to_string(asked),
-                  lost);
+  host_.on_exited(
+    boot_now(), id, failed,
+    failed || asked == stop_reason::none ? own_reason : "asked to end: " + to_string(asked), lost);
+}
+
+std::optional<session::peer_id> host_actor::sending_peer() {
+  const auto& agent = current_sender();
+  // A node whose link is lost asks again over the next one, and only then can be monitored.
+  if (!agent || net::has_ended(agent.get()))
+    return std::nullopt;
+  const auto [peer, is_new] = peer_ids_.try_emplace(agent.get());
+  if (is_new) {
+    peer->second = session::peer_id{++last_peer_};
+    monitor(peers_[peer->second] = caf::actor_cast<caf::actor_addr>(agent));
+  }
+  return peer->second;
 }
 
 void host_actor::on_handle_request(handle_question question,
                                    std::optional<net::offered_call> call) {
   const auto& name = question.name;
   const auto grant = question.grant;
-  const auto& agent = current_sender();
-  // A node whose link is lost asks again over the next one, and only then can be monitored.
-  if (!agent || net::has_ended(agent.get()))
+  const auto peer = sending_peer();
+  if (!peer)
     return;
-  const auto [peer, is_new] = peer_ids_.try_emplace(agent.get());
-  if (is_new) {
-    peer->second = session::peer_id{++last_peer_};
-    monitor(peers_[peer->second] = caf::actor_cast<caf::actor_addr>(agent));
-  }
   // Its down_msg comes only when its `on_exit` has returned.
   if (const auto id = host_.instance_of(name, grant);
       id.valid() && net::has_ended(instances_.at(id).actor.get()))
     host_.on_terminating(id);
   if (call)
-    first_calls_.insert_or_assign({peer->second, question.number},
+    first_calls_.insert_or_assign({*peer, question.number},
                                   first_call{std::move(*call), std::move(question.interface)});
-  host_.on_handle_request(boot_now(), peer->second, question.number, name, grant);
+  host_.on_handle_request(boot_now(), *peer, question.number, name, grant);
 }
 
 void host_actor::on_stop(const stop_singletons& order) {
@@ -310,18 +352,26 @@ void host_actor::carry_out(const session::host_output::load_state& output) {
 }
 
 void host_actor::carry_out(const session::host_output::ask_to_exit& output) {
-  if (output.requests_open)
-    log_.warn("asking a singleton to end with work left: half of move_timeout has passed",
-              {{"name", output.name.text()}, {"reason", to_string(output.reason)}});
   const auto& running = instances_.at(output.instance);
+  if (output.requests_open)
+    log_.warn("asking a singleton to end with work left, because its time is up",
+              {{"name", output.name.text()},
+               {"reason", to_string(output.reason)},
+               {"waits_for", describe_work(running)}});
   running.state->set_reason(output.reason);
-  if (auto* actor = dynamic_cast<caf::scheduled_actor*>(running.actor->get())) {
-    // A backlog alone is no loss, because the instance may still finish it.
-    if (output.requests_open)
-      net::look_for_work(*actor, [state = running.state](bool any) { state->set_had_work(any); });
-    net::fail_streams_later(*actor);
+  // The rest is for its last save.
+  running.state->set_exit_patience(
+    std::chrono::ceil<std::chrono::milliseconds>(output.time_left * 2 / 3));
+  if (!running.state->quits_when_ready()) {
+    if (auto* actor = dynamic_cast<caf::scheduled_actor*>(running.actor->get())) {
+      // A backlog alone is no loss, because the instance may still finish it.
+      if (output.requests_open)
+        net::look_for_work(*actor,
+                           [state = running.state](auto work) { state->set_had_work(work != 0); });
+      net::fail_streams_later(*actor);
+    }
+    fail_streams_of_children(*running.actor->get());
   }
-  fail_streams_of_children(*running.actor->get());
   // Of normal priority, which send_exit has not: it is handled after all that is in the mailbox.
   running.actor->enqueue(
     net::make_element(ctrl(), caf::make_message_id(caf::message_priority::normal),
@@ -343,24 +393,37 @@ caf::actor host_actor::agent_of(session::peer_id peer) const {
   return caf::actor_cast<caf::actor>(peers_.at(peer));
 }
 
+const caf::strong_actor_ptr& host_actor::front_of(instance& running) {
+  if (running.front)
+    return running.front;
+  if (running.durable && running.state->is_woken())
+    caf::anon_send(caf::actor_cast<caf::actor>(running.actor), has_caller_atom::value);
+  if (mailboxes_)
+    running.limit =
+      std::make_shared<net::mailbox_limit>(running.actor, running.state->key(), mailboxes_);
+  return running.front = net::front_of(running.actor, running.traffic, running.limit);
+}
+
+void host_actor::carry_out(const session::host_output::open_passage& output) {
+  auto& running = instances_.at(output.instance);
+  if (const auto agent = agent_of(output.peer))
+    send(agent, passage_atom::value, output.name.text(), output.grant.value,
+         output.senders == session::passage_for::all_singletons, front_of(running),
+         running.interface);
+}
+
 void host_actor::carry_out(const session::host_output::give_handle& output) {
   const auto agent = agent_of(output.peer);
   if (!agent)
     return;
   auto& running = instances_.at(output.instance);
-  if (!running.front && running.durable && running.state->is_woken())
-    caf::anon_send(caf::actor_cast<caf::actor>(running.actor), has_caller_atom::value);
-  if (!running.front && mailboxes_)
-    running.limit =
-      std::make_shared<net::mailbox_limit>(running.actor, running.state->key(), mailboxes_);
-  if (!running.front)
-    running.front = net::front_of(running.actor, running.traffic, running.limit);
+  const auto& front = front_of(running);
   // I35: otherwise the handle judges the call when it is connected.
   const auto is_offered = [&](const auto& message) { return running.interface.contains(message); };
   if (const auto first = first_calls_.extract({output.peer, output.question});
       first && std::ranges::all_of(first.mapped().interface, is_offered))
-    first.mapped().call.pass_to(running.front, context());
-  send(agent, given_atom::value, output.question, running.front, running.interface);
+    first.mapped().call.pass_to(front, context());
+  send(agent, given_atom::value, output.question, front, running.interface);
 }
 
 void host_actor::carry_out(const session::host_output::deny_handle& output) {

@@ -20,6 +20,7 @@
 #include <caf/actor_control_block.hpp>
 #include <caf/error.hpp>
 
+#include <paxtor/config.hpp>
 #include <paxtor/message_type.hpp>
 
 #include "actors/common/instance_state.hpp"
@@ -66,6 +67,19 @@ struct handle_question {
 /// Answered by let_go_atom once no handle of that node sends there any more.
 using let_go_atom = detail::atom<"pxLetGo">;
 
+/// R21. Agent of any node -> host: (passage_atom, name, token) asks for a passage. The host opens
+/// one with (passage_atom, name, token, it is for all singletons, handle, messaging interface).
+using passage_atom = detail::atom<"pxPassage">;
+
+/// Agent of any node -> host: (overflow_atom, name, token, the agent's node). A handle has dropped
+/// messages that waited for this hand-over.
+/// Any node -> host: (overflow_atom, ms). The answer describes such a report of the last ms that
+/// came too late for the reason of its singleton's end. It is empty if none did.
+using overflow_atom = detail::atom<"pxOverflow">;
+
+/// Its node -> host: (leaving_atom, the grace period in ms). See session::host::on_leaving.
+using leaving_atom = detail::atom<"pxLeaving">;
+
 /// Agent of any node -> host: (failures_atom, name, token). How often the singleton has failed in a
 /// row, and when it is started again: an encoded `instance_diagnosis`.
 using failures_atom = detail::atom<"pxFailures">;
@@ -82,7 +96,7 @@ using count_atom = detail::atom<"pxCount">;
 /// To the host: (initialized_atom, actor id). The instance's actor function has returned or thrown.
 using initialized_atom = detail::atom<"pxInited">;
 
-/// To the host: (surveyed_atom, actor id, it is for a hand-over, pass, the group has work left).
+/// To the host: (surveyed_atom, actor id, it is for a hand-over, pass, net::work_kinds).
 using surveyed_atom = detail::atom<"pxSurveyed">;
 
 /// Starter -> host: the start_queue has singletons that are made.
@@ -94,9 +108,10 @@ using made_atom = detail::atom<"pxMade">;
 /// singletons: this actor only spawns, monitors, kills and sends.
 ///
 /// Mailbox: start_singleton, hand_over, stop_singletons, level_atom and load_result of the session
-/// agent, and of any node ask_atom, first_call_atom, failures_atom, activity_atom, and (get_atom),
-/// whose answer says only that all that was sent before has come; retire_instance_atom of an
-/// instance; time_moved_atom; made_atom; initialized_atom; surveyed_atom; status_atom.
+/// agent, and of any node ask_atom, first_call_atom, passage_atom, overflow_atom, failures_atom,
+/// activity_atom, and (get_atom), whose answer says only that all that was sent before has come;
+/// retire_instance_atom of an instance; leaving_atom; time_moved_atom; made_atom; initialized_atom;
+/// surveyed_atom; status_atom.
 ///
 /// It never waits for code of the user: constructors run on starters. One starter is enough while
 /// it gets on; when it does not, another takes the orders that wait behind it.
@@ -133,8 +148,10 @@ private:
     caf::strong_actor_ptr front{};
     /// Made with `front`, unless mailboxes have no limit.
     std::shared_ptr<net::mailbox_limit> limit{};
-    /// A survey for its hand-over is under way.
-    bool is_surveyed = false;
+    /// While a survey for its hand-over is under way: the round of the check that began it.
+    std::optional<std::uint32_t> surveyed_round{};
+    /// What the last of these surveys has found.
+    net::work_kinds work = 0;
     /// Until then, the messages that it sends itself hold up its hand-over.
     std::optional<time_point> own_messages_until{};
     bool durable = false;
@@ -154,6 +171,9 @@ private:
   };
 
   void on_down(const caf::down_msg& down);
+  /// The sender of the current message. nullopt: it has ended.
+  [[nodiscard]] std::optional<session::peer_id> sending_peer();
+  [[nodiscard]] const caf::strong_actor_ptr& front_of(instance& running);
   void on_handle_request(handle_question question, std::optional<net::offered_call> call = {});
   void on_stop(const stop_singletons& order);
   /// Tells the agent when CAF's I/O thread stalls or recovers, and sets the next check.
@@ -169,6 +189,7 @@ private:
   void carry_out(const session::host_output::give_handle& output);
   void carry_out(const session::host_output::deny_handle& output);
   void carry_out(const session::host_output::ask_to_let_go& output);
+  void carry_out(const session::host_output::open_passage& output);
   void carry_out(const session::host_output::started& output);
   void carry_out(const session::host_output::start_failed& output);
   void carry_out(const session::host_output::ended& output);
@@ -185,8 +206,18 @@ private:
   void carry_out(const session::host_output::check_requests& output);
   /// Asks the instance and its children whether they have work left. `on_surveyed` follows.
   void survey(const instance& running, bool is_for_hand_over, int pass = 1);
-  void on_surveyed(local_actor_id id, bool is_for_hand_over, int pass, bool has_work);
+  void on_surveyed(local_actor_id id, bool is_for_hand_over, int pass, net::work_kinds work);
   void report_activity(const instance& running, bool active);
+  /// False if its type, or the program's release, says that only its mailbox and owed replies
+  /// count.
+  [[nodiscard]] bool waits_for_all_work(const instance& running) const;
+  /// Takes the result of a survey, and adds and removes what the instance's rule says.
+  [[nodiscard]] net::work_kinds work_that_counts(const instance& running,
+                                                 net::work_kinds found) const;
+  /// For people: that work, and what to do if it never ends.
+  [[nodiscard]] std::string describe_work(const instance& running) const;
+  /// Empty unless the singleton is being handed over.
+  [[nodiscard]] std::string describe_hand_over(const instance& running, const term& name) const;
 
   // -- host_activity.cpp -------------------------------------------------------------------------
   void count_start(instance& started, const std::string& type);
@@ -221,6 +252,11 @@ private:
   durable_start durable_start_;
   session::host host_;
   duration own_messages_patience_;
+  const bool waits_for_all_work_;
+  const std::map<std::string, actor_type_options> type_options_;
+  /// The latest overflow that no end of a singleton has told, and when it was reported.
+  std::string late_overflow_;
+  time_point late_overflow_at_;
   std::shared_ptr<const detail::lease_view> lease_;
   /// Null: the mailboxes of instances have no limit.
   std::shared_ptr<const net::mailbox_settings> mailboxes_;

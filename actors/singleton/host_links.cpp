@@ -79,6 +79,42 @@ void host_links::not_given(std::uint64_t question) {
     tell_([&](time_point now, auto& names) { names.not_given(now, question, true); });
 }
 
+bool host_links::ask_for_passage(const registry::location& where) {
+  const auto linked = peers_->host_of(where.node);
+  if (linked.host && linked.opens_passages)
+    self_->send(caf::actor_cast<caf::actor>(linked.host), passage_atom::value, where.name.text(),
+                where.grant.value);
+  return linked.host != nullptr;
+}
+
+bool host_links::report_overflow(const registry::location& where) {
+  const auto linked = peers_->host_of(where.node);
+  if (linked.host && linked.opens_passages)
+    self_->send(caf::actor_cast<caf::actor>(linked.host), overflow_atom::value, where.name.text(),
+                where.grant.value, peers_->self().node_name);
+  return linked.host != nullptr;
+}
+
+void host_links::open_passage(const term& name, token grant, bool is_for_all,
+                              const caf::strong_actor_ptr& actor,
+                              const std::set<std::string>& interface) {
+  const auto aim = [&](session::name_proxy& proxy, const registry::location& where) {
+    const auto linked = peers_->host_of(where.node);
+    // I35: any peer can send this message.
+    if (!actor || !linked.host || linked.host != self_->current_sender()
+        || actor->node() != linked.host->node())
+      return false;
+    return static_cast<proxy_state&>(proxy).aim_at(
+      actor, names_->requests_to(linked.host, linked.takes_calls), &interface,
+      whereabouts_for(where));
+  };
+  using enum session::passage_for;
+  tell_([&](time_point now, session::name_resolver& names) {
+    names.open_passage(now, name, grant, is_for_all ? all_singletons : leaving_singletons,
+                       interface, aim);
+  });
+}
+
 void host_links::link_to(node_id node, const std::string& endpoint) {
   if (hub_)
     caf::anon_send(hub_, net::link_to_atom::value, node.value, endpoint);

@@ -30,16 +30,20 @@ public:
 
   [[nodiscard]] bool ask_host(std::uint64_t question, const registry::location& where,
                               const std::shared_ptr<session::name_proxy>& proxy) override;
+  [[nodiscard]] bool ask_for_passage(const registry::location& where) override;
+  [[nodiscard]] bool report_overflow(const registry::location& where) override;
   void forget_question(std::uint64_t question) override { asked_.erase(question); }
   void link_to(node_id node, const std::string& endpoint) override;
   void look_for(node_id node, const std::string& endpoint) override;
   [[nodiscard]] std::string incompatibility(node_id node) const override;
   void warn(const std::string& why) override;
 
-  /// given_atom and not_given_atom, as the actor handles them.
+  /// given_atom, not_given_atom and passage_atom, as the actor handles them.
   void given(std::uint64_t question, const caf::strong_actor_ptr& actor,
              const std::set<std::string>& interface);
   void not_given(std::uint64_t question);
+  void open_passage(const term& name, token grant, bool is_for_all,
+                    const caf::strong_actor_ptr& actor, const std::set<std::string>& interface);
 
 private:
   struct asked_host : net::linked_host {

@@ -74,6 +74,8 @@ caf::result<std::string> host_actor::diagnose(const term& name, token grant) {
     return registry::encode(known);
   known.found.handlers = running->second.state->failed_handlers();
   known.found.problem = describe_stall(running->second);
+  if (const auto waits = describe_hand_over(running->second, name); !waits.empty())
+    known.found.problem += (known.found.problem.empty() ? "" : "; ") + waits;
   auto answer = [known, promise = make_response_promise()](const std::string& locks) mutable {
     auto& problem = known.found.problem;
     if (!locks.empty())

@@ -156,10 +156,9 @@ caf::error starter::make(const registry::singleton_spec& spec, made_singleton& o
   if (out.actor && !net::blocks(out.actor))
     out.actor->get()->unregister_from_system();
   if (!out.actor)
-    return make_error(errc::start_failed,
-                      "actor type '" + spec.type + "' "
-                        + net::argument_mismatch(system(), spec.type, args)
-                        + ": give caf::make_message exactly those types");
+    return make_error(errc::start_failed, "actor type '" + spec.type + "' "
+                                            + net::argument_mismatch(system(), spec.type, args)
+                                            + ": give caf::make_message exactly those types");
   return {};
 }
 
@@ -226,6 +225,9 @@ void host_actor::adopt(const made_singleton& what) {
     if (packed.idle_ms == 0 && what.activate != registry::activation::always)
       packed.idle_ms = static_cast<std::uint64_t>(type->second.idle_ms.value_or(0));
   }
+  if (const auto type = type_options_.find(what.type);
+      type != type_options_.end() && type->second.quits_when_ready)
+    what.state->set_quits_when_ready();
   count_start(added, what.type);
   monitor_group(address(), what.actor);
   host_.on_spawned(boot_now(), what.name, what.grant, id, times_of(packed), true);

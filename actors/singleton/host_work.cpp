@@ -2,7 +2,9 @@
 
 #include <atomic>
 #include <memory>
+#include <string>
 #include <utility>
+#include <vector>
 
 #include <caf/actor_cast.hpp>
 #include <caf/blocking_actor.hpp>
@@ -11,7 +13,14 @@
 #include "actors/common/adoptions.hpp"
 #include "actors/common/boot_clock.hpp"
 #include "actors/singleton/host_actor.hpp"
+#include "libpaxtor/base/text.hpp"
+#include "net/caf/runtime/type_facts.hpp"
 #include "net/caf/runtime/version.hpp"
+
+void paxtor::detail::note_options(caf::actor_system_config& cfg, const std::string& name,
+                                  actor_type_options options) {
+  net::add_type_fact(cfg, name, options);
+}
 
 namespace paxtor::actors {
 
@@ -24,35 +33,37 @@ constexpr int survey_passes_with_children = 3;
 /// Shared by the members of a group that have not answered yet. Its end tells the host.
 class work_survey {
 public:
-  work_survey(caf::actor_addr host, caf::actor_id instance, bool is_for_hand_over, int pass)
+  work_survey(caf::actor_addr host, caf::actor_id instance, bool is_for_hand_over, int pass,
+              bool asks_children)
       : host_(std::move(host)),
         instance_(instance),
         is_for_hand_over_(is_for_hand_over),
-        pass_(pass) {}
+        pass_(pass),
+        asks_children_(asks_children) {}
   work_survey(const work_survey&) = delete;
   work_survey& operator=(const work_survey&) = delete;
 
   ~work_survey() {
     if (const auto host = caf::actor_cast<caf::actor>(host_))
-      caf::anon_send(host, surveyed_atom::value, instance_, is_for_hand_over_, pass_,
-                     has_work_.load());
+      caf::anon_send(host, surveyed_atom::value, instance_, is_for_hand_over_, pass_, work_.load());
   }
 
   /// A parent answers before its children, so they have got all jobs that it passes on. A blocking
   /// actor cannot be asked, and may loop until its exit message, so it holds up no hand-over.
   static void ask(const std::shared_ptr<work_survey>& survey, caf::abstract_actor& member,
                   bool counts_new_messages) {
-    const auto on_result = [survey, &member](bool has_work) {
-      if (has_work)
-        survey->has_work_ = true;
-      else
+    const auto on_result = [survey, &member](net::work_kinds work) {
+      survey->work_ |= work;
+      if (work == 0 && survey->asks_children_)
         for (const auto& child : children_of(member))
           ask(survey, *child->get(), !survey->is_for_hand_over_);
     };
     if (auto* scheduled = dynamic_cast<caf::scheduled_actor*>(&member))
       (counts_new_messages ? net::look_for_any_work : net::look_for_work)(*scheduled, on_result);
     else if (auto* blocking = dynamic_cast<caf::blocking_actor*>(&member))
-      on_result(!survey->is_for_hand_over_ && !blocking->mailbox().blocked());
+      on_result(!survey->is_for_hand_over_ && !blocking->mailbox().blocked()
+                  ? net::work_kind::messages
+                  : 0);
   }
 
 private:
@@ -60,7 +71,8 @@ private:
   caf::actor_id instance_;
   bool is_for_hand_over_;
   int pass_;
-  std::atomic<bool> has_work_ = false;
+  bool asks_children_;
+  std::atomic<net::work_kinds> work_ = 0;
 };
 
 } // namespace
@@ -70,16 +82,16 @@ void host_actor::survey(const instance& running, bool is_for_hand_over, int pass
   const auto alarm_ms = running.state->alarm_ms();
   const bool is_patient = boot_now() < running.own_messages_until.value_or(time_point::min())
                           && (alarm_ms == 0 || alarm_ms > durable_start_.clock->now_ms());
-  work_survey::ask(
-    std::make_shared<work_survey>(address(), running.actor->id(), is_for_hand_over, pass),
-    *running.actor->get(), !is_for_hand_over || is_patient);
+  work_survey::ask(std::make_shared<work_survey>(address(), running.actor->id(), is_for_hand_over,
+                                                 pass, waits_for_all_work(running)),
+                   *running.actor->get(), !is_for_hand_over || is_patient);
 }
 
 void host_actor::carry_out(const session::host_output::check_idle& output) {
   const auto& running = instances_.at(output.instance);
   const bool active = running.traffic->is_active(running.actor);
   // A survey wakes the actors, so only the check that would passivate them makes one.
-  if (!active && output.is_last)
+  if (!active && output.is_last && waits_for_all_work(running))
     survey(running, false);
   else
     report_activity(running, active);
@@ -95,25 +107,102 @@ void host_actor::carry_out(const session::host_output::check_requests& output) {
   auto& running = instances_.at(output.instance);
   if (!running.own_messages_until)
     running.own_messages_until = boot_now() + own_messages_patience_;
-  if (!std::exchange(running.is_surveyed, true))
+  // A child that awaits a request through a closed handle never gets to the survey.
+  const bool is_stuck = running.surveyed_round && running.state->has_held_requests()
+                        && net::waits_for_message(running.actor);
+  if (!running.surveyed_round) {
+    running.surveyed_round = output.round;
     survey(running, true);
+  }
   // The survey may never end, so the host's timer must run meanwhile.
-  host_.on_requests_checked(boot_now(), output.instance, true);
+  host_.on_requests_checked(boot_now(), output.instance,
+                            is_stuck ? session::work_left::waiting : session::work_left::backlog,
+                            output.round);
 }
 
-void host_actor::on_surveyed(local_actor_id id, bool is_for_hand_over, int pass, bool has_work) {
+void host_actor::on_surveyed(local_actor_id id, bool is_for_hand_over, int pass,
+                             net::work_kinds work) {
   const auto known = instances_.find(id);
   if (known == instances_.end() || net::has_ended(known->second.actor.get()))
     return;
   auto& running = known->second;
-  if (!has_work && running.state->group() != 0 && pass < survey_passes_with_children)
+  if (work == 0 && running.state->group() != 0 && pass < survey_passes_with_children)
     return survey(running, is_for_hand_over, pass + 1);
-  has_work = has_work || running.traffic->has_open_requests()
-             || (running.limit && running.limit->has_unhandled());
+  work = work_that_counts(running, work);
   if (!is_for_hand_over)
-    return report_activity(running, has_work || running.traffic->has_new_message());
-  running.is_surveyed = false;
-  host_.on_requests_checked(boot_now(), id, has_work);
+    return report_activity(running, work != 0 || running.traffic->has_new_message());
+  running.work = work;
+  using enum session::work_left;
+  host_.on_requests_checked(boot_now(), id,
+                            work == 0                          ? none
+                            : work == net::work_kind::messages ? backlog
+                                                               : waiting,
+                            std::exchange(running.surveyed_round, std::nullopt).value_or(0));
+}
+
+bool host_actor::waits_for_all_work(const instance& running) const {
+  return waits_for_all_work_ && !running.state->quits_when_ready();
+}
+
+net::work_kinds host_actor::work_that_counts(const instance& running, net::work_kinds found) const {
+  namespace kind = net::work_kind;
+  const auto owed = running.traffic->has_open_requests() ? kind::owed_replies : 0;
+  if (waits_for_all_work(running)) {
+    // Behind the survey, a message from a handle is either skipped, or has come by a passage.
+    const bool has_skipped = running.limit && running.limit->has_unhandled();
+    return found | owed | (has_skipped ? kind::skipped_messages : 0);
+  }
+  // R21: these may wait for a reply after their exit message, when no passage can help any more.
+  const bool is_held_back =
+    (running.state->quits_when_ready() || running.durable) && running.state->has_held_requests();
+  // CAF 1.x shows no owed reply, so 0.5.0 assumed one behind each request of an instance with
+  // callers.
+  const bool may_owe = !running.state->quits_when_ready() && net::caf_version >= 10000
+                       && running.traffic->requests() > 0 && (found & kind::own_requests) != 0;
+  return owed | (is_held_back || may_owe ? kind::own_requests : 0);
+}
+
+std::string host_actor::describe_work(const instance& running) const {
+  namespace kind = net::work_kind;
+  std::vector<std::string> parts;
+  const auto add = [&](net::work_kinds kinds, const char* text) {
+    if ((running.work & kinds) != 0)
+      parts.emplace_back(text);
+  };
+  add(kind::owed_replies, "replies that it owes");
+  add(kind::own_requests, running.state->has_held_requests()
+                            ? "a request of its own to a singleton that moves or starts"
+                            : "a reply or lock that it has asked for");
+  add(kind::streams, "an open stream");
+  add(kind::skipped_messages, "messages that it has skipped");
+  add(kind::messages, "messages that keep coming");
+  if (parts.empty())
+    return running.state->group() != 0 ? "a backlog or an await in it or its children"
+                                       : "its backlog, or an await";
+  const bool option_helps =
+    running.work != kind::owed_replies && !running.state->quits_when_ready();
+  return join_text(parts, ", and ")
+         + (option_helps
+              ? " (if that never ends, as in a poller, give its type the option quits_when_ready)"
+              : "");
+}
+
+std::string host_actor::describe_hand_over(const instance& running, const term& name) const {
+  using step = session::host::hand_over_step;
+  const std::string waits = "its hand-over waits for ";
+  switch (host_.step_of(name, token{running.state->token()})) {
+    case step::none:
+      break;
+    case step::letting_go:
+      return waits
+             + (running.work != 0 ? describe_work(running)
+                                  : "the nodes of its callers to hold back their messages");
+    case step::answering:
+      return waits + describe_work(running);
+    case step::exiting:
+      return waits + "the instance to quit: its exit message is sent";
+  }
+  return {};
 }
 
 } // namespace paxtor::actors

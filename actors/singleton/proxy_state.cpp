@@ -13,6 +13,7 @@
 #include <paxtor/once.hpp>
 
 #include "actors/common/answers.hpp"
+#include "actors/singleton/message_origin.hpp"
 #include "actors/singleton/name_table.hpp"
 #include "net/caf/bytes/content_bytes.hpp"
 #include "net/caf/bytes/interfaces.hpp"
@@ -133,6 +134,7 @@ void proxy_state::wait_or_refuse(caf::mailbox_element_ptr what, net::executor* c
   }
   // Not under the mutex: this runs the user's `inspect`.
   const auto bytes = waiting_message_bytes + net::content_bytes(*what);
+  auto origin = origin_of(table_->system(), *what);
   caf::error why;
   {
     std::lock_guard guard{mutex_};
@@ -148,11 +150,16 @@ void proxy_state::wait_or_refuse(caf::mailbox_element_ptr what, net::executor* c
       why = make_error(errc::overloaded,
                        std::to_string(waiting_.size()) + " messages wait for " + name_.text()
                          + " and fill its handle: reduce the send rate, or raise handle_buffer");
+      if (net::is_lost_silently(*what) && !std::exchange(has_overflowed_, true))
+        table_->tell({proxy_news::kind::wanted, shared_from_this()});
     } else {
-      waiting_.push({std::move(what), bytes});
+      const bool is_request = net::wants_answer(*what);
+      const bool is_news = origin.held_request && !std::exchange(told_of_singleton_, true);
+      waiting_.push(
+        {std::move(what), bytes, is_request, origin.actor, std::move(origin.held_request)});
       waiting_bytes_ += bytes;
       table_->count_waited();
-      if (!std::exchange(asked_, true))
+      if (!std::exchange(asked_, true) || is_news)
         table_->tell({proxy_news::kind::wanted, shared_from_this()});
       return;
     }
@@ -173,29 +180,76 @@ void proxy_state::deliver_or_refuse(caf::mailbox_element_ptr request) {
 
 void proxy_state::connect(const caf::strong_actor_ptr& target, caf::strong_actor_ptr by,
                           const std::set<std::string>* offered, whereabouts where) {
-  if (!target)
+  if (!target || !aim_at(target, std::move(by), offered, std::move(where)))
     return;
-  disconnect();
   {
     std::lock_guard guard{mutex_};
-    if (closed_)
-      return;
-    auto behind = net::behind_front(target);
-    held_ = std::move(behind.actor);
-    set_target(weak_from_this(), *held_);
-    traffic_ = std::move(behind.counted);
-    limit_ = std::move(behind.limit);
-    measures_ = false;
-    by_ = std::move(by);
-    where_ = std::move(where);
-    front_.reset(target.get());
-    missing_.clear();
-    if (offered != nullptr)
-      std::ranges::set_difference(interface_, *offered, std::back_inserter(missing_));
-    offered_ = missing_.empty() ? std::set<std::string>{} : *offered;
+    if (!held_)
+      return; // It was closed meanwhile.
     backlog_ = waiting_.size();
+    has_overflowed_ = false;
   }
   pass_part();
+}
+
+bool proxy_state::aim_at(const caf::strong_actor_ptr& target, caf::strong_actor_ptr by,
+                         const std::set<std::string>* offered, whereabouts where) {
+  disconnect();
+  std::lock_guard guard{mutex_};
+  if (closed_)
+    return false;
+  auto behind = net::behind_front(target);
+  held_ = std::move(behind.actor);
+  set_target(weak_from_this(), *held_);
+  traffic_ = std::move(behind.counted);
+  limit_ = std::move(behind.limit);
+  measures_ = false;
+  by_ = std::move(by);
+  where_ = std::move(where);
+  front_.reset(target.get());
+  missing_.clear();
+  if (offered != nullptr)
+    std::ranges::set_difference(interface_, *offered, std::back_inserter(missing_));
+  offered_ = missing_.empty() ? std::set<std::string>{} : *offered;
+  return true;
+}
+
+bool proxy_state::holds_request_of_singleton() {
+  std::lock_guard guard{mutex_};
+  told_of_singleton_ = false;
+  // Not by `held_request`: a child may have sent its first request before it was adopted.
+  return waiting_.any_of([this](const waiting_message& message) {
+    return message.is_request && instance_around(table_->system(), message.sender);
+  });
+}
+
+void proxy_state::let_pass(session::passage_for senders) {
+  const auto is_admitted = [&](caf::actor_id sender) {
+    const auto instance = instance_around(table_->system(), sender);
+    return instance
+           && (senders == session::passage_for::all_singletons
+               || instance->reason() != stop_reason::none);
+  };
+  std::unique_lock guard{mutex_};
+  told_of_singleton_ = false;
+  std::size_t offered = 0;
+  auto passed = waiting_.let_pass(is_admitted, [&](waiting_message& message) {
+    return held_ && ++offered <= messages_per_part
+           && pass_waiting(held_.get(), message.element, message.bytes);
+  });
+  for (const auto& message : passed)
+    waiting_bytes_ -= message.bytes;
+  asked_ = asked_ && !waiting_.empty();
+  if (offered > messages_per_part)
+    table_->tell({proxy_news::kind::wanted, shared_from_this()});
+  guard.unlock();
+  passed.remove_if([](const waiting_message& message) { return !message.element; });
+  discard(std::move(passed));
+}
+
+bool proxy_state::has_overflowed() const {
+  std::lock_guard guard{mutex_};
+  return has_overflowed_;
 }
 
 void proxy_state::pass_more() {
@@ -376,7 +430,7 @@ void proxy_state::refuse(const caf::error& why) {
     refused = waiting_.take_all();
     for (const auto& message : refused)
       waiting_bytes_ -= message.bytes;
-    asked_ = false;
+    asked_ = has_overflowed_ = false;
   }
   bounce_all(std::move(refused), why);
 }
@@ -396,7 +450,8 @@ void proxy_state::refuse_requests_of(const net::actor_set& callers, const caf::e
 
 void proxy_state::bounce_all(messages refused, const caf::error& why) {
   std::uint64_t dropped = 0;
-  for (auto& [what, bytes] : refused) {
+  for (auto& message : refused) {
+    auto& what = message.element;
     auto sender = what->sender; // The answer takes it along, and this may be its last reference.
     dropped += answer_with(why, *what, nullptr) ? 0 : 1;
     what->sender = std::move(sender);

@@ -90,6 +90,14 @@ public:
   /// renew; proxy_news::kind::more asks for the next part.
   void pass_more();
 
+  /// The first half of `connect`: messages go on waiting, but `let_pass` reaches `target` until
+  /// `disconnect` (R21). False: the proxy is closed.
+  [[nodiscard]] bool aim_at(const caf::strong_actor_ptr& target, caf::strong_actor_ptr by,
+                            const std::set<std::string>* offered, whereabouts where);
+  [[nodiscard]] bool holds_request_of_singleton() override;
+  void let_pass(session::passage_for senders) override;
+  [[nodiscard]] bool has_overflowed() const override;
+
   /// R15: lends the first message that waits, if it is a small call. `settle_loan` must follow.
   [[nodiscard]] std::optional<net::outgoing_call> lend_first_call();
   /// Any thread.
@@ -144,6 +152,10 @@ private:
   struct waiting_message {
     caf::mailbox_element_ptr element;
     std::size_t bytes;
+    bool is_request;
+    /// These two are its message_origin.
+    caf::actor_id sender;
+    std::shared_ptr<void> held_request;
   };
   using messages = std::list<waiting_message>;
 
@@ -223,6 +235,9 @@ private:
   /// While `connect` passes on what has waited: how many were left after the last part.
   std::optional<std::size_t> backlog_;
   bool asked_ = false;
+  /// The resolver has been told of a singleton's request since it last looked for one.
+  bool told_of_singleton_ = false;
+  bool has_overflowed_ = false;
   /// The lent call has started a task that has ended. It does not wait any more.
   bool is_loan_used_up_ = false;
   caf::error closed_;

@@ -56,6 +56,7 @@ struct linked_host {
   caf::strong_actor_ptr host;
   /// As in its hello.
   bool takes_calls = false;
+  bool opens_passages = false;
 };
 
 /// Thread-safe; shared by all actors of a node. Sending never blocks: what cannot be sent is

@@ -1,337 +1,374 @@
-// Hand-overs under load: singletons move from node to node while every node sends to them. Each
-// message is handled exactly once, in the order of its sender, and no two lives overlap.
+// Hand-overs of a busy service: singletons that call each other, pollers, and a short grace period.
 
-#include <atomic>
-#include <map>
-#include <memory>
-#include <mutex>
-#include <set>
-#include <string>
-#include <vector>
+#include <future>
 
-#include <paxtor/message_type.hpp>
-#include <paxtor/singleton_context.hpp>
+#include <paxtor/durable.hpp>
 
 #include "test/actors/nodes.hpp"
+#include "test/actors/puppet.hpp"
 
 namespace hand_over_test {
 
 using namespace test;
+using namespace test::puppets;
 using paxtor::errc;
 
 namespace {
 
-using note_atom = paxtor::detail::atom<"note">;
-using ask_atom = paxtor::detail::atom<"ask">;
-using go_atom = paxtor::detail::atom<"go">;
-
-/// What all lives of the ledger have seen: one per process, as all nodes of a test are.
-class records {
-public:
-  void begin() {
-    std::lock_guard guard{mutex_};
-    ++lives_;
-    overlap_ = overlap_ || ++alive_ > 1;
-  }
-  void end() {
-    std::lock_guard guard{mutex_};
-    --alive_;
-  }
-  void note(int sender, int number) {
-    std::lock_guard guard{mutex_};
-    auto& last = last_[sender];
-    if (number != last + 1 && problem_.empty())
-      problem_ = "of sender " + std::to_string(sender) + " came " + std::to_string(number)
-                 + " after " + std::to_string(last);
-    last = number;
-  }
-  void clear() {
-    std::lock_guard guard{mutex_};
-    lives_ = alive_ = 0;
-    overlap_ = false;
-    last_.clear();
-    problem_.clear();
-  }
-  /// The first message that was lost, doubled or out of order; empty: none.
-  std::string problem() {
-    std::lock_guard guard{mutex_};
-    return problem_;
-  }
-  bool overlap() {
-    std::lock_guard guard{mutex_};
-    return overlap_;
-  }
-  int lives() {
-    std::lock_guard guard{mutex_};
-    return lives_;
-  }
-  int last(int sender) {
-    std::lock_guard guard{mutex_};
-    return last_[sender];
-  }
-
-private:
-  std::mutex mutex_;
-  int lives_ = 0;
-  int alive_ = 0;
-  bool overlap_ = false;
-  std::map<int, int> last_;
-  std::string problem_;
-};
-
-records seen;
-
-struct ledger_state {
-  ledger_state() { seen.begin(); }
-  ~ledger_state() { seen.end(); }
-};
-
-caf::behavior ledger(caf::stateful_actor<ledger_state>* self) {
-  (void)self;
-  return {
-    [](note_atom, int sender, int number) { seen.note(sender, number); },
-    [](ask_atom, int sender, int number) {
-      seen.note(sender, number);
-      return number;
-    },
-  };
-}
-
-/// Each of its instances retires at its first message.
-caf::behavior restless_ledger(caf::stateful_actor<ledger_state>* self) {
-  return {
-    [](note_atom, int sender, int number) { seen.note(sender, number); },
-    [self](ask_atom, int sender, int number) {
-      seen.note(sender, number);
-      paxtor::singleton_context::of(self).retire();
-      return number;
-    },
-  };
-}
-
-/// Asks whom it is told to: for handles that travel.
-caf::behavior carrier(caf::event_based_actor* self) {
-  return {[self](const caf::actor& whom, int sender, int number) {
-    return self->delegate(whom, ask_atom::value, sender, number);
-  }};
-}
-
 [[maybe_unused]] const bool types_known = [] {
   more_types().push_back([](caf::actor_system_config& cfg) {
-    paxtor::add_actor_type(cfg, "ledger", ledger);
-    paxtor::add_actor_type(cfg, "restless", restless_ledger);
-    paxtor::add_actor_type(cfg, "carrier", carrier);
+    const auto durable = [](paxtor::durable<int>* self) { return puppet(self); };
+    const paxtor::actor_type_options ready{.quits_when_ready = true};
+    paxtor::add_actor_type(cfg, "ready", puppet, ready);
+    paxtor::add_actor_type<puppet_class, int, int>(cfg, "ready-class", {.quits_when_ready = true});
+    paxtor::add_durable_type(cfg, "saver", durable);
+    paxtor::add_durable_type(cfg, "ready-saver", durable, {.quits_when_ready = true});
   });
   return true;
 }();
 
-/// How one sender is doing.
-struct progress {
-  std::atomic<int> answered{0};
-  std::atomic<int> failed{0};
-  std::atomic<bool> enough{false};
-  std::atomic<int> sent{0};
-  std::atomic<bool> idle{false};
-};
+caf::actor named(self_ptr self, const std::string& key, const std::string& type = "puppet") {
+  return paxtor::cluster::of(self->system()).name(key, type);
+}
 
-constexpr int most_open = 40;
+/// The actor has a request open until the gate opens, and then takes the step.
+void wait_behind(const gate& slow, const caf::actor& actor, const step& then = {}) {
+  REQUIRE(ask(actor, [&](self_ptr self) {
+            self
+              ->request(self->spawn<caf::detached + caf::hidden>(puppet), caf::infinite,
+                        caf::get_atom_v, message_for(slow.wait()))
+              .then([self, next = message_for(then)](bool) { run_step(self, next); });
+          }).ok());
+}
 
-/// Sends numbered messages: a call (R15), a one-way message and a plain request in turn. At most
-/// `most_open` are without an answer. It goes on until it is told that it is enough.
-struct sender_state {
-  int number = 0;
-  int open = 0;
-};
-
-caf::behavior sender(caf::stateful_actor<sender_state>* self, int me, const caf::actor& to,
-                     const std::shared_ptr<progress>& how) {
-  self->send(self, go_atom::value);
-  return {
-    [=](go_atom) {
-      auto& x = state_of(self);
-      if (how->enough) {
-        how->idle = x.open == 0;
-        if (x.open > 0)
-          self->delayed_send(self, 1ms, go_atom::value);
-        return;
-      }
-      if (x.open < most_open) {
-        const auto on_answer = [=](int) {
-          --state_of(self).open;
-          ++how->answered;
-        };
-        const auto on_error = [=](const caf::error&) {
-          --state_of(self).open;
-          ++how->failed;
-        };
-        x.open += 2;
-        paxtor::cluster::of(self->system())
-          .request_retrying(self, to, patience, ask_atom::value, me, ++x.number)
-          .then(on_answer, on_error);
-        self->send(to, note_atom::value, me, ++x.number);
-        self->request(to, patience, ask_atom::value, me, ++x.number).then(on_answer, on_error);
-        how->sent = x.number;
-      }
-      self->delayed_send(self, 1ms, go_atom::value);
-    },
+/// Runs `there` in the singleton, and then `answered` in the caller.
+step call(const std::string& key, const std::string& type, const step& there,
+          const step& answered) {
+  return [=](self_ptr self) {
+    self->request(named(self, key, type), caf::infinite, caf::get_atom_v, message_for(there))
+      .then([self, answered](bool) { answered(self); });
   };
 }
 
-std::string home(node& on, const paxtor::key& name) {
-  caf::scoped_actor self{*on.sys};
-  const auto known = wait<paxtor::lock_report>(on.api.why(self, name)).value.singleton;
-  return known && known->state == paxtor::singleton_state::running ? known->node : "";
-}
+/// A stage whose move timeout no test can wait for.
+struct deploy : stage {
+  deploy() : stage(1h) {}
 
-outcome<paxtor::drain_report> drain(node& by, const std::string& whom, bool on = true) {
-  caf::scoped_actor self{*by.sys};
-  return wait<paxtor::drain_report>(
-    paxtor::admin{by.api}.drain(self, whom, {.undo = !on, .deadline = 10s}));
-}
+  node& add_host(const std::string& name,
+                 const std::function<void(paxtor::node_options&)>& change = {}) {
+    auto options = cluster.client_options(name);
+    options.move_timeout = 1h;
+    if (change)
+      change(options);
+    return cluster.add(options);
+  }
 
-/// Until nothing is left there.
-bool drained(node& by, const std::string& whom) {
-  return eventually([&] {
-    const auto left = drain(by, whom);
-    return left.ok() && left.value.singletons == 0;
-  });
-}
+  [[nodiscard]] std::string why(const std::string& key) const {
+    const caf::scoped_actor self{*voter.sys};
+    const auto report = wait<paxtor::lock_report>(voter.api.why(self, key)).value;
+    return report.singleton ? report.singleton->problem : "";
+  }
+
+  /// Returns when the handles of its callers are closed, and the host has seen its open request.
+  void await_closed(const std::string& key) const {
+    REQUIRE(eventually([&] { return why(key).find("quits_when_ready") != std::string::npos; }));
+  }
+
+  [[nodiscard]] bool history_has(const std::string& key, const std::string& text) const {
+    const caf::scoped_actor self{*voter.sys};
+    return eventually([&] {
+      const auto history = wait<paxtor::key_history>(voter.api.history(self, key)).value;
+      return nlohmann::json(history).dump().find(text) != std::string::npos;
+    });
+  }
+
+  static std::future<errc> leave(node& leaver, std::chrono::milliseconds grace = 1h) {
+    return std::async(std::launch::async, [&leaver, grace] {
+      return paxtor::code_of(leaver.api.drain_and_leave(grace));
+    });
+  }
+
+  void await_jobs(int count) const {
+    REQUIRE(eventually([&] { return jobs == count; }));
+  }
+};
 
 } // namespace
 
-TEST_CASE("hand-over under load: each message is handled once, in order, by one at a time") {
-  seen.clear();
-  nodes cluster{3};
-  // One that hosts nothing and cannot be connected to: its links are its own.
-  cluster.add("x", false, false);
-  std::vector<std::shared_ptr<progress>> all;
-  std::vector<caf::actor> senders;
-  for (std::size_t i = 0; i < cluster.size(); ++i) {
-    const auto ledger_there = cluster[i].api.name("ledger", "ledger");
-    for (int k = 0; k < 2; ++k) {
-      all.push_back(std::make_shared<progress>());
-      senders.push_back(
-        cluster[i].sys->spawn(sender, static_cast<int>(all.size()), ledger_there, all.back()));
-    }
+TEST_CASE_FIXTURE(deploy, "hand-over: singletons that call each other do not block their drain") {
+  std::string type = "puppet";
+  int count = 2;
+  bool has_handles = true;
+  SUBCASE("a pair") {}
+  SUBCASE("one that calls itself") {
+    count = 1;
   }
-  CHECK(eventually([&] { return all.back()->answered > 20 && all.front()->answered > 20; }));
-  constexpr int moves = 6;
-  for (int i = 0; i < moves; ++i) {
-    std::string where;
-    REQUIRE(eventually([&] { return !(where = home(cluster[0], "ledger")).empty(); }));
-    auto& by = cluster[static_cast<std::size_t>(i) % 3];
-    REQUIRE(drained(by, where));
-    // It works on, and everybody gets through to it.
-    std::vector<int> before;
-    for (const auto& one : all)
-      before.push_back(one->answered);
-    CHECK(eventually([&] {
-      for (std::size_t k = 0; k < all.size(); ++k)
-        if (all[k]->answered < before[k] + 10)
-          return false;
-      return true;
-    }));
-    CHECK(eventually([&] {
-      const auto now = home(cluster[0], "ledger");
-      return !now.empty() && now != where;
-    }));
-    REQUIRE(drain(by, where, false).ok());
+  SUBCASE("a ring of three, with its first calls") {
+    count = 3, has_handles = false;
   }
-  for (const auto& one : all)
-    one->enough = true;
-  for (std::size_t k = 0; k < all.size(); ++k) {
-    CHECK(eventually([&] { return all[k]->idle.load(); }));
-    CHECK(all[k]->failed == 0);
-    // The last message of each was a request, and was answered.
-    CHECK(seen.last(static_cast<int>(k) + 1) == all[k]->sent);
+  SUBCASE("a durable pair") {
+    type = "saver";
   }
-  CHECK(seen.problem() == "");
-  CHECK_FALSE(seen.overlap());
-  CHECK(seen.lives() == moves + 1);
-  for (std::size_t i = 0; i < cluster.size(); ++i)
-    CHECK(cluster[i].api.status().dropped_messages == 0);
-  for (const auto& one : senders)
-    caf::anon_send_exit(one, caf::exit_reason::kill);
+  const gate slow;
+  const auto key = [&](int number) { return "k" + std::to_string(number % count); };
+  for (int i = 0; i < count; ++i)
+    wait_behind(slow, (has_handles ? host : voter).api.name(key(i), type),
+                call(key(i + 1), type, {}, job));
+  drain();
+  for (int i = 0; i < count; ++i)
+    await_closed(key(i));
+  slow.open();
+  await_jobs(count);
+  CHECK(leave(host).get() == errc::none);
 }
 
-TEST_CASE("R15: first calls keep their order while one instance after the other retires") {
-  seen.clear();
-  nodes cluster{1};
-  std::vector<std::shared_ptr<progress>> all;
-  std::vector<caf::actor> senders;
-  for (const std::string name : {"x", "y", "z"}) {
-    auto& on = cluster.add(name, false, false);
-    all.push_back(std::make_shared<progress>());
-    senders.push_back(on.sys->spawn(sender, static_cast<int>(all.size()),
-                                    on.api.name("restless", "restless"), all.back()));
-  }
-  CHECK(eventually([] { return seen.lives() > 100; }));
-  for (const auto& one : all)
-    one->enough = true;
-  for (std::size_t k = 0; k < all.size(); ++k) {
-    CHECK(eventually([&] { return all[k]->idle.load(); }));
-    CHECK(all[k]->failed == 0);
-    CHECK(seen.last(static_cast<int>(k) + 1) == all[k]->sent);
-  }
-  CHECK(seen.problem() == "");
-  for (const auto& one : senders)
-    caf::anon_send_exit(one, caf::exit_reason::kill);
+TEST_CASE_FIXTURE(deploy, "hand-over: two hosts that drain at once serve each other") {
+  const gate slow;
+  wait_behind(slow, voter.api.name("left", "puppet"), call("right", "puppet", {}, job));
+  drain();
+  await_closed("left");
+  auto& other = add_host("other");
+  wait_behind(slow, voter.api.name("right", "puppet"), call("left", "puppet", {}, job));
+  auto left = leave(other, 2 * patience);
+  await_closed("right");
+  slow.open();
+  await_jobs(2);
+  CHECK(left.get() == errc::none);
 }
 
-TEST_CASE("a handle that was sent to another node is handed over too") {
-  seen.clear();
-  nodes cluster{3};
-  const auto theirs = cluster[0].api.name("ledger", "ledger");
-  auto how = std::make_shared<progress>();
-  // The carrier may live anywhere, and moves as well; what it is given is a's handle.
-  const auto far = cluster[0].api.name("carrier", "carrier");
-  caf::scoped_actor self{*cluster[0].sys};
-  const auto carry = [&](int number) {
-    return wait<int>(self->request(far, patience, theirs, 1, number));
+TEST_CASE_FIXTURE(deploy, "hand-over: a singleton's request passes in every form") {
+  const auto handle = voter.api.name("k", "puppet");
+  const auto token = context_of(handle).token();
+  const step count_in_old = [&](self_ptr self) {
+    jobs += paxtor::singleton_context::of(self).token() == token ? 1 : 100;
   };
-  CHECK(carry(1).value == 1);
-  for (int i = 2; i < 20; i += 2) {
-    std::string where;
-    REQUIRE(eventually([&] { return !(where = home(cluster[0], "ledger")).empty(); }));
-    REQUIRE(drain(cluster[2], where).ok());
-    const auto got = carry(i);
-    INFO(paxtor::describe(got.error));
-    CHECK(got.value == i);
-    REQUIRE(drained(cluster[2], where));
-    CHECK(carry(i + 1).value == i + 1);
-    REQUIRE(drain(cluster[2], where, false).ok());
+  const auto request = call("k", "puppet", count_in_old, [](self_ptr) {});
+  const auto child = child_of(handle);
+  const gate slow;
+  wait_behind(slow, handle);
+  drain();
+  await_closed("k");
+  const caf::scoped_actor outsider{*host.sys};
+  SUBCASE("of a singleton that stays") {
+    tell(voter.api.name("stays", "puppet"), request);
   }
-  CHECK(seen.problem() == "");
-  CHECK_FALSE(seen.overlap());
+  SUBCASE("of a child") {
+    tell(child, request);
+  }
+  SUBCASE("request_retrying") {
+    tell(child, [&](self_ptr self) {
+      host.api
+        .request_retrying(self, named(self, "k"), patience, caf::get_atom_v,
+                          message_for(count_in_old))
+        .then([](bool) {});
+    });
+  }
+  SUBCASE("delegated") {
+    (void)outsider->request(child, patience, message_for([&](self_ptr self) {
+                              self->make_response_promise().delegate(
+                                named(self, "k"), caf::get_atom_v, message_for(count_in_old));
+                            }));
+  }
+  await_jobs(1);
 }
 
-TEST_CASE("draining a node that nobody knows, and one that has no other") {
-  nodes cluster{1};
-  auto& a = cluster[0];
-  const auto unknown = drain(a, "nobody");
-  CHECK(unknown.code == errc::invalid);
-  CHECK(paxtor::describe(unknown.error).find("nobody") != std::string::npos);
-  const auto apple = a.api.name("apple", "counter");
-  caf::scoped_actor self{*a.sys};
-  CHECK(wait<int>(self->request(apple, patience, inc_atom::value, 1)).value == 1);
-  const auto left = drain(a, "a");
-  REQUIRE(left.ok());
-  CHECK(left.value.staying == 1);
-  CHECK(left.value.left.at(0).name == "\"apple\"");
-  // It runs on, as it was.
-  CHECK(wait<int>(self->request(apple, patience, inc_atom::value, 1)).value == 2);
-  const auto pear = a.api.name("pear", "counter");
-  const auto refused = wait<int>(self->request(pear, patience, inc_atom::value, 1));
-  CHECK(refused.code == errc::no_host);
-  CHECK(paxtor::describe(refused.error).find("a, which is drained") != std::string::npos);
-  REQUIRE(drain(a, "a", false).ok());
-  CHECK(wait<int>(self->request(pear, patience, inc_atom::value, 1)).value == 1);
-  // A node that can host them comes while a is drained.
-  REQUIRE(drain(a, "a").ok());
-  cluster.add("x");
-  REQUIRE(drained(a, "a"));
-  CHECK(eventually([&] { return home(a, "apple") == "x"; }));
-  CHECK(wait<int>(self->request(apple, patience, inc_atom::value, 1)).value == 1);
+TEST_CASE_FIXTURE(deploy, "hand-over: a child may await its own singleton") {
+  const auto child = child_of(voter.api.name("k", "puppet"));
+  const gate busy;
+  tell(child, [&, held = busy.wait()](self_ptr self) {
+    held(self);
+    self->request(named(self, "k"), caf::infinite, caf::get_atom_v, message_for({}))
+      .await([this](bool) { ++jobs; });
+  });
+  busy.await_arrival();
+  drain();
+  REQUIRE(eventually([&] { return why("k").find("backlog") != std::string::npos; }));
+  busy.open();
+  await_jobs(1);
+}
+
+TEST_CASE_FIXTURE(deploy, "hand-over: a passage keeps its sender's order, and takes nothing else") {
+  const auto handle = host.api.name("k", "puppet");
+  const auto token = context_of(handle).token();
+  const auto child = child_of(handle);
+  std::string seen;
+  const auto note = [&](char letter) {
+    return [&, letter](self_ptr self) {
+      seen += letter;
+      seen += paxtor::singleton_context::of(self).token() == token ? " old, " : " new, ";
+      ++jobs;
+    };
+  };
+  const gate slow;
+  wait_behind(slow, handle);
+  drain();
+  await_closed("k");
+  const caf::scoped_actor outsider{*host.sys};
+  (void)outsider->request(handle, patience, caf::get_atom_v, message_for(note('x')));
+  // More than one part of a backlog.
+  constexpr int many = 2500;
+  REQUIRE(ask(child, [&](self_ptr self) {
+            tell(handle, job, many);
+            tell(handle, note('a'));
+            call("k", "puppet", note('b'), [](self_ptr) {})(self);
+            tell(handle, note('c'));
+          }).ok());
+  await_jobs(many + 2);
+  slow.open();
+  await_jobs(many + 4);
+  CHECK(seen == "a old, b old, x new, c new, ");
+}
+
+TEST_CASE_FIXTURE(deploy, "hand-over: quits_when_ready ignores its own open requests") {
+  const gate never;
+  const auto poller = voter.api.name("poller", "ready");
+  const auto child = child_of(poller);
+  for (const auto& actor : {poller, child, voter.api.name("durable", "ready-saver"),
+                            voter.api.name("class", "ready-class",
+                                           caf::make_message(message_for({}), message_for({})))})
+    wait_behind(never, actor);
+  tell(poller, job, 100);
+  CHECK(leave(host, patience).get() == errc::none);
+  await_jobs(100);
+  CHECK(history_has("poller", "asked to end: drain"));
+}
+
+TEST_CASE_FIXTURE(deploy, "hand-over: with quits_when_ready, the instance chooses when it ends") {
+  const auto handle = voter.api.name("k", "ready");
+  const gate slow;
+  wait_behind(slow, handle, [](self_ptr self) { self->quit(); });
+  REQUIRE(ask(handle, [&](self_ptr self) {
+            self->set_exit_handler([this](caf::exit_msg&) { ++jobs; });
+          }).ok());
+  drain();
+  await_jobs(1);
+  CHECK(eventually([&] { return why("k").find("to quit") != std::string::npos; }));
+  slow.open();
+  CHECK(leave(host).get() == errc::none);
+}
+
+TEST_CASE_FIXTURE(deploy, "hand-over: quits_when_ready waits for a held request") {
+  const auto handle = voter.api.name("k", "ready");
+  const gate busy;
+  busy.hold(handle);
+  tell(handle, call("k", "ready", {}, job));
+  drain();
+  REQUIRE(eventually([&] { return why("k").find("backlog") != std::string::npos; }));
+  busy.open();
+  await_jobs(1);
+}
+
+TEST_CASE_FIXTURE(deploy, "hand-over: a program of 0.5 does not wait for its own requests") {
+  drain();
+  auto& old = add_host("old", [](auto& options) { options.written_for = "0.5"; });
+  paxtor::name_options options;
+  SUBCASE("in a move") {}
+  SUBCASE("in a passivation") {
+    options.idle_timeout = 50ms;
+  }
+  const gate never;
+  // One-way, because with CAF 1.x that release waited in an instance that has had a request.
+  tell(voter.api.name("k", "puppet", {}, options), [&](self_ptr self) {
+    self
+      ->request(self->spawn<caf::detached + caf::hidden>(puppet), caf::infinite, caf::get_atom_v,
+                message_for(never.wait()))
+      .then([](bool) {});
+    self->attach_functor([this] { ++jobs; });
+  });
+  never.await_arrival();
+  auto left = options.idle_timeout ? std::future<errc>{} : leave(old, 2 * patience);
+  await_jobs(1);
+  CHECK((left.valid() ? left : left = leave(old)).get() == errc::none);
+}
+
+TEST_CASE_FIXTURE(deploy, "hand-over: the exit message comes within the grace period") {
+  drain();
+  auto& leaver = add_host("leaver", [](auto& options) { options.labels["disk"] = "ssd"; });
+  const gate never;
+  // The second has no other host.
+  for (const auto& handle :
+       {voter.api.name("waits", "puppet"),
+        voter.api.name("stays", "puppet", {}, {.labels = {{"disk", "ssd"}}})}) {
+    wait_behind(never, handle);
+    REQUIRE(ask(handle, [&](self_ptr self) {
+              self->set_exit_handler([this, self](caf::exit_msg& exit) {
+                jobs += paxtor::singleton_context::of(self).valid() ? 1 : 0;
+                self->quit(exit.reason);
+              });
+            }).ok());
+  }
+  CHECK(leave(leaver, 16s).get() == errc::timed_out);
+  CHECK(jobs == 2);
+}
+
+TEST_CASE_FIXTURE(deploy,
+                  "hand-over: what a child has not handled counts as lost, unless it is its own") {
+  const auto handle = voter.api.name("k", "ready");
+  const auto child = child_of(handle);
+  const auto sibling = child_of(handle);
+  int records = 10;
+  SUBCASE("last writes") {}
+  SUBCASE("only its own loop") {
+    records = 0;
+  }
+  const gate busy;
+  tell(child,
+       [held = busy.wait()](self_ptr self) { self->send(self, message_for({})), held(self); });
+  busy.await_arrival();
+  REQUIRE(ask(handle, [&](self_ptr self) {
+            self->link_to(child);
+            for (int i = 0; i < records; ++i)
+              self->send(child, message_for(job));
+          }).ok());
+  auto left = leave(host, 2 * patience);
+  REQUIRE(eventually([&] { return has_ended(sibling); }));
+  let_time_pass();
+  busy.open();
+  const auto code = left.get();
+  // CAF 0.17 lets an actor handle a few messages before it looks for urgent ones.
+  const int lost = records - jobs;
+  CHECK(code == (records > 0 ? errc::timed_out : errc::none));
+  CHECK(
+    history_has("k", records > 0 ? std::to_string(lost) + " messages were lost" : "asked to end"));
+}
+
+TEST_CASE_FIXTURE(deploy, "hand-over: a drain tells of messages that did not fit into a handle") {
+  auto options = cluster.client_options("caller");
+  options.handle_buffer = 64 << 10;
+  auto& caller = cluster.add(options, false);
+  const gate slow;
+  bool is_late = false;
+  SUBCASE("while the old instance works") {}
+  SUBCASE("while the new one starts") {
+    is_late = true;
+  }
+  const int constructor = message_for({});
+  const auto handle =
+    caller.api.name("k", "puppet-class", caf::make_message(constructor, message_for({})));
+  REQUIRE(ask(handle).ok());
+  if (is_late) {
+    const std::lock_guard guard{steps_mutex};
+    steps.at(static_cast<std::size_t>(constructor)) = slow.wait();
+  } else {
+    wait_behind(slow, handle);
+  }
+  // It keeps the drain from ending.
+  const gate slower;
+  wait_behind(slower, caller.api.name("last", "puppet"));
+  auto left = leave(host, 2 * patience);
+  is_late ? slow.await_arrival() : await_closed("k");
+  tell(handle, job, 1000);
+  // The question to the host follows the report.
+  const caf::scoped_actor self{*caller.sys};
+  REQUIRE(eventually([&] {
+    const auto report = wait<paxtor::lock_report>(caller.api.why(self, "last")).value;
+    return report.singleton && !report.singleton->problem.empty();
+  }));
+  slow.open();
+  CHECK(history_has("k", is_late ? "asked to end" : "node caller dropped messages"));
+  slower.open();
+  CHECK(left.get() == errc::timed_out);
+  await_jobs(1000 - static_cast<int>(caller.api.status().dropped_messages));
 }
 
 } // namespace hand_over_test

@@ -81,8 +81,8 @@ void actor_model::run(local_actor_id id) {
       do_ask(id, who, what);
       break;
     case step::kind::keep:
-      keeper_.keep(id, what.keys.front(), !who.owns.empty() && who.holders == 1,
-                   who.random.fork(), [this, id] { run(id); });
+      keeper_.keep(id, what.keys.front(), !who.owns.empty() && who.holders == 1, who.random.fork(),
+                   [this, id] { run(id); });
       break;
   }
 }
@@ -294,6 +294,12 @@ void actor_model::process_ended() {
 }
 
 void actor_model::use_name(generator own) {
+  if (all_.how.calls && own.chance(50)) {
+    call_chain chain;
+    for (auto left = own.between(2, 4); left > 0; --left)
+      chain.stops.push_back(own.below(calling_singletons));
+    return names_.call(chain);
+  }
   auto number = own.below(all_.how.names);
   auto spec = spec_of(own.chance(3) ? number + 1 : number);
   if (all_.how.order_every != duration{} && own.chance(70))

@@ -31,6 +31,7 @@ public:
 
   [[nodiscard]] session::name_links& links() { return names_; }
   [[nodiscard]] name_user& names() { return names_; }
+  [[nodiscard]] singleton_host& host() { return host_; }
   [[nodiscard]] durable_model& states() { return host_.states(); }
 
   // -- notices of the agent ---------------------------------------------------------------------

@@ -106,14 +106,15 @@ verdict host_checker::judge(time_point now, const session::host_output::any& out
       [&](const out::peer_timed_out& x) {
         auto& hosted = all_.at({x.name, x.grant});
         hosted.peer_timed_out = true;
-        return wrong_if(now - hosted.handing_over_since.value_or(now) < limits_.peer_timeout,
+        return wrong_if(now < hurries_from_
+                          && now - hosted.handing_over_since.value_or(now) < limits_.peer_timeout,
                         x.name, " is taken from a node before its time is up");
       },
       [&](const out::ask_to_exit& x) {
         const auto& hosted = of(x.instance);
         if (!hosted.peer_timed_out)
           lossless_.insert(x.instance);
-        return wrong_if(hosted.open_requests > 0
+        return wrong_if(hosted.open_requests > 0 && now < hurries_from_
                           && now - hosted.handing_over_since.value_or(now)
                                < limits_.move_timeout / 2,
                         x.name, " is asked to exit with requests open");

@@ -19,6 +19,7 @@ namespace paxtor::sim {
 /// - An instance with open requests is asked to exit only after half of the move's time limit, and
 ///   none is killed for a move before the whole limit.
 /// - A peer has its full time to let go.
+/// - In the last quarter of a grace period, neither requests nor peers are waited for.
 class host_checker {
 public:
   explicit host_checker(const session::host_limits& limits) : limits_(limits) {}
@@ -32,6 +33,7 @@ public:
   void alarm_read(local_actor_id id, const session::alarm_reading& alarm);
   void exited(time_point now, local_actor_id id);
   void stopped(local_actor_id first_instance);
+  void hurries_from(time_point last_quarter) { hurries_from_ = last_quarter; }
 
   [[nodiscard]] verdict judge(time_point now, const session::host_output::any& output);
 
@@ -61,6 +63,7 @@ private:
   [[nodiscard]] verdict judge_restart(time_point now, const singleton_key& key) const;
 
   session::host_limits limits_;
+  time_point hurries_from_ = time_point::max();
   std::map<singleton_key, singleton> all_;
   std::map<local_actor_id, singleton_key> instances_;
   std::set<local_actor_id> lossless_;

@@ -182,6 +182,10 @@ struct knobs {
   /// F7, F8: the run ends with a load_trial. It follows from the seed's number: see knobs_of.
   bool load = false;
 
+  /// R21: singletons call each other, nodes drain themselves before they leave, and the run ends
+  /// with a deploy_trial. It follows from the seed's number: see knobs_of.
+  bool calls = false;
+
   /// Never drawn. The same run with other delays, losses and repetitions, for the minimiser.
   unsigned salt = 0;
 
@@ -321,6 +325,7 @@ void knobs::each(Self& self, F&& f) {
   f("level_2_percent", self.level_2_percent);
   f("require_operator", self.require_operator);
   f("load", self.load);
+  f("calls", self.calls);
   f("salt", self.salt);
 }
 

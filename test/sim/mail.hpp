@@ -6,6 +6,7 @@
 #include <map>
 #include <optional>
 #include <utility>
+#include <vector>
 
 #include <paxtor/errc.hpp>
 
@@ -18,6 +19,15 @@
 #include "test/sim/state_call.hpp"
 
 namespace paxtor::sim {
+
+/// R21: the singletons that a request makes call each other, by their numbers.
+struct call_chain {
+  /// The first one gets the request, and asks the next one before it answers.
+  std::vector<std::uint64_t> stops{};
+  /// Each answers as it asks the next one, and the last asks the first, until the deploy_trial
+  /// ends.
+  bool never_rests = false;
+};
 
 /// What nodes send each other about a singleton.
 struct letter {
@@ -32,6 +42,8 @@ struct letter {
     let_gone,       ///< nothing more of this node is under way
     link_ended,     ///< all before has arrived, and nothing more comes over this link
     instance_ended, ///< to those that got its handle
+    wants_passage,  ///< a request of a singleton waits for it
+    passage,        ///< `message` is a session::passage_for
   } what = kind::fetch;
   term name;
   token grant;
@@ -47,6 +59,8 @@ struct letter {
   errc code = errc::none;
   /// R15, of `fetch`: the number of the message that it takes along, with `call`. 0: none.
   std::uint64_t first_call = 0;
+  /// Of `message`, and with `first_call`.
+  call_chain chain{};
 };
 
 /// The links between nodes that users' messages take: in order, and lost only with the link, whose

@@ -11,6 +11,7 @@
 #include "libpaxtor/session/singleton/waiting_messages.hpp"
 #include "test/sim/describe.hpp"
 #include "test/sim/process.hpp"
+#include "test/sim/script.hpp"
 
 namespace paxtor::sim {
 
@@ -36,16 +37,19 @@ public:
     note("for type " + spec_.type);
   }
 
-  void send(state_call call, const std::optional<session::once_caller>& once) {
+  void send(open_call request, local_actor_id sender = {}) {
     if (over_)
       return;
-    const auto message = owner_.all_.letters.sent(handle_);
-    call.asked = owner_.all_.states.now();
-    owner_.calls_.emplace(message, open_call{std::move(call), weak_from_this(), once});
+    // Each instance has its own order.
+    const auto message = owner_.all_.letters.sent(handle_ + sender.value * 1'000'000);
+    request.call.asked = owner_.all_.states.now();
+    request.handle = weak_from_this();
+    owner_.calls_.emplace(message, std::move(request));
     if (to_ && waiting_.may_pass())
-      return pass_on(message);
-    waiting_.push(message);
-    if (!std::exchange(asked_, true))
+      return pass_on(message, *to_);
+    waiting_.push({message, sender.value});
+    const bool is_news = sender.valid() && !std::exchange(told_of_singleton_, true);
+    if (!std::exchange(asked_, true) || is_news)
       later([](auto& names, time_point now, const auto& self) { names.wanted(now, self); });
   }
 
@@ -66,12 +70,35 @@ public:
     pass_waiting();
   }
 
+  void aim_at(target to) {
+    note("has a passage to token " + to_string(to.grant));
+    passage_ = to;
+  }
+
+  [[nodiscard]] bool holds_request_of_singleton() override {
+    told_of_singleton_ = false;
+    return waiting_.any_of([this](const waiting_request& request) {
+      return is_among(request.sender, session::passage_for::all_singletons);
+    });
+  }
+
+  void let_pass(session::passage_for senders) override {
+    told_of_singleton_ = false;
+    (void)waiting_.let_pass([&](std::uint64_t sender) { return is_among(sender, senders); },
+                            [this](const waiting_request& request) {
+                              if (passage_)
+                                pass_on(request.number, *passage_);
+                              return passage_.has_value();
+                            });
+    asked_ = asked_ && waiting() > 0;
+  }
+
   /// Returns the message, or 0. Two of three count as calls, and the others as plain requests.
   std::uint64_t lend_first_call() {
     const auto* first = waiting_.first();
-    if (first == nullptr || exit_waits_ || *first % 3 == 0)
+    if (first == nullptr || exit_waits_ || first->number % 3 == 0)
       return 0;
-    const auto message = *first;
+    const auto message = first->number;
     waiting_.lend_first();
     return message;
   }
@@ -97,6 +124,8 @@ public:
 
   /// The link to this host is gone; or only this instance, if one is named.
   void target_ended(process_number peer, local_actor_id instance = {}) {
+    if (passage_ && passage_->host == peer && (!instance.valid() || passage_->instance == instance))
+      passage_.reset();
     if (!to_ || to_->host != peer || (instance.valid() && to_->instance != instance))
       return;
     note("has lost its target");
@@ -113,7 +142,7 @@ public:
   /// Also of a program that has ended while its process stays for the last checks.
   void process_ended() {
     over_ = true;
-    for (auto message : waiting_.take_all()) {
+    for (const auto& [message, sender, is_request] : waiting_.take_all()) {
       owner_.all_.letters.lost(message);
       owner_.all_.letters.sender_ended(message);
     }
@@ -136,6 +165,7 @@ public:
   void disconnect() override {
     if (to_)
       note("lets go");
+    passage_.reset();
     to_.reset();
   }
   void refuse(errc code, const std::string& why) override {
@@ -144,7 +174,7 @@ public:
         && (why.ends_with(session::ended_idle) || why.ends_with(session::ended_retired)))
       owner_.all_.judge.hear(wrong("messages to a name",
                                    "a passivation of " + name_.text() + " loses messages: " + why));
-    for (auto message : waiting_.take_all()) {
+    for (const auto& [message, sender, is_request] : waiting_.take_all()) {
       owner_.all_.judge.hear(
         owner_.all_.letters.refused(message, std::string{describe(code)} + ": " + why));
       owner_.call_ended(message, code);
@@ -157,6 +187,16 @@ public:
   }
 
 private:
+  struct waiting_request {
+    std::uint64_t number = 0;
+    std::uint64_t sender = 0;
+    bool is_request = true;
+  };
+
+  [[nodiscard]] bool is_among(std::uint64_t sender, session::passage_for senders) const {
+    return owner_.node_.actors().host().is_among(local_actor_id{sender}, senders);
+  }
+
   void note(const std::string& what) const {
     owner_.all_.note(handle_, owner_.home_.name() + " handle " + std::to_string(handle_) + " of "
                                 + name_.text() + " " + what);
@@ -164,15 +204,15 @@ private:
 
   void pass_waiting() {
     while (waiting_.first() != nullptr)
-      pass_on(waiting_.take_first());
+      pass_on(waiting_.take_first().number, *to_);
   }
 
-  void pass_on(std::uint64_t message) {
-    (void)owner_.open_.add(message, {message, to_->host});
-    owner_.all_.post.send(owner_.home_.number(), to_->host,
-                          {letter::kind::message, name_, to_->grant, message, to_->instance, 0,
-                           owner_.calls_.at(message).call},
-                          to_->link);
+  void pass_on(std::uint64_t message, const target& to) {
+    (void)owner_.open_.add(message, {message, to.host});
+    letter request{letter::kind::message, name_, to.grant, message, to.instance};
+    request.call = owner_.calls_.at(message).call;
+    request.chain = owner_.calls_.at(message).chain;
+    owner_.all_.post.send(owner_.home_.number(), to.host, std::move(request), to.link);
   }
 
   /// The agent's actor hears of it by its mailbox, and so in order.
@@ -190,7 +230,9 @@ private:
   const std::set<std::string> interface_;
   const std::uint64_t handle_;
   std::optional<target> to_;
-  session::waiting_messages<std::uint64_t> waiting_;
+  std::optional<target> passage_;
+  session::waiting_messages<waiting_request> waiting_;
+  bool told_of_singleton_ = false;
   bool exit_waits_ = false;
   bool asked_ = false;
   bool over_ = false;
@@ -225,6 +267,19 @@ void name_user::use(const term& name, const registry::singleton_spec& spec, gene
   send_later(one, messages, own);
 }
 
+void name_user::call(const call_chain& chain, local_actor_id sender,
+                     std::function<void()> on_ended) {
+  const auto name = calling_name(chain.stops.front());
+  registry::singleton_spec spec;
+  spec.type = calling_type;
+  auto& handle = proxies_[{name, spec.type}];
+  if (!handle)
+    handle = std::make_shared<proxy>(*this, name, spec);
+  handle->hold();
+  handle->send({{}, {}, {}, chain, std::move(on_ended)}, sender);
+  handle->release();
+}
+
 void name_user::send_later(const std::shared_ptr<proxy>& one, unsigned messages, generator own) {
   auto wait = messages == 0 ? draw_around(own, all_.how.hold) : draw(own, 0us, all_.how.hold / 2);
   home_.later(wait, [this, one, messages, own]() mutable {
@@ -236,7 +291,7 @@ void name_user::send_later(const std::shared_ptr<proxy>& one, unsigned messages,
       once.emplace(node_.now() + call.timeout);
       one->hold();
     }
-    one->send(std::move(call), once);
+    one->send({std::move(call), {}, once});
     send_later(one, messages - 1, own);
   });
 }
@@ -270,6 +325,8 @@ state_call name_user::draw_call(const term& name, generator& own) {
 void name_user::call_ended(std::uint64_t message, errc code) {
   using session::once_caller;
   auto ended = std::move(calls_.extract(message).mapped());
+  if (ended.on_ended)
+    home_.later(0us, ended.on_ended);
   const auto handle = ended.handle.lock();
   if (!ended.once || !handle)
     return;
@@ -287,8 +344,7 @@ void name_user::call_ended(std::uint64_t message, errc code) {
   }
   if (retry == nullptr)
     return handle->release();
-  home_.later(retry->pause,
-              [handle, ended = std::move(ended)] { handle->send(ended.call, ended.once); });
+  home_.later(retry->pause, [handle, ended = std::move(ended)] { handle->send(ended); });
 }
 
 // -- links ----------------------------------------------------------------------------------------
@@ -310,11 +366,35 @@ bool name_user::ask_host(std::uint64_t question, const registry::location& where
   fetch.first_call = lender && host != home_.number() ? lender->lend_first_call() : 0;
   if (fetch.first_call != 0) {
     fetch.call = calls_.at(fetch.first_call).call;
+    fetch.chain = calls_.at(fetch.first_call).chain;
     (void)open_.add(fetch.first_call, {fetch.first_call, host});
     loans_.emplace(question, loan{lender, fetch.first_call, host});
   }
   all_.post.send(home_.number(), host, std::move(fetch));
   return true;
+}
+
+bool name_user::ask_for_passage(const registry::location& where) {
+  if (!linked(where.node)) {
+    relink(where.node);
+    return false;
+  }
+  const auto host = all_.where.nodes.at(where.node);
+  asked_[host].insert(where.node);
+  all_.post.send(home_.number(), host, {letter::kind::wants_passage, where.name, where.grant});
+  return true;
+}
+
+void name_user::relink(node_id node) {
+  if (!all_.how.calls || !unlinked_.insert(node).second)
+    return;
+  home_.later(100ms, [this, node] {
+    unlinked_.erase(node);
+    if (linked(node))
+      resolve([node](auto& names, time_point now) { names.link_up(now, node); });
+    else
+      relink(node);
+  });
 }
 
 void name_user::settle_loan(std::uint64_t question, bool is_returned) {
@@ -364,6 +444,15 @@ void name_user::receive(process_number from, const letter& what) {
         names.given(now, what.message, {},
                     [&](session::name_proxy& one) { static_cast<proxy&>(one).connect(to); });
       });
+    case letter::kind::passage:
+      return resolve([&](auto& names, time_point now) {
+        names.open_passage(
+          now, what.name, what.grant, static_cast<session::passage_for>(what.message), {},
+          [&](session::name_proxy& handle, const registry::location&) {
+            static_cast<proxy&>(handle).aim_at({from, what.grant, what.link, what.instance});
+            return true;
+          });
+      });
     case letter::kind::answer:
     case letter::kind::no_answer:
       if (!open_.answered(what.message))
@@ -375,6 +464,7 @@ void name_user::receive(process_number from, const letter& what) {
     case letter::kind::fetch:
     case letter::kind::message:
     case letter::kind::let_gone:
+    case letter::kind::wants_passage:
       return;
   }
 }
@@ -400,6 +490,8 @@ void name_user::link_ended(process_number peer) {
     for (auto node : known.mapped())
       names.link_down(now, node);
   });
+  for (const auto node : known.mapped())
+    relink(node);
 }
 
 void name_user::process_ended() {

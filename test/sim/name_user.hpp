@@ -1,6 +1,7 @@
 #pragma once
 
 #include <cstdint>
+#include <functional>
 #include <map>
 #include <memory>
 #include <optional>
@@ -30,6 +31,9 @@ public:
 
   /// An actor makes a handle of this name, sends some messages and drops it.
   void use(const term& name, const registry::singleton_spec& spec, generator own);
+  /// One request to the chain's first singleton. `sender` is valid() if it is an instance.
+  void call(const call_chain& chain, local_actor_id sender = {},
+            std::function<void()> on_ended = {});
 
   // -- mail -------------------------------------------------------------------------------------
   void receive(process_number from, const letter& what);
@@ -49,6 +53,8 @@ private:
     std::weak_ptr<proxy> handle;
     /// Only with an idempotency key. Such a call holds its handle until its last try has ended.
     std::optional<session::once_caller> once;
+    call_chain chain{};
+    std::function<void()> on_ended{};
   };
   /// R15: a first call, until its host has taken or returned it.
   struct loan {
@@ -70,6 +76,9 @@ private:
   // -- for the resolver ---------------------------------------------------------------------------
   [[nodiscard]] bool ask_host(std::uint64_t question, const registry::location& where,
                               const session::name_resolver::proxy_ptr& asker) override;
+  [[nodiscard]] bool ask_for_passage(const registry::location& where) override;
+  /// As the hub does, tells the resolver when there is a link again.
+  void relink(node_id node);
   /// Does nothing if the question has no first call.
   void settle_loan(std::uint64_t question, bool is_returned);
   void forget_question(std::uint64_t) override {}
@@ -90,6 +99,8 @@ private:
   std::map<std::uint64_t, loan> loans_;
   /// For each name, the latest hint. The next call carries it, and earlier ones are lost.
   std::map<term, std::string> to_forget_;
+  /// Those that `relink` waits for.
+  std::set<node_id> unlinked_;
   /// Nodes whose hosts were asked, by where they are.
   std::map<process_number, std::set<node_id>> asked_;
 };

@@ -53,6 +53,8 @@ node_side::node_side(sim_context& all, process& home, generator random)
   if (const auto promise = std::static_pointer_cast<model_promise>(home_.leases().alone))
     promise->self = id_;
   session::node_setup setup{describe_node(random_, id_, secret_, home_), home_.leases()};
+  if (all_.how.calls)
+    setup.info.types.emplace_back(calling_type);
   capacity_ = setup.info.capacity;
   // Few at once, so that saves and loads wait for each other.
   setup.saves = {.bytes = 30'000, .requests = all_.how.reaped_at_once, .page_bytes = 3000};
@@ -102,6 +104,12 @@ void node_side::replaced(const std::string& why) {
 void node_side::leave() {
   if (leaving())
     return;
+  if (all_.how.calls && !all_.calm && !actors_->host().has_grace()) {
+    const auto grace = draw(random_, 0us, all_.how.ttl);
+    actors_->host().leave_after(grace);
+    drain(node_name(home_.number()), true, grace);
+    return home_.later(grace, [this] { leave(); });
+  }
   core_->leave(now());
   drain();
 }
@@ -156,52 +164,52 @@ void node_side::completed(const session::completion& outcome) {
 }
 
 void node_side::on_notice(session::node_notice news) {
-  std::visit(cases{
-               [this](const session::completion& x) { completed(x); },
-               [this](const session::save_result& x) {
-                 all_.feed.acknowledged(home_.cluster(), x.version);
-                 actors_->states().on_result(x);
-               },
-               [this](const session::load_result& x) { actors_->states().on_result(x); },
-               // Proofs go straight to the voters here: see `guardian`.
-               [](const session::nothing_to_release&) {},
-               [](const session::proof_settled&) {},
-               [this](const registry::start_singleton& x) { actors_->start_singleton(x); },
-               [this](const registry::hand_over& x) { actors_->hand_over(x); },
-               [this](const session::fence& x) {
-                 ++all_.counts.fences;
-                 if (const auto& alone = home_.leases().alone;
-                     alone && alone->has_promised() && !leaving()
-                     && now() - alone->renewed_at(now()) < home_.leases().ttl / 2
-                     && x.reason.starts_with("no majority"))
-                   all_.judge.hear(
-                     wrong("alone", home_.name() + " is the only voter, and loses its lease"));
-                 all_.note(x.owners.size(), home_.name() + " is fenced: " + x.reason + ", owners "
-                                              + std::to_string(x.owners.size()) + ", singletons "
-                                              + std::to_string(x.singletons.size()));
-                 actors_->fenced(x);
-               },
-               [this](const session::session_up& x) {
-                 all_.note(x.session.value, home_.name() + " has session " + to_string(x.session));
-                 lost_session_ = false;
-               },
-               [this](const session::session_down& x) {
-                 all_.note(x.session.value, home_.name() + " lost session " + to_string(x.session)
-                                              + ": " + x.reason);
-                 lost_session_ = lost_session_ || (x.session.valid() && !leaving());
-                 if (x.session.valid())
-                   actors_->session_over();
-               },
-               [this](const session::observed& x) { actors_->observed(x.report); },
-               [this](const session::followed& x) { all_.followed(x); },
-               [](const session::settings_ignored&) {},
-               [this](const session::session_left&) {
-                 all_.note(0, home_.name() + " has left");
-                 left_ = true;
-                 home_.later(draw(random_, 0us, 1ms), [this] { after_leaving(); });
-               },
-             },
-             news);
+  std::visit(
+    cases{
+      [this](const session::completion& x) { completed(x); },
+      [this](const session::save_result& x) {
+        all_.feed.acknowledged(home_.cluster(), x.version);
+        actors_->states().on_result(x);
+      },
+      [this](const session::load_result& x) { actors_->states().on_result(x); },
+      // Proofs go straight to the voters here: see `guardian`.
+      [](const session::nothing_to_release&) {},
+      [](const session::proof_settled&) {},
+      [this](const registry::start_singleton& x) { actors_->start_singleton(x); },
+      [this](const registry::hand_over& x) { actors_->hand_over(x); },
+      [this](const session::fence& x) {
+        ++all_.counts.fences;
+        if (const auto& alone = home_.leases().alone;
+            alone && alone->has_promised() && !leaving()
+            && now() - alone->renewed_at(now()) < home_.leases().ttl / 2
+            && x.reason.starts_with("no majority"))
+          all_.judge.hear(wrong("alone", home_.name() + " is the only voter, and loses its lease"));
+        all_.note(x.owners.size(), home_.name() + " is fenced: " + x.reason + ", owners "
+                                     + std::to_string(x.owners.size()) + ", singletons "
+                                     + std::to_string(x.singletons.size()));
+        actors_->fenced(x);
+      },
+      [this](const session::session_up& x) {
+        all_.note(x.session.value, home_.name() + " has session " + to_string(x.session));
+        lost_session_ = false;
+      },
+      [this](const session::session_down& x) {
+        all_.note(x.session.value,
+                  home_.name() + " lost session " + to_string(x.session) + ": " + x.reason);
+        lost_session_ = lost_session_ || (x.session.valid() && !leaving());
+        if (x.session.valid())
+          actors_->session_over();
+      },
+      [this](const session::observed& x) { actors_->observed(x.report); },
+      [this](const session::followed& x) { all_.followed(x); },
+      [](const session::settings_ignored&) {},
+      [this](const session::session_left&) {
+        all_.note(0, home_.name() + " has left");
+        left_ = true;
+        home_.later(draw(random_, 0us, 1ms), [this] { after_leaving(); });
+      },
+    },
+    news);
 }
 
 void node_side::after_leaving() {

@@ -85,7 +85,8 @@ std::string summary(const stats& all, std::size_t findings, double seconds) {
          + n(all.disks_lost) + " lost, " + n(all.watchdog_deaths) + " ended by their watchdog, "
          + n(all.fences) + " fences, " + n(all.messages_lost) + " of " + n(all.messages)
          + " messages lost\n";
-  out += "operators: " + n(all.changes) + " changes of the voters, " + n(all.drains) + " drains\n";
+  out += "operators: " + n(all.changes) + " changes of the voters, " + n(all.drains) + " drains, "
+         + n(all.deploy_trials) + " deploys under load, " + n(all.passages) + " passages\n";
   out += "joining: " + n(all.clusters_founded) + " clusters founded, " + n(all.second_clusters)
          + " beside another, " + n(all.restores) + " restores, " + n(all.old_copies)
          + " old copies put back, " + n(all.stores_rejected) + " stores rejected\n";

@@ -38,6 +38,7 @@ std::string knobs_of(const run_options& options, knobs& out) {
   out.alone = options.seed > 1000;
   out.mends = options.seed > 1000 && options.seed % 23 < 16;
   out.load = options.seed % 13 == 6;
+  out.calls = options.seed > 1000 && options.seed % 29 / 3 == 3;
   bool with_state = options.seed > 1000 && options.seed % 5 == 4;
   for (const auto& [name, value] : options.differs.set)
     with_state = name == "state" ? value == "1" : with_state;

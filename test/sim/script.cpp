@@ -48,6 +48,10 @@ term singleton_name(std::uint64_t number) {
   return term::from_canonical("\"s" + std::to_string(number) + "\"");
 }
 
+term calling_name(std::uint64_t number) {
+  return term::from_canonical("\"c" + std::to_string(number) + "\"");
+}
+
 std::set<std::string> durable_types(std::uint64_t schema) {
   return schema == 0 ? std::set<std::string>{} : std::set<std::string>{"t0", "t1"};
 }

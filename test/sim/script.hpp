@@ -47,4 +47,9 @@ inline constexpr const char* owned_bucket = "owned";
 /// How the singleton of this name is made: the same wherever it is asked for.
 [[nodiscard]] registry::singleton_spec spec_of(std::uint64_t number);
 
+/// With the knob `calls`, all nodes host this type, and so many of its singletons call each other.
+inline constexpr const char* calling_type = "caller";
+inline constexpr std::uint64_t calling_singletons = 3;
+[[nodiscard]] term calling_name(std::uint64_t number);
+
 } // namespace paxtor::sim

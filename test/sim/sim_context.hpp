@@ -150,6 +150,8 @@ struct sim_context {
 
   /// All faults have ended: actors come to an end and no new ones start.
   bool calm = false;
+  /// A deploy_trial runs, so no hand-over may use up its time.
+  bool deploys = false;
 };
 
 } // namespace paxtor::sim

@@ -26,7 +26,9 @@ session::peer_id peer_of(process_number node, std::uint64_t link) {
 session::host_limits limits_of(const knobs& how, std::uint64_t capacity) {
   // Few at once, so that other inputs come between those of one kind.
   const auto idle_when_full = how.hold / 4 + how.delay_max * 8;
-  return {how.ttl,  how.ttl,        how.reaped_at_once, how.reaped_at_once,
+  // Passages need a move timeout of many round trips.
+  const duration move_timeout = how.calls ? 6s : how.ttl;
+  return {how.ttl,  move_timeout,   how.reaped_at_once, how.reaped_at_once,
           capacity, idle_when_full, idle_when_full};
 }
 
@@ -96,6 +98,12 @@ void singleton_host::session_over() {
   use([this](time_point) { host_.on_session_over(); });
 }
 
+void singleton_host::leave_after(duration grace) {
+  has_grace_ = true;
+  checker_.hurries_from(node_.now() + grace * 3 / 4);
+  use([&](time_point now) { host_.on_leaving(now, grace); });
+}
+
 void singleton_host::receive(process_number from, const letter& what) {
   const auto peer = peer_of(from, what.link);
   if (what.first_call != 0)
@@ -108,6 +116,8 @@ void singleton_host::receive(process_number from, const letter& what) {
     use([&](auto now) { host_.on_handle_request(now, peer, what.message, what.name, what.grant); });
   else if (what.what == letter::kind::let_gone)
     use([&](time_point now) { host_.on_let_go(now, peer, what.name, what.grant); });
+  else if (what.what == letter::kind::wants_passage)
+    use([&](time_point now) { host_.on_passage_request(now, peer, what.name, what.grant); });
   else if (what.what == letter::kind::link_ended)
     use([&](time_point now) { host_.on_peer_gone(now, peer); });
 }
@@ -166,18 +176,26 @@ void singleton_host::carry_out(const session::host_output::any& output) {
         if (!instances_.contains(x.instance)) // Only its children are left.
           return host_.on_idle_checked(node_.now(), x.instance, true);
         auto& running = instances_.at(x.instance);
-        const bool active = std::exchange(running.received, false) || running.open_requests > 0
+        const bool active = std::exchange(running.received, false)
+                            || running.open_requests + running.own_requests > 0
                             || states_.is_busy(x.instance);
         const session::alarm_reading alarm{states_.alarm_ms(x.instance), home_.wall_ms()};
         checker_.alarm_read(x.instance, alarm);
         host_.on_idle_checked(node_.now(), x.instance, active, alarm);
       },
-      [&](const out::check_requests& x) {
-        host_.on_requests_checked(node_.now(), x.instance,
-                                  !instances_.contains(x.instance)
-                                    || instances_.at(x.instance).open_requests > 0);
+      [&](const out::check_requests& x) { check_work(x); },
+      [&](const out::ask_to_exit& x) {
+        if (all_.deploys && x.requests_open)
+          all_.judge.hear(
+            wrong("deploy", "the hand-over of " + x.name.text() + " has used up its time"));
+        exit(x.instance);
       },
-      [&](const out::ask_to_exit& x) { exit(x.instance); },
+      [&](const out::open_passage& x) {
+        ++all_.counts.passages;
+        instances_.at(x.instance).known_to.insert(x.peer);
+        send(x.peer, {letter::kind::passage, x.name, x.grant, static_cast<std::uint64_t>(x.senders),
+                      x.instance});
+      },
       [&](const out::kill& x) { kill(x.instance); },
       [&](const out::give_handle& x) { give_handle(x); },
       [&](const out::deny_handle& x) {
@@ -235,7 +253,7 @@ void singleton_host::give_handle(const session::host_output::give_handle& output
     taken_calls_.emplace_back(process_of(output.peer),
                               letter{letter::kind::message, question.name, question.grant,
                                      question.first_call, output.instance, question.link,
-                                     question.call});
+                                     question.call, errc::none, 0, question.chain});
   }
 }
 
@@ -340,6 +358,8 @@ void singleton_host::take_message(process_number from, const letter& what) {
   } else {
     all_.letters.lost(what.message);
   }
+  if (runs && !what.chain.stops.empty())
+    return take_chain(from, what);
   if (runs && states_.has(what.instance)) {
     states_.handle(what.instance, what.call,
                    [this, from, what](errc code) { finish_request(from, what, code); });
@@ -427,6 +447,8 @@ void singleton_host::process_ended() {
 std::string singleton_host::unsettled() const {
   if (over_)
     return {};
+  if (has_grace_ && !node_.leaving())
+    return "its grace period does not end";
   for (const auto& [id, running] : instances_) {
     if (running.asked_to_exit)
       return "singleton " + running.name.text() + " does not end";

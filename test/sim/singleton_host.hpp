@@ -36,6 +36,17 @@ public:
   void hand_over(const registry::hand_over& what);
   void fenced(const std::vector<local_actor_id>& singletons);
   void session_over();
+  /// The node drains itself, and leaves after this time.
+  void leave_after(duration grace);
+  [[nodiscard]] bool has_grace() const { return has_grace_; }
+
+  // -- singleton_calls.cpp (R21) ------------------------------------------------------------------
+  /// Whether this is an instance, and one of these.
+  [[nodiscard]] bool is_among(local_actor_id id, session::passage_for senders) const;
+  /// Not valid() unless an instance of the name runs here, and has not been asked to exit.
+  [[nodiscard]] local_actor_id instance_named(const term& name) const;
+  /// The instance sends a request, and has work until that has ended.
+  void call(local_actor_id id, const call_chain& chain, std::function<void()> on_ended = {});
 
   /// A node wants a handle, sends a message, has let go, or is linked no more.
   void receive(process_number from, const letter& what);
@@ -56,6 +67,7 @@ private:
     /// They hear of its end, as CAF tells those that have its handle.
     std::set<session::peer_id> known_to{};
     std::size_t open_requests = 0;
+    std::size_t own_requests = 0;
     /// Since the last `check_idle`.
     bool received = false;
     bool asked_to_exit = false;
@@ -77,6 +89,8 @@ private:
   void crash_process(local_actor_id id);
   [[nodiscard]] session::singleton_times draw_times();
   void take_message(process_number from, const letter& what);
+  void take_chain(process_number from, const letter& request);
+  void check_work(const session::host_output::check_requests& check);
   void finish_request(process_number from, const letter& what, errc code);
   void exit(local_actor_id id);
   /// Ends the instance in good order.
@@ -108,6 +122,7 @@ private:
   std::deque<std::function<void(session::agent&, time_point)>> reports_;
   moment wake_at_ = moment::max();
   bool over_ = false;
+  bool has_grace_ = false;
 };
 
 /// How long an actor that was told to stop takes for it; now and then longer than its lease.

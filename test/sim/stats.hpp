@@ -19,6 +19,8 @@ struct stats {
   std::uint64_t flaps = 0;
   std::uint64_t blackouts = 0;
   std::uint64_t load_trials = 0;
+  std::uint64_t deploy_trials = 0;
+  std::uint64_t passages = 0;
   std::uint64_t forgeries = 0;
   std::uint64_t disk_errors = 0;
   std::uint64_t disks_lost = 0;
@@ -85,6 +87,8 @@ struct stats {
     f("flaps", self.flaps);
     f("blackouts", self.blackouts);
     f("load_trials", self.load_trials);
+    f("deploy_trials", self.deploy_trials);
+    f("passages", self.passages);
     f("forgeries", self.forgeries);
     f("disk_errors", self.disk_errors);
     f("disks_lost", self.disks_lost);

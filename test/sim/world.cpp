@@ -6,6 +6,7 @@
 #include <stdexcept>
 
 #include "libpaxtor/base/check.hpp"
+#include "test/sim/deploy_trial.hpp"
 #include "test/sim/describe.hpp"
 #include "test/sim/election_trial.hpp"
 #include "test/sim/load_trial.hpp"
@@ -162,6 +163,10 @@ void world::calm() {
              && (all_.how.joins || all_.how.new_build_percent != 0)) {
     election_trial{all_, processes_, links_, random_.fork(), since}.quick_succession(guardian_);
     run_until("succeeded", patience(all_.how), [this] { return missing_progress(); });
+  }
+  if (!all_.judge.closed() && all_.how.calls) {
+    deploy_trial{all_, processes_, random_.fork()}.run(since);
+    run_until("deployed", patience(all_.how), [this] { return missing_progress(); });
   }
   if (!all_.judge.closed() && all_.how.load) {
     load_trial{all_, processes_, random_.fork()}.run(since);

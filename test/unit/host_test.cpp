@@ -17,7 +17,9 @@ namespace host_test {
 using namespace paxtor;
 using namespace std::chrono_literals;
 namespace out = session::host_output;
+using session::passage_for;
 using session::peer_id;
+using session::work_left;
 
 namespace {
 
@@ -102,7 +104,7 @@ struct fixture {
 
   /// Answers that no request is open, and expects the exit message.
   out::ask_to_exit exit() {
-    host.on_requests_checked(now, take_one<out::check_requests>().instance, false);
+    host.on_requests_checked(now, take_one<out::check_requests>().instance, work_left::none);
     return take_one<out::ask_to_exit>();
   }
 };
@@ -127,7 +129,7 @@ TEST_CASE("singleton host: the end of a hand-over says what was lost") {
     f.start();
     f.hand_over();
     f.pass(15s);
-    f.host.on_requests_checked(f.now, first, !finishes);
+    f.host.on_requests_checked(f.now, first, finishes ? work_left::none : work_left::waiting);
     f.pass(is_killed ? 15s : 14s);
     f.host.on_exited(f.now, first, false, "end", lost);
     return f.take_one<out::ended>().reason;
@@ -339,7 +341,7 @@ TEST_CASE("singleton host: a hand-over waits for peers, then for requests, then 
   f.host.on_peer_gone(f.now, bob);
   f.take_one<out::check_requests>();
   const auto released = f.now;
-  f.host.on_requests_checked(f.now, first, true);
+  f.host.on_requests_checked(f.now, first, work_left::waiting);
   CHECK(f.take<out::ask_to_exit>().empty());
   SUBCASE("it answers") {
     CHECK(f.wake() == 1ms);
@@ -349,7 +351,8 @@ TEST_CASE("singleton host: a hand-over waits for peers, then for requests, then 
     for (int checks = 0; f.now - released < 15s; ++checks) {
       REQUIRE(checks < 50);
       f.wake();
-      f.host.on_requests_checked(f.now, f.take_one<out::check_requests>().instance, true);
+      f.host.on_requests_checked(f.now, f.take_one<out::check_requests>().instance,
+                                 work_left::waiting);
     }
     CHECK(f.now - released == 15s);
     CHECK(f.take_one<out::ask_to_exit>().requests_open);
@@ -549,7 +552,7 @@ TEST_CASE("singleton host: many singletons are passivated in bounded steps, and 
     for (const auto& question : asked)
       f.host.on_let_go(f.now, alice, question.name, grant);
     for (const auto& check : f.take<out::check_requests>())
-      f.host.on_requests_checked(f.now, check.instance, false);
+      f.host.on_requests_checked(f.now, check.instance, work_left::none);
     for (const auto& exit : f.take<out::ask_to_exit>())
       f.host.on_exited(f.now, exit.instance, false, "");
   }
@@ -575,12 +578,12 @@ TEST_CASE("singleton host: inputs about an unknown singleton, instance or peer c
   f.host.on_exited(f.now, second, true, "boom");
   f.host.on_stop(f.now, second, stop_reason::leave, "it leaves");
   f.host.on_idle_checked(f.now, second, false);
-  f.host.on_requests_checked(f.now, second, false);
+  f.host.on_requests_checked(f.now, second, work_left::none);
   f.host.on_let_go(f.now, bob, f.name, grant);
   f.host.on_let_go(f.now, alice, name_of(2), grant);
   CHECK_FALSE(f.host.failures_of(f.now, name_of(2), grant));
   // Nor do answers to questions that were not asked.
-  f.host.on_requests_checked(f.now, first, false);
+  f.host.on_requests_checked(f.now, first, work_left::none);
   f.host.on_let_go(f.now, alice, f.name, grant);
   CHECK(f.host.take_output().empty());
   CHECK_FALSE(f.host.next_wake());
@@ -615,6 +618,146 @@ TEST_CASE("singleton host: a peer's time begins when it is asked, and it is not 
     f.take_one<out::peer_timed_out>();
     CHECK(f.take_one<out::ask_to_let_go>().name == name_of(next));
   }
+}
+
+namespace {
+
+/// The instance of a hand-over waits for another actor, and bob holds back a request for it.
+struct waiting_instance : fixture {
+  const time_point began = now;
+
+  waiting_instance() {
+    start();
+    hand_over();
+    host.on_passage_request(now, bob, name, grant);
+  }
+
+  void answer_checks(work_left work) {
+    for (const auto& check : take<out::check_requests>())
+      host.on_requests_checked(now, first, work, check.round);
+  }
+
+  /// Bob lets go whenever he is asked, and wants the next passage.
+  std::vector<std::pair<duration, passage_for>> passages_until_exit() {
+    std::vector<std::pair<duration, passage_for>> passages;
+    for (; now - began < 1min; wake()) {
+      answer_checks(work_left::waiting);
+      if (!take<out::ask_to_let_go>().empty()) {
+        host.on_passage_request(now, bob, name, grant);
+        host.on_let_go(now, bob, name, grant);
+        answer_checks(work_left::waiting);
+      }
+      for (const auto& passage : take<out::open_passage>())
+        passages.emplace_back(now - began, passage.senders);
+      if (!take<out::ask_to_exit>().empty())
+        break;
+    }
+    return passages;
+  }
+};
+
+} // namespace
+
+TEST_CASE_FIXTURE(waiting_instance, "R21: only a check behind the passage ends a hand-over") {
+  answer_checks(work_left::backlog);
+  CHECK(take<out::open_passage>().empty());
+  wake();
+  answer_checks(work_left::waiting);
+  const auto passage = take_one<out::open_passage>();
+  CHECK(passage.peer == bob);
+  CHECK(passage.senders == passage_for::leaving_singletons);
+  wake();
+  answer_checks(work_left::none);
+  take_one<out::ask_to_let_go>();
+  host.on_let_go(now, bob, name, grant);
+  host.on_requests_checked(now, first, work_left::none, 0);
+  CHECK(take<out::ask_to_exit>().empty());
+  answer_checks(work_left::none);
+  CHECK_FALSE(take_one<out::ask_to_exit>().requests_open);
+  host.on_passage_request(now, bob, name, grant);
+  host.on_exited(now, first, false, "end");
+  CHECK(host.empty());
+}
+
+TEST_CASE_FIXTURE(waiting_instance, "R21: a peer that is gone gets no passage") {
+  host.on_peer_gone(now, bob);
+  CHECK(passages_until_exit().empty());
+  CHECK(now - began == 15s);
+}
+
+TEST_CASE_FIXTURE(waiting_instance,
+                  "R21: other singletons pass ever more rarely, and their work gets its time") {
+  const auto passages = passages_until_exit();
+  duration last{};
+  duration pause = 40ms;
+  for (const auto& [at, senders] : passages) {
+    if (senders != passage_for::all_singletons)
+      continue;
+    CHECK(at - std::exchange(last, at) >= std::exchange(pause, 2 * pause));
+  }
+  CHECK(last > 1500ms);
+  CHECK(last <= 3s);
+  CHECK(now - began > last + 15s);
+  CHECK(now - began < last + 15100ms);
+  CHECK(passages.back().first > 12s);
+  CHECK(passages.size() < 60);
+}
+
+TEST_CASE_FIXTURE(waiting_instance,
+                  "grace period: the exit message comes before its last quarter") {
+  host.on_leaving(now, 8s);
+  host.on_leaving(now, 1min);
+  (void)passages_until_exit();
+  CHECK(now - began == 6s);
+}
+
+TEST_CASE("grace period: it cuts short the wait for a silent peer, and the end says so") {
+  fixture f;
+  f.start();
+  f.ask(alice);
+  f.hand_over();
+  f.host.on_leaving(f.now, 3s);
+  CHECK(f.wake() == 2s);
+  CHECK(f.wake() == 400ms);
+  CHECK(f.exit().time_left == 600ms);
+  f.host.on_exited(f.now, first, false, "end");
+  CHECK(f.take_one<out::ended>().reason.starts_with(session::ended_with_loss));
+}
+
+TEST_CASE("grace period: a singleton that does not move gets an exit message, and stays placed") {
+  fixture f;
+  f.host.on_leaving(f.now, 9s);
+  bool is_moved = false;
+  SUBCASE("until the node leaves") {
+    f.start();
+    CHECK(f.wake() == 6s);
+  }
+  SUBCASE("it starts late, and a host joins") {
+    f.wake();
+    f.start();
+    is_moved = true;
+  }
+  CHECK(f.exit().reason == stop_reason::drain);
+  f.host.on_exited(f.now, first, false, "end");
+  f.pass(1min);
+  f.ask(alice);
+  f.take_one<out::deny_handle>();
+  CHECK(f.take<out::ended>().empty());
+  is_moved ? f.hand_over() : f.host.on_stop(f.now, first, stop_reason::leave, "leave");
+  CHECK(f.take_one<out::ended>().reason == (is_moved ? "end" : "leave"));
+  CHECK(f.host.empty());
+}
+
+TEST_CASE("singleton host: the end of a move names the node whose handle has overflowed") {
+  fixture f;
+  f.start();
+  f.hand_over();
+  CHECK(f.host.on_handle_overflow(f.name, grant, "web-1"));
+  f.exit();
+  f.host.on_exited(f.now, first, false, "end");
+  CHECK(f.take_one<out::ended>().reason.starts_with(std::string{session::ended_with_loss}
+                                                    + "node web-1 dropped"));
+  CHECK_FALSE(f.host.on_handle_overflow(f.name, grant, "web-1"));
 }
 
 } // namespace host_test

@@ -4,6 +4,7 @@
 
 #include "libpaxtor/session/singleton/host_output.hpp"
 #include "libpaxtor/session/singleton/name_resolver.hpp"
+#include "libpaxtor/session/singleton/waiting_messages.hpp"
 #include "test/unit/agent_world.hpp"
 
 namespace paxtor::session::agent_test::name_resolver_test {
@@ -23,6 +24,9 @@ struct proxy final : name_proxy {
   /// The first of them is an exit message.
   bool exit = false;
   std::vector<errc> refused;
+  bool of_singleton = false;
+  bool overflowed = false;
+  bool has_passage = false;
 
   const term& name() const override { return what; }
   const registry::singleton_spec& spec() const override { return how; }
@@ -30,7 +34,10 @@ struct proxy final : name_proxy {
   bool connected() const override { return direct; }
   std::size_t waiting() const override { return messages; }
   bool in_use() const override { return held; }
-  void disconnect() override { direct = false; }
+  void disconnect() override { direct = has_passage = false; }
+  bool holds_request_of_singleton() override { return of_singleton && messages > 0; }
+  void let_pass(passage_for) override { messages = has_passage ? 0 : messages; }
+  bool has_overflowed() const override { return overflowed; }
   void refuse(errc code, const std::string&) override {
     refused.push_back(code);
     messages = 0;
@@ -86,6 +93,13 @@ public:
     settle();
   }
 
+  void open_passage(token grant) {
+    names->open_passage(x.now, apple, grant, passage_for::leaving_singletons, {},
+                        [](name_proxy& to, const registry::location&) {
+                          return static_cast<proxy&>(to).has_passage = true;
+                        });
+  }
+
   void run(duration by) {
     for (const auto end = x.now + by; x.now < end;) {
       x.run(10ms);
@@ -110,12 +124,14 @@ public:
   }
 
   world x{1};
+  int passage_requests = 0;
+  int overflows = 0;
   bool linked = true;
   std::string mismatch;
   bool starts = true;
   bool asks_early = false;
   std::size_t loans = 0; ///< questions that may take a message along
-  request_id glance{}; ///< asked without a handle
+  request_id glance{};   ///< asked without a handle
   std::vector<std::uint64_t> questions;
   std::vector<std::uint64_t> abandoned;
   registry::location asked_for;
@@ -164,6 +180,10 @@ private:
       questions.push_back(question);
     return linked;
   }
+  bool ask_for_passage(const registry::location&) override {
+    return linked && ++passage_requests > 0;
+  }
+  bool report_overflow(const registry::location&) override { return linked && ++overflows > 0; }
   void forget_question(std::uint64_t question) override { abandoned.push_back(question); }
   void link_to(node_id node, const std::string&) override { wanted_links.push_back(node); }
   void look_for(node_id node, const std::string&) override { searches.push_back(node); }
@@ -681,6 +701,95 @@ TEST_CASE("R10: a handle that has let go for a stop turns its singleton on again
   f.x.at(1).singleton_exited(f.x.now, apple, first, false, "stopped");
   f.run(1s);
   CHECK(f.x.notices<registry::start_singleton>(1).size() == 2);
+}
+
+TEST_CASE("R21: a handle asks for a passage once, and again when that has ended") {
+  fixture f;
+  f.send();
+  f.give();
+  const auto old = f.asked_for;
+  f.names->let_go(f.x.now, apple, old.grant);
+  f.send();
+  f.open_passage(old.grant);
+  CHECK(f.passage_requests == 0);
+  f.one->of_singleton = true;
+  f.send();
+  f.send();
+  CHECK(f.passage_requests == 1);
+  f.open_passage(old.grant.next());
+  CHECK(f.one->messages == 3);
+  f.open_passage(old.grant);
+  f.send();
+  CHECK(f.one->messages == 0);
+  int requests = 2;
+  SUBCASE("by the host") {
+    f.names->let_go(f.x.now, apple, old.grant);
+    f.send();
+  }
+  SUBCASE("with its link") {
+    f.linked = false;
+    f.names->link_down(f.x.now, old.node);
+    f.send();
+    f.linked = true;
+    f.names->link_up(f.x.now, old.node);
+  }
+  SUBCASE("but not after the move") {
+    f.move(*f.one, old.node);
+    f.send();
+    f.open_passage(old.grant);
+    requests = 1;
+  }
+  CHECK_FALSE(f.one->has_passage);
+  CHECK(f.one->messages == 1);
+  CHECK(f.passage_requests == requests);
+}
+
+TEST_CASE("R21: a handle that the host has denied tells it of an overflow, once") {
+  fixture f;
+  f.send();
+  f.names->not_given(f.x.now, f.questions.back(), true);
+  f.move(*f.one, f.asked_for.node);
+  f.one->overflowed = true;
+  SUBCASE("when it hears of it") {
+    f.send();
+    f.send();
+  }
+  SUBCASE("or when the next instance takes the rest") {
+    f.give();
+  }
+  CHECK(f.overflows == 1);
+}
+
+TEST_CASE("R21: a request that passes takes its sender's earlier messages along") {
+  struct message {
+    char letter;
+    std::uint64_t sender;
+    bool is_request;
+  };
+  waiting_messages<message> waiting;
+  // The letter of a request is a capital.
+  for (const auto& next : {message{'a', 1, false},
+                           {'B', 2, true},
+                           {'c', 3, false},
+                           {'D', 1, true},
+                           {'E', 1, true},
+                           {'F', 1, true},
+                           {'g', 1, false}})
+    waiting.push(next);
+  const auto pass_until = [&waiting](char refused) {
+    std::string letters;
+    for (const auto& passed :
+         waiting.let_pass([](std::uint64_t sender) { return sender != 2; },
+                          [refused](const message& next) { return next.letter != refused; }))
+      letters += passed.letter;
+    return letters;
+  };
+  waiting.lend_first();
+  CHECK(pass_until('-').empty());
+  waiting.on_returned();
+  CHECK(pass_until('E') == "aD");
+  CHECK(pass_until('-') == "EF");
+  CHECK(waiting.size() == 3);
 }
 
 } // namespace paxtor::session::agent_test::name_resolver_test

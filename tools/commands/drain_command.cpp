@@ -10,6 +10,8 @@
 #include <CLI/CLI.hpp>
 #include <paxtor/admin.hpp>
 
+#include "actors/client/call.hpp"
+#include "actors/node/late_overflow.hpp"
 #include "libpaxtor/registry/commands.hpp"
 #include "libpaxtor/session/singleton/host_output.hpp"
 #include "tools/cli/exit_status.hpp"
@@ -64,6 +66,36 @@ void show_progress(const drain_report& found, drain_report& before) {
       mention(bare(one.name) + " (" + one.type + ") moves to " + show(one.to));
   before = found;
 }
+
+/// Says what the hand-overs wait for that take long, a few of them, and each cause once.
+struct slow_moves {
+  static constexpr milliseconds ask_every{2000};
+  clock::time_point ask_at = clock::now() + ask_every;
+  std::set<std::string> told{};
+
+  void explain(client& node, const drain_report& found) {
+    if (clock::now() < ask_at)
+      return;
+    int left = 3;
+    for (const auto& moving : found.left) {
+      // The report shortens a long key.
+      const auto name = nlohmann::json::parse(moving.name, nullptr, false);
+      if (moving.state != singleton_state::moving || name.is_discarded() || left-- <= 0)
+        continue;
+      const auto why = await<lock_report>(node.system(), ask_every,
+                                          [api = node.api(), about = key{name}](auto* self) {
+                                            return api.why(self, about, {.deadline = ask_every});
+                                          });
+      if (!why || !why->singleton || why->singleton->problem.empty())
+        continue;
+      // The beginning of a stall's text counts the seconds.
+      const auto& problem = why->singleton->problem;
+      if (told.insert(moving.name + problem.substr(problem.rfind(';') + 1)).second)
+        mention(bare(moving.name) + ": " + problem);
+    }
+    ask_at = clock::now() + ask_every;
+  }
+};
 
 /// Names the moves that have failed, a few of them, and says what to do.
 std::string describe_failures(const drain_report& found) {
@@ -127,12 +159,29 @@ struct drain_history {
     }
   }
 
+  /// Call it when all singletons have moved.
+  void ask_host(client& node, const drain_report& found, clock::time_point began,
+                milliseconds patience) {
+    const auto members = ask_cluster<member_list>(
+      node, patience, [&](auto* self) { return node.api().members(self, {.deadline = patience}); });
+    const auto host = std::ranges::find(members.members, found.node_id, &node_report::node_id);
+    if (losses > 0 || host == members.members.end() || !host->open)
+      return;
+    first_loss = printable(actors::late_overflow(*detail::call_sender::node_of(node.api()),
+                                                 node_id{found.node_id}, host->endpoint, began));
+    losses = first_loss.empty() ? 0 : 1;
+  }
+
   /// Empty: all went well.
   [[nodiscard]] std::string problems() const {
     if (losses == 0)
       return failed_start;
     return std::to_string(losses) + " of the singletons did not finish their work, such as "
-           + first_loss + ". Raise move_timeout on the hosts, or keep backlogs shorter"
+           + first_loss + ". The log of its host has the details"
+           + (first_loss.find("work left") != std::string::npos
+                ? ". If its work never ends, as a poller's, give its type the option "
+                  "quits_when_ready"
+                : "")
            + (failed_start.empty() ? "" : ". Also, " + failed_start);
   }
 };
@@ -245,6 +294,7 @@ int run_drain(const drain_args& args, std::chrono::milliseconds patience) {
   const auto deadline = clock::now() + patience;
   drain_history history{args.undo ? event_list{} : events_after(*node, {}, 1, patience)};
   drain_report before;
+  slow_moves slow;
   for (bool first = true;; first = false) {
     const auto left =
       std::max(std::chrono::ceil<milliseconds>(deadline - clock::now()), milliseconds{1000});
@@ -260,6 +310,8 @@ int run_drain(const drain_args& args, std::chrono::milliseconds patience) {
       return finish(args, found);
     history.read_on(*node, args.node, left);
     if (found.drained && found.singletons == 0) {
+      if (!first)
+        history.ask_host(*node, found, deadline - patience, patience);
       const auto problems = history.problems();
       if (args.strict && !problems.empty())
         return fail_with(args, found, "all singletons have moved, but " + problems, exit_failure);
@@ -280,8 +332,10 @@ int run_drain(const drain_args& args, std::chrono::milliseconds patience) {
                  exit_ok);
       return finish(args, found);
     }
-    if (!args.given.json)
+    if (!args.given.json) {
       show_progress(found, before);
+      slow.explain(*node, found);
+    }
     if (found.singletons > 0 && found.singletons == found.staying)
       return fail_with(
         args, found,

@@ -31,6 +31,15 @@ void load(caf::actor_system_config& cfg, const node_options& defaults);
 /// The options as parsed. ERRORS: errc::invalid, with the option and what to do.
 [[nodiscard]] caf::expected<node_options> options_of(const caf::actor_system_config& cfg);
 
+/// The last argument of `add_actor_type`.
+struct actor_type_options {
+  /// The type itself says when it has finished. In a move or passivation, its exit message comes
+  /// right behind its mailbox and the replies that it owes. The host does not wait for its own
+  /// requests, locks, streams or children. If these matter, trap the exit message, and quit when
+  /// they are done. CAF 1.x does not show a stored response promise, so that needs the same.
+  bool quits_when_ready = false;
+};
+
 namespace detail {
 
 /// CAF 0.17 knows the names of a handle's messages only when the actor system runs.
@@ -39,6 +48,9 @@ using interface_source = std::set<std::string> (*)(caf::actor_system&);
 /// Lets the node tell the cluster which messages its singletons of this type handle.
 void note_interface(caf::actor_system_config& cfg, const std::string& name,
                     interface_source source);
+
+void note_options(caf::actor_system_config& cfg, const std::string& name,
+                  actor_type_options options);
 
 template <class Handle>
 std::set<std::string> interface_of_handle(caf::actor_system& sys) {
@@ -68,12 +80,36 @@ void add_actor_type(caf::actor_system_config& cfg, const std::string& name, Ts&&
   detail::note_interface(cfg, name, detail::interface_of_function<std::decay_t<Ts>...>);
 }
 
+/// The same with options, for a function.
+template <class Function>
+void add_actor_type(caf::actor_system_config& cfg, const std::string& name, Function&& function,
+                    actor_type_options options) {
+  add_actor_type(cfg, name, std::forward<Function>(function));
+  detail::note_options(cfg, name, options);
+}
+
+/// The same with options, for a state class with one constructor.
+template <class State, class Arguments>
+void add_actor_type(caf::actor_system_config& cfg, const std::string& name, State&& state,
+                    Arguments&& arguments, actor_type_options options) {
+  add_actor_type(cfg, name, std::forward<State>(state), std::forward<Arguments>(arguments));
+  detail::note_options(cfg, name, options);
+}
+
 /// As `cfg.add_actor_type<Actor>`, for a class whose constructor takes `Args` behind the config.
 template <class Actor, class... Args>
 void add_actor_type(caf::actor_system_config& cfg, const std::string& name) {
   detail::add_class_type<Actor, std::remove_cvref_t<Args>...>(cfg, name);
   using handle = typename caf::infer_handle_from_class<Actor>::type;
   detail::note_interface(cfg, name, detail::interface_of_handle<handle>);
+}
+
+/// The same with options.
+template <class Actor, class... Args>
+void add_actor_type(caf::actor_system_config& cfg, const std::string& name,
+                    actor_type_options options) {
+  add_actor_type<Actor, Args...>(cfg, name);
+  detail::note_options(cfg, name, options);
 }
 
 namespace detail {

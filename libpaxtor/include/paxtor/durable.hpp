@@ -98,6 +98,9 @@ struct durable_options {
   /// With this, calls reach only the keys that are texts with this beginning, or arrays whose first
   /// element is one. Programs may still use any key. At most 64 bytes.
   std::string call_key_prefix{};
+  /// As in actor_type_options. `quit` then still waits for the last save, but not for the replies
+  /// to the instance's own requests, nor for its jobs.
+  bool quits_when_ready = false;
 };
 
 /// Says which handler of `on_answer` gets an answer. That handler can read `id` by `answer_id`.
@@ -476,6 +479,7 @@ template <class Function>
 void add_durable_type(caf::actor_system_config& cfg, const std::string& name, Function function,
                       durable_options options = {}) {
   detail::durable_spawner spawner = detail::spawner_of(std::function{std::move(function)});
+  detail::note_options(cfg, name, {.quits_when_ready = options.quits_when_ready});
   detail::register_durable_type(cfg, name, std::move(options), std::move(spawner));
   using signature = decltype(std::function{std::declval<Function>()});
   using behavior = typename signature::result_type;

@@ -84,6 +84,11 @@ struct name_starts {
   registry::location where;
 };
 
+/// R21: a singleton that this node has resolved is being handed over there. The request stays open.
+struct name_leaves {
+  registry::location where;
+};
+
 /// A caller on this node wants a singleton with other settings than those in force.
 struct settings_ignored {
   term name;
@@ -121,7 +126,7 @@ struct session_left {
 /// message is lost. Its end is reported by singleton_exited, as any other.
 using notice =
   std::variant<completion, registry::start_singleton, name_moved, fence, session_up, session_down,
-               session_left, registry::hand_over, settings_ignored, name_starts>;
+               session_left, registry::hand_over, settings_ignored, name_starts, name_leaves>;
 
 /// For the watchdog (F2): while `armed`, the process must not outlive `lease_end`.
 struct lease_state {

@@ -267,6 +267,8 @@ void used_names::answered(const registry::resolve& was, const registry::answer& 
         } else if (one.asked && current && !what.where.empty()) {
           one.starts = what.grant;
           io_.tell(name_starts{what.where.front()});
+        } else if (one.asked && !what.leaves.empty()) {
+          io_.tell(name_leaves{what.leaves.front()});
         }
       } else if (is_wanted(was.name, one)) {
         ask(was.name, one);

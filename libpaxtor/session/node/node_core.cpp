@@ -218,6 +218,7 @@ void node_core::route(time_point now, notice& news, node_driver& driver) {
                [&](completion& outcome) { std::visit(route_completion, outcome); },
                [&](name_moved& moved) { names_.moved(now, moved); },
                [&](name_starts& start) { names_.starts(now, start); },
+               [&](name_leaves& life) { names_.leaves(now, life); },
                [&](session_up& opened) {
                  session_lost_ = false;
                  driver.on_notice(opened);

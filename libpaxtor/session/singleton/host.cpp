@@ -98,6 +98,8 @@ void host::on_spawned(time_point now, const term& name, token grant, local_actor
     output_.emplace_back(host_output::kill{name, instance, hosted.reason});
   else if (hosted.step != hand_over_step::none)
     continue_hand_over(now, hosted);
+  else if (leave_ && !leave_->hand_over_all_at)
+    begin_hand_over(now, hosted, stop_reason::drain, true);
   else if (hosted.state == phase::running)
     answer_waiting(now, hosted);
   make_room_if_full(now);
@@ -157,7 +159,7 @@ void host::on_stop(time_point now, local_actor_id first_instance, stop_reason ca
   set_timer(hosted, std::nullopt);
   if (hosted.instance.valid())
     output_.emplace_back(host_output::kill{hosted.order.name, hosted.instance, cause});
-  else if (hosted.state == phase::backing_off)
+  else if (hosted.state == phase::backing_off || (hosted.hand_over && hosted.hand_over->unreported))
     finish(now, hosted, true, reason);
   // Otherwise its next instance is being made, and `on_spawned` kills it.
 }
@@ -187,7 +189,13 @@ void host::finish(time_point now, singleton& hosted, bool failed, std::string re
   while (!hosted.holders.empty())
     release(now, hosted, hosted.holders.begin()->first);
   set_timer(hosted, std::nullopt);
+  take_passage_requests(hosted);
   const auto& order = hosted.order;
+  if (hosted.hand_over && hosted.hand_over->awaits_order && !hosted.stopped) {
+    hosted.step = hand_over_step::exiting;
+    hosted.hand_over->unreported = {order.name, order.grant, failed, std::move(reason)};
+    return;
+  }
   if (hosted.first_instance.valid())
     output_.emplace_back(host_output::ended{order.name, order.grant, failed, std::move(reason)});
   else
@@ -332,6 +340,8 @@ void host::set_timer(singleton& hosted, std::optional<time_point> due) {
 void host::tick(time_point now) {
   if (early_until_ <= now)
     deny_early_requests();
+  if (leave_ && leave_->hand_over_all_at && *leave_->hand_over_all_at <= now)
+    hand_over_all(now);
   for (auto left = limits_.timers_at_once;
        left > 0 && !timers_.empty() && timers_.begin()->first <= now; --left) {
     auto& hosted = all_.at(timers_.begin()->second);
@@ -356,10 +366,10 @@ void host::on_timer(time_point now, singleton& hosted) {
       time_out_holders(now, hosted);
       return;
     case hand_over_step::answering:
-      output_.emplace_back(host_output::check_requests{hosted.instance});
+      output_.emplace_back(host_output::check_requests{hosted.instance, hosted.hand_over->round});
       return;
     case hand_over_step::exiting:
-      hosted.is_overdue = true;
+      hosted.hand_over->is_overdue = true;
       output_.emplace_back(
         host_output::kill{hosted.order.name, hosted.instance, hosted.reason, true});
       return;
@@ -367,8 +377,12 @@ void host::on_timer(time_point now, singleton& hosted) {
 }
 
 std::optional<time_point> host::next_wake() const {
-  const auto due = timers_.empty() ? std::nullopt : std::optional{timers_.begin()->first};
-  return early_.empty() ? due : std::min(early_until_, due.value_or(early_until_));
+  auto due = timers_.empty() ? time_point::max() : timers_.begin()->first;
+  if (!early_.empty())
+    due = std::min(due, early_until_);
+  if (leave_ && leave_->hand_over_all_at)
+    due = std::min(due, *leave_->hand_over_all_at);
+  return due != time_point::max() ? std::optional{due} : std::nullopt;
 }
 
 // -- queries --------------------------------------------------------------------------------------
@@ -409,10 +423,15 @@ std::optional<singleton_failures> host::failures_of(time_point now, const term& 
   return result;
 }
 
+auto host::step_of(const term& name, token grant) const -> hand_over_step {
+  const auto* hosted = find(name, grant);
+  return hosted != nullptr ? hosted->step : hand_over_step::none;
+}
+
 bool host::empty() const {
   return all_.empty() && by_name_.empty() && by_first_instance_.empty() && by_instance_.empty()
          && timers_.empty() && peers_.empty() && early_.empty() && peers_asked_ == 0
-         && leaving_ == 0;
+         && leaving_ == 0 && passage_requests_.empty();
 }
 
 } // namespace paxtor::session

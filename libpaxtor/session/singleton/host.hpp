@@ -8,6 +8,7 @@
 #include <cstdint>
 #include <deque>
 #include <map>
+#include <memory>
 #include <optional>
 #include <set>
 #include <string>
@@ -61,11 +62,20 @@ struct alarm_reading {
 
 /// What has ended with an instance.
 struct lost_work {
-  /// One-way messages from handles that it had not handled.
+  /// One-way messages from handles that it had not handled, and those that its children had not.
   std::uint64_t messages = 0;
   /// If it had not finished when it was asked to exit, it has lost more than its callers are told:
   /// the work of its children, or a reply, lock or stream that it waited for.
   bool own_work = false;
+};
+
+/// What a check has found in an instance and its children.
+enum class work_left : std::uint8_t {
+  none,
+  /// Messages that they have not got to yet. Also the answer while a check has no result.
+  backlog,
+  /// They wait for another actor, for example for its reply.
+  waiting,
 };
 
 /// Decides what happens to the singletons that the cluster has placed on one node. A *singleton*
@@ -80,7 +90,8 @@ struct lost_work {
 /// **Hand-over.** An order, an idle timeout or `on_retire` ends a singleton without loss:
 /// 1. Every peer that got its handle is asked to let go. A peer answers over the link that its
 ///    messages took, so they are all in the instance's mailbox by then.
-/// 2. The host waits until the instance and its children have no work left.
+/// 2. The host waits until the instance and its children have no work left. That work may need a
+///    request that a peer holds back, so the host opens passages (R21), and then repeats step 1.
 /// 3. The instance is asked to exit, and is killed if it takes too long.
 /// If work is lost all the same, the reason of the end begins with `ended_with_loss`.
 ///
@@ -93,7 +104,7 @@ struct lost_work {
 /// ended.
 /// I56 an instance is asked to exit only when every peer that got the handle has let go, is gone,
 /// or has timed out.
-/// I58 nobody gets the handle of a singleton that is being handed over.
+/// I58 nobody gets the handle of a singleton that is being handed over, except for a passage.
 class host {
 public:
   explicit host(host_limits limits = {}, std::set<std::string> durable_types = {})
@@ -114,6 +125,9 @@ public:
   /// R18: the agent will stop the singletons that are still being started, so nobody gets their
   /// handles.
   void on_session_over();
+  /// The node drains itself, and kills what is left after `grace`. Every instance is asked to exit
+  /// before the last quarter of that time, also one that the cluster does not move.
+  void on_leaving(time_point now, duration grace);
 
   // -- from instances -----------------------------------------------------------------------------
   /// REQUIRES: each `spawn` is answered once, by one of these two.
@@ -134,7 +148,8 @@ public:
   /// have to start the singleton again at once, and the alarm would be late.
   void on_idle_checked(time_point now, local_actor_id instance, bool active,
                        const alarm_reading& alarm = {});
-  void on_requests_checked(time_point now, local_actor_id instance, bool open);
+  void on_requests_checked(time_point now, local_actor_id instance, work_left work,
+                           std::uint32_t round = 0);
 
   // -- from peers ---------------------------------------------------------------------------------
   /// Answered once, by `give_handle` or `deny_handle`, unless the peer is gone before. R18: the
@@ -142,6 +157,11 @@ public:
   void on_handle_request(time_point now, peer_id peer, std::uint64_t question, const term& name,
                          token grant);
   void on_let_go(time_point now, peer_id peer, const term& name, token grant);
+  /// R21: the peer holds back a singleton's request to this one. It has no answer but a passage.
+  void on_passage_request(time_point now, peer_id peer, const term& name, token grant);
+  /// A handle on `node` has dropped messages that waited for the end of this hand-over. False: the
+  /// singleton has ended already, so the reason of its end could not tell that.
+  [[nodiscard]] bool on_handle_overflow(const term& name, token grant, const std::string& node);
   /// The peer or its link has ended. REQUIRES: all that it sent is in the mailboxes.
   void on_peer_gone(time_point now, peer_id peer);
 
@@ -155,6 +175,8 @@ public:
   /// nullopt: the singleton is not here.
   [[nodiscard]] std::optional<singleton_failures> failures_of(time_point now, const term& name,
                                                               token grant) const;
+  enum class hand_over_step : std::uint8_t { none, letting_go, answering, exiting };
+  [[nodiscard]] hand_over_step step_of(const term& name, token grant) const;
   /// Singletons that have started and not ended.
   [[nodiscard]] std::size_t size() const { return by_first_instance_.size(); }
   /// R6: nothing is kept of any singleton or peer.
@@ -162,7 +184,39 @@ public:
 
 private:
   enum class phase : std::uint8_t { spawning, initializing, running, terminating, backing_off };
-  enum class hand_over_step : std::uint8_t { none, letting_go, answering, exiting };
+
+  /// What a singleton needs only for its hand-over. A host may have a million that stay.
+  struct hand_over_state {
+    time_point began_at;
+    /// The move timeout counts from then: its peers have let go, or a passage for all has closed.
+    std::optional<time_point> released_at{};
+    duration round_trip{};
+    /// When its handles were last closed or opened.
+    time_point changed_at{};
+    std::optional<passage_plan> passages{};
+    std::uint32_t round = 0;
+    /// It had no work left when it was asked to exit.
+    bool is_finished = false;
+    /// It was killed at the move timeout.
+    bool is_overdue = false;
+    bool has_silent_peer = false;
+    /// The first node whose handle has overflowed.
+    std::string overflowed_node{};
+    /// The node's leave has begun it. The cluster would take its end for the singleton's own, and
+    /// would not start it elsewhere. So the report waits for an order, or for the leave.
+    bool awaits_order = false;
+    std::optional<host_output::ended> unreported{};
+  };
+
+  /// The times of `on_leaving`, in their order.
+  struct leave_times {
+    /// Reset once the singletons without an order have begun their hand-overs.
+    std::optional<time_point> hand_over_all_at;
+    time_point exit_at;
+    /// A passage may close only at `exit_at`, so peers get a little longer.
+    time_point let_go_by;
+    time_point kill_at;
+  };
 
   struct handle_request {
     peer_id peer;
@@ -195,12 +249,8 @@ private:
 
     hand_over_step step = hand_over_step::none;
     stop_reason reason = stop_reason::none;
-    /// When its last peer let go.
-    time_point released_at;
-    /// It had no work left when it was asked to exit.
-    bool is_finished = false;
-    /// It was killed at the move timeout.
-    bool is_overdue = false;
+    /// Null while `step` is none.
+    std::unique_ptr<hand_over_state> hand_over;
     /// F1: it is killed, and is not restarted.
     bool stopped = false;
     /// Its session has ended before its first instance was made.
@@ -236,7 +286,7 @@ private:
   [[nodiscard]] static std::string describe_loss(const singleton& hosted, const lost_work& lost);
   /// Every failure passes here. Either the singleton backs off, or it ends.
   void fail(time_point now, singleton& hosted, const std::string& reason);
-  /// Every end passes here. Destroys `hosted`.
+  /// Every end passes here. Destroys `hosted`, unless its report awaits an order.
   void finish(time_point now, singleton& hosted, bool failed, std::string reason);
 
   void add_waiting(singleton& hosted, handle_request request);
@@ -252,10 +302,17 @@ private:
   /// Sets the timer for the next idle check, or retires the instance.
   void plan_passivation(time_point now, singleton& hosted);
 
-  /// These three may destroy `hosted`.
-  void begin_hand_over(time_point now, singleton& hosted, stop_reason reason);
+  /// These four may destroy `hosted`.
+  void begin_hand_over(time_point now, singleton& hosted, stop_reason reason,
+                       bool awaits_order = false);
+  void close_handles(time_point now, singleton& hosted);
   void continue_hand_over(time_point now, singleton& hosted);
   void time_out_holders(time_point now, singleton& hosted);
+  void open_passages(time_point now, singleton& hosted);
+  void ask_to_exit(time_point now, singleton& hosted, bool is_finished);
+  void hand_over_all(time_point now);
+  /// The peers that wait for a passage to it. It forgets them.
+  std::set<peer_id> take_passage_requests(const singleton& hosted);
   void release(time_point now, singleton& hosted, peer_id peer);
   void ask_to_let_go(time_point now, peer_id peer);
 
@@ -269,6 +326,9 @@ private:
   std::map<local_actor_id, std::uint64_t> by_instance_;
   std::set<std::pair<time_point, std::uint64_t>> timers_;
   std::map<peer_id, peer_state> peers_;
+  /// By the singleton's number. A request may come before the order to hand over.
+  std::map<std::uint64_t, std::set<peer_id>> passage_requests_;
+  std::optional<leave_times> leave_;
   /// Requests for tokens above those of all start orders so far, and when they are denied.
   std::multimap<std::pair<term, token>, handle_request> early_;
   time_point early_until_;

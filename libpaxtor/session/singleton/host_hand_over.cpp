@@ -9,32 +9,74 @@
 
 namespace paxtor::session {
 
+namespace {
+
+bool is_passivation(stop_reason reason) {
+  return reason == stop_reason::idle || reason == stop_reason::retire;
+}
+
+} // namespace
+
 void host::on_hand_over(time_point now, const registry::hand_over& order) {
   auto* hosted = find(order.name, order.grant);
-  if (hosted != nullptr && !hosted->stopped
-      && (hosted->step == hand_over_step::none || hosted->reason != order.reason))
+  if (hosted == nullptr || hosted->stopped)
+    return;
+  if (hosted->hand_over) {
+    hosted->hand_over->awaits_order = false;
+    if (const auto end = hosted->hand_over->unreported)
+      return finish(now, *hosted, end->failed, end->reason);
+  }
+  if (hosted->step == hand_over_step::none || hosted->reason != order.reason)
     begin_hand_over(now, *hosted, order.reason);
 }
 
-void host::begin_hand_over(time_point now, singleton& hosted, stop_reason reason) {
+void host::on_leaving(time_point now, duration grace) {
+  if (!leave_ || now + grace < leave_->kill_at)
+    leave_ = {now + grace * 2 / 3, now + grace * 3 / 4, now + grace * 4 / 5, now + grace};
+}
+
+void host::hand_over_all(time_point now) {
+  leave_->hand_over_all_at.reset();
+  // None is destroyed here, because each report awaits an order.
+  for (auto& [number, hosted] : all_) {
+    if (hosted.stopped || !hosted.instance.valid())
+      continue;
+    if (hosted.step == hand_over_step::none)
+      begin_hand_over(now, hosted, stop_reason::drain, true);
+    else if (hosted.step != hand_over_step::exiting)
+      set_timer(hosted, now); // It may be older than the leave.
+  }
+}
+
+void host::begin_hand_over(time_point now, singleton& hosted, stop_reason reason,
+                           bool awaits_order) {
   hosted.reason = reason;
   output_.emplace_back(host_output::handing_over{hosted.order.name, hosted.order.grant,
                                                  hosted.instance, reason, hosted.holders.size()});
   if (hosted.step != hand_over_step::none)
     return;
-  hosted.step = hand_over_step::letting_go;
+  hosted.hand_over = std::make_unique<hand_over_state>(
+    hand_over_state{.began_at = now, .awaits_order = awaits_order});
   ++leaving_;
   makes_room_ = makes_room_ && lacks_room();
   deny_waiting(hosted); // I58
-  const bool passivates = reason == stop_reason::idle || reason == stop_reason::retire;
-  if (passivates ? canary("PASSIVATES_WITHOUT_LET_GO") : canary("MOVES_WITHOUT_LET_GO"))
+  close_handles(now, hosted);
+}
+
+void host::close_handles(time_point now, singleton& hosted) {
+  const bool ends_passage = hosted.step == hand_over_step::answering;
+  hosted.step = hand_over_step::letting_go;
+  if (ends_passage                    ? canary("PASSAGE_STAYS_OPEN")
+      : is_passivation(hosted.reason) ? canary("PASSIVATES_WITHOUT_LET_GO")
+                                      : canary("MOVES_WITHOUT_LET_GO"))
     while (!hosted.holders.empty())
       release(now, hosted, hosted.holders.begin()->first);
   for (const auto& [peer, asked_at] : hosted.holders) {
     peers_.at(peer).to_ask.push_back(hosted.number);
     ask_to_let_go(now, peer);
   }
-  set_timer(hosted, now + limits_.peer_timeout);
+  set_timer(hosted,
+            std::min(now + limits_.peer_timeout, leave_ ? leave_->let_go_by : time_point::max()));
   continue_hand_over(now, hosted);
 }
 
@@ -81,6 +123,10 @@ void host::on_let_go(time_point now, peer_id peer, const term& name, token grant
 
 void host::on_peer_gone(time_point now, peer_id peer) {
   std::erase_if(early_, [peer](const auto& early) { return early.second.peer == peer; });
+  for (auto next = passage_requests_.begin(); next != passage_requests_.end();) {
+    next->second.erase(peer);
+    next = next->second.empty() ? passage_requests_.erase(next) : std::next(next);
+  }
   const auto gone = peers_.extract(peer);
   if (gone.empty())
     return;
@@ -95,19 +141,20 @@ void host::on_peer_gone(time_point now, peer_id peer) {
 }
 
 void host::time_out_holders(time_point now, singleton& hosted) {
-  auto next = now + limits_.peer_timeout;
+  const auto latest = leave_ ? leave_->let_go_by : time_point::max();
+  auto next = std::min(now + limits_.peer_timeout, latest);
   std::vector<peer_id> silent;
   for (const auto& [peer, asked_at] : hosted.holders) {
-    if (!asked_at)
-      continue;
     // A peer that lets go of other singletons is busy, and not gone.
-    const auto deadline = std::max(*asked_at, peers_.at(peer).answered_at) + limits_.peer_timeout;
-    if (deadline <= now)
+    const auto deadline =
+      std::max(asked_at.value_or(now), peers_.at(peer).answered_at) + limits_.peer_timeout;
+    if (std::min(deadline, latest) <= now)
       silent.push_back(peer);
     else
       next = std::min(next, deadline);
   }
   for (const auto peer : silent) {
+    hosted.hand_over->has_silent_peer = true;
     output_.emplace_back(host_output::peer_timed_out{hosted.order.name, hosted.order.grant, peer});
     release(now, hosted, peer);
   }
@@ -123,40 +170,123 @@ void host::continue_hand_over(time_point now, singleton& hosted) {
     finish(now, hosted, false, "it was handed over while it waited for a restart");
   } else if (hosted.instance.valid()) {
     hosted.step = hand_over_step::answering;
-    hosted.released_at = now;
-    output_.emplace_back(host_output::check_requests{hosted.instance});
+    auto& state = *hosted.hand_over;
+    state.changed_at = now;
+    if (!state.released_at) {
+      state.round_trip = now - state.began_at;
+      state.released_at = now;
+    } else {
+      // Such a passage has brought new work, which gets as much time as the old.
+      if (state.passages->current() == passage_for::all_singletons)
+        state.released_at = now;
+      state.passages->on_closed(now);
+      ++state.round;
+    }
+    output_.emplace_back(host_output::check_requests{hosted.instance, state.round});
   }
   // Otherwise its next instance is being made, and `on_spawned` comes back here.
 }
 
-void host::on_requests_checked(time_point now, local_actor_id instance, bool open) {
+void host::on_requests_checked(time_point now, local_actor_id instance, work_left work,
+                               std::uint32_t round) {
   auto* hosted = find(instance);
   if (hosted == nullptr || hosted->step != hand_over_step::answering || hosted->stopped)
     return;
-  // The second half is for the instance to save its state.
-  const auto half = limits_.move_timeout / 2;
-  const auto waited = now - hosted->released_at;
-  if (open && waited < half && !canary("MOVE_IGNORES_REQUESTS")) {
-    set_timer(*hosted, std::min(now + check_interval(waited), hosted->released_at + half));
-    return;
-  }
-  PAXTOR_CHECK("I56", hosted->holders.empty());
-  hosted->step = hand_over_step::exiting;
-  hosted->is_finished = !open;
-  output_.emplace_back(
-    host_output::ask_to_exit{hosted->order.name, instance, hosted->reason, open});
+  auto& state = *hosted->hand_over;
+  // A request may have passed behind an earlier check.
+  if (round != state.round && !canary("OLD_CHECK_COUNTS"))
+    work = work_left::backlog;
+  // The rest of the time is for the instance to save its state.
+  auto wait_until = *state.released_at + limits_.move_timeout / 2;
+  if (leave_ && !canary("MOVE_IGNORES_GRACE"))
+    wait_until = std::min(wait_until, leave_->exit_at);
+  const bool waits =
+    work != work_left::none && now < wait_until && !canary("MOVE_IGNORES_REQUESTS");
+  if (state.passages && state.passages->current()
+      && (!waits || now >= state.passages->next_change()))
+    return close_handles(now, *hosted);
+  if (!waits)
+    return ask_to_exit(now, *hosted, work == work_left::none);
+  if (work == work_left::waiting && passage_requests_.contains(hosted->number)
+      && hosted->state == phase::running && !canary("MOVE_HOLDS_BACK_ALL"))
+    open_passages(now, *hosted);
+  auto next = std::min(now + check_interval(now - state.changed_at), wait_until);
+  if (state.passages && state.passages->next_change() > now)
+    next = std::min(next, state.passages->next_change());
+  set_timer(*hosted, next);
+}
+
+void host::ask_to_exit(time_point now, singleton& hosted, bool is_finished) {
+  PAXTOR_CHECK("I56", hosted.holders.empty());
+  hosted.step = hand_over_step::exiting;
+  hosted.hand_over->is_finished = is_finished;
+  const auto kill_at =
+    std::max(*hosted.hand_over->released_at + limits_.move_timeout, now + limits_.move_timeout / 2);
+  const auto end = leave_ ? std::clamp(leave_->kill_at, now, kill_at) : kill_at;
+  output_.emplace_back(host_output::ask_to_exit{hosted.order.name, hosted.instance, hosted.reason,
+                                                !is_finished, end - now});
   if (!canary("MOVE_HAS_NO_TIME_LIMIT"))
-    set_timer(*hosted, std::max(hosted->released_at + limits_.move_timeout, now + half));
+    set_timer(hosted, kill_at);
+}
+
+// -- passages (R21) -------------------------------------------------------------------------------
+
+void host::on_passage_request(time_point now, peer_id peer, const term& name, token grant) {
+  auto* hosted = find(name, grant);
+  if (hosted == nullptr || hosted->stopped || hosted->step == hand_over_step::exiting)
+    return;
+  passage_requests_[hosted->number].insert(peer);
+  if (hosted->step == hand_over_step::answering)
+    set_timer(*hosted, now);
+}
+
+std::set<peer_id> host::take_passage_requests(const singleton& hosted) {
+  auto requests = passage_requests_.extract(hosted.number);
+  return requests ? std::move(requests.mapped()) : std::set<peer_id>{};
+}
+
+void host::open_passages(time_point now, singleton& hosted) {
+  auto& state = *hosted.hand_over;
+  if (!state.passages)
+    state.passages.emplace(now, state.round_trip, limits_.move_timeout,
+                           generator{hosted.order.grant.value ^ (hosted.instance.value << 32U)});
+  const auto senders = state.passages->open(now);
+  if (!senders)
+    return;
+  state.changed_at = now;
+  for (const auto peer : take_passage_requests(hosted)) {
+    hosted.holders.try_emplace(peer);
+    peers_[peer].holds.insert(hosted.number);
+    output_.emplace_back(host_output::open_passage{peer, hosted.order.name, hosted.order.grant,
+                                                   hosted.instance, *senders});
+  }
+}
+
+// -- losses ---------------------------------------------------------------------------------------
+
+bool host::on_handle_overflow(const term& name, token grant, const std::string& node) {
+  auto* hosted = find(name, grant);
+  if (hosted == nullptr || !hosted->hand_over || !hosted->instance.valid())
+    return false;
+  if (hosted->hand_over->overflowed_node.empty())
+    hosted->hand_over->overflowed_node = node;
+  return true;
 }
 
 std::string host::describe_loss(const singleton& hosted, const lost_work& lost) {
-  if (hosted.step == hand_over_step::none)
+  if (!hosted.hand_over)
     return {};
+  const auto& state = *hosted.hand_over;
   std::vector<std::string> losses;
-  if (hosted.is_overdue)
+  if (state.is_overdue)
     losses.emplace_back("it was killed at move_timeout");
-  else if (lost.own_work && !hosted.is_finished)
+  else if (lost.own_work && !state.is_finished)
     losses.emplace_back("it had to end with work left");
+  // Callers' nodes know a passivation by its reason, and these two are not the instance's fault.
+  if (state.has_silent_peer && !is_passivation(hosted.reason))
+    losses.emplace_back("a silent node may still have sent to it");
+  if (!state.overflowed_node.empty() && !is_passivation(hosted.reason))
+    losses.push_back("node " + state.overflowed_node + std::string{dropped_in_handle});
   if (lost.messages > 0)
     losses.push_back(std::to_string(lost.messages)
                      + (lost.messages == 1 ? " message was lost" : " messages were lost"));

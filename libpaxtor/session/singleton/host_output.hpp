@@ -15,6 +15,7 @@
 #include "libpaxtor/base/term.hpp"
 #include "libpaxtor/base/time.hpp"
 #include "libpaxtor/registry/effects.hpp"
+#include "libpaxtor/session/singleton/passage_plan.hpp"
 
 namespace paxtor::session {
 
@@ -29,6 +30,9 @@ inline constexpr std::string_view ended_retired = "it retired";
 inline constexpr std::string_view ended_task = "it finished without taking a message";
 /// Begins the reason of an instance whose hand-over has lost work. A drain looks for it.
 inline constexpr std::string_view ended_with_loss = "its hand-over was cut short: ";
+/// Follows the name of a node in the description of a loss.
+inline constexpr std::string_view dropped_in_handle =
+  " dropped messages that did not fit into its handle_buffer";
 
 namespace host_output {
 
@@ -60,6 +64,8 @@ struct check_idle {
 /// `on_requests_checked`, and may answer again when it knows more.
 struct check_requests {
   local_actor_id instance;
+  /// Counts the passages that have closed. The answer repeats the number that its check began with.
+  std::uint32_t round = 0;
 };
 
 /// Send the instance an exit message behind everything in its mailbox.
@@ -69,6 +75,8 @@ struct ask_to_exit {
   stop_reason reason;
   /// The host has stopped waiting for requests that are still open.
   bool requests_open = false;
+  /// Until it is killed.
+  duration time_left{};
 };
 
 /// End the instance at once.
@@ -91,6 +99,15 @@ struct give_handle {
 struct deny_handle {
   peer_id peer;
   std::uint64_t question;
+};
+
+/// R21: the peer may pass on the requests of these senders, until it is asked to let go again.
+struct open_passage {
+  peer_id peer;
+  term name;
+  token grant;
+  local_actor_id instance;
+  passage_for senders;
 };
 
 /// Ask the peer to stop sending. The driver passes its answer to `on_let_go`.
@@ -163,7 +180,7 @@ struct peer_timed_out {
 
 using any = std::variant<spawn, check_idle, check_requests, ask_to_exit, kill, give_handle,
                          deny_handle, ask_to_let_go, started, start_failed, ended, backing_off,
-                         restarted, handing_over, peer_timed_out, load_state>;
+                         restarted, handing_over, peer_timed_out, load_state, open_passage>;
 
 } // namespace host_output
 

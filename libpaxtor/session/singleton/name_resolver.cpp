@@ -59,6 +59,7 @@ void name_resolver::turn_on(time_point now, const proxy_ptr& proxy) {
 void name_resolver::wanted(time_point now, const proxy_ptr& proxy) {
   auto* one = find_or_add(proxy);
   report_waiting(*one);
+  serve_hand_over(now, *one);
   switch (one->at) {
     case step::idle:
       // Old news must not start a singleton that has served what waited, and has ended.
@@ -114,6 +115,8 @@ void name_resolver::rest(time_point now, use& one) {
 // -- from the agent -------------------------------------------------------------------------------
 
 void name_resolver::resolve(time_point now, use& one) {
+  if (one.at == step::idle)
+    one.leaving.reset();
   one.at = step::resolving;
   const auto& name = one.proxy->name();
   // A resolve starts the singleton, and a query does not.
@@ -200,6 +203,7 @@ void name_resolver::moved(time_point now, const session::name_moved& what) {
   for (auto& one : i->second) {
     if (passivated)
       one.lives = 0;
+    close_passage(one, true);
     if (one.at == step::resolving)
       continue; // Its own answer comes.
     const auto same = what.where && one.where.grant == what.where->grant;
@@ -275,6 +279,7 @@ void name_resolver::ask_host(time_point now, use& one, const registry::location&
 }
 
 void name_resolver::abandon(use& one) {
+  close_passage(one, true);
   const auto question = std::exchange(one.question, 0);
   if (question != 0 && questions_.erase(question) > 0)
     links_.forget_question(question);
@@ -363,6 +368,11 @@ auto name_resolver::answered(std::uint64_t question) -> use* {
   return one;
 }
 
+bool name_resolver::fits(const name_proxy& proxy, const std::set<std::string>& interface) {
+  const auto& wanted = proxy.interface();
+  return wanted.empty() || std::ranges::find_first_of(wanted, interface) != wanted.end();
+}
+
 void name_resolver::given(time_point now, std::uint64_t question,
                           const std::set<std::string>& interface,
                           const std::function<void(name_proxy&)>& connect) {
@@ -371,14 +381,15 @@ void name_resolver::given(time_point now, std::uint64_t question,
     return;
   // I35: a typed handle to something else would be answered with garbage, or not at all. An untyped
   // one may call a typed actor. If only some messages are missing, the proxy refuses those.
-  const auto& wanted = one->proxy->interface();
-  if (!wanted.empty() && std::ranges::find_first_of(wanted, interface) == wanted.end()) {
+  if (!fits(*one->proxy, interface)) {
     refuse(now, *one, errc::type_mismatch,
            one->proxy->name().text() + " runs as type " + one->where.type
              + ", which does not implement this handle's interface; or one of the interface's "
                "message types is registered on only one of the two nodes");
     return;
   }
+  serve_hand_over(now, *one);
+  one->leaving.reset();
   one->at = step::direct;
   one->lives = 0;
   connect(*one->proxy);
@@ -387,13 +398,16 @@ void name_resolver::given(time_point now, std::uint64_t question,
 
 void name_resolver::not_given(time_point now, std::uint64_t question, bool over) {
   auto* one = answered(question);
-  if (one == nullptr || one->at == step::resolving)
+  if (one == nullptr)
     return;
-  // The question may have come before the start order.
-  if (one->is_early)
-    fetch(now, *one, registry::location{one->where});
-  else
+  if (one->at != step::resolving) {
+    // The question may have come before the start order.
+    if (one->is_early)
+      return fetch(now, *one, registry::location{one->where});
     suspect(now, *one, over ? one->where.grant : token{});
+  }
+  if (over)
+    on_hand_over(now, *one, one->where);
 }
 
 void name_resolver::let_go(time_point now, const term& name, token grant) {
@@ -404,8 +418,11 @@ void name_resolver::let_go(time_point now, const term& name, token grant) {
     if (one.where.grant != grant)
       continue;
     // Its new place is news that comes by itself.
-    if (one.at == step::direct || one.at == step::fetching)
+    const bool is_new = one.at == step::direct || one.at == step::fetching;
+    if (is_new)
       suspect(now, one, grant);
+    if (is_new || (one.leaving && !one.leaving->is_past && one.leaving->where.grant == grant))
+      on_hand_over(now, one, one.where);
     PAXTOR_CHECK("I57", !one.proxy->connected());
   }
 }
@@ -451,10 +468,13 @@ void name_resolver::hear(time_point now, use& one, link_news::kind what) {
     case link_news::kind::up:
       if (waits_for_link)
         fetch(now, one, registry::location{one.where});
+      serve_hand_over(now, one);
       return;
     case link_news::kind::down:
       if (one.at == step::direct || one.at == step::fetching)
         suspect(now, one);
+      else if (one.leaving && !one.leaving->is_past)
+        close_passage(one, false); // It asks again over the next link.
       else
         abandon(one);
       return;

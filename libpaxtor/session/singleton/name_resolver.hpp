@@ -20,6 +20,7 @@
 #include "libpaxtor/base/term.hpp"
 #include "libpaxtor/base/time.hpp"
 #include "libpaxtor/session/client/agent.hpp"
+#include "libpaxtor/session/singleton/passage_plan.hpp"
 
 namespace paxtor::session {
 
@@ -58,6 +59,14 @@ public:
   /// The oldest message that waits has started a task, and must not start another. Drops it, or
   /// answers it with start_failed. False: none waits.
   virtual bool use_up_first() { return false; }
+  /// R21: whether a request of a singleton waits. After this call, or `let_pass`, the proxy tells
+  /// name_resolver::wanted of the next such request.
+  [[nodiscard]] virtual bool holds_request_of_singleton() { return false; }
+  /// Passes on the requests of these senders by the open passage, as waiting_messages::let_pass.
+  virtual void let_pass(passage_for) {}
+  /// It has dropped a one-way message for lack of room since it was last connected, and has told
+  /// name_resolver::wanted of the first.
+  [[nodiscard]] virtual bool has_overflowed() const { return false; }
   /// Forgets the proxy. False if it has a handle (again): then nothing has happened.
   [[nodiscard]] virtual bool retire() = 0;
 };
@@ -72,6 +81,9 @@ public:
   /// the first message that waits in `proxy`, unless that is null.
   [[nodiscard]] virtual bool ask_host(std::uint64_t question, const registry::location& where,
                                       const std::shared_ptr<name_proxy>& proxy) = 0;
+  /// These two go to a host that hands a singleton over. False: there is no link to it.
+  [[nodiscard]] virtual bool ask_for_passage(const registry::location&) { return true; }
+  [[nodiscard]] virtual bool report_overflow(const registry::location&) { return true; }
   /// Nobody wants the answer any more.
   virtual void forget_question(std::uint64_t question) = 0;
   /// A link to this node is wanted, for a minute from now on.
@@ -93,6 +105,9 @@ public:
 /// R18: the host of a singleton that is being started is asked *early*, while the resolve is still
 /// open. If it gives the handle, that answers the resolve. Any other outcome of an early question
 /// is ignored, and no message travels with it. So the log alone decides about failures.
+///
+/// R21: while a singleton is handed over, the resolver asks its host for a *passage* if a request
+/// of a singleton waits. The proxy stays disconnected, and only the resolver lets messages pass.
 ///
 /// What happens to a link concerns all names of its host. They hear of it one after the other: one
 /// input never handles more than `at_once`, and `tick` goes on.
@@ -133,6 +148,7 @@ public:
   [[nodiscard]] bool replied(time_point now, const session::replied& what);
   void moved(time_point now, const name_moved& what);
   void starts(time_point now, const name_starts& what);
+  void leaves(time_point now, const name_leaves& news);
 
   // -- from hosts and links -----------------------------------------------------------------------
   /// The host gives the handle of something that answers `interface`. Calls `connect`, which must
@@ -143,6 +159,11 @@ public:
   void not_given(time_point now, std::uint64_t question, bool over);
   /// Its host hands this singleton over: when this returns, nothing is sent there any more.
   void let_go(time_point now, const term& name, token grant);
+  /// R21: that host opens a passage, until its next `let_go`. Calls `aim` for each proxy that has
+  /// asked for one. It must prepare `let_pass`, or return false if the offer is not that host's.
+  void open_passage(time_point now, const term& name, token grant, passage_for senders,
+                    const std::set<std::string>& interface,
+                    const std::function<bool(name_proxy&, const registry::location&)>& aim);
   void link_up(time_point now, node_id node);
   void link_down(time_point now, node_id node);
   /// `problem`: why there is no link; empty: another node answers there.
@@ -163,6 +184,16 @@ private:
     suspect,   ///< lost: the agent looks, and will say name_moved
   };
 
+  /// The life of a singleton whose hand-over holds back the messages of a proxy.
+  struct leaving_life {
+    registry::location where;
+    /// There is later news of the name, so no message may go there any more.
+    bool is_past = false;
+    bool has_asked = false;
+    std::optional<passage_for> passage{};
+    bool has_reported_overflow = false;
+  };
+
   struct use {
     proxy_ptr proxy;
     /// Orders uses as they came, so that every run does the same.
@@ -180,6 +211,8 @@ private:
     std::optional<time_point> unused_since{};
     /// As `report_waiting` has last found it.
     bool messages_wait = false;
+    /// From the news of a hand-over until the proxy is connected or idle.
+    std::unique_ptr<leaving_life> leaving{};
   };
 
   /// A node whose singletons are used here. All that concerns a link is done once for all of them.
@@ -219,9 +252,11 @@ private:
   void fetch(time_point now, use& one, const registry::location& where);
   /// `question` stays 0 if there is no link with the host.
   void ask_host(time_point now, use& one, const registry::location& where, bool is_early);
+  /// I35: whether an actor with this interface has any message of the proxy.
+  [[nodiscard]] static bool fits(const name_proxy& proxy, const std::set<std::string>& interface);
   /// S5: tells the agent when messages begin or cease to wait for a name.
   void report_waiting(use& one);
-  /// Wants no answer of its host any more.
+  /// Wants no answer and no passage of its host any more.
   void abandon(use& one);
   void refuse(time_point now, use& one, errc code, const std::string& why);
   /// `over`: its host says that this life takes no more messages.
@@ -237,6 +272,13 @@ private:
   void forget_unused(time_point now);
   void forget_glances(time_point now);
   void drop(time_point now, const proxy_ptr& proxy);
+
+  // -- name_passages.cpp --------------------------------------------------------------------------
+  void on_hand_over(time_point now, use& held, const registry::location& where);
+  /// Tells the old host what it must know of the proxy, or lets requests pass.
+  void serve_hand_over(time_point now, use& held);
+  /// `is_past`: it asks that life for no other passage.
+  static void close_passage(use& held, bool is_past);
 
   agent& agent_;
   name_links& links_;

@@ -2,8 +2,10 @@
 
 #include <algorithm>
 #include <cstddef>
+#include <cstdint>
 #include <iterator>
 #include <list>
+#include <map>
 #include <optional>
 #include <utility>
 
@@ -16,6 +18,7 @@ struct loan_rules {
   [[nodiscard]] static bool may_pass(bool has_loan);
   /// Where a returned message stands among so many that wait.
   [[nodiscard]] static std::size_t place_of_returned(std::size_t waiting);
+  [[nodiscard]] static bool request_takes_earlier_messages_along();
 };
 
 /// The messages that wait in a handle until it is connected, in their order (I32).
@@ -61,6 +64,31 @@ public:
     return taken;
   }
   [[nodiscard]] std::list<Message> take_all() { return std::exchange(waiting_, {}); }
+
+  /// R21: offers `pass_on` the requests of the senders that `is_admitted` accepts, and all that
+  /// each has sent before them. It stops at the first for which that returns false, and returns
+  /// those before. A Message needs the members `sender`, a number, and `is_request`.
+  [[nodiscard]] std::list<Message> let_pass(const auto& is_admitted, const auto& pass_on) {
+    std::map<std::uint64_t, std::size_t> requests;
+    for (const auto& message : waiting_)
+      if (message.is_request && may_pass())
+        ++requests[message.sender];
+    std::erase_if(requests, [&](const auto& sender) { return !is_admitted(sender.first); });
+    std::list<Message> passed;
+    for (auto next = waiting_.begin(); !requests.empty();) {
+      const auto here = next++;
+      const auto left = requests.find(here->sender);
+      if (left == requests.end()
+          || (!here->is_request && !loan_rules::request_takes_earlier_messages_along()))
+        continue;
+      if (!pass_on(*here))
+        break;
+      if (here->is_request && --left->second == 0)
+        requests.erase(left);
+      passed.splice(passed.end(), waiting_, here);
+    }
+    return passed;
+  }
 
   /// REQUIRES: `first` is not null. One of the next two calls follows, once.
   void lend_first() {

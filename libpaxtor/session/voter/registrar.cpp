@@ -43,7 +43,7 @@ bool ask_for_less(registry::query& what) {
 /// About how many bytes an answer takes on the wire.
 std::size_t weight(const registry::answer& what) {
   std::size_t result = 64 + what.value.size() + what.detail.size() + 3 * what.slots.size();
-  for (auto& where : what.where)
+  for (auto& where : what.where.empty() ? what.leaves : what.where)
     result += 64 + where.name.text().size() + where.node_name.size() + where.endpoint.size()
               + where.type.size();
   return result;

@@ -57,6 +57,8 @@ struct hello_frame {
   /// Random bytes of a voter's process, which readers do not get. With them, two nodes recognize
   /// each other as members on a connection of their program.
   std::string member_secret{};
+  /// R21: the sender's host reads requests for passages and reports of overflows, as since 0.7.0.
+  bool opens_passages = false;
   [[nodiscard]] const voters_now& latest_voters() const {
     return stored.newer_than(voters) ? stored : voters;
   }
@@ -67,7 +69,8 @@ struct hello_frame {
   void fields(auto& archive) {
     archive(cluster_name, cluster, node, node_name, voter, endpoint, ttl_us, initial_voters,
             versions, voters, openings, caf_version, stored, listed, outdated, warnings,
-            revoked_count, revoked_digest, newest_level, level, member_secret);
+            revoked_count, revoked_digest, newest_level, level, member_secret,
+            unless_default{opens_passages});
   }
 };
 

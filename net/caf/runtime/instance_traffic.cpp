@@ -21,6 +21,11 @@ struct response_access : caf::scheduled_actor {
   using caf::scheduled_actor::multiplexed_responses_;
 };
 
+work_kinds requests_and_streams(caf::scheduled_actor& self) {
+  return (awaits_replies(self) ? work_kind::own_requests : 0)
+         | (has_open_streams(self) ? work_kind::streams : 0);
+}
+
 } // namespace
 
 bool waits_for_message(const caf::strong_actor_ptr& instance) {
@@ -44,7 +49,7 @@ std::function<bool()> mark_mailbox(const caf::strong_actor_ptr& instance) {
   return [in_mailbox = std::weak_ptr{mark}] { return in_mailbox.expired(); };
 }
 
-void look_for_work(caf::scheduled_actor& actor, std::function<void(bool)> on_result) {
+void look_for_work(caf::scheduled_actor& actor, std::function<void(work_kinds)> on_result) {
 #if CAF_VERSION_MAJOR < 1
   // A mark that is dropped brings the skipped messages of its own priority back into the queue.
   const auto has_skipped = std::make_shared<bool>();
@@ -56,19 +61,19 @@ void look_for_work(caf::scheduled_actor& actor, std::function<void(bool)> on_res
   const auto skips = [&actor] { return last_skipped_by(actor) != nullptr; };
 #endif
   put_mark(actor, [&actor, skips, on_result = std::move(on_result)] {
-    on_result(skips() || awaits_replies(actor) || has_open_streams(actor));
+    on_result((skips() ? work_kind::skipped_messages : 0) | requests_and_streams(actor));
   });
 }
 
-void look_for_any_work(caf::scheduled_actor& actor, std::function<void(bool)> on_result) {
-  auto look = [&actor, on_result = std::move(on_result)](bool has_work) {
-    on_result(has_work || !actor.mailbox().empty());
+void look_for_any_work(caf::scheduled_actor& actor, std::function<void(work_kinds)> on_result) {
+  auto look = [&actor, on_result = std::move(on_result)](work_kinds found) {
+    on_result(found | (actor.mailbox().empty() ? 0 : work_kind::messages));
   };
 #if CAF_VERSION_MAJOR < 1
   // CAF takes the next message out of the mailbox before it drops a mark, so that must be a second
   // mark. The actor puts both itself, and no message of its own can come between them.
   put_mark(actor, [&actor, look = std::move(look)] {
-    put_mark(actor, [&actor, look] { look(awaits_replies(actor) || has_open_streams(actor)); });
+    put_mark(actor, [&actor, look] { look(requests_and_streams(actor)); });
     put_mark(actor, [] {});
   });
 #else

@@ -24,13 +24,23 @@ namespace paxtor::net {
 /// all messages before it, also those that an `.await` has put aside. Call it until it is true.
 [[nodiscard]] std::function<bool()> mark_mailbox(const caf::strong_actor_ptr& instance);
 
+/// The bits of what an actor has left to do. 0: nothing.
+using work_kinds = unsigned;
+namespace work_kind {
+inline constexpr work_kinds messages = 1;
+inline constexpr work_kinds skipped_messages = 2;
+inline constexpr work_kinds own_requests = 4;
+inline constexpr work_kinds streams = 8;
+inline constexpr work_kinds owed_replies = 16;
+} // namespace work_kind
+
 /// Lets `actor` tell, behind the messages in its mailbox, whether it has work left: skipped
 /// messages, a request or lock that it waits for, or an open stream. It is called as in `put_mark`.
-void look_for_work(caf::scheduled_actor& actor, std::function<void(bool has_work)> on_result);
+void look_for_work(caf::scheduled_actor& actor, std::function<void(work_kinds)> on_result);
 
 /// The same, and a message that has come meanwhile is work too: the actor may have sent it itself.
 /// It errs towards true while the actor is busy.
-void look_for_any_work(caf::scheduled_actor& actor, std::function<void(bool has_work)> on_result);
+void look_for_any_work(caf::scheduled_actor& actor, std::function<void(work_kinds)> on_result);
 
 /// Senders' threads write it, and the host reads it from time to time. A message costs one relaxed
 /// load. A request also costs an addition, or two with CAF 0.17.

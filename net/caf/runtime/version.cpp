@@ -1,11 +1,13 @@
 #include "net/caf/runtime/version.hpp"
 
 #include <memory>
+#include <vector>
 
 #include <caf/actor_registry.hpp>
 #include <caf/attachable.hpp>
 #include <caf/default_attachable.hpp>
 
+#include "net/caf/runtime/backlog.hpp"
 #include "net/caf/runtime/mailbox_mark.hpp"
 #include "net/caf/runtime/passive_actor.hpp"
 #include "net/caf/runtime/streams.hpp"
@@ -115,6 +117,16 @@ caf::mailbox_element* element_after(const caf::mailbox_element& element) {
                                         : static_cast<caf::mailbox_element*>(element.next);
 }
 
+void for_each_waiting(caf::scheduled_actor& self, const auto& look) {
+  const auto search = [&look](auto& queue) {
+    for (auto* first : {queue.cache().peek(), queue.peek()})
+      for (auto* element = first; element != nullptr; element = element_after(*element))
+        look(*element);
+  };
+  search(self.get_urgent_queue());
+  search(self.get_normal_queue());
+}
+
 bool has_skipped_kill(caf::scheduled_actor& self) {
   if (!is_awaiting(self))
     return false;
@@ -125,13 +137,7 @@ bool has_skipped_kill(caf::scheduled_actor& self) {
             || (!element.mid.is_response() && message.match_elements<caf::exit_msg>()
                 && message.get_as<caf::exit_msg>(0).reason == caf::exit_reason::kill);
   };
-  const auto search = [&look](auto& queue) {
-    for (auto* first : {queue.cache().peek(), queue.peek()})
-      for (auto* element = first; element != nullptr; element = element_after(*element))
-        look(*element);
-  };
-  search(self.get_urgent_queue());
-  search(self.get_normal_queue());
+  for_each_waiting(self, look);
   return found;
 }
 #else
@@ -143,11 +149,32 @@ void run_past_await(const caf::strong_actor_ptr& who,
                  nullptr);
 }
 
+void for_each_waiting(caf::scheduled_actor& self, const auto& look) {
+  std::vector<caf::mailbox_element_ptr> taken;
+  for (auto left = self.mailbox().size(); left > 0; --left)
+    if (auto element = self.mailbox().pop_front())
+      look(*taken.emplace_back(std::move(element)));
+  for (; !taken.empty(); taken.pop_back())
+    self.mailbox().push_front(std::move(taken.back()));
+}
+
 void handle_kill(caf::scheduled_actor& self) {
   fail_streams(self);
   self.quit(caf::exit_reason::kill);
 }
 #endif
+
+/// An actor's own timers and loops end with it, and so do CAF's messages for them.
+bool is_lost_with(const caf::scheduled_actor& self, const caf::mailbox_element& element) {
+#if CAF_VERSION_MAJOR >= 1
+  if (element.content().match_elements<caf::action>())
+    return false;
+#endif
+  if (element.sender.get() == self.ctrl() || element.content().match_elements<caf::timeout_msg>()
+      || element.content().match_elements<caf::error>())
+    return false;
+  return wants_answer(element) ? has_ended(element.sender.get()) : is_lost_silently(element);
+}
 
 /// Names the two halves of a link, which CAF protects.
 struct link_access : monitorable {
@@ -182,6 +209,26 @@ void kill(const caf::strong_actor_ptr& who) {
   // Twice: an actor that has awaited an answer may look again only at messages of that priority.
   for (const auto priority : {caf::message_priority::high, caf::message_priority::normal})
     who->enqueue(kill_message(who->address(), priority), nullptr);
+}
+
+void count_unhandled(const caf::strong_actor_ptr& actor,
+                     std::function<void(std::uint64_t)> on_counted) {
+  const auto count = [on_counted = std::move(on_counted),
+                      is_done = std::make_shared<bool>()](caf::scheduled_actor& self) {
+    if (std::exchange(*is_done, true))
+      return;
+    std::uint64_t lost = 0;
+    for_each_waiting(self,
+                     [&](const auto& element) { lost += is_lost_with(self, element) ? 1 : 0; });
+    on_counted(lost);
+  };
+#if CAF_VERSION_MAJOR < 1
+  // The kill takes two ways, and either may be the faster one.
+  if (auto* self = dynamic_cast<caf::scheduled_actor*>(actor->get()))
+    put_mark(
+      *self, [self, count] { count(*self); }, caf::message_priority::high);
+#endif
+  run_past_await(actor, count);
 }
 
 void hide_from_shutdown(const caf::strong_actor_ptr& actor) {

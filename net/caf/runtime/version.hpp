@@ -58,6 +58,11 @@ template <class Actor, class... Ts>
 /// answer. It cannot be trapped, and fails its streams. A blocking actor only gets an exit_msg.
 void kill(const caf::strong_actor_ptr& who);
 
+/// Call it right before `kill`. An event-based actor then tells, once and on its own thread, how
+/// many messages of other actors it will not handle, and whose senders will not hear of that.
+void count_unhandled(const caf::strong_actor_ptr& actor,
+                     std::function<void(std::uint64_t)> on_counted);
+
 /// Makes an event-based actor call `fail_streams` before any exit message that is sent later.
 void fail_streams_soon(const caf::strong_actor_ptr& who);
 

@@ -1,5 +1,5 @@
 # Builds the programs that the guides quote, and runs them and the examples.
-set(programs shop tour deploy_test service_test)
+set(programs shop tour deploy_test moves_test service_test)
 if(CAF_VERSION VERSION_GREATER_EQUAL 1)
   list(APPEND programs typed_singleton_caf1)
   # It uses nothing that CAF 1.x deprecates, so it shows that Paxtor's headers cause no such warning.

@@ -119,6 +119,7 @@ void harness::handle(process& home, const session::notice& what) {
       },
       [](const session::settings_ignored&) {},
       [](const session::name_starts&) {},
+      [](const session::name_leaves&) {},
       [&](const session::session_left&) { tell(home.name + ": has left"); },
     },
     what);

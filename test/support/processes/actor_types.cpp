@@ -72,6 +72,17 @@ void add_types(caf::actor_system_config& config, const std::string& node) {
     self->set_exit_handler([](caf::exit_msg&) {});
     return echo(self);
   });
+  // It has a request open for ever, and lacks the option for that.
+  add_actor_type(config, "long-poller", [](caf::event_based_actor* self) {
+    const auto queue = self->spawn([](caf::event_based_actor* parked) -> caf::behavior {
+      return {[parked, kept = std::make_shared<caf::response_promise>()](caf::get_atom) {
+        return *kept = parked->make_response_promise();
+      }};
+    });
+    adopt(self, queue);
+    self->request(queue, caf::infinite, caf::get_atom_v).then([queue] {});
+    return echo(self);
+  });
   if (node.ends_with("-bad"))
     add_actor_type<picky<true>>(config, "picky");
   else

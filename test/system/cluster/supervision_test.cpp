@@ -170,6 +170,18 @@ TEST_CASE("supervision: a drain tells of a killed instance, and a strict one fai
   CHECK(contains(plain.err, "it was killed at move_timeout"));
 }
 
+TEST_CASE("supervision: a drain that waits says for what, and names the option") {
+  service cluster;
+  cluster.add_host("risky-1", {"PAXTOR_MOVE_TIMEOUT=24s"});
+  cluster.start_singletons(1, "long-poller");
+  cluster.add_host("risky-2");
+  const auto strict = cluster.run("drain", {"--strict", "risky-1"});
+  CHECK(strict.status == 1);
+  CHECK(contains(strict.err, "n0: its hand-over waits for a reply or lock that it has asked for"));
+  CHECK(contains(strict.err, "as a poller's, give its type the option quits_when_ready"));
+  CHECK_FALSE(contains(strict.err, "move_timeout"));
+}
+
 TEST_CASE("supervision: an operator rebalances, and restarts, moves and stops a singleton") {
   service cluster;
   cluster.add_host("h1");
