@@ -75,6 +75,16 @@ private:
   std::atomic<net::work_kinds> work_ = 0;
 };
 
+bool children_wait_for_messages(const caf::abstract_actor& parent) {
+  bool all_wait = true;
+  for (auto& child : children_of(parent)) {
+    all_wait =
+      all_wait && net::waits_for_message(child) && children_wait_for_messages(*child->get());
+    const net::guest last{std::move(child)};
+  }
+  return all_wait;
+}
+
 } // namespace
 
 void host_actor::survey(const instance& running, bool is_for_hand_over, int pass) {
@@ -107,9 +117,10 @@ void host_actor::carry_out(const session::host_output::check_requests& output) {
   auto& running = instances_.at(output.instance);
   if (!running.own_messages_until)
     running.own_messages_until = boot_now() + own_messages_patience_;
-  // A child that awaits a request through a closed handle never gets to the survey.
-  const bool is_stuck = running.surveyed_round && running.state->has_held_requests()
-                        && net::waits_for_message(running.actor);
+  // A child that is in an `.await` never gets to the survey.
+  const bool is_stuck =
+    running.surveyed_round && running.state->group() != 0 && net::waits_for_message(running.actor)
+    && (running.state->has_held_requests() || children_wait_for_messages(*running.actor->get()));
   if (!running.surveyed_round) {
     running.surveyed_round = output.round;
     survey(running, true);

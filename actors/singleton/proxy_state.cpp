@@ -48,6 +48,15 @@ bool starts_nothing(const caf::mailbox_element& what) {
          || (content.match_elements<caf::error>() && !what.mid.is_request());
 }
 
+/// Null unless the waiting message is a request of a singleton. One that has delegated it may have
+/// ended since, and a child may have sent it before it was adopted.
+std::shared_ptr<detail::instance_state> singleton_behind(const caf::actor_system& system,
+                                                         const auto& message) {
+  if (message.held_request || !message.is_request)
+    return std::static_pointer_cast<detail::instance_state>(message.held_request);
+  return instance_around(system, message.sender);
+}
+
 } // namespace
 
 proxy_state::proxy_state(term name, registry::singleton_spec spec, std::set<std::string> interface,
@@ -217,21 +226,24 @@ bool proxy_state::aim_at(const caf::strong_actor_ptr& target, caf::strong_actor_
 bool proxy_state::holds_request_of_singleton() {
   std::lock_guard guard{mutex_};
   told_of_singleton_ = false;
-  // Not by `held_request`: a child may have sent its first request before it was adopted.
   return waiting_.any_of([this](const waiting_message& message) {
-    return message.is_request && instance_around(table_->system(), message.sender);
+    return singleton_behind(table_->system(), message) != nullptr;
   });
 }
 
 void proxy_state::let_pass(session::passage_for senders) {
-  const auto is_admitted = [&](caf::actor_id sender) {
-    const auto instance = instance_around(table_->system(), sender);
-    return instance
-           && (senders == session::passage_for::all_singletons
-               || instance->reason() != stop_reason::none);
-  };
   std::unique_lock guard{mutex_};
   told_of_singleton_ = false;
+  std::set<caf::actor_id> admitted;
+  (void)waiting_.any_of([&](const waiting_message& message) {
+    if (const auto instance = singleton_behind(table_->system(), message);
+        instance
+        && (senders == session::passage_for::all_singletons
+            || instance->reason() != stop_reason::none))
+      admitted.insert(message.sender);
+    return false;
+  });
+  const auto is_admitted = [&admitted](caf::actor_id sender) { return admitted.contains(sender); };
   std::size_t offered = 0;
   auto passed = waiting_.let_pass(is_admitted, [&](waiting_message& message) {
     return held_ && ++offered <= messages_per_part

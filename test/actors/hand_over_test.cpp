@@ -371,4 +371,64 @@ TEST_CASE_FIXTURE(deploy, "hand-over: a drain tells of messages that did not fit
   await_jobs(1000 - static_cast<int>(caller.api.status().dropped_messages));
 }
 
+TEST_CASE_FIXTURE(deploy, "passages: one opens while a child awaits another actor") {
+  const auto child = child_of(voter.api.name("k", "puppet"));
+  const gate slow;
+  tell(child, [&](self_ptr self) {
+    self
+      ->request(self->spawn<caf::detached + caf::hidden>(puppet), caf::infinite, caf::get_atom_v,
+                message_for(slow.wait()))
+      .await([](bool) {});
+  });
+  slow.await_arrival();
+  drain();
+  REQUIRE(eventually([&] { return why("k").find("backlog") != std::string::npos; }));
+  tell(voter.api.name("stays", "puppet"), call("k", "puppet", {}, job));
+  await_jobs(1);
+}
+
+TEST_CASE_FIXTURE(deploy, "passages: neither they nor an earlier overflow leave a handle full") {
+  drain();
+  auto& small = add_host("small", [](auto& options) { options.handle_buffer = 64 << 10; });
+  const gate starting;
+  const auto handle = small.api.name(
+    "k", "puppet-class", caf::make_message(message_for(starting.wait()), message_for({})));
+  tell(handle, {}, 1000);
+  REQUIRE(small.api.status().dropped_messages > 0);
+  starting.open();
+  REQUIRE(eventually([&] { return ask(handle).ok(); }));
+  const auto child = child_of(handle);
+  const gate slow;
+  wait_behind(slow, handle);
+  auto left = leave(small, 3 * patience);
+  await_closed("k");
+  for (int round = 1; round <= 4; ++round) {
+    tell(
+      child,
+      [&](self_ptr self) {
+        self->request(handle, patience, caf::get_atom_v, message_for({})).then([this](bool) {
+          ++jobs;
+        });
+      },
+      100);
+    await_jobs(100 * round);
+  }
+  slow.open();
+  CHECK(left.get() == errc::none);
+}
+
+TEST_CASE_FIXTURE(deploy,
+                  "grace period: a durable instance stops waiting for its replies in time") {
+  const gate never;
+  const auto handle = voter.api.name("k", "saver");
+  wait_behind(never, handle);
+  REQUIRE(ask(handle, [this](self_ptr self) {
+            self->attach_functor([this](const caf::error& why) {
+              jobs += why == caf::exit_reason::user_shutdown ? 1 : 0;
+            });
+          }).ok());
+  CHECK(leave(host, 40s).get() == errc::timed_out);
+  CHECK(jobs == 1);
+}
+
 } // namespace hand_over_test

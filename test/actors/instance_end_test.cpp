@@ -86,6 +86,7 @@ NLOHMANN_DEFINE_TYPE_NON_INTRUSIVE(tracked, value)
   more_types().push_back([](caf::actor_system_config& cfg) {
     paxtor::add_durable_type(cfg, "durable-puppet",
                              [](paxtor::durable<tracked>* self) { return puppet(self); });
+    paxtor::add_actor_type(cfg, "patient-puppet", puppet, {.quits_when_ready = true});
   });
   return true;
 }();
@@ -339,6 +340,24 @@ TEST_CASE("instance end: an open stream is work, and fails if the instance must 
       caf::anon_send_exit(peer, caf::exit_reason::kill);
     }
   }
+}
+
+TEST_CASE_FIXTURE(stage,
+                  "instance end: with quits_when_ready, a stream outlasts the exit message") {
+  std::atomic state = stream_state::unopened;
+  const auto instance = instance_behind(host.api.name("k", "patient-puppet"));
+  const auto source = host.sys->spawn(puppet);
+  open_stream(source, instance, state);
+  REQUIRE(ask(instance, [this](self_ptr self) {
+            self->set_exit_handler([this](caf::exit_msg&) { ++jobs; });
+          }).ok());
+  drain();
+  REQUIRE(eventually([this] { return jobs == 1; }));
+  REQUIRE(ask(instance).ok());
+  CHECK(state.load() == stream_state::open);
+  host.api.leave();
+  CHECK(eventually([&] { return has_ended(instance); }));
+  caf::anon_send_exit(source, caf::exit_reason::kill);
 }
 
 TEST_CASE_FIXTURE(stage, "instance end: a durable one frees its state while a timer is pending") {

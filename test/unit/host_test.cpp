@@ -744,8 +744,29 @@ TEST_CASE("grace period: a singleton that does not move gets an exit message, an
   f.take_one<out::deny_handle>();
   CHECK(f.take<out::ended>().empty());
   is_moved ? f.hand_over() : f.host.on_stop(f.now, first, stop_reason::leave, "leave");
-  CHECK(f.take_one<out::ended>().reason == (is_moved ? "end" : "leave"));
+  CHECK(f.take_one<out::ended>().reason == "end");
   CHECK(f.host.empty());
+}
+
+TEST_CASE("late in a grace period: an instance that saves has its time, and an order still moves") {
+  fixture f;
+  f.start();
+  f.start({}, 2);
+  f.host.on_leaving(f.now, 9s);
+  f.hand_over();
+  f.exit();
+  f.pass(6s);
+  CHECK(f.take<out::kill>().empty());
+  f.exit();
+  f.hand_over(2);
+  f.host.on_exited(f.now, second, false, "end");
+  f.take_one<out::ended>();
+}
+
+TEST_CASE_FIXTURE(waiting_instance, "late in a grace period: no passage brings new work") {
+  host.on_leaving(now, 4s);
+  for (const auto& [at, senders] : passages_until_exit())
+    CHECK((senders == passage_for::leaving_singletons || at <= 400ms));
 }
 
 TEST_CASE("singleton host: the end of a move names the node whose handle has overflowed") {

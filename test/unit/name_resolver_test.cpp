@@ -744,6 +744,21 @@ TEST_CASE("R21: a handle asks for a passage once, and again when that has ended"
   CHECK(f.passage_requests == requests);
 }
 
+TEST_CASE("R21: a second handle of a name asks too, and passes only to an actor of its type") {
+  fixture f;
+  f.send();
+  f.give();
+  f.names->let_go(f.x.now, apple, f.asked_for.grant);
+  const auto typed = std::make_shared<proxy>(*f.one);
+  typed->may_send = {"add"};
+  typed->of_singleton = true;
+  typed->messages = 1;
+  f.names->wanted(f.x.now, typed);
+  CHECK(f.passage_requests == 1);
+  f.open_passage(f.asked_for.grant);
+  CHECK(typed->messages == 1);
+}
+
 TEST_CASE("R21: a handle that the host has denied tells it of an overflow, once") {
   fixture f;
   f.send();

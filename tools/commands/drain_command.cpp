@@ -162,10 +162,14 @@ struct drain_history {
   /// Call it when all singletons have moved.
   void ask_host(client& node, const drain_report& found, clock::time_point began,
                 milliseconds patience) {
-    const auto members = ask_cluster<member_list>(
-      node, patience, [&](auto* self) { return node.api().members(self, {.deadline = patience}); });
-    const auto host = std::ranges::find(members.members, found.node_id, &node_report::node_id);
-    if (losses > 0 || host == members.members.end() || !host->open)
+    const auto list =
+      await<member_list>(node.system(), patience, [api = node.api(), patience](auto* self) {
+        return api.members(self, {.deadline = patience});
+      });
+    if (losses > 0 || !list)
+      return;
+    const auto host = std::ranges::find(list->members, found.node_id, &node_report::node_id);
+    if (host == list->members.end() || !host->open)
       return;
     first_loss = printable(actors::late_overflow(*detail::call_sender::node_of(node.api()),
                                                  node_id{found.node_id}, host->endpoint, began));

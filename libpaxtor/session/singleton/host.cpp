@@ -159,7 +159,9 @@ void host::on_stop(time_point now, local_actor_id first_instance, stop_reason ca
   set_timer(hosted, std::nullopt);
   if (hosted.instance.valid())
     output_.emplace_back(host_output::kill{hosted.order.name, hosted.instance, cause});
-  else if (hosted.state == phase::backing_off || (hosted.hand_over && hosted.hand_over->unreported))
+  else if (hosted.hand_over && hosted.hand_over->unreported)
+    finish(now, hosted, true, hosted.hand_over->unreported->reason);
+  else if (hosted.state == phase::backing_off)
     finish(now, hosted, true, reason);
   // Otherwise its next instance is being made, and `on_spawned` kills it.
 }

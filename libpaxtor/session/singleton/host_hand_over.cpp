@@ -247,8 +247,10 @@ std::set<peer_id> host::take_passage_requests(const singleton& hosted) {
 
 void host::open_passages(time_point now, singleton& hosted) {
   auto& state = *hosted.hand_over;
+  const auto timeout =
+    std::min(limits_.move_timeout, leave_ ? leave_->kill_at - now : duration::max());
   if (!state.passages)
-    state.passages.emplace(now, state.round_trip, limits_.move_timeout,
+    state.passages.emplace(now, state.round_trip, timeout,
                            generator{hosted.order.grant.value ^ (hosted.instance.value << 32U)});
   const auto senders = state.passages->open(now);
   if (!senders)

@@ -164,16 +164,20 @@ void handle_kill(caf::scheduled_actor& self) {
 }
 #endif
 
+template <class... Types>
+bool is_one_of(const caf::mailbox_element& element) {
+  return (element.content().template match_elements<Types>() || ...);
+}
+
 /// An actor's own timers and loops end with it, and so do CAF's messages for them.
 bool is_lost_with(const caf::scheduled_actor& self, const caf::mailbox_element& element) {
 #if CAF_VERSION_MAJOR >= 1
-  if (element.content().match_elements<caf::action>())
+  if (is_one_of<caf::action, caf::stream_ack_msg, caf::stream_demand_msg, caf::stream_cancel_msg,
+                caf::stream_close_msg, caf::stream_abort_msg>(element))
     return false;
 #endif
-  if (element.sender.get() == self.ctrl() || element.content().match_elements<caf::timeout_msg>()
-      || element.content().match_elements<caf::error>())
-    return false;
-  return wants_answer(element) ? has_ended(element.sender.get()) : is_lost_silently(element);
+  return element.sender.get() != self.ctrl() && !is_one_of<caf::timeout_msg, caf::error>(element)
+         && is_lost_silently(element);
 }
 
 /// Names the two halves of a link, which CAF protects.
