@@ -283,7 +283,7 @@ TEST_CASE_FIXTURE(deploy, "hand-over: a program of 0.5 does not wait for its own
 
 TEST_CASE_FIXTURE(deploy, "hand-over: the exit message comes within the grace period") {
   drain();
-  auto& leaver = add_host("leaver", [](auto& options) { options.labels["disk"] = "ssd"; });
+  auto& leaver = add_host("leaver", [](auto& options) { options.labels = {"disk=ssd"}; });
   const gate never;
   // The second has no other host.
   for (const auto& handle :
@@ -334,7 +334,7 @@ TEST_CASE_FIXTURE(deploy,
 
 TEST_CASE_FIXTURE(deploy, "hand-over: a drain tells of messages that did not fit into a handle") {
   auto options = cluster.client_options("caller");
-  options.handle_buffer = 64 << 10;
+  options.handle_buffer = "1MiB";
   auto& caller = cluster.add(options, false);
   const gate slow;
   bool is_late = false;
@@ -357,7 +357,7 @@ TEST_CASE_FIXTURE(deploy, "hand-over: a drain tells of messages that did not fit
   wait_behind(slower, caller.api.name("last", "puppet"));
   auto left = leave(host, 2 * patience);
   is_late ? slow.await_arrival() : await_closed("k");
-  tell(handle, job, 1000);
+  tell(handle, job, 5000);
   // The question to the host follows the report.
   const caf::scoped_actor self{*caller.sys};
   REQUIRE(eventually([&] {
@@ -368,7 +368,7 @@ TEST_CASE_FIXTURE(deploy, "hand-over: a drain tells of messages that did not fit
   CHECK(history_has("k", is_late ? "asked to end" : "node caller dropped messages"));
   slower.open();
   CHECK(left.get() == errc::timed_out);
-  await_jobs(1000 - static_cast<int>(caller.api.status().dropped_messages));
+  await_jobs(5000 - static_cast<int>(caller.api.status().dropped_messages));
 }
 
 TEST_CASE_FIXTURE(deploy, "passages: one opens while a child awaits another actor") {
@@ -389,11 +389,11 @@ TEST_CASE_FIXTURE(deploy, "passages: one opens while a child awaits another acto
 
 TEST_CASE_FIXTURE(deploy, "passages: neither they nor an earlier overflow leave a handle full") {
   drain();
-  auto& small = add_host("small", [](auto& options) { options.handle_buffer = 64 << 10; });
+  auto& small = add_host("small", [](auto& options) { options.handle_buffer = "1MiB"; });
   const gate starting;
   const auto handle = small.api.name(
     "k", "puppet-class", caf::make_message(message_for(starting.wait()), message_for({})));
-  tell(handle, {}, 1000);
+  tell(handle, {}, 5000);
   REQUIRE(small.api.status().dropped_messages > 0);
   starting.open();
   REQUIRE(eventually([&] { return ask(handle).ok(); }));
@@ -402,16 +402,12 @@ TEST_CASE_FIXTURE(deploy, "passages: neither they nor an earlier overflow leave 
   wait_behind(slow, handle);
   auto left = leave(small, 3 * patience);
   await_closed("k");
-  for (int round = 1; round <= 4; ++round) {
-    tell(
-      child,
-      [&](self_ptr self) {
-        self->request(handle, patience, caf::get_atom_v, message_for({})).then([this](bool) {
-          ++jobs;
-        });
-      },
-      100);
-    await_jobs(100 * round);
+  for (int round = 1; round <= 2; ++round) {
+    tell(child, [&](self_ptr self) {
+      tell(handle, {}, 3000);
+      self->request(handle, patience, caf::get_atom_v, message_for(job)).then([](bool) {});
+    });
+    await_jobs(round);
   }
   slow.open();
   CHECK(left.get() == errc::none);
