@@ -1,0 +1,41 @@
+# The rehearsal: README.md. This folder is also a project of its own, which builds against an installed release.
+if(CMAKE_SOURCE_DIR STREQUAL CMAKE_CURRENT_SOURCE_DIR)
+  cmake_minimum_required(VERSION 3.25)
+  project(rehearsal LANGUAGES CXX)
+  find_package(paxtor REQUIRED)
+  find_program(program paxtor REQUIRED NO_DEFAULT_PATH PATHS "${paxtor_DIR}/../../../bin" "${paxtor_DIR}/../../../../bin")
+  set(release ${paxtor_VERSION})
+else()
+  set(program $<TARGET_FILE:paxtor_program>)
+  set(release ${PROJECT_VERSION})
+endif()
+
+add_executable(paxtor-rehearsal service/gateway.cpp service/ledger.cpp service/main.cpp service/singletons.cpp)
+set_target_properties(paxtor-rehearsal PROPERTIES UNITY_BUILD ON)
+target_include_directories(paxtor-rehearsal PRIVATE ../..)
+target_link_libraries(paxtor-rehearsal PRIVATE paxtor::paxtor)
+# CAF 1.x deprecates send and request, and 0.17 has nothing else.
+target_compile_options(paxtor-rehearsal PRIVATE -Wno-deprecated-declarations)
+target_compile_definitions(paxtor-rehearsal PRIVATE HAS_RELEASE_0_6=$<VERSION_GREATER_EQUAL:${release},0.6>
+                                                    HAS_RELEASE_0_7=$<VERSION_GREATER_EQUAL:${release},0.7>)
+file(GENERATE OUTPUT "${PROJECT_BINARY_DIR}/rehearsal.json" CONTENT
+     "{\"release\": \"${release}\", \"paxtor\": \"${program}\", \"service\": \"$<TARGET_FILE:paxtor-rehearsal>\"}\n")
+if(PROJECT_NAME STREQUAL "rehearsal")
+  return()
+endif()
+
+target_link_libraries(paxtor-rehearsal PRIVATE paxtor_options)
+paxtor_unoptimized(paxtor-rehearsal)
+add_dependencies(paxtor-rehearsal paxtor_program paxtor_guardian_program)
+
+function(paxtor_rehearsal_test name script)
+  add_test(NAME "rehearsal: ${name}" COMMAND python3 -B "${CMAKE_CURRENT_SOURCE_DIR}/${script}" ${ARGN})
+  set_tests_properties("rehearsal: ${name}" PROPERTIES LABELS rehearsal TIMEOUT 900
+                       SKIP_REGULAR_EXPRESSION "^rehearsal: skipped: ")
+endfunction()
+paxtor_rehearsal_test("the judge finds planted faults, and no others" ledger_test.py)
+# The long times let a busy machine stand still without a finding.
+paxtor_rehearsal_test("a short day leaves the ledger whole" rehearse.py "${PROJECT_BINARY_DIR}" --deploys 4 --calm 0
+                      --events passivation,burst,pause,reset,minority
+                      --ttl 60 --grace 120 --move-timeout 120 --patience 120)
+set_tests_properties("rehearsal: a short day leaves the ledger whole" PROPERTIES PROCESSORS 2)

@@ -1,0 +1,276 @@
+"""Plays one day with one build, in the current folder, and prints its result as JSON.
+
+rehearse.py starts it in namespaces of its own, with the options as JSON.
+"""
+
+import json
+import os
+import random
+import signal
+import sys
+import time
+from argparse import Namespace
+from collections.abc import Callable
+
+from ledger import BULKY, FAULTS, Ledger
+from network import Network
+from nodes import GATEWAYS, HOSTS, OLD_NODES, PORTS, VOTERS, Nodes
+
+# For each part of the service: the actions of a gateway, and the mean time between two of them in ms. 0: only once.
+PARTS = {"chat": {"chat": 200}, "durable_chat": {"durable_chat": 400}, "carts": {"cart": 500},
+         "supervisor": {"supervisor": 200}, "poller": {"poller": 300}, "subscribers": {"subscriber": 0, "guest": 1500},
+         "rosters": {"roster": 4000}, "dispatcher": {"client": 500, "visitor": 300}, "reports": {"report": 5000}}
+EVENTS = ("passivation", "burst", "pause", "reset", "minority", "flood")
+DEPLOYS = ("drain", "sigterm")
+PAUSE_SECONDS = 4
+FLOOD_SECONDS = 15
+BURST_RESULTS, BURST_ROSTERS = 16, 5
+
+
+class DayEnds(Exception):
+    """The day cannot go on. The ledger has a finding that says why."""
+
+
+def plan(options: Namespace) -> list[tuple[str, str]]:
+    """The events, each with its host. The deploys roll through the hosts, and the seed places the rest."""
+    chance = random.Random(options.seed)
+    ways = options.deploy_by
+    events = [(ways[number % len(ways)], HOSTS[number % len(HOSTS)]) for number in range(options.deploys)]
+    for event in options.events:
+        events.insert(chance.randint(0, len(events)), (event, chance.choice(HOSTS)))
+    # A host that dies of the flood ends the day.
+    return sorted(events, key=lambda event: event[0] == "flood")
+
+
+class Day:
+    def __init__(self, options: Namespace) -> None:
+        self.options = options
+        self.parts = [part for part in PARTS if part not in options.without]
+        self.chance = random.Random(options.seed)
+        self.network = Network(options.round_trip)
+        self.writer = os.open("ledger", os.O_WRONLY | os.O_CREAT | os.O_APPEND, 0o644)
+        self.reader = open("ledger", errors="replace")
+        self.unread = ""
+        self.ledger = Ledger()
+        self.nodes = Nodes(options, self.writer)
+        # Messages and subscribers that have used up the patience once, and get no second wait.
+        self.given_up: set[str] = set()
+        self.played: list[dict] = []
+
+    def read(self) -> None:
+        *lines, self.unread = (self.unread + self.reader.read()).split("\n")
+        for line in lines:
+            self.ledger.add(line)
+
+    def record(self, verb: str, subject: str, detail: str = "") -> None:
+        detail = " ".join(detail.split())
+        os.write(self.writer, f"{time.monotonic_ns() // 1000} driver {verb} {subject} {detail}\n".encode())
+        self.read()
+
+    def wait(self, condition: Callable[[], object], longer: float = 0) -> bool:
+        """False if the patience ends first."""
+        deadline = time.monotonic() + self.options.patience + longer
+        while True:
+            is_late = time.monotonic() > deadline
+            self.read()
+            self.nodes.measure_memory()
+            for name, process in self.nodes.running.items():
+                if process.poll() is not None:
+                    last_words = " ".join(self.nodes.log_of(name)[-2:])
+                    self.record("finding", "ended_unasked", f"{name} with status {process.returncode}: {last_words}")
+                    raise DayEnds
+            if condition():
+                return True
+            if is_late:
+                return False
+            time.sleep(0.1)
+
+    def require(self, goal: str, condition: Callable[[], object], longer: float = 0) -> None:
+        if not self.wait(condition, longer):
+            self.record("finding", "stuck", f"waited in vain until {goal}")
+            raise DayEnds
+
+    def let_pass(self, seconds: float) -> None:
+        end = time.monotonic() + seconds
+        self.wait(lambda: time.monotonic() >= end, seconds)
+
+    def await_arrivals(self, only_calls: bool = False) -> None:
+        """Waits for the messages that were sent until now. `only_calls`: for the small requests of the gateways."""
+        self.read()
+        awaited = {message.id for message in self.ledger.owed() if not only_calls or (
+            message.verb == "ask" and message.process.startswith(GATEWAYS) and message.receiver not in BULKY)}
+        awaited -= self.given_up
+        if not self.wait(lambda: awaited.isdisjoint(message.id for message in self.ledger.owed())):
+            self.given_up |= awaited
+
+    def await_news(self) -> None:
+        self.read()
+        now, news = self.ledger.position, self.ledger.latest_news
+        readers = set(news) - self.given_up
+
+        def deaf() -> list[str]:
+            return [reader for reader in readers if reader in news and news[reader] <= now]
+
+        if not self.wait(lambda: not deaf()):
+            for reader in deaf():
+                self.given_up.add(reader)
+                self.record("finding", "deaf_subscriber", reader)
+
+    def await_recovery(self) -> None:
+        """Waits until each gateway has got a new answer from each singleton that it calls often."""
+        self.read()
+        now, successes = self.ledger.position, self.ledger.latest_success
+        routes = [(process, key) for process, key in successes
+                  if process.startswith(GATEWAYS) and key not in BULKY and not key.startswith("cart")]
+        self.require("the singletons answer again", lambda: all(successes[route] > now for route in routes))
+
+    def start(self, builds: dict[str, dict[str, str]]) -> None:
+        pids = {name: self.nodes.start(name, build) for name, build in builds.items()}
+        self.require(f"{', '.join(pids)} had joined", lambda: all(
+            name in VOTERS or self.ledger.progress["joined", str(pid)] for name, pid in pids.items()))
+
+    def operate(self, *words: str) -> None:
+        if (done := self.nodes.command(*words)).returncode != 0:
+            last_words = " ".join(done.stderr.splitlines()[-2:])
+            self.record("finding", "command_failed", f"paxtor {' '.join(words)}: {last_words}")
+
+    def place(self, key: str, host: str) -> None:
+        if f'"node":"{host}"' not in self.nodes.command("whereis", key, "--type", key, "--json").stdout:
+            self.operate("singleton", "move", key, host)
+
+    def freeze(self, names: list[str]) -> None:
+        for name in names:
+            self.nodes.running[name].send_signal(signal.SIGSTOP)
+        self.let_pass(PAUSE_SECONDS)
+        for name in names:
+            self.nodes.running[name].send_signal(signal.SIGCONT)
+
+    def on_drain(self, host: str) -> None:
+        self.operate("drain", "--strict", host)
+        self.on_sigterm(host)
+
+    def on_sigterm(self, host: str) -> None:
+        self.nodes.measure_memory()
+        process = self.nodes.running.pop(host)
+        process.terminate()
+        self.require(f"{host} had ended", lambda: process.poll() is not None, self.options.grace)
+        if process.returncode != -signal.SIGTERM:
+            self.record("finding", "ended_badly", f"{host} with status {process.returncode}")
+        self.start({host: self.options.build})
+
+    def on_passivation(self, _host: str) -> None:
+        before = self.ledger.progress.copy()
+        starts = []
+        for prefix in ("", "durable_"):
+            if f"{prefix}chat" in self.parts:
+                self.nodes.order("g1", f"retire_{prefix}chat")
+                starts += [("activated", f'"{prefix}{key}"') for key in ("user.0", "room.0")]
+        self.require("the retired singletons ran again", lambda: all(
+            self.ledger.progress[start] > before[start] for start in starts), self.options.move_timeout)
+
+    def on_burst(self, host: str) -> None:
+        if "dispatcher" in self.parts:
+            self.place("dispatcher", host)
+            self.place("renderer", HOSTS[HOSTS.index(host) - 1])
+            for _ in range(BURST_RESULTS):
+                self.nodes.order("g2", "large_client")
+        if "rosters" in self.parts:
+            for _ in range(BURST_ROSTERS):
+                self.nodes.order("g1", "roster")
+        # The new answers queue behind the burst, so all of it is in the ledger by then.
+        self.await_recovery()
+        self.await_arrivals()
+
+    def on_pause(self, host: str) -> None:
+        self.freeze([host])
+
+    def on_reset(self, host: str) -> None:
+        self.network.reset(PORTS[host])
+
+    def on_minority(self, _host: str) -> None:
+        self.freeze(self.chance.sample(VOTERS, 2))
+
+    def on_flood(self, host: str) -> None:
+        self.place("indexer", host)
+        floods = self.ledger.progress["flooded", "indexer"]
+        self.nodes.order("g1", "flood")
+        self.require("the flood had ended", lambda: self.ledger.progress["flooded", "indexer"] > floods, FLOOD_SECONDS)
+        self.await_arrivals()
+
+    def on_start(self, _host: str) -> None:
+        options = self.options
+        self.start({name: options.mix if options.mix and name in OLD_NODES else options.build
+                    for name in (*VOTERS, *HOSTS, *GATEWAYS)})
+        for gateway in GATEWAYS:
+            self.nodes.order(gateway, f"seed {self.chance.randrange(1 << 30)}")
+            self.nodes.order(gateway, "quiet 200")
+            for part in self.parts:
+                for action, interval in PARTS[part].items():
+                    self.nodes.order(gateway, f"{action} {interval and max(2, interval // options.load)}")
+        self.require("a request was answered", lambda: self.ledger.latest_success)
+        self.await_arrivals()
+        self.await_recovery()
+
+    def play_event(self, event: str, host: str) -> None:
+        began = time.monotonic()
+        self.record("begin", event, host)
+        if event in FAULTS:
+            # A host that was just deployed has no singletons, and its fault would hit nothing.
+            if event != "minority":
+                self.place("quiet", host)
+            # Then the fault can only hit messages that stand behind its `begin`.
+            self.await_arrivals()
+        getattr(self, f"on_{event}")(host)
+        if event in FAULTS:
+            self.await_recovery()
+        self.await_arrivals(only_calls=True)
+        self.await_news()
+        self.record("end", event)
+        self.played.append({"event": event, "host": host, "seconds": round(time.monotonic() - began, 1)})
+
+    def play(self) -> None:
+        events = plan(self.options)
+        self.play_event("start", "")
+        self.say(f"the service runs; {self.options.calm} s of calm and {len(events)} events follow")
+        self.let_pass(self.options.calm)
+        for number, (event, host) in enumerate(events, 1):
+            self.play_event(event, host)
+            self.say(f"{number}/{len(events)} {event} ({host}) took {self.played[-1]['seconds']} s;"
+                     f" {len(self.ledger.failed())} requests have failed so far")
+            self.let_pass(self.chance.uniform(0.2, 1))
+        self.record("over", "day")
+        self.await_arrivals()
+        self.wait(lambda: self.ledger.owed() or not self.ledger.uncounted_losses())
+
+    def say(self, text: str) -> None:
+        if not self.options.json:
+            print(f"  {text}", file=sys.stderr)
+
+    def result(self) -> dict:
+        began, is_complete = time.monotonic(), True
+        try:
+            self.play()
+        except DayEnds:
+            is_complete = False
+        for name in self.nodes.running:
+            if lines := [line for line in self.nodes.log_of(name) if "bad_alloc" in line]:
+                self.record("finding", "out_of_memory", f"{name}: {lines[0]}")
+        ledger = self.ledger
+        missing = [message.verb for message in ledger.missing()]
+        return {"complete": is_complete, "seconds": round(time.monotonic() - began), "events": self.played,
+                "messages": len(ledger.messages), "failed_requests": len(ledger.failed()),
+                "unanswered_requests": missing.count("ask"), "lost_messages": len(missing) - missing.count("ask"),
+                "counted_losses": ledger.counted_losses,
+                "longest_wait_ms": {event: wait // 1000 for event, wait in ledger.longest_wait_us.items()},
+                "peak_memory_mib": self.nodes.peak_mib, "link_bytes": self.network.bytes(),
+                "findings": {kind: {"count": len(cases), "first": cases[:3]}
+                             for kind, cases in ledger.findings().items()}}
+
+
+if __name__ == "__main__":
+    # Only the first process of a namespace takes all others along when it ends.
+    if os.getpid() != 1:
+        sys.exit("day.py needs namespaces of its own: run rehearse.py")
+    for ending in (signal.SIGINT, signal.SIGTERM):
+        signal.signal(ending, lambda number, _frame: os._exit(128 + number))
+    print(json.dumps(Day(Namespace(**json.loads(sys.argv[1]))).result()))

@@ -1,0 +1,67 @@
+"""The processes of a day. Each has a log in the current folder, and a limit of memory."""
+
+import os
+import re
+import subprocess
+from argparse import Namespace
+from pathlib import Path
+
+from network import FAR, NEAR
+
+VOTERS, HOSTS, GATEWAYS = ("v1", "v2", "v3"), ("h1", "h2", "h3"), ("g1", "g2")
+# g2 does not listen.
+PORTS = {name: port for port, name in enumerate((*VOTERS, *HOSTS, "g1"), 4801)}
+# In a mixed cluster, these begin with the old build.
+OLD_NODES = (*VOTERS, "h1", "h2", "g1")
+MIB = 1 << 20
+
+
+class Nodes:
+    def __init__(self, options: Namespace, ledger_descriptor: int) -> None:
+        self.options = options
+        self.ledger_descriptor = ledger_descriptor
+        self.running: dict[str, subprocess.Popen[bytes]] = {}
+        self.peak_mib: dict[str, int] = {}
+        self.env = {name: value for name, value in os.environ.items() if not name.startswith("PAXTOR_")}
+        self.env |= {"PAXTOR_VOTERS": ",".join(f"{name}={FAR}:{PORTS[name]}" for name in VOTERS),
+                     "PAXTOR_INSECURE": "on", "PAXTOR_TTL": f"{options.ttl}s",
+                     "PAXTOR_JOIN_TIMEOUT": f"{options.patience}s"}
+
+    def start(self, name: str, build: dict[str, str]) -> int:
+        """Returns the process id."""
+        env = self.env | {"PAXTOR_NAME": name, "PAXTOR_LOG_LEVEL": "info",
+                          "PAXTOR_GUARDIAN_PROGRAM": build["paxtor"] + "-guardian"}
+        if name in PORTS:
+            env |= {"PAXTOR_LISTEN": f"{NEAR}:{PORTS[name]}", "PAXTOR_ADVERTISE": f"{FAR}:{PORTS[name]}"}
+        if name in HOSTS:
+            env |= {"REHEARSAL_HOST": "on", "PAXTOR_DRAIN_ON_SIGTERM": f"{self.options.grace}s",
+                    "PAXTOR_MOVE_TIMEOUT": f"{self.options.move_timeout}s"}
+        is_voter = name in VOTERS
+        command = [build["paxtor"], "node", "--data-dir", name, "--first-start"] if is_voter else [build["service"]]
+        # The limit counts each thread's whole stack.
+        limits = ["prlimit", f"--data={self.options.memory * MIB}", f"--stack={MIB}", "--core=0"]
+        with open(f"{name}.log", "ab") as log:
+            self.running[name] = subprocess.Popen([*limits, *command], env=env, bufsize=0, stdin=subprocess.PIPE,
+                                                  stdout=log if is_voter else self.ledger_descriptor, stderr=log)
+        return self.running[name].pid
+
+    def order(self, gateway: str, text: str) -> None:
+        try:
+            self.running[gateway].stdin.write(f"{text}\n".encode())
+        except BrokenPipeError:
+            pass  # The next look at the processes reports its end.
+
+    def command(self, *words: str) -> subprocess.CompletedProcess[str]:
+        """Runs `paxtor` as an operator does."""
+        timeout = f"{self.options.move_timeout + self.options.patience}s"
+        return subprocess.run([self.options.build["paxtor"], *words, "--timeout", timeout], env=self.env,
+                              stdin=subprocess.DEVNULL, capture_output=True, text=True, errors="replace")
+
+    def measure_memory(self) -> None:
+        for name, process in self.running.items():
+            if process.poll() is None:
+                if peak := re.search(r"VmHWM:\s*(\d+)", Path(f"/proc/{process.pid}/status").read_text()):
+                    self.peak_mib[name] = max(self.peak_mib.get(name, 0), int(peak[1]) // 1024)
+
+    def log_of(self, name: str) -> list[str]:
+        return Path(f"{name}.log").read_text(errors="replace").splitlines()
