@@ -29,7 +29,7 @@ function(paxtor_example_hash result file suffix)
 endfunction()
 
 paxtor_compat_program(paxtor-compat-tests api_19d7842_test.cpp api_a24e44a_test.cpp api_020fd0a6_test.cpp
-                      api_783e3e0f_test.cpp api_5146cf55_test.cpp api_5a0aec43_test.cpp
+                      api_783e3e0f_test.cpp api_5146cf55_test.cpp api_5a0aec43_test.cpp api_d251aed4_test.cpp
                       $<TARGET_OBJECTS:paxtor-test-main>)
 target_link_libraries(paxtor-compat-tests PRIVATE doctest::doctest)
 target_compile_definitions(paxtor-compat-tests PRIVATE DOCTEST_CONFIG_SUPER_FAST_ASSERTS)
@@ -96,8 +96,8 @@ foreach(file IN LISTS examples)
     # It serves until it is killed.
     target_link_libraries(${namespace} PRIVATE httplib::httplib)
     paxtor_compat_test("example ${name}" ${command_${hash}} --help)
-  elseif(name STREQUAL "5a0aec43/counter")
-    # It counts until it is killed.
+  elseif(name MATCHES "^(5a0aec43|d251aed4)/counter$|/service_caf1$")
+    # It runs until it is killed.
     paxtor_compat_test("example ${name}" ${command_${hash}} --help)
   elseif(name MATCHES "/(account|tickets|ticket_shop)$")
     paxtor_compat_test("example ${name}" ${command_${hash}} --paxtor.name=a --paxtor.voters=a=127.0.0.1:0
@@ -118,15 +118,17 @@ target_link_libraries(paxtor-released-examples PRIVATE httplib::httplib)
 
 if(PAXTOR_BUILD_TOOLS)
   # Each release's ticket shop takes up its orders in data/. That of 0.3.0 also offers the scenario's calls.
-  foreach(release IN ITEMS 783e3e0f 5146cf55 5a0aec43)
+  foreach(release IN ITEMS 783e3e0f 5146cf55 5a0aec43 d251aed4)
     paxtor_example_hash(hash "${releases}/${release}/ticket_shop.cpp.txt" .txt)
     set(shop_${release} $<TARGET_FILE:${command_${hash}}>)
     target_compile_definitions(paxtor-cluster-tests PRIVATE PAXTOR_SHOP_${release}="${shop_${release}}")
     add_dependencies(paxtor-cluster-tests ${command_${hash}})
   endforeach()
   paxtor_compat_program(paxtor-stored-handles handles_5a0aec43.cpp)
-  target_compile_definitions(paxtor-cluster-tests PRIVATE PAXTOR_STORED_HANDLES="$<TARGET_FILE:paxtor-stored-handles>")
-  add_dependencies(paxtor-cluster-tests paxtor-stored-handles)
+  paxtor_compat_program(paxtor-stored-gauges gauges_d251aed4.cpp)
+  target_compile_definitions(paxtor-cluster-tests PRIVATE PAXTOR_STORED_HANDLES="$<TARGET_FILE:paxtor-stored-handles>"
+                             PAXTOR_STORED_GAUGES="$<TARGET_FILE:paxtor-stored-gauges>")
+  add_dependencies(paxtor-cluster-tests paxtor-stored-handles paxtor-stored-gauges)
   paxtor_compat_test("commands, flags, exit statuses, JSON fields, routes and metrics" python3 -B "${interface}"
                      check $<TARGET_FILE:paxtor_program> $<TARGET_FILE:paxtor-bench> ${shop_783e3e0f})
 endif()

@@ -386,6 +386,14 @@ class Scenario:
         # The name of a message's type depends on CAF, and a retry may clear its error for a moment.
         self.facts -= {fact for fact in self.facts if re.match(r"messages.*\.type = |messages drop.*\.error is", fact)}
 
+    def restarting_import(self) -> None:
+        """Needs the ticket shop, whose event runs while its state is replaced."""
+        self.run("call", "event", "hall", "sales")
+        self.step("state import --restart", "state", "import", "hall.jsonl", "--overwrite", "--restart", "--json")
+        self.step("call after state import --restart", "call", "event", "hall", "sales")
+        self.step("get --written-for", "get", "b", "k", "--written-for", "0.4.0")
+        self.step("usage, --written-for without a version", "get", "b", "k", "--written-for", "soon")
+
     def container_init(self) -> None:
         self.step("run", "run", "--", "sh", "-c", "echo ran; exit 7")
         self.step("run, no such command", "run", "--", "./no-such-command")
@@ -508,6 +516,8 @@ class Scenario:
             self.http(ROUTES_0_4)
             self.messages()
             self.container_init()
+        if "paxtor state import: takes --restart" in self.facts:
+            self.restarting_import()
         self.stop("lock, while it waits", waiter)
         self.stop("node", voter)
         self.note("lock, the cluster is lost", f"exits with {holder.wait(PATIENCE)}")

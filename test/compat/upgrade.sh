@@ -30,7 +30,7 @@ build_release() {
 # A test mostly waits, so the next release compiles meanwhile.
 tests=()
 trap wait EXIT
-read -ra releases <<<"${PAXTOR_UPGRADE_FROM:-5a0aec43 5146cf55 783e3e0f 020fd0a6 a24e44a}"
+read -ra releases <<<"${PAXTOR_UPGRADE_FROM:-d251aed4 5a0aec43 5146cf55 783e3e0f 020fd0a6 a24e44a}"
 for release in "${releases[@]}"; do
   old=$root/build/release-$release
   build_release "$release" "$old"

@@ -2,7 +2,8 @@
 # Writes the data directories of three voters with a released build, for test/system/cluster/old_data_test.cpp.
 # Usage: make.sh RELEASE KIND FOLDER
 #   FOLDER  has that release's programs, and from 0.3.0 on its example ticket_shop. From 0.5.0 on it also has
-#           `handles`, which is ../handles_5a0aec43.cpp linked with that release.
+#           `handles`, which is ../handles_5a0aec43.cpp linked with that release. From 0.6.0 on, the same
+#           holds for `gauges` and ../gauges_d251aed4.cpp.
 #   KIND    log: no snapshot. snapshot: a snapshot, and a log after it. drained: likewise, with a drained node.
 #           killed: as snapshot, but the voters end by kill -9, and leave their write-ahead logs.
 # The result is RELEASE-KIND.tar.xz, beside this script. From 0.2.0 on, `snapshot` also writes the backup
@@ -34,6 +35,8 @@ level3=false
 if [[ $(paxtor state --help) == *mirror* ]]; then level3=true; fi
 named_handles=false
 if [[ $(paxtor node --help) == *--alone* ]]; then named_handles=true; fi
+level4=false
+if [[ $(paxtor state import --help) == *--restart* ]]; then level4=true; fi
 
 for name in a b c; do
   "$host" node --name $name --data-dir $name &
@@ -147,6 +150,24 @@ leave_handles() {
   kill_last handles
 }
 
+# Leaves two singletons that are always on. One was redefined, and an import that has died holds the other.
+leave_gauges() {
+  gauges store >gauges.out &
+  others+=($!)
+  until grep -q stored gauges.out; do sleep 0.1; done
+  local state='{"kind":"singleton","key":"%s","type":"gauge","schema":1,"value":0}'
+  # The log also gets a hold that is released.
+  paxtor state import - --restart <<<"${state/\%s/gauge/released}"
+  paxtor state erase gauge/released
+  # This import waits for the instance on the stopped host.
+  kill -STOP "${others[-1]}"
+  paxtor state import - --restart --name importer <<<"${state/\%s/gauge/held}" &
+  others+=($!)
+  until paxtor names gauge/held --json | grep -q '"state":"stopping"'; do sleep 0.1; done
+  kill_last importer
+  kill_last gauges
+}
+
 # first_cursor KIND [FILTER...]: prints the cursor of the feed's first page that ends with this kind of line.
 first_cursor() {
   paxtor state follow --until-current "${@:2}" >pages
@@ -199,6 +220,7 @@ if $level2; then
   leave_orders
 fi
 if $named_handles; then leave_handles; fi
+if $level4; then leave_gauges; fi
 [ "$kind" != drained ] || paxtor drain a
 if [ "$kind" != log ]; then
   # A change of the voters makes a snapshot.
@@ -222,6 +244,9 @@ if $durable; then
     paxtor state export >"$here/$release.jsonl"
   fi
 fi
+
+# On a slow machine, the hold may have ended by now.
+if $level4; then paxtor why gauge/held --json | grep -q 'an operator holds it'; fi
 
 # The holders go without a word, so their sessions are still open.
 kill -9 "${others[@]}"

@@ -30,11 +30,15 @@ constexpr const char* shop_783e3e0f = nullptr;
 constexpr const char* shop_5146cf55 = nullptr;
 constexpr const char* shop_5a0aec43 = nullptr;
 constexpr const char* handles_5a0aec43 = nullptr;
+constexpr const char* shop_d251aed4 = nullptr;
+constexpr const char* gauges_d251aed4 = nullptr;
 #else
 constexpr const char* shop_783e3e0f = PAXTOR_SHOP_783e3e0f;
 constexpr const char* shop_5146cf55 = PAXTOR_SHOP_5146cf55;
 constexpr const char* shop_5a0aec43 = PAXTOR_SHOP_5a0aec43;
 constexpr const char* handles_5a0aec43 = PAXTOR_STORED_HANDLES;
+constexpr const char* shop_d251aed4 = PAXTOR_SHOP_d251aed4;
+constexpr const char* gauges_d251aed4 = PAXTOR_STORED_GAUGES;
 #endif
 
 /// A release whose data has the orders of a ticket shop.
@@ -51,6 +55,7 @@ struct shop_release {
 constexpr shop_release release_0_3{"783e3e0f", 2, shop_783e3e0f};
 constexpr shop_release release_0_4{"5146cf55", 3, shop_5146cf55};
 constexpr shop_release release_0_5{"5a0aec43", 3, shop_5a0aec43, true, true};
+constexpr shop_release release_0_6{"d251aed4", 4, shop_d251aed4, true, true};
 
 /// The directories of the voters a, b and c, unpacked.
 class stored_cluster {
@@ -412,6 +417,25 @@ void check_stored_handles(const kept_nodes& nodes, bool has_donor) {
   }
 }
 
+/// Starts a host for what `leave_gauges` in make.sh has left. The hold must end by itself, and each
+/// gauge must save the argument of its latest definition.
+void check_stored_gauges(const kept_nodes& nodes) {
+  CHECK(nodes.why("gauge/held")["singleton"]["settings"]["always_on"] == true);
+  CHECK(nodes.why("gauge/redefined")["singleton"]["settings"]["restart_on_failure"] == true);
+  CHECK(state(nodes, "get", {"gauge/released"}).status == 1);
+  if (gauges_d251aed4 == nullptr || !contains(nodes.mark.run({"--version"}).out, "CAF 0.17"))
+    return;
+  const auto host = nodes.mark.start({}, {"PAXTOR_VOTERS=" + nodes.voters}, gauges_d251aed4);
+  const auto reading = [&](const std::string& key) {
+    REQUIRE_MESSAGE(
+      eventually(in_time + 30s, [&] { return state(nodes, "get", {key}).status == 0; }),
+      host->read_errors(100ms));
+    return state(nodes, "get", {key}).json();
+  };
+  CHECK(reading("gauge/redefined") == 22);
+  CHECK(reading("gauge/held") == 21);
+}
+
 std::string text_of(const std::string& file) {
   std::ifstream in{file};
   const std::string text{std::istreambuf_iterator<char>{in}, {}};
@@ -465,6 +489,8 @@ void check_shop_release(const kept_nodes& nodes, const shop_release& release) {
   check_orders_go_on(nodes, release);
   if (release.has_named_handles)
     check_stored_handles(nodes, true);
+  if (release.level >= 4)
+    check_stored_gauges(nodes);
 }
 
 /// `state_file`: the file that has the only copy of some saved state.
@@ -655,6 +681,32 @@ TEST_CASE("old data: an export of 5a0aec43") {
   REQUIRE_MESSAGE(imported.status == 0, imported.err);
   check_saved_states(nodes);
   check_orders_go_on(nodes, release_0_5);
+  check_stored_handles(nodes, false);
+}
+
+TEST_CASE("old data: d251aed4 without a snapshot") {
+  open_shop_release(release_0_6, "log");
+}
+
+TEST_CASE("old data: d251aed4 with its state in state.db") {
+  open_shop_release(release_0_6, "snapshot", "state.db");
+}
+
+TEST_CASE("old data: d251aed4 after kill -9 with its state in state.db-wal") {
+  open_shop_release(release_0_6, "killed", "state.db-wal");
+}
+
+TEST_CASE("old data: a backup of d251aed4") {
+  const stored_cluster restored{"d251aed4", marked{}};
+  check_shop_release(kept_nodes{{}, "node", restored.directories()}, release_0_6);
+}
+
+TEST_CASE("old data: an export of d251aed4") {
+  const kept_nodes nodes;
+  const auto imported = state(nodes, "import", {PAXTOR_ROOT "/test/compat/data/d251aed4.jsonl"});
+  REQUIRE_MESSAGE(imported.status == 0, imported.err);
+  check_saved_states(nodes);
+  check_orders_go_on(nodes, release_0_6);
   check_stored_handles(nodes, false);
 }
 

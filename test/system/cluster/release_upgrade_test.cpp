@@ -454,4 +454,8 @@ TEST_CASE("release upgrade: from 5a0aec43" * doctest::skip()) {
   upgrade_with_state_on_disk("0.5.0", 3);
 }
 
+TEST_CASE("release upgrade: from d251aed4" * doctest::skip()) {
+  upgrade_with_state_on_disk("0.6.0", 4);
+}
+
 } // namespace release_upgrade_test
