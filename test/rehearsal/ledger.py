@@ -8,7 +8,7 @@ An entry is a line: MICROSECONDS PROCESS VERB SUBJECT DETAIL. The id of a messag
   answered ID [FLAW]        the sender gets the reply
   failed ID CODE TEXT       the sender gets an error
   losses N                  a node has counted N more messages as dropped or lost
-  counted KEY N             a durable singleton raises its counter to N
+  counted KEY N             a durable singleton raises its counter to N, for the message that it handles
   loaded KEY, saved KEY     an instance loads its state from outside, and saves it at its end
   subscribed NAME, left NAME
   begin EVENT, end EVENT    the driver's events
@@ -42,6 +42,7 @@ class Message:
     handled: bool = False
     # For a request: "answered", or the code and the text of its error.
     outcome: str = ""
+    count: int = 0
 
     def may_fail(self) -> bool:
         return self.event in FAULTS and (self.event, self.receiver) != ("flood", "quiet")
@@ -64,6 +65,8 @@ class Ledger:
         self._is_over = False
         self._highest_handled: Counter[str] = Counter()
         self._counters: Counter[str] = Counter()
+        self._answered_counts: Counter[str] = Counter()
+        self._in_handler: dict[str, Message] = {}
         self._unsaved: dict[str, str] = {}
         self._left: set[str] = set()
         self._found: list[tuple[str, str]] = []
@@ -90,9 +93,7 @@ class Ledger:
             case "losses":
                 self.counted_losses += int(subject)
             case "counted":
-                if int(detail) != self._counters[subject] + 1:
-                    self._find("wrong_state", f"{subject} counts {detail} after {self._counters[subject]}")
-                self._counters[subject] = int(detail)
+                self._on_counted(subject.strip('"'), int(detail))
             case "loaded":
                 if subject in self._unsaved:
                     self._find("last_save_missing", f"{subject} on {self._unsaved[subject]}")
@@ -129,12 +130,20 @@ class Ledger:
             self._find("out_of_order", f"{message.id} after #{self._highest_handled[stream]}")
         self._highest_handled[stream] = max(self._highest_handled[stream], int(number))
         message.handled = True
+        self._in_handler[message.receiver] = message
         if message.verb != "ask":
             self.under_way.pop(message.id, None)
         if message.receiver in self.latest_news:
             self.latest_news[message.receiver] = max(self.latest_news[message.receiver], message.position)
 
+    def _on_counted(self, key: str, count: int) -> None:
+        # An instance that is killed may lose the changes that it has not answered.
+        if not self._answered_counts[key] < count <= self._counters[key] + 1:
+            self._find("wrong_state", f"{key} counts {count} after {self._counters[key]}")
+        self._counters[key] = self._in_handler[key].count = count
+
     def _on_answered(self, message: Message, flaw: str) -> None:
+        self._answered_counts[message.receiver] = max(self._answered_counts[message.receiver], message.count)
         if flaw:
             self._find("wrong_content", f"{message.id} got {flaw}")
         if not message.handled:

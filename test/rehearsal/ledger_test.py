@@ -87,9 +87,11 @@ class Judge(unittest.TestCase):
         self.check(f"{news}; handled t>r#2; left r", "lost")
 
     def test_state_goes_on_from_instance_to_instance(self) -> None:
-        self.check("counted a 1; counted b 1; counted a 2; loaded c; saved c; loaded c")
-        self.check("counted a 1; counted a 1", "wrong_state")
-        self.check("counted a 1; counted a 3", "wrong_state")
+        for outcome, right in (("answered a>b#1", {2}), ("failed a>b#1 outcome_unknown", {1, 2})):
+            for count in (1, 2, 3):
+                self.check(f'begin reset; ask a>b#1; handled a>b#1; counted "b" 1; {outcome}; tell a>b#2;'
+                           f'handled a>b#2; counted "b" {count}', *([] if count in right else ["wrong_state"]))
+        self.check("loaded c; saved c; loaded c")
         self.check("loaded c; loaded c; saved c", "last_save_missing")
 
     def test_only_messages_before_the_end_must_arrive(self) -> None:

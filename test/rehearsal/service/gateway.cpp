@@ -22,7 +22,7 @@ constexpr std::chrono::milliseconds resubscribe_pause{200};
 constexpr std::int64_t flood_us = 15'000'000;
 /// The flood is this many times what the indexer can handle.
 constexpr int flood_factor = 10;
-constexpr std::size_t sections_per_article = 256;
+constexpr std::size_t article_length = 250'000;
 
 /// Follows the topic from instance to instance. A guest leaves after its first news.
 caf::behavior news_reader(caf::event_based_actor* self, const std::string& name, bool is_guest) {
@@ -164,7 +164,7 @@ private:
   void flood(std::int64_t due_us, std::int64_t end_us) {
     if (now_us() >= end_us)
       return record("flooded", "indexer");
-    const article text{std::vector<std::deque<int>>(sections_per_article), end_us};
+    const article text{{article_length, {}}, end_us};
     for (int sent = 0; sent < flood_factor; sent += 2) {
       out_.tell("indexer", text);
       out_.ask("indexer", {}, text);

@@ -5,18 +5,34 @@
 
 #include <chrono>
 #include <cstdint>
-#include <deque>
+#include <string>
 #include <vector>
 
 #include <caf/all.hpp>
+#include <nlohmann/json.hpp>
 #include <paxtor/paxtor.hpp>
 
 namespace rehearsal {
 
-/// A message of the flood. It grows much when it is decoded, which fills a host at little cost.
+/// Stands for compressed content: only its length travels, and decoding makes the text. So even a
+/// slow machine can fill a host.
+struct packed_text {
+  std::size_t length = 0;
+  std::string unpacked;
+};
+
+inline void to_json(nlohmann::json& json, const packed_text& text) {
+  json = text.length;
+}
+
+inline void from_json(const nlohmann::json& json, packed_text& text) {
+  text.length = json.get<std::size_t>();
+  text.unpacked.assign(text.length, 'a');
+}
+
+/// A message of the flood.
 struct article {
-  /// An empty one takes a byte on the wire, and over 600 in memory.
-  std::vector<std::deque<int>> sections;
+  packed_text body;
   /// After this time the indexer skips its work, so that the day can go on.
   std::int64_t useful_until_us = 0;
 };
@@ -31,4 +47,4 @@ void add_singleton_types(caf::actor_system_config& config);
 
 } // namespace rehearsal
 
-PAXTOR_MESSAGE(rehearsal::article, sections, useful_until_us)
+PAXTOR_MESSAGE(rehearsal::article, body, useful_until_us)

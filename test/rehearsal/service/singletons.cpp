@@ -237,23 +237,19 @@ caf::behavior quiet(caf::event_based_actor* /*self*/) {
 
 void add_singleton_types(caf::actor_system_config& config) {
   const std::map<std::string, caf::behavior (*)(caf::event_based_actor*)> types{
-    {"room", plain_chat},
-    {"user", plain_chat},
-    {"cart", cart},
-    {"poller", poller},
-    {"supervisor", supervisor},
-    {"topic", topic},
-    {"dispatcher", dispatcher},
-    {"renderer", renderer},
-    {"roster", roster},
-    {"indexer", indexer},
-    {"quiet", quiet}};
+    {"room", plain_chat},   {"user", plain_chat},
+    {"cart", cart},         {"supervisor", supervisor},
+    {"topic", topic},       {"dispatcher", dispatcher},
+    {"renderer", renderer}, {"roster", roster},
+    {"indexer", indexer},   {"quiet", quiet}};
   for (const auto& [name, function] : types)
     paxtor::add_actor_type(config, name, function);
   for (const auto* name : {"durable_room", "durable_user"})
     paxtor::add_durable_type(config, name, durable_chat, {.transactional = true});
 #if HAS_RELEASE_0_7
-  paxtor::quits_when_ready(config, "poller");
+  paxtor::add_actor_type(config, "poller", poller, {.quits_when_ready = true});
+#else
+  paxtor::add_actor_type(config, "poller", poller);
 #endif
 }
 
