@@ -7,6 +7,7 @@
 #include <optional>
 
 #include <caf/io/basp_broker.hpp>
+#include <openssl/err.h>
 
 #include "net/caf/remoting/broker.hpp"
 #include "net/caf/remoting/sealed_trailer.hpp"
@@ -135,7 +136,9 @@ TEST_CASE("routes: a sealed trailer opens only with a voter's secret, and for it
   CHECK_FALSE(net::unseal_message(first, "other", sealed));
   CHECK_FALSE(net::unseal_message(first, "", "short"));
   sealed.back() ^= 1;
+  ERR_raise(ERR_LIB_EVP, ERR_R_INTERNAL_ERROR); // Not each release of OpenSSL leaves one itself.
   CHECK_FALSE(net::unseal_message(overlapping, "", sealed));
+  CHECK(ERR_peek_error() == 0);
 }
 
 TEST_CASE_FIXTURE(three_members, "routes: a kept handle outlives the node that passed it on") {

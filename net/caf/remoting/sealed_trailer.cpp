@@ -5,6 +5,7 @@
 #include <memory>
 #include <utility>
 
+#include <openssl/err.h>
 #include <openssl/evp.h>
 #include <openssl/rand.h>
 
@@ -48,15 +49,20 @@ bool run_seal_cipher(bool encrypts, const std::string& secret, const std::string
   };
   auto* const bytes = reinterpret_cast<unsigned char*>(text.data());
   int size = 0;
-  return cipher
-         && EVP_CipherInit(cipher.get(), EVP_aes_256_gcm(),
-                           reinterpret_cast<const unsigned char*>(key.data()), head.nonce.data(),
-                           encrypts ? 1 : 0)
-              == 1
-         && EVP_CipherUpdate(cipher.get(), bytes, &size, bytes, static_cast<int>(text.size())) == 1
-         && (encrypts || pass_tag(EVP_CTRL_GCM_SET_TAG))
-         && EVP_CipherFinal_ex(cipher.get(), bytes + size, &size) == 1
-         && (!encrypts || pass_tag(EVP_CTRL_GCM_GET_TAG));
+  const bool has_worked =
+    cipher
+    && EVP_CipherInit(cipher.get(), EVP_aes_256_gcm(),
+                      reinterpret_cast<const unsigned char*>(key.data()), head.nonce.data(),
+                      encrypts ? 1 : 0)
+         == 1
+    && EVP_CipherUpdate(cipher.get(), bytes, &size, bytes, static_cast<int>(text.size())) == 1
+    && (encrypts || pass_tag(EVP_CTRL_GCM_SET_TAG))
+    && EVP_CipherFinal_ex(cipher.get(), bytes + size, &size) == 1
+    && (!encrypts || pass_tag(EVP_CTRL_GCM_GET_TAG));
+  // The program's own TLS runs on this thread, and would take the error for its own.
+  if (!has_worked)
+    ERR_clear_error();
+  return has_worked;
 }
 
 } // namespace
@@ -72,6 +78,7 @@ std::string seal_trailer(const std::vector<std::string>& secrets, const plain_me
         && run_seal_cipher(true, secret, digest, head, text))
       copies.all.push_back(std::string{reinterpret_cast<const char*>(&head), sizeof head} + text);
   }
+  ERR_clear_error();
   return encode(copies);
 }
 
