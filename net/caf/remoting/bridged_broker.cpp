@@ -2,8 +2,11 @@
 
 #include <cstdint>
 
+#include <paxtor/error.hpp>
+
 #include "net/caf/bytes/message_bytes.hpp"
 #include "net/caf/bytes/user_content.hpp"
+#include "net/caf/runtime/actor_ids.hpp"
 
 namespace paxtor::net {
 
@@ -89,6 +92,16 @@ auto bridged_broker::read_ends(caf::io::connection_handle connection, const fram
   // Into ids of their own: CAF 0.17 writes into what a copy shares.
   frame_ends ends{hop, {}, {}};
   return inspects(source, ends.origin, ends.goal) ? std::optional{ends} : std::nullopt;
+}
+
+caf::error bridged_broker::undeliverable([[maybe_unused]] caf::actor_id receiver) {
+#if CAF_VERSION_MAJOR < 1
+  // A reply on its way to a stage looks like its request. All our stages have such ids.
+  if (is_secret_actor_id(receiver))
+    return make_error(errc::outcome_unknown, "the request or its reply has lost its way between "
+                                             "two nodes: check before you resend the request");
+#endif
+  return caf::make_error(caf::sec::request_receiver_down);
 }
 
 caf::error bridged_broker::writable(caf::error reason) {

@@ -102,6 +102,9 @@ protected:
                                                     caf::binary_deserializer& source);
   void await_header(caf::io::connection_handle connection);
 
+  /// For a request that has no way to `receiver`. It is not_delivered only if that is certain.
+  [[nodiscard]] static caf::error undeliverable(caf::actor_id receiver);
+
   /// An exit reason at which CAF's own writer does not hang or throw.
   [[nodiscard]] caf::error writable(caf::error reason);
 

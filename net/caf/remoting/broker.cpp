@@ -167,16 +167,15 @@ private:
     const bool stays_inside = !is_outside(to);
     const auto hop = to ? hop_to(route_key(*to), stays_inside) : next_hop{};
     // Only the actor's own node can judge it, and an earlier release would not.
-    if (flags == frame_flag::unverified
-        && (hop.wire == nullptr || !hop.wire->reads_offers
-            || hop.wire->peer != route_key(to->node())))
-      return not_delivered(one);
+    const bool is_barred = flags == frame_flag::unverified
+                           && (hop.wire == nullptr || !hop.wire->reads_offers
+                               || hop.wire->peer != route_key(to->node()));
+    if (is_barred || (hop.wire == nullptr && !hop.borrowed))
+      return answer_with(one, undeliverable(to ? to->id() : caf::invalid_actor_id));
     if (hop.borrowed) {
       hop.borrowed->enqueue(make_element(from, id, what, behind), context());
       return;
     }
-    if (hop.wire == nullptr)
-      return not_delivered(one);
     if (is_full(hop.wire->connection, queue)) {
       remote_requests::answered(from.get(), id);
       return queue->turn_away(*make_element(from, id, what, behind), context());
@@ -193,7 +192,7 @@ private:
       write(*wire, {node, static_cast<caf::actor_id>(server), basp::header::named_receiver_flag},
             one, {}, what);
     else
-      not_delivered(one);
+      answer_with(one, undeliverable(caf::invalid_actor_id));
   }
 
   /// As CAF's own writer (basp::instance::dispatch), but with `write_message` and offers.
@@ -450,7 +449,7 @@ private:
       if ((header.dest_actor & front_id_mark) != 0 && one.id.is_async()
           && !header.has(basp::header::named_receiver_flag))
         count_late(one, source);
-      return not_delivered(one);
+      return answer_with(one, undeliverable(header.dest_actor));
     }
     if (one.id.is_response())
       remote_requests::answered(one.to.get(), one.id);
@@ -546,11 +545,6 @@ private:
       return;
     if (const auto hub = links_module::hub_of(system()); hub.on_late_message)
       hub.on_late_message();
-  }
-
-  /// There is no such actor any more, or no way to it. The request may be sent again.
-  void not_delivered(const lost_message& one) {
-    answer_with(one, caf::make_error(caf::sec::request_receiver_down));
   }
 
   void answer_with(const lost_message& one, caf::error why) {

@@ -271,8 +271,13 @@ private:
       return;
     }
     const auto route = instance.tbl().lookup(to->node());
-    if (!route)
-      return leave_to_caf();
+    if (!route) {
+      if (from && id.is_request())
+        from->enqueue(
+          make_element(nullptr, id.response_id(), caf::make_message(undeliverable(to->id()))),
+          context());
+      return;
+    }
     const auto peer = instance.tbl().lookup_direct(route->hdl);
     if (from && is_instance(*from))
       show_handle_as_sender(from, *to, id);
@@ -483,10 +488,10 @@ private:
       enqueue_in_order(other(), make_anonymous_element(
                                   unverified_message{from, behind, to, id, std::move(*content)}));
     else if (from && id.is_request())
-      enqueue_in_order(
-        from, make_element(nullptr, id.response_id(),
-                           caf::make_message(caf::make_error(
-                             to ? caf::sec::unknown_type : caf::sec::request_receiver_down))));
+      enqueue_in_order(from,
+                       make_element(nullptr, id.response_id(),
+                                    caf::make_message(to ? caf::make_error(caf::sec::unknown_type)
+                                                         : undeliverable(header.dest_actor))));
   }
 
   std::optional<caf::message> read_content(const frame_header& header,

@@ -24,4 +24,8 @@ inline constexpr caf::actor_id front_id_mark = caf::actor_id{1} << 61U;
 /// by its id on the program's own ports. A peer there must not be able to guess one of ours.
 [[nodiscard]] caf::actor_id secret_actor_id();
 
+[[nodiscard]] constexpr bool is_secret_actor_id(caf::actor_id id) {
+  return id >= front_id_mark / 2 && id < front_id_mark;
+}
+
 } // namespace paxtor::net
