@@ -156,6 +156,22 @@ private:
       std::chrono::steady_clock::now() + lent_notice_timeout;
   };
 
+  /// The frames of one connection that wait. Frames for other actors pass them.
+  struct waiting_frames {
+    /// By `lane_of`: an early frame, and all that have followed it.
+    std::map<std::pair<bool, caf::actor_id>, std::deque<waiting_frame>> lanes;
+    /// The report of an actor's end must not pass its last messages.
+    std::multiset<caf::actor_id> senders;
+  };
+
+  static bool is_end(const frame_header& header) {
+    return header.operation == frame_kind::down_message;
+  }
+
+  static std::pair<bool, caf::actor_id> lane_of(const frame_header& header) {
+    return {is_end(header), is_end(header) ? header.source_actor : header.dest_actor};
+  }
+
   void leave_to_broker_of(const caf::node_id& node) {
     if (instance.tbl().lookup_direct(node) || !other_knows(node))
       leave_to_caf();
@@ -327,11 +343,15 @@ private:
     const auto header = this_context->hdr;
     if (!is_payload(data) || is_handshake(header))
       return leave_to_caf();
-    if (waiting_.contains(data.handle) || is_early(data.handle, header, data.buf)) {
-      auto& frames = waiting_[data.handle];
-      if (frames.empty())
-        read_again_soon(data.handle);
-      frames.push_back({header, data.buf});
+    const auto known = waiting_.find(data.handle);
+    if ((known != waiting_.end() && known->second.lanes.contains(lane_of(header)))
+        || is_early(data.handle, header, data.buf)) {
+      if (known == waiting_.end())
+        read_again_soon(data.handle, 1);
+      auto& waiting = waiting_[data.handle];
+      waiting.lanes[lane_of(header)].push_back({header, data.buf});
+      if (!is_end(header))
+        waiting.senders.insert(header.source_actor);
     } else if (!read(data.handle, header, data.buf)) {
       return leave_to_caf();
     }
@@ -342,13 +362,16 @@ private:
   /// the notice that puts an instance into CAF's registry, or this node's wire to the actor's node.
   bool is_early(caf::io::connection_handle connection, const frame_header& header,
                 const byte_buffer& payload) {
+    if (is_end(header)) {
+      const auto waiting = waiting_.find(connection);
+      return waiting != waiting_.end() && waiting->second.senders.contains(header.source_actor);
+    }
     const auto is_hidden = [this](const caf::node_id& node, caf::actor_id id) {
       return node == this_node() && !system().registry().get(id) && other_serves_instance(id);
     };
     auto source = reader_of(payload);
     const auto ends = read_ends(connection, header, source);
     if (!ends || header.has(frame_header::named_receiver_flag)
-        || header.operation == frame_kind::down_message
         || awaited_in_vain_.contains({connection, header.dest_actor}))
       return false;
     const auto& goal = ends->goal;
@@ -359,27 +382,42 @@ private:
                && !other_is_connected_to(goal));
   }
 
-  void read_again_soon(caf::io::connection_handle connection) {
-    timer_.send_after(*this, std::chrono::milliseconds{5},
+  void read_again_soon(caf::io::connection_handle connection, std::size_t lanes) {
+    // Each turn looks at all lanes, and must leave the thread time for other frames.
+    timer_.send_after(*this, std::chrono::milliseconds{5 + lanes / 20},
                       caf::make_message(read_again_atom::value, connection));
   }
 
   void read_waiting(caf::io::connection_handle connection, bool may_wait) {
-    for (auto& frames = waiting_[connection]; !frames.empty() && ctx.contains(connection);
-         frames.pop_front()) {
-      auto& [header, payload, deadline] = frames.front();
-      if (may_wait && is_early(connection, header, payload)) {
-        if (std::chrono::steady_clock::now() < deadline)
-          return read_again_soon(connection);
-        if (awaited_in_vain_.size() >= max_awaited_in_vain)
-          awaited_in_vain_.clear();
-        awaited_in_vain_.emplace(connection, header.dest_actor);
+    auto& [lanes, senders] = waiting_[connection];
+    for (auto& [lane, frames] : lanes) {
+      for (; !frames.empty() && ctx.contains(connection); frames.pop_front()) {
+        if (may_wait && must_wait(connection, frames.front()))
+          break;
+        auto& [header, payload, deadline] = frames.front();
+        if (!is_end(header))
+          senders.erase(senders.find(header.source_actor));
+        set_context(connection);
+        if (!read(connection, header, payload))
+          (void)instance.handle(context(), connection, header, &payload);
       }
-      set_context(connection);
-      if (!read(connection, header, payload))
-        (void)instance.handle(context(), connection, header, &payload);
     }
-    waiting_.erase(connection);
+    std::erase_if(lanes, [](const auto& lane) { return lane.second.empty(); });
+    if (lanes.empty() || !ctx.contains(connection))
+      waiting_.erase(connection);
+    else
+      read_again_soon(connection, lanes.size());
+  }
+
+  bool must_wait(caf::io::connection_handle connection, const waiting_frame& frame) {
+    if (!is_early(connection, frame.header, frame.payload))
+      return false;
+    if (is_end(frame.header) || std::chrono::steady_clock::now() < frame.deadline)
+      return true;
+    if (awaited_in_vain_.size() >= max_awaited_in_vain)
+      awaited_in_vain_.clear();
+    awaited_in_vain_.emplace(connection, frame.header.dest_actor);
+    return false;
   }
 
   /// False: the payload is left to CAF.
@@ -522,9 +560,8 @@ private:
   std::map<actor_ids, served_actor> served_;
   /// For each peer, the nodes behind our wires for which it takes this node as a route.
   std::map<caf::node_id, std::set<caf::node_id>> introduced_;
-  /// An early frame, and all that has followed it on its connection.
-  std::map<caf::io::connection_handle, std::deque<waiting_frame>> waiting_;
-  /// A gateway of an earlier release sends no notice. That delays a connection only once.
+  std::map<caf::io::connection_handle, waiting_frames> waiting_;
+  /// A gateway of an earlier release sends no notice. That delays each actor only once.
   std::set<std::pair<caf::io::connection_handle, caf::actor_id>> awaited_in_vain_;
   /// The peer from which a sender of a third node has come: the recent ones, and the older ones.
   std::array<std::map<actor_ids, caf::node_id>, 2> ways_back_;
