@@ -72,6 +72,7 @@ public:
   void release_hints();
 
   [[nodiscard]] bool has_batches() const { return !batches_.empty(); }
+  [[nodiscard]] std::size_t batch_count() const { return batches_.size(); }
   [[nodiscard]] std::vector<std::string> take_batches() { return std::exchange(batches_, {}); }
 
 private:

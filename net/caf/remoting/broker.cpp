@@ -104,7 +104,7 @@ public:
     const auto result = caf::io::basp_broker::resume(by, at_once);
     if (!has_ended(ctrl())) {
       calls_.flush();
-      schedule_sweep();
+      end_turn();
     }
     return result;
   }
@@ -170,19 +170,24 @@ private:
     const bool is_barred = flags == frame_flag::unverified
                            && (hop.wire == nullptr || !hop.wire->reads_offers
                                || hop.wire->peer != route_key(to->node()));
-    if (is_barred || (hop.wire == nullptr && !hop.borrowed))
+    if (is_barred || (hop.wire == nullptr && !hop.borrowed)) {
+      drop_elsewhere(from, what);
       return answer_with(one, undeliverable(to ? to->id() : caf::invalid_actor_id));
+    }
     if (hop.borrowed) {
       hop.borrowed->enqueue(make_element(from, id, what, behind), context());
       return;
     }
     if (is_full(hop.wire->connection, queue)) {
+      drop_elsewhere(from, what);
       remote_requests::answered(from.get(), id);
       return queue->turn_away(*make_element(from, id, what, behind), context());
     }
     if (stays_inside)
       flags |= frame_flag::stays_inside;
     write(*hop.wire, {to->node(), to->id(), flags}, one, behind, what);
+    if (!one.why.empty())
+      drop_elsewhere(from, what);
   }
 
   /// `remote_lookup` and `remote_spawn`.
@@ -220,7 +225,7 @@ private:
     write_content(what, payload, written, one);
     if (!one.why.empty())
       return one.refuse(refused_, context());
-    pass_handles(written, handles);
+    pass_handles(what, written, handles);
     if (envelope && payload.size() < session::call_batcher::batch_bytes) {
       const auto kind = returns ? item_type::stage_reply : item_type::message;
       calls_.add_message(to.node, *envelope,

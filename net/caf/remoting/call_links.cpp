@@ -164,12 +164,12 @@ void call_links::send(call_order::call& order, const backlog* queue) {
     return answer(sender, id, caf::make_error(caf::sec::request_receiver_down));
   if (broker_->is_full(to->connection, queue))
     return queue->turn_away(*make_element(sender, id, content), broker_->context());
-  const auto bytes = write(*to, content, {.from = sender, .id = id});
-  if (!bytes)
+  const auto written = write(content, {.from = sender, .id = id});
+  if (!written)
     return;
   const auto number = open(*to, {std::move(sender), id, order.front});
   add_time_left(*to, deadline);
-  add(*to, {item_kind::call, number, order.front->id(), *bytes});
+  add(*to, {item_kind::call, number, order.front->id(), written->bytes}, written->handles);
 }
 
 void call_links::send(call_order::first_call& order) {
@@ -177,10 +177,10 @@ void call_links::send(call_order::first_call& order) {
   auto* to = link_of(order.host);
   if (to == nullptr)
     return order.settle(true);
-  if (const auto bytes = write(*to, content, {.from = sender, .id = id})) {
+  if (const auto written = write(content, {.from = sender, .id = id})) {
     const auto number = open(*to, {std::move(sender), id, nullptr, std::move(order.settle)});
     add_time_left(*to, deadline);
-    add(*to, {item_kind::first_call, number, 0, *bytes});
+    add(*to, {item_kind::first_call, number, 0, written->bytes}, written->handles);
   } else {
     order.settle(false);
   }
@@ -220,13 +220,16 @@ void call_links::send(call_order::answer& order) {
   if (order.what != item_kind::reply)
     return add(to->second, {order.what, order.number});
   const auto id = caf::make_message_id(order.number).response_id();
-  if (const auto bytes = write(to->second, order.content, {.to = order.caller, .id = id}))
-    add(to->second, {item_kind::reply, order.number, 0, *bytes});
+  if (const auto written = write(order.content, {.to = order.caller, .id = id}))
+    add(to->second, {item_kind::reply, order.number, 0, written->bytes}, written->handles);
 }
 
-void call_links::add(link& to, const session::call_item& item) {
+void call_links::add(link& to, const session::call_item& item,
+                     const wire_broker::passed_handles& handles) {
   const bool is_listed = to.outgoing.has_batches();
   to.outgoing.add(item);
+  if (!handles.empty())
+    add_handles(to, handles);
   if (!is_listed && to.outgoing.has_batches())
     to_flush_.push_back(&to);
   // Only bytes in the wire count for `is_full`.
@@ -238,19 +241,20 @@ void call_links::add_message(const caf::node_id& node, const session::call_item&
                              const session::call_item& item,
                              const wire_broker::passed_handles& handles) {
   if (auto* to = link_to(node)) {
-    add_handles(*to, handles);
     add(*to, envelope);
-    add(*to, item);
+    add(*to, item, handles);
   }
 }
 
 void call_links::add_handles(link& to, const wire_broker::passed_handles& handles) {
   // The stage of all requests and the sender of a burst are among the first, and need one offer.
   constexpr std::size_t compared = 4;
+  to.handles.resize(to.outgoing.batch_count());
+  auto& listed = to.handles.back();
   for (const auto& passed : handles) {
-    const auto first = std::span{to.handles}.first(std::min(to.handles.size(), compared));
+    const auto first = std::span{listed}.first(std::min(listed.size(), compared));
     if (std::ranges::find(first, passed) == first.end())
-      to.handles.push_back(passed);
+      listed.push_back(passed);
   }
 }
 
@@ -261,8 +265,8 @@ void call_links::add_time_left(link& to, time_point deadline) {
   add(to, {item_kind::time_left, 0, static_cast<std::uint64_t>(left.count())});
 }
 
-std::optional<std::string_view> call_links::write(link& to, const caf::message& content,
-                                                  lost_message about) {
+auto call_links::write(const caf::message& content, lost_message about)
+  -> std::optional<written_content> {
   auto& sys = broker_->system();
   about.how = "sent";
   about.types = unknown_type(sys, content);
@@ -290,11 +294,9 @@ std::optional<std::string_view> call_links::write(link& to, const caf::message& 
       about.why.empty() && size > max_user_message)
     about.why = too_long(size);
   if (about.why.empty()) {
-    // Not straight into the link's, because a borrowed handle can cause a flush.
     wire_broker::passed_handles passed;
-    broker_->pass_handles(handles, passed);
-    add_handles(to, passed);
-    return text_view(written_);
+    broker_->pass_handles(content, handles, passed);
+    return written_content{text_view(written_), std::move(passed)};
   }
   about.types = names_of(sys, content);
   about.refuse(refused_, broker_->context());
@@ -309,10 +311,11 @@ void call_links::release_hints_for(const caf::node_id& node) {
 void call_links::flush() {
   const frame_header header{frame_kind::direct_message, 0, 0, 0, 0, batch_receiver};
   for (auto* to : to_flush_) {
-    // Each batch offers all of them, because the peer may release a handle between two batches.
-    const auto handles = std::exchange(to->handles, {});
-    for (const auto& batch : to->outgoing.take_batches())
-      broker_->append_frame(to->peer, header, batch, handles);
+    const auto batches = to->outgoing.take_batches();
+    auto handles = std::exchange(to->handles, {});
+    handles.resize(batches.size());
+    for (std::size_t i = 0; i < batches.size(); ++i)
+      broker_->append_frame(to->peer, header, batches[i], handles[i]);
     broker_->flush_at_once(to->connection);
   }
   to_flush_.clear();

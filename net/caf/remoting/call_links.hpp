@@ -88,8 +88,8 @@ private:
     /// The sender of all calls that come by this link.
     caf::strong_actor_ptr caller;
     session::call_batcher outgoing{};
-    /// Those in `outgoing`.
-    wire_broker::passed_handles handles{};
+    /// Those of each batch in `outgoing`. The last batches may have no entry.
+    std::vector<wire_broker::passed_handles> handles{};
     session::open_requests<std::uint64_t, open_call> open{};
     /// It belongs to the next question.
     offered_call offered{};
@@ -97,6 +97,11 @@ private:
     time_point deadline = session::no_deadline;
     /// It belongs to the next message.
     session::call_item envelope{};
+  };
+
+  struct written_content {
+    std::string_view bytes;
+    wire_broker::passed_handles handles;
   };
 
   /// Null: there is no connection.
@@ -113,13 +118,15 @@ private:
   void send(call_order::hint& order);
   void send(call_order::first_call& order);
   void send(call_order::answer& order);
-  void add(link& to, const session::call_item& item);
+  void add(link& to, const session::call_item& item,
+           const wire_broker::passed_handles& handles = {});
+  /// To the last batch.
   static void add_handles(link& to, const wire_broker::passed_handles& handles);
   void add_time_left(link& to, time_point deadline);
   void release_hints(link& to);
   /// The result is valid until the next call. nullopt: whoever waits for `about` has got an error.
-  [[nodiscard]] std::optional<std::string_view> write(link& to, const caf::message& content,
-                                                      lost_message about);
+  [[nodiscard]] std::optional<written_content> write(const caf::message& content,
+                                                     lost_message about);
 
   void on_call(link& from, const caf::node_id& node, const session::call_item& item);
   void on_hint(const session::call_item& item);

@@ -16,7 +16,8 @@ void node_alias::on_sending(std::span<char> bytes) const {
     if (!header || header->payload_len > bytes.size() - header_size)
       return;
     if (is_handshake(*header))
-      bytes[flags_offset] = static_cast<char>(header->flags | frame_flag::offers);
+      bytes[flags_offset] =
+        static_cast<char>(header->flags | frame_flag::offers | frame_flag::offer_lists);
     swap_ids(*header, bytes.subspan(header_size, header->payload_len));
     bytes = bytes.subspan(header_size + header->payload_len);
   }

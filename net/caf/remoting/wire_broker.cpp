@@ -1,5 +1,6 @@
 #include "net/caf/remoting/wire_broker.hpp"
 
+#include <memory>
 #include <stdexcept>
 #include <string>
 #include <utility>
@@ -10,6 +11,9 @@
 #include <caf/exit_reason.hpp>
 #include <caf/io/basp/version.hpp>
 #include <caf/make_actor.hpp>
+
+#include "net/caf/runtime/own_actor.hpp"
+#include "net/caf/runtime/version.hpp"
 
 namespace paxtor::net {
 
@@ -51,6 +55,7 @@ void wire_broker::enqueue(caf::mailbox_element_ptr element, executor* /*context*
 void wire_broker::on_exit() {
   unverified_.clear();
   kept_.clear();
+  to_drop_.clear();
   local_actors_.clear();
   bridged_broker::on_exit();
 }
@@ -86,7 +91,15 @@ caf::message_handler wire_broker::wire_handlers() {
   };
 }
 
-void wire_broker::schedule_sweep() {
+void wire_broker::drop_elsewhere(handle actor, caf::message content) {
+  // The actor system may be ending when an actor of the protocol does.
+  if (!is_own_actor(actor))
+    to_drop_.emplace_back(std::move(actor), std::move(content));
+}
+
+void wire_broker::end_turn() {
+  if (!to_drop_.empty())
+    destroy_elsewhere(system(), std::make_shared<decltype(to_drop_)>(std::exchange(to_drop_, {})));
   if (is_sweep_due_ || (wires_.empty() && routes_.empty() && unverified_.empty() && sent_->empty()))
     return;
   is_sweep_due_ = true;

@@ -59,7 +59,8 @@ public:
   }
 
   /// Adds the handles of a message that was just written.
-  void pass_handles(const written_handles& written, passed_handles& handles);
+  void pass_handles(const caf::message& content, const written_handles& written,
+                    passed_handles& handles);
   /// Appends a frame to the wire, if that is up. The caller flushes it.
   void append_frame(const session::node_key& peer, frame_header header, std::string_view payload,
                     const passed_handles& handles);
@@ -70,6 +71,8 @@ protected:
     caf::io::connection_handle connection;
     /// False for a release before 0.6.0.
     bool reads_offers = false;
+    /// False for a release before 0.7.0.
+    bool reads_offer_lists = false;
     /// While barriers are on their way through relays, frames wait in `held`.
     std::size_t open_barriers = 0;
     int sweeps_waited = 0;
@@ -86,7 +89,10 @@ protected:
   /// Also sets the handler for down messages.
   [[nodiscard]] caf::message_handler wire_handlers();
   /// Call it after each turn of the broker.
-  void schedule_sweep();
+  void end_turn();
+  /// The last handle of an actor runs its destructor, which may take any time. So a thread of the
+  /// scheduler drops these after this turn (F6).
+  void drop_elsewhere(handle actor, caf::message content = {});
 
   // -- sending ------------------------------------------------------------------------------------
 
@@ -142,6 +148,8 @@ private:
   [[nodiscard]] peer_wire* wire_to(const std::optional<session::node_key>& peer);
   [[nodiscard]] std::vector<session::route_offer> make_offers(const peer_wire& wire,
                                                               const passed_handles& handles);
+  void append_with_offers(peer_wire& wire, frame_header header, std::string_view payload,
+                          const std::vector<session::route_offer>& offers);
   [[nodiscard]] passed_handles take_offers(const peer_wire& wire, byte_buffer& payload);
 
   /// Returns the actor's proxy.
@@ -179,6 +187,7 @@ private:
   std::set<session::node_key> invited_;
   std::vector<unverified_frame> unverified_;
   std::size_t unverified_bytes_ = 0;
+  std::vector<std::pair<handle, caf::message>> to_drop_;
   std::uint64_t last_serial_ = 0;
   weak_timer sweep_timer_;
   bool is_sweep_due_ = false;

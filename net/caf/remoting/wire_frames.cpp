@@ -1,10 +1,15 @@
 #include "net/caf/remoting/wire_frames.hpp"
 
+#include <algorithm>
 #include <cstddef>
+#include <span>
+#include <stdexcept>
 #include <utility>
 #include <variant>
 
+#include "libpaxtor/base/codec.hpp"
 #include "libpaxtor/session/singleton/call_batch.hpp"
+#include "net/caf/bytes/message_bytes.hpp"
 
 namespace paxtor::net {
 
@@ -93,6 +98,49 @@ std::string_view take_appendix(std::string_view& payload) {
   const auto appendix = payload.substr(end - size, size);
   payload = payload.substr(0, end - size);
   return appendix;
+}
+
+byte_buffer write_offers(const std::vector<session::route_offer>& offers, frame_header& header) {
+  byte_buffer appendix;
+  if (offers.empty())
+    return appendix;
+  header.flags |= frame_flag::offers;
+  if (offers.size() <= max_offers_per_list) {
+    add_appendix(appendix, encode(offers));
+    return appendix;
+  }
+  header.flags |= frame_flag::offer_lists;
+  byte_buffer lists;
+  for (std::span rest{offers}; !rest.empty();) {
+    const auto list = rest.last(std::min(rest.size(), max_offers_per_list));
+    add_appendix(lists, encode(std::vector(list.begin(), list.end())));
+    rest = rest.first(rest.size() - list.size());
+  }
+  add_appendix(appendix, text_view(lists));
+  return appendix;
+}
+
+std::vector<session::route_offer> read_offers(frame_header& header, byte_buffer& payload) {
+  std::vector<session::route_offer> offers;
+  auto bytes = text_view(payload);
+  auto lists = take_appendix(bytes);
+  do {
+    std::vector<session::route_offer> list;
+    // Each offer has its handle in the message. That bounds the memory for a malformed frame.
+    if (!decode(header.has(frame_flag::offer_lists) ? take_appendix(lists)
+                                                    : std::exchange(lists, {}),
+                list)
+        || offers.size() > bytes.size() / sizeof(session::actor_key) + max_offers_per_list)
+      throw std::runtime_error{"a damaged list of handles"};
+    if (offers.empty())
+      offers = std::move(list);
+    else
+      offers.insert(offers.end(), list.begin(), list.end());
+  } while (!lists.empty());
+  payload.resize(bytes.size());
+  header.payload_len = static_cast<std::uint32_t>(bytes.size());
+  header.flags &= static_cast<std::uint8_t>(~(frame_flag::offers | frame_flag::offer_lists));
+  return offers;
 }
 
 written_handles handles_in_frame(caf::actor_system& sys, const frame_header& header,

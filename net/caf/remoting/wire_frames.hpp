@@ -30,6 +30,9 @@ inline constexpr std::uint8_t stays_inside = 0x40;
 inline constexpr std::uint8_t unverified = 0x20;
 /// On a program's connection: the appendix has the message's trailer (sealed_trailer.hpp).
 inline constexpr std::uint8_t sealed = 0x10;
+/// The appendix has several lists of offers, each as an appendix. In a handshake: the node reads
+/// that, as all do since 0.7.0.
+inline constexpr std::uint8_t offer_lists = 0x08;
 } // namespace frame_flag
 
 /// A batch of calls is a direct message to this actor id, which no actor has.
@@ -81,6 +84,15 @@ void append_text(byte_buffer& out, std::string_view bytes);
 void add_appendix(byte_buffer& out, std::string_view appendix);
 /// Shortens `payload` by its appendix. Empty: it is damaged.
 [[nodiscard]] std::string_view take_appendix(std::string_view& payload);
+
+/// `decode` reads no longer list.
+inline constexpr std::size_t max_offers_per_list = 100'000;
+/// Returns the appendix, and sets the flags for it.
+[[nodiscard]] byte_buffer write_offers(const std::vector<session::route_offer>& offers,
+                                       frame_header& header);
+/// Takes them off the payload, and clears their flags. ERRORS: throws if they are malformed.
+[[nodiscard]] std::vector<session::route_offer> read_offers(frame_header& header,
+                                                            byte_buffer& payload);
 
 /// For a frame to or from an earlier release, which sends no offers. It reads the whole payload.
 [[nodiscard]] written_handles handles_in_frame(caf::actor_system& sys, const frame_header& header,

@@ -1,6 +1,7 @@
 // The part of `wire_broker` that drives its `route_table`.
 
-#include <stdexcept>
+#include <algorithm>
+#include <span>
 #include <utility>
 
 #include <caf/actor_cast.hpp>
@@ -42,7 +43,8 @@ frame_header notice_header() {
 
 void wire_broker::learned_new_node_directly(const caf::node_id& node, bool /*was_indirect*/) {
   const auto peer = route_key(node);
-  auto& wire = wires_[peer] = {peer, this_context->hdl, this_context->hdr.has(frame_flag::offers)};
+  auto& wire = wires_[peer] = {peer, this_context->hdl, this_context->hdr.has(frame_flag::offers),
+                               this_context->hdr.has(frame_flag::offer_lists)};
   // Messages on the new wire must not overtake those that are still with a relay.
   for (const auto& relay : routes_.on_link_up(peer)) {
     if (auto* by = wire_to(relay); by != nullptr && wire.reads_offers) {
@@ -134,7 +136,9 @@ void wire_broker::pass_handle(const handle& actor, bool is_sender, passed_handle
     handles.push_back({std::move(passed), is_sender});
 }
 
-void wire_broker::pass_handles(const written_handles& written, passed_handles& handles) {
+void wire_broker::pass_handles(const caf::message& content, const written_handles& written,
+                               passed_handles& handles) {
+  bool has_ended_actor = false;
   for (const auto& [end, node, id] : written) {
     auto actor = node == this_node() ? local_actors_.find(id) : proxies().get(node, id);
     // A handle that has lost its wire must not come to life on a connection of the program.
@@ -143,7 +147,11 @@ void wire_broker::pass_handles(const written_handles& written, passed_handles& h
         actor = std::move(lent);
     if (actor)
       handles.push_back({std::move(actor)});
+    else if (id != caf::invalid_actor_id && node == this_node())
+      has_ended_actor = true;
   }
+  if (has_ended_actor)
+    drop_elsewhere(nullptr, content);
 }
 
 auto wire_broker::borrow(const handle& proxy, bool is_sender) -> handle {
@@ -181,15 +189,27 @@ void wire_broker::append_frame(const node_key& peer, frame_header header, std::s
   if (wire == nullptr)
     return;
   const auto offers = make_offers(*wire, handles);
-  byte_buffer appendix;
   if (!wire->reads_offers) {
     header.flags &= frame_header::named_receiver_flag;
-  } else if (!offers.empty()) {
-    header.flags |= frame_flag::offers;
-    add_appendix(appendix, encode(offers));
+    return append_with_offers(*wire, header, payload, {});
   }
+  if (wire->reads_offer_lists || offers.size() <= max_offers_per_list)
+    return append_with_offers(*wire, header, payload, offers);
+  // Release 0.6.0 would close the wire. It gets the other offers behind the message.
+  const auto empty_notice = notice_bytes(peer, {route_notice::kind::release});
+  for (std::span rest{offers}; !rest.empty();) {
+    const auto list = rest.first(std::min(rest.size(), max_offers_per_list));
+    append_with_offers(*wire, std::exchange(header, notice_header()),
+                       std::exchange(payload, text_view(empty_notice)), {list.begin(), list.end()});
+    rest = rest.subspan(list.size());
+  }
+}
+
+void wire_broker::append_with_offers(peer_wire& wire, frame_header header, std::string_view payload,
+                                     const std::vector<session::route_offer>& offers) {
+  const auto appendix = write_offers(offers, header);
   header.payload_len = static_cast<std::uint32_t>(payload.size() + appendix.size());
-  auto& buffer = wire->open_barriers > 0 ? wire->held : get_buffer(wire->connection);
+  auto& buffer = wire.open_barriers > 0 ? wire.held : get_buffer(wire.connection);
   caf::binary_serializer sink{system(), buffer};
   (void)inspects(sink, header);
   append_text(buffer, payload);
@@ -209,21 +229,14 @@ void wire_broker::send_frame(peer_wire* wire, const frame_header& header, std::s
 
 auto wire_broker::take_offers(const peer_wire& wire, byte_buffer& payload) -> passed_handles {
   auto& header = this_context->hdr;
-  auto bytes = text_view(payload);
   passed_handles handles;
   if (!wire.reads_offers) {
     header.flags &= frame_header::named_receiver_flag;
-    for (const auto& written : handles_in_frame(system(), header, bytes))
+    for (const auto& written : handles_in_frame(system(), header, text_view(payload)))
       if (auto actor = learn_handle(written.node, written.id))
         handles.push_back({std::move(actor)});
   } else if (header.has(frame_flag::offers)) {
-    std::vector<session::route_offer> offers;
-    if (!decode(take_appendix(bytes), offers))
-      throw std::runtime_error{"a damaged list of handles"};
-    payload.resize(bytes.size());
-    header.payload_len = static_cast<std::uint32_t>(bytes.size());
-    header.flags ^= frame_flag::offers;
-    for (const auto& offer : offers)
+    for (const auto& offer : read_offers(header, payload))
       if (auto actor = offer.actor.node == self_ ? local_actors_.find(offer.actor.id)
                                                  : accept_offer(wire.peer, offer))
         handles.push_back({std::move(actor), offer.is_sender});
@@ -270,6 +283,8 @@ void wire_broker::keep(const handle& actor) {
 
 void wire_broker::stop_keeping(const actor_key& actor) {
   const auto kept = kept_.extract(actor);
+  if (kept && actor.node == self_)
+    drop_elsewhere(kept.mapped().actor);
   if (!kept || has_ended(kept.mapped().actor.get()))
     return;
   demonitor(kept.mapped().actor->address());
@@ -329,6 +344,8 @@ void wire_broker::on_monitor(const frame_ends& ends, caf::actor_id id) {
 void wire_broker::on_down(const caf::down_msg& down) {
   flush_batches();
   const actor_key actor{route_key(down.source.node()), down.source.id()};
+  if (actor.node == self_)
+    drop_elsewhere(caf::actor_cast<handle>(down.source));
   const auto kept = kept_.find(actor);
   if (kept == kept_.end() || kept->second.actor->address() != down.source)
     return;
