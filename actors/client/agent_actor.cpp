@@ -20,6 +20,7 @@
 #include "libpaxtor/base/text.hpp"
 #include "libpaxtor/session/wire/frame.hpp"
 #include "net/caf/remoting/io_watch.hpp"
+#include "net/caf/remoting/sent_actors.hpp"
 #include "net/caf/runtime/version.hpp"
 #include "net/links/hub.hpp"
 #include "net/telemetry/log.hpp"
@@ -550,6 +551,11 @@ void agent_actor::owner_down(time_point now, const caf::down_msg& what) {
     return;
   if (known->second.granted)
     setup_.peers->numbers().agent.hold.observe(now - *known->second.granted);
+  if (known->second.granted && what.reason && what.reason == caf::exit_reason::unreachable)
+    if (const auto holder = net::sent_actors::lost_holder_of(system(), id))
+      log_.warn("a lock owner has ended, because the node that kept its handle is gone: keep the "
+                "handle on the owner's own node",
+                {{"actor", id}, {"peer", *holder}});
   owners_.erase(known);
   setup_.dog->keys().remove_locks(local_actor_id{id});
   observers_.erase(id);

@@ -25,6 +25,7 @@
 #include "libpaxtor/storage/sqlite_settings.hpp"
 #include "libpaxtor/storage/sqlite_store.hpp"
 #include "net/caf/bytes/content_hash.hpp"
+#include "net/caf/remoting/wire_flush.hpp"
 #include "net/caf/runtime/actor_types.hpp"
 #include "net/caf/runtime/version.hpp"
 #include "net/links/hello.hpp"
@@ -40,6 +41,8 @@ constexpr std::chrono::milliseconds end_timeout{2000};
 /// How long a node's leaving is waited for beside its ttl. A node that cannot reach a majority
 /// cannot close its session: it leaves without, and the others wait for the session to expire.
 constexpr std::chrono::milliseconds leave_patience{1000};
+/// How long a node that leaves without a grace period waits until its wires are empty.
+constexpr std::chrono::seconds wires_patience{10};
 
 /// How long the end of a node waits for whoever reads its log.
 constexpr std::chrono::milliseconds flush_patience{500};
@@ -569,10 +572,10 @@ caf::strong_actor_ptr node::named(const key& k, const std::string& type, const c
 void node::leave() {
   if (!leaving())
     deliver_last_messages(*this);
-  leave_now();
+  leave_now(std::chrono::steady_clock::now() + wires_patience);
 }
 
-void node::leave_now() {
+void node::leave_now(std::chrono::steady_clock::time_point end) {
   std::lock_guard one{leave_mutex_};
   caf::actor agent;
   {
@@ -585,11 +588,20 @@ void node::leave_now() {
     return;
   caf::anon_send(agent, leave_atom::value);
   const auto patience = std::min<std::chrono::milliseconds>(plan_.options.ttl, leave_patience);
-  if (!progress_->wait_left(patience)) {
+  if (progress_->wait_left(patience))
+    send_proofs_away();
+  else
     log_.warn("the session could not be closed in time: it will expire");
+  // Last, so that no lock waits for a slow wire.
+  send_queued_messages(std::max(end, std::chrono::steady_clock::now() + leave_patience));
+}
+
+void node::send_queued_messages(std::chrono::steady_clock::time_point end) {
+  if (has_unsent_messages_ || net::flush_wires(*sys_, end))
     return;
-  }
-  send_proofs_away();
+  has_unsent_messages_ = true;
+  log_.warn("leaving before other nodes have confirmed this node's last messages and replies: "
+            "check the network, or give the drain a longer grace period");
 }
 
 void node::send_proofs_away() {
@@ -637,6 +649,7 @@ void node::stop() {
     log_.error("waiting for lock owners or singletons that have not stopped");
   crash_watch_.reset();
   hand_over();
+  send_queued_messages(std::chrono::steady_clock::now() + wires_patience);
   end_actors();
   // The agent may have left after `leave` had lost its patience.
   send_proofs_away();

@@ -3,6 +3,7 @@
 /// \file
 /// A node: everything behind paxtor::cluster, put together and taken apart again.
 
+#include <atomic>
 #include <chrono>
 #include <cstdint>
 #include <functional>
@@ -86,7 +87,10 @@ public:
   /// Safe to call by several threads, and twice.
   void leave();
   /// The same, without waiting for the last messages of this node's handles.
-  void leave_now();
+  /// It waits until its peers have what is on its wires, up to `end` but at least for a second.
+  void leave_now(std::chrono::steady_clock::time_point end = {});
+  /// Whether it has left without knowing that its peers have all its messages.
+  [[nodiscard]] bool has_unsent_messages() const { return has_unsent_messages_; }
 
   /// The actor system ends: as leave, and lets go of the last actor.
   void stop();
@@ -138,6 +142,7 @@ private:
   void report_crash(const crash_site& site) const;
   /// F4: if the cluster has heard of every end, nobody needs to prove any.
   void send_proofs_away();
+  void send_queued_messages(std::chrono::steady_clock::time_point end);
   /// L7: if this node's voter leads, waits until a follower has taken over.
   void hand_over();
   /// Sends each its order to end and waits for it.
@@ -171,6 +176,7 @@ private:
   std::optional<voter_handles> voter_;
   /// One leave at a time; whoever comes second waits for the first.
   std::mutex leave_mutex_;
+  std::atomic<bool> has_unsent_messages_ = false;
   /// Only on a node that hosts singletons.
   std::optional<crash_watch> crash_watch_;
 };

@@ -40,13 +40,21 @@ caf::actor spawn_hub(caf::actor_system& sys, std::shared_ptr<peer_table> peers,
     if (const auto running = caf::actor_cast<caf::actor>(address))
       caf::anon_send(running, link_to_atom::value, node, where);
   };
+  const auto find_linked = [table](std::uint64_t node) -> std::optional<linked_member> {
+    const auto known = table.lock();
+    const auto found = known ? known->find(paxtor::node_id{node}) : std::nullopt;
+    if (!found)
+      return std::nullopt;
+    return linked_member{found->hello.node_name, found->hello.ttl_us};
+  };
   if (auto* links = links_module::of(sys))
-    links->set_hub([table, link_to, on_late] {
+    links->set_hub([table, link_to, on_late, find_linked] {
       const auto known = table.lock();
       if (!known)
         return hub_contact{};
       const auto self = known->self();
-      return hub_contact{known->member_secrets(), self.node.value, self.endpoint, link_to, on_late};
+      return hub_contact{
+        known->member_secrets(), self.node.value, self.endpoint, link_to, on_late, find_linked};
     });
   return hub;
 }

@@ -58,7 +58,7 @@ struct hub_options {
   /// Hubs of linked nodes tell each other that they live this often, where nothing else does.
   std::chrono::milliseconds ping_every{500};
   /// A link by which no byte came for longer is cut and made anew. So what waits for a frozen peer
-  /// stays bounded.
+  /// stays bounded. Its wire stays for the peer's ttl (session::spared_wire).
   std::chrono::milliseconds silent_after{2000};
   /// Until the other side takes a call.
   std::chrono::milliseconds dial_timeout{1000};

@@ -10,6 +10,7 @@
 
 #include <paxtor/message_type.hpp>
 
+#include "libpaxtor/session/wire/wire_rules.hpp"
 #include "net/caf/runtime/version.hpp"
 #include "net/links/reader_gate.hpp"
 
@@ -110,7 +111,7 @@ hub_actor::hub_actor(caf::actor_config& cfg, std::shared_ptr<peer_table> peers, 
       connector_->watch(guardians_->adopt(*transport_, std::move(socket), paxtor::node_id{caller}));
     } else if (what == users_preamble) {
       const auto peer = wires_->expected(caller);
-      if (wires_->has_new(peer, options_.dial_timeout))
+      if (!keeps_wire(peer))
         return;
       auto made = make_wire(home_system(), wires_, std::move(socket), peer);
       // What CAF's own doorman does with a new connection.
@@ -137,7 +138,7 @@ hub_actor::hub_actor(caf::actor_config& cfg, std::shared_ptr<peer_table> peers, 
   connector_ =
     std::make_unique<connector>(join_.self().node.value, std::move(tls), std::move(events));
   users_ = std::make_unique<user_wires>(
-    this, broker_, peers_, wires_, options_.dial_timeout,
+    this, broker_, peers_, wires_,
     user_wires::services{std::bind_front(&hub_actor::dial_wire, this),
                          [this](paxtor::node_id who) {
                            if (const auto one = links_.find(who); one != links_.end())
@@ -145,17 +146,26 @@ hub_actor::hub_actor(caf::actor_config& cfg, std::shared_ptr<peer_table> peers, 
                          },
                          [this](paxtor::node_id who) {
                            finish(who);
-                           drop_link(who, "the connection for users' messages was lost", true);
+                           drop_link(who, "the connection for users' messages was lost",
+                                     link_end::rejected);
                          }});
   connector_->admit_guardians(join_.self().voter.valid());
+}
+
+bool hub_actor::keeps_wire(paxtor::node_id peer) const {
+  return session::keeps_wire({.self = peers_->self().node,
+                              .peer = peer,
+                              .has_other = wires_->has_new(peer, hello_timeout),
+                              .crosses_own_call = wires_->is_calling(peer)});
 }
 
 void hub_actor::dial_wire(paxtor::node_id node, std::uint64_t ticket, const endpoint& where) {
   const connector::call wanted{where, users_preamble, ticket, options_.dial_timeout};
   connector_->dial(wanted, [this, me = address(), node](dial_result result) {
+    wires_->set_calling(node, false);
     if (result.socket.fd() < 0)
       return post_to(me, unwired_atom::value, node.value, std::move(result.why));
-    if (wires_->has_new(node, options_.dial_timeout))
+    if (!keeps_wire(node))
       return post_to(me, unwired_atom::value, node.value, std::string{"it is calling this node"});
     auto made = make_wire(home_system(), wires_, std::move(result.socket), node);
     post_to(me, wired_atom::value, node.value, std::move(made.scribe), made.id);
@@ -296,6 +306,7 @@ caf::behavior hub_actor::make_behavior() {
     [this](cut_wires_atom) {
       for (const auto& [node, link] : links_)
         wires_->cut(node);
+      users_->cut_spared();
     },
     [this](status_atom) { return status(); },
     [this](stop_atom) { stop(); },
@@ -341,7 +352,8 @@ void hub_actor::look_at_links(clock::time_point now) {
     drop_link(node,
               "it has been silent for " + std::to_string(how_long / std::chrono::milliseconds{1})
                 + " ms",
-              true);
+              link_end::silent);
+  users_->judge_spared(now, awake_since_);
   std::vector<paxtor::node_id> over;
   for (const auto& [node, one] : ending_)
     if (now >= one.until)

@@ -56,6 +56,12 @@ private:
 
   enum class phase : std::uint8_t { waiting, dialing, greeting, linked };
 
+  enum class link_end : std::uint8_t {
+    silent,   ///< The wire may outlive it.
+    closed,   ///< By the peer or the network. The same, and users' messages may still come.
+    rejected, ///< By this node, or with its wire. The wire ends at once.
+  };
+
   /// Somebody to stay connected with.
   struct target {
     std::string name; ///< empty for link_to
@@ -93,8 +99,7 @@ private:
   void on_hello(const connection_ptr& from, session::hello_frame hello);
   void on_closed(const connection_ptr& which, const std::string& why);
   void adopt(const connection_ptr& by, const session::hello_frame& hello);
-  /// `cut`: it is no use to wait for what may still come.
-  void drop_link(paxtor::node_id node, const std::string& why, bool cut);
+  void drop_link(paxtor::node_id node, const std::string& why, link_end how);
   /// Tells link_down of a node whose link has ended.
   void finish(paxtor::node_id node);
   void refuse(const connection_ptr& whom, paxtor::node_id node,
@@ -157,6 +162,8 @@ private:
   void try_target(std::uint64_t id, target& one);
   /// Makes a connection for users' messages.
   void dial_wire(paxtor::node_id node, std::uint64_t ticket, const endpoint& where);
+  /// On the connector's thread.
+  [[nodiscard]] bool keeps_wire(paxtor::node_id peer) const;
   void tick();
   void arm();
   void look_at_links(clock::time_point now);

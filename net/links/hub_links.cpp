@@ -5,6 +5,7 @@
 
 #include "libpaxtor/base/codec.hpp"
 #include "libpaxtor/registry/commands.hpp"
+#include "libpaxtor/session/wire/wire_rules.hpp"
 #include "net/caf/runtime/version.hpp"
 #include "net/links/hello.hpp"
 #include "net/links/hub_actor.hpp"
@@ -247,6 +248,10 @@ void hub_actor::adopt(const connection_ptr& by, const session::hello_frame& hell
   auto [i, fresh] = links_.try_emplace(node);
   auto& one = i->second;
   const auto changed = fresh || one.by != by || encode(one.hello) != encode(hello);
+  const auto is_new_connection = one.by != by;
+  // The peer has given up the old one first. The wire may be just as dead.
+  if (!fresh && is_new_connection)
+    users_->spare(hello, clock::now());
   if (fresh)
     one.since = clock::now();
   one.by = by;
@@ -257,6 +262,8 @@ void hub_actor::adopt(const connection_ptr& by, const session::hello_frame& hell
     if (fresh)
       log_.info("linked", {{"with", name}, {"version", session::version_for(hello.versions)}});
     peers_->linked({hello, by, nullptr});
+    if (is_new_connection)
+      users_->on_linked(node);
     tell(caf::make_message(link_up_atom::value, hello));
   }
   for (auto& [id, goal] : targets_)
@@ -266,7 +273,7 @@ void hub_actor::adopt(const connection_ptr& by, const session::hello_frame& hell
   join_.linked(join_now(), hello);
 }
 
-void hub_actor::drop_link(paxtor::node_id node, const std::string& why, bool cut) {
+void hub_actor::drop_link(paxtor::node_id node, const std::string& why, link_end how) {
   const auto i = links_.find(node);
   if (i == links_.end())
     return;
@@ -276,11 +283,21 @@ void hub_actor::drop_link(paxtor::node_id node, const std::string& why, bool cut
   peers_->unlinked(node);
   gone.by->cut(why);
   log_.info("a link is down", {{"with", gone.hello.node_name}, {"why", why}});
-  for (auto& [id, one] : targets_)
-    if (one.state == phase::linked && one.node == node)
-      retry_soon(one);
+  // A peer without a link counts as gone then, so the calls to it must go on for so long.
+  const auto gone_at = clock::now() + session::peer_patience(gone.hello.ttl_us);
+  for (auto& [id, one] : targets_) {
+    if (one.state != phase::linked || one.node != node)
+      continue;
+    retry_soon(one);
+    if (one.forget_at && one.name.empty())
+      one.forget_at = std::max(*one.forget_at, gone_at);
+  }
+  if (how == link_end::rejected)
+    users_->cut(node);
+  else
+    users_->spare(gone.hello, gone.by->last_heard());
   ending_[node] = {gone.hello, clock::now() + options_.silent_after};
-  if (cut || !users_->is_up(node))
+  if (how != link_end::closed || !users_->is_up(node))
     finish(node);
   arm();
 }
@@ -289,7 +306,8 @@ void hub_actor::finish(paxtor::node_id node) {
   const auto gone = ending_.extract(node);
   if (gone.empty())
     return;
-  users_->cut(node);
+  if (!users_->is_spared(node))
+    users_->cut(node);
   tell(caf::make_message(link_down_atom::value, gone.mapped().hello));
 }
 
@@ -307,7 +325,7 @@ void hub_actor::refuse(const connection_ptr& whom, paxtor::node_id node,
   // A link that was right when it was made may be wrong now that both know their cluster.
   // But a hello that names another's node does not end that one's.
   if (const auto known = links_.find(node); known != links_.end() && known->second.by == whom)
-    drop_link(node, why, true);
+    drop_link(node, why, link_end::rejected);
   whom->cut(why);
 }
 
@@ -371,7 +389,8 @@ void hub_actor::on_closed(const connection_ptr& which, const std::string& why) {
             to_string(one.address) + " closed the connection: " + (why.empty() ? "no hello" : why));
   for (const auto& [node, one] : links_)
     if (one.by == which)
-      return drop_link(node, why.empty() ? "the connection was lost" : why, false);
+      return drop_link(node, why.empty() ? "the connection was lost" : why,
+                       why.empty() ? link_end::closed : link_end::rejected);
 }
 
 hub_counters hub_actor::status() const {

@@ -6,11 +6,14 @@
 #include <utility>
 
 #include <caf/actor_cast.hpp>
+#include <caf/send.hpp>
 
 #include <paxtor/error.hpp>
 
 #include "libpaxtor/session/voter/reader_rights.hpp"
+#include "libpaxtor/session/wire/wire_rules.hpp"
 #include "net/caf/remoting/broker.hpp"
+#include "net/caf/remoting/wire_flush.hpp"
 #include "net/links/hello.hpp"
 #include "net/links/hub.hpp"
 
@@ -18,12 +21,11 @@ namespace paxtor::net {
 
 user_wires::user_wires(caf::event_based_actor* self, caf::actor broker,
                        std::shared_ptr<peer_table> peers, std::shared_ptr<wire_table> table,
-                       std::chrono::milliseconds patience, services hub)
+                       services hub)
     : self_(self),
       broker_(std::move(broker)),
       peers_(std::move(peers)),
       table_(std::move(table)),
-      patience_(patience),
       hub_(std::move(hub)),
       random_(std::random_device{}()) {}
 
@@ -58,6 +60,8 @@ void user_wires::want(node_id who, const endpoint& where, const caf::response_pr
   // A secret: not of the generator.
   std::random_device random;
   one.ticket = (std::uint64_t{random()} << 32) | random();
+  // Only the first attempt counts: if that fails, the call of the peer may be the only way.
+  table_->set_calling(who, true);
   dial(who, one);
 }
 
@@ -76,7 +80,8 @@ void user_wires::on_dialed(node_id who, scribe_ptr scribe, std::uint64_t wire) {
   if (known == ways_.end() || known->second.hub)
     return table_->cut(wire);
   self_
-    ->request(broker_, patience_, caf::connect_atom_v, std::move(scribe), known->second.where.port)
+    ->request(broker_, hello_timeout, caf::connect_atom_v, std::move(scribe),
+              known->second.where.port)
     .then([this, who, wire](const caf::node_id&, const caf::strong_actor_ptr& hub,
                             const std::set<std::string>&) { joined(who, wire, hub); },
           [this, who, wire](const caf::error& problem) {
@@ -88,8 +93,8 @@ void user_wires::joined(node_id who, std::uint64_t wire, const caf::strong_actor
   if (!hub)
     return fail(who, wire, "it hosts no singletons");
   self_
-    ->request(caf::actor_cast<caf::actor>(hub), patience_, host_atom::value, ways_[who].ticket,
-              peers_->own().host)
+    ->request(caf::actor_cast<caf::actor>(hub), patience_with(who), host_atom::value,
+              ways_[who].ticket, peers_->own().host)
     .then(
       [this, who, wire, hub](const caf::strong_actor_ptr& host) {
         if (!on_told(who, hub, host))
@@ -142,6 +147,7 @@ bool user_wires::on_told(node_id who, const caf::strong_actor_ptr& hub,
     self_->monitor(caf::actor_cast<caf::actor>(hub));
   }
   one.hub = hub;
+  one.host = host;
   one.busy = false;
   peers_->set_host(who, host);
   // Whoever asked looks into the peers.
@@ -162,6 +168,61 @@ bool user_wires::on_down(const caf::actor_addr& hub) {
   peers_->set_host(who, nullptr);
   hub_.lost(who);
   return true;
+}
+
+std::chrono::milliseconds user_wires::patience_with(node_id who) const {
+  const auto peer = peers_->find(who);
+  return hello_timeout
+         + session::peer_patience(std::max(peer ? peer->hello.ttl_us : 0, peers_->self().ttl_us));
+}
+
+void user_wires::spare(const session::hello_frame& peer, clock::time_point last_heard) {
+  if (is_up(peer.node))
+    ways_[peer.node].spared = {clock::now(), last_heard, session::peer_patience(peer.ttl_us)};
+}
+
+bool user_wires::is_spared(node_id who) const {
+  const auto known = ways_.find(who);
+  return known != ways_.end() && known->second.spared;
+}
+
+void user_wires::on_linked(node_id who) {
+  if (!is_spared(who))
+    return;
+  auto& kept = ways_[who];
+  kept.spared->since = clock::now();
+  peers_->set_host(who, kept.host);
+}
+
+void user_wires::judge_spared(clock::time_point now, clock::time_point awake_since) {
+  for (auto& [who, kept] : ways_) {
+    if (!kept.spared)
+      continue;
+    const auto& [link_ended, since, patience] = *kept.spared;
+    const auto verdict = session::judge(
+      session::spared_wire{.is_linked = peers_->find(who).has_value(),
+                           .was_heard = table_->has_heard(who, link_ended),
+                           .is_overdue = now - std::max(since, awake_since) > patience});
+    switch (verdict) {
+      case session::wire_verdict::keep:
+        kept.spared.reset();
+        break;
+      case session::wire_verdict::cut:
+        table_->cut(who); // `on_down` follows.
+        break;
+      case session::wire_verdict::wait:
+        // Each time, because the kernel's clock is too coarse for one quick answer.
+        if (peers_->find(who))
+          caf::anon_send(broker_, probe_wire_atom::value, kept.hub);
+        break;
+    }
+  }
+}
+
+void user_wires::cut_spared() {
+  for (const auto& [who, kept] : ways_)
+    if (kept.spared)
+      table_->cut(who);
 }
 
 void user_wires::cut(node_id who) {

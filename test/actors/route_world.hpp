@@ -192,11 +192,15 @@ inline bool is_answered(const std::string& name) {
 /// With `cluster` it is a member, and hosts the singleton that has its name. Else it has no Paxtor.
 class site {
 public:
-  explicit site(test::nodes* cluster = nullptr, const std::string& name = "", bool listens = true)
+  explicit site(test::nodes* cluster = nullptr, const std::string& name = "", bool listens = true,
+                const std::function<void(paxtor::node_options&)>& tune = {})
       : cfg_(cluster != nullptr, name) {
     if (cluster == nullptr)
       return;
-    auto joined = paxtor::join(sys_, cluster->client_options(name, listens));
+    auto options = cluster->client_options(name, listens);
+    if (tune)
+      tune(options);
+    auto joined = paxtor::join(sys_, options);
     REQUIRE(joined);
     api_ = *joined;
   }
@@ -230,6 +234,7 @@ public:
   }
 
   [[nodiscard]] caf::actor_system& system() { return sys_; }
+  [[nodiscard]] paxtor::cluster& api() { return api_; }
 
 private:
   struct config : caf::actor_system_config {

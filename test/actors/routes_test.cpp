@@ -39,6 +39,19 @@ bool arrives(const caf::actor& sender, const parcel& sent, manner how = manner::
   return is_answered(sent.name);
 }
 
+/// Makes a proxy for an actor whose handle the client has not got.
+caf::actor guess_handle(site& client, const caf::actor_addr& actor) {
+#if CAF_VERSION_MAJOR < 1
+  constexpr auto basp = caf::atom("BASP");
+#else
+  constexpr auto basp = "BASP";
+#endif
+  const auto broker = client.system().middleman().named_broker<caf::io::basp_broker>(basp);
+  auto& proxies =
+    dynamic_cast<caf::io::basp_broker&>(*caf::actor_cast<caf::abstract_actor*>(broker)).proxies();
+  return caf::actor_cast<caf::actor>(proxies.get_or_put(actor.node(), actor.id()));
+}
+
 /// Returns the event that the monitor will cause.
 std::string monitor_from(const caf::actor& singleton, const std::string& name) {
   std::string address;
@@ -256,17 +269,22 @@ TEST_CASE_FIXTURE(with_client, "R17: a client reaches no actor whose handle it h
   give(back.named("back"), "worker", back.spawn("worker"));
   const auto gateway = ask<caf::actor>(visitor, caf::get_atom_v, "first").value;
   REQUIRE(ask<caf::actor>(gateway, caf::get_atom_v, "worker").value);
-#if CAF_VERSION_MAJOR < 1
-  constexpr auto basp = caf::atom("BASP");
-#else
-  constexpr auto basp = "BASP";
-#endif
-  const auto broker = client->system().middleman().named_broker<caf::io::basp_broker>(basp);
-  auto& proxies =
-    dynamic_cast<caf::io::basp_broker&>(*caf::actor_cast<caf::abstract_actor*>(broker)).proxies();
-  give(visitor, "hidden",
-       caf::actor_cast<caf::actor>(proxies.get_or_put(hidden.node(), hidden.id())));
+  give(visitor, "hidden", guess_handle(*client, hidden.address()));
   CHECK_FALSE(arrives(visitor, {"guess", {"hidden"}}));
+}
+
+TEST_CASE_FIXTURE(with_client, "routes: a client's early frame holds up no other actor") {
+  give(visitor, "port", client->connect_to(back.named("back")));
+  give(back.named("back"), "desk", back.named("desk"));
+  REQUIRE(arrives(back.named("back"), {"known on a wire", {"desk"}}));
+  caf::actor_addr instance;
+  run_in(back.named("back"), [&](auto* self, auto&) { instance = self->address(); });
+  give(visitor, "instance", guess_handle(*client, instance));
+  // It stands for a handle whose notice is late. Here only the second message leads to that notice.
+  post(visitor, {"early", {"instance"}});
+  REQUIRE(arrives(visitor, {"subscribe", {"port"}, "visitor"}));
+  post(back.named("back"), {"reveal", {"visitor"}, "self"});
+  CHECK(is_answered("early"));
 }
 
 TEST_CASE_FIXTURE(with_client, "routes: replies take the gateway that the client has used last") {

@@ -2,13 +2,10 @@
 
 #include "libpaxtor/session/wire/route_table.hpp"
 
-#include <deque>
-#include <functional>
-
 #include <doctest/doctest.h>
 
-#include "libpaxtor/base/random.hpp"
 #include "libpaxtor/session/wire/idle_sweep.hpp"
+#include "libpaxtor/session/wire/wire_rules.hpp"
 
 namespace route_table_test {
 
@@ -109,6 +106,7 @@ TEST_CASE_FIXTURE(two_peers, "routes: a node is reached by wires, even if a gate
 TEST_CASE_FIXTURE(two_peers, "routes: a direct wire replaces a gateway, and does not wait for it") {
   routes.on_offer(first, {remote, by_gateway, 1});
   CHECK(routes.on_link_up(owner).empty());
+  routes.on_confirmed(owner, routes.probe().at(owner));
   CHECK(routes.take_releases() == route_table::releases{{first, {{remote, 1}}}});
 }
 
@@ -130,9 +128,11 @@ TEST_CASE_FIXTURE(two_peers, "R19: a release that crosses a new copy of the hand
   CHECK(routes.empty());
 }
 
-TEST_CASE_FIXTURE(two_peers, "R19: a lost wire frees what the nodes behind it have held") {
+TEST_CASE_FIXTURE(two_peers, "R19: a peer that is gone frees what the nodes behind it have held") {
   REQUIRE(routes.on_monitor({first, node_key{9}}, local));
   routes.on_link_down(first);
+  CHECK(routes.is_held(local));
+  CHECK(routes.on_peer_gone(first) == std::vector{local.id});
   CHECK(routes.empty());
 }
 
@@ -161,107 +161,38 @@ TEST_CASE_FIXTURE(two_peers, "R19: a handle that comes back takes over its unsen
   CHECK(routes.take_releases()[owner][remote] == 5);
 }
 
-/// Node 0 owns one actor. The nodes pass its handle around, and each wire delays at random.
-class small_cluster {
-public:
-  static constexpr std::uint64_t size = 5;
+TEST_CASE_FIXTURE(two_peers, "R19: a probe confirms only what was sent before it") {
+  routes.on_message_sent(first);
+  const auto mark = routes.probe().at(first);
+  routes.on_message_sent(first);
+  routes.on_confirmed(first, mark + 1);
+  routes.on_confirmed(first, mark);
+  const auto open = routes.probe();
+  REQUIRE(open.size() == 1);
+  CHECK(routes.take_output().probes == open);
+  CHECK(routes.probe() == open);
+  CHECK(routes.take_output().probes.empty());
+  routes.on_confirmed(first, open.at(first));
+  CHECK(routes.probe().empty());
+}
 
-  explicit small_cluster(std::uint64_t seed) : random_(seed) {
-    for (std::uint64_t node = 0; node < size; ++node)
-      tables_.emplace_back(node_key{node});
-    for (std::uint64_t node = 1; node < size; ++node)
-      link(node, random_.below(node));
-  }
+TEST_CASE("wires: of two crossed calls, both nodes keep that of the smaller id") {
+  const paxtor::node_id low{1};
+  const paxtor::node_id high{2};
+  CHECK(keeps_wire({.self = low, .peer = high}));
+  CHECK_FALSE(keeps_wire({.self = low, .peer = high, .crosses_own_call = true}));
+  CHECK_FALSE(keeps_wire({.self = low, .peer = high, .has_other = true}));
+  CHECK(keeps_wire({.self = high, .peer = low, .has_other = true, .crosses_own_call = true}));
+}
 
-  void step(bool passes) {
-    const auto from = random_.below(size);
-    const auto to = random_.below(size);
-    const auto wire = wires_.find({from, to});
-    if (random_.chance(20)) {
-      sweep(from);
-    } else if (wire == wires_.end()) {
-      if (passes && from != to && random_.chance(3))
-        link(from, to);
-    } else if (passes && random_.chance(40)) {
-      pass(from, to);
-    } else if (!wire->second.empty()) {
-      wire->second.front()(tables_[to]);
-      wire->second.pop_front();
-      send_monitors(to);
-    }
-  }
-
-  /// Each proxy leads to the owner without a ring, and the owner keeps the actor for it.
-  [[nodiscard]] bool is_sound() const {
-    for (std::uint64_t node = 1; node < size; ++node) {
-      if (!tables_[node].cost_of(actor))
-        continue;
-      std::optional<node_key> at = node_key{node};
-      for (std::uint64_t hops = 0; hops < size && at && at != actor.node; ++hops)
-        at = tables_[at->front()].way_to(actor, true);
-      if (at != actor.node || !tables_[0].is_held(actor))
-        return false;
-    }
-    return true;
-  }
-
-  [[nodiscard]] bool is_empty() const { return std::ranges::all_of(tables_, &route_table::empty); }
-
-private:
-  static constexpr actor_key actor{{0}, 1};
-
-  void link(std::uint64_t one, std::uint64_t other) {
-    for (const auto& [from, to] : {std::pair{one, other}, std::pair{other, one}}) {
-      wires_[{from, to}];
-      tables_[from].on_link_up({to});
-      send_monitors(from);
-    }
-  }
-
-  void pass(std::uint64_t from, std::uint64_t to) {
-    if (const auto cost = tables_[from].on_sent({to}, actor, ++serial_))
-      wires_.at({from, to})
-        .emplace_back([from, offer = route_offer{actor, *cost, serial_}](route_table& peer) {
-          peer.on_offer({from}, offer);
-        });
-  }
-
-  void send_monitors(std::uint64_t from) {
-    for (const auto& asked : tables_[from].take_output().monitors)
-      wires_.at({from, asked.first[0]}).emplace_back([from](route_table& peer) {
-        CHECK(peer.on_monitor({{from}, {from}}, actor));
-      });
-  }
-
-  void sweep(std::uint64_t from) {
-    if (!tables_[from].is_held(actor) && random_.chance(50))
-      tables_[from].on_unused(actor);
-    for (const auto& [way, serials] : tables_[from].take_releases())
-      for (const auto& released : serials)
-        wires_.at({from, way[0]}).emplace_back([from, released](route_table& peer) {
-          peer.on_release({from}, released.first, released.second);
-        });
-  }
-
-  paxtor::generator random_;
-  std::vector<route_table> tables_;
-  std::map<std::pair<std::uint64_t, std::uint64_t>, std::deque<std::function<void(route_table&)>>>
-    wires_;
-  std::uint64_t serial_ = 0;
-};
-
-TEST_CASE("R19: in any order of offers and releases, an actor is kept exactly while it is held") {
-  for (std::uint64_t seed = 1; seed <= 200; ++seed) {
-    CAPTURE(seed);
-    small_cluster cluster{seed};
-    for (int step = 0; step < 500; ++step) {
-      cluster.step(true);
-      REQUIRE(cluster.is_sound());
-    }
-    for (int step = 0; step < 20'000 && !cluster.is_empty(); ++step)
-      cluster.step(false);
-    REQUIRE(cluster.is_empty());
-  }
+TEST_CASE("wires: a spared wire needs a new link and a sign of life within the peer's ttl") {
+  CHECK(judge(spared_wire{.is_linked = true}) == wire_verdict::wait);
+  CHECK(judge(spared_wire{.is_linked = true, .is_overdue = true}) == wire_verdict::cut);
+  CHECK(judge(spared_wire{.was_heard = true, .is_overdue = true}) == wire_verdict::cut);
+  CHECK(judge(spared_wire{true, true, true}) == wire_verdict::keep);
+  CHECK(peer_patience(20'000'000) == std::chrono::seconds{20});
+  CHECK(peer_patience(0) == std::chrono::seconds{2});
+  CHECK(peer_patience(~std::uint64_t{0}) == std::chrono::minutes{10});
 }
 
 TEST_CASE("idle sweep: a key goes when it was idle twice, with no use in between") {

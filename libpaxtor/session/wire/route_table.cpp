@@ -9,6 +9,14 @@ namespace paxtor::session {
 
 namespace {
 
+/// The mark of a claim whose wire has ended. No probe confirms it.
+constexpr auto lost_claim = ~std::uint64_t{0};
+
+void erase_claims(auto& claims, const node_key& node, const auto& is_over) {
+  for (auto at = claims.lower_bound({node, 0}); at != claims.end() && at->first.node == node;)
+    at = is_over(at->second) ? claims.erase(at) : std::next(at);
+}
+
 route_cost one_hop_more(route_cost cost) {
   if (cost.hops < route_cost::unknown_hops)
     ++cost.hops;
@@ -65,7 +73,7 @@ bool route_table::is_relayed(const actor_key& actor) const {
 
 std::set<node_key> route_table::on_link_up(const node_key& peer) {
   std::set<node_key> relays;
-  if (peer == self_ || !peers_.insert(peer).second)
+  if (peer == self_ || !peers_.try_emplace(peer).second)
     return relays;
   for (auto at = routes_.lower_bound({peer, 0}); at != routes_.end() && at->first.node == peer;
        ++at) {
@@ -82,19 +90,39 @@ void route_table::on_link_down(const node_key& peer) {
   for (auto next = routes_.begin(); next != routes_.end();) {
     const auto known = next++;
     std::erase_if(known->second.ways, [&](const auto& offer) { return offer.way == peer; });
-    std::erase_if(known->second.holders, [&](const auto& held) { return held.first.peer == peer; });
+    const auto is_its = [&](const auto& held) { return held.first.peer == peer; };
+    if (auto& lost = known->second.lost_holders;
+        std::erase_if(known->second.holders, is_its) > 0 && !known->second.cost.is_outside
+        && std::ranges::count(lost, peer) == 0 && !canary("LOST_WIRE_FREES_ACTORS"))
+      lost.push_back(peer);
     // Open requests learn of a lost wire by the end of its handles (R8), so no relay replaces it.
     if (known->first.node == peer || is_spent(*known))
       forget(known);
   }
   releases_.erase(peer);
+  for (auto at = claims_.lower_bound({peer, 0}); at != claims_.end() && at->first.node == peer;
+       ++at)
+    at->second = lost_claim;
+}
+
+std::vector<std::uint64_t> route_table::on_peer_gone(const node_key& peer) {
+  erase_claims(claims_, peer, [](std::uint64_t mark) { return mark == lost_claim; });
+  std::vector<std::uint64_t> local;
+  for (auto next = routes_.begin(); next != routes_.end();) {
+    const auto known = next++;
+    if (std::erase(known->second.lost_holders, peer) > 0 && known->first.node == self_)
+      local.push_back(known->first.id);
+    if (is_spent(*known))
+      forget(known);
+  }
+  return local;
 }
 
 void route_table::on_offer(const node_key& way, const route_offer& offer) {
   if (offer.actor.node == self_ || (way != self_ && !peers_.contains(way)))
     return;
   const auto [known, is_new] = routes_.try_emplace(offer.actor);
-  auto& [cost, ways, holders] = known->second;
+  auto& [cost, ways, holders, lost_holders] = known->second;
   const bool is_measured = offer.cost.hops < route_cost::unknown_hops;
   // A way outside yields to any better one. So a handle that has come by wires alone never takes a
   // connection of the program. A way inside stays, because it may be all that keeps the actor.
@@ -124,6 +152,11 @@ void route_table::add_way(entry& known, accepted_offer offer) {
   }
   if (offer.serial == 0)
     output_.monitors.emplace_back(offer.way, known.first);
+  if (offer.serial == 0 && offer.way == known.first.node && !canary("RELEASE_OVERTAKES_CLAIM")) {
+    on_message_sent(offer.way);
+    auto& mark = claims_[known.first];
+    mark = std::max(mark, last_mark_);
+  }
   if (const auto due = releases_.find(offer.way); due != releases_.end())
     if (const auto unsent = due->second.extract(known.first))
       offer.serial = std::max(offer.serial, unsent.mapped());
@@ -192,7 +225,7 @@ void route_table::on_release(const node_key& peer, const actor_key& actor, std::
 
 bool route_table::is_held(const actor_key& actor) const {
   const auto known = routes_.find(actor);
-  return known != routes_.end() && !known->second.holders.empty();
+  return known != routes_.end() && known->second.is_held();
 }
 
 void route_table::on_unused(const actor_key& actor) {
@@ -206,7 +239,7 @@ void route_table::release_ways(entry& known) {
 }
 
 bool route_table::is_spent(const entry& known) const {
-  return known.first.node == self_ ? known.second.holders.empty() : known.second.ways.empty();
+  return known.first.node == self_ ? !known.second.is_held() : known.second.ways.empty();
 }
 
 void route_table::forget(route_map::iterator known) {
@@ -216,6 +249,42 @@ void route_table::forget(route_map::iterator known) {
       output_.downs.emplace_back(observer, known->first);
   output_.forgotten.push_back(known->first);
   routes_.erase(known);
+}
+
+auto route_table::take_releases() -> releases {
+  releases due;
+  for (auto& [way, serials] : releases_)
+    for (auto next = serials.begin(); next != serials.end();)
+      if (const auto at = next++; at->first.node == way || !claims_.contains(at->first))
+        due[way].insert(serials.extract(at));
+  std::erase_if(releases_, [](const auto& waiting) { return waiting.second.empty(); });
+  return due;
+}
+
+// -- probes ---------------------------------------------------------------------------------------
+
+void route_table::on_message_sent(const node_key& peer) {
+  if (const auto wire = peers_.find(peer); wire != peers_.end())
+    wire->second.sent = ++last_mark_;
+}
+
+auto route_table::probe() -> marks {
+  marks open;
+  for (auto& [peer, wire] : peers_) {
+    if (wire.probed < wire.sent)
+      output_.probes[peer] = wire.probed = wire.sent;
+    if (wire.confirmed < wire.sent)
+      open[peer] = wire.sent;
+  }
+  return open;
+}
+
+void route_table::on_confirmed(const node_key& peer, std::uint64_t mark) {
+  const auto wire = peers_.find(peer);
+  if (wire == peers_.end() || mark > wire->second.probed)
+    return;
+  wire->second.confirmed = mark;
+  erase_claims(claims_, peer, [mark](std::uint64_t claim) { return claim <= mark; });
 }
 
 } // namespace paxtor::session

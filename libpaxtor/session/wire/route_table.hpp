@@ -6,6 +6,10 @@
 /// Routes belong to actors, not to nodes. A node that sends a handle *offers* itself as a way to
 /// that actor. It then keeps the actor or its own proxy, and reports the actor's end, until the
 /// peer *releases* the offer. So a route, a monitor and a reference are one record.
+///
+/// A node that gets a handle through a relay *claims* the actor on its own wire to the actor's node.
+/// Two wires keep no common order, so the relay's offer stays until that claim has arrived. To learn
+/// that, a node sends a numbered *probe* behind it, which the peer answers.
 
 #include <array>
 #include <compare>
@@ -68,6 +72,9 @@ public:
     auto operator<=>(const holder&) const = default;
   };
 
+  /// For each peer, a position in the frames to it. The numbers grow, also from wire to wire.
+  using marks = std::map<node_key, std::uint64_t>;
+
   struct output {
     /// Ask the peer to keep the actor, and to report its end.
     std::vector<std::pair<node_key, actor_key>> monitors;
@@ -75,6 +82,8 @@ public:
     std::vector<std::pair<holder, actor_key>> downs;
     /// End the proxy, or stop keeping the local actor.
     std::vector<actor_key> forgotten;
+    /// Send these behind all else, and call `on_confirmed` with the answers.
+    marks probes;
   };
 
   /// The serials to send back, by way and actor.
@@ -95,7 +104,11 @@ public:
 
   /// Returns the ways that led to this peer so far. Messages may still be on them.
   std::set<node_key> on_link_up(const node_key& peer);
+  /// The peer's actors lose their way. The actors that it holds stay until `on_peer_gone`, because it
+  /// may have passed their handles on, and because a lost connection must not free a lock.
   void on_link_down(const node_key& peer);
+  /// Ends the holds of the peer's lost wires. Returns the local actors that they had.
+  std::vector<std::uint64_t> on_peer_gone(const node_key& peer);
   void on_offer(const node_key& way, const route_offer& offer);
   /// The actor has ended, or with `is_unreachable`, `way` has only lost its own way to it.
   void on_down(const node_key& way, const actor_key& actor, bool is_unreachable);
@@ -112,10 +125,19 @@ public:
   /// No actor of this node has the proxy any more. REQUIRES: not `is_held`.
   void on_unused(const actor_key& actor);
 
+  // -- probes -------------------------------------------------------------------------------------
+
+  void on_message_sent(const node_key& peer);
+  /// Probes the wires that have new messages or claims. Returns all that is not confirmed yet.
+  marks probe();
+  void on_confirmed(const node_key& peer, std::uint64_t mark);
+
   [[nodiscard]] output take_output() { return std::exchange(output_, {}); }
-  /// They may wait, so that one message carries many.
-  [[nodiscard]] releases take_releases() { return std::exchange(releases_, {}); }
-  [[nodiscard]] bool empty() const { return routes_.empty() && releases_.empty(); }
+  /// They may wait, so that one message carries many. It leaves those that wait for a claim.
+  [[nodiscard]] releases take_releases();
+  [[nodiscard]] bool empty() const {
+    return routes_.empty() && releases_.empty() && claims_.empty();
+  }
 
 private:
   struct accepted_offer {
@@ -135,6 +157,16 @@ private:
     /// The first one is used. A local actor has none.
     std::vector<accepted_offer> ways;
     std::map<holder, hold> holders;
+    /// These peers held the actor when their wire ended.
+    std::vector<node_key> lost_holders;
+
+    [[nodiscard]] bool is_held() const { return !holders.empty() || !lost_holders.empty(); }
+  };
+
+  struct wire_marks {
+    std::uint64_t sent = 0;
+    std::uint64_t probed = 0;
+    std::uint64_t confirmed = 0;
   };
 
   using route_map = std::map<actor_key, route>;
@@ -148,7 +180,10 @@ private:
   void forget(route_map::iterator known);
 
   node_key self_;
-  std::set<node_key> peers_;
+  std::map<node_key, wire_marks> peers_;
+  /// The marks of the claims that are not confirmed.
+  std::map<actor_key, std::uint64_t> claims_;
+  std::uint64_t last_mark_ = 0;
   route_map routes_;
   output output_;
   releases releases_;

@@ -6,10 +6,11 @@
 #include <cstdint>
 #include <functional>
 #include <memory>
+#include <optional>
 #include <string>
-#include <vector>
 #include <string_view>
 #include <utility>
+#include <vector>
 
 #include <caf/actor.hpp>
 #include <caf/actor_system.hpp>
@@ -32,6 +33,12 @@ using system_module = caf::actor_system::networking_module;
 
 class sent_actors;
 
+/// From a linked node's hello.
+struct linked_member {
+  std::string name;
+  std::uint64_t ttl_us = 0;
+};
+
 /// What the brokers need of the node's hub. It is empty while there is none.
 struct hub_contact {
   std::vector<std::string> member_secrets{};
@@ -42,6 +49,8 @@ struct hub_contact {
   std::function<void(std::uint64_t node, const std::string& endpoint)> link_to{};
   /// A one-way message has arrived for an instance that has ended.
   std::function<void()> on_late_message{};
+  /// nullopt: there is no link with that node now.
+  std::function<std::optional<linked_member>(std::uint64_t node)> find_linked{};
 };
 
 /// Runs our broker on an I/O thread of its own. CAF has no free id for a module. So this one takes

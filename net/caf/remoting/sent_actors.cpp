@@ -34,6 +34,27 @@ void sent_actors::keep(caf::actor_system& sys, caf::actor_id id) {
   }
 }
 
+void sent_actors::note_lost_holder(caf::actor_id id, const std::string& holder) {
+  constexpr std::size_t max_notes = 16384;
+  const std::lock_guard guard{mutex_};
+  if (lost_holders_.insert_or_assign(id, holder).second)
+    noted_.push_back(id);
+  if (noted_.size() > max_notes) {
+    lost_holders_.erase(noted_.front());
+    noted_.pop_front();
+  }
+}
+
+std::optional<std::string> sent_actors::lost_holder_of(caf::actor_system& sys, caf::actor_id id) {
+  const auto* links = links_module::of(sys);
+  if (links == nullptr)
+    return std::nullopt;
+  const auto& sent = links->sent();
+  const std::lock_guard guard{sent.mutex_};
+  const auto noted = sent.lost_holders_.find(id);
+  return noted != sent.lost_holders_.end() ? std::optional{noted->second} : std::nullopt;
+}
+
 void sent_actors::sweep(caf::actor_system& sys) {
   using session::handle_use;
   // An actor may end while this thread has its last reference. Its destructor is a user's code.

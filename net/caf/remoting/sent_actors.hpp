@@ -7,7 +7,11 @@
 /// An entry goes only when it is the actor's last reference. CAF attaches a callback to the actor
 /// for each new entry, so an actor that lives on must not be registered again and again.
 
+#include <deque>
+#include <map>
 #include <mutex>
+#include <optional>
+#include <string>
 
 #include <caf/fwd.hpp>
 
@@ -24,6 +28,12 @@ public:
   /// The entry stays until the actor ends: its handle has gone where nobody releases it.
   static void keep(caf::actor_system& sys, caf::actor_id id);
 
+  /// The node `holder` had the actor's handle, and is gone.
+  void note_lost_holder(caf::actor_id id, const std::string& holder);
+  /// The name of that node, for the log. Only the latest notes are kept.
+  [[nodiscard]] static std::optional<std::string> lost_holder_of(caf::actor_system& sys,
+                                                                 caf::actor_id id);
+
   /// Our broker calls it for as long as this is not empty.
   void sweep(caf::actor_system& sys);
   [[nodiscard]] bool empty() const;
@@ -31,6 +41,9 @@ public:
 private:
   mutable std::mutex mutex_;
   session::idle_sweep<caf::actor_id> claimed_;
+  std::map<caf::actor_id, std::string> lost_holders_;
+  /// Their keys, in the order of the notes.
+  std::deque<caf::actor_id> noted_;
 };
 
 } // namespace paxtor::net

@@ -4,6 +4,8 @@
 #include <span>
 #include <utility>
 
+#include <netinet/in.h>
+#include <netinet/tcp.h>
 #include <sys/socket.h>
 
 #include <caf/io/network/default_multiplexer.hpp>
@@ -111,9 +113,13 @@ private:
 
 class eager_scribe : public caf::io::scribe {
 public:
-  using caf::io::scribe::scribe;
+  eager_scribe(int fd, node_id peer) : caf::io::scribe(nw::conn_hdl_from_socket(fd)), peer_(peer) {}
 
   virtual void try_to_write() = 0;
+  [[nodiscard]] node_id peer_node() const { return peer_; }
+
+private:
+  node_id peer_;
 };
 
 template <class Policy>
@@ -123,7 +129,7 @@ public:
   template <class... Args>
   wire_scribe(nw::default_multiplexer& loop, int fd, std::shared_ptr<wire_table> table,
               node_id peer, Args... args)
-      : eager_scribe(nw::conn_hdl_from_socket(fd)),
+      : eager_scribe(fd, peer),
         alias_(loop.system()),
         stream_(loop, fd, std::move(args)...),
         ticket_(std::move(table), fd, peer) {}
@@ -227,6 +233,31 @@ bool wire_table::has_new(node_id peer, std::chrono::milliseconds age) const {
   });
 }
 
+bool wire_table::has_heard(node_id peer, std::chrono::steady_clock::time_point since) const {
+  const auto passed = std::chrono::steady_clock::now() - since;
+  const std::lock_guard guard{mutex_};
+  return std::ranges::any_of(entries_, [&](const auto& known) {
+    tcp_info info{};
+    socklen_t size = sizeof(info);
+    return known.second.peer == peer && known.second.since < since
+           && ::getsockopt(known.second.fd, IPPROTO_TCP, TCP_INFO, &info, &size) == 0
+           && std::chrono::milliseconds{info.tcpi_last_data_recv} <= passed;
+  });
+}
+
+void wire_table::set_calling(node_id peer, bool is_calling) {
+  const std::lock_guard guard{mutex_};
+  if (is_calling)
+    called_.insert(peer);
+  else
+    called_.erase(peer);
+}
+
+bool wire_table::is_calling(node_id peer) const {
+  const std::lock_guard guard{mutex_};
+  return called_.contains(peer);
+}
+
 void wire_table::cut(std::uint64_t id) {
   std::lock_guard guard{mutex_};
   if (auto i = entries_.find(id); i != entries_.end())
@@ -280,6 +311,11 @@ wire make_wire(caf::actor_system& sys, std::shared_ptr<wire_table> table, channe
   auto made = caf::make_counted<wire_scribe<read_ahead_policy>>(loop, fd, std::move(table), peer);
   auto id = made->id();
   return {std::move(made), id};
+}
+
+node_id peer_of(const caf::io::scribe* scribe) {
+  const auto* ours = dynamic_cast<const eager_scribe*>(scribe);
+  return ours != nullptr ? ours->peer_node() : node_id{};
 }
 
 void write_at_once(caf::io::scribe& scribe) {

@@ -11,6 +11,7 @@
 #include <map>
 #include <memory>
 #include <mutex>
+#include <set>
 
 #include <caf/actor_system.hpp>
 #include <caf/io/scribe.hpp>
@@ -32,10 +33,14 @@ class wire_table {
 public:
   std::uint64_t add(int fd, node_id peer);
   void remove(std::uint64_t id);
-  /// Whether a wire to that node is open, and younger than `age`. The broker must not get a second
-  /// one then. If two nodes call at once, each would take up one wire and close the other, which
-  /// ends all handles between them, also those that went through a relay.
+  /// Whether a wire to that node is open, and younger than `age`.
   [[nodiscard]] bool has_new(node_id peer, std::chrono::milliseconds age) const;
+  /// Whether the kernel has got bytes on a wire from that node since then.
+  [[nodiscard]] bool has_heard(node_id peer, std::chrono::steady_clock::time_point since) const;
+
+  /// For `session::new_wire::crosses_own_call`.
+  void set_calling(node_id peer, bool is_calling);
+  [[nodiscard]] bool is_calling(node_id peer) const;
 
   /// A wire of this node's will come with this ticket. The newest counts.
   void expect(node_id peer, std::uint64_t ticket);
@@ -61,6 +66,7 @@ private:
   mutable std::mutex mutex_;
   std::map<std::uint64_t, entry> entries_;
   std::map<node_id, std::uint64_t> tickets_;
+  std::set<node_id> called_;
   std::uint64_t last_ = 0;
   bool closed_ = false;
 };
@@ -75,6 +81,9 @@ struct wire {
 
 [[nodiscard]] wire make_wire(caf::actor_system& sys, std::shared_ptr<wire_table> table,
                              channel from, node_id peer);
+
+/// Not valid() unless `make_wire` has made it.
+[[nodiscard]] node_id peer_of(const caf::io::scribe* scribe);
 
 /// Like the scribe's `flush`, but a short buffer is written at once if nothing waits before it. CAF
 /// would first ask its event loop whether the socket has room, with three more system calls.

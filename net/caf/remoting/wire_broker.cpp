@@ -70,7 +70,11 @@ caf::message_handler wire_broker::wire_handlers() {
           && !learn_handle(wire_proxy::of(proxy)->first_peer(), node, proxy->id()))
         proxies().erase(node, proxy->id());
     },
-      [this](sweep_atom) { sweep(); },
+      [this](sweep_atom) { sweep(); }, [this](const flush_order& order) { begin_flush(order); },
+      [this](probe_wire_atom, const handle& proxy) {
+        routes_.on_message_sent(route_key(proxy->node()));
+        send_probes();
+      },
       [this](lent_atom, const handle& proxy) {
         const auto actor = route_key(*proxy);
         send_notice(hop_to(actor, true).wire, actor.node,
@@ -100,7 +104,9 @@ void wire_broker::drop_elsewhere(handle actor, caf::message content) {
 void wire_broker::end_turn() {
   if (!to_drop_.empty())
     destroy_elsewhere(system(), std::make_shared<decltype(to_drop_)>(std::exchange(to_drop_, {})));
-  if (is_sweep_due_ || (wires_.empty() && routes_.empty() && unverified_.empty() && sent_->empty()))
+  if (is_sweep_due_
+      || (wires_.empty() && lost_peers_.empty() && routes_.empty() && unverified_.empty()
+          && sent_->empty()))
     return;
   is_sweep_due_ = true;
   sweep_timer_.send_after(*this, session::sweep_interval, caf::make_message(sweep_atom::value));

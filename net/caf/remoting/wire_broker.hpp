@@ -4,7 +4,7 @@
 /// CAF's broker, made independent of the middleman. It runs on our event loop, ignores the
 /// program's `middleman` options, and finds the actors that the program's ports must not serve.
 /// It drives `session::route_table` in place of CAF's routes and monitors (`wire_routes.cpp`).
-/// `broker.cpp` adds how messages are written and read.
+/// `wire_peers.cpp` has the life of a wire. `broker.cpp` adds how messages are written and read.
 
 #include <cstddef>
 #include <cstdint>
@@ -21,8 +21,10 @@
 #include "libpaxtor/session/wire/route_table.hpp"
 #include "net/caf/remoting/bridged_broker.hpp"
 #include "net/caf/remoting/hidden_actors.hpp"
+#include "net/caf/remoting/modules.hpp"
 #include "net/caf/remoting/proxies.hpp"
 #include "net/caf/remoting/sent_actors.hpp"
+#include "net/caf/remoting/wire_flush.hpp"
 #include "net/caf/runtime/weak_timer.hpp"
 
 namespace paxtor::net {
@@ -73,7 +75,11 @@ protected:
     bool reads_offers = false;
     /// False for a release before 0.7.0.
     bool reads_offer_lists = false;
-    /// While barriers are on their way through relays, frames wait in `held`.
+    /// The peer's id in the cluster.
+    std::uint64_t node = 0;
+    linked_member member{};
+    /// While barriers are on their way through these relays, frames wait in `held`.
+    std::set<session::node_key> relays{};
     std::size_t open_barriers = 0;
     int sweeps_waited = 0;
     byte_buffer held{};
@@ -132,6 +138,22 @@ private:
     int sweeps_waited = 0;
   };
 
+  /// A peer whose wire has ended, and that is not gone yet.
+  struct lost_peer {
+    std::uint64_t node = 0;
+    linked_member member;
+    int sweeps_unlinked = 0;
+  };
+
+  struct open_flush {
+    flush_order order;
+    session::route_table::marks awaited;
+    bool has_loss = false;
+  };
+
+  /// The exit reason of a proxy that has lost its last way.
+  [[nodiscard]] static const caf::error& no_way_left();
+
   struct kept_actor {
     handle actor;
     bool is_lent = false;
@@ -166,6 +188,13 @@ private:
   [[nodiscard]] byte_buffer notice_bytes(const session::node_key& goal, const route_notice& notice);
   void send_notice(peer_wire* wire, const session::node_key& goal, const route_notice& notice);
   void send_held_frames(peer_wire& wire);
+  /// The relay has lost its way to the wire's peer, and perhaps the barrier.
+  void give_up_barrier(peer_wire& wire, const session::node_key& relay);
+  session::route_table::marks send_probes();
+  void begin_flush(const flush_order& order);
+  /// nullopt: the peer's wire has ended.
+  void advance_flushes(const session::node_key& peer, std::optional<std::uint64_t> confirmed);
+  void sweep_peers();
   void invite(const session::node_key& node);
   void sweep();
   void sweep_proxies();
@@ -179,6 +208,8 @@ private:
   session::node_key self_;
   session::route_table routes_;
   std::map<session::node_key, peer_wire> wires_;
+  std::map<session::node_key, lost_peer> lost_peers_;
+  std::vector<open_flush> flushes_;
   /// The local actors that peers hold, and the borrowed proxies. This broker monitors them.
   std::map<session::actor_key, kept_actor> kept_;
   session::idle_sweep<session::actor_key> idle_proxies_;

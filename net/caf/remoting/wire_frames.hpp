@@ -39,6 +39,9 @@ inline constexpr std::uint8_t offer_lists = 0x08;
 inline constexpr caf::actor_id batch_receiver = ~caf::actor_id{0};
 /// A `route_notice` is a routed message to this one. Earlier releases pass it on, or drop it.
 inline constexpr caf::actor_id notice_receiver = batch_receiver - 1;
+/// A probe asks to monitor the actor whose id is its mark with this bit. There is no such actor, so
+/// every release answers at once with the report of its end.
+inline constexpr caf::actor_id probe_id_mark = caf::actor_id{1} << 62U;
 
 /// From one broker to another.
 struct route_notice {

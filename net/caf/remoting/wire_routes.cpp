@@ -21,17 +21,9 @@ namespace {
 using session::actor_key;
 using session::node_key;
 
-/// A relay that has not passed a barrier on within 2 s is silent, and its link is being cut.
-constexpr int max_sweeps_for_barrier = 10;
 constexpr std::size_t max_releases_per_notice = 4096;
 /// Further unverified messages are refused at once.
 constexpr std::size_t max_unverified_bytes = std::size_t{1} << 20U;
-
-const caf::error& no_way_left() {
-  // Never destroyed, because a program's actor system may be a global.
-  static const auto& reason = *new caf::error{caf::exit_reason::remote_link_unreachable};
-  return reason;
-}
 
 frame_header notice_header() {
   return {frame_kind::routed_message, 0, 0, 0, caf::invalid_actor_id, notice_receiver};
@@ -39,44 +31,10 @@ frame_header notice_header() {
 
 } // namespace
 
-// -- wires ----------------------------------------------------------------------------------------
-
-void wire_broker::learned_new_node_directly(const caf::node_id& node, bool /*was_indirect*/) {
-  const auto peer = route_key(node);
-  auto& wire = wires_[peer] = {peer, this_context->hdl, this_context->hdr.has(frame_flag::offers),
-                               this_context->hdr.has(frame_flag::offer_lists)};
-  // Messages on the new wire must not overtake those that are still with a relay.
-  for (const auto& relay : routes_.on_link_up(peer)) {
-    if (auto* by = wire_to(relay); by != nullptr && wire.reads_offers) {
-      send_notice(by, peer, {route_notice::kind::barrier});
-      ++wire.open_barriers;
-    }
-  }
-  carry_out(no_way_left());
-}
-
-void wire_broker::purge_state(const caf::node_id& node) {
-  const auto peer = route_key(node);
-  wires_.erase(peer);
-  invited_.erase(peer);
-  routes_.on_link_down(peer);
-  carry_out(no_way_left());
-  proxies().erase(node);
-}
-
-auto wire_broker::wire_to(const std::optional<node_key>& peer) -> peer_wire* {
-  const auto found = peer ? wires_.find(*peer) : wires_.end();
-  // CAF reports the end of a connection a while after it.
-  return found != wires_.end() && valid(found->second.connection) ? &found->second : nullptr;
-}
-
-void wire_broker::send_held_frames(peer_wire& wire) {
-  wire.open_barriers = 0;
-  const auto frames = std::exchange(wire.held, {});
-  if (!valid(wire.connection))
-    return;
-  append_text(get_buffer(wire.connection), text_view(frames));
-  flush(wire.connection);
+const caf::error& wire_broker::no_way_left() {
+  // Never destroyed, because a program's actor system may be a global.
+  static const auto& reason = *new caf::error{caf::exit_reason::remote_link_unreachable};
+  return reason;
 }
 
 // -- sending --------------------------------------------------------------------------------------
@@ -188,6 +146,9 @@ void wire_broker::append_frame(const node_key& peer, frame_header header, std::s
   auto* wire = wire_to(peer);
   if (wire == nullptr)
     return;
+  if (header.operation == frame_kind::direct_message
+      || (header.operation == frame_kind::routed_message && header.dest_actor != notice_receiver))
+    routes_.on_message_sent(peer);
   const auto offers = make_offers(*wire, handles);
   if (!wire->reads_offers) {
     header.flags &= frame_header::named_receiver_flag;
@@ -356,7 +317,15 @@ void wire_broker::on_down(const caf::down_msg& down) {
 
 void wire_broker::on_remote_down(const frame_ends& ends, caf::actor_id id,
                                  const caf::error& reason) {
-  routes_.on_down(route_key(ends.hop), {route_key(ends.origin), id}, reason == no_way_left());
+  const auto way = route_key(ends.hop);
+  if ((id & probe_id_mark) != 0 && ends.hop == ends.origin) {
+    routes_.on_confirmed(way, id ^ probe_id_mark);
+    advance_flushes(way, id ^ probe_id_mark);
+  }
+  const bool is_unreachable = reason == no_way_left();
+  if (auto* direct = is_unreachable ? wire_to(route_key(ends.origin)) : nullptr)
+    give_up_barrier(*direct, way);
+  routes_.on_down(way, {route_key(ends.origin), id}, is_unreachable);
   carry_out(reason);
 }
 
@@ -375,7 +344,9 @@ void wire_broker::send_down(const session::route_table::holder& holder, const ac
 }
 
 void wire_broker::carry_out(const caf::error& reason) {
-  const auto output = routes_.take_output();
+  auto output = routes_.take_output();
+  for (const auto& [peer, mark] : output.probes)
+    output.monitors.emplace_back(peer, actor_key{peer, mark | probe_id_mark});
   for (const auto& [peer, actor] : output.monitors)
     send_frame(wire_to(peer), {frame_kind::monitor_message, 0, 0, 0, 0, actor.id},
                text_view(bytes_of(this_node(), caf_node(actor.node))));
@@ -461,10 +432,8 @@ void wire_broker::invite(const node_key& node) {
 
 void wire_broker::sweep() {
   is_sweep_due_ = false;
-  flush_batches();
-  for (auto& [peer, wire] : wires_)
-    if (wire.open_barriers > 0 && ++wire.sweeps_waited >= max_sweeps_for_barrier)
-      send_held_frames(wire);
+  send_probes();
+  sweep_peers();
   deliver_unverified(false, [](unverified_frame& frame) {
     return ++frame.sweeps_waited > lent_notice_timeout / session::sweep_interval;
   });

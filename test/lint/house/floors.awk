@@ -20,6 +20,7 @@ BEGIN {
   # An actor holds no rule of the protocol: it drives the class that does. All else that it knows of the pure floors
   # above base is data.
   data = " paxos/bounds paxos/config paxos/messages paxos/output paxos/visit session/wire/frame " \
+         "session/wire/wire_rules " \
          "session/wire/lease_options session/join/join_messages session/voter/voter_news " \
          "session/voter/cell_jobs registry/cell_store " \
          "registry/cell registry/commands registry/effects registry/interface_codes registry/level registry/reports " \

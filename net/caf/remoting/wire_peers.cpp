@@ -1,0 +1,133 @@
+// The part of `wire_broker` that follows a peer from the start of its wire until it is gone.
+
+#include <utility>
+
+#include "libpaxtor/session/wire/wire_rules.hpp"
+#include "net/caf/bytes/message_bytes.hpp"
+#include "net/caf/remoting/wire.hpp"
+#include "net/caf/remoting/wire_broker.hpp"
+#include "net/caf/runtime/actor_ids.hpp"
+
+namespace paxtor::net {
+
+namespace {
+
+/// Sweeps do not pass while this process stands still, so its own pause counts against no peer.
+bool outlasts_lease(int sweeps, const linked_member& member) {
+  return sweeps * session::sweep_interval > session::peer_patience(member.ttl_us);
+}
+
+} // namespace
+
+// -- wires ----------------------------------------------------------------------------------------
+
+void wire_broker::learned_new_node_directly(const caf::node_id& node, bool /*was_indirect*/) {
+  const auto peer = route_key(node);
+  auto& wire = wires_[peer] = {peer, this_context->hdl, this_context->hdr.has(frame_flag::offers),
+                               this_context->hdr.has(frame_flag::offer_lists)};
+  if (auto scribe = by_id(wire.connection))
+    wire.node = peer_of(&*scribe).value;
+  if (const auto hub = links_module::hub_of(system()); hub.find_linked)
+    wire.member = hub.find_linked(wire.node).value_or(linked_member{});
+  // Messages on the new wire must not overtake those that are still with a relay.
+  for (const auto& relay : routes_.on_link_up(peer)) {
+    if (auto* by = wire_to(relay); by != nullptr && wire.reads_offers) {
+      send_notice(by, peer, {route_notice::kind::barrier});
+      ++wire.open_barriers;
+      wire.relays.insert(relay);
+    }
+  }
+  carry_out(no_way_left());
+}
+
+void wire_broker::purge_state(const caf::node_id& node) {
+  const auto peer = route_key(node);
+  if (const auto ended = wires_.extract(peer))
+    lost_peers_[peer] = {ended.mapped().node, ended.mapped().member};
+  for (auto& [other, wire] : wires_)
+    give_up_barrier(wire, peer);
+  advance_flushes(peer, std::nullopt);
+  invited_.erase(peer);
+  routes_.on_link_down(peer);
+  carry_out(no_way_left());
+  proxies().erase(node);
+}
+
+auto wire_broker::wire_to(const std::optional<session::node_key>& peer) -> peer_wire* {
+  const auto found = peer ? wires_.find(*peer) : wires_.end();
+  // CAF reports the end of a connection a while after it.
+  return found != wires_.end() && valid(found->second.connection) ? &found->second : nullptr;
+}
+
+void wire_broker::send_held_frames(peer_wire& wire) {
+  wire.open_barriers = 0;
+  wire.relays.clear();
+  const auto frames = std::exchange(wire.held, {});
+  if (!valid(wire.connection))
+    return;
+  append_text(get_buffer(wire.connection), text_view(frames));
+  flush(wire.connection);
+}
+
+void wire_broker::give_up_barrier(peer_wire& wire, const session::node_key& relay) {
+  if (wire.relays.erase(relay) > 0 && --wire.open_barriers == 0)
+    send_held_frames(wire);
+}
+
+void wire_broker::sweep_peers() {
+  for (auto& [peer, wire] : wires_)
+    if (wire.open_barriers > 0 && outlasts_lease(++wire.sweeps_waited, wire.member))
+      send_held_frames(wire);
+  if (lost_peers_.empty())
+    return;
+  const auto hub = links_module::hub_of(system());
+  const bool has_stopped = hub.node == 0;
+  for (auto next = lost_peers_.begin(); next != lost_peers_.end();) {
+    const auto at = next++;
+    auto& lost = at->second;
+    if (wires_.contains(at->first) || (hub.find_linked && hub.find_linked(lost.node))) {
+      lost.sweeps_unlinked = 0;
+    } else if (has_stopped || outlasts_lease(++lost.sweeps_unlinked, lost.member)) {
+      for (const auto id : routes_.on_peer_gone(at->first))
+        if (id < instance_id_base)
+          sent_->note_lost_holder(id, lost.member.name);
+      lost_peers_.erase(at);
+    }
+  }
+  carry_out(no_way_left());
+}
+
+// -- probes ---------------------------------------------------------------------------------------
+
+session::route_table::marks wire_broker::send_probes() {
+  flush_batches();
+  auto awaited = routes_.probe();
+  carry_out(no_way_left());
+  return awaited;
+}
+
+void wire_broker::begin_flush(const flush_order& order) {
+  for (const auto& [peer, lost] : std::exchange(lost_peers_, {}))
+    routes_.on_peer_gone(peer);
+  carry_out(no_way_left());
+  if (auto awaited = send_probes(); awaited.empty())
+    order.is_confirmed->set_value(true);
+  else
+    flushes_.push_back({order, std::move(awaited)});
+}
+
+void wire_broker::advance_flushes(const session::node_key& peer,
+                                  std::optional<std::uint64_t> confirmed) {
+  for (auto& [order, awaited, has_loss] : flushes_) {
+    const auto mark = awaited.find(peer);
+    if (mark == awaited.end() || (confirmed && *confirmed < mark->second))
+      continue;
+    awaited.erase(mark);
+    has_loss = has_loss || !confirmed;
+    if (awaited.empty())
+      order.is_confirmed->set_value(!has_loss);
+  }
+  std::erase_if(flushes_, [](const open_flush& open) { return open.awaited.empty(); });
+}
+
+} // namespace paxtor::net

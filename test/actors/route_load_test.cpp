@@ -1,0 +1,291 @@
+// R8, R19: real brokers under bursts, on connections that stall and end.
+
+#include <algorithm>
+#include <future>
+#include <optional>
+
+#include "test/actors/logged_by.hpp"
+#include "test/actors/route_world.hpp"
+#include "test/actors/tcp_line.hpp"
+
+namespace route_load_test {
+
+using namespace route_world;
+using namespace std::chrono_literals;
+using paxtor::errc;
+using test::eventually;
+using test::patience;
+using roster = std::vector<caf::actor>;
+
+template <class Reply, class... Values>
+test::outcome<Reply> ask(const caf::actor& receiver, const Values&... values) {
+  const caf::scoped_actor self{receiver.home_system()};
+  return test::wait<Reply>(self->request(receiver, patience, values...));
+}
+
+bool answers(const caf::actor& receiver) {
+  return ask<double>(receiver, 1.0, 2.0).ok();
+}
+
+/// Gives a puppet more handlers.
+void teach(const caf::actor& actor,
+           const std::function<caf::message_handler(caf::event_based_actor*)>& handlers) {
+  run_in(actor, [&](caf::event_based_actor* self, auto&) {
+    self->become(caf::behavior{handlers(self).or_else(self->current_behavior())});
+  });
+}
+
+/// The caller does not listen, and has wires to "desk" and "back". "desk" has one to "back".
+struct distant_members {
+  explicit distant_members(std::chrono::milliseconds ttl = 60s) : cluster{1, ttl} {
+    journal::clear();
+    REQUIRE(answers(caller.named("desk")));
+    REQUIRE(answers(caller.named("back")));
+    REQUIRE(answers(desk.named("back")));
+  }
+
+  /// An actor that nothing has kept before this call has ended after it.
+  void await_sweeps() {
+    for (int round = 0; round < 2; ++round) {
+      const auto name = "witness" + std::to_string(++witnesses);
+      REQUIRE(
+        ask<parcel>(caller.named("desk"), parcel{name, {}, "witness", caller.spawn(name)}).ok());
+      give(desk.named("desk"), "witness", {});
+      REQUIRE(journal::awaits(name + " ended"));
+    }
+  }
+
+  test::nodes cluster;
+  test::tcp_line line;
+  site caller{&cluster, "caller", false};
+  site desk{&cluster, "desk"};
+  std::optional<site> back{std::in_place, &cluster, "back", true, line.in_front()};
+  int witnesses = 0;
+};
+
+TEST_CASE_FIXTURE(distant_members, "R19: brief actors get their results behind a stalled wire") {
+  // The worker calls the desk itself, so only its wire to the caller takes the line.
+  test::tcp_line slow;
+  site worker{&cluster, "worker", true, slow.in_front()};
+  REQUIRE(answers(worker.named("desk")));
+  REQUIRE(answers(caller.named("worker")));
+  teach(worker.named("worker"), [](auto* self) -> caf::message_handler {
+    return {[self](const caf::actor& client, const std::string& name) {
+      self->send(client, parcel{.name = name, .is_reply = true});
+      journal::note(name + " was sent");
+    }};
+  });
+  teach(desk.named("desk"), [&](auto* self) -> caf::message_handler {
+    return {[self, next = desk.named("worker")](const caf::actor& client, const std::string& name) {
+      self->send(next, client, name);
+    }};
+  });
+  slow.is_stalled = true;
+  for (int i = 0; i < 40; ++i)
+    caf::anon_send(caller.named("desk"), caller.spawn(std::to_string(i)), std::to_string(i));
+  REQUIRE(journal::awaits("39 was sent"));
+  await_sweeps();
+  slow.is_stalled = false;
+  for (int i = 0; i < 40; ++i) {
+    REQUIRE(journal::awaits(std::to_string(i) + " ended"));
+    REQUIRE(journal::has(std::to_string(i) + " was answered"));
+  }
+}
+
+TEST_CASE_FIXTURE(distant_members, "R19: a silence within the ttl ends no handle and no request") {
+  give(back->named("back"), "worker", back->spawn("worker"));
+  const auto named = caller.named("back");
+  const auto worker = ask<caf::actor>(named, caf::get_atom_v, "worker").value;
+  const auto calls_before = line.calls.load();
+  const caf::scoped_actor self{caller.system()};
+  line.is_stalled = true;
+  auto open = self->request(named, patience, 1.0, 2.0);
+  // The caller and the desk have given up their links.
+  REQUIRE(eventually([&] { return line.calls >= calls_before + 2; }));
+  line.is_stalled = false;
+  REQUIRE(test::answer_of<double>(open).ok());
+  CHECK(answers(named));
+  CHECK(answers(worker));
+}
+
+TEST_CASE("R19: an owner outlives a reset, and the log says when it ends with its peer") {
+  distant_members all{8s};
+  auto owner = all.caller.spawn("owner");
+  run_in(owner, [&](caf::event_based_actor* self, auto&) {
+    all.caller.api().lock(self, "key").then([](const paxtor::grant&) { journal::note("locked"); });
+  });
+  REQUIRE(journal::awaits("locked"));
+  REQUIRE(
+    ask<parcel>(all.caller.named("back"), parcel{"enlist", {}, "owner", std::move(owner)}).ok());
+  all.line.reset();
+  all.await_sweeps();
+  REQUIRE_FALSE(journal::has("owner ended"));
+  const auto log = test::logged_by([&] {
+    all.back.reset();
+    CHECK(test::owner{all.cluster[0], "key"}.result().ok());
+  });
+  CHECK(log.find("a lock owner has ended") != std::string::npos);
+  CHECK(log.find("peer=back") != std::string::npos);
+}
+
+TEST_CASE_FIXTURE(distant_members,
+                  "R8: bursts across resets keep their order, and errors are true") {
+  const auto handled = std::make_shared<std::vector<int>>();
+  const auto parked = std::make_shared<std::vector<caf::response_promise>>();
+  teach(back->named("back"), [=](auto* self) -> caf::message_handler {
+    return {[=](int number) {
+      handled->push_back(number);
+      journal::note(std::to_string(number));
+      parked->push_back(self->make_response_promise());
+      return caf::delegated<int>{};
+    }};
+  });
+  teach(desk.named("desk"), [&](auto* self) -> caf::message_handler {
+    return {[self, next = desk.named("back")](int number) { return self->delegate(next, number); }};
+  });
+  // The host calls this one itself, so its errors do not take the line.
+  site asker{&cluster, "asker"};
+  REQUIRE(answers(back->named("asker")));
+  constexpr int burst = 500;
+  constexpr int rounds = 4;
+  const auto outcomes = std::make_shared<std::map<int, errc>>();
+  for (int round = 0; round < rounds; ++round) {
+    REQUIRE(eventually([&] { return answers(desk.named("back")); }));
+    const int end = (round + 1) * burst;
+    const auto note = [outcomes, end](int number, errc code) {
+      outcomes->emplace(number, code);
+      if (std::ssize(*outcomes) == end)
+        journal::note("all of " + std::to_string(end));
+    };
+    run_in(asker.named("asker"), [&](caf::event_based_actor* self, auto&) {
+      for (int number = end - burst; number < end; ++number)
+        self->request(asker.named("desk"), caf::infinite, number)
+          .then([=](int) { note(number, errc::none); },
+                [=](const caf::error& why) { note(number, paxtor::code_of(why)); });
+    });
+    REQUIRE(journal::awaits(std::to_string(end - 1)));
+    run_in(back->named("back"), [&](auto*, auto&) {
+      for (auto& promise : std::exchange(*parked, {}))
+        promise.deliver(0);
+      line.reset();
+    });
+    REQUIRE(journal::awaits("all of " + std::to_string(end)));
+  }
+  CHECK(handled->size() == rounds * burst);
+  CHECK(std::ranges::adjacent_find(*handled, std::greater_equal{}) == handled->end());
+  CHECK(std::ranges::count_if(*outcomes,
+                              [](const auto& outcome) {
+                                return outcome.second != errc::none
+                                       && outcome.second != errc::outcome_unknown;
+                              })
+        == 0);
+}
+
+TEST_CASE_FIXTURE(distant_members,
+                  "routes: the bytes of a burst grow in proportion to its handles") {
+  constexpr std::size_t lists = 32;
+  roster members(1000);
+  std::ranges::generate(
+    members, [&] { return caller.system().spawn([] { return caf::behavior{[](int) {}}; }); });
+  teach(back->named("back"), [](auto*) -> caf::message_handler { return {[](const roster&) {}}; });
+  const auto before = line.bytes.load();
+  const auto list = caf::make_message(members);
+  const auto receiver = caller.named("back");
+  for (std::size_t i = 0; i < lists; ++i)
+    caf::anon_send(receiver, list);
+  CHECK(answers(receiver));
+  CHECK(line.bytes - before < 150 * lists * members.size());
+  for (const auto& member : members)
+    caf::anon_send_exit(member, caf::exit_reason::user_shutdown);
+}
+
+TEST_CASE_FIXTURE(distant_members, "routes: a message with 120000 handles arrives") {
+  teach(back->named("back"), [](auto*) -> caf::message_handler {
+    return {[](const roster& members) { return members.back(); }};
+  });
+  roster members(120'000, caller.spawn("member"));
+  members.back() = caller.spawn("last");
+  const caf::scoped_actor self{caller.system()};
+  CHECK(test::wait<caf::actor>(self->request(caller.named("back"), 5 * patience, members)).value
+        == members.back());
+}
+
+/// Calls once, and quits.
+class visitor : public caf::event_based_actor {
+public:
+  visitor(caf::actor_config& cfg, caf::actor host, std::string name)
+      : caf::event_based_actor(cfg), host_(std::move(host)), name_(std::move(name)) {}
+
+  ~visitor() override {
+    note_reader({name_});
+    journal::note(name_ + " was destroyed");
+  }
+
+  caf::behavior make_behavior() override {
+    request(host_, caf::infinite, 1.0, 2.0).then([](double) {});
+    return {};
+  }
+
+private:
+  caf::actor host_;
+  std::string name_;
+};
+
+TEST_CASE_FIXTURE(distant_members, "F6: the thread of the wires runs no actor's destructor") {
+  for (int i = 0; i < 30; ++i) {
+    const auto name = std::to_string(i);
+    caller.system().spawn<visitor>(caller.named("back"), name);
+    REQUIRE(journal::awaits(name + " was destroyed"));
+    REQUIRE(journal::has(name + " was outside"));
+  }
+}
+
+TEST_CASE("routes: of two wires that cross, one stays") {
+  test::nodes cluster{1};
+  std::array<test::tcp_line, 2> lines;
+  site left{&cluster, "left", true, lines[0].in_front()};
+  site right{&cluster, "right", true, lines[1].in_front()};
+  for (auto& line : lines)
+    line.holds_wire_answers = true;
+  auto first = std::async(std::launch::async, [&] { return answers(left.named("right")); });
+  auto second = std::async(std::launch::async, [&] { return answers(right.named("left")); });
+  CHECK(eventually([&] { return lines[0].has_held_answer && lines[1].has_held_answer; }));
+  for (auto& line : lines)
+    line.refuses_calls = true;
+  for (auto& line : lines)
+    line.holds_wire_answers = false;
+  CHECK(first.get());
+  CHECK(second.get());
+}
+
+TEST_CASE_FIXTURE(distant_members,
+                  "routes: a node that leaves sends what it has queued, or says so") {
+  constexpr int count = 100;
+  const caf::scoped_actor reader{back->system()};
+  give(back->named("back"), "reader", caf::actor_cast<caf::actor>(reader));
+  std::optional<site> leaver{std::in_place, &cluster, "leaver", false};
+  auto far = ask<caf::actor>(leaver->named("back"), caf::get_atom_v, "reader").value;
+  line.is_stalled = true;
+  for (int i = 0; i < count; ++i)
+    caf::anon_send(far, i, std::string(200'000, 'x'));
+  far = nullptr;
+  SUBCASE("the wire stays stalled") {
+    const auto log = test::logged_by(
+      [&] { CHECK(paxtor::code_of(leaver->api().drain_and_leave(100ms)) == errc::timed_out); });
+    CHECK(log.find("leaving before other nodes have confirmed") != std::string::npos);
+    line.is_stalled = false;
+  }
+  SUBCASE("the wire goes on") {
+    line.is_stalled = false;
+    CHECK_FALSE(leaver->api().drain_and_leave(patience));
+    line.reset();
+    for (int i = 0; i < count; ++i) {
+      int got = -1;
+      reader->receive([&](int number, const std::string&) { got = number; },
+                      caf::after(patience) >> [] {});
+      REQUIRE(got == i);
+    }
+  }
+}
+
+} // namespace route_load_test
