@@ -97,7 +97,8 @@ private:
       const std::string_view text{buffer.data(), static_cast<std::size_t>(got)};
       if (text.starts_with(paxtor::net::users_preamble))
         is_wire = true;
-      for (; is_answer && is_wire && holds_wire_answers; std::this_thread::sleep_for(2ms))
+      const bool is_welcome = is_answer && is_wire && text.front() == paxtor::net::welcome;
+      for (; is_welcome && holds_wire_answers; std::this_thread::sleep_for(2ms))
         has_held_answer = true;
       while (is_stalled)
         std::this_thread::sleep_for(2ms);

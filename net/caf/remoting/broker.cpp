@@ -1,7 +1,6 @@
 #include "net/caf/remoting/broker.hpp"
 
 #include <algorithm>
-#include <atomic>
 #include <cstddef>
 #include <exception>
 #include <map>
@@ -123,16 +122,7 @@ public:
     names_[node] = name;
   }
 
-  /// Any thread.
-  [[nodiscard]] std::uint64_t progress() const {
-    return progress_.load(std::memory_order_relaxed);
-  }
-
 private:
-  void note_progress() {
-    progress_.fetch_add(1, std::memory_order_relaxed);
-  }
-
   void flush_at_once(caf::io::connection_handle connection) override {
     if (auto scribe = by_id(connection))
       write_at_once(*scribe);
@@ -567,7 +557,6 @@ private:
   std::mutex names_mutex_;
   std::map<caf::node_id, std::string> names_;
   log_limiter refused_;
-  std::atomic<std::uint64_t> progress_ = 0;
 };
 
 } // namespace

@@ -6,6 +6,7 @@
 /// It drives `session::route_table` in place of CAF's routes and monitors (`wire_routes.cpp`).
 /// `wire_peers.cpp` has the life of a wire. `broker.cpp` adds how messages are written and read.
 
+#include <atomic>
 #include <cstddef>
 #include <cstdint>
 #include <functional>
@@ -60,6 +61,12 @@ public:
     return local_actors_;
   }
 
+  /// Grows with each message and each handle, so a long list is not taken for a blocked thread.
+  /// Any thread.
+  [[nodiscard]] std::uint64_t progress() const {
+    return progress_.load(std::memory_order_relaxed);
+  }
+
   /// Adds the handles of a message that was just written.
   void pass_handles(const caf::message& content, const written_handles& written,
                     passed_handles& handles);
@@ -92,6 +99,9 @@ protected:
     handle borrowed{};
   };
 
+  void note_progress() {
+    progress_.fetch_add(1, std::memory_order_relaxed);
+  }
   /// Also sets the handler for down messages.
   [[nodiscard]] caf::message_handler wire_handlers();
   /// Call it after each turn of the broker.
@@ -220,6 +230,7 @@ private:
   std::size_t unverified_bytes_ = 0;
   std::vector<std::pair<handle, caf::message>> to_drop_;
   std::uint64_t last_serial_ = 0;
+  std::atomic<std::uint64_t> progress_ = 0;
   weak_timer sweep_timer_;
   bool is_sweep_due_ = false;
 };

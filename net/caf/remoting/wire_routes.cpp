@@ -98,6 +98,7 @@ void wire_broker::pass_handles(const caf::message& content, const written_handle
                                passed_handles& handles) {
   bool has_ended_actor = false;
   for (const auto& [end, node, id] : written) {
+    note_progress();
     auto actor = node == this_node() ? local_actors_.find(id) : proxies().get(node, id);
     // A handle that has lost its wire must not come to life on a connection of the program.
     if (node != this_node() && !cut_off_.contains({route_key(node), id}))
@@ -130,6 +131,7 @@ std::vector<session::route_offer> wire_broker::make_offers(const peer_wire& wire
   const auto serial = wire.reads_offers ? ++last_serial_ : 0;
   std::vector<session::route_offer> offers;
   for (const auto& [actor, is_sender] : handles) {
+    note_progress();
     const auto key = route_key(*actor);
     if (key.node == self_)
       keep(actor);
@@ -206,6 +208,7 @@ auto wire_broker::take_offers(const peer_wire& wire, byte_buffer& payload) -> pa
 }
 
 auto wire_broker::accept_offer(const node_key& way, const session::route_offer& offer) -> handle {
+  note_progress();
   if (offer.actor.id == caf::invalid_actor_id || offer.actor.node == node_key{})
     return nullptr;
   routes_.on_offer(way, offer);
@@ -353,6 +356,7 @@ void wire_broker::carry_out(const caf::error& reason) {
   for (const auto& [holder, actor] : output.downs)
     send_down(holder, actor, reason);
   for (const auto& actor : output.forgotten) {
+    note_progress();
     stop_keeping(actor);
     if (actor.node == self_)
       continue;
@@ -450,6 +454,7 @@ void wire_broker::sweep_proxies() {
   std::set<node_key> relayed;
   std::unique_lock guard{bridge_mutex()};
   const auto unused = idle_proxies_.sweep([&](const actor_key& actor) {
+    note_progress();
     const auto proxy = proxies().get(caf_node(actor.node), actor.id);
     if (!proxy)
       return handle_use::gone;
