@@ -199,6 +199,8 @@ TEST_CASE_FIXTURE(distant_members,
     caf::anon_send_exit(member, caf::exit_reason::user_shutdown);
 }
 
+// With a sanitizer, reading it can take so long that the I/O thread counts as blocked.
+#if !defined(__SANITIZE_THREAD__) && !defined(__SANITIZE_ADDRESS__)
 TEST_CASE_FIXTURE(distant_members, "routes: a message with 120000 handles arrives") {
   teach(back->named("back"), [](auto*) -> caf::message_handler {
     return {[](const roster& members) { return members.back(); }};
@@ -209,6 +211,7 @@ TEST_CASE_FIXTURE(distant_members, "routes: a message with 120000 handles arrive
   CHECK(test::wait<caf::actor>(self->request(caller.named("back"), 5 * patience, members)).value
         == members.back());
 }
+#endif
 
 /// Calls once, and quits.
 class visitor : public caf::event_based_actor {
@@ -251,11 +254,13 @@ TEST_CASE("routes: of two wires that cross, one stays") {
   auto second = std::async(std::launch::async, [&] { return answers(right.named("left")); });
   CHECK(eventually([&] { return lines[0].has_held_answer && lines[1].has_held_answer; }));
   for (auto& line : lines)
-    line.refuses_calls = true;
+    line.refuses_calls = line.holds_ends = true;
   for (auto& line : lines)
     line.holds_wire_answers = false;
   CHECK(first.get());
   CHECK(second.get());
+  for (auto& line : lines)
+    line.holds_ends = false;
 }
 
 TEST_CASE_FIXTURE(distant_members,

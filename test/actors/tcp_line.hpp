@@ -32,7 +32,7 @@ public:
   tcp_line& operator=(const tcp_line&) = delete;
 
   ~tcp_line() {
-    is_stalled = holds_wire_answers = false;
+    is_stalled = holds_wire_answers = holds_ends = false;
     ::shutdown(listener_, SHUT_RDWR);
     acceptor_.join();
     reset();
@@ -61,6 +61,7 @@ public:
   /// The node takes wires, but their callers do not hear so yet.
   std::atomic<bool> holds_wire_answers = false;
   std::atomic<bool> has_held_answer = false;
+  std::atomic<bool> holds_ends = false;
   std::atomic<bool> refuses_calls = false;
   std::atomic<std::size_t> calls = 0;
   std::atomic<std::size_t> bytes = 0;
@@ -106,6 +107,8 @@ private:
       if (::send(to, text.data(), text.size(), MSG_NOSIGNAL) != got)
         break;
     }
+    while (holds_ends)
+      std::this_thread::sleep_for(2ms);
     ::shutdown(to, SHUT_RDWR);
   }
 
