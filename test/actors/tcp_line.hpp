@@ -1,7 +1,7 @@
 #pragma once
 
 /// \file
-/// A relay in front of a node's port. It stalls and resets connections, and loses no byte otherwise.
+/// A relay in front of a node. It stalls and resets connections, and loses no byte otherwise.
 
 #include <netinet/in.h>
 #include <netinet/tcp.h>

@@ -14,7 +14,7 @@ namespace route_network_test {
 using namespace paxtor::session;
 using number = std::uint64_t;
 
-/// Node 0 spawns actors, and keeps no handle. The others pass handles on, send to them and drop them.
+/// Node 0 spawns actors, and keeps no handle. The others pass handles on, use and drop them.
 class network {
 public:
   network(number seed, bool wires_end) : random_(seed), wires_end_(wires_end) {

@@ -356,7 +356,8 @@ public:
   void serve() const;
 
   /// Leaves in good order: waits up to 3 s for plain messages that this node has sent to
-  /// singletons, stops what it owns, and closes its session within about a second. Also done when
+  /// singletons, stops what it owns, and closes its session within about a second. Then it waits
+  /// up to 10 s until other nodes have read its queued messages and replies. Also done when
   /// the actor system ends. Further requests fail with not_joined.
   void leave() const;
 

@@ -7,8 +7,8 @@
 /// that actor. It then keeps the actor or its own proxy, and reports the actor's end, until the
 /// peer *releases* the offer. So a route, a monitor and a reference are one record.
 ///
-/// A node that gets a handle through a relay *claims* the actor on its own wire to the actor's node.
-/// Two wires keep no common order, so the relay's offer stays until that claim has arrived. To learn
+/// A node that gets a handle through a relay *claims* the actor on its wire to the actor's node.
+/// Wires keep no common order, so the relay's offer stays until that claim has arrived. To learn
 /// that, a node sends a numbered *probe* behind it, which the peer answers.
 
 #include <array>
@@ -104,7 +104,7 @@ public:
 
   /// Returns the ways that led to this peer so far. Messages may still be on them.
   std::set<node_key> on_link_up(const node_key& peer);
-  /// The peer's actors lose their way. The actors that it holds stay until `on_peer_gone`, because it
+  /// The peer's actors lose their way. Those that it holds stay until `on_peer_gone`, because it
   /// may have passed their handles on, and because a lost connection must not free a lock.
   void on_link_down(const node_key& peer);
   /// Ends the holds of the peer's lost wires. Returns the local actors that they had.
