@@ -4,6 +4,7 @@
 #include <cerrno>
 #include <csignal>
 #include <cstring>
+#include <set>
 
 #include <fcntl.h>
 #include <poll.h>
@@ -31,6 +32,28 @@ void never_block(int fd) {
 
 boot_time boot_now() {
   return boot_time{actors::boot_ns()};
+}
+
+bool guard::only_daemons_left(pid_t command) const {
+  const auto seen = below_.send(0);
+  if (!seen)
+    return false;
+  // This process may have inherited other children. A parent comes before its children.
+  std::set<pid_t> guarded{pid_};
+  bool has_daemon = false;
+  for (const auto& process : seen->others) {
+    if (!guarded.contains(process.parent))
+      continue;
+    guarded.insert(process.pid);
+    if (process.ended)
+      continue;
+    // The command began in our session, and may have opened one of its own.
+    const auto session = getsid(process.pid);
+    if (session < 0 || session == getsid(0) || session == command)
+      return false;
+    has_daemon = true;
+  }
+  return has_daemon;
 }
 
 bool guard::start(std::vector<std::string> command, std::string& why) {

@@ -69,6 +69,10 @@ public:
   /// Why nothing could be guarded here, as one line; empty: it can.
   [[nodiscard]] std::string problem() const { return below_.problem(); }
 
+  /// True if the command has left processes behind, and all are daemons: they have left its
+  /// session. `command` is the process id that it had.
+  [[nodiscard]] bool only_daemons_left(pid_t command) const;
+
   /// Forks the guard for `command`. REQUIRES: one thread. Returns false and sets `why`.
   [[nodiscard]] bool start(std::vector<std::string> command, std::string& why);
 

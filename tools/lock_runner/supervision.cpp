@@ -24,6 +24,8 @@ constexpr int look_every_ms = 10;
 /// How long what a command left behind may take to end before somebody wants to know of it.
 constexpr std::chrono::seconds left_behind_after{1};
 
+constexpr std::chrono::milliseconds look_for_daemons_every{100};
+
 /// "123 (sleep)"
 std::string words_of(const guard_event& event) {
   if (event.value == 0)
@@ -52,6 +54,7 @@ verdict supervision::run(const std::string& command, const std::vector<std::stri
         words_of_loss() + "; process " + refused_
         + " cannot be killed by this user and will overlap with the next owner: kill it yourself");
     look_at_terminal();
+    look_for_daemons();
     if (command_ < 0 && ended.count() == 0)
       ended = boot_now();
     if (ended.count() > 0 && !gone_ && !lost_ && boot_now() - ended > left_behind_after) {
@@ -107,9 +110,20 @@ bool supervision::has_keys() const {
   return terminal_.found() && command_ > 0 && getpgid(command_) == getpgrp();
 }
 
+// It would be too late to look when a signal comes: one for the whole group, as from systemd, may
+// have ended the work by then.
+void supervision::look_for_daemons() {
+  if (command_ >= 0 || gone_ || boot_now() - looked_for_daemons_ < look_for_daemons_every)
+    return;
+  const bool found = child_.only_daemons_left(ended_command_);
+  looked_for_daemons_ = boot_now();
+  pass_signals_on(); // These came before the look, so the earlier one counts for them.
+  only_daemons_left_ = found;
+}
+
 void supervision::note_signal(int number) {
-  // A later signal ends only what the command has left behind.
-  if (command_ < 0)
+  // The job is done, and the signal ends only its daemons.
+  if (only_daemons_left_)
     return;
   if (number == SIGHUP || number == SIGINT || number == SIGQUIT || number == SIGTERM)
     interrupted_ = true;
@@ -169,7 +183,8 @@ void supervision::on_event(const guard_event& event, const std::string& command)
     }
     case guard_event::kind::ended: {
       pass_signals_on(); // One for the whole group may have ended the command.
-      command_ = -1;
+      ended_command_ = std::exchange(command_, -1);
+      looked_for_daemons_ = boot_now(); // Most commands leave nothing, and need no look.
       const auto status = static_cast<int>(event.value);
       stopped_ = false;
       if (WIFSIGNALED(status))

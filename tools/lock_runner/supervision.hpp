@@ -20,7 +20,8 @@ struct verdict {
   int status = 0;
   std::string line; ///< for stderr; may be empty
   int signal = 0;   ///< the signal that ended the command, to die of; or 0
-  /// The command got a signal that asks it to end. So it may not be done, whatever its status.
+  /// The command, or work that it has left in its session, got a signal that asks it to end. So it
+  /// may not be done, whatever its status.
   bool interrupted = false;
 };
 
@@ -39,6 +40,7 @@ private:
   void extend();
   void look_at_lease();
   void look_at_terminal();
+  void look_for_daemons();
   void pass_signals_on();
   void note_signal(int number);
   /// Whether keys at the terminal reach the command, too: it may have left this process's group.
@@ -54,6 +56,9 @@ private:
   const bool strict_;
   const terminal terminal_;
   pid_t command_ = 0; ///< once it has started; -1: it has ended
+  pid_t ended_command_ = 0;
+  bool only_daemons_left_ = false;
+  boot_time looked_for_daemons_{0};
   bool lost_ = false;
   bool gone_ = false;
   bool interrupted_ = false;

@@ -168,15 +168,23 @@ TEST_CASE("lock --once: a job that was asked to end is not marked, though it exi
     == words{"failed 'mon' (the command got a signal)", "ran 'mon'", "ran 'tue'", "skipped 'tue'"});
 }
 
-TEST_CASE("lock --once: a signal that ends only a daemon of the job does not cost the mark") {
+TEST_CASE("lock --once: a signal costs the mark if it ends background work, but not for a daemon") {
   one_voter cluster;
-  const auto host = cluster.mark.start_under(
-    {"env", cluster.variables().front(), "sh", "-c", R"(exec "$@" 2>&1)", "sh"},
-    one_voter::job({"--once", "mon"}, "sleep 600 &"));
-  REQUIRE(contains(host->read_line(in_time).value_or(""), "the command has ended"));
-  host->signal(SIGTERM);
-  CHECK(host->wait(in_time) == 0);
-  CHECK(cluster.must(one_voter::job({"--once", "mon"}, "echo again")).empty());
+  const auto runs_again = [&](const std::string& mark, const std::string& script) {
+    const auto host = cluster.mark.start_under(
+      {"env", cluster.variables().front(), "sh", "-c", R"(exec "$@" 2>&1)", "sh"},
+      one_voter::job({"--once", mark}, script));
+    REQUIRE(contains(host->read_line(in_time).value_or(""), "the command has ended"));
+    host->signal(SIGTERM);
+    CHECK(host->wait(in_time) == 0);
+    return cluster.must(one_voter::job({"--once", mark}, "echo again")) == "again\n";
+  };
+  // The substitution returns when the daemon has its session, and has closed the pipe.
+  const std::string with_daemon = ": $(setsid sh -c 'exec sleep 600 >/dev/null' &); ";
+  const std::string with_work = "(sleep 600; echo finished) &";
+  CHECK(runs_again("mon", with_work));
+  CHECK_FALSE(runs_again("tue", with_daemon));
+  CHECK(runs_again("wed", with_daemon + with_work));
 }
 
 TEST_CASE("lock --state: the file is saved with the mark, and only after a success") {
