@@ -13,6 +13,8 @@
 #include <paxtor/error.hpp>
 #include <paxtor/message_type.hpp>
 
+#include "actors/api/reader_relay.hpp"
+
 namespace paxtor::detail {
 
 namespace {
@@ -29,18 +31,13 @@ constexpr std::chrono::milliseconds try_again{1000};
 /// Ends with its watcher, or with the agent. It asks on only when the watcher has handled what it
 /// got: so one that is slow has one list to come, however much happens, and is told in the next how
 /// much it missed if that is not kept any more.
-class event_watch : public caf::event_based_actor {
+class event_watch : public reader_relay {
 public:
   event_watch(caf::actor_config& cfg, caf::actor agent, const caf::actor& watcher,
               std::string prefix)
-      : caf::event_based_actor(cfg),
-        agent_(std::move(agent)),
-        watcher_(caf::actor_cast<caf::actor_addr>(watcher)) {
+      : reader_relay(cfg, watcher), agent_(std::move(agent)) {
     behind_.prefix = std::move(prefix);
-    set_down_handler([this](const caf::down_msg&) { quit(); });
     monitor(agent_);
-    // Here, while there is a handle: CAF would monitor what is destroyed already.
-    monitor(watcher);
   }
 
   const char* name() const override { return "paxtor.watch"; }
@@ -49,7 +46,8 @@ public:
     // The place of the latest event: what comes is behind it.
     behind_.limit = 1;
     ask([this](const event_list&) { delayed_send(this, look_every, look_atom::value); });
-    return {[this](look_atom) { ask([this](const event_list& news) { tell(news); }); }};
+    return retry_handlers().or_else(
+      [this](look_atom) { ask([this](const event_list& news) { tell(news); }); });
   }
 
   void on_exit() override {
@@ -80,22 +78,15 @@ private:
   }
 
   void tell(const event_list& news) {
-    const auto watcher = caf::actor_cast<caf::actor>(watcher_);
-    if (!watcher)
-      return; // Its end is on its way here.
-    if (news.events.empty() && news.missed == 0) {
-      delayed_send(this, look_every, look_atom::value);
-      return;
-    }
-    request(watcher, caf::infinite, news)
-      .then([this] { delayed_send(this, look_every, look_atom::value); },
-            // It takes no event_list (any more).
-            [this](const caf::error&) { quit(); });
+    if (news.events.empty() && news.missed == 0)
+      on_handled();
+    else
+      pass_on(caf::make_message(news));
   }
 
+  void on_handled() override { delayed_send(this, look_every, look_atom::value); }
+
   caf::actor agent_;
-  /// Weak: whoever watches may end.
-  caf::actor_addr watcher_;
   event_options behind_;
 };
 

@@ -4,12 +4,10 @@
 #include <utility>
 #include <variant>
 
-#include <caf/actor_cast.hpp>
-#include <caf/event_based_actor.hpp>
-
 #include <paxtor/detail/requests.hpp>
 #include <paxtor/error.hpp>
 
+#include "actors/api/reader_relay.hpp"
 #include "actors/client/call.hpp"
 #include "libpaxtor/base/json.hpp"
 #include "libpaxtor/session/durable/feed_changes.hpp"
@@ -44,27 +42,23 @@ change_list list_for_error(const caf::error& error) {
 
 /// Ends with its reader, or after an error that does not pass. It asks for the next page only when
 /// the reader has handled the last one.
-class feed_relay : public caf::event_based_actor {
+class feed_relay : public reader_relay {
 public:
   feed_relay(caf::actor_config& cfg, caf::actor agent, const caf::actor& reader, call next)
-      : caf::event_based_actor(cfg),
-        agent_(std::move(agent)),
-        reader_(caf::actor_cast<caf::actor_addr>(reader)),
-        next_(std::move(next)) {
-    set_down_handler([this](const caf::down_msg&) { quit(); });
-    monitor(reader);
-  }
+      : reader_relay(cfg, reader), agent_(std::move(agent)), next_(std::move(next)) {}
 
   const char* name() const override { return "paxtor.follow"; }
 
   caf::behavior make_behavior() override {
     ask();
-    return {}; // It lives as long as it waits for an answer.
+    return retry_handlers();
   }
 
   void on_exit() override { agent_ = nullptr; }
 
 private:
+  void on_handled() override { ask(); }
+
   void ask() {
     request(agent_, caf::infinite, next_)
       .then([this](const session::followed& news) { tell(list_for(news)); },
@@ -82,17 +76,11 @@ private:
   }
 
   void tell(change_list page) {
-    const auto reader = caf::actor_cast<caf::actor>(reader_);
-    if (reader && page.ended)
-      send(reader, std::move(page));
-    else if (reader)
-      request(reader, caf::infinite, std::move(page))
-        .then([this] { ask(); }, [this](const caf::error&) { quit(); });
+    const bool is_last = page.ended;
+    pass_on(caf::make_message(std::move(page)), is_last);
   }
 
   caf::actor agent_;
-  /// Weak, so that following keeps no actor alive.
-  caf::actor_addr reader_;
   call next_;
 };
 

@@ -2,12 +2,10 @@
 
 #include <utility>
 
-#include <caf/actor_cast.hpp>
-#include <caf/event_based_actor.hpp>
-
 #include <paxtor/detail/requests.hpp>
 #include <paxtor/error.hpp>
 
+#include "actors/api/reader_relay.hpp"
 #include "actors/client/call.hpp"
 
 namespace paxtor::detail {
@@ -15,50 +13,49 @@ namespace paxtor::detail {
 namespace {
 
 /// Ends with its observer, or after the agent's first error. It asks for the next report only when
-/// the observer has handled the last one.
-class holder_relay : public caf::event_based_actor {
+/// the observer has answered the last one.
+class holder_relay : public reader_relay {
 public:
   holder_relay(caf::actor_config& cfg, caf::actor agent, const caf::actor& observer, const key& k)
-      : caf::event_based_actor(cfg),
+      : reader_relay(cfg, observer),
         agent_(std::move(agent)),
-        observer_(caf::actor_cast<caf::actor_addr>(observer)),
         next_(k.ok() ? make_call(next_holders{term::from_canonical(k.text())}, {})
                      : invalid_call(k.problem())),
-        last_{.key = k.text()} {
-    set_down_handler([this](const caf::down_msg&) { quit(); });
-    monitor(observer);
-  }
+        last_{.key = k.text()} {}
 
   const char* name() const override { return "paxtor.observe"; }
 
   caf::behavior make_behavior() override {
     ask();
-    return {}; // It lives as long as it waits for an answer.
+    return retry_handlers();
   }
 
   void on_exit() override { agent_ = nullptr; }
 
 private:
+  void on_handled() override { ask(); }
+  /// A newer report replaces the failed one, which would name a former holder.
+  void on_failed() override { ask(); }
+
   void ask() {
+    if (std::exchange(is_asking_, true))
+      return;
     request(agent_, caf::infinite, next_)
       .then(
         [this](const holder_report& report) {
+          is_asking_ = false;
           last_ = report;
-          if (const auto observer = caf::actor_cast<caf::actor>(observer_))
-            request(observer, caf::infinite, report)
-              .then([this] { ask(); }, [this](const caf::error&) { quit(); });
+          pass_on(caf::make_message(last_));
         },
         [this](const caf::error& error) {
           last_.current = false;
           last_.problem = describe(error);
-          if (const auto observer = caf::actor_cast<caf::actor>(observer_))
-            send(observer, last_);
+          pass_on(caf::make_message(last_), true);
         });
   }
 
   caf::actor agent_;
-  /// Weak, so that observing keeps no actor alive.
-  caf::actor_addr observer_;
+  bool is_asking_ = false;
   call next_;
   holder_report last_;
 };
